@@ -1,6 +1,5 @@
-// Spaces out a leader's attempts to send entries or a snapshot to a peer that takes none, for
-// example because its disk is full. Time is counted in timed heartbeats, which continue during a
-// pause.
+// Spaces out a leader's attempts to send entries or a snapshot to a peer that accepts none, as when
+// its disk is full. Time is counted in timed heartbeats, which continue during a pause.
 
 /** Lost messages are ordinary, so this many attempts cause no pause. */
 const freeAttempts = 2;
@@ -12,8 +11,7 @@ const shortPauseHeartbeats = 5;
 const longPauseHeartbeats = 300;
 
 /**
- * Even a snapshot that is rejected at once pins a store and creates another, so it counts as this
- * much more.
+ * The fixed cost of a snapshot: even one that is rejected at once pins a store and creates another.
  */
 export const snapshotCostBytes = 1 << 20;
 
@@ -33,7 +31,9 @@ export class Backoff {
 
   /** Counts an attempt of this size. It is taken to have failed until `reset` is called. */
   onAttempt(bytes: number): void {
-    if (++this.#attempts <= freeAttempts) return;
+    this.#attempts++;
+    if (this.#attempts <= freeAttempts) return;
+
     const longest = Math.max(Math.ceil(bytes / bytesPerHeartbeat), shortPauseHeartbeats);
     const doubled = 2 ** (this.#attempts - freeAttempts);
     this.#heartbeatsLeft = Math.min(doubled, longest, longPauseHeartbeats);
@@ -46,13 +46,14 @@ export class Backoff {
   }
 
   /**
-   * A commit needs the peer. One of release 0.7.0 or earlier does not report that it has recovered.
+   * Shortens the pause when a commit needs the peer. A peer of release 0.7.0 or earlier does not
+   * report that it has recovered.
    */
   onNeeded(): void {
     if (this.#heartbeatsSinceAttempt >= shortPauseHeartbeats) this.#heartbeatsLeft = 0;
   }
 
-  /** The peer has made progress, or there is reason to expect that it will. */
+  /** Called when the peer has made progress, or is expected to. */
   reset(): void {
     this.#attempts = 0;
     this.#heartbeatsLeft = 0;

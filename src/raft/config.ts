@@ -1,5 +1,4 @@
-// Configuration of a raft node. All limits of this module are defined here. Those in bytes may be
-// getters.
+// The configuration of a Raft node, and all limits of this module. Limits in bytes may be getters.
 import { assert } from "../base/assert.ts";
 import { type LogIndex, type MemberId, noMember, type Term } from "../base/brand.ts";
 import type { Clock } from "../base/ports.ts";
@@ -7,11 +6,12 @@ import type { Configuration } from "./types.ts";
 
 export interface RaftConfig {
   readonly id: MemberId;
-  /** Each election timeout is drawn from [min, 2 * min) ticks. At least 3. */
+  /** Each election timeout is drawn from [min, 2 * min) ticks. The value must be at least 3. */
   readonly electionTicksMin: number;
   /** Ticks between two heartbeats: at least 1, below `electionTicksMin`. */
   readonly heartbeatTicks: number;
-  /** Data bytes of one append. A larger entry is sent alone. */
+
+  /** Maximum data bytes of one append. A larger entry is sent alone. */
   readonly maxAppendBytes: number;
   /** Maximum number of unacknowledged appends to one peer. */
   readonly inflightMax: number;
@@ -19,10 +19,11 @@ export interface RaftConfig {
   readonly inflightBytesMax: number;
   /** New proposals are rejected as "overloaded" once uncommitted data reaches this size. */
   readonly uncommittedBytesMax: number;
-  /** Data bytes of `committed` in one Ready, but at least one entry. Default 1 MiB. */
+  /** Maximum data bytes of `Ready.committed`; a larger entry comes alone. Default: 1 MiB. */
   readonly committedBytesMax?: number;
-  /** Asked while committed entries wait. They stay in the log as long as it returns false. */
+  /** Committed entries wait in the log for as long as this returns false. */
   readonly mayApply?: () => boolean;
+
   /** Run a pre-vote before raising the term (thesis 9.6). */
   readonly preVote: boolean;
   /** A leader without a quorum steps down; followers of a live leader ignore votes (thesis 6.2). */
@@ -31,6 +32,7 @@ export interface RaftConfig {
   readonly readMode: "readIndex" | "lease";
   /** This voter campaigns only after the others have had their chance; see failover.ts. */
   readonly isArbiter?: boolean;
+
   /** Last index that the state machine has applied at boot. */
   readonly applied: LogIndex;
   /**
@@ -38,13 +40,12 @@ export interface RaftConfig {
    * missing or empty, raft reads them from the log: its base and all its entries.
    */
   readonly configurations?: readonly Configuration[];
+
   /** Unix time for timestamps (timestamp.ts); no decision depends on it. Default: no timestamps. */
   readonly wallClock?: Clock | undefined;
   /** The data of the barrier with which a leader begins its term (termMark.ts). Default: none. */
   readonly termMark?: () => Uint8Array;
-  /**
-   * The data of an entry that a new leader appends before it serves any proposal or read, if any.
-   */
+  /** Returns the data of an entry that a new leader appends before any proposal or read. */
   readonly openingEntry?: (term: Term) => Uint8Array | undefined;
 }
 

@@ -16,13 +16,13 @@ export interface ChangedConfiguration extends Configuration {
  * commit. Truncating the log reverts the truncated changes.
  */
 export class Configurations {
-  /** Ascending. The first is committed; at most one of the others is not. */
+  /** The configurations by index. The first is committed; at most one of the others is not. */
   #history: ChangedConfiguration[];
   /** The last configuration, and the index of its entry. Only this class assigns them. */
   latest!: Membership;
   latestIndex!: LogIndex;
 
-  /** @param known ascending, committed, not empty. */
+  /** @param known at least one committed configuration, in order of their indexes. */
   constructor(known: readonly Configuration[]) {
     this.#history = known.map((one) => ({ ...one, context: emptyBytes }));
     this.#onChanged();
@@ -46,9 +46,12 @@ export class Configurations {
   /** @returns whether the membership changed. All members ignore the same invalid changes. */
   append({ index, kind, data }: Entry): boolean {
     if (kind !== EntryKind.membership) return false;
+
     const decoded = decodeChange(data);
-    const membership = decoded ? applyChange(this.latest, decoded.change) : "unknown";
-    if (decoded === undefined || typeof membership === "string") return false;
+    if (decoded === undefined) return false;
+    const membership = applyChange(this.latest, decoded.change);
+    if (typeof membership === "string") return false;
+
     this.#history.push({ index, membership, context: decoded.context });
     this.#onChanged();
     return true;

@@ -12,9 +12,9 @@ import { ForwardedReads, ReadRounds } from "./reads.ts";
 import type { ReadState } from "./ready.ts";
 import type { LogReader, Membership, RaftRole, RepairFloor } from "./types.ts";
 
-/** A stalled disk lags if it has been behind the commit index for this share of its wait ... */
+/** A stalled disk lags if it has been behind the commit index for this share of its wait. */
 const lagShare = 0.75;
-/** ... or for this many election timeouts. */
+/** A stalled disk also lags if it has been behind for this many election timeouts. */
 const lagTimeoutsMax = 3;
 
 /** Output collected for the next Ready. */
@@ -41,6 +41,7 @@ export interface LeaderState {
   readonly acked: Map<MemberId, LogIndex>;
   /** Newest read round that each member acknowledged. */
   readonly ackedReadRounds: Map<MemberId, number>;
+
   /**
    * The barrier of this term, or the opening entry after it. Until it is committed, `commit` may
    * lag behind the cluster's.
@@ -50,11 +51,13 @@ export interface LeaderState {
   membershipIndex: LogIndex;
   /** Some peers may no longer be members. */
   mayHaveRemovedPeers: boolean;
+
   uncommittedBytes: number;
   /** There may be something to send: new entries, a new commit index, an open window. */
   appendsDue: boolean;
   heartbeatDue: boolean;
-  /** See deferral.ts. */
+
+  /** Whether messages that no commit waits for are deferred (deferral.ts). */
   isDeferring: boolean;
   /** The last index and the commit index at the last release of deferred messages. */
   released: { readonly index: LogIndex; readonly commit: LogIndex };
@@ -62,19 +65,19 @@ export interface LeaderState {
   deferredBytes: number;
   /** Number of acknowledgements that have raised a match index. */
   matchCount: number;
+
   /** Successor of a leadership transfer (thesis 3.10); `noMember` without one. */
   transferee: MemberId;
-  /**
-   * Set once timeoutNow was sent: the lease is invalid for the rest of this term.
-   */
+  /** Whether timeoutNow was sent, which invalidates the lease for the rest of this term. */
   isLeaseRevoked: boolean;
   /** Tick at which the newest confirmed read round was sent. */
   leaseTick: number;
+
   /** The last timestamp of this term. */
   timestampMs: number;
 }
 
-/** Mutable on purpose; only the files of this module see it. */
+/** The fields are mutable on purpose: only the files of this module see them. */
 export class Core {
   readonly config: RaftConfig;
   readonly id: MemberId;
@@ -86,33 +89,33 @@ export class Core {
   readonly votes = new Map<MemberId, boolean>();
   readonly #random: Random;
   outbox = new RaftOutbox();
+
   term: Term;
   vote: MemberId;
   role: RaftRole = "follower";
   leader: MemberId = noMember;
   leadership: LeaderState | undefined;
+
   /** While set, this member grants no vote and does not campaign. */
   repair: RepairFloor | undefined;
   /** `repair` was set or raised since the last Ready. */
   isRepairFloorUnsaved = false;
-  /** Follower: highest index acknowledged to the present leader. */
+  /** The highest index that this follower has acknowledged to the present leader. */
   acceptedIndex = LogIndex(0);
   /** Highest index that this member can have acknowledged in this term, unless it lost entries. */
   acceptedIndexMax: LogIndex;
-  /**
-   * This member may have granted a leader's lease before it restarted; not so on its first start.
-   */
+  /** Whether this member may have granted a lease before it restarted. False on a first start. */
   readonly mayHoldLeaseAtBoot: boolean;
+
   /** Ticks since boot. */
   now = 0;
-  /**
-   * The caller's clock in ticks, if provided. A blocked thread counts too few ticks.
-   */
+  /** The caller's clock in ticks, if provided. A blocked thread counts too few ticks. */
   time: number | undefined;
   electionElapsed = 0;
   heartbeatElapsed = 0;
   /** Current election timeout: in [electionTicksMin, 2 * electionTicksMin), or set by rank. */
   electionTicks = 0;
+
   /** This member's part in the first election after the loss of its leader; see failover.ts. */
   failover: "none" | "waiting" | "yielded" | "campaigning" = "none";
   /** Whether it has rejected a pre-vote while it was waiting for its turn in that election. */
@@ -130,13 +133,16 @@ export class Core {
     this.#random = random;
     this.term = hardState.term;
     this.vote = hardState.vote;
+
     this.log = new EntryLog(reader, { commit: hardState.commit, applied: config.applied });
     this.acceptedIndexMax = reader.lastIndex();
+
     const base = LogIndex(reader.firstIndex() - 1);
     const known = config.configurations ?? [];
     const isKnown = known.length > 0;
     this.configurations = new Configurations(isKnown ? known : [{ index: base, membership }]);
     this.log.scan(isKnown ? config.applied : base, (entry) => this.configurations.append(entry));
+
     this.durability = new Durability({
       index: reader.lastIndex(),
       term: hardState.term,
@@ -159,8 +165,10 @@ export class Core {
   get promotable(): boolean {
     const { configurations, log, id } = this;
     if (log.pendingSnapshot !== undefined || this.repair !== undefined) return false;
+
     const committed = configurations.at(log.commit);
-    return isVoter(configurations.latest, id) || (!!committed && isVoter(committed, id));
+    if (isVoter(configurations.latest, id)) return true;
+    return committed !== undefined && isVoter(committed, id);
   }
 
   /**
@@ -177,6 +185,7 @@ export class Core {
    */
   get diskLags(): boolean {
     if (!this.diskStalls) return false;
+
     const { durability, config, now } = this;
     const ticksMin = Math.min(
       lagShare * durability.waitedTicks(now),
@@ -212,6 +221,7 @@ export class Core {
       this.electionElapsed = 0;
       this.drawElectionTicks();
     }
+
     this.enterTerm(term);
     this.leaveLeadership();
     this.role = "follower";

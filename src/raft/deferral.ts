@@ -12,7 +12,7 @@ import type { Core, LeaderState } from "./core.ts";
 import type { Progress } from "./progress.ts";
 import { majorityOf } from "./quorum.ts";
 
-/** "entries": the peer learns the commit index only together with new entries. */
+/** What a peer is sent now. With "entries", it learns the commit index only with new entries. */
 export type Due = "everything" | "entries" | "nothing";
 
 /** A peer that must replace a stalled one first needs the deferred entries, so they are limited. */
@@ -22,6 +22,7 @@ export function dueTo(core: Core, leadership: LeaderState, peer: Progress): Due 
   if (!mayDefer(core, leadership) || peer.state !== "replicate" || hasClients(core, peer)) {
     return "everything";
   }
+
   const { released } = leadership;
   if (peer.next <= released.index || peer.commitSent < released.commit) return "everything";
   return isInQuorum(core, leadership, peer) ? "entries" : "nothing";
@@ -40,6 +41,7 @@ export function noteClients(core: Core, id: MemberId): void {
   const { leadership } = core;
   const peer = leadership?.peers.get(id);
   if (leadership === undefined || peer === undefined) return;
+
   if (leadership.isDeferring && !hasClients(core, peer)) leadership.appendsDue = true;
   peer.lastClientTick = core.now;
 }

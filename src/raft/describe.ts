@@ -2,12 +2,16 @@
 import type { Message } from "./message.ts";
 import { type Entry, EntryKind, type Membership, type SnapshotMeta } from "./types.ts";
 
-/** "1>2 append term=3 prev=4@2 commit=4 [5@3 12B]": positions are index@term. */
+/**
+ * Returns a line such as "1>2 append term=3 prev=4@2 commit=4 [5@3 12B]", where 4@2 is index@term.
+ */
 export function describeMessage(message: Message): string {
   const { from, to, kind, term } = message;
-  const head = `${from}>${to} ${describeKind(message, kind)}`;
+  const parts = [`${from}>${to}`, describeKind(message, kind)];
+  if (term !== 0) parts.push(`term=${term}`);
   const body = describeBody(message);
-  return `${head}${term === 0 ? "" : ` term=${term}`}${body === "" ? "" : ` ${body}`}`;
+  if (body !== "") parts.push(body);
+  return parts.join(" ");
 }
 
 function describeKind(message: Message, kind: Message["kind"]): string {
@@ -34,8 +38,10 @@ function describeBody(message: Message): string {
       return `last=${message.lastIndex}@${message.lastTerm}${message.transfer ? " transfer" : ""}`;
     case "voteReply":
       return `granted=${message.granted}`;
-    case "forward":
-      return `[${message.datas.map((data) => `${data.length}B`).join(", ")}]`;
+    case "forward": {
+      const sizes = message.datas.map((data) => `${data.length}B`);
+      return `[${sizes.join(", ")}]`;
+    }
     case "readIndex":
       return `request=${message.requestId}`;
     case "readIndexReply":
@@ -72,5 +78,6 @@ export function describeEntries(entries: readonly Entry[]): string {
 function describeEntry({ index, term, kind, data }: Entry): string {
   const place = `${index}@${term}`;
   if (kind === EntryKind.barrier) return `${place} barrier`;
-  return `${place}${kind === EntryKind.membership ? " membership" : ""} ${data.length}B`;
+  if (kind === EntryKind.membership) return `${place} membership ${data.length}B`;
+  return `${place} ${data.length}B`;
 }

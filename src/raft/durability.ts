@@ -28,6 +28,7 @@ export class Durability {
   completedNumber = 0;
   /** Number of the first write that began after the last slow one had completed. */
   #firstAfterSlow = 0;
+
   /** Last index of the present log up to which all entries are on disk. */
   index: LogIndex;
   #term: Term;
@@ -53,7 +54,7 @@ export class Durability {
     return oldest === undefined ? 0 : now - oldest.tick;
   }
 
-  /** Call it once per tick. */
+  /** Marks the unfinished writes that the commit index has overtaken. Call it once per tick. */
   observeCommit(commit: LogIndex, now: number): void {
     let before = this.index;
     for (const write of this.#outstanding) {
@@ -95,6 +96,7 @@ export class Durability {
   complete(number: number, now: number): boolean {
     if (!(number > this.completedNumber && number <= this.#lastNumber)) return false;
     if (this.waitedTicks(now) > 1) this.#firstAfterSlow = this.#lastNumber + 1;
+
     let done = 0;
     for (const write of this.#outstanding) {
       if (write.number > number) break;
@@ -103,16 +105,14 @@ export class Durability {
       this.#vote = write.vote;
       done++;
     }
+
     if (done === this.#outstanding.length) this.#outstanding = [];
     else this.#outstanding.splice(0, done);
     this.completedNumber = number;
     return true;
   }
 
-  /**
-   * The log was truncated after `last`: later entries no longer count, on disk or in unfinished
-   * writes.
-   */
+  /** Stops counting the entries after `last`, whether they are on disk or in unfinished writes. */
   truncate(last: LogIndex): void {
     this.index = LogIndex(Math.min(this.index, last));
     for (const write of this.#outstanding) write.index = LogIndex(Math.min(write.index, last));

@@ -1,5 +1,4 @@
-// Elections: pre-vote, vote, and the leases that keep a live leader in place (thesis 3.4, 6.2,
-// 9.6).
+// Elections: pre-vote, vote, and the leases that protect a live leader (thesis 3.4, 6.2, 9.6).
 import { type MemberId, noMember, Term } from "../base/brand.ts";
 import { termMax } from "./config.ts";
 import type { Core } from "./core.ts";
@@ -23,7 +22,7 @@ export function tickElection(core: Core): void {
   campaignIfDue(core);
 }
 
-/** This member has its own evidence that the process of `peer` has exited. */
+/** Called when this member has its own evidence that the process of `peer` has exited. */
 export function onPeerExited(core: Core, peer: MemberId): void {
   if (!mayFailOverEarly(core, peer)) return;
   beginFailover(core);
@@ -31,9 +30,7 @@ export function onPeerExited(core: Core, peer: MemberId): void {
   campaignIfDue(core);
 }
 
-/**
- * A candidate that noticed the loss first gets its response now, and need not repeat its request.
- */
+/** A candidate that noticed the loss first gets its response now, and need not ask again. */
 function beginFailover(core: Core): void {
   scheduleByRank(core);
   const request = core.deferredPreVote;
@@ -43,8 +40,7 @@ function beginFailover(core: Core): void {
 
 function campaignIfDue(core: Core): void {
   if (core.electionElapsed < core.electionTicks) return;
-  // A member that may not campaign still forgets the leader; otherwise it would deny its vote to
-  // others.
+  // A member that may not campaign still forgets the leader, or it would deny others its vote.
   if (mayCampaign(core) && !waitsAsArbiter(core)) campaign(core);
   else core.setLeader(noMember);
 }
@@ -71,10 +67,12 @@ function beginPreVote(core: Core): void {
   const isFirstAttempt = core.failover === "waiting";
   startTimer(core);
   if (isFirstAttempt) core.failover = "campaigning";
+
   core.role = "preCandidate";
   core.setLeader(noMember);
   core.votes.clear();
   core.votes.set(core.id, true);
+
   requestVotes(core, { pre: true, transfer: false });
   decide(core);
 }
@@ -107,7 +105,7 @@ function requestVotes(core: Core, { pre, transfer }: { pre: boolean; transfer: b
   }
 }
 
-/** More is on disk: a candidate counts its own vote once that vote is durable. */
+/** Called after each sync, because a candidate counts its own vote only once it is durable. */
 export function countOwnVote(core: Core): void {
   if (core.role !== "candidate" || core.votes.has(core.id)) return;
   if (core.durability.term !== core.term || core.durability.vote !== core.id) return;
@@ -143,6 +141,7 @@ export function onVote(core: Core, message: VoteMessage): void {
   // A log that lost its end cannot determine whether the candidate's log is newer.
   const hasCompleteLog = core.repair === undefined;
   const granted = hasCompleteLog && mayVote && core.log.isUpToDate({ lastIndex, lastTerm });
+
   if (granted && !pre) {
     core.vote = from;
     core.resetElectionTimer();
@@ -151,6 +150,7 @@ export function onVote(core: Core, message: VoteMessage): void {
   } else if (pre) {
     advanceRank(core);
   }
+
   // A rejection carries our own term, so that a candidate that lags behind can catch up.
   const term = granted ? message.term : core.term;
   core.sendAfterPersist({ kind: "voteReply", from: core.id, to: from, term, pre, granted });
@@ -171,8 +171,11 @@ export function rejectStaleVote(core: Core, { from, pre }: VoteMessage): void {
 export function onVoteReply(core: Core, message: VoteReplyMessage): void {
   const expectedRole = message.pre ? "preCandidate" : "candidate";
   if (core.role !== expectedRole || core.votes.has(message.from)) return;
+
   // A granted pre-vote carries the term of the vote to come.
-  if (message.term !== (message.pre && message.granted ? core.term + 1 : core.term)) return;
+  const expectedTerm = message.pre && message.granted ? core.term + 1 : core.term;
+  if (message.term !== expectedTerm) return;
+
   core.votes.set(message.from, message.granted);
   decide(core);
 }

@@ -19,7 +19,7 @@ import type { VoteMessage } from "./message.ts";
 
 /** The ticks of two members are not aligned, so two ticks keep them at least one tick apart. */
 const ticksPerRank = 2;
-/** The longest random election timeout. */
+/** An arbiter waits this many more election timeouts: the length of the longest random one. */
 const arbiterDelayTimeouts = 2;
 
 /**
@@ -43,16 +43,16 @@ export function hasLeaderTimedOut({ config, leader, electionElapsed }: Core): bo
  */
 export function scheduleByRank(core: Core): void {
   const others = core.membership.voters.filter((id) => id !== core.leader && id !== core.id);
-  const placeOf = (id: MemberId): bigint => (core.isArbiter(id) ? id + 2n ** 64n : id);
-  const rank = others.filter((id) => placeOf(id) < placeOf(core.id)).length;
+  // IDs have 64 bits, so the offset sorts every arbiter after the other voters.
+  const sortKey = (id: MemberId): bigint => (core.isArbiter(id) ? id + 2n ** 64n : id);
+  const rank = others.filter((id) => sortKey(id) < sortKey(core.id)).length;
+
   core.electionTicks = core.electionElapsed + ticksPerRank * rank;
   core.failover = "waiting";
   core.hasRejectedPreVote = false;
 }
 
-/**
- * Whether this member is an arbiter that must still wait, although its election timeout has passed.
- */
+/** Whether this member is an arbiter that must wait beyond its election timeout. */
 export function waitsAsArbiter(core: Core): boolean {
   const { config, failover, hasRejectedPreVote, electionElapsed, electionTicks } = core;
   if (!config.isArbiter || (failover === "waiting" && hasRejectedPreVote)) return false;

@@ -6,13 +6,14 @@ import type { AppendMessage, HeartbeatMessage, SnapshotMessage } from "./message
 import { type Entry, EntryKind } from "./types.ts";
 
 /**
- * `leader` leads in our term.
+ * Accepts `leader` as the leader of the current term.
  * @returns false for a second leader of one term, which a correct cluster never has.
  */
 function followLeader(core: Core, leader: MemberId): boolean {
   if (core.role === "leader") return false;
   const followsAnother = core.leader !== noMember && core.leader !== leader;
   if (core.role === "follower" && followsAnother) return false;
+
   if (core.role !== "follower" || core.leader !== leader) core.becomeFollower(core.term, leader);
   core.resetElectionTimer();
   return true;
@@ -20,6 +21,7 @@ function followLeader(core: Core, leader: MemberId): boolean {
 
 export function onAppend(core: Core, message: AppendMessage): void {
   if (!wellFormed(message) || !followLeader(core, message.from)) return;
+
   const { log } = core;
   // Committed entries agree with every future leader, so compare only the rest.
   const known = Math.max(0, Math.min(log.commit - message.prevIndex, message.entries.length));
@@ -31,9 +33,11 @@ export function onAppend(core: Core, message: AppendMessage): void {
     reject(core, message);
     return;
   }
+
   merge(core, message.entries, known);
   const last = LogIndex(message.prevIndex + message.entries.length);
   const moved = log.commitTo(LogIndex(Math.min(message.commit, last)));
+
   // An empty append that only advances the commit index needs no reply if these entries were
   // acknowledged. If that acknowledgement is lost, the leader repeats the append after a heartbeat,
   // with the same commit index, and gets a reply.
@@ -44,6 +48,7 @@ export function onAppend(core: Core, message: AppendMessage): void {
 /** Entries are contiguous, and their terms neither fall nor exceed the message's term. */
 function wellFormed({ entries, prevIndex, prevTerm, term }: AppendMessage): boolean {
   if (prevTerm > term) return false;
+
   let before = prevTerm;
   for (let i = 0; i < entries.length; i++) {
     const entry = entries[i];
@@ -65,6 +70,7 @@ function merge(core: Core, entries: readonly Entry[], known: number): void {
   }
   const first = entries[same];
   if (first === undefined) return;
+
   const fresh = same === 0 ? entries : entries.slice(same);
   if (first.index <= log.last) {
     core.durability.truncate(LogIndex(first.index - 1));
@@ -78,12 +84,14 @@ function merge(core: Core, entries: readonly Entry[], known: number): void {
 function accept(core: Core, to: MemberId, index: LogIndex): void {
   core.acceptedIndex = LogIndex(Math.max(core.acceptedIndex, index));
   core.acceptedIndexMax = LogIndex(Math.max(core.acceptedIndexMax, index));
+
   const waiting = core.outbox.afterPersist;
   const last = waiting.at(-1);
   if (last?.kind === "appendReply" && !last.rejected && last.to === to && last.term === core.term) {
     if (last.index >= index) return;
     waiting.pop();
   }
+
   core.sendAfterPersist({
     kind: "appendReply",
     from: core.id,
@@ -116,10 +124,12 @@ function reject(core: Core, { from, prevIndex, prevTerm }: AppendMessage): void 
 
 export function onHeartbeat(core: Core, { from, commit, readId }: HeartbeatMessage): void {
   if (!followLeader(core, from)) return;
+
   detectRollback(core, commit);
   // A log that ends in an entry of this term is a prefix of the leader's.
   if (core.repair === undefined && core.log.lastTerm === core.term) core.log.commitTo(commit);
   else commitVerifiedPrefix(core, from, commit);
+
   // A member under repair may have forgotten a later term, so it confirms no leadership.
   const confirmed = core.repair === undefined ? readId : 0;
   core.send({
@@ -137,6 +147,7 @@ export function onHeartbeat(core: Core, { from, commit, readId }: HeartbeatMessa
  */
 export function onSnapshot(core: Core, { from, meta }: SnapshotMessage): void {
   if (!followLeader(core, from)) return;
+
   const { log } = core;
   if (meta.index > log.commit && log.matches(meta)) log.commitTo(meta.index);
   if (meta.index > log.commit) {
@@ -144,6 +155,7 @@ export function onSnapshot(core: Core, { from, meta }: SnapshotMessage): void {
     log.restore(meta);
     core.configurations.restore(meta);
   }
+
   accept(core, from, log.commit);
 }
 

@@ -21,10 +21,12 @@ export function becomeLeader(core: Core): void {
   core.setLeader(core.id);
   core.electionElapsed = 0;
   core.heartbeatElapsed = 0;
+
   const next = LogIndex(log.last + 1);
   const mark = core.config.termMark?.() ?? emptyBytes;
   const opening = core.config.openingEntry?.(core.term);
   const barrierIndex = opening === undefined ? next : LogIndex(next + 1);
+
   core.leadership = {
     peers: new Map(),
     acked: new Map([[core.id, core.durability.index]]),
@@ -46,6 +48,7 @@ export function becomeLeader(core: Core): void {
     timestampMs: Number.NEGATIVE_INFINITY,
   };
   addPeers(core, core.leadership, { next });
+
   // A majority does not commit entries of earlier terms; an entry of this term commits them too.
   append(core, EntryKind.barrier, mark);
   if (opening !== undefined) append(core, EntryKind.normal, opening);
@@ -65,6 +68,7 @@ function addPeers(core: Core, leadership: LeaderState, { next }: { next: LogInde
 export function dropPeers(core: Core, leadership: LeaderState): void {
   if (!leadership.mayHaveRemovedPeers || core.log.commit < leadership.membershipIndex) return;
   leadership.mayHaveRemovedPeers = false;
+
   const members = everyMember(core.membership);
   for (const id of leadership.peers.keys()) {
     if (members.includes(id)) continue;
@@ -87,28 +91,28 @@ export function proposeAsLeader(
   datas: readonly Uint8Array[],
 ): ProposeResult {
   if (leadership.transferee !== noMember) return "transferring";
-  // The batch that crosses the bound is accepted; one larger than the bound could never be proposed
-  // otherwise.
+  // The batch that crosses the limit is accepted, or one above the limit could never be proposed.
   if (leadership.uncommittedBytes >= core.config.uncommittedBytesMax) return "overloaded";
+
   const timeMs = core.config.wallClock?.nowMs();
   if (timeMs !== undefined && !isCoveredBy(leadership.timestampMs, timeMs)) {
     leadership.timestampMs = timeMs;
     const { data } = append(core, EntryKind.barrier, encodeTimestamp(timeMs));
     leadership.uncommittedBytes += data.length;
   }
+
   for (const data of datas) {
     leadership.uncommittedBytes += data.length;
     leadership.deferredBytes += data.length;
   }
   for (const data of datas) append(core, EntryKind.normal, data);
+
   if (leadership.deferredBytes > deferredBytesMax) releaseDeferred(core, leadership);
   leadership.appendsDue = true;
   return "accepted";
 }
 
-/**
- * Committed entries no longer count in `uncommittedBytes`, which frees capacity for new proposals.
- */
+/** Subtracts committed entries from `uncommittedBytes`, which makes space for new proposals. */
 export function releaseUncommitted(leadership: LeaderState, committed: readonly Entry[]): void {
   if (leadership.uncommittedBytes === 0) return;
   const bytes = leadership.uncommittedBytes - dataBytes(committed);
@@ -124,6 +128,7 @@ export function appendChange(core: Core, leadership: LeaderState, data: Uint8Arr
   const entry = append(core, EntryKind.membership, data);
   leadership.membershipIndex = entry.index;
   core.configurations.append(entry);
+
   addPeers(core, leadership, { next: entry.index });
   leadership.mayHaveRemovedPeers = true;
   leadership.appendsDue = true;
@@ -133,21 +138,25 @@ export function appendChange(core: Core, leadership: LeaderState, data: Uint8Arr
 export function tickLeader(core: Core, leadership: LeaderState): void {
   core.heartbeatElapsed++;
   core.electionElapsed++;
+
   // If all disks are slow, an election would gain nothing, and its votes might time out.
   if (core.diskLags) {
     resign(core, leadership);
     return;
   }
+
   if (core.electionElapsed >= core.config.electionTicksMin) {
     core.electionElapsed = 0;
     if (!checkQuorum(core, leadership)) return;
     // Give up a transfer that takes longer than an election timeout (thesis 3.10).
     leadership.transferee = noMember;
   }
+
   for (const peer of leadership.peers.values()) {
-    peer.stuckTicks =
-      peer.match < core.log.last && isRecent(core, peer.lastContactTick) ? peer.stuckTicks + 1 : 0;
+    const isStuck = peer.match < core.log.last && isRecent(core, peer.lastContactTick);
+    peer.stuckTicks = isStuck ? peer.stuckTicks + 1 : 0;
   }
+
   if (core.heartbeatElapsed >= core.config.heartbeatTicks) {
     core.heartbeatElapsed = 0;
     leadership.heartbeatDue = true;
@@ -159,14 +168,13 @@ export function tickLeader(core: Core, leadership: LeaderState): void {
   }
 }
 
-/** Commits do not count on a peer that has been silent or stuck for longer. */
+/** Commits do not count on a peer that has been silent or stuck for more heartbeats than this. */
 const lateHeartbeatsMax = 3;
 
-/**
- * Whether uncommitted entries wait for this voter, because those that make progress are no quorum.
- */
+/** Whether uncommitted entries wait for this voter, because the working ones are not a quorum. */
 function isNeeded(core: Core, { peers }: LeaderState, peer: Progress): boolean {
   if (core.log.commit === core.log.last || !isVoter(core.membership, peer.id)) return false;
+
   const ticksMax = lateHeartbeatsMax * core.config.heartbeatTicks;
   const working = [...peers.values()].filter(
     ({ lastContactTick, stuckTicks }) =>
@@ -175,7 +183,10 @@ function isNeeded(core: Core, { peers }: LeaderState, peer: Progress): boolean {
   return !areQuorum([core.id, ...working.map(({ id }) => id)], core.membership);
 }
 
-/** Within two election timeouts, after which a member also counts its own disk as stalled. */
+/**
+ * Whether `tick` is less than two election timeouts ago. After that time, a member also counts its
+ * own disk as stalled.
+ */
 const isRecent = (core: Core, tick: number): boolean =>
   core.now - tick < 2 * core.config.electionTicksMin;
 
@@ -194,10 +205,10 @@ export const acceptsEntries = (core: Core, peer: Progress): boolean =>
  */
 export function resign(core: Core, leadership: LeaderState, to?: MemberId): void {
   const voters = [...leadership.peers.values()].filter(({ id }) => isVoter(core.membership, id));
-  voters.sort(
-    (a, b) => b.match - a.match || Number(core.isArbiter(a.id)) - Number(core.isArbiter(b.id)),
-  );
+  const arbiterRank = ({ id }: Progress): number => (core.isArbiter(id) ? 1 : 0);
+  voters.sort((a, b) => b.match - a.match || arbiterRank(a) - arbiterRank(b));
   const best = voters.find(({ id }) => id === to) ?? voters[0];
+
   if (best !== undefined) sendTimeoutNow(core, leadership, best);
   core.becomeFollower(core.term, noMember);
 }
@@ -214,6 +225,7 @@ function checkQuorum(core: Core, { peers }: LeaderState): boolean {
     if (peer.state === "snapshot" && peer.active) peer.snapshotEnded({ ok: false });
     peer.active = false;
   }
+
   if (!core.config.checkQuorum || jointVote(activity, core.membership) === "won") return true;
   core.becomeFollower(core.term, noMember);
   return false;
@@ -223,6 +235,7 @@ function checkQuorum(core: Core, { peers }: LeaderState): boolean {
 export function flushLeader(core: Core, leadership: LeaderState): void {
   const opened = openReadRound(core, leadership);
   if (opened || leadership.heartbeatDue) broadcastHeartbeat(core, leadership);
+
   if (!leadership.appendsDue) return;
   leadership.appendsDue = false;
   for (const peer of leadership.peers.values()) {
@@ -245,17 +258,19 @@ function sendHeartbeat(core: Core, peer: Progress, match: LogIndex, readId: numb
 /** Sends entries as far as the peer's window allows; without any, sends a new commit index. */
 function replicate(core: Core, peer: Progress, due: Due): void {
   if (due === "nothing") return;
+
   const { log } = core;
   let sent = false;
   while (peer.next <= log.last && peer.mayAppend) {
     if (!sendAppend(core, peer, { to: LogIndex(log.last + 1) })) return;
     sent = true;
   }
+
   if (due === "entries") return;
   if (!sent && peer.state === "replicate" && peer.commitSent < log.commit) sendEmpty(core, peer);
 }
 
-/** An append without entries: carries `commit`, and checks whether earlier appends arrived. */
+/** Sends an append without entries, which carries `commit` and reveals lost appends. */
 function sendEmpty(core: Core, peer: Progress): void {
   sendAppend(core, peer, { to: peer.next });
 }
@@ -269,6 +284,7 @@ function sendAppend(core: Core, peer: Progress, { to }: { to: LogIndex }): boole
     sendSnapshot(core, peer);
     return false;
   }
+
   const { next } = peer;
   const bytesMax = config.maxAppendBytes;
   const entries = next < to ? log.entries({ from: next, to, bytesMax }) : noEntries;
@@ -287,7 +303,7 @@ function sendAppend(core: Core, peer: Progress, { to }: { to: LogIndex }): boole
   return true;
 }
 
-/** The log no longer has the entries that the peer needs: send a snapshot. */
+/** Sends a snapshot to a peer that needs entries which the log no longer has. */
 function sendSnapshot(core: Core, peer: Progress): void {
   const { log } = core;
   const index = log.applied;
@@ -296,6 +312,7 @@ function sendSnapshot(core: Core, peer: Progress): void {
   // A snapshot for a silent peer would only block its bulk connection.
   if (!peer.active || peer.backoff.isPaused) return;
   if (term === undefined || membership === undefined) return;
+
   const meta = { index, term, membership };
   core.send({ kind: "snapshot", from: core.id, to: peer.id, term: core.term, meta });
   peer.snapshotSent(index);
@@ -309,6 +326,7 @@ export function onAppendReply(
   const peer = leadership.peers.get(message.from);
   // No member can hold more than this log: the reply belongs to another leadership.
   if (peer === undefined || message.index > core.log.last) return;
+
   peer.markActive(core.now);
   if (message.rejected) onRejected(core, leadership, peer, message);
   else onAccepted(core, leadership, peer, message.index);
@@ -319,10 +337,12 @@ function onAccepted(core: Core, leadership: LeaderState, peer: Progress, index: 
   const isNew = peer.accepted(index, log.first);
   if (isNew) {
     leadership.acked.set(peer.id, index);
-    peer.lastAckOrder = ++leadership.matchCount;
+    leadership.matchCount++;
+    peer.lastAckOrder = leadership.matchCount;
     if (index > log.commit) advanceCommit(core, leadership);
     continueTransfer(core, leadership, peer);
   }
+
   if (peer.next <= log.last || peer.commitSent < log.commit) leadership.appendsDue = true;
 }
 
@@ -332,17 +352,19 @@ function onRejected(
   peer: Progress,
   { index, hintIndex, hintTerm }: AppendReplyMessage,
 ): void {
-  // See `requestEntries`.
+  // A rejection of index 0 asks the leader to resume; see `requestEntries`.
   if (index === 0) {
     peer.resume();
     leadership.appendsDue = true;
     return;
   }
+
   const at = { index: LogIndex(Math.min(hintIndex, index)), term: hintTerm };
   const hint = hintTerm > 0 ? core.log.lastAtOrBelow(at).index : at.index;
   const { match } = peer;
   if (!peer.rejected({ index, hint })) return;
-  // Only a heartbeat shows the peer what it has lost, and later ones no longer would.
+
+  // The peer detects its loss only from a heartbeat that is based on the old match index.
   if (peer.match < match) sendHeartbeat(core, peer, match, 0);
   leadership.acked.set(peer.id, peer.match);
   leadership.appendsDue = true;
@@ -355,15 +377,17 @@ export function onHeartbeatReply(
 ): void {
   const peer = leadership.peers.get(from);
   if (peer === undefined) return;
+
   const repeat = peer.onHeartbeatReply(core.now);
   confirmReads(core, leadership, { from, readId });
+
   // Appends may have been lost, and with them the replies that would trigger the next ones.
   if (!repeat || peer.match >= core.log.last || peer.state === "snapshot") return;
   if (peer.next > core.log.last || !peer.mayAppend) sendEmpty(core, peer);
   leadership.appendsDue = true;
 }
 
-/** This member's own disk holds more entries. */
+/** Called when more entries are durable on this member's own disk. */
 export function onOwnPersisted(core: Core, leadership: LeaderState): void {
   leadership.acked.set(core.id, core.durability.index);
   advanceCommit(core, leadership);
@@ -385,11 +409,13 @@ function secondVoterIndex(core: Core, { acked, membershipIndex }: LeaderState): 
   const { configurations, log, id } = core;
   const none = LogIndex(0);
   if (log.commit >= membershipIndex || configurations.latestIndex !== membershipIndex) return none;
+
   const before = configurations.at(log.commit);
   const { voters, outgoing } = configurations.latest;
   const wasSole = before?.voters.length === 1 && before.outgoing.length === 0;
   if (!wasSole || !before.voters.includes(id)) return none;
   if (outgoing.length > 0 || voters.length !== 2 || !voters.includes(id)) return none;
+
   return LogIndex(Math.min(acked.get(id) ?? none, membershipIndex));
 }
 

@@ -15,11 +15,12 @@ export class EntryLog {
   readonly #reader: LogReader;
   #tail: Entry[] = [];
   #firstTailIndex: number;
-  /** Accepted from a leader, not yet handed over. It replaces everything in the reader. */
+  /** A leader's snapshot that is not handed over yet. It replaces everything in the reader. */
   pendingSnapshot: SnapshotMeta | undefined;
   /** Last tail index in the present Ready; tailFirst - 1 for none. */
   #lastIndexInReady: number;
   #snapshotReady = false;
+
   last: LogIndex;
   commit: LogIndex;
   /** Last index given to the caller as committed. */
@@ -31,10 +32,12 @@ export class EntryLog {
     this.last = reader.lastIndex();
     this.#firstTailIndex = this.last + 1;
     this.#lastIndexInReady = this.#firstTailIndex - 1;
+
     // Applied entries and snapshots were committed, even if the commit index on disk is older. If
     // it lies beyond the log, whose end was lost, a leader will send it again.
     const known = Math.max(commit, applied, reader.firstIndex() - 1);
     this.commit = LogIndex(Math.min(known, reader.lastIndex()));
+
     assert(applied >= reader.firstIndex() - 1, "the state machine is older than the log");
     assert(applied <= reader.lastIndex(), "the state machine is ahead of the log");
     this.applying = applied;
@@ -93,9 +96,11 @@ export class EntryLog {
     const { from, to, bytesMax } = range;
     if (from >= to) return [];
     if (from >= this.#firstTailIndex) return this.#tailEntries(range);
+
     const stableTo = LogIndex(Math.min(to, this.#firstTailIndex));
     const stable = this.#reader.entries({ from, to: stableTo, bytesMax });
     if (stable.length < stableTo - from || to === stableTo) return stable;
+
     const bytesLeft = bytesMax - dataBytes(stable);
     if (bytesLeft <= 0) return stable;
     const rest = this.#tailEntries({ from: stableTo, to, bytesMax: bytesLeft });
@@ -128,13 +133,12 @@ export class EntryLog {
     this.last = entry.index;
   }
 
-  /**
-   * Puts `entries` (contiguous, not empty) in place of everything from the first one's index on.
-   */
+  /** Replaces the log from the first of `entries` on. They must be contiguous and not empty. */
   replaceFrom(entries: readonly Entry[]): void {
     const first = entries[0]?.index ?? assertNever();
     assert(first > this.commit, "a committed entry never changes");
     assert(first <= this.last + 1, "the log has no gaps");
+
     const keep = first - this.#firstTailIndex;
     if (keep >= 0) {
       this.#tail.length = keep;
@@ -143,6 +147,7 @@ export class EntryLog {
       this.#tail = entries.slice();
       this.#firstTailIndex = first;
     }
+
     this.last = LogIndex(first + entries.length - 1);
     this.#lastIndexInReady = Math.min(this.#lastIndexInReady, first - 1);
   }
@@ -178,12 +183,11 @@ export class EntryLog {
     };
   }
 
-  /**
-   * The reader holds the Ready's entries now: drop them here, unless they were replaced meanwhile.
-   */
+  /** Drops the Ready's entries, which the reader now holds, unless they were replaced meanwhile. */
   handedOver(): void {
     if (this.#snapshotReady) this.pendingSnapshot = undefined;
     this.#snapshotReady = false;
+
     const count = this.#lastIndexInReady - this.#firstTailIndex + 1;
     if (count <= 0) return;
     if (count === this.#tail.length) this.#tail = [];

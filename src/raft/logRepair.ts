@@ -61,6 +61,7 @@ export function commitVerifiedPrefix(core: Core, from: MemberId, commit: LogInde
   const { log } = core;
   log.commitTo(LogIndex(Math.min(commit, core.acceptedIndex)));
   if (commit <= log.commit || commit <= core.acceptedIndex) return;
+
   core.sendAfterPersist({
     kind: "appendReply",
     from: core.id,

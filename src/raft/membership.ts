@@ -9,7 +9,7 @@ export type MembershipChange =
   /** A learner becomes a voter. */
   | { readonly kind: "promote"; readonly id: MemberId }
   | { readonly kind: "remove"; readonly id: MemberId }
-  /** Changes neither voters nor learners, only the data that accompanies the change, such as the member's URLs. */
+  /** Changes only the data that accompanies the change, such as the member's URLs. */
   | { readonly kind: "update"; readonly id: MemberId }
   /** The initial members of the cluster, for members that join with an empty log. */
   | {
@@ -44,6 +44,7 @@ function apply(before: Membership, change: MembershipChange): Membership | strin
   const joint = before.outgoing.length > 0;
   if (change.kind === "leave") return joint ? { ...before, outgoing: [] } : "not in a joint change";
   if (joint) return "a joint change is in progress";
+
   switch (change.kind) {
     case "addVoter":
       return added(before, change.id, "voter");
@@ -138,9 +139,16 @@ export function isVoter({ voters, outgoing }: Membership, id: MemberId): boolean
  * The simple changes carry their one id as the only voter.
  */
 const version = 1;
+/** An entry stores the position in this list, so the order must not change. */
 const ops = [
-  ...(["addVoter", "addLearner", "promote", "remove", "joint", "leave"] as const),
-  ...(["update", "initial"] as const),
+  "addVoter",
+  "addLearner",
+  "promote",
+  "remove",
+  "joint",
+  "leave",
+  "update",
+  "initial",
 ] as const;
 
 /** @param context the caller's own bytes (names, addresses); `decodeChange` returns them. */
@@ -148,6 +156,7 @@ export function encodeChange(change: MembershipChange, context: Uint8Array): Uin
   const { voters, learners } = idsOf(change);
   const bytes = new Uint8Array(4 + 8 * (voters.length + learners.length) + context.length);
   const view = new DataView(bytes.buffer);
+
   bytes[0] = version;
   bytes[1] = ops.indexOf(change.kind);
   let offset = 2;
@@ -158,6 +167,7 @@ export function encodeChange(change: MembershipChange, context: Uint8Array): Uin
       offset += 8;
     }
   }
+
   bytes.set(context, offset);
   return bytes;
 }
@@ -175,6 +185,7 @@ export function decodeChange(
   const voters = decodeIds(bytes, 2);
   const learners = voters && decodeIds(bytes, voters.end);
   if (kind === undefined || voters === undefined || learners === undefined) return undefined;
+
   const change = changeOf(kind, voters.ids, learners.ids);
   return change && { change, context: bytes.subarray(learners.end) };
 }
@@ -185,6 +196,7 @@ function decodeIds(
 ): { ids: MemberId[]; end: number } | undefined {
   const count = bytes[offset];
   if (count === undefined || bytes.length < offset + 1 + 8 * count) return undefined;
+
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const ids: MemberId[] = [];
   for (let i = 0; i < count; i++) ids.push(MemberId(view.getBigUint64(offset + 1 + 8 * i)));

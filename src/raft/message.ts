@@ -9,10 +9,7 @@ interface Envelope {
   readonly term: Term;
 }
 
-/**
- * Leader to peer: entries that follow (prevIndex, prevTerm); without entries it only carries
- * `commit`.
- */
+/** Leader to peer: the entries after (prevIndex, prevTerm). An empty one only carries `commit`. */
 export interface AppendMessage extends Envelope {
   readonly kind: "append";
   readonly prevIndex: LogIndex;
@@ -25,9 +22,9 @@ export interface AppendMessage extends Envelope {
 export interface AppendReplyMessage extends Envelope {
   readonly kind: "appendReply";
   readonly rejected: boolean;
-  /** Accepted: last index now known to match. Rejected: the `prevIndex` that did not. */
+  /** The last index now known to match, or in a rejection the `prevIndex` that did not. */
   readonly index: LogIndex;
-  /** Rejected only: where the follower's log may still agree (thesis 5.3, conflict hint). */
+  /** In a rejection, where the follower's log may still agree (thesis 5.3, conflict hint). */
   readonly hintIndex: LogIndex;
   readonly hintTerm: Term;
 }
@@ -69,7 +66,7 @@ export interface ForwardMessage extends Envelope {
 /** Follower to leader: asks which index to apply before a linearizable read. */
 export interface ReadIndexMessage extends Envelope {
   readonly kind: "readIndex";
-  /** Chosen by the follower; new for each attempt. */
+  /** The follower chooses a new ID for each attempt. */
   readonly requestId: number;
 }
 

@@ -70,12 +70,12 @@ export class RaftNode {
     return this.#core.role;
   }
 
-  /** 0n while unknown. */
+  /** The leader's ID, or 0n while it is unknown. */
   get leader(): MemberId {
     return this.#core.leader;
   }
 
-  /** This member leads and has uncommitted entries. */
+  /** Whether this member leads and has uncommitted entries. */
   get isCommitting(): boolean {
     const { role, log } = this.#core;
     return role === "leader" && log.last > log.commit;
@@ -122,7 +122,7 @@ export class RaftNode {
     return configurations.after(log.applied);
   }
 
-  /** This member leads, and everything that could block another change is committed and applied. */
+  /** Whether this member leads, and has applied everything that could block another change. */
   get mayChangeMembership(): boolean {
     const { leadership, log } = this.#core;
     return leadership !== undefined && log.applied >= leadership.membershipIndex;
@@ -133,7 +133,7 @@ export class RaftNode {
     return this.#core.leadership?.transferee ?? noMember;
   }
 
-  /** Includes the entries that the next Ready hands to the disk. */
+  /** The log, including the entries that the next Ready hands to the disk. */
   get log(): LogView {
     return this.#core.log;
   }
@@ -173,6 +173,7 @@ export class RaftNode {
     core.now++;
     core.durability.observeCommit(core.log.commit, core.now);
     this.#shouldSaveCommitIndex = true;
+
     if (core.leadership) {
       tickLeader(core, core.leadership);
       return;
@@ -223,10 +224,12 @@ export class RaftNode {
       if (!core.rounds.gather({ from: core.id, requestId })) lost.push(requestId);
       return;
     }
+
     if (core.leader === noMember) {
       lost.push(requestId);
       return;
     }
+
     const dropped = core.forwarded.add(requestId);
     if (dropped !== undefined) lost.push(dropped);
     // A member that repairs its log may have forgotten a later term.
@@ -240,9 +243,7 @@ export class RaftNode {
     return leadership !== undefined && beginTransfer(this.#core, leadership, to);
   }
 
-  /**
-   * Steps down and asks `to`, by default the voter with the longest log, to campaign immediately.
-   */
+  /** Steps down and asks `to`, by default the voter with the longest log, to campaign at once. */
   resign(to?: MemberId): void {
     const core = this.#core;
     if (core.leadership) resign(core, core.leadership, to);
@@ -258,6 +259,8 @@ export class RaftNode {
   setDeferring(isDeferring: boolean): void {
     const { leadership } = this.#core;
     if (leadership === undefined) return;
+
+    // `releaseDeferred` does nothing unless the leader is deferring.
     leadership.isDeferring = true;
     releaseDeferred(this.#core, leadership);
     leadership.isDeferring = isDeferring;
@@ -320,28 +323,26 @@ export class RaftNode {
     else if (sentBytes !== undefined) progress?.backoff.onAttempt(sentBytes + snapshotCostBytes);
   }
 
-  /**
-   * Informs the leader that this follower takes entries again, after a time in which it did not.
-   */
+  /** Informs the leader that this follower accepts entries again. */
   requestEntries(): void {
     const core = this.#core;
     if (core.role === "follower" && core.leader !== noMember) requestEntries(core, core.leader);
   }
 
   /**
-   * The disk lost entries that this member had acknowledged: it does not vote and has no state to
-   * serve.
+   * Whether the disk lost entries that this member had acknowledged. It then does not vote, and has
+   * no state to serve.
    */
   get isRepairing(): boolean {
     return this.#core.repair !== undefined;
   }
 
-  /** Accepted a snapshot that the next Ready hands to the log. */
+  /** Whether this member has accepted a snapshot that the next Ready hands to the log. */
   get isRestoring(): boolean {
     return this.#core.log.pendingSnapshot !== undefined;
   }
 
-  /** This member leads and replicates to `id`. */
+  /** Whether this member leads and replicates to `id`. */
   hasPeer(id: MemberId): boolean {
     return this.#core.leadership?.peers.has(id) ?? false;
   }
@@ -354,6 +355,7 @@ export class RaftNode {
     if (log.commit > log.applying && this.#applicableLast() > log.applying) return true;
     if (this.#hardStateDue() || core.isRepairFloorUnsaved) return true;
     if (core.repair !== undefined && isRepaired(core)) return true;
+
     if (leadership === undefined) return false;
     if (leadership.appendsDue || leadership.heartbeatDue) return true;
     return rounds.hasGathered && log.commit >= leadership.barrierIndex;
@@ -363,8 +365,10 @@ export class RaftNode {
   ready(): Ready {
     assert(!this.#awaitsAdvance, "advance comes before the next ready");
     this.#awaitsAdvance = true;
+
     const core = this.#core;
     if (core.leadership) this.#lead(core.leadership);
+
     const { entries, snapshot } = core.log.handOver();
     const repair = takeUnsavedFloor(core);
     const repaired = repair === undefined && endRepair(core);
@@ -373,6 +377,7 @@ export class RaftNode {
     const mustSync = mustVote || movesFloor || entries.length > 0 || snapshot !== undefined;
     const hardState = this.#takeHardState(mustSync);
     const persist = this.#beginWrite(mustSync);
+
     const committed = this.#takeCommitted();
     const { messages, afterPersist, readStates, readsLost } = core.outbox;
     if (!core.outbox.empty) core.outbox = new RaftOutbox();
@@ -421,12 +426,12 @@ export class RaftNode {
     return { id, role, term, vote, leader, commit, applied, lastIndex };
   }
 
-  /** 0 unless this member leads. */
+  /** The number of peers, or 0 unless this member leads. */
   get peerCount(): number {
     return this.#core.leadership?.peers.size ?? 0;
   }
 
-  /** Empty unless this member leads. */
+  /** Returns the status of each peer, or an empty list unless this member leads. */
   peers(): readonly PeerStatus[] {
     const peers = this.#core.leadership?.peers.values() ?? [];
     const { now } = this.#core;
@@ -435,10 +440,7 @@ export class RaftNode {
     });
   }
 
-  /**
-   * The leader's work at the end of a turn. A leader that resigns sends the last commit index
-   * first.
-   */
+  /** Does the leader's work at the end of a turn. It sends its commit index before it resigns. */
   #lead(leadership: LeaderState): void {
     const core = this.#core;
     leaveJoint(core, leadership);
@@ -462,9 +464,11 @@ export class RaftNode {
   /** A new commit index alone causes no write until a tick finds it unsaved. */
   #takeHardState(mustSync: boolean): HardState | undefined {
     if (!mustSync && !this.#hardStateDue()) return undefined;
+
     const now = this.#hardState();
     const { term, vote, commit } = this.#saved;
     if (now.term === term && now.vote === vote && now.commit <= commit) return undefined;
+
     this.#shouldSaveCommitIndex = false;
     this.#saved = now;
     return now;
@@ -494,6 +498,7 @@ export class RaftNode {
     const { log, durability } = core;
     this.#isApplyPaused = core.config.mayApply?.() === false;
     if (this.#isApplyPaused) return log.applying;
+
     if (log.commit <= durability.index) return log.commit;
     const appliesEarly =
       durability.isSlow(core.now) &&
@@ -506,6 +511,7 @@ export class RaftNode {
   #takeCommitted(): readonly Entry[] {
     const core = this.#core;
     if (core.log.commit <= core.log.applying) return noEntries;
+
     const bytesMax = core.config.committedBytesMax ?? committedBytesMaxDefault;
     const committed = core.log.takeCommitted({ last: this.#applicableLast(), bytesMax });
     if (core.leadership) releaseUncommitted(core.leadership, committed);

@@ -31,11 +31,13 @@ export class Progress {
   readonly #window: Window;
   /** Counts probes with entries, and failed snapshots. */
   readonly backoff = new Backoff();
+
   state: ProgressState = "probe";
   /** Last index known to be durable at the peer and equal to ours. */
   match = LogIndex(0);
   /** First index of the next append. */
   next: LogIndex;
+
   #probeSent = false;
   /** Data bytes of the largest append since probing began. */
   #probeBytes = 0;
@@ -43,7 +45,8 @@ export class Progress {
   #snapshotIndex = LogIndex(0);
   /** Highest commit index that was sent to this peer. */
   commitSent = LogIndex(0);
-  /** Heard from since the last check of the quorum. */
+
+  /** Whether the peer was heard from since the last check of the quorum. */
   active = false;
   /** Tick at which the peer was last heard from. */
   lastContactTick = Number.NEGATIVE_INFINITY;
@@ -72,7 +75,7 @@ export class Progress {
     return this.state === "replicate" && !this.#window.full;
   }
 
-  /** An append with `count` entries was sent. */
+  /** Records that an append with `count` entries was sent. */
   sent({ count, bytes, commit }: { count: number; bytes: number; commit: LogIndex }): void {
     this.noteCommitSent(commit);
     if (this.state === "probe") {
@@ -80,6 +83,7 @@ export class Progress {
       this.#probeBytes = Math.max(this.#probeBytes, bytes);
       if (count > 0) this.backoff.onAttempt(bytes);
     }
+
     if (this.state !== "replicate" || count === 0) return;
     this.next = LogIndex(this.next + count);
     this.#window.add({ last: this.next - 1, bytes });
@@ -90,7 +94,7 @@ export class Progress {
   }
 
   /**
-   * The peer holds everything up to `index`.
+   * Records that the peer holds everything up to `index`.
    * @returns whether that is new.
    */
   accepted(index: LogIndex, firstIndex: LogIndex): boolean {
@@ -101,26 +105,34 @@ export class Progress {
       this.backoff.reset();
     }
     if (index >= this.next) this.next = LogIndex(index + 1);
-    if (this.state === "replicate") this.#window.freeTo(index);
-    // A peer that confirms only what it had before would drop a whole window of entries too.
-    else if (this.state === "probe" && this.backoff.hasAttempts) this.#probeSent = false;
-    else if (this.state === "probe" || this.match + 1 >= firstIndex) this.#becomeReplicate();
+
+    if (this.state === "replicate") {
+      this.#window.freeTo(index);
+    } else if (this.state === "probe" && this.backoff.hasAttempts) {
+      // A peer that confirms only what it had before would drop a whole window of entries too.
+      this.#probeSent = false;
+    } else if (this.state === "probe" || this.match + 1 >= firstIndex) {
+      this.#becomeReplicate();
+    }
     return isNew;
   }
 
   /**
-   * The peer lacks `index`; the logs may agree at `hint`.
+   * Records that the peer lacks `index`, and that the logs may agree at `hint`.
    * @returns false if the reply is outdated.
    */
   rejected({ index, hint }: { index: LogIndex; hint: LogIndex }): boolean {
     if (this.state === "snapshot") return false;
     if (this.state === "probe" && index !== this.next - 1) return false;
     if (index < this.match) return false;
+
     // A peer that lacks what it acknowledged lost a part of its disk: start at its hint.
     const hasLost = index === this.match && hint < this.match;
     if (hasLost) this.match = LogIndex(0);
+
     const isKnown = this.state === "replicate" && !hasLost;
     const next = isKnown ? this.match + 1 : Math.min(index, hint + 1);
+
     // The search for the index at which the logs agree has advanced.
     if (this.state === "probe" && Math.max(next, this.match + 1) < this.next) this.backoff.reset();
     this.#becomeProbe(LogIndex(Math.max(next, this.match + 1)));

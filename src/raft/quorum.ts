@@ -1,4 +1,4 @@
-// Pure arithmetic over voters; knows neither messages nor time.
+// Pure arithmetic over sets of voters, without messages or time.
 import { LogIndex, type MemberId } from "../base/brand.ts";
 import type { Membership } from "./types.ts";
 
@@ -29,7 +29,7 @@ export function jointIndex(
   return LogIndex(jointNumber(acked, membership));
 }
 
-/** The same rule for any counter that members acknowledge, such as read rounds. */
+/** Like `jointIndex`, for any counter that members acknowledge, such as read rounds. */
 export function jointNumber(
   acked: ReadonlyMap<MemberId, number>,
   { voters, outgoing }: Pick<Membership, "voters" | "outgoing">,
@@ -57,6 +57,7 @@ export function voteResult(
     if (vote === true) granted++;
     if (vote === false) rejected++;
   }
+
   const majority = majorityOf(voters.length);
   if (voters.length === 0 || granted >= majority) return "won";
   return voters.length - rejected < majority ? "lost" : "pending";
@@ -90,6 +91,7 @@ export function areMajority(ids: readonly MemberId[], voters: readonly MemberId[
 function majorityNumber(acked: ReadonlyMap<MemberId, number>, voters: readonly MemberId[]): number {
   if (voters.length === 0) return Number.MAX_SAFE_INTEGER;
   const majority = majorityOf(voters.length);
+
   // Quadratic, but the list is short, and sorting would allocate for every acknowledgement.
   let highest = 0;
   for (const id of voters) {

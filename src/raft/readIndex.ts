@@ -10,18 +10,20 @@ import type { ReadRequest } from "./reads.ts";
  * none is needed. Reads wait until the barrier is committed: before that, a new leader does not
  * know what its predecessors committed.
  *
- * @returns whether heartbeats must leave to carry the round.
+ * @returns whether heartbeats must be sent to carry the round.
  */
 export function openReadRound(core: Core, leadership: LeaderState): boolean {
   const { rounds, log } = core;
-  const lease = core.config.readMode === "lease";
   if (log.commit < leadership.barrierIndex) return false;
-  const due = rounds.hasGathered;
-  if (!due && !(lease && leadership.heartbeatDue)) return false;
-  if (due && leaseHolds(core, leadership)) {
+  const hasReads = rounds.hasGathered;
+  const renewsLease = core.config.readMode === "lease" && leadership.heartbeatDue;
+  if (!hasReads && !renewsLease) return false;
+
+  if (hasReads && leaseHolds(core, leadership)) {
     respond(core, rounds.takeGathered(), log.commit);
     if (!leadership.heartbeatDue) return false;
   }
+
   rounds.open({ index: log.commit, tick: timeOf(core) });
   settle(core, leadership);
   return rounds.waiting;
@@ -62,6 +64,7 @@ export function confirmReads(
 ): void {
   const before = leadership.ackedReadRounds.get(from) ?? 0;
   if (readId <= before || readId > core.rounds.lastId) return;
+
   leadership.ackedReadRounds.set(from, readId);
   if (core.rounds.waiting) settle(core, leadership);
 }

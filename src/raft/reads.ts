@@ -72,10 +72,7 @@ export class ReadRounds {
     return this.#rounds.splice(0, done);
   }
 
-  /**
-   * Leadership is lost.
-   * @returns all waiting requests.
-   */
+  /** Removes and returns all waiting requests, when the leadership is lost. */
   abandon(): readonly ReadRequest[] {
     const requests = [...this.#rounds.flatMap((round) => round.requests), ...this.#queuedRequests];
     this.#rounds = [];

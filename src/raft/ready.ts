@@ -11,7 +11,7 @@ export interface ReadState {
 
 /**
  * Identifies one write. Only `write` is unique, since a log may be truncated and grow back to the
- * same last index and term; those two are for logs.
+ * same last index and term. Those two are only for diagnostics.
  */
 export interface PersistMark {
   readonly term: Term;
@@ -33,8 +33,9 @@ export interface PersistMark {
  */
 export interface Ready {
   readonly messages: readonly Message[];
+
   readonly snapshot: SnapshotMeta | undefined;
-  /** Present only when it changed. */
+  /** The hard state, only if it has changed. */
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];
   /** The log was found to have lost acknowledged entries: this write stores the repair floor. */
@@ -43,9 +44,10 @@ export interface Ready {
   readonly repaired: boolean;
   /** False when only `commit` moved: then the write needs no sync. */
   readonly mustSync: boolean;
-  /** To be passed to `persisted`. */
+  /** The argument for `RaftNode.persisted`. */
   readonly persist: PersistMark;
   readonly messagesAfterPersist: readonly Message[];
+
   readonly committed: readonly Entry[];
   /** The entries after this index will soon be read to be applied, so the log should cache them. */
   readonly cacheAfter: LogIndex;
@@ -60,7 +62,7 @@ export type ProposeResult = "accepted" | "forwarded" | "noLeader" | "overloaded"
 /** Result of a change of membership; "busy" while another is unfinished or the leader is new. */
 export type MembershipResult = "accepted" | "notLeader" | "transferring" | "busy" | "invalid";
 
-/** For status calls, logs and tests. */
+/** A node's state, for status calls, logs and tests. */
 export interface RaftStatus {
   readonly id: MemberId;
   readonly role: RaftRole;

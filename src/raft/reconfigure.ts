@@ -18,6 +18,7 @@ export function proposeChange(
   if (leadership.transferee !== noMember) return "transferring";
   if (!mayChange(core, leadership)) return "busy";
   if (typeof applyChange(core.membership, change) === "string") return "invalid";
+
   appendChange(core, leadership, encodeChange(change, context));
   return "accepted";
 }
@@ -31,10 +32,7 @@ function mayChange({ log }: Core, { membershipIndex }: LeaderState): boolean {
   return log.commit >= membershipIndex;
 }
 
-/**
- * Ends a joint configuration once it is committed, also one that an earlier leader began (thesis
- * 4.3).
- */
+/** Ends a committed joint configuration, even one that an earlier leader began (thesis 4.3). */
 export function leaveJoint(core: Core, leadership: LeaderState): void {
   if (core.membership.outgoing.length === 0 || !mayChange(core, leadership)) return;
   appendChange(core, leadership, encodeChange({ kind: "leave" }, emptyBytes));

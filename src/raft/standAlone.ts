@@ -14,6 +14,7 @@ export function changesToStandAlone(
   self: MemberId,
 ): readonly MembershipChange[] | string {
   if (!everyMember(membership).includes(self)) return "this member is not in the cluster";
+
   const changes: MembershipChange[] = [];
   let now = membership;
   const make = (change: MembershipChange): void => {
@@ -22,6 +23,7 @@ export function changesToStandAlone(
     now = after;
     changes.push(change);
   };
+
   if (now.outgoing.length > 0) make({ kind: "leave" });
   if (now.learners.includes(self)) make({ kind: "promote", id: self });
   for (const id of everyMember(now)) {

@@ -105,9 +105,7 @@ const backsLeaseReads = (core: Core): boolean =>
 
 const isMember = (core: Core, id: MemberId): boolean => everyMember(core.membership).includes(id);
 
-/**
- * Handles a term below ours: candidates and leaders learn the present term, replies are ignored.
- */
+/** Handles a term below ours: candidates and leaders learn our term, and replies are ignored. */
 function onStaleTerm(core: Core, message: Message): void {
   switch (message.kind) {
     case "vote":

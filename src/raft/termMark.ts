@@ -11,8 +11,8 @@ import { type Entry, EntryKind } from "./types.ts";
 const markBytes = 6;
 export const noMark = 0;
 /**
- * Of the term in which a restored log begins, which had no leader. The low 24 bits of a drawn mark
- * are never zero.
+ * The mark of the term in which a restored log begins, which had no leader. It equals no drawn
+ * mark, whose low 24 bits are never zero.
  */
 export const restoredMark = 2 ** 24;
 

@@ -9,6 +9,7 @@ export function beginTransfer(core: Core, leadership: LeaderState, to: MemberId)
   if (peer === undefined || core.isArbiter(to) || !core.membership.voters.includes(to)) {
     return false;
   }
+
   leadership.transferee = to;
   // Restart the timer: the transfer has a whole election timeout.
   core.electionElapsed = 0;

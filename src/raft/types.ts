@@ -26,7 +26,7 @@ export interface Entry {
 /** State that must survive a crash, besides the entries. */
 export interface HardState {
   readonly term: Term;
-  /** 0n: no vote in this term. */
+  /** The candidate that this member voted for in this term, or 0n. */
   readonly vote: MemberId;
   readonly commit: LogIndex;
 }
@@ -73,7 +73,7 @@ export type RaftRole = "follower" | "preCandidate" | "candidate" | "leader";
 export interface InitialState {
   readonly hardState: HardState;
   readonly membership: Membership;
-  /** Present while entries are missing that this member acknowledged. */
+  /** The floor is present while the log lacks entries that this member acknowledged. */
   readonly repair?: RepairFloor | undefined;
 }
 
