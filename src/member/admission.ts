@@ -1,6 +1,5 @@
-// Decides whether the member accepts a proposal or a linearizable read. It rejects them at once
-// when it has stopped, has lost its quorum, is isolated by its history, or has a full or stalled
-// disk.
+// Decides whether the member accepts a proposal or a linearizable read. It rejects them at once if
+// it has stopped, has no quorum, is isolated by its history, or has a full or stalled disk.
 
 import { noMember } from "../base/brand.ts";
 import { type EtcdError, errNoLeader, errNoSpace, errStopped, errTimeout } from "../base/errors.ts";
@@ -35,14 +34,15 @@ export class Admission {
   readonly stalls: Stalls;
   readonly leaderLoss: LeaderLoss;
   readonly quorumLoss: QuorumLoss;
+
   readonly #context: MemberContext;
   readonly #parts: AdmissionParts;
   #isStopped = false;
   /** Tick since which the leader's entries are dropped; undefined while they are accepted. */
   #droppingSinceTick: number | undefined;
   /**
-   * At the last heartbeat. A member that needs a snapshot drops no entries, but the leader pauses
-   * too.
+   * Whether there was an obstacle at the last heartbeat. A member that needs a snapshot drops no
+   * entries, but the leader pauses for it too.
    */
   #hadObstacle = false;
 
@@ -50,6 +50,7 @@ export class Admission {
     const { settings, ports, raft } = context;
     this.#context = context;
     this.#parts = parts;
+
     this.stalls = this.#newStalls();
     this.diskSpace = new DiskSpace({
       raftLog: ports.raftLog,
@@ -63,6 +64,7 @@ export class Admission {
       log: ports.log,
       onBegin: () => parts.reads.rejectUnconfirmed(errNoLeader),
     });
+
     parts.divergence.onIsolated(() => {
       parts.writes.rejectAll(errTimeout);
       parts.reads.rejectAll(errNoLeader);
@@ -73,10 +75,7 @@ export class Admission {
     return this.#isStopped;
   }
 
-  /**
-   * Whether the state may lack acknowledged writes, or belongs to another history than the
-   * cluster's.
-   */
+  /** Whether the state may lack acknowledged writes, or is not of the cluster's history. */
   get isStateUnreliable(): boolean {
     return this.#context.raft.isRepairing || this.#parts.divergence.isIsolated;
   }
@@ -105,7 +104,7 @@ export class Admission {
     else this.accept(kind, body, completion);
   };
 
-  /** The same for a command that has passed `rejectsWrite`. */
+  /** Like `propose`, for a command that has already passed `rejectsWrite`. */
   accept(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
     this.#parts.writes.add(kind, body, completion);
     this.#context.turns.raftOnly.requestTurn();
@@ -125,8 +124,8 @@ export class Admission {
   }
 
   /**
-   * Selects the batches of a follower that are accepted. It repeats those that are dropped.
-   * @param waitingBytes of accepted batches that are not in the log yet.
+   * Returns those of a follower's batches that are accepted. The follower repeats the others.
+   * @param waitingBytes the size of the accepted batches that are not in the log yet.
    */
   acceptedBatches(datas: readonly Uint8Array[], waitingBytes: number): readonly Uint8Array[] {
     // With a stalled disk, they would only accumulate in memory.
@@ -135,12 +134,14 @@ export class Admission {
     return this.stalls.isStoreSlow ? this.#parts.backlog.fitting(datas, waitingBytes) : datas;
   }
 
-  /** The same for the leader's entries. A follower that cannot apply them thus slows the leader. */
+  /** Whether to accept the leader's entries. By dropping them, a follower slows the leader. */
   acceptsEntries(entries: readonly Entry[]): boolean {
     if (this.#entryObstacle === undefined) return true;
+
     const datas = entries.map(({ data }) => data);
     const mustWait = this.#context.state.isBacklogFull && datas.length > 0;
     if (!this.stalls.rejectsRequests && !mustWait && this.diskSpace.accepts(datas)) return true;
+
     this.#droppingSinceTick ??= this.#context.turns.tickCount;
     return false;
   }
@@ -151,6 +152,7 @@ export class Admission {
     const reason = this.#entryObstacle;
     const ticks = turns.tickCount - (this.#droppingSinceTick ?? turns.tickCount);
     const isLasting = ticks >= 2 * settings.timing.electionTicks;
+
     if (reason === undefined) {
       if (this.#hadObstacle || this.#droppingSinceTick !== undefined) raft.requestEntries();
       if (isLasting) rateLimitedLog.forget("dropped entries");
@@ -170,6 +172,7 @@ export class Admission {
     const isWaiting = this.stalls.tick();
     const { rejectsRequests } = this.stalls;
     if (rejectsRequests) this.#parts.store.downloads.failWaiting(errNoLeader);
+
     const hasLeader = this.#context.raft.leader !== noMember && !rejectsRequests;
     this.leaderLoss.tick(hasLeader);
     this.quorumLoss.update(this.leaderLoss.isOver);

@@ -23,6 +23,7 @@ export class AppliedState {
   /** Whether committed entries wait for the store. Only `mayApply` and `replace` assign it. */
   isPaused = false;
   readonly txnObservers = new Set<TxnObserver>();
+
   readonly #backend: StoreBackend;
   readonly #options: Options;
   readonly #listeners: ((current: Applier) => void)[] = [];
@@ -43,10 +44,7 @@ export class AppliedState {
     return store.backlogBytes > this.#options.limits.storeBacklogBytes;
   }
 
-  /**
-   * The bytes until the backlog is high, which it is from half of its limit on. Copies count in
-   * full.
-   */
+  /** The bytes left until the backlog is high, at half of its limit. Copies count in full. */
   get lowBacklogBytes(): number {
     const { store, unflushedBytes } = this.current;
     if (store.hasWaitingCopies) return 0;
@@ -82,6 +80,7 @@ export class AppliedState {
     this.current.store.replaced();
     this.isPaused = false;
     this.current = Applier.open(this.#backend.engine, { ...this.#options, ...arrived.parts });
+
     for (const listener of this.#listeners) listener(this.current);
     for (const observer of this.txnObservers) observer.onReplaced(revision);
   }

@@ -1,5 +1,4 @@
-// Automatic maintenance: history compaction, quota enforcement, and checks of the data and the
-// clocks.
+// Automatic maintenance: history compaction, quota enforcement, and checks of data and clocks.
 
 import { MemberId, noMember } from "../base/brand.ts";
 import type { EtcdError } from "../base/errors.ts";
@@ -41,15 +40,17 @@ export class AutoMaintenance {
   readonly #context: MemberContext;
   readonly #commandWriter = new AuthenticatedCommandWriter(internalCaller);
   readonly #parts: AutoMaintenanceParts;
-  /** Both are replaced when their setting changes. */
+
+  /** Each compactor is replaced when its setting changes. */
   compactor: AutoCompactor | undefined;
   #earlyCompactor: EarlyCompactor | undefined;
-  /** The version of the settings that is in force, and those two settings. */
+  /** The version of the settings in force, and the retention of each compactor as text. */
   #followed = { version: 0, kept: "", keptMin: "" };
   /** When this member first knew a leader. */
   #servingSinceMs: number | undefined;
   /** The last result of `isNearQuota`, and the applied index for which it holds. */
   #lastQuotaCheck = { applied: -1, isNear: false };
+
   readonly quotaCounter: QuotaCounter;
   readonly quota: Quota;
   readonly #autoDefragment: AutoDefragment;
@@ -61,6 +62,7 @@ export class AutoMaintenance {
   constructor(context: MemberContext, parts: AutoMaintenanceParts) {
     this.#context = context;
     this.#parts = parts;
+
     this.quota = this.#newQuota();
     this.#autoDefragment = new AutoDefragment(context, parts.store.defragment, this.quota);
     this.memory = this.#newMemoryAlarm();
@@ -72,6 +74,7 @@ export class AutoMaintenance {
     this.quotaCounter = new QuotaCounter(context, (body, done) =>
       this.#proposeInternal(CommandKind.quotaCounts, body, done),
     );
+
     this.#followSettings();
     context.state.onReplaced(() => this.onControlCommands());
     parts.store.onWritten(() => {
@@ -97,10 +100,7 @@ export class AutoMaintenance {
     this.compactor?.tick();
   }
 
-  /**
-   * @returns whether a data check is in progress, a request or compaction waits, or one may be due
-   *   soon.
-   */
+  /** @returns whether a data check runs, a request or compaction waits, or one may be due soon. */
   tick(): boolean {
     this.checkRetention();
     this.memory.check();
@@ -109,9 +109,12 @@ export class AutoMaintenance {
     this.clocks.tick();
     this.capacity.tick();
     this.#earlyCompactor?.tick();
+
     const { history, defragment } = this.#parts.store;
     const isHeld = history.expireHolds(() => defragment.isWaiting || this.#isSpaceShort());
-    const isWaiting = [isHeld, this.quotaCounter.update(), this.checks.tick()].includes(true);
+    const isCounting = this.quotaCounter.update();
+    const isChecking = this.checks.tick();
+    const isWaiting = isHeld || isCounting || isChecking;
     return isWaiting || this.compactor?.isDueWithin(fullTickIntervalMsMax) === true;
   }
 
@@ -121,7 +124,9 @@ export class AutoMaintenance {
     const { version, values } = state.current.config;
     const wanted = effective.autoCompaction;
     const minimum = values.retentionMin;
-    const [kept = "", keptMin = ""] = [wanted, minimum].map((one) => one && retention.format(one));
+    const kept = wanted ? retention.format(wanted) : "";
+    const keptMin = minimum ? retention.format(minimum) : "";
+
     if (kept !== this.#followed.kept) this.compactor = wanted && this.#newAutoCompactor(wanted);
     if (keptMin !== this.#followed.keptMin) {
       const parts = { quota: this.quota, clocks: this.clocks, compact: this.#compact };
@@ -130,7 +135,9 @@ export class AutoMaintenance {
     this.#followed = { version, kept, keptMin };
   }
 
-  /** The writer asks in every turn, and there may be thousands of prefixes. */
+  /**
+   * The result is cached: the writer asks in every turn, and there may be thousands of prefixes.
+   */
   #isNearQuota(): boolean {
     const { applied } = this.#context.state.current;
     if (applied !== this.#lastQuotaCheck.applied) {
@@ -174,6 +181,7 @@ export class AutoMaintenance {
       },
       isManual: settings.quota.isManual === true,
     };
+
     return new Quota(limit, {
       self: identity.id,
       clock,
@@ -214,7 +222,10 @@ export class AutoMaintenance {
       log,
       self: identity.id,
       peers: () =>
-        membership.directory.list().flatMap(({ id }) => (id === identity.id ? [] : [id])),
+        membership.directory
+          .list()
+          .map(({ id }) => id)
+          .filter((id) => id !== identity.id),
       isConnected: (peer) => link.connected(peer) && !divergence.excludes(peer),
       isVoter: (id) => !raft.membership.learners.includes(id),
       isLeader: () => raft.role === "leader",
@@ -248,14 +259,12 @@ export class AutoMaintenance {
       onOutcome: (outcome) => done(outcome.kind === "rejected" ? outcome.error : undefined),
       onRejected: done,
     };
+
     if (!auth.isEnabled) {
       propose(kind, body, completion);
     } else {
-      propose(
-        CommandKind.authenticated,
-        this.#commandWriter.write(kind, body, auth.revision),
-        completion,
-      );
+      const command = this.#commandWriter.write(kind, body, auth.revision);
+      propose(CommandKind.authenticated, command, completion);
     }
   }
 }

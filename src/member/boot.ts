@@ -27,9 +27,9 @@ import { TurnRequests } from "./turn/turnRequests.ts";
 
 type MemberConfig = Pick<MemberContext, "identity" | "settings">;
 
-/** Most data in one append to a peer. A larger entry is sent alone. */
+/** The maximum data in one append to a peer. A larger entry is sent alone. */
 const appendBytesMax = 1 << 20;
-/** Most unacknowledged appends to one peer. */
+/** The maximum number of unacknowledged appends to one peer. */
 const inflightAppendsMax = 256;
 
 /**
@@ -51,14 +51,17 @@ export function bootMember(
     ports.onState(state.current);
     state.onReplaced(ports.onState);
   }
+
   const { applied } = state.current;
   const isStoreBehind = applied === 0 || applied < ports.raftLog.base().index;
   reconcileLogAndStore(identity.id, ports.raftLog, state.current);
   const hasLostStore = isStoreBehind && ports.raftLog.initialState().repair !== undefined;
+
   if (identity.forceAlone) forceAlone(identity, ports, bootRaft(config, ports, state, limits));
   const raft = bootRaft(config, ports, state, limits);
   // Campaign at once: no other member's vote or leadership could be disturbed.
   if (isAlone(raft, identity.id)) raft.campaign();
+
   const fetches = new RowFetches(() => state.current.store.rows);
   const scheduler = new Scheduler(ports, { stepRowsMax: settings.thresholds.stepRows, fetches });
   const rateLimitedLog = new RateLimitedLog(ports.log, ports.clock);
@@ -85,9 +88,7 @@ type StatePorts = Pick<
   "backend" | "clock" | "log" | "memory" | "onRowsRead" | "onState" | "random"
 >;
 
-/**
- * Opens the state machine with its memory limits and counters. `quorlet bench apply` runs it alone.
- */
+/** Opens the state machine with its limits and counters. `quorlet bench apply` runs it alone. */
 export function openState(
   settings: MemberContext["settings"],
   ports: StatePorts,
@@ -96,10 +97,12 @@ export function openState(
   const { recentBytesMax, readBounds, longDeletes, keysPerIndexChunk } = settings.thresholds;
   const memory =
     ports.memory ?? new MemoryAccounts(settings.memory, largeMessagesBytes(settings.requests));
+  // The limits change at run time, so the overrides inherit from them instead of copying them.
   const replaced = settings.thresholds.memoryLimits;
   const limits: MemoryLimits = replaced
     ? Object.create(memory.limits, Object.getOwnPropertyDescriptors(replaced))
     : memory.limits;
+
   const counters = new MemberCounters(settings.slowMs.request);
   const times = new RequestTimes(ports, counters, settings.slowMs.apply);
   const state = new AppliedState(ports.backend, {
@@ -182,10 +185,12 @@ function reconcileLogAndStore(id: MemberId, log: RaftLog, applier: Applier): voi
   const membership = applier.members.configurations.at(-1)?.membership ?? oldest;
   const lastIndex = log.lastIndex();
   const firstIndex = log.firstIndex();
+
   const othersVote = membership.voters.some((voter) => voter !== id);
   // A member that joined knows no voters until it has applied entries.
   const isSoleVoter = !othersVote && membership.voters.length > 0;
   if (repair !== undefined && isSoleVoter) throw new LogFault({ kind: "alone", lastIndex, repair });
+
   const isBehind = index < firstIndex - 1;
   const isWithin = !isBehind && index <= lastIndex;
   // A damaged log may end in entries that were replaced in its lost part.
@@ -193,6 +198,7 @@ function reconcileLogAndStore(id: MemberId, log: RaftLog, applier: Applier): voi
   if (!othersVote || (repair === undefined && !isBehind)) {
     throw new LogFault({ kind: "unlikeStore", firstIndex, lastIndex, applied: index });
   }
+
   const end = { index: lastIndex, term: log.term(lastIndex) ?? Term(0) };
   // A log under repair keeps its floor too, but may have acknowledged entries beyond it.
   log.restart({ index, term, membership }, end);

@@ -32,8 +32,8 @@ export class ClockMonitor {
   #skipped: readonly Interval[] = [];
   #checkedTimestamp: AppliedTimestamp | undefined;
   /**
-   * The steps of the wall clock, and the time from the last write to the start if that is
-   * implausible.
+   * By how much the stored times may seem too old: the sum of the wall clock's steps, plus the time
+   * from the last write to the start if that is implausible.
    */
   #doubtfulMs: number;
 
@@ -49,11 +49,13 @@ export class ClockMonitor {
   tick(): void {
     const { wallClock, clock, steadyClock = clock } = this.#context.ports;
     if (wallClock === undefined) return;
+
     const previous = this.#previous;
     const wallMs = wallClock.nowMs();
     const steadyMs = steadyClock.nowMs();
     this.#previous = { wallMs, steadyMs };
     if (previous === undefined) return;
+
     const stepMs = wallMs - previous.wallMs - (steadyMs - previous.steadyMs);
     if (Math.abs(stepMs) > clockSkewMsMax) this.#onStep(previous.wallMs, wallMs, stepMs);
     this.#checkTimestamp(wallMs);
@@ -75,6 +77,7 @@ export class ClockMonitor {
     const { ports, state } = this.#context;
     const wallMs = ports.wallClock?.nowMs();
     if (wallMs === undefined) return 0;
+
     this.tick();
     const timeMs = wallMs - Math.max(0, this.#doubtfulMs) - ageMs - clockSkewMsMax;
     let lookup = this.lookUpTime(timeMs, wallMs);
@@ -82,6 +85,7 @@ export class ClockMonitor {
     if (lookup.kind === "found" && timeMs - lookup.timeMs > idleMsMax) {
       lookup = this.lookUpTime(lookup.timeMs - ageMs - clockSkewMsMax, wallMs);
     }
+
     const revision = lookup.kind === "found" ? lookup.revision : 0;
     return revision > state.current.store.compactedRevision ? revision : 0;
   }
@@ -90,6 +94,7 @@ export class ClockMonitor {
     this.#doubtfulMs += stepMs;
     const direction = stepMs > 0 ? "forward" : "back";
     this.#warn(`the wall clock was set ${direction}`, { from: fromMs, to: toMs });
+
     const intervals = [...this.#skipped, { fromMs, toMs: stepMs > 0 ? toMs : fromMs }]
       // A clock that was set back passes the later times after all.
       .map((interval) => ({ fromMs: interval.fromMs, toMs: Math.min(interval.toMs, toMs) }))
@@ -103,6 +108,7 @@ export class ClockMonitor {
     const { latest } = this.#context.state.current.revisionTimes;
     if (latest === undefined || latest === this.#checkedTimestamp) return;
     this.#checkedTimestamp = latest;
+
     const { timeMs, previousMs } = latest;
     if (timeMs > wallMs + clockSkewMsMax) {
       this.#warn("a write is dated ahead of this member's clock", { dated: timeMs, clock: wallMs });

@@ -44,14 +44,14 @@ export interface Components extends MemberContext {
   readonly slowedClients: SlowedClients;
   /** Decides when the waiting commands are proposed. */
   readonly rounds: Rounds;
-  /**
-   * Background work on the store: writing, snapshots, downloads, compaction and defragmentation.
-   */
+
+  /** Background work on the store: writes, snapshots, downloads, compaction, defragmentation. */
   readonly store: StoreMaintenance;
   /** Collects Raft's messages into one frame per peer. */
   readonly outbox: Outbox;
   /** Performs the work that Raft requests: sending, persisting and applying. */
   readonly pump: Pump;
+
   /** The peers whose history differs. */
   readonly divergence: Divergence;
   /** Reports other histories that accept writes too. */
@@ -62,6 +62,7 @@ export interface Components extends MemberContext {
   readonly handshakes: Handshakes;
   /** Reports peers whose state differs. */
   readonly states: StateChecks;
+
   /** Accepts or rejects new requests. */
   readonly admission: Admission;
   /** Decides when clients may be served after a start. */
@@ -69,6 +70,7 @@ export interface Components extends MemberContext {
   /** Keeps the state of a follower current for the clients that read it directly. */
   readonly localClients: LocalClients;
   readonly watches: WatchDelivery;
+
   readonly membership: MembershipManager;
   /** Automatic compaction, the quota and corruption checks. */
   readonly maintenance: AutoMaintenance;
@@ -97,6 +99,7 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
     wakeIn: turns.raftOnly.requestTurnIn,
     deferMs: settings.thresholds.deferMs ?? deferMsMax,
   });
+
   const store = new StoreMaintenance(context, pending);
   const outbox = new Outbox(ports.link, (peer) => store.snapshots.want(peer));
   const pump = new Pump({ raft, log: ports.raftLog, outbox, hooks });
@@ -110,6 +113,7 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
     store,
     divergence,
   });
+
   const localClients = new LocalClients(context, admission);
   const watches = new WatchDelivery(context, localClients);
   divergence.onIsolated(() => watches.hub.stop());
@@ -117,6 +121,7 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
   const { directory } = membership;
   const conflicts = new Conflicts(context, { divergence, quorumLoss: admission.quorumLoss });
   const histories = new HistoryChecks(context, { conflicts, divergence, directory });
+
   const maintenance = new AutoMaintenance(context, { admission, store, membership, divergence });
   // The quota proposes its alarm through the queue, so the queue cannot receive it at construction.
   const checked = { admission, maintenance, state };
@@ -125,6 +130,7 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
     rejects: ({ kind, body, completion }, hasWaited) =>
       rejectsWrite(checked, kind, body, completion, hasWaited),
   };
+
   const leases = new Leases(context, admission);
   const monitor = new LeaderMonitor(context, {
     pending,
@@ -133,6 +139,7 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
     isSendingSnapshot: () => store.snapshots.isDelivering,
   });
   const heartbeat = new BusyHeartbeat(context, outbox, () => leases.onBusy());
+
   return {
     ...context,
     pending,

@@ -23,17 +23,19 @@ export interface MemberContext {
   /** Read the quota and the retention here, since the cluster may set them. */
   readonly effective: EffectiveSettings;
   readonly memory: MemoryAccounts;
-  /** Those of `memory`. They change, so read them when they are needed. */
+  /** The limits of `memory`. They change, so read them when they are needed. */
   readonly limits: MemoryLimits;
+
   readonly ports: MemberPorts;
   readonly turns: TurnRequests;
   readonly raft: RaftNode;
   readonly state: AppliedState;
   readonly scheduler: Scheduler;
   readonly fetches: RowFetches;
+
   readonly counters: MemberCounters;
   readonly times: RequestTimes;
-  /** For warnings that a peer or client could cause repeatedly. */
+  /** The log for warnings that a peer or client could cause repeatedly. */
   readonly rateLimitedLog: RateLimitedLog;
   /** Whether this start needs a repair because the store was damaged, missing or too old. */
   readonly hasLostStore: boolean;
@@ -49,15 +51,14 @@ export interface MemberIdentity {
   readonly members: readonly MemberInfo[];
   /** Attributes that this member publishes to the others. Default: none. */
   readonly attributes?: PublishedAttributes;
-  /** Such as "0.7.0". Without it, the member does not publish what it supports. */
+  /** The release, such as "0.7.0". Without it, the member does not publish what it supports. */
   readonly release?: string;
+
   /** Whether --from-etcd has created the data directory. */
   readonly isImported?: boolean;
   /** Whether its store is empty even after an ordinary restart. */
   readonly isInMemory?: boolean;
-  /**
-   * Continue without the other members, which are lost permanently (etcd's --force-new-cluster).
-   */
+  /** Whether to continue without the other members, as with etcd's --force-new-cluster. */
   readonly forceAlone?: boolean;
   /** Whether the previous start had that option too. */
   readonly wasForced?: boolean;

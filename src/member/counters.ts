@@ -1,5 +1,4 @@
-// The counters of a member. They are plain numbers, so that no operation allocates anything for
-// them.
+// The counters of a member. They are plain numbers, so that counting allocates nothing.
 
 import type { MemberId } from "../base/brand.ts";
 import { exponentialBounds, Histogram } from "../base/collections/histogram.ts";
@@ -41,6 +40,7 @@ export class MemberCounters {
    */
   readonly applySec = new Map<number, { readonly done: Histogram; readonly rejected: Histogram }>();
   readonly requests = new RequestCounters();
+
   readonly hashSec = new Histogram(hashBoundsSec);
   /** Duration of each defragmentation. */
   readonly defragSec = new Histogram(defragBoundsSec);
@@ -51,14 +51,17 @@ export class MemberCounters {
   readonly compactionPauseMs = new Histogram(pauseBoundsMs);
   readonly compactionIndexPauseMs = new Histogram(indexPauseBoundsMs);
   readonly compactionMs = new Histogram(compactionBoundsMs);
-  /** Time of the member's clock; negative if there was no compaction. */
+  /** The time of the last compaction on the member's clock; negative if there was none. */
   lastCompactionMs = -1;
+
   readonly snapshots = new SnapshotCounters();
-  /** Learners promoted while this member led, and rejected promotions by error message. */
+  /** The number of learners that were promoted while this member led. */
   promotions = 0;
   /** Compactions for the setting retention-min. */
   earlyCompactions = 0;
+  /** The number of rejected promotions, by error message. */
   readonly promoteFailures = new Map<string, number>();
+
   /** Heartbeats sent more than two intervals after the previous ones. */
   lateHeartbeats = 0;
   #lastTickMs = Number.POSITIVE_INFINITY;
@@ -100,13 +103,12 @@ export class MemberCounters {
     this.badFrames.set(from, (this.badFrames.get(from) ?? 0) + 1);
   }
 
-  /**
-   * @param peers number of peers that get a heartbeat in this tick; 0 if this member does not lead.
-   */
+  /** @param peers how many peers get a heartbeat in this tick; 0 if this member does not lead. */
   onTick(nowMs: number, peers: number, { tickMs, heartbeatTicks }: MemberTiming, log: Log): void {
     const lateMs = nowMs - this.#lastTickMs - 2 * tickMs * heartbeatTicks;
     this.#lastTickMs = peers === 0 ? Number.POSITIVE_INFINITY : nowMs;
     if (lateMs <= 0 || peers === 0) return;
+
     this.lateHeartbeats += peers;
     log.warn(lateHeartbeat, {
       "heartbeat-interval": `${tickMs * heartbeatTicks}ms`,

@@ -14,7 +14,7 @@ export class EffectiveSettings {
     this.#state = state;
   }
 
-  /** Infinity for no limit. */
+  /** The storage quota, or Infinity if there is none. */
   get quotaBytes(): number {
     if (this.#hasOwnQuota) return this.#own.quota.bytes;
     return this.#state.current.config.values.storageQuota ?? Number.POSITIVE_INFINITY;

@@ -30,9 +30,9 @@ export interface MemberTiming {
 export const defaultTiming: MemberTiming = { tickMs: 100, electionTicks: 10, heartbeatTicks: 1 };
 
 /**
- * Most repetitions of one request because a connection opened or closed, which happens up to three
- * times in an interruption. Later ones wait for a timer: the request itself may make a proxy close
- * the connection.
+ * How often a request may be repeated because a connection opened or closed, which happens up to
+ * three times in an interruption. Later repetitions wait for a timer, since the request itself may
+ * make a proxy close the connection.
  */
 export const linkRepeatsMax = 9;
 

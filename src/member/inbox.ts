@@ -10,6 +10,7 @@ import type { PeerMessage } from "./peer/messages.ts";
 export function dispatchFrame(components: Components, from: MemberId, bytes: Uint8Array): void {
   const kind = frameKind(bytes);
   if (!components.histories.admitFrame(from, kind, bytes)) return;
+
   if (kind === "raft") {
     dispatchRaftFrame(components, from, bytes);
   } else {
@@ -98,6 +99,7 @@ function dispatchMessage(components: Components, from: MemberId, message: PeerMe
       dropFrame(components, from, `a ${message.kind} message is not expected`);
       return;
   }
+
   ports.requestTurn();
 }
 
@@ -109,23 +111,25 @@ function dispatchRaftFrame(components: Components, from: MemberId, bytes: Uint8A
     return;
   }
   if (!components.histories.admitMessages(frame.messages, bytes)) return;
+
   let hasOnlyReplies = true;
   for (const message of frame.messages) {
     hasOnlyReplies &&= message.kind === "appendReply" || message.kind === "heartbeatReply";
     if (message.kind === "forward") {
       const datas = admission.acceptedBatches(message.datas, rounds.forwardedBytes);
       if (datas.length > 0) rounds.addForward({ ...message, datas });
-    }
-    // Ignore snapshot messages from peers. Only SnapshotTransfers, which holds the chunks, may
-    // pass one to raft; otherwise the log would start after a state that the store does not have.
-    else if (message.kind === "snapshot") {
+    } else if (message.kind === "snapshot") {
+      // Only SnapshotTransfers, which holds the chunks, may pass a snapshot to Raft. Otherwise the
+      // log would start after a state that the store does not have.
       counters.onBadFrame(from);
     } else if (message.kind !== "append" || admission.acceptsEntries(message.entries)) {
       raft.step(message);
     }
+
     if (message.kind === "heartbeat") admission.onHeartbeat();
     else if (message.kind === "voteReply") components.histories.announceLeadership();
   }
+
   // Most replies leave no work: the quorum was already complete, or is still incomplete.
   if (!hasOnlyReplies || raft.hasReady()) turns.raftOnly.requestTurn();
 }

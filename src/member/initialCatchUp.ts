@@ -7,11 +7,9 @@ import type { DiskSpace } from "./store/diskSpace.ts";
 
 /** What a member waits for before it serves clients. */
 export type CatchUpStep =
-  /**
-   * It applies the committed entries of its own log, which may have to rebuild a discarded store.
-   */
+  /** It applies the committed entries of its own log, which may rebuild a discarded store. */
   | "replay"
-  /** It was converted from etcd, whose remaining members may accept writes of which it knows nothing. */
+  /** It was converted from etcd, whose remaining members may accept writes that it lacks. */
   | "conversion"
   /** It has discarded its store, and needs a leader to replace or complete it. */
   | "repair"

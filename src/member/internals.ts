@@ -28,6 +28,7 @@ export class MemberInternals {
   readonly leases: Leases;
   readonly slowedClients: SlowedClients;
   readonly ticks: Pick<Ticks, "tickSkipped">;
+
   readonly #components: Components;
   readonly #service: MemberService;
   readonly #observers = new Set<MemberObserver>();
@@ -46,7 +47,7 @@ export class MemberInternals {
     this.directory = components.membership.directory;
   }
 
-  /** Valid within one turn, since a snapshot replaces it. */
+  /** The state machine. Use it only within one turn, since a snapshot replaces it. */
   get applier(): Applier {
     return this.#components.state.current;
   }

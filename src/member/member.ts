@@ -1,7 +1,6 @@
 // The event loop of one Raft member. Its owner passes ticks and peer frames to `handle`, and
-// clients submit requests through `service`. Both only queue work and request a turn; `turn` then
-// does all of it at once. Nothing here waits: a disk write or a peer's reply completes in a later
-// turn.
+// clients submit requests through `service`. Both only queue work and request a turn, which does
+// all of it at once. Nothing here waits: a disk write or a peer's reply completes in a later turn.
 //
 // A peer's reply that leaves Raft without work causes no turn.
 
@@ -20,9 +19,7 @@ import type { MemberService } from "./service.ts";
 import { Ticks } from "./ticks.ts";
 import { completeAll } from "./turn/pending.ts";
 
-/**
- * Time for Raft and committed entries in one turn. The rest of a backlog waits for the next turn.
- */
+/** Time for Raft and committed entries in one turn. A backlog continues in the next turn. */
 const raftBudgetMs = 20;
 /** Time for starting linearizable reads in one turn. */
 const readBudgetMs = 10;
@@ -31,12 +28,14 @@ export class Member {
   readonly id: MemberId;
   /** Serves the requests of unidentified clients; see `MemberService.as` for the others. */
   readonly service: MemberService;
-  /** For metrics, health checks and the dashboard. */
+  /** What metrics, health checks and the dashboard may read. */
   readonly internals: MemberInternals;
+
   readonly #components: Components;
   readonly #ticks: Ticks;
   /** Continues the reads that are too large for one turn. */
   readonly #longReads: Job;
+
   /** The leader and term of the previous turn. */
   #leader: MemberId = noMember;
   #term = -1;
@@ -55,6 +54,7 @@ export class Member {
     this.id = context.identity.id;
     this.#components = components;
     this.#ticks = new Ticks(components);
+
     this.#longReads = context.scheduler.job(() =>
       components.reads.serveLong(context.scheduler.hasTime),
     );
@@ -65,6 +65,7 @@ export class Member {
       use.watcherBytes = watches.hub.bytes;
       use.eventBytes = watches.hub.eventBytes;
     });
+
     this.service = new RequestService(components);
     this.internals = new MemberInternals(components, this.service, this.#ticks);
   }
@@ -76,6 +77,7 @@ export class Member {
   handle(event: MemberEvent): void {
     const { ports, raft, admission, histories } = this.#components;
     if (admission.isStopped) return;
+
     switch (event.kind) {
       case "tick":
         this.#ticks.tick();
@@ -116,20 +118,24 @@ export class Member {
   turn(): void {
     const { settings, ports, turns, raft, admission, scheduler, pump, store } = this.#components;
     if (admission.isStopped) return;
+
     const isFullTurn = turns.isFullTurnDue;
     turns.isFullTurnDue = false;
     this.#hasProgress = false;
+
     // 1. Give Raft the time before it checks its lease: a blocked thread has counted too few ticks.
     if (settings.leaseReads) raft.setTime(ports.clock.nowMs() / settings.timing.tickMs);
     if (isFullTurn) this.#collectProposals();
     this.#runRaft();
     const hasChanges = isFullTurn || this.#hasProgress;
     if (hasChanges) this.#respond(isFullTurn);
+
     // 10. Run background tasks before the store starts its next batch, since some need it idle.
     const hadTasks = scheduler.turn();
     // 11. Start no batch if a snapshot is about to replace the store, which would have to wait.
     if ((hasChanges || hadTasks) && !pump.isHeld) store.write();
     this.#components.catchUp.turn();
+
     // 12. This is last because a member that finds itself removed stops here.
     this.#updateLinks();
   }
@@ -146,8 +152,7 @@ export class Member {
 
   #collectProposals(): void {
     const { leases, reads, membership } = this.#components;
-    // 2. Add the proposals and confirmation requests of all components, so that they share one
-    //    round.
+    // 2. Add the proposals and confirmation requests of all components, so they share one round.
     leases.turn();
     reads.startRound();
     membership.turn();
@@ -156,9 +161,11 @@ export class Member {
   #runRaft(): void {
     const { backlog, writes, rounds, pump, outbox, monitor } = this.#components;
     const hasTime = this.#timeBudget(raftBudgetMs);
+
     // Followers learn of new space in the store before this member's clients take it.
     backlog.report();
     writes.admit();
+
     do {
       // 3. Propose the waiting commands as one entry, unless a round is still in progress.
       rounds.begin();
@@ -169,6 +176,7 @@ export class Member {
       // A commit may have ended the round, so that the next batch can follow.
       writes.admit();
     } while (rounds.isDue);
+
     backlog.report();
     // 6. If a round is waiting for more commands, set a timer in case none arrive.
     rounds.wakeWhenDue();
@@ -180,13 +188,18 @@ export class Member {
   #respond(isFullTurn: boolean): void {
     const { ports, reads, leases, watches } = this.#components;
     this.#components.memory.update();
+
     // 8. Serve reads and lease renewals, which see everything that this turn has applied.
     const hasReads = reads.count > 0;
     if (hasReads) {
-      if (reads.hasDue && reads.serveDue(this.#timeBudget(readBudgetMs))) ports.requestTurn();
+      if (reads.hasDue) {
+        const hasMore = reads.serveDue(this.#timeBudget(readBudgetMs));
+        if (hasMore) ports.requestTurn();
+      }
       if (reads.hasLong) this.#longReads.start();
     }
     if (hasReads || isFullTurn) leases.flush();
+
     // 9. Send watch events after the responses, so that a put never waits for its own event.
     watches.turn();
   }
@@ -205,21 +218,22 @@ export class Member {
     const { reads, localClients, store } = this.#components;
     const startMs = ports.clock.nowMs();
     this.#hasProgress = true;
+
     for (const entry of entries) {
       if (entry.kind === EntryKind.normal) {
         this.#applyBatch(entry);
+      } else if (entry.kind === EntryKind.membership) {
+        membership.apply(entry);
+        store.writer.trickle.exemptNextBatch();
+        ports.requestTurn();
       } else {
-        if (entry.kind === EntryKind.membership) {
-          membership.apply(entry);
-          store.writer.trickle.exemptNextBatch();
-        } else {
-          state.current.skip(entry);
-          this.#components.states.onBarrier();
-        }
+        state.current.skip(entry);
+        this.#components.states.onBarrier();
         ports.requestTurn();
       }
     }
     const tookMs = ports.clock.nowMs() - startMs;
+
     if (counters.apply.hasControlCommands) {
       // Followers must not lag in users, leases, alarms or compactions.
       raft.releaseDeferred();
@@ -228,6 +242,7 @@ export class Member {
       // After a crash, only the store shows at once that the last entry was committed.
       if (counters.apply.hasAdminCommands) store.writer.trickle.exemptNextBatch();
     }
+
     counters.onApplied(tookMs);
     times.onRound(entries.length, tookMs);
     if (reads.count > 0) reads.onApplied(state.current.applied);
@@ -235,16 +250,14 @@ export class Member {
     store.onApplied(entries);
   }
 
-  /**
-   * Applies a batch of commands, and responds to their clients if those are connected to this
-   * member.
-   */
+  /** Applies a batch of commands, and responds to them if they came from this member's clients. */
   #applyBatch(entry: Entry): void {
     const { ports, state, pending } = this.#components;
     const isAwaited = pending.onCommitted(entry.data, entry.index);
     if (isAwaited) pending.observer?.onApply?.();
     const outcomes = state.current.apply(entry, isAwaited);
     if (!isAwaited) return;
+
     if (outcomes !== undefined) {
       pending.observer?.onApplied?.(outcomes);
       completeAll(pending.take(entry.data) ?? [], outcomes);
@@ -263,18 +276,18 @@ export class Member {
     for (const requestId of readsLost) reads.onLost(requestId);
   }
 
-  /**
-   * Called when the log durably starts at a received snapshot. Nothing is applied until this ends.
-   */
+  /** Called when the log durably starts at a received snapshot. Applying waits until this ends. */
   #installSnapshot(): void {
     const { identity, ports, raft, state, pending, reads, store, pump } = this.#components;
     store.snapshots.commit((error, arrived) => {
       if (error !== undefined) return ports.fail(error);
+
       state.replace(arrived);
       const { applied, revision } = state.current;
       raft.applied(applied);
       pending.onStateReplaced(state.current.lastBatchOf(identity.id));
       reads.onApplied(applied);
+
       pump.resume();
       ports.log.info("applied snapshot", { index: applied, revision });
       ports.requestTurn();
@@ -284,12 +297,14 @@ export class Member {
   #checkLeader(): void {
     const { leader, term } = this.#components.raft;
     if (leader === this.#leader && term === this.#term) return;
+
     const { ports, membership, counters, pending, reads, localClients, pump } = this.#components;
     this.#leader = leader;
     this.#term = term;
     membership.onLeader(leader);
     // Leases and membership changes depend on the leader.
     ports.requestTurn();
+
     if (leader !== noMember) {
       counters.leaderChanges++;
       pending.onLeader();
@@ -310,6 +325,7 @@ export class Member {
     const { leader } = raft;
     if (leader === this.id || !ports.link.connected(leader)) return;
     if (peer !== leader && ports.link.route?.(leader).state !== "relayed") return;
+
     pending.onLinkChange();
     reads.onLinkChange();
     leases.onLinkChange();
@@ -321,6 +337,7 @@ export class Member {
     const { directory } = membership;
     if (!directory.takeChanged()) return;
     ports.onLinks?.(directory.links());
+
     if (!directory.isSelfRemoved) return;
     this.#stop();
     ports.onRemoved?.();

@@ -22,6 +22,7 @@ import type { QuotaNumbers } from "./store/quota.ts";
 export interface MemberNumbers {
   readonly status: MemberStatus;
   readonly counters: MemberCounters;
+
   readonly pendingCommands: number;
   readonly failedCommands: number;
   readonly pendingReads: number;
@@ -29,18 +30,21 @@ export interface MemberNumbers {
   readonly slowedClients: readonly SlowedClient[];
   /** Quorum rounds for reads that had to be repeated. */
   readonly slowReads: number;
+
   /** On the leader: whether each peer acknowledges entries. */
   readonly acceptingPeers: ReadonlyMap<MemberId, boolean>;
   /** See `Conflicts.sides`. */
   readonly conflict: readonly ServingHistory[];
   readonly historyDifferences: ReadonlyMap<MemberId, HistoryDifference>;
   readonly stateComparisons: ReadonlyMap<MemberId, StateComparison>;
+
   readonly sendingTo: readonly MemberId[];
   readonly receivingFrom: MemberId | undefined;
   readonly isDefragmenting: boolean;
   readonly operations: readonly Operation[];
   /** States that are pinned for downloads. */
   readonly openDownloads: number;
+
   /** Renewals by this member as leader. */
   readonly renewedLeases: number;
   /** Time of the member's clock. */
@@ -53,6 +57,7 @@ export interface MemberNumbers {
   readonly featureLevel: number;
   readonly authRevision: number;
   readonly recoveryMethod: RecoveryMethod | undefined;
+
   readonly keys: number;
   /** The memory in use, by the name of its limit. */
   readonly memory: Pick<
@@ -61,12 +66,14 @@ export interface MemberNumbers {
   >;
   readonly memoryLimits: MemoryLimits;
   readonly memoryBudget: MemoryBudget;
+
   readonly compactedRevision: number;
   /** Applied bytes that are not written to the store yet. */
   readonly unflushedBytes: number;
   /** The time for which committed entries have waited for the store. */
   readonly pausedSec: number;
   readonly coldReads: Rows["coldNumbers"];
+
   readonly store: {
     readonly ranges: number;
     readonly puts: number;
@@ -89,6 +96,7 @@ export function numbersOf(components: Components, status: MemberStatus): MemberN
     components;
   const { hub } = watches;
   const applier = state.current;
+
   return {
     status,
     counters,

@@ -9,7 +9,7 @@ export interface MemberObserver {
   onBatch(sequence: number, commands: number): void;
   /** A batch of this member's callers is about to be applied. */
   onApply?(): void;
-  /** Its callers are answered. */
+  /** The callers of a batch receive their responses. */
   onOutcome(sequence: number): void;
   /** A batch of this member's callers was applied, with these results. */
   onApplied?(outcomes: readonly Outcome[]): void;

@@ -25,6 +25,7 @@ const entryBytesMax = 64;
  */
 export function openingEntry(context: Context, state: Applier, term: Term): Uint8Array | undefined {
   if (state.historyId !== undefined) return undefined;
+
   const batch = new BatchBuilder(entryBytesMax);
   const { restored, revision: from } = state;
   if (restored?.revision === from) {
@@ -40,6 +41,7 @@ function raisedRevision({ ports, settings }: Context, provisional: number): numb
   const isPlausible = isPlausibleTime(timeMs);
   const revision = (settings.thresholds.clockRevision ?? clockRevision)(timeMs);
   if (isPlausible && revision > provisional) return revision;
+
   ports.log.warn(
     "cannot derive the revision of the restored cluster from the clock; if the cluster was restored before, revisions may repeat, so restart the clients that watch or cache keys",
     {

@@ -15,33 +15,32 @@ export interface MemberPorts {
   /** Unix time, which can also move backwards. Without it, no times of revisions are recorded. */
   readonly wallClock?: Clock;
   /**
-   * Reveals steps of the wall clock. Default: `clock`, which is unsuitable if tests can advance it.
+   * The reference for detecting steps of the wall clock. The default is `clock`, which is
+   * unsuitable if tests can advance it.
    */
   readonly steadyClock?: Clock;
+
   readonly random: Random;
   readonly log: Log;
   readonly link: PeerLink;
   readonly raftLog: RaftLog;
   readonly backend: StoreBackend;
-  /**
-   * The accounts that the member shares with its listeners. Default: new ones for
-   * `settings.memory`.
-   */
+  /** The accounts shared with the member's listeners. Default: new ones for `settings.memory`. */
   readonly memory?: MemoryAccounts;
   /** Without it, the log IDs of peers are kept in memory until they are committed. */
   readonly peerLogIds?: PeerLogIds;
+
   /** Asks the owner to call `turn()` soon. Several requests lead to one turn. */
   readonly requestTurn: () => void;
   /**
-   * The same after a delay. Only the earliest request counts, so each turn must repeat those that
-   * still apply. Without it, the next tick causes the turn.
+   * Like `requestTurn`, after a delay. Only the earliest request counts, so each turn must repeat
+   * those that still apply. Without this port, the next tick causes the turn.
    */
   readonly requestTurnIn?: (ms: number) => void;
+
   /** Reports how many rows have been read while a state is opened. */
   readonly onRowsRead?: OnProgress;
-  /**
-   * Called when the member cannot continue or its data cannot be trusted. The owner must stop it.
-   */
+  /** Called when the member cannot continue or cannot trust its data. The owner must stop it. */
   readonly fail: (error: Error) => void;
   /** Receives the state machine in use, at the start and after each snapshot. */
   readonly onState?: (applier: Applier) => void;

@@ -44,6 +44,7 @@ export class RequestService implements MemberService {
   readonly config: ConfigView;
   readonly watches: Watches;
   readonly txnObservers: Set<TxnObserver>;
+
   readonly #components: Components;
   readonly #guardedState: StateReader;
   /** Adds the caller to its commands; undefined for an unidentified caller. */
@@ -60,6 +61,7 @@ export class RequestService implements MemberService {
     this.txnObservers = state.txnObservers;
     this.config = configViewOf(components);
     this.downloads = store.downloads;
+
     this.access = new Access(
       () => state.current.auth,
       caller ?? anonymous,
@@ -107,12 +109,14 @@ export class RequestService implements MemberService {
     const { capacity } = this.#components.maintenance;
     const completion = kind === CommandKind.leaseGrant ? capacity.admitGrant(given) : given;
     if (completion === undefined) return;
+
     // Release 0.1.0 cannot decode the caller of a command, so it is left out while authentication
     // is disabled.
     if (this.#commandWriter === undefined || !auth.isEnabled) {
       this.#proposeWithinQuota(kind, body, completion);
       return;
     }
+
     const { rejection } = this.access;
     if (rejection !== undefined) {
       completion.onRejected(rejection);
@@ -145,6 +149,7 @@ export class RequestService implements MemberService {
   defragment(completion: Completion<void>): void {
     const { admission, store } = this.#components;
     if (!this.#accepts(completion)) return;
+
     // Creating the new store would block the thread.
     if (admission.stalls.isDiskStalled) {
       completion.onRejected(errDefragmentFailed("the disk is stalled"));
@@ -175,6 +180,7 @@ export class RequestService implements MemberService {
     const { effective, raft, state, store, membership } = this.#components;
     const { id, role, term, leader, commit } = raft.status();
     const { allocatedBytes, inUseBytes } = store.size();
+
     return {
       id,
       role,

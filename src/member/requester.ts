@@ -20,9 +20,9 @@ export interface ClientCall {
 }
 
 export interface Requester {
-  /** Missing for the member's own requests and for maintenance, which never wait behind clients. */
+  /** The member's own requests and maintenance have no call, and never wait behind clients. */
   readonly call?: ClientCall;
-  /** Empty or missing unless the client is authenticated. */
+  /** The user's name; empty or missing unless the client is authenticated. */
   readonly user?: string;
 }
 

@@ -2,8 +2,8 @@
 // gets an equal share of the remaining time budget. A step that asks for rows of a cold store is
 // followed by the next when they are fetched.
 //
-// Downloads, snapshots and defragmentation share `backgroundBudgetMs`. Other steps have a fixed
-// number of rows.
+// Downloads, snapshots and defragmentation share `backgroundBudgetMs`. The steps of other tasks
+// have a fixed number of rows.
 
 import type { Clock } from "../base/ports.ts";
 import type { Task, Wait } from "../base/task.ts";
@@ -35,7 +35,7 @@ interface Ports {
 }
 
 export interface SchedulerOptions {
-  /** Also ends a step after so many rows, for clocks that stand still in a turn. */
+  /** A step also ends after this many rows, for clocks that stand still during a turn. */
   readonly stepRowsMax?: number | undefined;
   readonly fetches?: RowFetches;
 }
@@ -59,8 +59,10 @@ export class Scheduler {
   }
 
   /** Called by a task after each row: whether its step may continue. */
-  readonly hasTime = (): boolean =>
-    ++this.#rows < this.#stepRowsMax && this.#ports.clock.nowMs() < this.#deadlineMs;
+  readonly hasTime = (): boolean => {
+    this.#rows++;
+    return this.#rows < this.#stepRowsMax && this.#ports.clock.nowMs() < this.#deadlineMs;
+  };
 
   /** Whether any task is running or waiting. */
   get hasTasks(): boolean {
@@ -76,7 +78,9 @@ export class Scheduler {
         this.#running.add(running);
         this.#ports.requestTurn();
       },
-      cancel: () => running && this.#cancel(running),
+      cancel: () => {
+        if (running !== undefined) this.#cancel(running);
+      },
     };
   }
 
@@ -89,6 +93,7 @@ export class Scheduler {
       result = value;
       this.#ports.requestTurn();
     });
+
     yield () => isDone;
     return result;
   }
@@ -97,6 +102,7 @@ export class Scheduler {
   turn(): boolean {
     if (this.#running.size === 0) return false;
     const { clock, requestTurn, requestTurnIn = requestTurn } = this.#ports;
+
     const ready = [...this.#running].filter(isReady);
     const endMs = clock.nowMs() + backgroundBudgetMs;
     for (const [position, running] of ready.entries()) {
@@ -105,6 +111,7 @@ export class Scheduler {
       // An earlier step may have taken what this task needs.
       if (isReady(running)) this.#step(running);
     }
+
     for (const { wait, isFetching } of this.#running) {
       if (isFetching) continue;
       if (typeof wait === "number") {
@@ -136,6 +143,7 @@ export class Scheduler {
     this.#current = running;
     const step = running.task.next();
     this.#current = undefined;
+
     running.isFetching = this.#fetches?.begin(ownRequester, running.onFetched) === true;
     if (step.done || !this.#running.has(running)) this.#cancel(running);
     else running.wait = step.value;

@@ -45,14 +45,9 @@ export interface ReadCompletion extends Requester {
   onReady(): void;
   /** Set after `onReady` if it must be called again in a later turn to continue reading. */
   readonly hasMore?: boolean;
-  /**
-   * With `hasMore`: about how many keys the whole read visits, if that is known. It must not
-   * change.
-   */
+  /** With `hasMore`, about how many keys the whole read visits, if known. It must not change. */
   readonly keysToVisit?: number | undefined;
-  /**
-   * A scan holds little memory, so it runs beside the other long reads instead of delaying them.
-   */
+  /** A scan holds little memory, so it runs beside other long reads instead of delaying them. */
   readonly isScan?: boolean;
   /**
    * The next part of a streamed response. It holds memory and a revision, so it does not wait for
@@ -76,7 +71,7 @@ export interface KeySpaceHash {
   readonly hash: number;
   readonly revision: Revision;
   readonly hashRevision: Revision;
-  /** -1 if there was no compaction. */
+  /** The compacted revision, or -1 if there was no compaction. */
   readonly compactRevision: number;
 }
 
@@ -84,17 +79,19 @@ export interface MemberStatus {
   readonly id: MemberId;
   readonly role: RaftRole;
   readonly term: Term;
-  /** 0n if unknown. */
+  /** The leader's ID, or 0n if it is unknown. */
   readonly leader: MemberId;
   readonly commit: LogIndex;
   readonly applied: LogIndex;
   readonly revision: Revision;
   /** Identifies the cluster's data; undefined until this member has applied it. */
   readonly historyId: string | undefined;
+
   readonly dbSizeBytes: number;
   readonly dbSizeInUseBytes: number;
-  /** 0 if there is no quota. */
+  /** The storage quota, or 0 if there is none. */
   readonly dbQuotaBytes: number;
+
   readonly isLearner: boolean;
   /**
    * Whether the disk has lost acknowledged entries. The member then neither votes nor serves until
@@ -103,7 +100,7 @@ export interface MemberStatus {
   readonly isRepairing: boolean;
   /** During a repair: whether the store caused it, and not the log. */
   readonly hasLostStore?: boolean;
-  /** Set while `MemberService.isIsolated` is true. */
+  /** The reason why `MemberService.isIsolated` is true, if it is. */
   readonly isolationReason?: string | undefined;
   readonly isDiskFull?: boolean;
   /** Whether its NOSPACE alarm is active, and its index of keys has no memory left. */
@@ -120,7 +117,7 @@ export interface StateReader {
    */
   wantRows?(read: RangesToRead, isAllowed?: (range: RangeQuery) => boolean): boolean;
   /**
-   * Reads at once; for a few small rows.
+   * Reads at once, which suits only a few small rows.
    * @throws {EtcdError} if the revision is compacted or in the future.
    */
   range(request: RangeRequest): RangeOutcome;
@@ -131,7 +128,7 @@ export interface StateReader {
    * @throws {EtcdError} as `range`, or if the response is too large.
    */
   beginRange(request: RangeRequest, bytesMax: number): RangeOutcome | LongRange;
-  /** The same for a transaction that contains only ranges. */
+  /** Like `beginRange`, for a transaction that contains only ranges. */
   beginTxn(request: TxnRequest, bytesMax: number): TxnOutcome | LongTxn;
   /** Whether the compares of a txn that writes should be checked in steps before it is proposed. */
   hasLongCompares(request: TxnRequest): boolean;
@@ -144,10 +141,7 @@ export interface StateReader {
 
 /** Sees the transactions of all members, and not only their changes. */
 export interface TxnObserver {
-  /**
-   * Called directly after a transaction that has changed keys. It may read the state, but not
-   * propose.
-   */
+  /** Called right after a transaction has changed keys. It may read the state, but not propose. */
   onTxn(request: TxnRequest, revision: number): void;
   /** Called when a snapshot has replaced the state, with the last revision before it. */
   onReplaced(lastRevision: number): void;
@@ -175,17 +169,14 @@ export interface ReadTimes {
 
 /** The settings and quotas on this member. Nothing here checks permissions. */
 export interface ConfigView {
-  /** As applied on this member. Do not keep it beyond the current turn. */
+  /** The configuration as applied on this member. Do not keep it beyond the current turn. */
   readonly replicated: Pick<ClusterConfig, "version" | "settings" | "values" | "quotas">;
   /** See `EffectiveSettings`. */
   readonly overrides: readonly SettingOverride[];
   /** See config.proto. */
   history(): Readonly<Record<"historyRevisions" | "historyMs" | "earlyCompactions", number>>;
   shortages(): Iterable<Shortage>;
-  /**
-   * Calls back, perhaps within the call, when the use of all quotas is current, or after two
-   * seconds.
-   */
+  /** Calls back, perhaps within the call, once the use of all quotas is current, or after 2 s. */
   whenCounted(done: () => void): void;
 }
 
@@ -201,6 +192,7 @@ export interface MemberService {
   readonly isIsolated: boolean;
   /** Whether it is isolated or under repair. */
   readonly isStateUnreliable: boolean;
+
   readonly state: StateReader;
   readonly times: ReadTimes;
   /** Users and roles, as applied on this member. */
@@ -224,11 +216,13 @@ export interface MemberService {
    * unidentified callers.
    */
   as(caller: Caller): MemberService;
+
   readonly config: ConfigView;
   readonly watches: Watches;
   readonly txnObservers: Set<TxnObserver>;
   readonly leases: LeaseRequests;
   readonly downloads: DownloadRequests;
+
   /**
    * Calls `onLost` once if no leader is known for three election timeouts, to within a tick.
    * @returns a function that cancels the request.
@@ -249,6 +243,7 @@ export interface MemberService {
   readIndex(completion: ReadCompletion): void;
   /** Continues a read in later turns that needs no quorum round. */
   continueRead(completion: ReadCompletion): void;
+
   /** Hashes the history up to `revision`, or the current one if 0, in small steps between turns. */
   hashKv(revision: number, completion: Completion<KeySpaceHash>): void;
   /**
@@ -258,6 +253,7 @@ export interface MemberService {
   compactionSettled(revision: number, done: () => void): void;
   /** Rebuilds this member's store without free pages while it continues to serve. */
   defragment(completion: Completion<void>): void;
+
   status(): MemberStatus;
   /** Makes the sizes in `status` exact for some seconds, by postponing no commit of the store. */
   keepStoreCurrent(): void;
@@ -267,6 +263,7 @@ export interface MemberService {
   lookUpTime(timeMs: number, nowMs: number): TimeLookup;
   /** Active alarms as applied on this member, sorted by kind. */
   alarms(): readonly AlarmRecord[];
+
   /** The members as applied on this one, in no order. */
   members(): readonly MemberInfo[];
   /**

@@ -19,9 +19,10 @@ export interface MemberSettings {
   readonly leaseReads: boolean;
   readonly placement: Placement;
   readonly changePolicy: ChangePolicy;
+
   readonly requests: RequestLimits;
   readonly quota: QuotaSettings;
-  /** Derived when the member's thread starts. */
+  /** The budget is derived when the member's thread starts. */
   readonly memory: MemoryBudget;
   /** Automatic compaction of the key history. */
   readonly autoCompaction: AutoCompaction | undefined;
@@ -29,10 +30,12 @@ export interface MemberSettings {
   readonly turnedOff: { readonly quota: boolean; readonly autoCompaction: boolean };
   /** When entries are removed from the Raft log. */
   readonly compaction: CompactionBounds;
+
   /** Whether a peer with a different history is excluded, or only reported. */
   readonly historyCheck: "enforce" | "report";
   /** Comparison of data with other members. */
   readonly dataChecks: DataCheckSettings;
+
   /** Interval of progress messages to an idle watcher. */
   readonly watchProgressMs: number;
   /** Interval at which the remaining time of a long lease is recorded. */
@@ -83,9 +86,7 @@ export interface Placement {
 }
 
 export interface ChangePolicy {
-  /**
-   * Reject changes that could leave the cluster without a quorum (etcd's strict-reconfig-check).
-   */
+  /** Reject changes that could cost the cluster its quorum (etcd's strict-reconfig-check). */
   readonly strict: boolean;
   readonly learnersMax: number;
   /** Promote learners automatically when they have caught up. etcd has no such option. */
@@ -97,7 +98,7 @@ export interface ChangePolicy {
 }
 
 export interface QuotaSettings {
-  /** Most bytes that the store may use; Infinity for no limit. */
+  /** The maximum size of the store; Infinity for no limit. */
   readonly bytes: number;
   /** Whether an operator must end the alarm, as in etcd. Default: false. */
   readonly isManual?: boolean;
@@ -164,7 +165,7 @@ export interface Thresholds {
   readonly memoryLimits?: Partial<MemoryLimits>;
   /** When the grants of a client are rejected; see store/capacity.ts. */
   readonly leaseBounds?: { readonly countMin: number; readonly heldPerFreeMax: number };
-  /** Most data in one append to a peer. */
+  /** The maximum data in one append to a peer. */
   readonly appendBytesMax?: number;
   /** The revision to which a restored cluster is raised at a Unix time. */
   readonly clockRevision?: (timeMs: number) => number;

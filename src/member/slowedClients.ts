@@ -12,7 +12,7 @@ export interface SlowedClient {
   readonly reason: SlowdownReason;
 }
 
-/** Longer than the usual interval between two scrapes. */
+/** A client stays listed for longer than the usual interval between two scrapes. */
 const reportedForMs = 30_000;
 export const slowedClientsMax = 16;
 /** A client with fewer waiting requests is not the cause of the queue. */
@@ -20,14 +20,14 @@ const waitingRequestsMin = 8;
 
 export class SlowedClients {
   readonly #clock: Clock;
-  /** Least recently slowed first. */
+  /** The least recently slowed client comes first. */
   readonly #recent = new Map<string, SlowedClient & { readonly atMs: number }>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Most recently slowed first. */
+  /** Returns the most recently slowed client first. */
   list(): readonly SlowedClient[] {
     const oldestMs = this.#clock.nowMs() - reportedForMs;
     const recent = [...this.#recent.values()].filter(({ atMs }) => atMs >= oldestMs);
@@ -37,9 +37,12 @@ export class SlowedClients {
   add(key: ClientKey, reason: SlowdownReason): void {
     const client = typeof key === "string" ? key : "local";
     const id = `${reason} ${client}`;
+
     this.#recent.delete(id);
-    const [oldest] = this.#recent.size >= slowedClientsMax ? this.#recent.keys() : [];
-    if (oldest !== undefined) this.#recent.delete(oldest);
+    if (this.#recent.size >= slowedClientsMax) {
+      const [oldest] = this.#recent.keys();
+      if (oldest !== undefined) this.#recent.delete(oldest);
+    }
     this.#recent.set(id, { client, reason, atMs: this.#clock.nowMs() });
   }
 
@@ -51,6 +54,7 @@ export class SlowedClients {
         longest = backlog;
       }
     }
+
     if (longest !== undefined && longest.count >= waitingRequestsMin) {
       this.add(longest.client, reason);
     }

@@ -33,13 +33,13 @@ export interface StallSources {
 
 /** The log has stalled after two election timeouts, but at least this long. */
 const diskStallMsMin = 2_000;
-/** The store writes larger batches, and no request waits for them. */
+/** The store may take this many times as long: its batches are larger, and no request waits. */
 const storeFactor = 3;
 
 /** Counts the ticks for which the same work has been unfinished. */
 class Wait {
   ticks = 0;
-  /** Those of the previous work. */
+  /** The ticks that the previous work took. */
   lastTicks = 0;
   #work: unknown;
 
@@ -102,9 +102,11 @@ export class Stalls {
     this.#watchPause();
     this.#watchDisk("store", storeWrite(), storeFactor * this.#diskTicksMax);
     this.#watchDisk("log", logWrite(), this.#diskTicksMax);
+
     const wasRejecting = this.#rejectsRequests;
     this.#rejectsRequests = (this.#isLogBlocking || this.#isStoreBlocking) && hasPeers();
     if (this.#rejectsRequests && !wasRejecting) onRejecting(this.#isLogBlocking ? "log" : "store");
+
     const { log, store, commit } = this.#waits;
     return log.ticks + store.ticks + commit.ticks > 0;
   }
@@ -132,6 +134,7 @@ export class Stalls {
     const index = this.#sources.pausedAt();
     this.#waits.apply.tick(index);
     if (index === undefined) return;
+
     this.pausedSec += tickMs / 1000;
     if (this.#waits.apply.ticks === electionTicks) {
       this.#log.warn("applying is paused until the store has written its backlog", { index });
@@ -142,9 +145,11 @@ export class Stalls {
     const wait = this.#waits[file];
     const before = wait.ticks;
     wait.tick(work);
+
     const wasStalled = before >= ticksMax;
     const isStalled = wait.ticks >= ticksMax;
     if (isStalled === wasStalled) return;
+
     const fields = { file, took: `${(before + 1) * this.#timing.tickMs}ms` };
     if (wait.ticks === 0) this.#log.info("disk recovered", fields);
     else this.#log.warn("disk stalled: a write or sync has not completed", fields);

@@ -11,11 +11,11 @@ interface Tick {
   readonly name: string;
   /** Advances one component. @returns whether it also needs the next tick. */
   readonly run: () => boolean;
-  /** The component looks for its work, which may therefore wait for the next full tick. */
+  /** Whether the component polls for its work, which may therefore wait for the next full tick. */
   readonly polls?: true;
 }
 
-/** @returns those that also need the next tick. */
+/** Runs the ticks, and returns those that also need the next one. */
 const advance = (ticks: readonly Tick[]): readonly Tick[] => ticks.filter((tick) => tick.run());
 
 export class Ticks {
@@ -24,8 +24,9 @@ export class Ticks {
   readonly #writeTicks: readonly Tick[];
   readonly #otherTicks: readonly Tick[];
   readonly #fullIntervalTicks: number;
+
   #nextFullTick = 0;
-  /** What needs the next tick. */
+  /** These three fields record which components need the next tick. */
   #isMonitorActive = false;
   #areWritesActive = false;
   #activeOthers: readonly Tick[] = [];
@@ -38,6 +39,7 @@ export class Ticks {
     const { tickMs, electionTicks } = settings.timing;
     this.#components = components;
     this.#fullIntervalTicks = Math.min(electionTicks, Math.floor(fullTickIntervalMsMax / tickMs));
+
     this.#writeTicks = [
       { name: "rounds", run: () => rounds.isWaiting },
       { name: "pending", run: () => this.#tickWrites() },
@@ -63,10 +65,12 @@ export class Ticks {
     const { leader, role } = raft;
     turns.tickCount++;
     turns.lastTickMs = ports.clock.nowMs();
+
     const isFull = turns.isFullTickDue || turns.tickCount >= this.#nextFullTick;
     if (isFull) this.#nextFullTick = turns.tickCount + this.#fullIntervalTicks;
     turns.isFullTickDue = false;
     const hasWrites = isFull || this.#areWritesActive || this.#hasUnfinishedWrite;
+
     raft.tick();
     if (hasWrites || this.#isMonitorActive) this.#isMonitorActive = this.#tickMonitor();
     if (isFull || this.#activeOthers.length > 0) {
@@ -74,6 +78,7 @@ export class Ticks {
       turns.isFullTurnDue = true;
     }
     if (hasWrites) this.#areWritesActive = advance(this.#writeTicks).length > 0;
+
     const hasRaftWork = hasWrites || role === "leader" || raft.leader !== leader || raft.hasReady();
     if (turns.isFullTurnDue || hasRaftWork) turns.raftOnly.requestTurn();
     // A full turn starts the store's next batch itself.
@@ -88,10 +93,10 @@ export class Ticks {
   tickSkipped(): readonly string[] {
     const { turns } = this.#components;
     if (turns.isFullTickDue) return [];
+
     const hasWrites = this.#areWritesActive || this.#hasUnfinishedWrite;
-    const skipped = [...this.#otherTicks, ...(hasWrites ? [] : this.#writeTicks)].filter(
-      (tick) => !tick.polls && !this.#activeOthers.includes(tick),
-    );
+    const candidates = hasWrites ? this.#otherTicks : [...this.#otherTicks, ...this.#writeTicks];
+    const skipped = candidates.filter((tick) => !tick.polls && !this.#activeOthers.includes(tick));
     return advance(skipped).map(({ name }) => name);
   }
 
@@ -125,6 +130,7 @@ export class Ticks {
   #tickReads(): boolean {
     const { slowedClients, reads, counters, rateLimitedLog } = this.#components;
     if (reads.count === 0) return false;
+
     slowedClients.sample(reads.backlogs(), "reads");
     reads.tick();
     counters.onReadsTick(reads.slowCount, rateLimitedLog);
@@ -136,6 +142,7 @@ export class Ticks {
     const hasFilled = admission.diskSpace.tick() === "full";
     const { isFull } = admission.diskSpace;
     this.#fullLeaderTicks = isFull && raft.role === "leader" ? this.#fullLeaderTicks + 1 : 0;
+
     // A member can also win an election with a full disk. It first waits for the reports of the
     // others, so that leadership does not rotate when all disks are full.
     const isDue = hasFilled || this.#fullLeaderTicks % (2 * settings.timing.electionTicks) === 0;

@@ -1,6 +1,5 @@
-// Runs the watch hub within the member's turns: it sends new events, lets lagging watchers catch up
-// in the background, and rechecks permissions before any event that follows a change of users or
-// roles.
+// Runs the watch hub within the member's turns. It sends new events, lets lagging watchers catch up
+// in the background, and rechecks permissions before any event after a change of users or roles.
 
 import { messageBytesMax } from "../base/requestLimits.ts";
 import type { Task } from "../base/task.ts";
@@ -28,6 +27,7 @@ export class WatchDelivery {
     this.#localClients = localClients;
     this.#checkedAuth = state.current.auth;
     this.#catchUp = scheduler.job(() => this.#catchUpWatchers());
+
     this.hub = new WatchHub({
       store: state.current.store,
       encode: encodeEvent,
@@ -55,7 +55,10 @@ export class WatchDelivery {
   }
 
   *#catchUpWatchers(): Task {
-    for (; this.hub.isCatchingUp; yield) this.#send("turn");
+    while (this.hub.isCatchingUp) {
+      this.#send("turn");
+      yield;
+    }
   }
 
   #send(method: "deliver" | "turn"): void {
@@ -63,6 +66,7 @@ export class WatchDelivery {
     const { eventCount } = this.hub;
     const startMs = times.nowMs();
     this.hub[method]();
+
     const sent = this.hub.eventCount - eventCount;
     if (sent > 0) counters.requests.onEventsSent(sent, times.nowMs() - startMs);
   }

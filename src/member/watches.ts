@@ -15,8 +15,6 @@ export type WatchCalls = Pick<
 >;
 
 export interface Watches {
-  /**
-   * Starts a client stream, which `close` ends. The sink is called during `Member.turn` and ticks.
-   */
+  /** Starts a client stream, which `close` ends. The sink is called during turns and ticks. */
   open(sink: WatchSink): WatchCalls;
 }

@@ -1,5 +1,4 @@
-// The checks of a client's write. They run when it arrives, and again when it leaves the write
-// queue.
+// The checks of a client's write. They run when it arrives, and again when it leaves the queue.
 import { errNoSpace } from "../base/errors.ts";
 import { hasOnlyNestedPuts, wouldTakeSpace } from "../state/apply/alarms.ts";
 import type { CommandKind } from "../state/apply/command.ts";
@@ -15,8 +14,7 @@ interface WriteCheckParts {
 }
 
 /**
- * @param hasWaited whether a part of its timeout has passed. Raising the alarm can take a whole
- *   one.
+ * @param hasWaited whether a part of the write's timeout has passed.
  * @returns whether the write is rejected, within the call or when the NOSPACE alarm is active.
  */
 export function rejectsWrite(
@@ -29,15 +27,25 @@ export function rejectsWrite(
   const error = admission.proposalError;
   if (error !== undefined) {
     completion.onRejected(error);
-  } else if (!quota.hasSpace(body.length) && wouldTakeSpace(kind, body)) {
-    quota.reject(hasWaited ? () => {} : (rejection) => completion.onRejected(rejection));
-    if (hasWaited) completion.onRejected(errNoSpace);
-  } else if (state.current.alarms.isOutOfSpace && hasOnlyNestedPuts(kind, body)) {
-    completion.onRejected(errNoSpace);
-  } else {
-    return false;
+    return true;
   }
-  return true;
+
+  if (!quota.hasSpace(body.length) && wouldTakeSpace(kind, body)) {
+    if (hasWaited) {
+      // Raising the alarm can take a whole timeout, so this write does not wait for it.
+      quota.reject(() => {});
+      completion.onRejected(errNoSpace);
+    } else {
+      quota.reject((rejection) => completion.onRejected(rejection));
+    }
+    return true;
+  }
+
+  if (state.current.alarms.isOutOfSpace && hasOnlyNestedPuts(kind, body)) {
+    completion.onRejected(errNoSpace);
+    return true;
+  }
+  return false;
 }
 
 /** Whether further writes must wait until the store has received those of `bytesInProgress`. */

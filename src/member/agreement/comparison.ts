@@ -1,5 +1,4 @@
-// Compares this member's history with the summary of a peer's. Missing evidence counts as
-// agreement.
+// Compares this member's history with a peer's summary. Missing evidence counts as agreement.
 
 import type { AppendMessage } from "../../raft/message.ts";
 import { noMark, termMarkOf } from "../../raft/termMark.ts";
@@ -19,6 +18,7 @@ export function firstDifference(own: History, peer: HistorySummary): number | un
   if (own.fingerprint !== 0 && peer.fingerprint !== 0 && own.fingerprint !== peer.fingerprint) {
     return 0;
   }
+
   const byTerm = firstIndexWithOtherTerm(own, peer);
   const index = Math.min(
     byTerm <= Math.min(own.commit, peer.commit) ? byTerm : none,
@@ -36,15 +36,15 @@ export const hasCommittedEntries = (own: History, leader: HistorySummary): boole
   own.commit <= leader.last && own.commit < firstIndexWithOtherTerm(own, leader);
 
 /**
- * Whether a peer has entries of the term that its leader lacks, because it was resumed from an
- * image.
+ * Whether a peer has entries of the leader's term that the leader lacks, which happens if the
+ * leader was resumed from an image.
  */
 export const isAheadOfLeader = (
   peer: Pick<HistorySummary, "spans">,
   leader: { readonly term: number; readonly last: number },
 ): boolean => peer.spans.some(({ term, last }) => term === leader.term && last > leader.last);
 
-/** @returns this member's entry. */
+/** Returns this member's first entry that the peer has with the same term but another checksum. */
 export function firstEntryWithOtherData(
   own: History,
   peer: HistorySummary,

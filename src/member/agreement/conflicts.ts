@@ -15,7 +15,10 @@ import type { QuorumLoss } from "../turn/quorumLoss.ts";
 import { type Divergence, leaderReportTicks } from "./divergence.ts";
 import type { Origin } from "./verdict.ts";
 
-/** A member without a quorum, such as one that was frozen, forgets its leader within two. */
+/**
+ * A conflict must last this many election timeouts, because a member without a quorum, such as one
+ * that was frozen, takes up to two to forget its leader.
+ */
 const confirmationTimeouts = 3;
 const repeatLogMs = 60_000;
 /** Further peers are not tracked, since those that fill the list already cause the report. */
@@ -37,7 +40,7 @@ export class Conflicts {
   readonly #context: MemberContext;
   readonly #parts: Parts;
   readonly #reports = new Map<MemberId, PeerReports>();
-  /** Undefined while there is no conflict. */
+  /** When to log the conflict again; undefined while there is none. */
   #nextLogTick: number | undefined;
 
   constructor(context: MemberContext, parts: Parts) {

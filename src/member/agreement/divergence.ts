@@ -26,13 +26,13 @@ export interface HistoryDifference {
 }
 
 /**
- * A member that cannot reach all of its peers is isolated after so many election timeouts without a
- * leader.
+ * A member that cannot reach all of its peers is isolated after this many election timeouts without
+ * a leader.
  */
 const leaderlessTimeoutsMax = 3;
 /**
- * Peers of release 0.9 must find the difference too, or they reject the member after a second
- * restore.
+ * A restored member that is isolated stops only after this many election timeouts. Peers of release
+ * 0.9 must find the difference too, or they reject it after a second restore.
  */
 const stopDelayTimeouts = 2;
 
@@ -51,6 +51,7 @@ export class Divergence {
   readonly differences = new Map<MemberId, HistoryDifference>();
   /** Only `update` assigns it. */
   isIsolated = false;
+
   readonly #context: MemberContext;
   readonly #listeners: (() => void)[] = [];
   /** The peers to which this member gives way, each with the tick at which that ends. */
@@ -65,6 +66,7 @@ export class Divergence {
   /** Why this member is isolated; undefined if it is not. */
   get reason(): string | undefined {
     if (!this.isIsolated) return undefined;
+
     const self = this.#nameOf(this.#context.identity.id);
     const namesOf = (ids: Iterable<MemberId>): string =>
       [...ids]
@@ -74,8 +76,10 @@ export class Divergence {
     if (this.#onlyStandsBy) {
       return `${self} ${standByText} at ${namesOf(this.#standByTicks.keys())}`;
     }
+
     const index = Math.min(...[...this.differences.values()].map((one) => one.index));
-    return `the history of ${self} differs from that of ${namesOf(this.differences.keys())} ${positionText(index)}`;
+    const peers = namesOf(this.differences.keys());
+    return `the history of ${self} differs from that of ${peers} ${positionText(index)}`;
   }
 
   get isStandingBy(): boolean {
@@ -124,19 +128,23 @@ export class Divergence {
     for (const [peer, lastTick] of this.#standByTicks) {
       if (turns.tickCount > lastTick) this.#standByTicks.delete(peer);
     }
+
     const hasLeader = raft.leader !== noMember && !this.differences.has(raft.leader);
     if (hasLeader || this.differences.size === 0) this.#leaderlessSinceTick = undefined;
     else this.#leaderlessSinceTick ??= turns.tickCount;
+
     const isIsolated =
       settings.historyCheck === "enforce" &&
       (this.isStandingBy || this.#isQuorumImpossible || this.#isLeaderDifferent);
     if (isIsolated && this.isIsolated && !this.#onlyStandsBy) this.#stopIfJustRestored();
     if (isIsolated === this.isIsolated) return;
+
     this.isIsolated = isIsolated;
     if (!isIsolated) {
       ports.log.info("serving data again: a quorum may share this member's history", {});
       return;
     }
+
     this.#isolatedSinceTick = turns.tickCount;
     for (const listener of this.#listeners) listener();
     ports.log.error("this member serves no data", {
@@ -146,14 +154,14 @@ export class Divergence {
   }
 
   /**
-   * A restored member that has never had a leader can stop, because the source of its data still
-   * exists.
+   * A restored member that never had a leader can stop, since the source of its data still exists.
    */
   #stopIfJustRestored(): void {
     const { settings, ports, state, turns } = this.#context;
     if (state.current.restored === undefined || state.current.historyId !== undefined) return;
     const ticks = turns.tickCount - this.#isolatedSinceTick;
     if (ticks < stopDelayTimeouts * settings.timing.electionTicks) return;
+
     const steps = isConverted(state.current.restored) ? conversionRemedy : restoreRemedy;
     ports.fail(new RestoreMismatchError(`${this.reason}; ${steps}`));
   }

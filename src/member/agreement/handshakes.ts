@@ -31,11 +31,11 @@ export interface Statement extends Omit<Party, "listing"> {
 
 /** What a peer's request or response contains. */
 export interface Greeting {
-  /** 0 if it reports none. */
+  /** The ID of the peer's log, or 0 if it reports none. */
   readonly logId: number;
-  /** Releases before 0.9.2 make none. */
+  /** Releases before 0.9.2 send no statement. */
   readonly statement?: Statement | undefined;
-  /** Set if it is a response that rejects this member for one of these reasons. */
+  /** The reason, if the greeting is a response that rejects this member. */
   readonly rejection?: Extract<PeerStatus, "removed" | "logReplaced"> | undefined;
 }
 
@@ -69,8 +69,8 @@ export class Handshakes {
   readonly #parts: Parts;
   readonly #logId: number;
   /**
-   * For each peer that keeps reporting this member's removal: the first tick, and the last with a
-   * leader.
+   * For each peer that keeps reporting this member's removal: the tick of its first report, and
+   * that of the last one at which this member had a leader.
    */
   readonly #removals = new Map<MemberId, { readonly firstTick: number; leaderTick: number }>();
 
@@ -91,6 +91,7 @@ export class Handshakes {
       includesPeer: directory.isRemoved(peer) || Boolean(directory.get(peer)?.logId),
       hasWrites: this.#hasWrites,
     });
+
     return {
       standing,
       origin,
@@ -104,13 +105,12 @@ export class Handshakes {
     };
   }
 
-  /**
-   * Call it for each request and each response of a peer of this cluster. It may stop the member.
-   */
+  /** Call it for each request and response of a peer of this cluster. It may stop the member. */
   onGreeting(id: MemberId, greeting: Greeting): PeerStatus {
     const { ports } = this.#context;
     const { directory, divergence, histories } = this.#parts;
     const { logId, statement } = greeting;
+
     const lacksEtcdLog = this.#needsEtcdLogOf(id) && !mayBeConverted(statement);
     const self: Self = {
       ...this.statementFor(id),
@@ -171,6 +171,7 @@ export class Handshakes {
     const listing = this.#parts.directory.listingOf(id, logId);
     if (listing !== "unseen" && listing !== "sameLog") return false;
     if (this.#needsEtcdLogOf(id)) return false;
+
     this.#parts.histories.onAccepted(id, logId);
     return true;
   }
@@ -196,8 +197,9 @@ export class Handshakes {
       if (statement.knownLogId === 0) return "unseen";
       return statement.knownLogId === this.#logId ? "sameLog" : "otherLog";
     }
-    // An earlier release reveals it only in a rejection, which counts until its log is accepted
-    // here.
+
+    // An earlier release reveals its listing only in a rejection, which counts until this member
+    // accepts that peer's log.
     const hasRejected =
       own !== "sameLog" && this.#parts.divergence.differences.get(id)?.logId === logId;
     return rejection === "logReplaced" || hasRejected ? "otherLog" : "unseen";
@@ -209,6 +211,7 @@ export class Handshakes {
     if (raft.leader !== noMember) removal.leaderTick = turns.tickCount;
     if (rejection === "removed") this.#removals.set(id, removal);
     else this.#removals.delete(id);
+
     const timeouts = (removal.leaderTick - removal.firstTick) / settings.timing.electionTicks;
     if (timeouts > keptLeaderTimeouts.veryLong) return "veryLong";
     return timeouts > keptLeaderTimeouts.long ? "long" : "briefly";

@@ -22,22 +22,18 @@ export interface HistorySummary {
 
 /** A summary has this many terms before each position that a peer may need to compare. */
 const spansPerPosition = 6;
-/**
- * Limits of the consecutive entries whose checksums a summary has. The first is always included.
- */
+/** Limits on the consecutive entries that a summary checksums. The first is always included. */
 const checksumsMax = 16;
 const checksummedBytesMax = 262_144;
-/**
- * Members alone append only a few entries per start, so more than these count as clients' writes.
- */
+/** Members themselves append few entries per start, so more than this implies client writes. */
 const inspectedEntriesMax = 1_024;
 
-/** Valid until the log or the state changes. */
+/** An instance is valid only until the log or the state changes. */
 export class History {
   readonly fingerprint: number;
   readonly commit: number;
   readonly last: number;
-  /** Oldest first, and one for each term. */
+  /** One span for each term, oldest first. */
   readonly spans: readonly TermSpan[];
   readonly #log: LogView;
   readonly #kept: readonly EntryChecksum[];
@@ -78,7 +74,7 @@ export class History {
     return entry ? checksumOf(entry) : this.#kept.find((kept) => kept.index === index);
   }
 
-  /** It is false only if the log still has all entries from this index on. */
+  /** Returns false only if the log still has all entries from `first` on. */
   mayHaveClientWritesFrom(first: number): boolean {
     if (this.last - first >= inspectedEntriesMax) return true;
 
@@ -92,7 +88,8 @@ export class History {
 
   #checksumsUpTo(last: number): readonly EntryChecksum[] {
     const checksums: EntryChecksum[] = [];
-    for (let bytes = 0; checksums.length < checksumsMax && bytes < checksummedBytesMax; ) {
+    let bytes = 0;
+    while (checksums.length < checksumsMax && bytes < checksummedBytesMax) {
       const entry = this.#entryAt(last - checksums.length);
       if (entry === undefined) break;
       checksums.push(checksumOf(entry));
@@ -101,13 +98,13 @@ export class History {
     return checksums;
   }
 
-  /**
-   * The log adds entries that are not applied yet, and those that an earlier release has applied.
-   */
+  /** Adds the terms of entries that are not applied yet, or that an earlier release applied. */
   #withTermsOfLog(applied: readonly TermSpan[]): readonly TermSpan[] {
     const spans = new Map(applied.map((span) => [span.term, span]));
     const oldest = Math.max(1, this.#log.first - 1);
-    for (let count = 0, last = this.last; count < termsMax && last >= oldest; count++) {
+
+    let last = this.last;
+    for (let count = 0; count < termsMax && last >= oldest; count++) {
       const term = this.#termAt(last);
       const first = this.#firstIndexOf(term, { from: oldest, last });
       const known = spans.get(term);
@@ -117,6 +114,7 @@ export class History {
       spans.set(term, { term, first: Math.min(first, known?.first ?? first), last, mark });
       last = first - 1;
     }
+
     return [...spans.values()].sort((a, b) => a.term - b.term);
   }
 

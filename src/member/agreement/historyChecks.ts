@@ -10,17 +10,15 @@
 //   agreed     -> unverified  a connection opens
 //   agreed     -> different   a later comparison shows one, for example with a new leader
 //   different  -> agreed      a repeated comparison shows none, because one side was restored again
-//   different  -> unverified  the peer returns with an empty log, or with a release that cannot compare
+//   different  -> unverified  the peer returns with an empty log, or a release that cannot compare
 //
-// A comparison takes three messages, so that each member receives a summary that was selected for
-// it:
+// A comparison takes three messages, so that each member receives a summary selected for it:
 //
 //   A to B   request = a
 //   B to A   request = b, response = a
 //   A to B                response = b
 //
-// A new leader announces itself with neither number, which usually saves its followers the round
-// trip.
+// A new leader announces itself with neither number, which usually saves a round trip.
 
 import { assert } from "../../base/assert.ts";
 import { type MemberId, noMember } from "../../base/brand.ts";
@@ -80,7 +78,8 @@ export class HistoryChecks {
   readonly #directory: MemberDirectory;
   readonly #isEnforced: boolean;
   readonly #peers = new Map<MemberId, Peer>();
-  /** Set while all peers of this membership agree, so that ticks have nothing to do. */
+
+  /** The membership, while all its peers agree and ticks therefore have nothing to do. */
   #agreedMembership: Membership | undefined;
   #announcedTerm = 0;
   #isReleasing = false;
@@ -108,6 +107,7 @@ export class HistoryChecks {
     // The history was compared for the offer, and chunks exceed the limits of the frames that wait.
     // Their sender would not repeat them, because it relies on the connection to deliver them.
     if (peer.state === "unverified" && transferKinds.includes(kind)) return true;
+
     const isAdmitted =
       peer.state === "different"
         ? !this.#isEnforced
@@ -116,12 +116,13 @@ export class HistoryChecks {
     return isAdmitted;
   }
 
-  /** The same for the messages of an admitted frame, which may be those of a new leader. */
+  /** Like `admitFrame`, for the messages in an admitted frame, which may come from a new leader. */
   admitMessages(messages: readonly Message[], bytes: Uint8Array): boolean {
     for (const message of messages) {
       if (message.kind !== "append" && message.kind !== "heartbeat") continue;
       const peer = this.#peerOf(message.from);
       if (message.term === peer.leaderTerm) continue;
+
       if (!lacksComparisons(this.#context.ports.link, peer.id)) return this.#postpone(peer, bytes);
       if (message.kind === "append" && !this.#compareAppend(peer, message)) {
         return !this.#isEnforced;
@@ -144,16 +145,18 @@ export class HistoryChecks {
     if (request !== 0) {
       this.#send(from, own, { request: response === 0 ? peer.request : 0, to: summary });
     }
+
     const isAnnouncement = request === 0 && response === 0;
     if (response === peer.request) this.#onResponse(peer, own, summary);
     else if (!isAnnouncement || !this.#acceptAnnouncement(peer, own, summary)) return;
+
     assert(!this.#isReleasing, "summaries never wait");
     this.#isReleasing = true;
     for (const waiting of peer.waiting.splice(0)) deliver(waiting);
     this.#isReleasing = false;
   }
 
-  /** A handshake or a relayed frame has named the peer's log, and nothing speaks against it. */
+  /** A handshake or a relayed frame has named the peer's log, and this member accepts that log. */
   onAccepted(id: MemberId, logId: number): void {
     this.#peerOf(id).logId = logId;
   }
@@ -180,10 +183,11 @@ export class HistoryChecks {
     if (peer.state === "agreed" || lacksComparisons(this.#context.ports.link, id)) {
       this.#clearDifference(peer, "unverified");
     }
+
     peer.leaderTerm = 0;
     this.#agreedMembership = undefined;
     this.#renewRequest(peer);
-    // Even for the second connection in one tick, since the peer's frames wait for the response.
+    // Ask even on a second connection in one tick, since the peer's frames wait for the response.
     this.#request(peer, 0);
   }
 
@@ -202,6 +206,7 @@ export class HistoryChecks {
     const { raft } = this.#context;
     if (raft.role !== "leader" || raft.term === this.#announcedTerm) return;
     this.#announcedTerm = raft.term;
+
     const own = this.#history();
     for (const { id, state } of this.#peers.values()) {
       if (state === "agreed") this.#send(id, own, { request: 0 });
@@ -220,12 +225,14 @@ export class HistoryChecks {
     if (differences.size === 0 && this.#agreedMembership === raft.latestMembership) {
       return this.#divergence.isStandingBy;
     }
+
     const members = everyMember(raft.latestMembership);
     for (const id of new Set([...members, ...this.#peers.keys(), ...differences.keys()])) {
       if (id === identity.id) continue;
       const peer = this.#peerOf(id);
       const isDifferent = peer.state === "different";
       assert(isDifferent === differences.has(id), "a peer's state matches the list of differences");
+
       const isUnknown = !members.includes(id) && !ports.link.connected(id);
       if (isUnknown || (isDifferent && state.current.members.isRemoved(id))) {
         this.#clearDifference(peer, "unverified");
@@ -234,6 +241,7 @@ export class HistoryChecks {
         this.#request(peer, settings.timing.electionTicks);
       }
     }
+
     const isAgreed = [...this.#peers.values()].every(
       (peer) => peer.state === "agreed" && members.includes(peer.id),
     );
@@ -246,23 +254,26 @@ export class HistoryChecks {
     const lostIndex = theirs.lostIndex || this.#lostIndex(own, theirs) || undefined;
     const index = firstDifference(own, theirs) ?? lostIndex;
     this.#renewRequest(peer);
+
     if (index === undefined) {
-      // Only now, because a log of another history never votes here, and may be restored again.
+      // The ID is recorded only now, because a log of another history never votes here, and the
+      // peer may be restored again.
       this.#directory.rememberLogId(peer.id, peer.logId);
       this.#clearDifference(peer, "agreed");
-      // Raft deposes the leader of an earlier term, so its log may end before the committed
-      // entries.
+      // Raft deposes a leader of an earlier term, so its log may lack committed entries.
       const last = theirs.leaderTerm < raft.term ? Number.POSITIVE_INFINITY : theirs.last;
       if (theirs.leaderTerm > 0 && hasCommittedEntries(own, { ...theirs, last })) {
         this.#follow(peer, theirs.leaderTerm);
       }
       return;
     }
+
     // Without this checksum, the difference would be forgotten when the log is compacted.
     const entry = firstEntryWithOtherData(own, theirs);
     if (entry !== undefined && entry.index <= state.current.applied) {
       state.current.terms.keepChecksum(entry);
     }
+
     this.#onDifference(peer, { index, isLeader: theirs.leaderTerm > 0 });
     if (this.#isEnforced && theirs.membershipIndex > 0 && raft.leader !== noMember) {
       this.#onSecondLeader(peer, own, { theirs, index });
@@ -296,8 +307,8 @@ export class HistoryChecks {
   }
 
   /**
-   * An announcement may be outdated, and was not selected for this member, so it decides only clear
-   * cases.
+   * An announcement decides only clear cases, because it may be outdated and was not selected for
+   * this member.
    */
   #acceptAnnouncement(peer: Peer, own: History, theirs: Summary): boolean {
     const common = own.lastCommonIndex(theirs);
@@ -317,6 +328,7 @@ export class HistoryChecks {
     const index = firstDifference(own, summary);
     if (index !== undefined) this.#onDifference(peer, { index, isLeader: true });
     if (index !== undefined || !hasCommittedEntries(own, summary)) return false;
+
     // An append that begins after the end of this log has shown nothing.
     if (own.lastCommonIndex(summary) >= append.prevIndex) this.#follow(peer, append.term);
     return true;
@@ -328,6 +340,7 @@ export class HistoryChecks {
     peer.leaderTerm = 0;
     peer.requestTick = this.#context.turns.tickCount;
     this.#divergence.set(peer.id, difference);
+
     if (isNew) {
       for (const other of this.#peers.values()) this.#request(other);
     }
@@ -357,6 +370,7 @@ export class HistoryChecks {
     if (this.#isReleasing) return false;
     if (peer.state !== "different") this.#request(peer);
     if (!this.#isEnforced) return true;
+
     const { waiting } = peer;
     while (waiting.length >= waitingFramesMax || totalBytes(waiting) > waitingBytesMax) {
       waiting.shift();
@@ -365,11 +379,12 @@ export class HistoryChecks {
     return false;
   }
 
-  /** Starts a comparison, unless one has started within so many ticks. */
+  /** Starts a comparison, unless one has started within `intervalTicks`. */
   #request(peer: Peer, intervalTicks = 1): void {
     const { ports, turns } = this.#context;
     if (turns.tickCount - peer.requestTick < intervalTicks) return;
     if (!ports.link.connected(peer.id) || !supportsComparisons(ports.link, peer.id)) return;
+
     peer.requestTick = turns.tickCount;
     this.#send(peer.id, this.#history(), { request: peer.request });
   }

@@ -22,11 +22,9 @@ import { isDigest, NoDigest, StateScanner } from "./stateScanner.ts";
 
 /** A member that lags by more barriers is compared when it has caught up. */
 const samplesMax = 8;
-/**
- * Intervals at which digests are sent while the state changes, and while a comparison is
- * incomplete.
- */
+/** The interval at which digests are sent while the state changes. */
 const sendEveryMs = 10_000;
+/** The interval while a comparison is incomplete. */
 const requestEveryMs = 1_000;
 const scanEveryMs = 24 * 3_600_000;
 /** The pause before an interrupted scan is repeated doubles up to this. */
@@ -43,13 +41,13 @@ type StateSample = Digests["samples"][number];
 export interface StateComparison {
   /** For each part that was ever compared, whether it differed the last time. */
   readonly differs: ReadonlyMap<StatePart, boolean>;
-  /** Undefined if the latest comparison includes all parts. */
+  /** Why the latest comparison is incomplete; undefined if it includes all parts. */
   readonly uncompared: UncomparedReason | undefined;
 }
 
 interface Peer {
   readonly differs: Map<StatePart, boolean>;
-  /** The last ones that it has sent. */
+  /** The digests that the peer sent last. */
   digests: Digests | undefined;
   /** When digests were last sent to it, and this member's applied index then. */
   sentMs: number;
@@ -75,7 +73,7 @@ export class StateChecks {
     });
   }
 
-  /** By peer. */
+  /** The result of the comparison with each peer. */
   get comparisons(): ReadonlyMap<MemberId, StateComparison> {
     this.#updatePeers();
     const entries = [...this.#peers].map(([id, peer]) => {
@@ -86,13 +84,15 @@ export class StateChecks {
 
   /** Call it after a barrier was applied. */
   onBarrier(): void {
-    if (this.#samples.push(this.#sample()) > samplesMax) this.#samples.shift();
+    this.#samples.push(this.#sample());
+    if (this.#samples.length > samplesMax) this.#samples.shift();
   }
 
   onDigests(from: MemberId, digests: Digests): void {
     this.#updatePeers();
     const peer = this.#peers.get(from);
     if (peer === undefined || !this.#isCurrent) return;
+
     peer.digests = digests;
     this.#dueMs = Number.NEGATIVE_INFINITY;
     this.#scanIfDue();
@@ -104,22 +104,24 @@ export class StateChecks {
     const { ports, state } = this.#context;
     const nowMs = ports.clock.nowMs();
     if (nowMs < this.#dueMs || !this.#isCurrent) return;
+
     this.#dueMs = nowMs + sendEveryMs;
     this.#updatePeers();
     this.#scanIfDue();
+
     for (const [id, peer] of this.#peers) {
       const isPending = this.#uncompared(id, peer) === "pending";
       if (isPending) this.#dueMs = nowMs;
       else if (peer.sentIndex === state.current.applied) continue;
-      if (nowMs - peer.sentMs < (isPending ? requestEveryMs : sendEveryMs)) continue;
+
+      const intervalMs = isPending ? requestEveryMs : sendEveryMs;
+      if (nowMs - peer.sentMs < intervalMs) continue;
       this.#compare(id, peer);
       this.#send(id, peer, { isRequest: true });
     }
   }
 
-  /**
-   * Whether this member has applied an entry of its leader. Before that, a scan would be wasted.
-   */
+  /** Whether this member has applied an entry of its leader. An earlier scan would be wasted. */
   get #isCurrent(): boolean {
     const { raft, state } = this.#context;
     return raft.leader !== noMember && state.current.appliedTerm === raft.term && !raft.isRepairing;
@@ -130,6 +132,7 @@ export class StateChecks {
     for (const id of this.#peers.keys()) {
       if (!ids.includes(id)) this.#peers.delete(id);
     }
+
     for (const id of ids) {
       if (id === this.#context.identity.id || this.#peers.has(id)) continue;
       const sentMs = Number.NEGATIVE_INFINITY;
@@ -142,10 +145,12 @@ export class StateChecks {
     const { ports, state, rateLimitedLog } = this.#context;
     const { scan, startMs } = this.#scanner;
     const ageMs = ports.clock.nowMs() - startMs;
+
     const scans = [...this.#peers.values()].flatMap(({ digests }) => digests?.scan ?? []);
     if (scans.length === 0) return;
     const newest = scans.reduce((a, b) => (b.index > a.index ? b : a), scan);
     if (newest.index > state.current.applied) return;
+
     if (ageMs >= scanEveryMs) {
       this.#scanner.start();
     } else if (newest !== scan) {
@@ -155,7 +160,8 @@ export class StateChecks {
     } else if (ageMs >= Math.min(retryMsMax, retryMsMin * 2 ** this.#retries)) {
       const message =
         "cannot compare the keys with the peers: compactions keep interrupting the scan";
-      if (++this.#retries > silentRetriesMax) rateLimitedLog.warn(message, message, {});
+      this.#retries++;
+      if (this.#retries > silentRetriesMax) rateLimitedLog.warn(message, message, {});
       this.#scanner.start();
     }
   }
@@ -164,17 +170,21 @@ export class StateChecks {
     const { digests } = peer;
     if (digests === undefined) return;
     const before = differingParts(peer);
+
     for (const own of [...this.#samples, this.#sample()]) {
       const theirs = digests.samples.find(({ index }) => index === own.index);
       if (theirs === undefined) continue;
       for (const part of sampleParts) peer.differs.set(part, own[part] !== theirs[part]);
     }
+
     const { scan } = this.#scanner;
-    for (const part of scan.index === digests.scan.index ? scanParts : []) {
-      if (isDigest(scan[part]) && isDigest(digests.scan[part])) {
+    if (scan.index === digests.scan.index) {
+      for (const part of scanParts) {
+        if (!isDigest(scan[part]) || !isDigest(digests.scan[part])) continue;
         peer.differs.set(part, scan[part] !== digests.scan[part]);
       }
     }
+
     const parts = differingParts(peer);
     if (parts.join() !== before.join()) this.#logChange(id, parts);
   }
@@ -202,6 +212,7 @@ export class StateChecks {
   #send(id: MemberId, peer: Peer, { isRequest }: { isRequest: boolean }): void {
     const { ports, state } = this.#context;
     if (!ports.link.connected(id) || !supportsComparisons(ports.link, id)) return;
+
     peer.sentMs = ports.clock.nowMs();
     peer.sentIndex = state.current.applied;
     const samples = [...this.#samples, this.#sample()];

@@ -7,11 +7,14 @@ import type { PeerMessage } from "../peer/messages.ts";
 import type { Job } from "../scheduler.ts";
 
 const stepRowsDefault = 256;
-/** All members scan at the same time, perhaps on the same processors. */
+/**
+ * A scan pauses after each step, since all members scan at once, perhaps on the same processors.
+ */
 const pauseMs = 2;
 /** Reading a store that takes more of the memory budget could evict the rows that clients use. */
 const memoryShareMax = 0.5;
 
+/** Values above the 32 bits of a digest, which say why there is none. */
 export const NoDigest = {
   running: 2 ** 32,
   interrupted: 2 ** 32 + 1,
@@ -40,7 +43,7 @@ export class StateScanner {
     this.#job = context.scheduler.job(() => this.#run(onEnded));
   }
 
-  /** @param position of an applied entry. Default: the last one. */
+  /** @param position the state after an applied entry, by default the last one. */
   start(position: Position = this.#position): void {
     this.#job.cancel();
     this.scan = { ...position, keys: NoDigest.running, values: NoDigest.running };
@@ -58,6 +61,7 @@ export class StateScanner {
     const run = store.digestKeys(this.scan.revision);
     const keys = yield* this.#complete(store, (rows) => run.step(rows));
     this.scan = { ...this.scan, keys };
+
     const values = yield* this.#digestValues(store);
     this.scan = { ...this.scan, values };
     onEnded();
@@ -69,6 +73,7 @@ export class StateScanner {
     if (ports.backend.engine.size().inUseBytes > memoryShareMax * memory.budget.bytes) {
       return NoDigest.tooLarge;
     }
+
     const run = store.hash(this.scan.revision, "peer");
     try {
       return yield* this.#complete(store, (rows) => run.step(rows)?.hash);

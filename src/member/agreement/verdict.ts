@@ -14,7 +14,7 @@ export type Listing =
 
 /** What entitles a member to continue when a peer knows it with another log. */
 export const standings = [
-  /** Nothing does. Flags created its data, and they may have stayed in a configuration. */
+  /** It has no claim: its data was created by flags, which may have stayed in a configuration. */
   "provisional",
   /** An operator has restored it, and it has not had a quorum since. */
   "restored",
@@ -55,7 +55,7 @@ export interface Party {
   /** How this party lists the other one. */
   readonly listing: Listing;
   readonly standing: Standing;
-  /** Releases before 0.11.0 state none. */
+  /** Releases before 0.11.0 state no origin. */
   readonly origin: Origin | undefined;
   /** Whether nobody has forced it, and no client has written since its origin. */
   readonly isUnused: boolean;
@@ -76,11 +76,11 @@ export interface Self extends Party {
   readonly keptLeader: "briefly" | "long" | "veryLong";
 }
 
-/** Of a release before 0.9.2, only the listing is known. */
+/** A peer of a release before 0.9.2 reveals only its listing. */
 export type Peer = Party | (Pick<Party, "listing"> & { readonly standing?: undefined });
 
 export type Verdict =
-  /** Nothing speaks against the peer. The histories are compared next. */
+  /** Accept the peer. The histories are compared next. */
   | "connect"
   /** Reject the peer, without any effect on either member. */
   | "wait"
@@ -90,7 +90,7 @@ export type Verdict =
   | "rejectLog"
   /** Reject the peer, and count it as a member with another history. */
   | "separate"
-  /** The same, and serve no data while the peer has a leader. */
+  /** Act as for "separate", and serve no data while the peer has a leader. */
   | "standBy"
   /** Stop with an error, and keep everything: this member's own history is in its previous log. */
   | "stopForLostLog"
@@ -132,7 +132,8 @@ const objectionRanks: Readonly<Record<Listing, number>> = {
 };
 
 /**
- * An unused member has nothing that the peer's import lacks. An empty peer lacks even the import.
+ * Whether `peer` may continue although `unused` knows it with another log. An unused member has
+ * nothing that the peer's import lacks, whereas an empty peer lacks even the import.
  */
 const spares = (unused: Peer, peer: Party): boolean =>
   unused.standing !== undefined && unused.isUnused && peer.origin === "import";
@@ -141,6 +142,7 @@ function verdictOnListings(self: Self, peer: Peer): Verdict {
   // Without a leader, this member may be the one that a restore has missed.
   if (self.listing === "removed") return self.hasLeader ? "rejectRemoved" : "wait";
   if (peer.listing === "removed") return verdictOnRemoval(self, peer);
+
   if (self.listing !== "otherLog" && peer.listing !== "otherLog") return "connect";
   if (self.isConnected) return self.listing === "otherLog" ? "rejectLog" : "wait";
   if (peer.listing === "otherLog" && mustStop(self, peer)) return "stopForLostLog";
@@ -151,9 +153,7 @@ function verdictOnListings(self: Self, peer: Peer): Verdict {
 const mustStop = (party: Party, other: Peer): boolean =>
   party.standing === "provisional" && !spares(other, party);
 
-/**
- * Whether the peer stops or has no history yet, so that it does not count against this member's.
- */
+/** Whether the peer stops or has no history yet, and so does not count against this member. */
 function hasNoClaim(peer: Peer, self: Self): boolean {
   if (peer.standing === undefined) return peer.listing !== "otherLog";
   return mustStop(peer, self) || (peer.standing === "provisional" && peer.historyIds.length === 0);
@@ -162,12 +162,14 @@ function hasNoClaim(peer: Peer, self: Self): boolean {
 function verdictOnRemoval(self: Self, peer: Peer): Verdict {
   const [historyId] = self.historyIds;
   if (self.standing === "restored" && historyId === undefined) return "separate";
+
   if (peer.standing === undefined) {
-    // The first member that stops takes the leader from the others, so they must have noticed by
-    // then.
+    // The first member to stop leaves the others without a leader, so it waits until they have
+    // noticed the removal too.
     if (self.hasLeader && self.keptLeader !== "veryLong") return "wait";
     return self.keptLeader === "briefly" ? "leave" : "stopForOtherCluster";
   }
+
   const isEmpty = historyId === undefined && !self.hasWrites;
   if (isEmpty || historyId === peer.historyIds[0]) return "leave";
   // The peer was forced out of this history. If both continued, two clusters would accept writes.

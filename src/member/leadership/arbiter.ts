@@ -22,6 +22,7 @@ export class Arbiter {
     const { identity, settings, turns, raft } = this.#context;
     this.#leadTicks = raft.role === "leader" ? this.#leadTicks + 1 : 0;
     if (raft.role === "follower" && raft.leader !== noMember) this.#avoided = raft.leader;
+
     if (turns.tickCount < this.#reportTick) return;
     this.#reportTick = turns.tickCount + settings.timing.electionTicks / 2;
     for (const id of raft.latestMembership.voters) {
@@ -40,6 +41,7 @@ export class Arbiter {
     const { settings, raft } = this.#context;
     const { electionTicks, heartbeatTicks } = settings.timing;
     if (this.#leadTicks < electionTicks / 2) return undefined;
+
     const { commit } = raft.status();
     const caughtUp = candidates.filter(
       ({ match, silentTicks }) => match >= commit && silentTicks <= heartbeatTicks + 1,

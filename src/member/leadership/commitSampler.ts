@@ -46,15 +46,19 @@ export class CommitSampler {
       if (this.#isDue && raft.isCommitting) this.#start();
       return undefined;
     }
+
     const elapsedMs = this.#clock.nowMs() - this.#startMs;
     if (raft.durableIndex >= index) this.#diskMs ??= elapsedMs;
     if (this.#commitMs === undefined && raft.status().commit >= index) {
       this.#commitMs = elapsedMs;
-      this.#fastPeers = raft.peers().flatMap(({ id, match }) => (match >= index ? [id] : []));
+      const peers = raft.peers();
+      this.#fastPeers = peers.filter(({ match }) => match >= index).map(({ id }) => id);
     }
+
     const commitMs = this.#commitMs;
     const diskMs = this.#diskMs;
     if (commitMs === undefined || diskMs === undefined) return undefined;
+
     this.#index = undefined;
     this.#earlierIndex = raft.status().lastIndex;
     return {

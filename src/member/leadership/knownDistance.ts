@@ -16,7 +16,7 @@ export class KnownDistance {
     this.#expiryTicks = expiryTimeouts * electionTicks;
   }
 
-  /** It is undefined until a peer has reported its own. */
+  /** The shortest known round trip; undefined until a peer has reported its own. */
   get roundTripMs(): number | undefined {
     return this.#ageTicks === undefined ? undefined : this.#shortestMs;
   }
@@ -35,7 +35,9 @@ export class KnownDistance {
   }
 
   tick(): void {
-    if (this.#ageTicks === undefined || ++this.#ageTicks < this.#expiryTicks) return;
+    if (this.#ageTicks === undefined) return;
+    this.#ageTicks++;
+    if (this.#ageTicks < this.#expiryTicks) return;
 
     this.#ageTicks = undefined;
     this.#shortestMs = this.#lastCommitMs;

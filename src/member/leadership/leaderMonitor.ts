@@ -11,7 +11,7 @@ import { LinkProbes, type ProbeMessage } from "./linkProbes.ts";
 import { PriorityRule, SyncTimer } from "./priority.ts";
 import { type TransferReason, TransferRules } from "./transferRules.ts";
 
-/** Most urgent first. */
+/** The reasons for a transfer, most urgent first. */
 const reasons: readonly TransferReason[] = ["stalled", "slowDisk", "slowLinks"];
 
 const descriptions: Readonly<Record<TransferReason, string>> = {
@@ -24,7 +24,7 @@ const descriptions: Readonly<Record<TransferReason, string>> = {
 const retryTimeouts = 2;
 /** Election timeouts before a rule applies to this member again; doubles with each transfer. */
 const backoffTimeouts = 10;
-/** Limit of both. A rule that has been unused for this long after its backoff starts anew. */
+/** The limit of both backoffs. One that has been over for this long starts from the beginning. */
 const backoffTimeoutsMax = 600;
 
 interface Backoff {
@@ -43,7 +43,8 @@ export class LeaderMonitor {
   readonly #context: MemberContext;
   readonly #parts: LeaderMonitorParts;
   readonly #probes: LinkProbes;
-  /** Set while this member leads. */
+
+  /** The rules exist only while this member leads. */
   #rules: TransferRules | undefined;
   #rulesTerm = 0;
   /** The latest attempt in this term. */
@@ -53,18 +54,20 @@ export class LeaderMonitor {
    * other rules compare like with like and need no backoff between terms.
    */
   #linkBackoff: Backoff | undefined;
+
   readonly #priority: number;
-  /** Set if this member has a priority. */
+  /** Only a member with a priority times its syncs. */
   readonly #syncTimer: SyncTimer | undefined;
-  /** Set while this member leads. */
+  /** The rule exists only while this member leads. */
   #priorityRule: PriorityRule | undefined;
-  /** Follows each transfer by priority, since a successor that crashes forgets its own backoff. */
+  /** The pause after a transfer by priority. A successor that crashes forgets its own backoff. */
   #priorityBackoff: Backoff | undefined;
-  /** Follows each loss of leadership, whatever its cause. */
+  /** The pause in this member's offers after it has lost the leadership for any reason. */
   #offerBackoff: Backoff | undefined;
-  /** Set if this member is one. */
+
+  /** It is undefined unless this member is an arbiter. */
   readonly #arbiter: Arbiter | undefined;
-  /** Follows each transfer by an arbiter, whose successor may be unable to win or to stay. */
+  /** The pause after a transfer by an arbiter, whose successor may be unable to win or to stay. */
   #arbiterBackoff: Backoff | undefined;
 
   constructor(context: MemberContext, parts: LeaderMonitorParts) {
@@ -95,9 +98,7 @@ export class LeaderMonitor {
     this.#syncTimer?.turn();
   }
 
-  /**
-   * @returns whether this member leads, measures its links, or reports to the leader in every tick.
-   */
+  /** @returns whether this member leads, measures its links, or reports in every tick. */
   tick(): boolean {
     this.#arbiter?.tick();
     const rules = this.#currentRules();
@@ -106,10 +107,12 @@ export class LeaderMonitor {
       this.#considerTransfer(rules, this.#priorityRule?.tick(rules.commitMs));
       return true;
     }
+
     const { settings, raft } = this.#context;
     const wasProbing = this.#probes.isActive;
     this.#probes.tick(0);
     if (raft.leader === noMember) return true;
+
     this.#reportPlacement();
     if (this.#parts.isDiskFull() || this.#parts.isDiskHung()) {
       this.#probes.send(raft.leader, { kind: "diskFault" });
@@ -117,6 +120,7 @@ export class LeaderMonitor {
     if (this.#parts.pending.isOverdue(settings.timing.electionTicks, Infinity)) {
       this.#probes.send(raft.leader, { kind: "writesStalled" });
     }
+
     const { readReplica, arbiter } = settings.placement;
     return wasProbing || this.#priority > 0 || readReplica || arbiter;
   }
@@ -140,19 +144,14 @@ export class LeaderMonitor {
     if (this.#context.settings.placement.readReplica) {
       this.#probes.send(raft.leader, { kind: "readReplica" });
     }
+
     const diskLatencyMs = this.#syncTimer?.tick();
-    if (
-      diskLatencyMs !== undefined &&
-      raft.mayCampaign &&
-      !isDiskFull() &&
-      this.#isOver(this.#offerBackoff)
-    ) {
-      this.#probes.send(raft.leader, {
-        kind: "leadershipOffer",
-        priority: this.#priority,
-        diskLatencyMs,
-      });
-    }
+    if (diskLatencyMs === undefined) return;
+    const mayOffer = raft.mayCampaign && !isDiskFull() && this.#isOver(this.#offerBackoff);
+    if (!mayOffer) return;
+
+    const priority = this.#priority;
+    this.#probes.send(raft.leader, { kind: "leadershipOffer", priority, diskLatencyMs });
   }
 
   /** Each leadership starts without measurements. */
@@ -160,10 +159,12 @@ export class LeaderMonitor {
     const { raft } = this.#context;
     const term = raft.role === "leader" ? raft.term : 0;
     if (term === this.#rulesTerm) return this.#rules;
+
     if (this.#attempt?.reason === "slowLinks") {
       this.#linkBackoff = this.#nextBackoff(this.#linkBackoff, backoffTimeouts);
     }
     if (term === 0) this.#offerBackoff = this.#nextBackoff(this.#offerBackoff, backoffTimeouts);
+
     this.#attempt = undefined;
     this.#rulesTerm = term;
     this.#probes.reset();
@@ -181,27 +182,29 @@ export class LeaderMonitor {
     const { raft } = this.#context;
     const { voters, outgoing } = raft.latestMembership;
     if (raft.transferee !== noMember || outgoing.length > 0) return;
+
+    const arbiterRank = ({ id }: PeerStatus): number => (raft.isArbiter(id) ? 1 : 0);
     const candidates = raft
       .peers()
       .filter(({ id }) => voters.includes(id))
-      .sort(
-        (a, b) => b.match - a.match || Number(raft.isArbiter(a.id)) - Number(raft.isArbiter(b.id)),
-      );
+      .sort((a, b) => b.match - a.match || arbiterRank(a) - arbiterRank(b));
+
     const priorityOf = (id: MemberId): number => this.#priorityRule?.priorityOf(id) ?? 0;
     // A successor with a full disk would hand the leadership back.
     const accepting = raft.acceptingPeers();
     const byPriority = candidates
       .filter(({ id }) => !raft.isArbiter(id) && accepting.get(id) === true)
       .sort((a, b) => priorityOf(b.id) - priorityOf(a.id));
+
     for (const reason of reasons) {
-      // A stalled leader's successor must win with the log that it has, even if only an arbiter
-      // can.
+      // A stalled leader's successor must win with the log that it has, so it may be an arbiter.
       const ranked = reason === "stalled" ? candidates : byPriority;
       const successor = ranked.find((peer) => rules.prefers(peer, reason));
       if (successor === undefined || !this.#isAllowed(reason)) continue;
       this.#transfer(successor.id, reason);
       return;
     }
+
     if (this.#arbiter !== undefined) this.#transferFromArbiter(this.#arbiter, byPriority);
     else if (preferred !== undefined) this.#transferByPriority(preferred);
   }
@@ -210,6 +213,7 @@ export class LeaderMonitor {
     const { raft, ports } = this.#context;
     const to = this.#isOver(this.#arbiterBackoff) ? arbiter.chooseSuccessor(candidates) : undefined;
     if (to === undefined) return;
+
     ports.log.info("transferring leadership, because this member is an arbiter", { to });
     this.#arbiterBackoff = this.#nextBackoff(this.#arbiterBackoff, retryTimeouts);
     raft.transferLeadership(to);
@@ -218,6 +222,7 @@ export class LeaderMonitor {
   #transferByPriority(to: MemberId): void {
     const { raft, ports } = this.#context;
     if (!this.#isOver(this.#priorityBackoff)) return;
+
     ports.log.info("transferring leadership to a member with a higher priority", { to });
     this.#priorityBackoff = this.#nextBackoff(this.#priorityBackoff, backoffTimeouts);
     raft.transferLeadership(to);
@@ -233,6 +238,7 @@ export class LeaderMonitor {
 
   #isAllowed(reason: TransferReason): boolean {
     if (reason === "slowDisk") return this.#isOver(this.#attempt);
+
     // A voter of protocol version 1 echoes no probes, which would distort the comparison.
     const { voters } = this.#context.raft.latestMembership;
     if (voters.some((id) => this.#context.ports.link.versionWith?.(id) === 1)) return false;
@@ -245,6 +251,7 @@ export class LeaderMonitor {
       to,
       reason,
     });
+
     this.#attempt = { ...this.#nextBackoff(this.#attempt, retryTimeouts), reason };
     // A stalled leader cannot bring its successor up to date.
     if (reason === "stalled") raft.resign(to);

@@ -58,7 +58,7 @@ interface Probe {
 
 export class LinkProbes {
   readonly #parts: LinkProbesParts;
-  /** One per tick, oldest first. */
+  /** One probe per tick, oldest first. */
   #probes: Probe[] = [];
   readonly #echoedSequenceByPeer = new Map<MemberId, number>();
   readonly #lastLargeEchoTickByPeer = new Map<MemberId, number>();
@@ -66,6 +66,7 @@ export class LinkProbes {
   readonly #slowDisks = new Set<MemberId>();
   /** Set by a leader: the peers to which its replication makes no progress. */
   stuckPeers: readonly MemberId[] = [];
+
   #sequence = 0;
   #tick = 0;
   #probingEndsAtTick = 0;
@@ -82,9 +83,8 @@ export class LinkProbes {
   /** Whether a quorum has echoed large probes within the last election timeout. */
   get largeReachesQuorum(): boolean {
     const { self, raft } = this.#parts;
-    const ids = [...this.#lastLargeEchoTickByPeer].flatMap(([id, tick]) =>
-      this.#isRecent(tick) ? id : [],
-    );
+    const echoes = [...this.#lastLargeEchoTickByPeer];
+    const ids = echoes.filter(([, tick]) => this.#isRecent(tick)).map(([id]) => id);
     return areQuorum(this.#storesEntries ? [self, ...ids] : ids, raft.latestMembership);
   }
 
@@ -104,6 +104,7 @@ export class LinkProbes {
   counts(id: MemberId): boolean {
     if (this.stuckPeers.includes(id)) return false;
     if (!this.#slowDisks.has(id)) return true;
+
     const membership = this.#parts.raft.latestMembership;
     const others = membership.voters.filter((voter) => !this.#slowDisks.has(voter));
     return !areQuorum(others, membership);
@@ -154,10 +155,7 @@ export class LinkProbes {
     return delays;
   }
 
-  /**
-   * @param localDelayMs this member's own delay, which is subtracted from the next probe's round
-   *   trip.
-   */
+  /** @param localDelayMs this member's own delay, to subtract from the next probe's round trip. */
   tick(localDelayMs: number): void {
     const { self, raft, clock, electionTicks } = this.#parts;
     this.#tick++;
@@ -166,10 +164,13 @@ export class LinkProbes {
       if (this.#probes.length > 0) this.reset();
       return;
     }
-    const sequence = ++this.#sequence;
+
+    this.#sequence++;
+    const sequence = this.#sequence;
     this.#noteEcho(self, sequence, this.#isDiskSlow);
     this.#probes.push({ sequence, sentMs: clock.nowMs(), localDelayMs, echoedMs: undefined });
     if (this.#probes.length > windowTimeouts * electionTicks) this.#probes.shift();
+
     const large = this.#tick < this.#largeProbingEndsAtTick;
     const isLargeDue = this.#tick % Math.floor(electionTicks / largeProbesPerTimeout) === 0;
     for (const peer of raft.latestMembership.voters) {
@@ -212,6 +213,7 @@ export class LinkProbes {
     const { raft } = this.#parts;
     const isFromLeader = from === raft.leader;
     if (isFromLeader) this.request({ large });
+
     // A member that could not become the leader reports no measurements, so that it is not chosen.
     const report =
       isFromLeader && raft.mayCampaign && this.#storesEntries
@@ -232,14 +234,12 @@ export class LinkProbes {
 
   #onEcho(from: MemberId, echo: Echo): void {
     const { raft, clock } = this.#parts;
-    if (
-      echo.sequence > this.#sequence ||
-      echo.sequence <= (this.#echoedSequenceByPeer.get(from) ?? 0)
-    ) {
-      return;
-    }
+    const lastEchoed = this.#echoedSequenceByPeer.get(from) ?? 0;
+    if (echo.sequence > this.#sequence || echo.sequence <= lastEchoed) return;
+
     this.#noteEcho(from, echo.sequence, echo.slowDisk);
     this.#reports.set(from, { echo, tick: this.#tick });
+
     const counted = new Map([...this.#echoedSequenceByPeer].filter(([id]) => this.counts(id)));
     const confirmed = jointNumber(counted, raft.latestMembership);
     for (const probe of this.#probes) {

@@ -19,7 +19,7 @@ const unhealthyWeight = 3;
 /** Without this limit, one slow sync would count for as long as the cluster is idle. */
 const syncSampleMsMax = 30_000;
 
-/** Three quarters of the delay at which a leader is replaced. */
+/** Whether a delay is within three quarters of the one at which a leader is replaced. */
 const isAcceptable = (ms: number, bestMs: number): boolean => ms <= 3 * bestMs + 30;
 
 /** Times at most one of a follower's log writes per tick. */
@@ -38,6 +38,7 @@ export class SyncTimer {
 
   turn(): void {
     if (this.#index === undefined && !this.#isDue) return;
+
     const { durableIndex } = this.#raft;
     const { lastIndex } = this.#raft.status();
     if (this.#index === undefined) {
@@ -96,22 +97,28 @@ export class PriorityRule {
   tick(commitMs: number): MemberId | undefined {
     if (this.#offers.size === 0) return undefined;
     const { raft, probes, timing } = this.#parts;
-    if (this.#recentCommitIndexes.push(raft.status().commit) > timing.electionTicks / 2) {
-      this.#recentCommitIndexes.shift();
-    }
+
+    const commits = this.#recentCommitIndexes;
+    commits.push(raft.status().commit);
+    if (commits.length > timing.electionTicks / 2) commits.shift();
+
     for (const [id, offer] of this.#offers) {
+      offer.ageTicks++;
       const isVoter = raft.latestMembership.voters.includes(id);
-      if (!isVoter || ++offer.ageTicks > timing.electionTicks) this.#offers.delete(id);
+      if (!isVoter || offer.ageTicks > timing.electionTicks) this.#offers.delete(id);
     }
+
     const requiredTicks = healthyTimeouts * timing.electionTicks;
     let best: (Offer & { readonly id: MemberId }) | undefined;
     for (const peer of raft.peers()) {
       const offer = this.#offers.get(peer.id);
       if (offer === undefined || offer.priority <= this.#ownPriority) continue;
+
       probes.request({ large: true });
       const isHealthy = isAcceptable(offer.syncMs, commitMs) && this.#isWellConnected(peer);
       const ticks = offer.healthyTicks + (isHealthy ? 1 : -unhealthyWeight);
       offer.healthyTicks = Math.max(0, Math.min(ticks, requiredTicks));
+
       // Waiting for a higher priority that is nearly ready saves a second transfer.
       if (2 * ticks >= requiredTicks && offer.priority > (best?.priority ?? 0)) {
         best = { ...offer, id: peer.id };
@@ -127,6 +134,7 @@ export class PriorityRule {
     if (silentTicks > timing.heartbeatTicks + 1 || match < (this.#recentCommitIndexes[0] ?? 0)) {
       return false;
     }
+
     const others = raft.latestMembership.voters.flatMap(
       (voter) => probes.reportOf(voter)?.delayMs ?? [],
     );

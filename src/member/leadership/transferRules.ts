@@ -31,7 +31,7 @@ const slowDiskTimeouts = 2;
 const normalSampleWeight = 3;
 /** The links must be much worse in this many of the measured election timeouts. */
 const slowPeriodsMin = 4;
-/** Leaves time for an ordinary large probe to return first. */
+/** The urgent probe waits this many ticks, so that an ordinary large one can return first. */
 const urgentProbeTick = 2;
 /** Data in transit may take as long as it would on a link of 4 Mbit/s. */
 const bytesPerMsMin = 500;
@@ -52,26 +52,30 @@ export class TransferRules {
   commitMs = 0;
   /** Whether that commit was slow, but needed no probes because the voters are far apart. */
   areProbesResting = false;
+
   readonly #parts: TransferRulesParts;
   readonly #sampler: CommitSampler;
   readonly #distance: KnownDistance;
   #lastTickMs: number;
+
   #commit = 0;
   /** Ticks without a commit while entries wait. */
   #ticksWithoutCommit = 0;
   /** Consecutive ticks in which a peer's large probes reached a quorum and the leader's did not. */
   #largeProbeFailureTicks = 0;
   /**
-   * Those peers. Their last report does not expire, since an urgent probe may block further ones.
+   * The peers whose large probes reach a quorum. Their last report does not expire, since an urgent
+   * probe may block further ones.
    */
   readonly #unblockedPeers = new Set<MemberId>();
   /** Ticks for which a follower's report of stalled writes still counts. */
   #stallReportTicksLeft = 0;
   /** For each peer, the ticks for which it has lacked committed entries and acknowledged none. */
   #idlePeers = new Map<MemberId, { readonly match: number; readonly ticks: number }>();
+
   #slowSamples = 0;
   #slowSinceMs = 0;
-  /** Empty unless the disk is persistently slow. */
+  /** The peers with much faster disks; empty unless the leader's is persistently slow. */
   #fasterDisks: readonly MemberId[] = [];
 
   constructor(parts: TransferRulesParts) {
@@ -104,9 +108,11 @@ export class TransferRules {
       [raft.leader, ...responsive.map(({ id }) => id)],
       raft.latestMembership,
     );
+
     if (isStalled || !hasQuorum) probes.request({ large: isStalled });
     probes.stuckPeers = this.#checkStuck(peers);
     probes.tick(this.#localDelayMs(isSendingSnapshot ? Number.POSITIVE_INFINITY : transmitMs));
+
     this.#checkBlocked(peers, isStalled && !probes.largeReachesQuorum);
     this.#updateDistance(peers);
     this.#sampler.tick();
@@ -129,6 +135,7 @@ export class TransferRules {
     }
     if (silentTicks > timing.heartbeatTicks) return false;
     if (reason === "slowDisk") return this.#fasterDisks.includes(id);
+
     const delayMs = probes.reportOf(id)?.delayMs;
     if (delayMs === undefined || !probes.counts(id)) return false;
     const slow = probes.periodDelaysMs().map((ms) => isMuchWorse(ms, delayMs));
@@ -149,12 +156,14 @@ export class TransferRules {
       this.#unblockedPeers.clear();
       return;
     }
+
     for (const { id } of peers) {
       const report = probes.reportOf(id);
       // A peer's first reports may still describe the time before its links failed too.
       if (report?.large) this.#unblockedPeers.add(id);
       else if (report !== undefined) this.#unblockedPeers.delete(id);
     }
+
     this.#largeProbeFailureTicks =
       this.#unblockedPeers.size === 0 ? 0 : this.#largeProbeFailureTicks + 1;
     if (this.#largeProbeFailureTicks !== urgentProbeTick) return;
@@ -196,11 +205,12 @@ export class TransferRules {
   #checkStall(): boolean {
     const { raft, timing } = this.#parts;
     const { commit } = raft.status();
-    this.#ticksWithoutCommit =
-      commit === this.#commit && raft.isCommitting ? this.#ticksWithoutCommit + 1 : 0;
+    const isWaiting = commit === this.#commit && raft.isCommitting;
+    this.#ticksWithoutCommit = isWaiting ? this.#ticksWithoutCommit + 1 : 0;
     this.#commit = commit;
+
     this.#stallReportTicksLeft--;
-    return this.#ticksWithoutCommit >= (this.#stallReportTicksLeft > 0 ? 0 : timing.electionTicks);
+    return this.#stallReportTicksLeft > 0 || this.#ticksWithoutCommit >= timing.electionTicks;
   }
 
   /** The delay that any leader would have: a busy event loop, and its own data on the links. */
@@ -219,7 +229,10 @@ export class TransferRules {
       this.#slowSamples = Math.max(0, this.#slowSamples - normalSampleWeight);
       return;
     }
-    if (this.#slowSamples++ === 0) this.#slowSinceMs = startMs;
+
+    if (this.#slowSamples === 0) this.#slowSinceMs = startMs;
+    this.#slowSamples++;
+
     const slowForMs = startMs + diskMs - this.#slowSinceMs;
     const isPersistent = slowForMs >= slowDiskTimeouts * electionTicks * tickMs;
     if (isPersistent && this.#slowSamples >= slowSamplesMin) this.#fasterDisks = fastPeers;

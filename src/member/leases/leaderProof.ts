@@ -6,8 +6,7 @@
 // 2. The others elect B, which receives no renewals and expires the client's lease.
 // 3. A still confirms each renewal, so the client keeps using a lock that another client now holds.
 //
-// The age of a proof counts from the start of its round, because B may be elected at any time after
-// that.
+// The age of a proof counts from the start of its round, since B may be elected at any later time.
 import type { Term } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
 
@@ -40,6 +39,7 @@ export class LeaderProof {
    */
   holds(term: Term): boolean {
     if (this.#term !== term) return false;
+
     const { clock, graceMs, requestTurn } = this.#parts;
     const ageMs = clock.nowMs() - this.#beganMs;
     if (ageMs > graceMs / 2 && !this.#isWanted) {

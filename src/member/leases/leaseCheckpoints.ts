@@ -20,7 +20,7 @@ import {
 import type { GrantedLease, Lessor } from "../../state/lease/lessor.ts";
 import { type ProposeLeaseCommand, retryTicks } from "./leaseProposals.ts";
 
-/** Checks for due checkpoints per period. */
+/** How often in each period the leader looks for due checkpoints. */
 const checksPerPeriod = 5;
 
 export interface LeaseCheckpointsParts {
@@ -35,6 +35,7 @@ export interface LeaseCheckpointsParts {
 export class LeaseCheckpoints {
   readonly #parts: LeaseCheckpointsParts;
   readonly #checkIntervalTicks: number;
+
   /** Leases whose checkpoint is due but not proposed. */
   #leasesToCheckpoint: readonly LeaseId[] = [];
   /**
@@ -46,6 +47,7 @@ export class LeaseCheckpoints {
   /** Leases whose remainder must be cleared, and those for which this is already proposed. */
   readonly #checkpointsToClear = new Set<LeaseId>();
   readonly #checkpointsBeingCleared = new Set<LeaseId>();
+
   #tick = 0;
   #nextCheckTick: number;
   #retryTick = 0;
@@ -67,6 +69,7 @@ export class LeaseCheckpoints {
     if (isClear && !this.#checkpointsToClear.has(id) && !this.#checkpointsBeingCleared.has(id)) {
       return true;
     }
+
     if (!this.#checkpointsBeingCleared.has(id)) this.#checkpointsToClear.add(id);
     return false;
   }
@@ -83,6 +86,7 @@ export class LeaseCheckpoints {
       const { lessor, leftMs, period } = this.#parts;
       this.#leasesToCheckpoint = dueCheckpoints(lessor.all(), leftMs, period.sec);
     }
+
     if (this.#leasesToCheckpoint.length > 0 && !this.#checkpointsInFlight) {
       this.#proposeCheckpoints();
     }
@@ -98,6 +102,7 @@ export class LeaseCheckpoints {
     this.#leasesToCheckpoint = this.#leasesToCheckpoint.slice(ids.length);
     const checkpoints = ids.flatMap((id) => this.#checkpointOf(id));
     if (checkpoints.length === 0) return;
+
     for (const { id } of checkpoints) this.#checkpointing.add(id);
     this.#checkpointsInFlight = true;
     this.#propose(checkpoints, (applied) => {
@@ -127,13 +132,13 @@ export class LeaseCheckpoints {
       this.#checkpointsToClear.delete(id);
       this.#checkpointsBeingCleared.add(id);
     }
+
     const checkpoints = ids.map((id) => ({ id, remainingSec: 0 }));
     this.#propose(checkpoints, (applied) => {
       if (!applied) this.#retryTick = this.#tick + retryTicks;
       for (const id of ids) {
         this.#checkpointsBeingCleared.delete(id);
-        // A checkpoint that is applied after this clearing has no effect, since it was proposed
-        // before it.
+        // A checkpoint proposed before this clearing has no effect if it is applied after it.
         if (applied) this.#checkpointing.delete(id);
         else this.#checkpointsToClear.add(id);
       }

@@ -4,10 +4,7 @@ import type { MemberId } from "../../base/brand.ts";
 import { leaseRecordsMax, type PeerMessage } from "../peer/messages.ts";
 import type { LeaseRecord, LeaseReply, LocalQuery } from "./leaseQueries.ts";
 
-/**
- * Request ids per start of a member, so that a response to an earlier start matches no current
- * request.
- */
+/** Each start of a member has its own request IDs, so a reply to an earlier start matches none. */
 const idsPerIncarnation = 2 ** 32;
 const incarnationsMax = 2 ** 15;
 
@@ -44,9 +41,7 @@ export class LeaseForwards {
     this.#sendQueries(leader, records);
   }
 
-  /**
-   * Sends the waiting queries again. They keep their ids and times, so either reply is accepted.
-   */
+  /** Sends the waiting queries again. They keep their IDs and times, so either reply counts. */
   repeat(leader: MemberId): void {
     const records = [...this.#waiting].map(([request, { query }]) => ({
       request,
@@ -95,6 +90,7 @@ export class LeaseForwards {
   /** Sends the replies of this turn. */
   flush(): void {
     if (this.#replies.size === 0) return;
+
     for (const [peer, replies] of this.#replies) {
       for (let from = 0; from < replies.length; from += leaseRecordsMax) {
         this.#send(peer, {

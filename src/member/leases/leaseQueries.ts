@@ -1,5 +1,4 @@
-// Waiting requests about leases, from this member's clients or from a peer that asks for its own
-// clients.
+// Waiting requests about leases, from this member's clients or on behalf of a peer's.
 import type { LeaseId, MemberId, Revision } from "../../base/brand.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { PeerMessage } from "../peer/messages.ts";

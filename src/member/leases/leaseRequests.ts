@@ -49,15 +49,16 @@ export interface LeaseRequests {
   renew(id: LeaseId, sink: RenewSink): void;
   /** @param options `keys`: also return the attached keys. */
   timeToLive(id: LeaseId, options: { keys: boolean }, completion: TimeToLiveCompletion): void;
-  /** In this member's state. */
+
+  /** Whether the lease exists in this member's state. */
   exists(id: LeaseId): boolean;
   /** Whether the lease has more than `listedPerStepMax` keys. */
   hasManyKeys(id: LeaseId): boolean;
   /** Leases in this member's state. The leader sorts them by remaining time. */
   list(): readonly LeaseId[];
   /**
-   * The same for more than `listedPerStepMax` leases; undefined if there are fewer. The list takes
-   * memory only from the call of the returned function on.
+   * Like `list`, for more than `listedPerStepMax` leases; undefined if there are fewer. The list
+   * takes no memory until the returned function is called.
    */
   longList(): (() => SortSteps<LeaseEnd>) | undefined;
 }

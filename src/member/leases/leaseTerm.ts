@@ -25,14 +25,14 @@ import type { Propose } from "../service.ts";
 import { LeaseCheckpoints } from "./leaseCheckpoints.ts";
 import { graceMsOf, retryTicks } from "./leaseProposals.ts";
 
-/** Most keys of a lease for `onExpired`; more than a line of the access log shows. */
+/** `onExpired` gets at most this many keys, which is more than a line of the access log shows. */
 const reportedKeysMax = 2_048;
 
-/** Most leases in one expiry command ... */
+/** The maximum number of leases in one expiry command. */
 export const expiryLeasesMax = 512;
-/** ... which contains fewer if together they have more keys than this, but at least one. */
+/** A command has fewer leases if together they have more keys than this, but at least one. */
 const expiryKeysMax = 1_024;
-/** Most expiry commands that are proposed and not applied yet. */
+/** The maximum number of expiry commands that are proposed and not applied yet. */
 const expiriesInFlightMax = 2;
 
 export interface LeaseTermParts {
@@ -57,19 +57,19 @@ export class LeaseTerm implements LeaseSink {
   readonly #graceMs: number;
   readonly #deadlines = new Deadlines();
   readonly #checkpoints: LeaseCheckpoints;
+
   /** Leases whose expiry is proposed. They cannot be renewed. */
   readonly #expiring = new Set<LeaseId>();
   #expiriesInFlight = 0;
   #retryTick = 0;
   #tick = 0;
   #ended = false;
+
   /** Times of the ticks of the last election timeout, oldest first. */
   readonly #recentTickTimesMs: number[] = [];
   /** The ticks that the command in progress has taken. */
   #busyTicks = 0;
-  /**
-   * Until this tick, expiry is delayed, because a long command has kept renewals from being read.
-   */
+  /** Expiry is delayed until this tick, because a long command kept renewals from being read. */
   #graceEndsAtTick = 0;
   #pausedTicks = 0;
 
@@ -90,6 +90,7 @@ export class LeaseTerm implements LeaseSink {
       isExpiring: (id) => this.#expiring.has(id),
       propose: (kind, bodyOf, onDone) => this.#propose(kind, bodyOf, onDone),
     });
+
     const extendedMs = clock.nowMs() + timing.electionTicks * timing.tickMs;
     for (const { id, ttlSec, remainingSec } of lessor.all()) {
       this.#deadlines.set(id, extendedMs + (remainingSec || ttlSec) * 1_000);
@@ -112,6 +113,7 @@ export class LeaseTerm implements LeaseSink {
     const lease = this.lessor.get(id);
     if (lease === undefined) return 0;
     if (this.#expiring.has(id) || !this.#checkpoints.mayRenew(lease)) return "wait";
+
     this.#deadlines.set(id, this.#parts.clock.nowMs() + lease.ttlSec * 1_000);
     return lease.ttlSec;
   }
@@ -171,11 +173,14 @@ export class LeaseTerm implements LeaseSink {
       "the leader has one deadline for each lease",
     );
     assert(this.#expiring.size <= this.lessor.count, "only existing leases are expiring");
+
     this.#tick++;
     this.#busyTicks = 0;
-    if (this.#recentTickTimesMs.push(clock.nowMs()) > timing.electionTicks) {
+    this.#recentTickTimesMs.push(clock.nowMs());
+    if (this.#recentTickTimesMs.length > timing.electionTicks) {
       this.#recentTickTimesMs.shift();
     }
+
     this.expireDue();
     this.#checkpoints.tick();
   }
@@ -207,11 +212,10 @@ export class LeaseTerm implements LeaseSink {
   #takeDue(): readonly LeaseId[] {
     // During the delay, deadlines are compared with the time of an earlier tick. Abandoned leases
     // therefore expire even if long commands follow each other.
-    const nowMs =
-      this.#tick < this.#graceEndsAtTick
-        ? (this.#recentTickTimesMs[0] ?? 0)
-        : this.#parts.clock.nowMs();
+    const isDelayed = this.#tick < this.#graceEndsAtTick;
+    const nowMs = isDelayed ? (this.#recentTickTimesMs[0] ?? 0) : this.#parts.clock.nowMs();
     const due = this.#deadlines.takeDue(nowMs - this.#graceMs, expiryLeasesMax);
+
     let keys = 0;
     for (const [i, id] of due.entries()) {
       keys += this.lessor.keyCountOf(id);
@@ -227,6 +231,7 @@ export class LeaseTerm implements LeaseSink {
     const { onExpired } = this.#parts;
     const attached =
       onExpired && ids.map((id) => [id, this.lessor.keysOf(id, reportedKeysMax)] as const);
+
     this.#expiriesInFlight++;
     const bodyOf = (head: LeaseCommandHeader): Uint8Array => encodeExpiry({ ...head, ids });
     this.#propose(CommandKind.leaseExpire, bodyOf, (applied) => {
@@ -235,6 +240,7 @@ export class LeaseTerm implements LeaseSink {
       for (const [id, keys] of attached ?? []) {
         if (!this.lessor.exists(id)) onExpired?.(id, keys);
       }
+
       // Applied expiries have removed their leases. The others may still be applied, so those
       // leases stay blocked for renewal and are proposed again.
       for (const id of ids) this.#deadlines.reinsert(id);
@@ -253,6 +259,7 @@ export class LeaseTerm implements LeaseSink {
       onDone(inTerm);
       onSettled();
     };
+
     propose(kind, bodyOf({ term, seen: applied() }), {
       onOutcome: (outcome: Outcome) => done(outcome.kind === "leaseDuty" && outcome.inTerm),
       onRejected: () => done(false),

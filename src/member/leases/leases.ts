@@ -61,13 +61,16 @@ export class Leases implements LeaseRequests {
   readonly #forwards: LeaseForwards;
   readonly #graceMs: number;
   readonly #waitTicksMax: number;
+
   #leaderTermState: LeaseTerm | undefined;
   readonly #proof: LeaderProof;
+
   /** Queries for the next turn. */
   #queuedQueries: LeaseQuery[] = [];
   /** Renewals that wait for the expiry of the lease or for the clearing of its checkpoint. */
   #waitingRenewals: LeaseQuery[] = [];
   #count = 0;
+
   #tick = 0;
   #leader: MemberId = noMember;
   #leaderTerm = -1;
@@ -75,13 +78,12 @@ export class Leases implements LeaseRequests {
   #renewedCount = 0;
 
   constructor(context: MemberContext, admission: Admission) {
-    const {
-      identity: { incarnation },
-      settings: { timing },
-      ports,
-    } = context;
+    const { ports } = context;
+    const { incarnation } = context.identity;
+    const { timing } = context.settings;
     this.#context = context;
     this.#admission = admission;
+
     const send = (to: MemberId, message: PeerMessage): boolean =>
       sendMessage(ports.link, to, message);
     this.#forwards = new LeaseForwards({ incarnation, send });
@@ -95,12 +97,12 @@ export class Leases implements LeaseRequests {
     });
   }
 
-  /** Unanswered requests. */
+  /** The number of unanswered queries. */
   get count(): number {
     return this.#count;
   }
 
-  /** Renewals by this member as leader. */
+  /** The number of renewals by this member as leader. */
   get renewedCount(): number {
     return this.#renewedCount;
   }
@@ -179,9 +181,10 @@ export class Leases implements LeaseRequests {
   /** Call it before the quorum round of the turn is requested. */
   turn(): void {
     const { raft } = this.#context;
-    const isTermCurrent =
-      this.#leaderTermState?.term === (raft.role === "leader" ? raft.term : undefined);
+    const leadingTerm = raft.role === "leader" ? raft.term : undefined;
+    const isTermCurrent = this.#leaderTermState?.term === leadingTerm;
     if (this.#count === 0 && isTermCurrent && !this.#proof.isDue) return;
+
     this.#checkLeaderChange();
     this.#leadership()?.turn();
     if (this.#leader === this.#context.identity.id) {
@@ -217,10 +220,12 @@ export class Leases implements LeaseRequests {
     const waitingCount =
       this.#queuedQueries.length + this.#waitingRenewals.length + this.#forwards.count;
     assert(this.#count >= waitingCount, "every waiting lease query is counted");
+
     const leadership = this.#leadership();
     leadership?.setPaused(this.#context.state.isPaused);
     leadership?.tick();
     if (this.#count === 0) return leadership !== undefined && leadership.lessor.count > 0;
+
     const silent = this.#forwards.takeOlder(this.#context.ports.clock.nowMs() - retryMs);
     for (const query of silent) this.#queuedQueries.push(query);
     this.#queuedQueries = this.#dropTimedOut(this.#queuedQueries);
@@ -265,14 +270,12 @@ export class Leases implements LeaseRequests {
     const isInformed = raft.role === "leader" && state.current.appliedTerm === raft.term;
     const term = isInformed ? raft.term : undefined;
     const leadership = this.#leaderTermState;
-    if (
-      leadership?.term === term &&
-      (leadership === undefined || leadership.lessor === this.#lessor)
-    ) {
-      return leadership;
-    }
+    const hasSameLessor = leadership === undefined || leadership.lessor === this.#lessor;
+    if (leadership?.term === term && hasSameLessor) return leadership;
+
     this.#endTerm();
     if (term === undefined || this.#isStopped) return undefined;
+
     this.#leaderTermState = new LeaseTerm({
       term,
       lessor: this.#lessor,
@@ -301,6 +304,7 @@ export class Leases implements LeaseRequests {
   #renewImmediately(id: LeaseId): number | undefined {
     const leadership = this.#leadership();
     if (leadership === undefined || !this.#proof.holds(leadership.term)) return undefined;
+
     const ttlSec = this.#renewAsLeader(leadership, id);
     // An unknown lease is reported only after a new round. Otherwise:
     // 1. A follower applies a grant and responds to its client, while the leader's applying is
@@ -353,15 +357,14 @@ export class Leases implements LeaseRequests {
     };
   }
 
-  /**
-   * Starts one round for all queries since the last turn. It also renews the proof of leadership.
-   */
+  /** Starts one round for all queries since the last turn, which also renews the proof. */
   #confirm(): void {
     const { clock } = this.#context.ports;
     const queries = this.#queuedQueries;
     const term = this.#leaderTerm;
     const beganMs = clock.nowMs();
     this.#queuedQueries = [];
+
     this.#proof.onRoundStarted();
     this.#admission.readIndex({
       onReady: () => {
@@ -379,11 +382,16 @@ export class Leases implements LeaseRequests {
 
   #onConfirmed(query: LeaseQuery, term: number): void {
     const leadership = this.#leadership();
-    if (leadership === undefined || leadership.term !== term) this.#onLeadershipLost(query);
-    else if (!isRenewal(query)) this.#respond(query, leadership.timeToLive(query.id));
-    // The round took so long that its proof has expired, and another member may have been elected.
-    else if (!this.#proof.holds(leadership.term)) this.#requeue(query);
-    else this.#renew(leadership, query);
+    if (leadership === undefined || leadership.term !== term) {
+      this.#onLeadershipLost(query);
+    } else if (!isRenewal(query)) {
+      this.#respond(query, leadership.timeToLive(query.id));
+    } else if (!this.#proof.holds(leadership.term)) {
+      // The proof expired during the round, so another member may have been elected.
+      this.#requeue(query);
+    } else {
+      this.#renew(leadership, query);
+    }
   }
 
   #renew(leadership: LeaseTerm, query: LeaseQuery): void {
@@ -421,17 +429,15 @@ export class Leases implements LeaseRequests {
     this.#forwards.request(this.#leader, queries, this.#context.ports.clock.nowMs());
   }
 
-  /**
-   * Handles a peer's query. If the limit is reached, the query is dropped, and the peer repeats it.
-   */
+  /** Handles a peer's query. At the limit, the query is dropped, and the peer repeats it. */
   #onRequest(query: PeerQuery): void {
     const { peer, request, id } = query;
-    // A new leader queues requests: their quorum round ends once it has applied an entry of its
-    // term.
+    // A new leader queues queries: their round ends once it has applied an entry of its term.
     if (this.#context.raft.role !== "leader") {
       this.#forwards.reply(peer, { request, ...notLeaderReply });
       return;
     }
+
     const ttlSec = isRenewal(query) ? this.#renewImmediately(id) : undefined;
     if (ttlSec !== undefined) {
       this.#forwards.reply(peer, { request, isLeader: true, ttlSec, grantedTtlSec: ttlSec });
@@ -447,6 +453,7 @@ export class Leases implements LeaseRequests {
     if (!isLeader) return;
     const forwarded = this.#forwards.take(request);
     if (forwarded === undefined) return;
+
     const { query, sentMs } = forwarded;
     // A client counts the TTL from the response, so a late reply must not reach it. Otherwise:
     // 1. The leader renews a lease for 10 s, and its reply is delayed for 8 s.
@@ -474,10 +481,12 @@ export class Leases implements LeaseRequests {
     if (leader === this.#leader && term === this.#leaderTerm) return;
     this.#leader = leader;
     this.#leaderTerm = term;
+
     this.#leadership();
     for (const forward of this.#forwards.takeAll()) this.#queuedQueries.push(forward);
     this.#requeueWaitingRenewals();
     if (leader === this.#context.identity.id) return;
+
     // Peers send their queries to the new leader themselves.
     const forwarded = this.#queuedQueries.filter((query) => query.kind === "peer");
     this.#queuedQueries = this.#queuedQueries.filter((query) => query.kind !== "peer");
@@ -493,6 +502,7 @@ export class Leases implements LeaseRequests {
 
   #dropTimedOut(queries: readonly LeaseQuery[]): LeaseQuery[] {
     if (queries.length === 0) return [];
+
     const error = this.#leader === noMember ? errNoLeader : errTimeout;
     const kept: LeaseQuery[] = [];
     for (const query of queries) {

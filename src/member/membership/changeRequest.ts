@@ -90,6 +90,7 @@ type Adding = Extract<ChangeRequest, { kind: "addVoter" | "addLearner" }>;
 function addRejection(request: Adding, view: ClusterView): EtcdError | undefined {
   const { members, policy } = view;
   const isLearner = request.kind === "addLearner";
+
   if (policy.strict && !(isLearner && policy.addsLearnersWhileDegraded)) {
     if (!isLearner && !mayGrow(votersOf(members))) return errNotEnoughStarted;
     // The active voters must be a quorum of the enlarged cluster, unless there is only one voter.
@@ -97,6 +98,7 @@ function addRejection(request: Adding, view: ClusterView): EtcdError | undefined
     const active = voters.filter(({ id }) => view.isActive(id)).length;
     if (active < voters.length && active < majorityOf(voters.length + 1)) return errUnhealthy;
   }
+
   if (view.isRemoved(request.id)) return errMemberNotFound;
   if (members.some(({ id }) => id === request.id)) return errMemberExists;
   if (isTaken(request.peerUrls, members)) return errPeerUrlExists;
@@ -119,6 +121,7 @@ function removeRejection(
 ): EtcdError | undefined {
   const found = view.members.find((member) => member.id === id);
   const voters = votersOf(view.members);
+
   if (view.policy.strict && found?.isLearner !== true) {
     if (!mayShrink(voters.filter((voter) => voter.id !== id))) return errNotEnoughStarted;
     // Removing a member that is down does not reduce the number of working members.
@@ -126,6 +129,7 @@ function removeRejection(
     const active = voters.filter((voter) => view.isActive(voter.id)).length;
     if (!isDown && active - 1 < majorityOf(voters.length - 1)) return errUnhealthy;
   }
+
   if (found === undefined) return errMemberNotFound;
   // etcd rejects removing the last voter even without the strict check.
   return voters.every((voter) => voter.id === id) ? errNotEnoughStarted : undefined;
@@ -137,6 +141,7 @@ function promoteRejection(
 ): EtcdError | undefined {
   const found = view.members.find((member) => member.id === id);
   if (found !== undefined && !view.isInSync(id)) return errLearnerNotReady;
+
   const voters = votersOf(view.members);
   const started = 1 + voters.filter(isStarted).length;
   if (view.policy.strict && started < majorityOf(voters.length + 1)) return errNotEnoughStarted;

@@ -36,7 +36,7 @@ import {
 import type { MemberDirectory } from "./memberDirectory.ts";
 import type { MemberInfo } from "./memberInfo.ts";
 
-/** Most waiting requests of this member's callers; further ones are rejected. */
+/** At most this many requests of this member's callers wait; further ones are rejected. */
 export const changesWaitingMax = 64;
 /** Share of the leader's log that a learner needs to count as in sync, as in etcd. */
 const inSyncShare = 0.9;
@@ -54,9 +54,9 @@ interface Waiting {
 interface ReceivedChange {
   readonly number: ChangeNumber;
   readonly request: ChangeRequest;
-  /** Set once the leader has begun to wait for the learner. */
+  /** When the leader stops waiting for the learner, once it has begun to wait. */
   waitEndTick?: number;
-  /** Kept, because a repetition of a rejected request may still arrive, and must have no effect. */
+  /** The error is kept, because a repetition of a rejected request must have no effect. */
   rejection?: EtcdError;
 }
 
@@ -66,6 +66,7 @@ export class Changes {
   readonly #waitTicksMax: number;
   readonly #repeatTicks: number;
   readonly #promotionWaitTicks: number;
+
   #waiting: Waiting[] = [];
   /** Number of the first request in `#waiting`, if `#isRequested`. */
   #sequence = 0;
@@ -74,15 +75,18 @@ export class Changes {
   #resendAtTick = 0;
   /** The leader that was last sent a request. Only it may reject the request. */
   #recipient = noMember;
+
   /** On the leader: the latest request of each member. */
   readonly #latest = new Map<MemberId, ReceivedChange>();
-  /** Those of them that need a response. */
+  /** The requests in `#latest` that still need a response. */
   readonly #inbox = new Map<MemberId, ReceivedChange>();
+
   /** Until this tick, no further promotion begins to wait. */
   #noWaitUntilTick = 0;
   #mayPromote = false;
   /** Ticks in which each learner responded to this leader since it last reported as a replica. */
   readonly #responsiveTicksByLearner = new Map<MemberId, number>();
+
   /** Tick of the last change of leader. */
   #leaderChangeTick = 0;
   #electionTick = Number.NEGATIVE_INFINITY;
@@ -107,11 +111,13 @@ export class Changes {
   /** Sends requests that are due. A leader also proposes a change if possible. */
   turn(): void {
     if (this.#waiting.length === 0 && this.#inbox.size === 0 && !this.#mayPromote) return;
+
     const { raft } = this.#context;
     const { id: self } = this.#context.identity;
     const isLeader = raft.role === "leader";
     if (!isLeader && this.#inbox.size > 0) this.#inbox.clear();
     this.#sendRequest(isLeader ? self : raft.leader);
+
     if (!isLeader || !raft.mayChangeMembership || !this.#directory.isKnown) return;
     if (this.#inbox.size > 0) this.#work();
     else if (this.#mayPromote) this.#promote();
@@ -128,14 +134,16 @@ export class Changes {
       this.#isRequested = false;
       for (const one of late) one.completion.onRejected(this.#timeoutError(one));
     }
+
     this.#mayPromote = this.#context.settings.changePolicy.promoteLearners;
     if (this.#mayPromote) this.#observeLearners();
-    // A member that installed a snapshot did not see the entry. Check whether the change is in the
-    // new state.
+
+    // After a snapshot, this member has not seen the entry, but its state may include the change.
     const { id: self, incarnation } = this.#context.identity;
     if (this.#isRequested && this.#isDone(self, { incarnation, sequence: this.#sequence })) {
       this.#onDone();
     }
+
     const { role, latestMembership } = this.#context.raft;
     const hasLearners = role === "leader" && latestMembership.learners.length > 0;
     return this.#waiting.length > 0 || this.#inbox.size > 0 || (this.#mayPromote && hasLearners);
@@ -164,10 +172,7 @@ export class Changes {
     }
   }
 
-  /**
-   * Called when a change is applied that `origin` requested. Completes the waiting request if it is
-   * that one.
-   */
+  /** Called when the change from `origin` is applied. Completes it if this member requested it. */
   onApplied(origin: BatchOrigin): void {
     const { id: self, incarnation } = this.#context.identity;
     const isOwn = origin.member === self && origin.incarnation === incarnation;
@@ -186,6 +191,7 @@ export class Changes {
   #sendRequest(leader: MemberId): void {
     const first = this.#waiting[0];
     if (first === undefined || leader === noMember) return;
+
     const { id: self, incarnation } = this.#context.identity;
     if (!this.#isRequested) {
       this.#isRequested = true;
@@ -193,6 +199,7 @@ export class Changes {
     } else if (this.#tick < this.#resendAtTick) {
       return;
     }
+
     this.#resendAtTick = this.#tick + this.#repeatTicks;
     const number = { incarnation, sequence: this.#sequence };
     this.#recipient = leader;
@@ -224,6 +231,7 @@ export class Changes {
       this.#reject(from, number, received.rejection);
       return false;
     }
+
     const { raft } = this.#context;
     const { timing } = this.#context.settings;
     const view = this.#view();
@@ -232,19 +240,18 @@ export class Changes {
     const isFresh = this.#tick - this.#leaderChangeTick < timing.electionTicks;
     if (rejection === errUnhealthy && isFresh) return false;
     if (rejection === errLearnerNotReady && this.#waitsForLearner(received, view)) return false;
-    const origin = { member: from, ...number };
-    const result =
-      rejection === undefined
-        ? raft.proposeMembership(
-            { kind: request.kind, id: request.id },
-            contextOf({ request, origin }),
-          )
-        : "rejected";
-    if (result === "accepted") {
-      this.#inbox.delete(from);
-      return true;
+
+    if (rejection === undefined) {
+      const origin = { member: from, ...number };
+      const change = { kind: request.kind, id: request.id };
+      const result = raft.proposeMembership(change, contextOf({ request, origin }));
+      if (result === "accepted") {
+        this.#inbox.delete(from);
+        return true;
+      }
+      if (result === "busy" || result === "transferring" || result === "notLeader") return false;
     }
-    if (result === "busy" || result === "transferring" || result === "notLeader") return false;
+
     received.rejection = rejection ?? errImpossibleChange("too many members");
     if (request.kind === "promote") this.#count(received.rejection);
     this.#reject(from, number, received.rejection);
@@ -258,12 +265,14 @@ export class Changes {
     const { link, log } = this.#context.ports;
     const isConnected = view.isActive(id) || link.connected(id);
     if (!isConnected || !raft.latestMembership.learners.includes(id)) return false;
+
     if (received.waitEndTick === undefined) {
       if (this.#tick < this.#noWaitUntilTick) return false;
       received.waitEndTick = this.#tick + this.#promotionWaitTicks;
       log.info("delaying a promotion until the learner is in sync", { learner: id.toString(16) });
     }
     if (this.#tick < received.waitEndTick) return true;
+
     // A member sends one request at a time, so those behind this one would time out if each waited.
     this.#noWaitUntilTick = this.#tick + this.#promotionWaitTicks;
     return false;
@@ -299,6 +308,7 @@ export class Changes {
     const { timing } = this.#context.settings;
     const { learners } = raft.latestMembership;
     if (raft.role !== "leader" || learners.length === 0) this.#responsiveTicksByLearner.clear();
+
     for (const { id, silentTicks } of raft.peers()) {
       if (learners.includes(id) && silentTicks <= timing.heartbeatTicks) {
         this.#responsiveTicksByLearner.set(id, (this.#responsiveTicksByLearner.get(id) ?? 0) + 1);
@@ -310,12 +320,11 @@ export class Changes {
   #promote(): void {
     this.#mayPromote = false;
     const view = this.#view();
+    const { electionTicks } = this.#context.settings.timing;
+
     for (const { id, name, isLearner } of view.members) {
-      if (
-        (this.#responsiveTicksByLearner.get(id) ?? 0) < this.#context.settings.timing.electionTicks
-      ) {
-        continue;
-      }
+      const responsiveTicks = this.#responsiveTicksByLearner.get(id) ?? 0;
+      if (responsiveTicks < electionTicks) continue;
       const isReady = isLearner && name !== "" && view.isActive(id);
       if (!isReady || changeRejectionOf({ kind: "promote", id }, view) !== undefined) continue;
       this.#context.raft.proposeMembership({ kind: "promote", id }, contextOf(undefined));
@@ -341,6 +350,7 @@ export class Changes {
     const { changePolicy: policy, timing } = this.#context.settings;
     const peers = new Map(raft.peers().map((peer) => [peer.id, peer]));
     const { releasedIndex } = raft;
+
     return {
       self,
       policy,

@@ -18,7 +18,7 @@ import { lacksFeatureLevels } from "../peer/link.ts";
 import type { Completion } from "../service.ts";
 import type { MemberDirectory } from "./memberDirectory.ts";
 
-/** A request waits so many election timeouts for members that are starting or being upgraded. */
+/** A request waits this many election timeouts for members that are starting or being upgraded. */
 const waitTimeouts = 2;
 const recordBytes = 32;
 
@@ -59,6 +59,7 @@ export class FeatureAgreement {
     const { settings, turns } = this.#context;
     const deadlineTick = turns.tickCount + waitTimeouts * settings.timing.electionTicks;
     const request = { feature, completion, deadlineTick };
+
     if (this.#level >= features[feature].level) {
       completion.onResult();
     } else {
@@ -109,13 +110,16 @@ export class FeatureAgreement {
     const { settings, turns, raft, state } = this.#context;
     if (turns.tickCount < this.#publishTick || raft.leader === noMember) return;
     if (this.#admission.proposalError !== undefined) return;
+
     for (const { id } of state.current.members.all()) {
       const support = this.#observedSupportOf(id);
       if (support === undefined) continue;
+
       const member = supportKeyOf(id);
       const sequence = encodeSupport(support);
       const last = state.current.lastBatchOf(member);
       if (sequence === (last?.sequence ?? 0)) continue;
+
       const origin = { member, incarnation: (last?.incarnation ?? 0) + 1, sequence };
       raft.propose([new BatchBuilder(recordBytes).finish(origin)]);
       this.#publishTick = turns.tickCount + settings.timing.electionTicks;
@@ -130,6 +134,7 @@ export class FeatureAgreement {
       .links()
       .filter(({ id }) => (this.supportOf(id)?.level ?? 0) < level);
     const isCertain = lacking.some(({ id }) => lacksFeatureLevels(ports.link, id));
+
     if (this.#level >= level) {
       completion.onResult();
     } else if (lacking.length === 0) {

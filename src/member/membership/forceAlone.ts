@@ -36,6 +36,7 @@ export function forceAlone(
   const { repair } = raftLog.initialState();
   const lastIndex = raftLog.lastIndex();
   if (repair !== undefined) throw new LogFault({ kind: "alone", lastIndex, repair });
+
   const changes = changesToStandAlone(raft.latestMembership, self);
   if (typeof changes === "string") throw new NotForcedError(changes);
   if (changes.length === 0) return;
@@ -47,20 +48,20 @@ export function forceAlone(
   if (raft.latestMembershipIndex === 0) {
     throw new NotForcedError("the cluster was never initialized");
   }
+
   const { term: before, commit } = raft.status();
   const term = Term(before + 1);
-  const entries = [
-    { kind: EntryKind.normal, data: new BatchBuilder().finish(renewedHistoryId(term, random)) },
-    ...changes.map((change) => ({
-      kind: EntryKind.membership,
-      data: encodeChange(change, emptyBytes),
-    })),
-  ].map((entry, i): Entry => ({ ...entry, term, index: LogIndex(lastIndex + 1 + i) }));
-  const isSaved = raftLog.save(
-    { hardState: { term, vote: self, commit }, entries },
-    true,
-    () => {},
+  const historyId = new BatchBuilder().finish(renewedHistoryId(term, random));
+  const contents: Pick<Entry, "kind" | "data">[] = [{ kind: EntryKind.normal, data: historyId }];
+  for (const change of changes) {
+    contents.push({ kind: EntryKind.membership, data: encodeChange(change, emptyBytes) });
+  }
+  const entries = contents.map(
+    (content, i): Entry => ({ ...content, term, index: LogIndex(lastIndex + 1 + i) }),
   );
+
+  const hardState = { term, vote: self, commit };
+  const isSaved = raftLog.save({ hardState, entries }, true, () => {});
   // The first write of a log is synchronous; later ones may be asynchronous on a slow disk.
   assert(isSaved, "the changes are durable before anything is built on them");
   log.warn("continuing without the other members", { self, removed: changes.length });
@@ -71,13 +72,12 @@ export function recordedMembers(log: RaftLog, engine: Engine): readonly MemberAt
   const members = [...Members.load(engine).all()];
   const saved = engine.get(Table.meta, savedStateKey);
   const applied = saved === undefined ? 0 : decodeSavedState(saved).applied.index;
+
   const to = LogIndex(log.lastIndex() + 1);
-  for (let from = Math.max(applied + 1, log.firstIndex()); from < to; ) {
-    for (const { kind, data } of log.entries({
-      from: LogIndex(from),
-      to,
-      bytesMax: readBytesMax,
-    })) {
+  let from = Math.max(applied + 1, log.firstIndex());
+  while (from < to) {
+    const entries = log.entries({ from: LogIndex(from), to, bytesMax: readBytesMax });
+    for (const { kind, data } of entries) {
       const context = kind === EntryKind.membership ? decodeChange(data)?.context : undefined;
       if (context?.length) members.push(...(decodeContext(context)?.members ?? []));
       from++;

@@ -62,19 +62,19 @@ export class Introduction implements ProposalCompletion {
   }
 
   #publish(): void {
-    const {
-      identity: { id: self, attributes },
-      raft,
-    } = this.#context;
+    const { identity, raft } = this.#context;
+    const { id: self, attributes } = identity;
     if (attributes === undefined || this.#isPublishing) return;
     const known = this.#directory.get(self);
     if (known === undefined || raft.leader === noMember) return;
+
     // Try at most once per tick.
     this.#mayPublish = false;
     if (isSame(known, attributes)) {
       this.#correctRecord = known;
       return;
     }
+
     this.#isPublishing = true;
     const body = encodeAttributes({ ...attributes, id: self, peerUrls: [] });
     this.#propose(CommandKind.memberPublish, body, this);

@@ -12,7 +12,7 @@ import type { MemberContext } from "../context.ts";
 import { type MemberTiming, requestTicksMax } from "../events.ts";
 import type { Completion } from "../service.ts";
 
-/** Most waiting callers; further ones are rejected. */
+/** At most this many callers wait; further ones are rejected. */
 export const leaderTransfersMax = 64;
 
 interface Waiting {
@@ -48,9 +48,7 @@ export class Transfers {
     else this.#onNewLeader = done;
   }
 
-  /**
-   * Hands the leadership to a voter that stores entries, if there is one, since this member cannot.
-   */
+  /** Hands the leadership to a voter that can still store entries, if there is one. */
   handOverFromFullDisk(): void {
     const accepting = this.#raft.acceptingPeers();
     const to = this.#successor((id) => accepting.get(id) === true);
@@ -71,6 +69,7 @@ export class Transfers {
     if (leader === noMember) return;
     if (leader !== this.#self) this.#notifyNewLeader();
     if (this.#waiting.length === 0) return;
+
     const moved = this.#waiting.filter(({ to }) => to === leader);
     this.#waiting = this.#waiting.filter(({ to }) => to !== leader);
     for (const { completion } of moved) completion.onResult();

@@ -23,13 +23,12 @@ export class MemberDirectory {
   readonly #self: MemberId;
   readonly #raft: RaftNode;
   readonly #state: AppliedState;
-  /**
-   * The members from the configuration, used until the entry with the initial members is applied.
-   */
+  /** The configured members, which count until the entry with the initial members is applied. */
   readonly #initialMembers: readonly MemberInfo[];
   readonly #peerLogIds: PeerLogIds;
   /** After --force-new-cluster, the index at which the other members are removed; otherwise 0. */
   readonly #aloneIndex: number;
+
   #isLearner = false;
   /** Whether the list may have changed since the last `takeChanged`. */
   #hasChanged = true;
@@ -63,9 +62,9 @@ export class MemberDirectory {
   list(): readonly MemberInfo[] {
     const { members } = this.#state.current;
     if (!members.known) return this.#initialMembers;
+
     const learners = this.#membership()?.learners ?? [];
-    // List the fields instead of spreading the object: a spread creates a different object shape,
-    // which is slow.
+    // The fields are listed because a spread would create another object shape, which is slow.
     return members.all().map(({ id, logId, name, peerUrls, clientUrls }) => {
       const isLearner = learners.includes(id);
       return { id, logId, name, peerUrls, clientUrls, isLearner };
@@ -90,10 +89,11 @@ export class MemberDirectory {
     return this.#state.current.members.lastChange(id);
   }
 
-  /** @param logId of the log with which the member connects; 0 if it reports none. */
+  /** @param logId the ID of the log with which the member connects; 0 if it reports none. */
   listingOf(id: MemberId, logId: number): Listing {
     if (this.isRemoved(id)) return "removed";
     if (!this.links().some((member) => member.id === id)) return "unknown";
+
     const known = this.logIdOf(id);
     if (known === 0) return "unseen";
     return logId === 0 || logId === known ? "sameLog" : "otherLog";
@@ -124,6 +124,7 @@ export class MemberDirectory {
       this.#state.current.skip(entry);
       return undefined;
     }
+
     const context = made.context.length === 0 ? noContext : decodeContext(made.context);
     assert(context !== undefined, `entry ${entry.index} has invalid member attributes`);
     this.#state.current.applyMembership(entry, { ...context, membership: made.membership });
@@ -157,6 +158,7 @@ export class MemberDirectory {
       for (const member of this.#initialMembers) found.set(member.id, { logId: 0, ...member });
     }
     for (const member of this.list()) found.set(member.id, { logId: 0, ...member });
+
     for (const { context, membership } of this.#raft.unappliedConfigurations()) {
       for (const member of decodeContext(context)?.members ?? []) {
         const isLearner = membership.learners.includes(member.id);
@@ -164,6 +166,7 @@ export class MemberDirectory {
         found.set(member.id, { ...(found.get(member.id) ?? member), isLearner, peerUrls });
       }
     }
+
     // A forced copy of a running member would take over the connections of the original.
     const isLeaving = this.#state.current.applied < this.#aloneIndex;
     return [...found.values()].filter(({ id }) => !isLeaving || id === this.#self);
@@ -178,6 +181,7 @@ export class MemberDirectory {
     const membership = this.#membership();
     if (membership === undefined) return;
     this.#isLearner = membership.learners.includes(this.#self);
+
     const ids = everyMember(membership);
     const { members } = this.#state.current;
     assert(

@@ -4,7 +4,7 @@ import type { MemberAttributes } from "../../state/apply/memberRecord.ts";
 
 export interface MemberInfo {
   readonly id: MemberId;
-  /** Empty until the member has started. */
+  /** The name is empty until the member has started. */
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
@@ -25,4 +25,4 @@ export type LinkInfo = MemberAttributes & { readonly isLearner: boolean };
 export type PublishedAttributes = Omit<MemberAttributes, "id" | "peerUrls">;
 
 export const voterIdsOf = (members: readonly MemberInfo[]): readonly MemberId[] =>
-  members.flatMap(({ id, isLearner }) => (isLearner ? [] : [id]));
+  members.filter(({ isLearner }) => !isLearner).map(({ id }) => id);

@@ -37,6 +37,7 @@ export class MembershipManager {
   /** @returns whether any part needs the next tick. */
   tick(): boolean {
     const parts = [this.#introduction, this.changes, this.transfers, this.features];
+    // Every part must tick, so `some` would stop too early.
     return parts.map((part) => part.tick()).includes(true);
   }
 

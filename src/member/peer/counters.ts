@@ -6,9 +6,9 @@
 import { Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE } from "msgpackr/pack";
 import type { ByteSpan } from "../../base/bytes.ts";
 
-/** Most bytes of one counter. */
+/** The maximum size of one counter. */
 export const counterBytesMax = 9;
-/** Most bytes of the array's own header. */
+/** The maximum size of the array's own header. */
 export const arrayHeadBytesMax = 5;
 
 const packr = new Packr({ useRecords: false });
@@ -41,7 +41,8 @@ const Tag = { float64: 0xcb, uint8: 0xcc, uint32: 0xce, array16: 0xdc, array32: 
 const cutOff = "the header is truncated";
 
 /**
- * msgpackr creates a DataView for each new source, which costs more than decoding a short header.
+ * This buffer is reused: msgpackr creates a DataView for each new source, which costs more than
+ * decoding a short header.
  */
 const shortHeader = new Uint8Array(256);
 
@@ -51,9 +52,11 @@ const shortHeader = new Uint8Array(256);
  */
 export function unpackCounters(header: ByteSpan, countMax: number): number[] {
   checkShape(header, countMax);
+
   const { bytes, from, to } = header;
   const source = to - from <= shortHeader.length ? shortHeader : new Uint8Array(to - from);
   for (let at = from; at < to; at++) source[at - from] = bytes[at] ?? 0;
+
   const counters: number[] = packr.unpack(source, to - from);
   for (const counter of counters) {
     if (!isCounter(counter)) rejectFrame("the header holds a number that is not a counter");
@@ -69,9 +72,11 @@ function checkShape({ bytes, from, to }: ByteSpan, countMax: number): void {
   const head = from < to ? (bytes[from] ?? 0) : 0;
   let at = from + headBytesOf(head);
   if (at > to) rejectFrame(cutOff);
+
   let count = at === from + 1 ? head & 0x0f : 0;
   for (let i = from + 1; i < at; i++) count = 256 * count + (bytes[i] ?? 0);
   if (count > countMax) rejectFrame("the header claims too many numbers");
+
   for (; count > 0 && at < to; count--) at += numberBytesOf(bytes[at] ?? 0);
   if (count > 0 || at > to) rejectFrame(cutOff);
   if (at < to) rejectFrame("the header has bytes after its end");

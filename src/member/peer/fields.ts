@@ -1,5 +1,4 @@
-// The types of the fields in messages.ts. Each one checks a decoded msgpack value against its
-// limits.
+// The types of the fields in messages.ts. Each checks a decoded msgpack value against its limits.
 import type { LeaseId, LogIndex, MemberId, Term } from "../../base/brand.ts";
 import { isUint8Array } from "../../base/builtins.ts";
 import { rejectFrame } from "./counters.ts";
@@ -8,7 +7,7 @@ export interface Field<T> {
   /** The type and its limits, for the manual. */
   readonly description: string;
   /**
-   * @param name of the field, for the error.
+   * @param name the name of the field, for the error message.
    * @throws {FrameFault} for a value of another type, or beyond the limits.
    */
   read(value: unknown, name: string): T;
@@ -99,13 +98,19 @@ export const list = <T>(lengthMax: number, item: Field<T>): Field<readonly T[]> 
 /** An array of the values, in the order of the fields. Further values are ignored. */
 export function record<F extends Fields>(fields: F): Field<Values<F>> {
   const entries = Object.entries(fields);
+  const descriptions = entries.map(([name, field]) => `${name}: ${field.description}`);
+
   return {
-    description: `(${entries.map(([name, field]) => `${name}: ${field.description}`).join(", ")})`,
+    description: `(${descriptions.join(", ")})`,
     read(value, name) {
       if (!Array.isArray(value)) return reject(name, "array");
+
       const values: Record<string, unknown> = {};
       let position = 0;
-      for (const [key, field] of entries) values[key] = field.read(value[position++], key);
+      for (const [key, field] of entries) {
+        values[key] = field.read(value[position], key);
+        position++;
+      }
       return values as Values<F>;
     },
     write: (values) => entries.map(([key, field]) => field.write(values[key])),

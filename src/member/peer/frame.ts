@@ -52,7 +52,7 @@ export const defaultFrameLimits: FrameLimits = {
 /** Result of decoding a peer's bytes. */
 export type DecodedFrame =
   | { readonly kind: "messages"; readonly messages: readonly Message[] }
-  /** Drop and count it: no member sends such bytes. */
+  /** No member sends such bytes, so the frame is dropped and counted. */
   | { readonly kind: "bad"; readonly reason: string };
 
 /** The first byte of every frame. */
@@ -98,12 +98,14 @@ export class FrameWriter {
     const entries = this.#entries + writeMessage(this.#parts, message);
     let payloadBytes = this.#payloadBytes;
     for (let i = payloadBefore; i < payload.length; i++) payloadBytes += payload[i]?.length ?? 0;
+
     if (!this.#fits(entries, payloadBytes)) {
       assert(this.#count > 0, `a ${message.kind} message is larger than a frame may be`);
       counters.length = countersBefore;
       payload.length = payloadBefore;
       return false;
     }
+
     this.#count++;
     this.#entries = entries;
     this.#payloadBytes = payloadBytes;
@@ -116,6 +118,7 @@ export class FrameWriter {
     const header = packCounters(counters);
     const headerBytes = header.to - header.from;
     const frame = this.#allocate(prefixBytes + headerBytes + this.#payloadBytes);
+
     frame[0] = frameFormat;
     frame[1] = raftKind;
     for (let i = 0; i < 4; i++) frame[2 + i] = headerBytes >>> (8 * i);
@@ -123,17 +126,20 @@ export class FrameWriter {
     for (let i = 0; i < headerBytes; i++) {
       frame[prefixBytes + i] = header.bytes[header.from + i] ?? 0;
     }
+
     let offset = prefixBytes + headerBytes;
     for (const data of payload) {
       frame.set(data, offset);
       offset += data.length;
     }
+
     this.#clear();
     return frame;
   }
 
   #allocate(length: number): Uint8Array {
     if (length > pooledBytesMax) return Buffer.allocUnsafeSlow(length);
+
     if (this.#poolOffset + length > this.#pool.byteLength) {
       this.#pool = new ArrayBuffer(poolBytes);
       this.#poolOffset = 0;
@@ -165,9 +171,10 @@ export const isRaftFrame = (bytes: Uint8Array): boolean =>
   bytes[1] === raftKind && bytes[0] === frameFormat && bytes.length >= prefixBytes;
 
 /**
- * Kind of the first message, if this is a raft frame with a short header, as that of a heartbeat.
+ * Returns the first message's kind if this is a Raft frame with a short header, as a heartbeat has.
  */
 export function firstMessageKind(bytes: Uint8Array): number | undefined {
+  // The tag of a msgpack array of up to 15 items begins with 0x9.
   const isShort = bytes[1] === raftKind && (bytes[prefixBytes] ?? 0) >> 4 === 0x9;
   return isShort ? bytes[prefixBytes + 1] : undefined;
 }
@@ -177,7 +184,7 @@ export function firstMessageKind(bytes: Uint8Array): number | undefined {
  * the bytes at hand before anything is allocated. Entry data are views into `bytes`, or into a copy
  * if they are a small part of it.
  *
- * @param frame its two ends, as the link knows them. The bytes belong to the messages from now on.
+ * @param frame its sender and receiver come from the link. The messages take over its bytes.
  */
 export function decodeFrame(
   frame: { readonly from: MemberId; readonly to: MemberId; readonly bytes: Uint8Array },
@@ -200,6 +207,7 @@ function readMessages(
   if (!isRaftFrame(bytes)) rejectFrame("not a raft frame of this version");
   const offset = prefixBytes + uint32LeAt(bytes, 2);
   if (offset > bytes.length) rejectFrame("the header is truncated");
+
   const counters = unpackCounters({ bytes, from: prefixBytes, to: offset }, countersMax(limits));
   const reader = {
     from,
@@ -210,6 +218,7 @@ function readMessages(
     offset,
     entriesLeft: limits.entriesMax,
   };
+
   // Most frames hold one message, and pushing to an empty array reserves capacity for many.
   const messages: Message[] = counters.length > 0 ? [readMessage(reader)] : [];
   while (reader.nextCounter < counters.length) {

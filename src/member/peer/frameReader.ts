@@ -58,6 +58,7 @@ export function readPart(reader: FrameReader, lengthBytes: number): PayloadPart 
   if (lengthBytes > bytes.length - from) rejectFrame("the payload is truncated");
   reader.offset += lengthBytes;
   if (lengthBytes === 0) return { buffer: emptyBytes.buffer, offset: 0, end: 0 };
+
   const { buffer } = bytes;
   const offset = bytes.byteOffset + from;
   const end = offset + lengthBytes;

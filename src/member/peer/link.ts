@@ -1,5 +1,4 @@
-// The PeerLink port: frames between members. A link may drop, delay and reorder them; it never
-// blocks.
+// The port for frames between members. A link may drop, delay and reorder them, but never blocks.
 import type { MemberId } from "../../base/brand.ts";
 
 export interface PeerLink {
@@ -15,6 +14,7 @@ export interface PeerLink {
   send(to: MemberId, frame: Uint8Array, isLong?: boolean): boolean;
   /** Unless set, `isLong` has no effect: frames on this link never wait long enough to matter. */
   readonly separatesLongFrames?: boolean;
+
   /**
    * Sends one frame that gives way to all others: it is rejected unless most of the link's backlog
    * is free. The caller keeps the bytes, may send them again and never changes them; a link that
@@ -25,19 +25,22 @@ export interface PeerLink {
    */
   sendBulk(to: MemberId, frame: Uint8Array): boolean;
   /**
-   * Number of the connection that carries this peer's bulk frames. As long as it stays the same,
-   * accepted frames arrive, however long that takes. Undefined: frames may be lost at any time.
+   * Returns the number of the connection that carries this peer's bulk frames. While it stays the
+   * same, accepted frames arrive, however long that takes. Without a number, they may be lost.
    */
   readonly bulkConnection?: (peer: MemberId) => number | undefined;
+
   /** Called for each frame from a peer, in order of arrival; the bytes belong to the callee. */
   onFrame: ((from: MemberId, frame: Uint8Array) => void) | undefined;
+
   /** Whether the peer is connected, if known. */
   connected(peer: MemberId): boolean;
   /**
-   * Protocol version agreed with the peer; 0 while unknown. Missing: all peers run this release.
+   * Returns the protocol version agreed with the peer, or 0 while it is unknown. A link may omit
+   * this if all its peers run this release.
    */
   readonly versionWith?: (peer: MemberId) => number;
-  /** How frames currently reach the peer. Missing: the link does not measure it. */
+  /** Returns how frames currently reach the peer. A link that does not measure it omits this. */
   readonly route?: (peer: MemberId) => PeerRoute;
   close(): void;
 }
@@ -60,7 +63,7 @@ export function supportsVersion2(link: Pick<PeerLink, "versionWith">, peer: Memb
 export const supportsComparisons = (link: PeerLink, peer: MemberId): boolean =>
   (link.versionWith?.(peer) ?? peerProtocolVersion) >= 4;
 
-/** Both are false while the peer's version is unknown. */
+/** Like `supportsComparisons`, this is false while the peer's version is unknown. */
 export const lacksComparisons = (link: PeerLink, peer: MemberId): boolean =>
   !supportsComparisons(link, peer) && link.versionWith?.(peer) !== 0;
 
@@ -70,7 +73,7 @@ export function lacksFeatureLevels(link: PeerLink, peer: MemberId): boolean {
   return isDirect && [1, 2].includes(link.versionWith?.(peer) ?? peerProtocolVersion);
 }
 
-/** For metrics; grow from 0. */
+/** The counters of a link for the metrics. They start at 0. */
 export interface LinkCounters {
   /** Frames dropped because the peer was unreachable or its backlog full. */
   readonly droppedFrames: number;

@@ -5,8 +5,7 @@
 //   | u8 = 1 | u8             | u32 LE        | msgpack | u32 LE               | bytes   |
 //
 // The header is an array of the message's fields. The field `payload` follows it instead, so that
-// msgpackr does not copy it. Unknown messages, further fields and an unexpected payload are
-// ignored.
+// msgpackr does not copy it. Unknown messages, extra fields and an unexpected payload are ignored.
 import { assert, unreachable } from "../../base/assert.ts";
 import type { MemberId } from "../../base/brand.ts";
 import { asBuffer, type ByteSpan, emptyBytes } from "../../base/bytes.ts";
@@ -24,10 +23,10 @@ export type FrameKind = MessageKind | "raft" | "unknown" | "bad";
 export type DecodedMessage =
   | PeerMessage
   | { readonly kind: "unknown" }
-  /** Drop and count it: no member sends such bytes. */
+  /** No member sends such bytes, so the frame is dropped and counted. */
   | { readonly kind: "bad"; readonly reason: string };
 
-/** Most bytes before the payload of a message that has one. */
+/** The maximum number of bytes before the payload of a message that has one. */
 export const headroomBytes = 64;
 const checksumBytes = 4;
 
@@ -68,10 +67,7 @@ export function encodeMessage(message: PeerMessage): Uint8Array {
 export const allocatePayload = (bytes: number): Buffer =>
   Buffer.allocUnsafeSlow(headroomBytes + bytes).subarray(headroomBytes);
 
-/**
- * Builds the frame around a payload that begins where one of `allocatePayload` does, without a
- * copy.
- */
+/** Builds the frame without a copy, around a payload that begins where `allocatePayload` put it. */
 export function encodeInPlace(message: PeerMessage & { readonly payload: Uint8Array }): Uint8Array {
   const { buffer, byteOffset, length } = message.payload;
   assert(byteOffset === headroomBytes, "the payload has space before it");
@@ -113,7 +109,7 @@ export function decodeMessage(frame: Uint8Array): DecodedMessage {
   }
 }
 
-/** @returns undefined if the frame is malformed, or of another kind. Those are not decoded. */
+/** @returns undefined if the frame is malformed, or of another kind, which is not decoded. */
 export function messageIn<Kind extends MessageKind>(
   frame: Uint8Array,
   kinds: readonly Kind[],
@@ -127,6 +123,7 @@ function readMessage(frame: Buffer): PeerMessage {
   const codec = frame[0] === frameFormat ? codecsByNumber.get(frame[1] ?? 0) : undefined;
   if (codec === undefined) rejectFrame("not a message of this format");
   if (frame.length < prefixBytes) rejectFrame("the frame is truncated");
+
   const headerBytes = frame.readUInt32LE(2);
   const headerEnd = prefixBytes + headerBytes;
   if (headerBytes > codec.headerBytesMax) rejectFrame("the header is too large");
@@ -134,12 +131,14 @@ function readMessage(frame: Buffer): PeerMessage {
   if (frame.readUInt32LE(headerEnd) !== crc32c(frame, 0, headerEnd)) {
     rejectFrame("the checksum is wrong");
   }
+
   const header = unpackHeader(frame.subarray(prefixBytes, headerEnd));
   const message: Record<string, unknown> = codec.header.read(header, "header");
   message.kind = codec.kind;
   if (codec.payload !== undefined) {
     message.payload = codec.payload.read(frame.subarray(headerEnd + checksumBytes), "payload");
   }
+
   if (codec.isValid?.(message) === false) rejectFrame(`the ${codec.kind} message is inconsistent`);
   return message as PeerMessage;
 }

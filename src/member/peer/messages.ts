@@ -31,9 +31,9 @@ import {
 } from "./fields.ts";
 import { defaultFrameLimits } from "./frame.ts";
 
-/** Most bytes of rows in one chunk of a snapshot. */
+/** The maximum size of the rows in one chunk of a snapshot. */
 export const chunkBytesMax = 256 << 10;
-/** Most lease queries or replies in one message; further ones go into the next. */
+/** One message has at most this many lease queries or replies; further ones go into the next. */
 export const leaseRecordsMax = 4_096;
 /** The padding of a large probe, which must exceed one Ethernet packet. */
 export const paddingBytes = 2_036;
@@ -42,7 +42,7 @@ export interface MessageType<F extends Fields = Fields> {
   readonly number: number;
   readonly purpose: string;
   readonly fields: F;
-  /** Limit of the msgpack, which holds all fields except `payload`. */
+  /** The maximum size of the msgpack header, which holds all fields except `payload`. */
   readonly headerBytesMax: number;
   /** Checks what the types of the single fields cannot express. */
   isValid?(values: Values<F>): boolean;
@@ -79,7 +79,7 @@ const trustPosition = optional(
 
 export const messageTypes = {
   ping: message(11, "Tests a direct or relayed route.", {
-    /** On the sender's clock. */
+    /** The time on the sender's clock. */
     sentMs: float,
     /** Whether the sender has received the pong for its previous ping. */
     confirms: boolean,
@@ -146,8 +146,7 @@ export const messageTypes = {
     transfer: uint53,
     /**
      * - unknown: the sender has restarted, or has cancelled the transfer.
-     * - damaged: the chunks arrived undamaged, but their rows are invalid or differ from those
-     *   sent.
+     * - damaged: the chunks arrived intact, but their rows are invalid or not those that were sent.
      * - busy: the sender is installing another snapshot, or its state machine is not ready.
      * - failed: the sender's disk failed while the new store was built.
      * - stale: the sender knows a newer term.
@@ -162,7 +161,7 @@ export const messageTypes = {
       queries: list(
         leaseRecordsMax,
         record({
-          /** New for every attempt. */
+          /** Every attempt has a new ID. */
           request: uint48,
           requestType: oneOf("renew", "timeToLive"),
           id: leaseId,
@@ -238,7 +237,7 @@ export const messageTypes = {
     leaderTerm: uint53,
     /** The first entry of that term which the receiver has reported, and the sender lacks. */
     lostIndex: uint53,
-    /** Of the sender's last applied change of members, if it has a leader. */
+    /** The index of the sender's last applied membership change, if it has a leader. */
     membershipIndex: uint53,
     fingerprint: uint53,
     commit: uint53,
@@ -260,7 +259,7 @@ export const messageTypes = {
     scan: record({
       index: uint53,
       revision: uint53,
-      /** The one after the compacted revision. */
+      /** The revision after the compacted one. */
       firstRevision: uint53,
       keys: uint53,
       values: uint53,
@@ -268,7 +267,7 @@ export const messageTypes = {
   }),
 
   probe: message(29, "Measures the round trip to a voter.", {
-    /** Counts from 1. */
+    /** The first probe has number 1. */
     sequence: uint32,
     /** Whether the leader requests large probes. */
     large: boolean,

@@ -1,5 +1,4 @@
-// Encodes and decodes the header of a message with msgpackr, and limits what a peer's bytes can
-// cost.
+// Encodes and decodes a message's header with msgpackr, and limits what a peer's bytes can cost.
 import { Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE } from "msgpackr/pack";
 import type { ByteSpan } from "../../base/bytes.ts";
 import { rejectFrame } from "./counters.ts";
@@ -11,7 +10,7 @@ const depthMax = 16;
 const keptBytesMax = 1 << 20;
 const initialBytes = 8_192;
 
-/** Only standard types. As in JSON, an object omits its undefined properties. */
+/** Headers use only standard types. As in JSON, an object omits its undefined properties. */
 const options = { useRecords: false, encodeUndefinedAsNil: true, skipValues: [undefined] };
 const packr = new Packr(options);
 
@@ -42,17 +41,23 @@ export function unpackHeader(header: Buffer): unknown {
 function checkShape(header: Buffer): void {
   let offset = 0;
   let valuesLeft = valuesMax;
+
+  /** Returns the offset of the skipped bytes. */
   const skip = (bytes: number): number => {
+    const start = offset;
     offset += bytes;
-    return offset <= header.length ? offset - bytes : rejectFrame("the header is truncated");
+    if (offset > header.length) rejectFrame("the header is truncated");
+    return start;
   };
   const readUint = (bytes: number): number => header.readUIntBE(skip(bytes), bytes);
+
   const skipValues = (count: number, depth: number): void => {
     valuesLeft -= count;
     if (valuesLeft < 0) rejectFrame("the header holds too many values");
     if (depth > depthMax) rejectFrame("the header is nested too deeply");
     for (let left = count; left > 0; left--) skipValue(header[skip(1)] ?? 0, depth + 1);
   };
+
   const skipValue = (tag: number, depth: number): void => {
     // Small integers, nil and booleans are part of their tag.
     if (tag < 0x80 || tag >= 0xe0 || tag === 0xc0 || tag === 0xc2 || tag === 0xc3) return;
@@ -68,6 +73,7 @@ function checkShape(header: Buffer): void {
     else if (tag === 0xde || tag === 0xdf) skipValues(2 * readUint(2 << (tag - 0xde)), depth);
     else rejectFrame(`the header holds a value of type 0x${tag.toString(16)}`);
   };
+
   skipValues(1, 0);
   if (offset < header.length) rejectFrame("the header has bytes after its end");
 }

@@ -14,8 +14,7 @@
 //   timeoutNow
 //   snapshot        index, term, voters, outgoing, learners; the ids are u64 in the payload
 //
-// A snapshot message is never accepted from a peer. The receiver creates it when all chunks have
-// arrived.
+// A snapshot message is never accepted from a peer. The receiver creates it after the last chunk.
 import { LogIndex, MemberId, Term } from "../../base/brand.ts";
 import { asBuffer, totalBytes } from "../../base/bytes.ts";
 import type { AppendMessage, Message } from "../../raft/message.ts";
@@ -31,7 +30,7 @@ import {
   readPiece,
 } from "./frameReader.ts";
 
-/** On the wire: never reuse a number. */
+/** These numbers are on the wire, so never reuse one. */
 export const Kind = {
   append: 1,
   appendReply: 2,
@@ -46,7 +45,7 @@ export const Kind = {
   snapshot: 11,
 } as const;
 
-/** Most counters of one message without its entries, and of one entry. */
+/** The maximum number of counters for one message without its entries, and for one entry. */
 export const messageCountersMax = 7;
 export const entryCountersMax = 4;
 const idBytes = 8;
@@ -61,6 +60,7 @@ export interface FrameParts {
 export function writeMessage(parts: FrameParts, message: Message): number {
   const { counters, payload } = parts;
   counters.push(Kind[message.kind], message.term);
+
   switch (message.kind) {
     case "append":
       counters.push(message.prevIndex, message.prevTerm, message.commit);
@@ -101,16 +101,22 @@ export function writeMessage(parts: FrameParts, message: Message): number {
   }
 }
 
-// | count | bytes of all | runs |, and a run of entries with one term and kind is
-// | term | kind | count | count × length |. Entries are consecutive: their indexes are not sent.
+// All entries:  | count | total bytes | runs |
+// One run:      | term | kind | count | count × length |
+//
+// The entries of a run share their term and kind. Indexes are consecutive, so they are not sent.
 function writeEntries({ counters, payload }: FrameParts, entries: readonly Entry[]): void {
-  const totalAt = counters.push(entries.length, 0) - 1;
+  // The total and the count of each run are filled in as they become known.
+  counters.push(entries.length, 0);
+  const totalAt = counters.length - 1;
+
   let payloadBytes = 0;
   let countAt = 0;
   let previous: Entry | undefined;
   for (const entry of entries) {
     if (previous === undefined || entry.term !== previous.term || entry.kind !== previous.kind) {
-      countAt = counters.push(entry.term, entry.kind, 0) - 1;
+      counters.push(entry.term, entry.kind, 0);
+      countAt = counters.length - 1;
     }
     counters[countAt] = (counters[countAt] ?? 0) + 1;
     counters.push(entry.data.length);
@@ -118,6 +124,7 @@ function writeEntries({ counters, payload }: FrameParts, entries: readonly Entry
     payloadBytes += entry.data.length;
     previous = entry;
   }
+
   counters[totalAt] = payloadBytes;
 }
 
@@ -125,6 +132,7 @@ function writeEntries({ counters, payload }: FrameParts, entries: readonly Entry
 function writeMembership({ counters, payload }: FrameParts, membership: Membership): number {
   const { voters, outgoing, learners } = membership;
   counters.push(voters.length, outgoing.length, learners.length);
+
   const ids = [...voters, ...outgoing, ...learners];
   const bytes = Buffer.alloc(idBytes * ids.length);
   ids.forEach((id, i) => {
@@ -142,6 +150,7 @@ export function readMessage(reader: FrameReader): Message {
   const { from, to } = reader;
   const kind = readCounter(reader);
   const term = Term(readCounter(reader));
+
   switch (kind) {
     case Kind.append:
       return readAppend(reader, term);
@@ -174,14 +183,8 @@ export function readMessage(reader: FrameReader): Message {
       return { kind: "readIndex", from, to, term, requestId: readCounter(reader) };
     case Kind.readIndexReply: {
       const requestId = readCounter(reader);
-      return {
-        kind: "readIndexReply",
-        from,
-        to,
-        term,
-        requestId,
-        index: LogIndex(readCounter(reader)),
-      };
+      const index = LogIndex(readCounter(reader));
+      return { kind: "readIndexReply", from, to, term, requestId, index };
     }
     case Kind.timeoutNow:
       return { kind: "timeoutNow", from, to, term };
@@ -209,6 +212,7 @@ function readEntries(reader: FrameReader, prevIndex: LogIndex): readonly Entry[]
   const count = readCount(reader);
   if (prevIndex > Number.MAX_SAFE_INTEGER - count) rejectFrame("an index is too large");
   const part = readPart(reader, readCounter(reader));
+
   const entries: Entry[] = [];
   while (entries.length < count) {
     const term = Term(readCounter(reader));
@@ -221,6 +225,7 @@ function readEntries(reader: FrameReader, prevIndex: LogIndex): readonly Entry[]
       entries.push({ term, index, kind, data: readPiece(part, readCounter(reader)) });
     }
   }
+
   endPart(part);
   return entries;
 }
@@ -245,11 +250,13 @@ function readMembership(reader: FrameReader): Membership {
   const outgoingCount = readCount(reader);
   const learnerCount = readCount(reader);
   const count = voterCount + outgoingCount + learnerCount;
+
   const part = readPart(reader, idBytes * count);
   const ids: MemberId[] = [];
   while (ids.length < count) {
     ids.push(MemberId(asBuffer(readPiece(part, idBytes)).readBigUInt64LE()));
   }
+
   return {
     voters: ids.slice(0, voterCount),
     outgoing: ids.slice(voterCount, voterCount + outgoingCount),

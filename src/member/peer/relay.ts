@@ -35,7 +35,7 @@ export interface RelayOptions {
 }
 
 const pingsPerTimeout = 4;
-/** A route that heartbeats prove is pinged once in so many timeouts, to measure its round trip. */
+/** A route that heartbeats prove is still pinged at this interval, to measure its round trip. */
 const measureTimeouts = 2;
 const never = Number.NEGATIVE_INFINITY;
 
@@ -57,21 +57,22 @@ interface Relay extends Pong {
 
 interface Routes {
   direct: Pong;
-  /**
-   * Last ticks in which a heartbeat reply, or a heartbeat or confirming ping, proved the direct
-   * route.
-   */
+
+  /** The last tick in which a heartbeat reply proved the direct route. */
   lastHeartbeatReplyTick: number;
+  /** The last tick in which a heartbeat or a confirming ping did. */
   lastHeartbeatTick: number;
-  /** Last ticks in which a ping was sent, arrived, and arrived soon after another. */
+
   pingSentTick: number;
   lastPingReceivedTick: number;
+  /** The last tick in which a ping arrived soon after another. */
   lastRepeatedPingTick: number;
   /** By this tick, the next confirming ping should have arrived. */
   pingExpectedTick: number;
+
   /** While frames are relayed, the last tick in which the direct route was down. */
   lastDirectFailureTick: number;
-  /** Set while frames are relayed. */
+  /** The relay in use, if any. */
   relay: Relay | undefined;
 }
 
@@ -95,6 +96,7 @@ export class RelayLink implements PeerLink {
   /** Called when frames begin to reach a peer through a relay. */
   onRelayed: ((peer: MemberId) => void) | undefined;
   readonly separatesLongFrames: boolean;
+
   readonly #link: PeerLink;
   readonly #options: RelayOptions;
   readonly #pingTicks: number;
@@ -123,7 +125,8 @@ export class RelayLink implements PeerLink {
   }
 
   tick(): void {
-    if (++this.#tick >= this.#dueTick) this.#checkRoutes();
+    this.#tick++;
+    if (this.#tick >= this.#dueTick) this.#checkRoutes();
     if (this.#isStopping) this.#probePairs();
   }
 
@@ -133,9 +136,7 @@ export class RelayLink implements PeerLink {
     this.#probePairs();
   }
 
-  /**
-   * The voters that need this member as a relay to reach a majority. Call `prepareToStop` first.
-   */
+  /** The voters that reach a majority only through this relay. Call `prepareToStop` first. */
   dependents(voters: readonly MemberId[]): readonly MemberId[] {
     const running = [...this.#peers.keys()].filter((id) => this.route(id).state !== "down");
     return this.#pairs.dependents(voters, running, this.#tick);
@@ -187,6 +188,7 @@ export class RelayLink implements PeerLink {
   readonly receive = (from: MemberId, bytes: Uint8Array): void => {
     const kind = firstMessageKind(bytes);
     if (kind === Kind.heartbeat || kind === Kind.heartbeatReply) this.#onHeartbeat(from, kind);
+
     const message = kind === undefined ? messageIn(bytes, relayKinds) : undefined;
     if (message === undefined) this.onFrame?.(from, bytes);
     else if (message.kind === "relayForward") this.#forward(from, message);
@@ -230,11 +232,13 @@ export class RelayLink implements PeerLink {
   #nextPingTick(routes: Routes): number {
     const { direct, lastHeartbeatReplyTick, lastHeartbeatTick, pingSentTick } = routes;
     const { timeoutTicks } = this.#options;
+
     const heardTick = Math.max(lastHeartbeatReplyTick, lastHeartbeatTick);
     const silentTick = Math.max(heardTick + this.#pingTicks, routes.pingExpectedTick);
     const measureTick =
       direct.roundTripMs === undefined ? never : direct.tick + measureTimeouts * timeoutTicks;
     const tick = Math.max(pingSentTick + this.#pingTicks, Math.min(silentTick, measureTick));
+
     // Look for a relay as soon as the direct route is down.
     const downTick = provedTick(routes) + timeoutTicks + 1;
     return pingSentTick < downTick ? Math.min(tick, downTick) : tick;
@@ -243,6 +247,7 @@ export class RelayLink implements PeerLink {
   #forward(origin: MemberId, envelope: PeerMessage<"relayForward">): void {
     const { member: to, isLong } = envelope;
     if (to === origin || !this.#peers.has(origin) || !this.#peers.has(to)) return;
+
     const kind = frameKind(envelope.payload);
     const content = kind === "ping" || kind === "pong" ? "probe" : "frame";
     const forwarded = this.#canCarry(to) ? content : "nothing";
@@ -254,6 +259,7 @@ export class RelayLink implements PeerLink {
   #deliver(via: MemberId, { member: origin, logId, payload }: PeerMessage<"relayDeliver">): void {
     if (!this.#peers.has(via) || !this.#peers.has(origin)) return;
     if (!this.#options.accepts(origin, logId)) return;
+
     const message = messageIn(payload, probeKinds);
     // An envelope inside an envelope is malformed: there is no second hop.
     if (message === undefined) this.onFrame?.(origin, payload);
@@ -269,10 +275,12 @@ export class RelayLink implements PeerLink {
       this.#sendVia(via, peer, pong, false);
       return;
     }
+
     if (routes === undefined) return;
     const { clock, log } = this.#options;
     const pong = { tick: this.#tick, roundTripMs: Math.max(0, clock.nowMs() - sentMs) };
     const version = Math.min(probe.version, peerProtocolVersion);
+
     if (via !== undefined) this.#pairs.onDirect(via, peer, this.#tick);
     if (via === undefined) {
       routes.direct = pong;
@@ -293,6 +301,7 @@ export class RelayLink implements PeerLink {
     if (!this.#isDirectUp(peer)) routes.lastDirectFailureTick = this.#tick;
     const isRelayUp = this.#isRecent(relay.tick) && this.#canCarry(relay.via);
     if (isRelayUp && this.#isRecent(routes.lastDirectFailureTick)) return;
+
     routes.relay = undefined;
     if (this.#isDirectUp(peer)) log.info("direct link to peer is restored", { peer });
     else log.warn("peer is no longer reachable through its relay", { peer, via: relay.via });
@@ -302,11 +311,13 @@ export class RelayLink implements PeerLink {
     const { relay, direct } = routes;
     const { self, clock } = this.#options;
     routes.pingSentTick = this.#tick;
+
     const sentMs = clock.nowMs();
     const hasPong = direct.roundTripMs !== undefined && this.#tick - direct.tick <= this.#pingTicks;
     const confirms = hasPong && self < peer;
     const ping = (via: MemberId | undefined): boolean =>
       this.#sendVia(via, peer, encodeMessage({ kind: "ping", sentMs, confirms }), false);
+
     if (this.#link.connected(peer) && supportsVersion2(this.#link, peer)) ping(undefined);
     if (relay !== undefined) {
       ping(relay.via);

@@ -17,7 +17,7 @@ interface Pair {
   readonly members: readonly [MemberId, MemberId];
   requestTick: number;
   requestMs: number;
-  /** Excludes the time in which one of the members was down. */
+  /** How long the pair has been relayed, without the time in which one member was down. */
   relayedMs: number;
   frameTick: number;
   /** Last tick in which a pong proved the direct link of the pair. */
@@ -36,7 +36,7 @@ export class RelayedPairs {
     this.#timeoutTicks = timeoutTicks;
   }
 
-  /** Forgets the pairs of all other members. */
+  /** Forgets every pair that has a member outside of `peers`. */
   keep(peers: readonly MemberId[]): void {
     for (const [key, { members }] of this.#pairs) {
       if (!members.every((id) => peers.includes(id))) this.#pairs.delete(key);
@@ -52,6 +52,7 @@ export class RelayedPairs {
       pair = { members, relayedMs: 0, ...times };
       this.#pairs.set(key, pair);
     }
+
     if (forwarded !== "nothing") pair.relayedMs += nowMs - pair.requestMs;
     if (forwarded === "frame") pair.frameTick = tick;
     pair.requestTick = tick;
@@ -84,12 +85,14 @@ export class RelayedPairs {
     const remaining = voters.filter((id) => running.includes(id));
     const majority = majorityOf(voters.length);
     if (remaining.length < majority) return [];
+
     const isLinked = (a: MemberId, b: MemberId): boolean =>
       !this.#needsRelay(this.#pairs.get(keyOf(a, b)), tick);
     // A member is linked to itself, so this includes the direct link.
     const reaches = (a: MemberId, b: MemberId): boolean =>
       running.some((via) => isLinked(a, via) && isLinked(via, b));
-    return remaining.filter((a) => remaining.filter((b) => reaches(a, b)).length < majority);
+    const countReachable = (a: MemberId): number => remaining.filter((b) => reaches(a, b)).length;
+    return remaining.filter((id) => countReachable(id) < majority);
   }
 
   /** A pair continues to use its relay for a while after its direct link is up. */

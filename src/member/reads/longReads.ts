@@ -44,7 +44,8 @@ export class LongReads {
   }
 
   add(read: ReadCompletion): void {
-    (read.isWrite === true ? this.#waitingWrites : this.#waiting).push(clientOf(read), read);
+    const queue = read.isWrite === true ? this.#waitingWrites : this.#waiting;
+    queue.push(clientOf(read), read);
   }
 
   /**

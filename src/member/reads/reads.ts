@@ -26,7 +26,8 @@ import type { RowFetches } from "./rowFetches.ts";
 import { Scans } from "./scans.ts";
 
 /**
- * What each connection may add per tick beyond the limit of reads, up to half of the limit in all.
+ * Beyond the limit of reads, each connection may still add this many per tick, until the limit is
+ * exceeded by half.
  */
 export const reservedReadsPerClient = 100;
 /**
@@ -40,8 +41,7 @@ const moderateStepsMax = 4;
  * Otherwise:
  * 1. A follower requests round 1, and restarts. The leader's response, index 10, is delayed.
  * 2. A write is acknowledged at index 11, and its client sends a read to the follower.
- * 3. The follower requests round 1 again, receives the old response, and serves the read at index
- *    10.
+ * 3. The follower requests round 1 again, gets the old response, and serves the read at index 10.
  */
 const idsPerIncarnation = 2 ** 32;
 const incarnationsMax = 2 ** 20;
@@ -70,6 +70,7 @@ export class Reads {
   readonly #waitTicksMax: number;
   readonly #retryTicks: number;
   readonly #readsMax: () => number;
+
   #queuedReads: ReadCompletion[] = [];
   /** When the oldest queued read arrived. Ticks may pass before the next turn. */
   #queuedTick = 0;
@@ -77,6 +78,7 @@ export class Reads {
   /** Confirmed reads that wait for the applied index, in order of confirmation. */
   #confirmed: Confirmed[] = [];
   readonly #ready: ReadyReads;
+
   readonly #shortWrites = new LongReads();
   readonly #parts = new LongReads();
   readonly #moderateReads = new LongReads();
@@ -87,11 +89,13 @@ export class Reads {
   /** Reads that wait for rows and keep their place, because they have partial results. */
   readonly #paused = new Set<ReadCompletion>();
   readonly #scans = new Scans((scan) => this.#reject([scan], errTooManyRequests), this.#paused);
+
   readonly #reserveUsed = new Map<ClientKey, number>();
   readonly #fetches: RowFetches;
   readonly #requestTurn: () => void;
+
   #lastRequestId: number;
-  /** Unanswered reads. */
+  /** The number of unanswered reads. */
   count = 0;
   #tick = 0;
   #failedCount = 0;
@@ -103,7 +107,7 @@ export class Reads {
     incarnation: number;
     waitTicksMax: number;
     retryTicks: number;
-    /** Most unanswered reads. */
+    /** The maximum number of unanswered reads. */
     readsMax?: number;
     nowMs: () => number;
     requestReadIndex: RequestReadIndex;
@@ -151,8 +155,10 @@ export class Reads {
       completion.onRejected(errTooManyRequests);
       return;
     }
+
     this.count++;
-    if (this.#queuedReads.push(completion) === 1) this.#queuedTick = this.#tick;
+    if (this.#queuedReads.length === 0) this.#queuedTick = this.#tick;
+    this.#queuedReads.push(completion);
   }
 
   /** Adds a read that has already started and needs no quorum round. */
@@ -161,6 +167,7 @@ export class Reads {
       completion.onRejected(errTooManyRequests);
       return;
     }
+
     this.count++;
     this.#continue(completion);
   }
@@ -179,6 +186,7 @@ export class Reads {
     const round = this.#rounds.get(state.requestId);
     if (round === undefined) return;
     this.#rounds.delete(state.requestId);
+
     const { completions, createdTick } = round;
     if (state.index <= applied) this.#makeDue(completions);
     else this.#confirmed.push({ index: state.index, createdTick, completions });
@@ -232,10 +240,11 @@ export class Reads {
     for (const round of rounds) this.#sendRequest(round);
   }
 
-  /** The same when the route to the leader has changed. */
+  /** Repeats the unanswered rounds, after the route to the leader has changed. */
   onLinkChange(): void {
     for (const [id, round] of [...this.#rounds]) {
-      if (round.linkRepeats++ >= linkRepeatsMax) continue;
+      round.linkRepeats++;
+      if (round.linkRepeats > linkRepeatsMax) continue;
       this.#rounds.delete(id);
       this.#sendRequest(round);
     }
@@ -253,6 +262,7 @@ export class Reads {
     assert(this.count >= waitingMin, "every waiting read is counted");
     this.#reserveUsed.clear();
     this.#rejectLate();
+
     for (const [requestId, round] of [...this.#rounds]) {
       if (this.#isLate(round)) {
         this.#rounds.delete(requestId);
@@ -272,6 +282,7 @@ export class Reads {
   rejectUnconfirmed(error: EtcdError): void {
     const rejected = this.#queuedReads.filter(failsWithoutLeader);
     this.#queuedReads = this.#queuedReads.filter((read) => !failsWithoutLeader(read));
+
     for (const [id, round] of [...this.#rounds]) {
       for (const read of round.completions) {
         if (failsWithoutLeader(read)) rejected.push(read);
@@ -280,6 +291,7 @@ export class Reads {
       if (completions.length === 0) this.#rounds.delete(id);
       else this.#rounds.set(id, { ...round, completions });
     }
+
     this.#reject(rejected, error);
   }
 
@@ -293,6 +305,7 @@ export class Reads {
       ...this.#longQueues.map((reads) => reads.removeAll()),
       this.#scans.removeAll(),
     ];
+
     this.#fetching.clear();
     this.#queuedReads = [];
     this.#rounds.clear();
@@ -314,13 +327,13 @@ export class Reads {
 
   #stepRepeatedly(reads: LongReads, hasTime: () => boolean): void {
     let steps = 0;
-    do this.#stepLong(reads);
-    while (this.#mayStep(reads) && ++steps < moderateStepsMax && hasTime());
+    do {
+      this.#stepLong(reads);
+      steps++;
+    } while (this.#mayStep(reads) && steps < moderateStepsMax && hasTime());
   }
 
-  /**
-   * A batch can have hundreds of writes that need one step each, so a final step is not counted.
-   */
+  /** A batch can have hundreds of writes that need one step each, so final steps do not count. */
   #stepShortWrites(hasTime: () => boolean): void {
     const writes = this.#shortWrites;
     let steps = 0;
@@ -337,6 +350,7 @@ export class Reads {
   /** @returns whether the read has more to do. */
   readonly #stepInPlace = (read: ReadCompletion): boolean => {
     if (!this.#step(read)) return false;
+
     const resume = (): void => {
       this.#paused.delete(read);
       this.#requestTurn();
@@ -363,7 +377,8 @@ export class Reads {
     else if (read.isScan === true) this.#scans.add(read);
     else if (read.isPart === true) this.#parts.add(read);
     else if (isShortWrite(read)) this.#shortWrites.add(read);
-    else (isModerate(read) ? this.#moderateReads : this.#largeReads).add(read);
+    else if (isModerate(read)) this.#moderateReads.add(read);
+    else this.#largeReads.add(read);
   }
 
   /** @returns whether the read has more to do. */
@@ -378,10 +393,7 @@ export class Reads {
     return this.#tick - createdTick >= this.#waitTicksMax;
   }
 
-  /**
-   * Rejects confirmed reads after their timeout: a blocked disk may keep their index from being
-   * applied.
-   */
+  /** Times out confirmed reads, since a blocked disk may keep their index from being applied. */
   #rejectLate(): void {
     const late = this.#confirmed.filter((read) => this.#isLate(read));
     if (late.length === 0) return;

@@ -37,6 +37,7 @@ export class ReadyReads {
   serve(serveOne: (read: ReadCompletion) => void, hasTime: () => boolean): void {
     const arrived = this.#arrived;
     this.#arrived = [];
+
     const hasBacklog = this.#backlog.length > 0;
     let isInOrder = !hasBacklog;
     for (const read of arrived) {
@@ -47,6 +48,7 @@ export class ReadyReads {
         isInOrder = hasTime();
       }
     }
+
     if (hasBacklog) this.#serveBacklog(serveOne, hasTime);
   }
 
@@ -60,6 +62,7 @@ export class ReadyReads {
       const read = this.#backlog.shift();
       if (read === undefined) return;
       serveOne(read);
+
       const endMs = this.#nowMs();
       this.#backlog.charge(Math.max(0, endMs - startMs - readMsMin));
       startMs = endMs;

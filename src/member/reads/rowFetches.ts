@@ -9,8 +9,7 @@ import { clientOf, type Requester } from "../requester.ts";
 
 const portionBytes = 8 * revisionKeyBytes;
 /**
- * Beyond so many waiting portions, a request gets only its first one, and reads the other rows
- * itself.
+ * When this many portions wait, only a request's first is fetched, and it reads the rest itself.
  */
 export const portionsMax = 65_536;
 
@@ -20,7 +19,7 @@ export type CurrentRows = () => Pick<Rows, "takeWanted" | "fetch">;
 interface Fetch {
   readonly requester: Requester;
   readonly done: () => void;
-  /** Its portions, and the runs of its sequential readers. */
+  /** The number of unfinished portions, and of unfinished runs of its sequential readers. */
   partsLeft: number;
 }
 
@@ -45,17 +44,20 @@ export class RowFetches {
   begin(requester: Requester, done: () => void): boolean {
     const wanted = this.#rows().takeWanted();
     if (wanted === undefined) return false;
+
     const fetch = { requester, done, partsLeft: 0 };
     for (const ahead of wanted.runs) {
       if (ahead.afterFetch(() => finishPart(fetch))) fetch.partsLeft++;
     }
+
     const client = clientOf(requester);
     for (let at = 0; at < wanted.keys.length; at += portionBytes) {
-      // A copy, since a view would keep the keys of the portions that are left out.
+      // The keys are copied, since a view would also keep those of the portions that are left out.
       this.#portions.push(client, { fetch, keys: wanted.keys.slice(at, at + portionBytes) });
       fetch.partsLeft++;
       if (this.#portions.length >= portionsMax) break;
     }
+
     this.#startPortions();
     return fetch.partsLeft > 0;
   }
@@ -69,6 +71,7 @@ export class RowFetches {
     while (this.#inProgress < parallelFetchesMax && this.#portions.length > 0) {
       const portions = this.#takePortions();
       if (portions.length === 0) return;
+
       this.#inProgress++;
       this.#rows().fetch(joinBytes(portions.map(({ keys }) => keys)), () => {
         this.#inProgress--;
@@ -78,14 +81,14 @@ export class RowFetches {
     }
   }
 
-  /**
-   * Small portions go together, since a message to another thread costs more than reading a page.
-   */
+  /** Combines small portions, since a message to another thread costs more than reading a page. */
   #takePortions(): readonly Portion[] {
     const portions: Portion[] = [];
-    for (let bytes = 0; bytes < portionBytes; ) {
+    let bytes = 0;
+    while (bytes < portionBytes) {
       const portion = this.#portions.shift();
       if (portion === undefined) break;
+
       const { fetch, keys } = portion;
       // The last portion of a cancelled read is kept, because its completion ends the read.
       if (fetch.requester.call?.cancelled === true && fetch.partsLeft > 1) {
@@ -100,5 +103,6 @@ export class RowFetches {
 }
 
 function finishPart(fetch: Fetch): void {
-  if (--fetch.partsLeft === 0) fetch.done();
+  fetch.partsLeft--;
+  if (fetch.partsLeft === 0) fetch.done();
 }

@@ -7,13 +7,13 @@ import type { ReadCompletion } from "../service.ts";
 
 /** A running scan takes up to 20 MiB. Further ones wait. */
 export const runningScansMax = 16;
-/** Running and waiting. Beyond this, the newest scan of the heaviest client is rejected. */
+/** The limit on running and waiting scans. Beyond it, the heaviest client loses its newest. */
 export const scansMax = 1_024;
 
 interface ClientScans {
   readonly client: Client;
   readonly account: Account;
-  /** Oldest first. */
+  /** The client's scans, oldest first. */
   readonly scans: ReadCompletion[];
 }
 
@@ -43,6 +43,7 @@ export class Scans {
   get mayStep(): boolean {
     const { length } = this.#running;
     if (length < runningScansMax && this.#waiting.length > 0) return true;
+
     let pausedCount = 0;
     for (const { scans } of this.#clients) {
       if (scans[0] !== undefined && this.#paused.has(scans[0])) pausedCount++;
@@ -66,6 +67,7 @@ export class Scans {
       if (next === undefined) break;
       this.#running.push(next.client, next);
     }
+
     const own = this.#running.shift();
     if (own === undefined) return;
     const [scan] = own.scans;
@@ -73,7 +75,9 @@ export class Scans {
       this.#running.push(own.client, own);
       return;
     }
-    if (own.scans.shift() !== undefined) own.account.release(1);
+
+    const finished = own.scans.shift();
+    if (finished !== undefined) own.account.release(1);
     if (own.scans.length > 0) this.#waiting.push(own.client, own);
     else this.#remove(own);
   }
@@ -92,6 +96,7 @@ export class Scans {
     for (const own of this.#clients) {
       if (own.client.group === group && own.client.connection === connection) return own;
     }
+
     const scans: ReadCompletion[] = [];
     const account = this.#budget.open({
       group,
@@ -100,6 +105,7 @@ export class Scans {
         for (const scan of scans.splice(-count)) this.#reject(scan);
       },
     });
+
     const own = { client, account, scans };
     this.#clients.add(own);
     this.#waiting.push(client, own);

@@ -7,35 +7,38 @@ import type { StateReader } from "../service.ts";
 
 /**
  * Checks the caller's permissions.
- * @param now returns the state in use, which a snapshot replaces.
+ * @param currentState returns the state in use, which a snapshot replaces.
  */
-export function guarded(now: () => StateReader, access: Access): StateReader {
+export function guarded(currentState: () => StateReader, access: Access): StateReader {
   const mayRead = (range: RangeQuery): boolean => access.read(range) === undefined;
+
   return {
     get revision() {
-      return now().revision;
+      return currentState().revision;
     },
-    wantRows: (read) => now().wantRows?.(read, mayRead) === true,
+    wantRows: (read) => currentState().wantRows?.(read, mayRead) === true,
     range: (request) => {
-      reject(access.read(request));
-      return now().range(request);
+      throwIfRejected(access.read(request));
+      return currentState().range(request);
     },
     beginRange: (request, bytesMax) => {
-      reject(access.read(request));
-      return now().beginRange(request, bytesMax);
+      throwIfRejected(access.read(request));
+      return currentState().beginRange(request, bytesMax);
     },
     // Check in every step, since the permission may have been revoked after the last one.
     step: (read) => {
-      reject(read.authorize?.(access));
-      return now().step(read);
+      throwIfRejected(read.authorize?.(access));
+      return currentState().step(read);
     },
     beginTxn: (request, bytesMax) => {
-      reject(access.rejection ?? access.txn(request));
-      return now().beginTxn(request, bytesMax);
+      throwIfRejected(access.rejection ?? access.txn(request));
+      return currentState().beginTxn(request, bytesMax);
     },
     // Read nothing for a caller without permission. Its txn is rejected when it is applied.
-    hasLongCompares: (request) =>
-      (access.rejection ?? access.txn(request)) === undefined && now().hasLongCompares(request),
+    hasLongCompares: (request) => {
+      const rejection = access.rejection ?? access.txn(request);
+      return rejection === undefined && currentState().hasLongCompares(request);
+    },
   };
 }
 
@@ -48,6 +51,6 @@ export function rejecting({ revision }: StateReader): StateReader {
   return { revision, ...reads, hasLongCompares: () => false };
 }
 
-function reject(error: EtcdError | undefined): void {
+function throwIfRejected(error: EtcdError | undefined): void {
   if (error !== undefined) throw error;
 }

@@ -31,7 +31,7 @@ export class DownloadFile {
     this.#state = new EtcdFile(rows, this.#file);
   }
 
-  /** Undefined until the file is measured. */
+  /** The length of the file; undefined until it is measured. */
   get fileBytes(): number | undefined {
     return this.#shape && this.#shape.pageCount * pageBytes;
   }
@@ -48,6 +48,7 @@ export class DownloadFile {
     if (this.#state.step(hasTime)) return false;
     const shape = this.#file.finish();
     this.#shape = shape;
+
     this.#rows.rewind();
     this.#file = new DbFileWriter((bytes, fillBytes) => this.#chunks.add(bytes, fillBytes));
     this.#state = new EtcdFile(this.#rows, this.#file);
@@ -106,6 +107,7 @@ class ChunkQueue {
       at += count;
       this.#advance(count);
     }
+
     // A piece consists of whole pages, so the rest of a page always fits into the piece.
     this.#open.fill(0, this.#length, this.#length + fillBytes);
     if (fillBytes > 0) this.#advance(fillBytes);
@@ -115,6 +117,7 @@ class ChunkQueue {
   take(): Uint8Array | undefined {
     this.#taken = this.#fullChunks.shift();
     if (this.#taken !== undefined || this.#length === 0) return this.#taken;
+
     const rest = this.#open.subarray(0, this.#length);
     this.#open = Buffer.allocUnsafeSlow(this.#size);
     this.#length = 0;
@@ -130,6 +133,7 @@ class ChunkQueue {
   #advance(count: number): void {
     this.#length += count;
     if (this.#length < this.#size) return;
+
     this.#fullChunks.push(this.#open);
     this.#open = this.#spare ?? Buffer.allocUnsafeSlow(this.#size);
     this.#spare = undefined;

@@ -22,10 +22,7 @@ import { DownloadFile } from "./downloadFile.ts";
 import type { DownloadRequests, DownloadRun, DownloadSink } from "./downloadRequests.ts";
 import { ReadAheadPin } from "./readAheadPin.ts";
 
-/**
- * Most files at the same time; further ones are rejected. Each keeps pages of the store from being
- * reused.
- */
+/** Further simultaneous downloads are rejected, since each keeps store pages from being reused. */
 export const downloadsMax = 4;
 /** Limits of one step: rows read and pieces sent. */
 export const downloadRowsMax = 1_024;
@@ -43,7 +40,7 @@ interface Run {
   storeBytes: number;
   isPaused: boolean;
   stalledTicks: number;
-  /** Set when the store is pinned. A measured row counts 1, and a written one `writtenRowCost`. */
+  /** It is set once the store is pinned. Measuring a row counts 1, writing it `writtenRowCost`. */
   progress?: { done: number; readonly total: number; readonly startMs: number };
 }
 
@@ -63,7 +60,7 @@ export class Downloads implements DownloadRequests {
     return this.activeWithin(Number.POSITIVE_INFINITY);
   }
 
-  /** The same, without those that have made no progress for more than `ticks`. */
+  /** Like `count`, without the downloads that have made no progress for more than `ticks`. */
   activeWithin(ticks: number): number {
     return [...this.#runs].filter((run) => run.rows?.isOpen && run.stalledTicks <= ticks).length;
   }
@@ -85,6 +82,7 @@ export class Downloads implements DownloadRequests {
       isPaused: false,
       stalledTicks: 0,
     };
+
     if (this.#isStopped) {
       sink.onRejected(errStopped);
     } else if (this.#context.raft.isRepairing) {
@@ -95,19 +93,23 @@ export class Downloads implements DownloadRequests {
       this.#runs.add(run);
       job.start();
     }
+
     return {
       resume: () => {
         run.isPaused = false;
         this.#context.ports.requestTurn();
       },
-      cancel: () => void this.#close(run),
+      cancel: () => {
+        this.#close(run);
+      },
     };
   }
 
   /** @returns whether a download is in progress. */
   tick(): boolean {
     for (const run of this.#runs) {
-      if (++run.stalledTicks > downloadStalledTicksMax) this.#fail(run, errTimeout);
+      run.stalledTicks++;
+      if (run.stalledTicks > downloadStalledTicksMax) this.#fail(run, errTimeout);
     }
     return this.#runs.size > 0;
   }
@@ -145,14 +147,17 @@ export class Downloads implements DownloadRequests {
     const { clock, backend } = this.#context.ports;
     const canPin = (): boolean =>
       locks.canPin() && !locks.isReceiving() && state.current.store.savedApplied.index >= wanted;
+
     while (this.#runs.has(run)) {
       if (!canPin()) yield canPin;
+
       const sinceMs = clock.nowMs();
       const rows = new ReadAheadPin(backend.engine.pin(), state.current.store.rows);
       run.rows = rows;
       const total = (1 + writtenRowCost) * rowCountOf(backend.engine);
       run.progress = { done: 0, total, startMs: sinceMs };
       run.storeBytes = backend.engine.size().allocatedBytes;
+
       try {
         yield* this.#send(run, rows);
       } finally {
@@ -166,15 +171,21 @@ export class Downloads implements DownloadRequests {
     const file = new DownloadFile(rows, this.#context.settings.thresholds.downloadPages);
     while (rows.isOpen) {
       let count = 0;
-      const hasTime = (): boolean => ++count < downloadRowsMax && this.#context.scheduler.hasTime();
+      const hasTime = (): boolean => {
+        count++;
+        return count < downloadRowsMax && this.#context.scheduler.hasTime();
+      };
       const rowCost = file.fileBytes === undefined ? 1 : writtenRowCost;
+
       run.stalledTicks = 0;
       if (file.fileBytes !== undefined) this.#sendChunks(run, file, hasTime);
       else if (file.measure(hasTime)) run.sink.onBegin(file.fileBytes ?? 0);
       if (run.progress !== undefined) run.progress.done += rowCost * count;
+
       if (file.isEnded && this.#close(run)) run.sink.onEnd();
       yield () => !run.isPaused;
     }
+
     if (file.fileBytes !== undefined) this.#fail(run, errDownloadInterrupted);
   }
 

@@ -29,10 +29,12 @@ export class ReadAheadPin implements PinnedRows {
   /** It may return before `visit` has returned false, even without a row. */
   next(visit: (row: TableRow) => boolean): boolean {
     if (this.#position !== undefined && this.#ahead.want(this.#position)) return true;
+
     let bytesLeft = this.#ahead.stepBytesMax;
     return this.#pin.next((row) => {
       bytesLeft -= row.value.length;
       if (visit(row) && bytesLeft > 0) return true;
+
       if (row.table === Table.key) this.#position = copyBytes(row.key);
       else if (row.table > Table.key) this.#position = undefined;
       return false;

@@ -1,8 +1,11 @@
 // The peer's side of one transfer: receives the chunks in order and writes their rows to a store
 // beside the one in use. It indexes each batch of rows while that is written.
 //
-//   building ── the end came, all agrees ──► finishing ── durable ──► finished ── raft takes it ──► taken
-//      └────────────┴── damaged, disk failed, a newer offer, leader silent ──┴──► over
+//   building  -> finishing  the end has arrived, and its totals agree
+//   finishing -> finished   the store is durable
+//   finished  -> taken      Raft accepts the snapshot
+//
+// Before "taken", damaged rows, a disk failure, a newer offer or a silent leader lead to "over".
 
 import type { MemberId, Term } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
@@ -41,16 +44,16 @@ export class SnapshotReceiver {
   readonly from: MemberId;
   readonly transfer: number;
   readonly meta: SnapshotMeta;
+
   readonly #ports: ReceiverPorts;
   readonly #rows = new ChunksToRows();
-  /**
-   * Chunks that have arrived and are not decoded; the first has sequence number `#decodedSequence`.
-   */
+  /** The chunks that are not decoded yet. The first has the number `#decodedSequence`. */
   #chunks: PeerMessage<"snapshotChunk">[] = [];
   #step: Step = "building";
   #isAdding = false;
   /** Rows of the last batch that the state does not have yet. */
   #rowsToIndex: TableRow[] = [];
+
   /**
    * Sequence numbers up to which chunks are written to the store, decoded, and received. The offer
    * has number 0.
@@ -59,16 +62,15 @@ export class SnapshotReceiver {
   #decodedSequence = 1;
   #nextExpected = 1;
   #end: PeerMessage<"snapshotEnd"> | undefined;
+
   #isAckDue = true;
   #ticksSinceAck = 0;
   #silentTicks = 0;
   #reason = "";
+
   readonly #startMs: number;
   #endMs = 0;
-  /**
-   * Seconds from the offer until the store is durable, and the part of them that its last sync
-   * took.
-   */
+  /** Seconds from the offer until the store is durable, and how many of them its last sync took. */
   saveDurationSec = 0;
   syncDurationSec = 0;
 
@@ -84,7 +86,7 @@ export class SnapshotReceiver {
     return this.#step;
   }
 
-  /** Complete from "finishing" on. */
+  /** The indexed state, which is complete from the step "finishing" on. */
   get state(): ArrivingState {
     return this.#ports.state;
   }
@@ -106,12 +108,10 @@ export class SnapshotReceiver {
   }
 
   onChunk(chunk: PeerMessage<"snapshotChunk">): void {
-    if (
-      !this.#isNext(chunk.sequence) ||
-      this.#nextExpected - this.#writtenSequence >= windowFramesMax
-    ) {
-      return;
-    }
+    if (!this.#isNext(chunk.sequence)) return;
+    const isWindowFull = this.#nextExpected - this.#writtenSequence >= windowFramesMax;
+    if (isWindowFull) return;
+
     this.#nextExpected++;
     this.#chunks.push(chunk);
   }
@@ -155,6 +155,7 @@ export class SnapshotReceiver {
   close(): void {
     if (this.#step !== "taken") this.#ports.incoming.abandon();
     this.#step = "over";
+
     const { transfer } = this;
     const next = this.#nextExpected;
     this.#ports.send({ kind: "snapshotAck", transfer, next, nextExpected: next, done: true });
@@ -167,6 +168,7 @@ export class SnapshotReceiver {
     this.#reason = reason;
     this.#chunks = [];
     this.#ports.incoming.abandon();
+
     const { transfer } = this;
     if (rejection !== undefined) {
       this.#ports.send({ kind: "snapshotRejection", transfer, reason: rejection });
@@ -190,6 +192,7 @@ export class SnapshotReceiver {
       this.cancel(error.message, "damaged");
       return;
     }
+
     if (rows.length > 0) {
       this.#add(rows);
     } else {
@@ -209,9 +212,10 @@ export class SnapshotReceiver {
         bytes += row.key.length + row.value.length;
         continue;
       }
+
       // The last pushed chunk is completely decoded.
-      this.#decodedSequence =
-        this.#nextExpected - this.#chunks.length - (this.#end === undefined ? 0 : 1);
+      const endFrames = this.#end === undefined ? 0 : 1;
+      this.#decodedSequence = this.#nextExpected - this.#chunks.length - endFrames;
       const chunk = this.#chunks.shift();
       if (chunk === undefined) break;
       this.#rows.push(chunk.payload, chunk.checksum);
@@ -229,6 +233,7 @@ export class SnapshotReceiver {
       else this.#note(decoded);
       this.#ports.wake();
     });
+
     const { stepRows = indexedRowsMax } = this.#ports;
     this.#rowsToIndex = rows.slice(stepRows);
     this.state.add(rows.slice(0, stepRows));
@@ -253,11 +258,13 @@ export class SnapshotReceiver {
       this.cancel("the received rows differ from those that the leader sent", "damaged");
       return;
     }
+
     if (this.state.step()) {
       this.#silentTicks = 0;
       this.#ports.wake();
       return;
     }
+
     this.#step = "finishing";
     this.#endMs = this.#ports.clock.nowMs();
     const { index, term } = this.meta;
@@ -280,6 +287,7 @@ export class SnapshotReceiver {
     if (this.#step === "over") return;
     this.#isAckDue = false;
     this.#ticksSinceAck = 0;
+
     const { transfer } = this;
     const next = this.#writtenSequence;
     const nextExpected = this.#nextExpected;

@@ -16,7 +16,7 @@ const rowHeadBytes = 7;
 export interface StreamTotals {
   readonly rows: number;
   readonly bytes: number;
-  /** CRC32C. */
+  /** The CRC32C of all bytes. */
   readonly digest: number;
 }
 
@@ -28,6 +28,7 @@ export class RowsToChunks {
   /** The part of a row that did not fit into earlier chunks. */
   #rest: Buffer | undefined;
   #isRead = false;
+
   #rowCount = 0;
   #bytes = 0;
   #digest = 0;
@@ -59,6 +60,7 @@ export class RowsToChunks {
    */
   next(rowsMax: number, hasTime: () => boolean = () => true): Buffer | undefined {
     this.#takeRest();
+
     let left = rowsMax;
     if (!this.#isRead && !this.#isFull && left > 0) {
       const more = this.#rows.next((row) => {
@@ -68,6 +70,7 @@ export class RowsToChunks {
       });
       this.#isRead = !more;
     }
+
     const isLast = this.#isRead && this.#rest === undefined && this.#length > 0;
     return this.#isFull || isLast ? this.#cut() : undefined;
   }
@@ -85,6 +88,7 @@ export class RowsToChunks {
       this.#length += bytes;
       return;
     }
+
     this.#rest = Buffer.allocUnsafe(bytes);
     writeRow(this.#rest, 0, row);
     this.#takeRest();
@@ -93,6 +97,7 @@ export class RowsToChunks {
   #takeRest(): void {
     const rest = this.#rest;
     if (rest === undefined) return;
+
     this.#chunk ??= allocatePayload(chunkBytesMax);
     const count = Math.min(rest.length, this.#chunk.length - this.#length);
     rest.copy(this.#chunk, this.#length, 0, count);
@@ -105,6 +110,7 @@ export class RowsToChunks {
     const chunk = this.#isFull ? buffer : copied(buffer, this.#length);
     this.#chunk = undefined;
     this.#length = 0;
+
     this.#bytes += chunk.length;
     this.#checksum = crc32c(chunk);
     this.#digest = joinedCrc32c(this.#digest, this.#checksum, chunk.length);
@@ -134,12 +140,13 @@ export class RowsFault extends Error {
 /** Decodes rows from chunks, which must be pushed in order. */
 export class ChunksToRows {
   #chunk: Buffer = Buffer.alloc(0);
-  /** Kept, since asking a view for them calls the runtime. */
+  /** The chunk's buffer and offset are cached, since reading them from a view calls the runtime. */
   #chunkPlace: Place = placeOf(this.#chunk);
   #at = 0;
   /** A row that continues in the next chunk: first only its head, then the whole row. */
   #part: Buffer = Buffer.alloc(0);
   #partLength = 0;
+
   #rowCount = 0;
   #bytes = 0;
   #digest = 0;
@@ -184,6 +191,7 @@ export class ChunksToRows {
   #fromChunk(): TableRow | undefined {
     const leftBytes = this.#chunk.length - this.#at;
     if (leftBytes === 0) return undefined;
+
     if (leftBytes >= rowHeadBytes) {
       const rowBytes = rowBytesOf(this.#chunk, this.#at);
       if (leftBytes >= rowBytes) {
@@ -192,6 +200,7 @@ export class ChunksToRows {
         return rowAt(this.#chunk, this.#chunkPlace, from);
       }
     }
+
     this.#part = Buffer.allocUnsafeSlow(rowHeadBytes);
     return this.#fromParts();
   }
@@ -203,6 +212,7 @@ export class ChunksToRows {
       this.#part.copy(buffer);
       this.#part = buffer;
     }
+
     if (!this.#take(this.#part.length)) return undefined;
     const row = rowAt(this.#part, placeOf(this.#part), 0);
     this.#part = Buffer.alloc(0);

@@ -11,7 +11,7 @@ import type { Operation } from "../store/operations.ts";
 import { RowsToChunks } from "./snapshotRows.ts";
 import type { StateSnapshot } from "./stateSnapshot.ts";
 
-/** Most frames in transit. They are kept until the peer has written their rows to its store. */
+/** The limit on frames in transit. They are kept until the peer has stored their rows. */
 export const windowFramesMax = 16;
 /**
  * Frames sent, and rows read for them, in one turn. A put waits for two turns, so the work for a
@@ -20,8 +20,8 @@ export const windowFramesMax = 16;
 export const framesPerTurnMax = 1;
 export const rowsPerTurnMax = 1_024;
 /**
- * Most ticks between two acknowledgements. They show that the receiver works even if its disk or
- * the link is slow.
+ * A receiver acknowledges at least this often, which shows that it works even if its disk or the
+ * link is slow.
  */
 export const ackTicks = 5;
 /**
@@ -54,7 +54,7 @@ export interface SenderPorts {
   readonly leaderTerm: Term;
   readonly startMs: number;
   /**
-   * Does not change the bytes.
+   * Sends a frame without changing its bytes.
    * @returns false if the bulk connection is full.
    */
   readonly sendBulk: (frame: Uint8Array) => boolean;
@@ -71,20 +71,20 @@ export class SnapshotSender {
   readonly leaderTerm: Term;
   /** Time of the member's clock. */
   readonly startMs: number;
+
   readonly #snapshot: StateSnapshot;
   readonly #ports: SenderPorts;
   readonly #chunks: RowsToChunks;
+
   /** Frames that are not acknowledged; the first has sequence number `#firstUnackedSequence`. */
   #window: Uint8Array[];
   #firstUnackedSequence = 0;
-  /**
-   * Sequence number of the next frame to send; at most `#firstUnackedSequence` plus the length of
-   * the window.
-   */
+  /** The sequence number of the next frame to send; at most one beyond the end of the window. */
   #cursor = 0;
   /** The peer has reported that it has all frames before this one. */
   #nextExpected = 0;
   #isEndFrameBuilt = false;
+
   #resendTicks = resendTicksMin;
   #waitedTicks = 0;
   #silentTicks = 0;
@@ -103,6 +103,7 @@ export class SnapshotSender {
     this.#connection = ports.connection();
     this.#snapshot = ports.snapshot;
     this.#chunks = new RowsToChunks(ports.snapshot.rows);
+
     const { transfer, leaderTerm } = ports;
     const { meta } = ports.snapshot;
     this.#window = [encodeMessage({ kind: "snapshotOffer", transfer, meta, leaderTerm })];
@@ -118,7 +119,7 @@ export class SnapshotSender {
     return { kind: "snapshot_send", peer, done: this.#chunks.totals.rows, total, startMs };
   }
 
-  /** Set when the transfer is over. Then `close` must be called. */
+  /** The result, once the transfer is over. Then `close` must be called. */
   get end(): TransferEnd | undefined {
     return this.#end;
   }
@@ -153,12 +154,14 @@ export class SnapshotSender {
    */
   turn(hasTime: () => boolean = () => true): boolean {
     this.#detectLoss();
+
     for (let frames = 0; frames < framesPerTurnMax && this.#end === undefined; frames++) {
       if (this.#cursor === this.#firstUnackedSequence + this.#window.length) {
         if (frames > 0 && !hasTime()) return true;
         const built = this.#build(hasTime);
         if (built !== "built") return built === "more";
       }
+
       const frame = this.#window[this.#cursor - this.#firstUnackedSequence];
       if (frame === undefined || !this.#ports.sendBulk(frame)) return false;
       this.#sentBytes += frame.length;
@@ -171,6 +174,7 @@ export class SnapshotSender {
     this.#silentTicks++;
     this.#stalledTicks++;
     this.#waitedTicks++;
+
     if (this.#silentTicks > silentTicksMax) {
       this.#fail("the peer stopped responding");
     } else if (this.#stalledTicks > stalledTicksMax) {
@@ -185,16 +189,14 @@ export class SnapshotSender {
   }
 
   onAck({ next, nextExpected, done }: PeerMessage<"snapshotAck">): void {
-    if (
-      this.#end !== undefined ||
-      nextExpected > this.#firstUnackedSequence + this.#window.length
-    ) {
-      return;
-    }
+    const windowEnd = this.#firstUnackedSequence + this.#window.length;
+    if (this.#end !== undefined || nextExpected > windowEnd) return;
+
     this.#silentTicks = 0;
     this.#nextExpected = Math.max(this.#nextExpected, nextExpected);
     if (done) this.#end = { kind: "done" };
     if (next <= this.#firstUnackedSequence) return;
+
     this.#window.splice(0, next - this.#firstUnackedSequence);
     this.#firstUnackedSequence = next;
     this.#cursor = Math.max(this.#cursor, next);
@@ -216,10 +218,10 @@ export class SnapshotSender {
   /** @returns "more" if another turn must read more rows; "full" if the peer must answer first. */
   #build(hasTime: () => boolean): "built" | "more" | "full" {
     // Send nothing after the offer until the peer has accepted it.
-    const isFull =
-      this.#window.length >= windowFramesMax ||
-      (this.#firstUnackedSequence === 0 && this.#cursor > 0);
+    const awaitsAcceptance = this.#firstUnackedSequence === 0 && this.#cursor > 0;
+    const isFull = this.#window.length >= windowFramesMax || awaitsAcceptance;
     if (isFull || this.#isEndFrameBuilt) return "full";
+
     const { rows } = this.#snapshot;
     const { transfer, leaderTerm } = this;
     const sequence = this.#firstUnackedSequence + this.#window.length;
@@ -227,6 +229,7 @@ export class SnapshotSender {
       this.#fail("the store released the snapshot");
       return "full";
     }
+
     const payload = this.#chunks.next(rowsPerTurnMax, hasTime);
     if (payload !== undefined) {
       const { checksum } = this.#chunks;
@@ -235,6 +238,7 @@ export class SnapshotSender {
       );
       return "built";
     }
+
     if (!this.#chunks.isEnded) return "more";
     const { totals } = this.#chunks;
     this.#window.push(

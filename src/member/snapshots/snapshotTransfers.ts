@@ -3,8 +3,7 @@
 // log then starts. See src/docs/internals/consensus.md.
 //
 // After a crash, the base of the log shows which store is valid (`incomingOutcome`). Pending
-// requests whose batches the snapshot covers fail with a timeout, because their results are
-// unknown.
+// requests whose batches the snapshot covers time out, because their results are unknown.
 //
 // The steps of a transfer, in order:
 // - A peer needs an entry that store/logCompaction.ts has discarded, so the leader pins the store.
@@ -31,15 +30,13 @@ import { SnapshotReceiver } from "./snapshotReceiver.ts";
 import { SnapshotSender } from "./snapshotSender.ts";
 import { takeSnapshot } from "./stateSnapshot.ts";
 
-/** Most peers to which snapshots are sent at the same time. Others wait until raft asks again. */
+/** At most this many peers are sent snapshots at once. Others wait until Raft asks again. */
 const snapshotTransfersMax = 2;
 
 /** Transfer numbers per start of a member. They repeat after `incarnationsMax` starts. */
 const idsPerIncarnation = 2 ** 32;
 const incarnationsMax = 2 ** 20;
-/**
- * While calls are waiting, no turn is requested for a transfer with this many frames in transit.
- */
+/** While calls are waiting, a transfer with this many frames in transit requests no turn. */
 const framesUnderLoadMax = 4;
 
 interface SnapshotTransfersParts {
@@ -103,9 +100,7 @@ export class SnapshotTransfers {
     return false;
   }
 
-  /**
-   * The member whose snapshot is being received, from the offer until it is installed or cancelled.
-   */
+  /** The sender of the incoming snapshot, from its offer until it is installed or cancelled. */
   get receivingFrom(): MemberId | undefined {
     return this.#receiver?.from;
   }
@@ -147,13 +142,15 @@ export class SnapshotTransfers {
   }
 
   *#run(): Task {
-    while (
-      this.#peersNeedingSnapshot.size > 0 ||
-      this.#senders.size > 0 ||
-      this.#receiver !== undefined
-    ) {
-      yield this.#step() ? undefined : nextEvent;
+    while (this.#hasWork) {
+      const hasMore = this.#step();
+      yield hasMore ? undefined : nextEvent;
     }
+  }
+
+  get #hasWork(): boolean {
+    const isSending = this.#peersNeedingSnapshot.size > 0 || this.#senders.size > 0;
+    return isSending || this.#receiver !== undefined;
   }
 
   /** Advances every transfer. @returns whether there is more to do now. */
@@ -161,6 +158,7 @@ export class SnapshotTransfers {
     const { scheduler } = this.#context;
     const { locks, isBusy } = this.#parts;
     if (locks.canPin()) this.#startWanted();
+
     let more = false;
     for (const sender of this.#senders.values()) {
       if (!this.#isLeaderFor(sender)) {
@@ -168,9 +166,11 @@ export class SnapshotTransfers {
       } else if (sender.turn(scheduler.hasTime)) {
         more ||= !isBusy() || sender.framesInFlight < framesUnderLoadMax;
       }
-      if (sender.end !== undefined) more = this.#endSending(sender) || more;
+      if (sender.end !== undefined && this.#endSending(sender)) more = true;
     }
-    return this.#turnReceiver() || more;
+
+    const hasReceived = this.#turnReceiver();
+    return hasReceived || more;
   }
 
   /** @returns whether a transfer is in progress. */
@@ -183,11 +183,12 @@ export class SnapshotTransfers {
   /**
    * Replaces the store after raft has durably started its log at the snapshot.
    *
-   * @param done called when `home.engine` is the new store. After an error, the member must stop.
+   * @param done called when `backend.engine` is the new store. An error must stop the member.
    */
   commit(done: (error: Error | undefined, state: ArrivingState) => void): void {
     const receiver = this.#receiver;
     if (receiver === undefined) return;
+
     for (const sender of this.#senders.values()) this.#abort(sender);
     receiver.commit((error) => {
       if (error === undefined) this.#endReceiving(receiver);
@@ -200,21 +201,21 @@ export class SnapshotTransfers {
   }
 
   #startWanted(): void {
-    const {
-      raft,
-      state,
-      identity: { id: self },
-      ports: { backend, link, log, clock },
-    } = this.#context;
+    const { raft, state, identity, ports } = this.#context;
+    const { backend, link, log, clock } = ports;
+    const self = identity.id;
+
     for (const peer of this.#peersNeedingSnapshot) {
       this.#peersNeedingSnapshot.delete(peer);
       if (raft.role !== "leader" || this.#senders.has(peer)) continue;
+
       const snapshot =
         this.#senders.size < snapshotTransfersMax ? takeSnapshot(backend.engine, raft) : undefined;
       if (snapshot === undefined) {
         raft.reportSnapshot(peer, false);
         continue;
       }
+
       this.#lastTransfer++;
       const sender = new SnapshotSender({
         peer,
@@ -253,10 +254,12 @@ export class SnapshotTransfers {
   #endSending(sender: SnapshotSender): boolean {
     const { peer, transfer, end, meta } = sender;
     if (end === undefined || !this.#senders.has(peer)) return false;
+
     const seconds = this.#close(sender);
     this.#context.raft.reportSnapshot(peer, end.kind === "done", sender.sentBytes);
     const counters = this.#context.counters.snapshots;
     SnapshotCounters.add(end.kind === "done" ? counters.sent : counters.sendFailures, peer);
+
     if (end.kind === "done") {
       SnapshotCounters.observe(counters.sendSec, peer, seconds);
       this.#context.ports.log.info("sent a snapshot", {
@@ -266,15 +269,10 @@ export class SnapshotTransfers {
       });
       return true;
     }
-    this.#context.rateLimitedLog.warn(
-      `snapshot to ${peer} ${end.reason}`,
-      "failed to send a snapshot",
-      {
-        peer,
-        index: meta.index,
-        why: end.reason,
-      },
-    );
+
+    const key = `snapshot to ${peer} ${end.reason}`;
+    const fields = { peer, index: meta.index, why: end.reason };
+    this.#context.rateLimitedLog.warn(key, "failed to send a snapshot", fields);
     this.#send(peer, { kind: "snapshotAbort", transfer });
     return true;
   }
@@ -312,6 +310,7 @@ export class SnapshotTransfers {
     const { backend, log, requestTurn: wake, clock } = this.#context.ports;
     this.#receiver?.cancel("another snapshot was offered");
     this.#receiver = undefined;
+
     const incoming = beginIncoming(backend);
     if (isError(incoming)) {
       const message = "cannot build a store from a snapshot";
@@ -319,6 +318,7 @@ export class SnapshotTransfers {
       this.#send(from, { kind: "snapshotRejection", transfer: offer.transfer, reason: "failed" });
       return;
     }
+
     const send = (message: ResponseMessage): void => this.#send(from, message);
     const state = this.#context.state.newArrivingState();
     const { stepRows } = this.#context.settings.thresholds;
@@ -336,12 +336,12 @@ export class SnapshotTransfers {
       else if (message.kind === "snapshotEnd") receiver.onEnd(message);
       // A complete snapshot is a committed state, even if another member leads now.
       else if (receiver.step === "building") receiver.cancel("the leader cancelled the transfer");
-    } else if (message.kind === "snapshotAbort") {
       return;
-    } else if (
-      this.#lastCompletedTransfer?.from === from &&
-      this.#lastCompletedTransfer.transfer === transfer
-    ) {
+    }
+    if (message.kind === "snapshotAbort") return;
+
+    const completed = this.#lastCompletedTransfer;
+    if (completed?.from === from && completed.transfer === transfer) {
       this.#acknowledgeDone(from, transfer);
     } else {
       this.#send(from, { kind: "snapshotRejection", transfer, reason: "unknown" });
@@ -355,14 +355,17 @@ export class SnapshotTransfers {
   #turnReceiver(): boolean {
     const receiver = this.#receiver;
     if (receiver === undefined) return false;
+
     // A new leader may have sent the entries instead. Downloads and defragmentations would then
     // wait until this transfer times out.
     if (receiver.step === "building" && this.#context.raft.status().commit >= receiver.meta.index) {
       receiver.cancel("the log has caught up with the snapshot");
     }
+
     receiver.turn();
     const isFinished = receiver.step === "finished";
     if (isFinished) this.#notifyRaft(receiver);
+
     if (receiver.step === "over") {
       const { from, reason } = receiver;
       SnapshotCounters.add(this.#context.counters.snapshots.receiveFailures, from);
@@ -378,12 +381,9 @@ export class SnapshotTransfers {
   }
 
   #notifyRaft(receiver: SnapshotReceiver): void {
-    const {
-      raft,
-      identity: { id: self },
-    } = this.#context;
+    const { raft, identity } = this.#context;
     const { from, leaderTerm: term, meta } = receiver;
-    raft.step({ kind: "snapshot", from, to: self, term, meta });
+    raft.step({ kind: "snapshot", from, to: identity.id, term, meta });
     if (raft.isRestoring) receiver.take();
     else this.#endReceiving(receiver);
   }
@@ -391,11 +391,13 @@ export class SnapshotTransfers {
   #endReceiving(receiver: SnapshotReceiver): void {
     const { from, transfer } = receiver;
     receiver.close();
+
     const counters = this.#context.counters.snapshots;
     SnapshotCounters.add(counters.received, from);
     SnapshotCounters.observe(counters.receiveSec, from, receiver.saveDurationSec);
     counters.saveSec.observe(receiver.saveDurationSec);
     counters.syncSec.observe(receiver.syncDurationSec);
+
     this.#lastCompletedTransfer = { from, transfer };
     this.#receiver = undefined;
   }

@@ -9,13 +9,11 @@ import { decodeSavedState, savedStateKey } from "../../state/mvcc/savedState.ts"
 import { type Engine, type PinnedRows, Table } from "../../storage/engine.ts";
 import { rowCountOf } from "../store/operations.ts";
 
-/**
- * Pinned rows, and the index of the last entry that they contain. The owner must close the rows.
- */
+/** Pinned rows, and the index of the last entry in them. The owner must close the rows. */
 export interface StateSnapshot {
   readonly meta: SnapshotMeta;
   readonly rows: PinnedRows;
-  /** For reports of progress. */
+  /** The total for progress reports. */
   readonly rowCount?: number;
 }
 
@@ -37,5 +35,6 @@ export function takeSnapshot(
     rows.close();
     return undefined;
   }
+
   return { meta: { ...applied, membership }, rows, rowCount: rowCountOf(engine) };
 }

@@ -19,7 +19,7 @@ export interface AutoCompactorParts {
   readonly clock: Clock;
   readonly log: Log;
   readonly revision: () => number;
-  /** By the stored times of revisions; 0 if there is none. */
+  /** Looks a revision up by the stored times; returns 0 if none is that old. */
   readonly revisionOlderThan: (ms: number) => number;
   readonly isLeader: () => boolean;
   /** Since when clients can use this member. */
@@ -53,6 +53,7 @@ export class AutoCompactor {
     this.#parts = parts;
     this.#hasChecked = wanted.mode === "revision";
     this.#reconnectMs = wanted.mode === "periodic" ? Math.min(wanted.periodMs, reconnectMsMax) : 0;
+
     const nowMs = parts.clock.nowMs();
     this.#rule =
       wanted.mode === "periodic"
@@ -73,9 +74,11 @@ export class AutoCompactor {
     const { clock, isLeader, revision, servingSinceMs, isSpaceShort } = this.#parts;
     const nowMs = clock.nowMs();
     if (this.#isCompacting || (nowMs < this.#checkMs && this.#hasChecked)) return;
+
     const mayCompact =
       isLeader() && (nowMs - servingSinceMs() >= this.#reconnectMs || isSpaceShort());
     this.#hasChecked ||= mayCompact;
+
     const due = mayCompact ? this.#rule.due(revision(), nowMs) : undefined;
     if (due === undefined) this.#note();
     else this.#compact(due);
@@ -94,10 +97,11 @@ export class AutoCompactor {
     const startMs = clock.nowMs();
     this.#isCompacting = true;
     log.info(`starting auto ${this.#mode} compaction`, { revision });
+
     compact(revision, (error) => {
       const nowMs = clock.nowMs();
       this.#isCompacting = false;
-      // Another client has already compacted this revision.
+      // `errCompacted` means that another client has already compacted this revision.
       if (error === undefined || error === errCompacted) {
         const took = `${Math.round(nowMs - startMs)}ms`;
         log.info(`completed auto ${this.#mode} compaction`, { revision, took });

@@ -6,11 +6,11 @@ import type { Completion } from "../service.ts";
 import type { Defragment } from "./defragment.ts";
 import type { Quota } from "./quota.ts";
 
-/** A defragmentation begins at this share of the store's quota ... */
+/** A defragmentation may begin at this share of the store's quota. */
 const startShare = 0.9;
-/** ... if the size has changed by this share since the last one, or the quota is reached. */
+/** Below the quota, it begins only if the size has changed by this share since the last one. */
 const changeShare = 0.05;
-/** A larger row has pages of its own, which become free. */
+/** The largest gap that a compacted row leaves. A larger row has its own pages, which are freed. */
 const emptyBytesPerRowMax = 2_048;
 const retryMs = 600_000;
 
@@ -44,21 +44,26 @@ export class AutoDefragment {
     // The size must not be that from before a defragmentation.
     if (quota.reclaimableBytes > 0) quota.onWritten();
     quota.reclaimableBytes = 0;
+
     const { quotaBytes } = effective;
     if (!Number.isFinite(quotaBytes)) return;
     if (ports.clock.nowMs() < this.#notBeforeMs) return;
+
     const emptyBytes = emptyBytesPerRowMax * (store.counters.compactedRows - this.#denseRows);
     quota.reclaimableBytes = Math.min(emptyBytes, this.#compactedBytesMax(), quotaBytes);
     if (this.#isRunning || quota.reclaimableBytes === 0) return;
+
     const { usedBytes } = quota.numbers;
     const hasChanged = Math.abs(usedBytes - this.#denseBytes) >= changeShare * quotaBytes;
-    if (usedBytes >= (hasChanged ? startShare : 1) * quotaBytes) this.#start(usedBytes, quotaBytes);
+    const startBytes = hasChanged ? startShare * quotaBytes : quotaBytes;
+    if (usedBytes >= startBytes) this.#start(usedBytes, quotaBytes);
   }
 
   /** The most that can be written between two compactions, and is expected to become free. */
   #compactedBytesMax(): number {
     const { config, store } = this.#context.state.current;
     if (config.values.retentionMin !== undefined) return Number.POSITIVE_INFINITY;
+
     if (config.version !== this.#limits.version) {
       const limits = store.quotas.all.map(({ bytesMax }) => bytesMax).filter(Number.isFinite);
       this.#limits = { version: config.version, bytes: limits.reduce((a, b) => a + b, 0) };
@@ -72,6 +77,7 @@ export class AutoDefragment {
     const { compactedRows } = store.counters;
     this.#isRunning = true;
     ports.log.info("defragmenting automatically: the database is near its quota", { used, quota });
+
     const completion: Completion<void> = {
       onResult: () => {
         this.#isRunning = false;

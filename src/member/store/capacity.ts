@@ -2,8 +2,7 @@
 // worst case with the storage quota and with the memory of the smallest voter. Leases belong to no
 // prefix, so they get the space that the quotas leave, and no client gets all of that.
 //
-// These are estimates of one member. They cause warnings, and reject requests before they enter the
-// log.
+// These are one member's estimates. They cause warnings, and keep requests out of the log.
 import type { MemberId } from "../../base/brand.ts";
 import { minOf } from "../../base/collections/extremes.ts";
 import { errTooManyLeases } from "../../base/errors.ts";
@@ -26,9 +25,9 @@ const leaseShare = 0.25;
 const reservedShare = 0.01;
 /** The row of a lease, in a page that is half full. */
 export const storedLeaseBytes = 96;
-/** From `countMin` leases on, a client may hold so many for each one that still fits. */
+/** From `countMin` leases on, a client may hold `heldPerFreeMax` for each one that still fits. */
 const defaultLeaseBounds = { countMin: 1_000, heldPerFreeMax: 16 };
-/** From this number on, `doctor` reports the client. */
+/** From this many held leases per free one, `doctor` reports the client. */
 const heldPerFreeReported = 4;
 const reportEveryMs = 10_000;
 const recountMs = 1_000;
@@ -36,7 +35,7 @@ const recountMs = 1_000;
 interface Resource {
   readonly limitBytes: number;
   readonly usedBytes: number;
-  /** Of keys that have no quota. */
+  /** The bytes of the keys that have no quota. */
   readonly otherBytes: number;
   readonly bytesPerLease: number;
 }
@@ -45,6 +44,7 @@ export class Capacity {
   readonly #context: MemberContext;
   readonly #quota: Quota;
   readonly #memory: MemoryAlarm;
+
   /** The limits of the peers' indexes, and what they were last sent about this member's. */
   readonly #peerLimits = new Map<MemberId, number>();
   readonly #reports = new Map<MemberId, { readonly ms: number; readonly bytes: number }>();
@@ -69,6 +69,7 @@ export class Capacity {
     const ms = ports.clock.nowMs();
     const bytes = limits.indexBytes;
     if (!Number.isFinite(bytes)) return;
+
     for (const peer of [...voters, ...learners]) {
       const last = this.#reports.get(peer);
       if (peer === identity.id || !ports.link.connected(peer)) {
@@ -89,10 +90,12 @@ export class Capacity {
       [undefined, this.#storage()],
       [smallest?.id, this.#index(smallest?.bytes)],
     ] as const;
+
     for (const [voter, resource] of resources) {
       const sumBytes = this.#totals.bytesMax;
       const fittingBytes = this.#fittingBytes(resource);
       if (sumBytes <= fittingBytes) continue;
+
       const keysBytes = resource.otherBytes + worstCaseFactor * sumBytes;
       const withLeases = keysBytes + this.#leasesBytes(resource);
       const neededBytes = Math.max(withLeases, keysBytes / (1 - leaseShare));
@@ -109,17 +112,18 @@ export class Capacity {
     const { lessor, alarms } = state.current;
     const { countMin, heldPerFreeMax } = this.#leaseBounds;
     if (lessor.count < countMin || alarms.isOutOfSpace) return completion;
+
     const client = completion.user || completion.call?.address || "local";
     const pending = this.#pendingByClient.get(client) ?? 0;
     const held = lessor.countOf(client) + pending;
-    // The owners are unknown after a restart, and a client without a user may have several
-    // connections.
+    // Owners are unknown after a restart, and an anonymous client may have several connections.
     const mayHold = completion.user ? held + lessor.countOf("") : lessor.count + pending;
     const free = this.#freeLeases(this.#memoryForLeases());
     if (mayHold >= heldPerFreeMax * free && 2 * held >= free) {
       completion.onRejected(errTooManyLeases);
       return undefined;
     }
+
     this.#addPending(client, 1);
     return {
       ...completion,
@@ -154,47 +158,52 @@ export class Capacity {
     this.#pendingCount += change;
   }
 
-  /** Ascending. A voter of a release before 0.8.0 reports none. */
+  /** The voters' index limits in ascending order. Releases before 0.8.0 report none. */
   #voterLimits(): readonly { readonly id: MemberId; readonly bytes: number }[] {
     const { identity, limits, raft } = this.#context;
-    return raft.membership.voters
-      .flatMap((id) => {
-        const bytes = id === identity.id ? limits.indexBytes : this.#peerLimits.get(id);
-        return bytes === undefined ? [] : [{ id, bytes }];
-      })
-      .sort((a, b) => a.bytes - b.bytes);
+    const known: { id: MemberId; bytes: number }[] = [];
+    for (const id of raft.membership.voters) {
+      const bytes = id === identity.id ? limits.indexBytes : this.#peerLimits.get(id);
+      if (bytes !== undefined) known.push({ id, bytes });
+    }
+    return known.sort((a, b) => a.bytes - b.bytes);
   }
 
   /**
-   * A minority with less memory does not stop writes, so it limits only leases that take much of
-   * it.
+   * Selects the voter whose memory limits the leases. A minority with less memory does not stop
+   * writes, so it counts only if leases take much of that memory.
    */
   #memoryForLeases(): { readonly bytes: number } | undefined {
     const limits = this.#voterLimits();
     const alarmCount = Math.min(limits.length, this.#context.raft.membership.voters.length / 2);
     const { chargedBytes } = this.#memory;
     const takenBytes = this.#leasesBytes({ bytesPerLease: leaseBytes });
-    return limits.find(
-      ({ bytes }, i) =>
-        bytes > chargedBytes && (i + 1 >= alarmCount || takenBytes >= (leaseShare / 2) * bytes),
-    );
+
+    return limits.find(({ bytes }, i) => {
+      const wouldRaiseAlarm = i + 1 >= alarmCount;
+      const hasManyLeases = takenBytes >= (leaseShare / 2) * bytes;
+      return bytes > chargedBytes && (wouldRaiseAlarm || hasManyLeases);
+    });
   }
 
   /** How many more leases fit. Quotas that do not fit reserve nothing. */
   #freeLeases(memory: { readonly bytes: number } | undefined): number {
     const { limits, state } = this.#context;
     this.#recount(recountMs);
+
     const counts = [this.#storage(), this.#index(memory?.bytes)].map((resource) => {
       const { limitBytes, usedBytes, otherBytes, bytesPerLease } = resource;
       const leasesBytes = this.#leasesBytes(resource);
       if (leasesBytes + bytesPerLease * this.#pendingCount < reservedShare * limitBytes) {
         return Number.POSITIVE_INFINITY;
       }
+
       const worstBytes = otherBytes + worstCaseFactor * this.#totals.bytesMax;
       const promised = worstBytes <= this.#bytesForKeys(resource) ? worstBytes : 0;
       const taken = Math.max(usedBytes, promised + leasesBytes);
       return ((1 - reservedShare) * limitBytes - taken) / bytesPerLease;
     });
+
     // Unlike keys, leases are in V8's heap, which can be smaller than the limit of the index.
     counts.push((2 * limits.objectBytes) / leaseBytes - state.current.lessor.count);
     return Math.floor(minOf(counts)) - this.#pendingCount;
@@ -236,14 +245,13 @@ export class Capacity {
     };
   }
 
-  /**
-   * Sums up the quotas that limit bytes, and finds the share of the keys that they do not cover.
-   */
+  /** Sums the quotas that limit bytes, and finds the share of the keys that they do not cover. */
   #recount(ageMsMax: number): void {
     const { ports, state } = this.#context;
     const { store } = state.current;
     const ms = ports.clock.nowMs();
     if (ms - this.#totals.ms < ageMsMax) return;
+
     let bytesMax = 0;
     let usedBytes = 0;
     let keys = 0;
@@ -253,6 +261,7 @@ export class Capacity {
       usedBytes += quota.usedBytes;
       keys += store.read.countDead(quota.range).all;
     }
+
     this.#totals = { ms, bytesMax, usedBytes, otherShare: 1 - keys / Math.max(1, store.keyCount) };
   }
 }

@@ -18,10 +18,7 @@ const catchUpMsMax = 1_000;
 /** Attempts of a starting member to find another one that can answer. */
 const startTriesMax = 18;
 const startGapMs = 5_000;
-/**
- * Clients wait for so many attempts. They follow each other sooner, since the peers are just
- * connecting.
- */
+/** Clients wait for this many attempts, which come faster since the peers are just connecting. */
 const awaitedTriesMax = 6;
 const awaitedGapMs = 500;
 
@@ -41,7 +38,7 @@ export interface DataCheckParts {
   readonly isConnected: (peer: MemberId) => boolean;
   readonly isVoter: (member: MemberId) => boolean;
   readonly isLeader: () => boolean;
-  /** 0 if there was no compaction. */
+  /** Returns 0 if there was no compaction. */
   readonly compactedRevision: () => number;
   readonly hash: (revision: number, completion: Completion<KeySpaceHash>) => void;
   readonly send: (to: MemberId, message: HashMessage) => void;
@@ -70,15 +67,17 @@ interface PeerRequest {
 export class DataChecks {
   readonly #settings: DataCheckSettings;
   readonly #parts: DataCheckParts;
+
   #startupAttemptsLeft: number;
   #nextStartupCheckMs: number;
   #lastFullCheckMs: number;
   #lastCompactedCheckMs: number;
   #comparedRevision = 0;
+
   #isHashing = false;
   #comparison: Comparison | undefined;
   #request = 0;
-  /** Set while clients wait for the check at the start. */
+  /** The callback of `whenChecked`, while clients wait for the check at the start. */
   #onChecked: (() => void) | undefined;
   /** The latest query of each peer about a revision that is not applied here yet. */
   readonly #earlyRequests = new Map<MemberId, PeerRequest>();
@@ -98,9 +97,7 @@ export class DataChecks {
     this.#lastCompactedCheckMs = nowMs;
   }
 
-  /**
-   * Calls back when the data agree, or no peer could be compared, in which case etcd also starts.
-   */
+  /** Calls back when the data agree, or when no peer could be compared, as etcd does. */
   whenChecked(done: () => void): void {
     if (this.#startupAttemptsLeft > 0 && this.#parts.peers().length > 0) this.#onChecked = done;
     else done();
@@ -112,6 +109,7 @@ export class DataChecks {
     if (this.#earlyRequests.size > 0) {
       for (const [from, peerRequest] of [...this.#earlyRequests]) this.#respond(from, peerRequest);
     }
+
     if (this.#comparison !== undefined) {
       const { untilMs, waiting } = this.#comparison;
       if (nowMs >= untilMs || ![...waiting].some(this.#parts.isConnected)) {
@@ -122,11 +120,11 @@ export class DataChecks {
       const cause = this.#suspectedCause ?? this.#due(nowMs);
       if (cause !== undefined) this.#begin(cause);
     }
+
     const isChecking = this.#isHashing || this.#comparison !== undefined;
     const isRepeating = this.#suspectedCause !== undefined || this.#startupAttemptsLeft > 0;
-    return (
-      isChecking || isRepeating || this.#onChecked !== undefined || this.#earlyRequests.size > 0
-    );
+    const isAwaited = this.#onChecked !== undefined || this.#earlyRequests.size > 0;
+    return isChecking || isRepeating || isAwaited;
   }
 
   onMessage(from: MemberId, message: HashMessage): void {
@@ -143,6 +141,7 @@ export class DataChecks {
   #endWaitIfDue(): void {
     const done = this.#onChecked;
     if (done === undefined || startTriesMax - this.#startupAttemptsLeft < awaitedTriesMax) return;
+
     if (this.#startupAttemptsLeft > 0) {
       this.#parts.log.warn(
         "serving clients without the initial corruption check: no peer could be compared",
@@ -160,6 +159,7 @@ export class DataChecks {
       this.#nextStartupCheckMs = nowMs + (this.#onChecked ? awaitedGapMs : startGapMs);
       return "start";
     }
+
     if (!this.#parts.isLeader()) return undefined;
     if (everyMs > 0 && nowMs - this.#lastFullCheckMs >= everyMs) {
       this.#lastFullCheckMs = nowMs;
@@ -177,6 +177,7 @@ export class DataChecks {
     const { peers, isConnected, compactedRevision, hash } = this.#parts;
     if (peers().length === 0) this.#startupAttemptsLeft = 0;
     if (!peers().some(isConnected)) return;
+
     this.#isHashing = true;
     hash(cause === "compacted" ? compactedRevision() : 0, {
       onResult: (own) => {
@@ -191,10 +192,12 @@ export class DataChecks {
 
   #requestHashes(cause: Cause, own: ComparedHash): void {
     const { clock, peers, isConnected, send } = this.#parts;
-    const request = ++this.#request;
+    this.#request++;
+    const request = this.#request;
     const waiting = new Set(peers().filter(isConnected));
     const untilMs = clock.nowMs() + responseMsMax;
     this.#comparison = { cause, request, untilMs, own, waiting, responses: new Map() };
+
     for (const peer of waiting) {
       send(peer, { kind: "hashRequest", request, revision: own.revision });
     }
@@ -204,6 +207,7 @@ export class DataChecks {
     const { clock, hash, send } = this.#parts;
     const { request, revision, untilMs } = peerRequest;
     this.#earlyRequests.delete(to);
+
     const reply = (found: ComparedHash | undefined): void =>
       send(to, { kind: "hashResponse", request, found });
     hash(revision, {
@@ -225,10 +229,12 @@ export class DataChecks {
     });
     if (comparable.length > 0) this.#startupAttemptsLeft = 0;
     if (cause === "compacted" && comparable.length > 0) this.#comparedRevision = own.revision;
+
     const isAgreed = comparable.every(([, { hash }]) => hash === own.hash);
     const isConfirmed = this.#suspectedCause === cause;
     this.#suspectedCause = isAgreed || isConfirmed ? undefined : cause;
     if (isAgreed || !isConfirmed) return;
+
     const hashes = new Map([[this.#parts.self, own.hash]]);
     for (const [id, { hash }] of comparable) hashes.set(id, hash);
     this.#onDifference(cause, own.revision, hashes);
@@ -241,6 +247,7 @@ export class DataChecks {
     const wrong = minorityOf(hashes, decides);
     const missing = peers().filter((id) => isVoter(id) && !hashes.has(id));
     log.error("data inconsistency detected between members", { revision, members: idsText(wrong) });
+
     if (cause !== "start") {
       for (const member of wrong) raise(member, () => undefined);
     } else if (wrong.includes(noMember) && missing.length > 0) {

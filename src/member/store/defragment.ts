@@ -25,17 +25,11 @@ import type { Operation } from "./operations.ts";
 import { diskReserveBytes } from "./spaceShortage.ts";
 import { StoreCopy, type StoreCopyParts } from "./storeCopy.ts";
 
-/** Most waiting callers; further ones are rejected. */
+/** At most this many callers wait; further ones are rejected. */
 export const defragmentsMax = 64;
-/**
- * How often a copy is restarted because of too many changes. After that, writes pause until it is
- * complete.
- */
+/** How often too many changes may restart a copy. After that, writes pause until it completes. */
 export const copyRestartsMax = 3;
-/**
- * On a small disk, an automatic defragmentation leaves this share of the free space to other
- * writes.
- */
+/** On a small disk, an automatic run leaves this share of the free space to other writes. */
 const reserveShareMax = 0.25;
 
 interface DefragmentParts
@@ -102,9 +96,10 @@ export class Defragment {
   /** Called when the store has completed a batch. */
   onBatch(batch: EngineBatch): void {
     this.#copy?.onBatch(batch);
-    if (this.#copy?.hasTooManyChanges === true && this.#restarts++ < copyRestartsMax) {
-      this.restart();
-    }
+    if (this.#copy?.hasTooManyChanges !== true) return;
+
+    this.#restarts++;
+    if (this.#restarts <= copyRestartsMax) this.restart();
   }
 
   /**
@@ -128,9 +123,11 @@ export class Defragment {
       // Do not wait for later compactions: they may arrive faster than their rows are deleted.
       const { compacted } = last;
       yield () => state.current.store.sweptRevision >= compacted && !locks.isReceiving();
+
       const { sweptRevision } = state.current.store;
       const error = yield* this.#rebuild();
       if (error !== undefined) log.warn("failed to defragment", { why: error.message });
+
       const served = this.#requests.filter((request) => request.compacted <= sweptRevision);
       this.#requests = this.#requests.slice(served.length);
       this.#restarts = 0;
@@ -156,6 +153,7 @@ export class Defragment {
     const startMs = clock.nowMs();
     const incoming = beginIncoming(backend);
     if (isError(incoming)) return incoming;
+
     try {
       const readAhead = (): ReadAhead | undefined =>
         this.#parts.state.current.store.rows?.readAhead();
@@ -171,6 +169,7 @@ export class Defragment {
     } finally {
       this.#copy = undefined;
     }
+
     const tookMs = clock.nowMs() - startMs;
     tookSec.observe(tookMs / 1000);
     const bytes = backend.engine.size().allocatedBytes;

@@ -36,6 +36,7 @@ export class DiskSpace {
     raftLog.checkSpace();
     const { isFull } = this;
     if (isFull === this.#wasFull) return undefined;
+
     this.#wasFull = isFull;
     if (isFull) log.warn("no space left on the disk: serving reads and rejecting writes");
     else log.warn("disk space is available again: accepting writes");

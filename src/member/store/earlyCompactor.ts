@@ -1,6 +1,5 @@
-// Compacts the oldest history when the store or a prefix nears its quota, but keeps the minimum
-// that the setting retention-min names. Every member records its revisions; only the leader
-// compacts.
+// Compacts the oldest history when the store or a prefix nears its quota, but keeps what the
+// setting retention-min requires. Every member records its revisions; only the leader compacts.
 import { type EtcdError, errCompacted } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
 import { type Retention, retention } from "../../protocol/config/values.ts";
@@ -12,9 +11,7 @@ import type { Job } from "../scheduler.ts";
 import type { Quota } from "./quota.ts";
 import { isPrefixShort, shortShare } from "./spaceShortage.ts";
 
-/**
- * The part of the retained revisions that is compacted first. It doubles while that is not enough.
- */
+/** The share of the retained revisions to compact first. It doubles while that is not enough. */
 const firstPart = 0.25;
 /** With only the minimum left, the next compaction waits for this time or for this much growth. */
 const pauseMs = 10_000;
@@ -30,7 +27,7 @@ export interface EarlyCompactorParts {
 
 /** A quota that is nearly full. */
 interface Demand {
-  /** Undefined for the store. */
+  /** The prefix, or undefined for the quota of the whole store. */
   readonly prefix?: string;
   readonly quota: number;
   readonly used: number;
@@ -42,16 +39,15 @@ export class EarlyCompactor {
   readonly #minimum: Retention;
   readonly #context: MemberContext;
   readonly #parts: EarlyCompactorParts;
-  /**
-   * The applied revision at several times, oldest first. Only the first can be older than the
-   * minimum.
-   */
+
+  /** The applied revision over time, oldest first. Only the first can be older than the minimum. */
   readonly #samples: { readonly ms: number; readonly revision: number }[] = [];
   /** The prefixes that are nearly full and have history, as of the last tick. */
   #fullPrefixes: readonly PrefixQuota[] = [];
   /** The `revisionMin` of prefixes. It is valid until their next count. */
   readonly #searched = new WeakMap<PrefixQuota, { epoch: number; revisionMin: number }>();
   readonly #search: Job;
+
   #part = firstPart;
   #isCompacting = false;
   #pause: { readonly untilMs: number; leastShare: number } | undefined;
@@ -78,6 +74,7 @@ export class EarlyCompactor {
     const nowMs = ports.clock.nowMs();
     this.#sample(nowMs);
     if (raft.role !== "leader" || this.#isCompacting || !store.compactionSettled) return;
+
     const oldest = Math.max(1, store.compactedRevision);
     const { bytes, usedBytes } = this.#parts.quota.numbers;
     const demands: Demand[] = [];
@@ -95,17 +92,20 @@ export class EarlyCompactor {
         demands.push({ prefix, quota: bytesMax, used, revisionMin: found.revisionMin });
       }
     }
+
     const allowed = this.#allowedRevision(nowMs);
     const [demand] = demands
       .filter(({ revisionMin }) => revisionMin <= allowed)
       .sort((a, b) => shareOf(b) - shareOf(a));
     if (demand === undefined) return;
+
     const pause = this.#pause;
     const share = shareOf(demand);
     if (pause !== undefined && nowMs < pause.untilMs) {
       pause.leastShare = Math.min(pause.leastShare, share);
       if (share < pause.leastShare + pauseGrowthShare) return;
     }
+
     const partEnd = oldest + Math.ceil(this.#part * (store.revision - oldest));
     const wanted = Math.max(partEnd, demand.revisionMin);
     this.#part = Math.min(1, 2 * this.#part);
@@ -131,6 +131,7 @@ export class EarlyCompactor {
 
   #sample(nowMs: number): void {
     if (this.#minimum.mode !== "periodic") return;
+
     const { periodMs } = this.#minimum;
     const samples = this.#samples;
     const last = samples.at(-1);
@@ -144,11 +145,11 @@ export class EarlyCompactor {
   #allowedRevision(nowMs: number): number {
     const { state } = this.#context;
     if (this.#minimum.mode === "revision") return state.current.revision - this.#minimum.revisions;
+
     const { periodMs } = this.#minimum;
     const [first = { ms: nowMs, revision: 0 }] = this.#samples;
     if (nowMs - first.ms >= periodMs) return first.revision;
-    // A wall clock can be wrong, so it decides only about the revisions from before the first
-    // sample.
+    // A wall clock can be wrong, so it decides only about revisions before the first sample.
     return Math.min(this.#parts.clocks.revisionOlderThan(periodMs), first.revision);
   }
 
@@ -157,6 +158,7 @@ export class EarlyCompactor {
     const { prefix, quota, used } = demand;
     const fields = { revision, quota, used, "retention-min": retention.format(this.#minimum) };
     const subject = prefix === undefined ? "the database" : `the prefix ${prefixText(prefix)}`;
+
     this.#isCompacting = true;
     ports.log.warn(`compacting history early: ${subject} is near its quota`, fields);
     this.#parts.compact(revision, (error) => {

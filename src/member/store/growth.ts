@@ -26,6 +26,7 @@ export class Growth {
     if (first === undefined || last === undefined || this.#samples.length < samplesMin) {
       return Number.POSITIVE_INFINITY;
     }
+
     const grownBytes = last.bytes - first.bytes;
     if (grownBytes <= 0) return Number.POSITIVE_INFINITY;
     const bytesPerSec = grownBytes / ((last.ms - first.ms) / 1000);

@@ -1,4 +1,4 @@
-// Background tasks on the history of keys: finishing large deletions, removing compacted rows, and
+// Background tasks on the key history: finishing large deletions, removing compacted rows, and
 // hashing.
 import { EtcdError, errStopped, errTooManyRequests } from "../../base/errors.ts";
 import { nextEvent, type Task } from "../../base/task.ts";
@@ -12,15 +12,12 @@ import type { StoreLocks } from "./storeLocks.ts";
 
 /** Rows or keys per step; this takes well below a millisecond. */
 const stepRowsDefault = 256;
-/** Most waiting hashes; further ones are rejected. */
+/** At most this many hashes wait; further ones are rejected. */
 const hashesMax = 64;
-/** All members finish a large deletion at the same time, perhaps on the same processors. */
+/** Steps pause, since all members finish a large deletion at once, perhaps on shared processors. */
 const settlePauseMs = 1;
 
-/**
- * How long a client that reads its response or its events slowly may delay a compaction that is
- * needed.
- */
+/** How long a client that reads its response or events slowly may delay a needed compaction. */
 export const compactionDelayMsMax = 5_000;
 /** Any other delay is logged after this time. */
 const heldLogMs = 60_000;
@@ -40,6 +37,7 @@ export class HistoryTasks {
   readonly #settling: Job;
   readonly #sweeping: Job;
   readonly #hashing: Job;
+
   readonly #hashes: HashRequest[] = [];
   readonly #waiters = new Set<{ readonly revision: number; readonly done: () => void }>();
   #passStartMs = 0;
@@ -50,6 +48,7 @@ export class HistoryTasks {
     this.#context = context;
     this.#locks = locks;
     this.#stepRows = settings.thresholds.stepRows ?? stepRowsDefault;
+
     this.#settling = scheduler.job(() => this.#settle());
     this.#sweeping = scheduler.job(() => this.#sweep());
     this.#hashing = scheduler.job(() => this.#hash());
@@ -86,12 +85,14 @@ export class HistoryTasks {
     if (this.#heldTicks === Math.ceil(heldLogMs / tickMs)) {
       ports.log.info("compacted history stays in the store until slow clients have read it");
     }
+
     const responses = store.expireHolds(compactionDelayMsMax / tickMs, () => {
       // The first count of a quota also waits for the compaction (quotaCounter.ts).
       const isNeeded = store.quotas.all.some(({ isNew }) => isNew) || isSpaceNeeded();
       return isNeeded ? store.compactedRevision : store.physicalRevision;
     });
     if (responses === 0) return true;
+
     const message = "ended long responses whose clients delayed a compaction";
     rateLimitedLog.warn("expired responses", message, { responses });
     ports.requestTurn();
@@ -151,13 +152,13 @@ export class HistoryTasks {
   }
 
   *#sweep(): Task {
-    const {
-      ports: { clock },
-      counters,
-    } = this.#context;
+    const { ports, counters } = this.#context;
+    const { clock } = ports;
     const startMs = clock.nowMs();
+
     for (let steps = 0; !this.#store.compactionSettled; steps++) {
       if (!this.#locks.canSweep()) yield this.#locks.canSweep;
+
       const stepStartMs = clock.nowMs();
       if (this.#store.sweepProgress === undefined) this.#passStartMs = stepStartMs;
       const hasMore = this.#store.sweep(this.#stepRows);
@@ -168,15 +169,15 @@ export class HistoryTasks {
       }
       yield hasMore ? undefined : nextEvent;
     }
+
     counters.lastCompactionMs = clock.nowMs();
     counters.compactionMs.observe(counters.lastCompactionMs - startMs);
   }
 
   *#hash(): Task {
-    const {
-      ports: { clock },
-      counters,
-    } = this.#context;
+    const { ports, counters } = this.#context;
+    const { clock } = ports;
+
     for (let request = this.#hashes[0]; request !== undefined; request = this.#hashes[0]) {
       const result = request.run.step(this.#stepRows);
       if (result !== undefined) {

@@ -1,8 +1,8 @@
 // Decides when the log removes its oldest entries, whose changes are in the store. It keeps a
 // margin for peers that lag; a peer that lags more gets a snapshot of the store.
 //
-//   base              to = what may go                  sure            applied     last
-//    |---- forgotten ----|---- catch-up margin -----------|--- being written ---|-----|
+//   base                 to                            durable               applied  last
+//    |----- removed -----|---- catch-up margin -----------|--- being written ---|-----|
 import { LogIndex } from "../../base/brand.ts";
 import type { PeerStatus, RaftNode } from "../../raft/node.ts";
 import type { Entry } from "../../raft/types.ts";
@@ -25,22 +25,18 @@ export class LogCompaction {
   readonly #log: RaftLog;
   readonly #bounds: CompactionBounds;
   readonly #idleTicksMax: number;
-  /** In ascending order; the first is at or before the start of the log. */
+  /** The checkpoints in ascending order. The first is at or before the start of the log. */
   #checkpoints: Checkpoint[];
   #bytes = 0;
-  /**
-   * Index that the batch before the last one contains, since a power failure may undo the last one.
-   */
+  /** The applied index of the batch before the last, since a power failure may undo the last. */
   #durableIndex = 0;
   #flushedIndex = 0;
   /** A value of `#durableIndex` at which no compaction was due. */
   #lastCheckedIndex = -1;
 
   /**
-   * @param parts.applied index of the store's state, unless a power failure has undone its last
-   * batch.
-   * @param parts.idleTicksMax ticks of silence after which a peer no longer keeps entries in the
-   * log.
+   * @param parts.applied the store's index, unless a power failure has undone its last batch.
+   * @param parts.idleTicksMax a peer that is silent for longer keeps no entries in the log.
    */
   constructor(parts: {
     raft: Pick<RaftNode, "membershipAt" | "peers">;
@@ -53,6 +49,7 @@ export class LogCompaction {
     this.#log = parts.log;
     this.#bounds = parts.bounds;
     this.#idleTicksMax = parts.idleTicksMax;
+
     this.#checkpoints = [{ index: this.#base, bytes: 0 }];
     // Count the entries from earlier starts as well. Those after `applied` are counted when they
     // are applied again.
@@ -89,6 +86,7 @@ export class LogCompaction {
    */
   tick(keepFrom: number): boolean {
     if (this.#durableIndex === this.#lastCheckedIndex) return false;
+
     const { snapshotEntries, catchUpEntries, snapshotBytes, catchUpBytes } = this.#bounds;
     const base = this.#base;
     const bytesHeld = this.#bytesAt(this.#durableIndex) - this.#bytesAt(base);
@@ -99,19 +97,21 @@ export class LogCompaction {
       this.#lastCheckedIndex = this.#durableIndex;
       return false;
     }
+
     const withinBytes = this.#indexAt(this.#bytesAt(this.#durableIndex) - catchUpBytes);
     const wanted = Math.max(this.#durableIndex - catchUpEntries, withinBytes);
     const to = LogIndex(Math.min(wanted, keepFrom, this.#keptForPeers(wanted)));
+
     // Do not remove a few entries at every tick because a peer limits the removal.
     const isWorth =
       to - base >= snapshotEntries / 2 ||
       this.#bytesAt(to) - this.#bytesAt(base) >= snapshotBytes / 2;
     const membership = this.#raft.membershipAt(to);
     if (!isWorth || to <= base || membership === undefined) return false;
+
     this.#log.compact(to, membership);
-    this.#checkpoints = this.#checkpoints.slice(
-      this.#checkpoints.findLastIndex(({ index }) => index <= to),
-    );
+    const firstKept = this.#checkpoints.findLastIndex(({ index }) => index <= to);
+    this.#checkpoints = this.#checkpoints.slice(firstKept);
     return true;
   }
 
@@ -131,6 +131,7 @@ export class LogCompaction {
       this.#durableIndex - entriesMax,
       this.#indexAt(this.#bytesAt(this.#durableIndex) - bytesMax),
     );
+
     let kept = wanted;
     for (const peer of this.#raft.peers()) {
       if (this.#isResponsive(peer) && peer.match >= floor) kept = Math.min(kept, peer.match);

@@ -74,9 +74,10 @@ export class MemoryAlarm {
   get chargedBytes(): number {
     const { store } = this.#parts.state();
     const limit = this.#parts.bytesMax();
-    const used =
-      this.usedBytes - Math.min(store.indexMemory.reusableBytes, reusableShareMax * limit);
-    return Math.floor(used - this.#discountFor(store, Math.max(used - limit / 2, limit / 2)));
+    const reusable = Math.min(store.indexMemory.reusableBytes, reusableShareMax * limit);
+    const used = this.usedBytes - reusable;
+    const discountMax = Math.max(used - limit / 2, limit / 2);
+    return Math.floor(used - this.#discountFor(store, discountMax));
   }
 
   /** Whether memory is a cause of an active alarm. */
@@ -96,13 +97,16 @@ export class MemoryAlarm {
     const limit = bytesMax();
     const wasFull = this.isFull;
     this.#parts.state().store.rows.largeRows.setSpareBytes((limit - this.usedBytes) / 2);
-    this.isFull = used >= (wasFull ? recoveryShare : 1) * limit;
+
+    const fullBytes = wasFull ? recoveryShare * limit : limit;
+    this.isFull = used >= fullBytes;
     if (wasFull !== this.isFull) this.#warnedMs = Number.NEGATIVE_INFINITY;
     if (wasFull && !this.isFull) {
       log.info("the index of keys is within the memory budget again", { used, limit });
     }
     // The alarm may be applied late: after its proposal has timed out, or after a restart.
     if (this.#wasNearlyFull && !this.isFull && isRaised()) onRecovered();
+
     if (used < indexWarningShare * limit) return;
     this.#wasNearlyFull = true;
     const nowMs = clock.nowMs();
@@ -115,6 +119,7 @@ export class MemoryAlarm {
         remedy,
       });
     }
+
     if (this.isFull) this.#onFull(nowMs);
   }
 
@@ -129,6 +134,7 @@ export class MemoryAlarm {
     if (revision === compactedRevision && store.compactionSettled) {
       this.#discount = { revision, bytes: indexMemory.deletedKeyBytes };
     }
+
     // The next compaction releases them in steps.
     if (store.sweptRevision > this.#discount.revision) return 0;
     return Math.min(this.#discount.bytes, indexMemory.deletedKeyBytes, bytesMax);
@@ -138,15 +144,18 @@ export class MemoryAlarm {
     const { self, log, report, isRaised, raise, bytesMax } = this.#parts;
     const voters = this.#parts.voters();
     if (!voters.includes(self)) return;
+
     const others = voters.filter((id) => id !== self);
     if (nowMs - this.#reportedMs >= reportEveryMs) {
       this.#reportedMs = nowMs;
       for (const id of others) report(id);
     }
+
     const withSpace = others.filter(
       (id) => nowMs - (this.#reportsMs.get(id) ?? Number.NEGATIVE_INFINITY) > reportLifetimeMs,
     );
     if (withSpace.length >= majorityOf(voters.length) || this.#isRaising || isRaised()) return;
+
     this.#isRaising = true;
     raise((error) => {
       this.#isRaising = false;

@@ -7,10 +7,10 @@ export interface Operation extends Progress {
   readonly kind: "compaction" | "defragment" | "snapshot_save" | "snapshot_send";
   /** The receiver of a snapshot. It does not know the size, so the sender reports the progress. */
   readonly peer?: MemberId;
-  /** By the member's clock. */
+  /** The start on the member's clock. */
   readonly startMs: number;
 }
 
-/** The rows of all tables. */
+/** Counts the rows of all tables. */
 export const rowCountOf = (engine: Engine): number =>
   Object.values(Table).reduce<number>((sum, table) => sum + engine.rowCount(table), 0);

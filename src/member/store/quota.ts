@@ -56,12 +56,13 @@ export interface QuotaNumbers {
 }
 
 export class Quota {
-  /** At most so many used bytes will soon be free. They reject no write; see autoDefragment.ts. */
+  /** Up to this many used bytes will soon be free, and so reject no write (autoDefragment.ts). */
   reclaimableBytes = 0;
   readonly #settings: QuotaSettings;
   readonly #parts: QuotaParts;
   readonly #warnings: RateLimitedLog;
   readonly #growth = new Growth();
+
   #storeBytes: number;
   #lastCheckMs: number;
   #sizeWarningBytes = sizeWarningBytes;
@@ -102,6 +103,7 @@ export class Quota {
       reject(errNoSpace);
       return;
     }
+
     this.#rejected.push(() => reject(errNoSpace));
     this.#change(true);
   }
@@ -125,6 +127,7 @@ export class Quota {
   tick(): void {
     const nowMs = this.#parts.clock.nowMs();
     if (nowMs - this.#lastCheckMs >= sampleIntervalMs) this.#check(nowMs);
+
     if (!this.#hasQuota) {
       this.#isAlarmOutdated &&= this.#isRaised || this.#isAlarmChangePending;
       if (this.#isAlarmOutdated) this.#change(false);
@@ -133,6 +136,7 @@ export class Quota {
     } else if (this.#clearsAutomatically && this.#isBelowRecoveryShare) {
       this.#change(false);
     }
+
     if (this.#clearsAutomatically) this.#clearOrphanedAlarms();
   }
 
@@ -163,11 +167,13 @@ export class Quota {
 
   #change(isOn: boolean): void {
     if (this.#isAlarmChangePending || (!isOn && this.#parts.isHeld?.() === true)) return;
+
     this.#isAlarmChangePending = true;
     const { self: member, log, setAlarm } = this.#parts;
     setAlarm({ member, isOn }, (error) => {
       this.#isAlarmChangePending = false;
       if (error === undefined && !isOn) this.#isAlarmOutdated = false;
+
       const numbers = { quota: this.#settings.bytes, used: this.#usedBytes };
       // Without a leader, writes are impossible anyway. A later tick tries again.
       if (error !== undefined) {
@@ -186,6 +192,7 @@ export class Quota {
     if (this.#isAlarmChangePending) return;
     const member = this.#parts.raised().find(this.#parts.isOrphaned);
     if (member === undefined) return;
+
     this.#isAlarmChangePending = true;
     this.#parts.setAlarm({ member, isOn: false }, () => {
       this.#isAlarmChangePending = false;
@@ -197,6 +204,7 @@ export class Quota {
     this.#storeBytes = this.#parts.storeBytes();
     const usedBytes = this.#usedBytes;
     this.#growth.note(nowMs, usedBytes);
+
     if (this.#hasQuota) this.#forecast(this.#settings.bytes, usedBytes);
     else this.#warnAboutSize(usedBytes);
   }
@@ -212,6 +220,7 @@ export class Quota {
   #forecast(bytes: number, usedBytes: number): void {
     const secondsLeft = this.#growth.secondsUntil(bytes);
     if (secondsLeft > forecastSec || !this.hasSpace(0)) return;
+
     this.#warnings.warn("forecast", "at this rate the database reaches its quota within the hour", {
       in: `${Math.ceil(secondsLeft / 60)}m`,
       quota: bytes,

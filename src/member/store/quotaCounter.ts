@@ -12,7 +12,7 @@ import { defaultReadBounds } from "../../state/read/readBounds.ts";
 import type { MemberContext } from "../context.ts";
 import type { Job } from "../scheduler.ts";
 
-/** Results are proposed together until their prefixes have so many rows, or there are so many. */
+/** Results are proposed in groups, which are limited by their rows and by their quotas. */
 const groupRowsMax = 10_000;
 const groupQuotasMax = 500;
 /** Longest time for which a request waits for the counts. */
@@ -26,7 +26,7 @@ export class QuotaCounter {
   readonly #context: MemberContext;
   readonly #propose: ProposeCounts;
   readonly #job: Job;
-  /** Oldest first. */
+  /** The waiting requests, oldest first. */
   readonly #waiters: { readonly untilTick: number; readonly done: () => void }[] = [];
   /** The epoch up to which all quotas are known to be counted. */
   #countedEpoch = 0;
@@ -61,6 +61,7 @@ export class QuotaCounter {
     const isCounted = this.#isCounted();
     if (isCounted || raft.role !== "leader") this.#job.cancel();
     else this.#job.start();
+
     while (this.#waiters[0] && (isCounted || this.#waiters[0].untilTick <= turns.tickCount)) {
       this.#waiters.shift()?.done();
     }
@@ -77,19 +78,22 @@ export class QuotaCounter {
     return epoch === this.#countedEpoch;
   }
 
-  /** One pass, with the small prefixes first. The next tick starts another one if necessary. */
+  /** Makes one pass, small prefixes first. The next tick starts another one if necessary. */
   *#countAll(): Task {
     const { settings, limits, state, scheduler } = this.#context;
     const { store } = state.current;
     const { step } = settings.thresholds.readBounds ?? defaultReadBounds;
     const bounds = { ...step, batchRows: limits.scanRows };
     const uncounted = store.quotas.all.filter(({ isCounted }) => !isCounted);
+
     for (const group of groupsOf(uncounted)) {
       const counts: QuotaCount[] = [];
       for (const quota of group) counts.push(yield* countQuota(store, quota, bounds));
+
       // A prefix may use its space again only when the compacted rows have left the store.
       const { compactedRevision } = store;
       yield () => store.sweptRevision >= compactedRevision;
+
       const body = quotaCounts.encode(new Writer(), { counts });
       const error = yield* scheduler.callback<EtcdError | undefined>((done) =>
         this.#propose(body, done),

@@ -8,7 +8,7 @@ import type { Quota } from "./quota.ts";
 
 /** Space is short from this share of a limit on, which is below the warnings of `doctor`. */
 export const shortShare = 0.75;
-/** Two segments of the log. */
+/** The disk space that is kept free: two segments of the log. */
 export const diskReserveBytes = 32 << 20;
 /** A row can leave more than half of its pages unused. */
 const paddingPerByteMax = 2;

@@ -21,15 +21,11 @@ import type { Scheduler } from "../scheduler.ts";
 import { type Operation, rowCountOf } from "./operations.ts";
 import type { StoreLocks } from "./storeLocks.ts";
 
-/**
- * Limits of one batch for the new store, and thus of the rows read per turn. The first limit
- * reached applies.
- */
+/** Limits of one batch for the new store, and thus of the rows read per turn. */
 export const copyRowsMax = 1_024;
 const copyBytesMax = 1 << 20;
 /**
- * Most changed keys that are recorded for a second look-up. Above this, the copy restarts or writes
- * pause.
+ * The limit on changed keys that await a second look-up. At it, the copy restarts or writes pause.
  */
 const changedKeysMax = 200_000;
 /** Longest total wait for readers of the store in use. After that, their reads are ended. */
@@ -39,7 +35,7 @@ const catchUpStepsMax = 64;
 
 export interface StoreCopyParts {
   readonly engine: Engine;
-  /** Missing if the engine's rows are always in memory. */
+  /** It may be omitted if the engine's rows are always in memory. */
   readonly readAhead?: () => ReadAhead | undefined;
   readonly incoming: IncomingStore;
   readonly clock: Clock;
@@ -47,7 +43,7 @@ export interface StoreCopyParts {
   readonly locks: StoreLocks;
   /** The disk space that the copy may still take. Default: no limit. */
   readonly usableBytes?: () => number;
-  /** Default: the constant above. */
+  /** Overrides the constant of the same name. */
   readonly changedKeysMax?: number | undefined;
   /** Called when the replacement has failed, so that the member has no store. */
   readonly fail: (error: Error) => void;
@@ -69,17 +65,15 @@ export class StoreCopy {
   #readAhead: ReadAhead | undefined;
   #isMeasuring = false;
   #isReplacing = false;
+
   /** Position in `tables`, and the last key read from that table. */
   #tableIndex = 0;
   #lastKey: Uint8Array | undefined;
-  /**
-   * Rows that were in the store at the start and are not read yet. Rows added since may make it
-   * negative.
-   */
+  /** The rows at the start, minus those read. Rows added since may make it negative. */
   #rowsLeft: number;
   /** Start of the wait for readers. */
   #waitingForReadersSinceMs: number | undefined;
-  /** Changed keys in the format of `nameOf`. */
+  /** The changed keys, as `encodeRowName` formats them. */
   readonly #changed = new Set<string>();
 
   constructor(parts: StoreCopyParts) {
@@ -138,6 +132,7 @@ export class StoreCopy {
   /** Pages may be mostly empty, so the rows are measured if there is no space for as many pages. */
   *#checkSpace(): CopyTask {
     if (this.#lackOf(this.#parts.engine.size().inUseBytes) === undefined) return undefined;
+
     const buffer = new RowBuffer();
     let bytes = 0;
     this.#isMeasuring = true;
@@ -146,6 +141,7 @@ export class StoreCopy {
       bytes += bytesOf(this.#readNext(buffer));
       yield;
     }
+
     this.#isMeasuring = false;
     this.#tableIndex = 0;
     this.#lastKey = undefined;
@@ -167,6 +163,7 @@ export class StoreCopy {
   *#copy(): CopyTask {
     const { locks } = this.#parts;
     locks.exclude("sweep");
+
     // One batch is read while the one before it is written.
     let reading = new RowBuffer();
     let writing = new RowBuffer();
@@ -175,9 +172,11 @@ export class StoreCopy {
       // After the rows that existed at the start, new ones may be written as fast as they are read.
       if (this.#rowsLeft < 0 || this.#isFull) locks.exclude("sweep", "write");
       while (this.#wantsRows()) yield;
+
       const batch = this.#readNext(reading);
       const error = written && (yield* written);
       if (error !== undefined) return error;
+
       written = this.#write(batch);
       [reading, writing] = [writing, reading];
       // Starting a write takes as long as reading its rows.
@@ -189,18 +188,20 @@ export class StoreCopy {
   /** Keeps the copy current until few changes are left and no reader has the store pinned. */
   *#catchUp(): CopyTask {
     const { locks } = this.#parts;
-    for (let steps = 0; ; ) {
+    let steps = 0;
+    for (;;) {
       if (this.#canFinish) {
-        const isLast = this.#changed.size <= copyRowsMax || ++steps > catchUpStepsMax;
+        steps++;
+        const isLast = this.#changed.size <= copyRowsMax || steps > catchUpStepsMax;
         if (isLast || this.#isFull) return undefined;
         locks.exclude("sweep");
       } else if (this.#isFull) {
         locks.exclude("write");
-      }
-      // A reader may take minutes, and only a sweep can end a NOSPACE alarm.
-      else {
+      } else {
+        // A reader may take minutes, and only a sweep can end a NOSPACE alarm.
         locks.exclude();
       }
+
       if (this.#changed.size === 0) {
         yield () => this.#changed.size > 0 || this.#canFinish;
       } else {
@@ -218,12 +219,14 @@ export class StoreCopy {
       const error = yield* this.#write(this.#takeChanged());
       if (error !== undefined) return error;
     }
+
     const saved = engine.get(Table.meta, savedStateKey);
     const { applied } = saved ? decodeSavedState(saved) : freshState;
     const error = yield* scheduler.callback<Error | undefined>((done) =>
       incoming.finish(applied, done),
     );
     if (error !== undefined) return error;
+
     this.#isReplacing = true;
     return yield* scheduler.callback<undefined>((done) =>
       incoming.replace((fatal) => (fatal === undefined ? done(undefined) : fail(fatal))),
@@ -284,11 +287,11 @@ export class StoreCopy {
     buffer.clear();
     const isFull = (): boolean =>
       rows.length >= copyRowsMax || bytes >= copyBytesMax || !scheduler.hasTime();
-    for (
-      let table = tables[this.#tableIndex];
-      table !== undefined;
-      table = tables[++this.#tableIndex]
-    ) {
+
+    for (; ; this.#tableIndex++) {
+      const table = tables[this.#tableIndex];
+      if (table === undefined) break;
+
       const last = this.#lastKey;
       const from = last ?? lowestKey;
       let isCut = false;
@@ -299,10 +302,12 @@ export class StoreCopy {
         isCut = isFull();
         return !isCut;
       });
+
       const lastRead = isCut ? rows.at(-1)?.key : undefined;
       this.#lastKey = lastRead && copyBytes(lastRead);
       if (isCut) break;
     }
+
     this.#rowsLeft -= rows.length;
     return { puts: rows, deletes: [] };
   }
@@ -317,6 +322,7 @@ export class StoreCopy {
       const value = this.#parts.engine.get(table, key);
       if (value === undefined) deletes.push({ table, key });
       else puts.push({ table, key, value });
+
       bytes += key.length + (value?.length ?? 0);
       if (puts.length + deletes.length >= copyRowsMax || bytes >= copyBytesMax) break;
     }
@@ -324,9 +330,7 @@ export class StoreCopy {
   }
 }
 
-/**
- * Reused memory for the rows of a batch. An allocation for each row would cost more than its copy.
- */
+/** Reused memory for the rows of a batch, since allocating a row costs more than copying it. */
 class RowBuffer {
   #memory = new ArrayBuffer(0);
   #length = 0;
@@ -339,10 +343,12 @@ class RowBuffer {
   copy(bytes: Uint8Array): Uint8Array {
     const end = this.#length + bytes.length;
     if (end > copyBytesMax) return copyBytes(bytes);
+
     // Earlier copies keep the previous memory.
     if (end > this.#memory.byteLength) {
       this.#memory = new ArrayBuffer(Math.min(8 * end, copyBytesMax));
     }
+
     const copy = new Uint8Array(this.#memory, this.#length, bytes.length);
     copy.set(bytes);
     this.#length = end;

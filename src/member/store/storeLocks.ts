@@ -41,9 +41,7 @@ export class StoreLocks implements StoreLocksParts {
 
   readonly canSweep = (): boolean => !this.#excluded.includes("sweep");
 
-  /**
-   * A postponed or partly written change continues, since the writer is not idle before its end.
-   */
+  /** A postponed or partly written change may continue, or the writer would never become idle. */
   readonly canWrite = (): boolean => !this.#excluded.includes("write") || !this.isWriterIdle();
 
   readonly canPin = (): boolean => this.isWriterIdle() && !this.#excluded.includes("pin");

@@ -25,11 +25,12 @@ export class StoreMaintenance {
   readonly downloads: Downloads;
   readonly defragment: Defragment;
   readonly history: HistoryTasks;
+
   readonly #context: MemberContext;
   readonly #locks: StoreLocks;
   readonly #logCompaction: LogCompaction;
   readonly #writeListeners: (() => void)[] = [];
-  /** Replaced together with the state. */
+  /** The writer is replaced together with the state. */
   writer: StoreWriter;
   /** Whether a quota is so near that its checks need every commit; set by autoMaintenance.ts. */
   isNearQuota: () => boolean = () => false;
@@ -43,6 +44,7 @@ export class StoreMaintenance {
     });
     this.#context = context;
     this.#locks = locks;
+
     this.writer = this.#newWriter();
     this.#logCompaction = new LogCompaction({
       raft,
@@ -55,6 +57,7 @@ export class StoreMaintenance {
       this.#logCompaction.onRestored(applied);
       this.writer = this.#newWriter();
     });
+
     this.snapshots = new SnapshotTransfers(context, {
       locks,
       isBusy: () => pending.commands > 0,
@@ -117,9 +120,11 @@ export class StoreMaintenance {
     const hasDownloads = this.downloads.tick();
     // The quota counts freed pages as free, but they cannot be reused while a download pins them.
     this.downloads.limitGrowth(this.#context.effective.quotaBytes, this.#stallTicks);
+
     // Resumes a compaction that a restart has interrupted.
     this.history.startPending();
     this.#logCompaction.tick(this.snapshots.oldestIndex);
+
     const { state, settings, limits } = this.#context;
     const { recentBytesMax = limits.recentRowBytes } = settings.thresholds;
     state.current.store.rows.resize(recentBytesMax, limits.rowCacheBytes);

@@ -4,13 +4,13 @@ import type { Clock } from "../../base/ports.ts";
 import { type Engine, type EngineBatch, isOutOfSpace } from "../../storage/engine.ts";
 import { Trickle } from "./trickle.ts";
 
-/** A batch is written when this many rows are waiting ... */
+/** A batch is written at once when this many rows are waiting. */
 export const flushRows = 4_000;
-/** ... or this many bytes, since the engine copies a batch in one step ... */
+/** The same limit in bytes, since the engine copies a batch in one step. */
 export const flushBytes = 2 << 20;
-/** ... or after this delay when half as many rows are waiting, as during a compaction ... */
+/** The delay of a batch with at least half of `flushRows`, as during a compaction. */
 const halfDelayMs = 40;
-/** ... or after this delay. */
+/** The delay of a smaller batch. */
 const flushDelayMs = 200;
 /**
  * A steady series of small changes is collected for longer, since the log has made them durable.
@@ -77,6 +77,7 @@ export class StoreWriter {
   readonly #isAwaited: () => boolean;
   readonly #onAwaitingLog: (() => void) | undefined;
   readonly #mayPostpone: () => boolean;
+
   /** The applied index when the source was last asked for a batch. */
   #batchedIndex = 0;
   /** The applied index, when it last advanced, and when its series ends. */
@@ -84,13 +85,15 @@ export class StoreWriter {
   #lastAppliedMs = Number.NEGATIVE_INFINITY;
   #seriesEndMs = Number.NEGATIVE_INFINITY;
   #pausedUntilMs = 0;
+
   /** Unwritten bytes when the last batch was taken. */
   #unflushedBytesAtLastBatch = 0;
   #startedBatchCount = 0;
   #writtenBatchCount = 0;
   #lastFlushMs: number;
-  /** The disk had no space for it. */
+  /** The batch for which the disk had no space. */
   #batchAwaitingSpace: EngineBatch | undefined;
+
   /** Whether the engine is writing a batch. */
   isWriting = false;
   /** Whether a batch that was due waits for further changes of a trickle. */
@@ -99,6 +102,7 @@ export class StoreWriter {
   postponedBytes = 0;
   /** False if the last `turn` found nothing to write. */
   mayHaveChanges = true;
+
   readonly #log: LogPosition;
   /** A batch that waits until the log is durable up to `index`. */
   #batchAwaitingLogSync: { readonly batch: EngineBatch; readonly index: number } | undefined;
@@ -159,7 +163,7 @@ export class StoreWriter {
     return this.isWriting ? this.#startedBatchCount : undefined;
   }
 
-  /** The disk had no space for the last batch. */
+  /** Whether the disk had no space for the last batch. */
   get isOutOfSpace(): boolean {
     return this.#batchAwaitingSpace !== undefined;
   }
@@ -169,8 +173,9 @@ export class StoreWriter {
     this.mayHaveChanges = true;
     if (this.#batchAwaitingSpace !== undefined) this.#tryAgain(this.#batchAwaitingSpace);
     if (this.#batchAwaitingLogSync !== undefined) this.#submitHeld();
-    // One batch at a time.
+    // The engine writes one batch at a time.
     if (this.#isBusy) return;
+
     const nowMs = this.#clock.nowMs();
     // The rest of a change follows soon: until then the engine holds no state that could be used.
     if (!this.#isDue(nowMs) && !this.isPostponing && !this.#source.isPartlyWritten) return;
@@ -203,6 +208,7 @@ export class StoreWriter {
     if (rows >= flushRows || bytes >= flushBytes) return true;
     if (bytes >= earlyBatch.bytes && rows >= earlyBatch.rows) return waitedMs >= earlyBatch.delayMs;
     if (rows >= flushRows / 2) return waitedMs >= halfDelayMs;
+
     const { appliedIndex } = this.#log;
     const entries = appliedIndex - this.#appliedIndex;
     if (entries > 0) {
@@ -210,6 +216,7 @@ export class StoreWriter {
       this.#seriesEndMs = nowMs + Math.min(entries, 2) * seriesGapMs;
     }
     this.#appliedIndex = appliedIndex;
+
     const isSeries = nowMs < this.#seriesEndMs && bytes < seriesBytesMax;
     if (waitedMs < flushDelayMs) return false;
     return waitedMs >= seriesDelayMs || !isSeries || this.#isAwaited();
@@ -232,11 +239,12 @@ export class StoreWriter {
       this.#onAwaitingLog?.();
       return;
     }
+
     this.#batchAwaitingLogSync = undefined;
     this.#submit(held.batch, this.#clock.nowMs());
   }
 
-  /** Not while later changes pile up behind the deletion. */
+  /** The writer rests between the parts of a deletion, unless later changes pile up behind it. */
   #mayPause(nowMs: number): boolean {
     const { isPartlyWritten, unflushedBytes } = this.#source;
     return (
@@ -259,10 +267,12 @@ export class StoreWriter {
       const tookMs = this.#clock.nowMs() - nowMs;
       this.#flushSec?.observe(tookMs / 1000);
       this.#pausedUntilMs = nowMs + tookMs + Math.min(tookMs, pauseMsMax);
+
       if (error !== undefined && isOutOfSpace(error)) {
         this.#batchAwaitingSpace = batch;
         return;
       }
+
       this.#batchAwaitingSpace = undefined;
       if (error === undefined) {
         this.#writtenBatchCount++;

@@ -7,9 +7,7 @@ import type { MemberContext } from "../context.ts";
 import { sendMessage } from "../peer/messageFrame.ts";
 import type { PeerMessage } from "../peer/messages.ts";
 
-/**
- * The share of the limit that only the member's own commands, and those that free space, may use.
- */
+/** The share of the limit reserved for the member's own commands and those that free space. */
 const reservedShare = 1 / 16;
 /** A write is small if the free space could take this many of them. */
 const smallWritesMin = 64;
@@ -60,19 +58,19 @@ export class BacklogSpace {
     });
   }
 
-  /**
-   * A leader reports each step of its backlog, and repeats that in every tick unless it is almost
-   * empty.
-   */
+  /** A leader reports each step of its backlog, and also every tick unless it is almost empty. */
   report(): void {
     const { limits, ports, turns, raft, state } = this.#context;
     if (raft.peerCount === 0) return;
+
     const limit = limits.storeBacklogBytes;
     const windowBytes = Math.max(0, state.lowBacklogBytes - raft.uncommittedBytes);
     const freeBytes = Math.max(0, this.#freeBytes - raft.uncommittedBytes);
     const usedBytes = Math.max(limit / 2 - windowBytes, (1 - reservedShare) * limit - freeBytes);
     const steps = Math.floor((2 * usedBytes) / (reservedShare * limit));
-    if (steps === this.#sentSteps && (steps === 0 || turns.tickCount === this.#sentTick)) return;
+    const isRepeatDue = steps !== 0 && turns.tickCount !== this.#sentTick;
+    if (steps === this.#sentSteps && !isRepeatDue) return;
+
     this.#sentSteps = steps;
     this.#sentTick = turns.tickCount;
     const message = {

@@ -11,19 +11,20 @@ export interface LatencySample {
   readonly endMs: number;
   /** Whether no member had more than a probe in progress. */
   readonly isUnloaded: boolean;
-  /** Of all members' batches that were applied between start and end. */
+  /** The cost of all members' batches that were applied between start and end. */
   readonly deliveredCost: number;
 }
 
 /** The time for a batch's own bytes, at this rate, is not part of the base latency. */
 const nominalCostPerMs = 32_768;
-/** Longer pauses of the thread are rare, and a second measurement would take long. */
+/**
+ * A latency above this is believed at once: the thread rarely pauses for so long, and a second
+ * measurement would be slow.
+ */
 const pauseMsMax = 150;
 /** A probe ends after this many round trips, since other members may keep the log busy. */
 const probeRoundTripsMax = 4;
-/**
- * The pause between two probes in target latencies. It doubles while the estimate does not rise.
- */
+/** The pause between two probes, in target latencies. It doubles unless the estimate rises. */
 const probePauseMin = 2;
 const probePauseMax = 32;
 /** A failed probe is repeated when the log passes a multiple of this many entries. */
@@ -38,12 +39,10 @@ export class BaseLatency {
   #measuredAtMs = Number.NEGATIVE_INFINITY;
   #probePause = probePauseMin;
   #confirmedAtMs = 0;
-  /** Set while the last probe has failed. */
+  /** The log index at which to repeat the last probe, if it has failed. */
   #retryIndex: number | undefined;
 
-  /**
-   * The latency without a queue: a batch may wait for the sync in progress, and then for its own.
-   */
+  /** The latency without a queue: a batch may wait for the sync in progress, then for its own. */
   get unqueuedMsMax(): number {
     return 2 * this.ms;
   }
@@ -53,12 +52,14 @@ export class BaseLatency {
     this.ms = Math.min(this.ms, latencyMs);
     if (latencyMs <= this.unqueuedMsMax) this.#confirm(endMs);
     if (!isUnloaded || startMs < this.#measuredAtMs) return;
+
     // A pause of the thread can delay any batch, so a lower figure needs a second round trip.
     const measuredMs = Math.max(0, latencyMs - deliveredCost / nominalCostPerMs);
     const ms = measuredMs >= pauseMsMax ? measuredMs : Math.min(measuredMs, this.#measuredMs);
     this.#probePause = isMuchHigher(ms, this.ms)
       ? probePauseMin
       : Math.min(probePauseMax, 2 * this.#probePause);
+
     this.ms = ms;
     this.#measuredMs = measuredMs;
     this.#measuredAtMs = endMs;
@@ -67,7 +68,10 @@ export class BaseLatency {
   }
 
   onRoundTrip(logIndex: number): void {
-    if (this.probeRoundTripsLeft > 0 && --this.probeRoundTripsLeft === 0) {
+    if (this.probeRoundTripsLeft === 0) return;
+
+    this.probeRoundTripsLeft--;
+    if (this.probeRoundTripsLeft === 0) {
       this.#retryIndex = logIndex - (logIndex % retryEntries) + retryEntries;
     }
   }
@@ -91,7 +95,7 @@ export class BaseLatency {
 }
 
 /**
- * Unloaded batches differ by the phase of the syncs, and a few milliseconds do not affect the
- * window.
+ * The margin is wide, because unloaded batches differ by the phase of the syncs, and a few
+ * milliseconds do not affect the window.
  */
 const isMuchHigher = (ms: number, thanMs: number): boolean => ms > 3 * thanMs + 10;

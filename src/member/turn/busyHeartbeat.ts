@@ -26,6 +26,7 @@ export class BusyHeartbeat {
     // While ticks come, Raft sends its own heartbeats.
     const silentMs = nowMs - Math.max(this.#lastBeatMs, turns.lastTickMs);
     if (silentMs <= settings.timing.heartbeatTicks * settings.timing.tickMs) return;
+
     this.#lastBeatMs = nowMs;
     for (const beat of this.#outbox.lastBeats) {
       const leader = beat.kind === "heartbeat" ? beat.from : beat.to;

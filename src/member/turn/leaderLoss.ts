@@ -17,10 +17,12 @@ export class LeaderLoss {
     // The same function may be added more than once.
     const entry = (): void => onLost();
     this.#waiting.add(entry);
-    return () => void this.#waiting.delete(entry);
+    return () => {
+      this.#waiting.delete(entry);
+    };
   }
 
-  /** Whether there was no leader for that time. */
+  /** Whether there has been no leader for `electionTimeoutsMax` election timeouts. */
   get isOver(): boolean {
     return this.#ticks >= this.#ticksMax;
   }
@@ -28,6 +30,7 @@ export class LeaderLoss {
   tick(hasLeader: boolean): void {
     this.#ticks = hasLeader ? 0 : this.#ticks + 1;
     if (!this.isOver || this.#waiting.size === 0) return;
+
     const lost = this.#waiting;
     this.#waiting = new Set();
     for (const onLost of lost) onLost();

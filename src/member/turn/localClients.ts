@@ -1,6 +1,5 @@
 // A follower's side of quorum-first replication (raft/deferral.ts). The leader sees forwarded
-// writes and linearizable reads, but must be told about clients that are served from the local
-// state.
+// writes and linearizable reads, but must be told about clients that read the local state.
 //
 // A follower of a release before 0.4.0 reports no local reads, and reports watchers only at the
 // first tick at which it sees a series, if at all. Until then, its events can be a heartbeat
@@ -31,6 +30,7 @@ export class LocalClients {
     if (this.#tick < this.#reportDueTick) return;
     const { settings, ports, raft } = this.#context;
     if (raft.appliedIndex === this.#reportedIndex) return;
+
     this.#reportedIndex = raft.appliedIndex;
     this.#reportDueTick = this.#tick + settings.timing.electionTicks / 2;
     if (this.#isFollowing && supportsVersion2(ports.link, raft.leader)) {
@@ -48,6 +48,7 @@ export class LocalClients {
       done();
       return;
     }
+
     const finish = (): void => {
       if (this.#waiting.delete(finish)) done();
     };

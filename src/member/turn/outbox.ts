@@ -9,7 +9,7 @@ import type { PeerLink } from "../peer/link.ts";
 type Writers = Map<MemberId, FrameWriter>;
 
 export class Outbox {
-  /** Set while a dashboard is open. */
+  /** There is an observer only while a dashboard or tracing is active. */
   observer: MemberObserver | undefined = undefined;
   readonly #link: PeerLink;
   readonly #writers: Writers = new Map();
@@ -18,10 +18,7 @@ export class Outbox {
   readonly #requestSnapshot: (peer: MemberId) => void;
   #isEmpty = true;
 
-  /**
-   * @param wantSnapshot requests the transfer of a snapshot to the peer, which uses a separate
-   * connection.
-   */
+  /** @param wantSnapshot requests a snapshot for the peer, which is sent on another connection. */
   constructor(link: PeerLink, wantSnapshot: (peer: MemberId) => void) {
     this.#link = link;
     this.#requestSnapshot = wantSnapshot;
@@ -36,13 +33,16 @@ export class Outbox {
     if (messages.length === 0) return;
     this.#isEmpty = false;
     this.observer?.onMessages(messages);
+
     for (const message of messages) {
       if (message.kind === "snapshot") {
         this.#requestSnapshot(message.to);
         continue;
       }
+
       const isBeat = message.kind === "heartbeat" || message.kind === "heartbeatReply";
       if (isBeat) this.#lastHeartbeats.set(message.to, message);
+
       const isLong = message.kind === "append" || message.kind === "forward";
       const writers = isLong && this.#link.separatesLongFrames ? this.#longWriters : this.#writers;
       let writer = writers.get(message.to);
@@ -50,6 +50,7 @@ export class Outbox {
         writer = new FrameWriter();
         writers.set(message.to, writer);
       }
+
       // Send a full frame at once, and start another one for the rest of the turn.
       if (!writer.add(message)) {
         this.#send(writers, message.to, writer.finish());
@@ -62,6 +63,7 @@ export class Outbox {
   flush(): void {
     if (this.#isEmpty) return;
     this.#isEmpty = true;
+
     for (const writers of [this.#writers, this.#longWriters]) {
       for (const [peer, writer] of writers) {
         if (writer.count > 0) this.#send(writers, peer, writer.finish());

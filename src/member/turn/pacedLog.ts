@@ -2,7 +2,7 @@
 // are skipped, and the next one contains the number of skipped lines.
 import type { Clock, Log, LogFields } from "../../base/ports.ts";
 
-/** Most lines within `pacedMs`. */
+/** The maximum number of lines within `pacedMs`. */
 export const pacedLinesMax = 20;
 export const pacedMs = 1_000;
 
@@ -29,9 +29,10 @@ export class PacedLog {
       this.#skipped++;
       return;
     }
+
     this.#lines++;
     const skipped = this.#skipped;
     this.#skipped = 0;
-    this.#log.warn(message, { ...fields(), ...(skipped > 0 && { "lines skipped": skipped }) });
+    this.#log.warn(message, skipped > 0 ? { ...fields(), "lines skipped": skipped } : fields());
   }
 }

@@ -36,14 +36,14 @@ import {
 /** Largest batch in one raft entry, unless a single command is larger. */
 export const batchBytesMax = 1 << 20;
 /**
- * Most bytes proposed to raft at once, unless a single batch is larger. They form one message to
- * the leader.
+ * The maximum size of one proposal to Raft, which forms one message to the leader. A larger batch
+ * is proposed alone.
  */
 export const proposalBytesMax = 8 << 20;
 /** Bytes per tick on a slow link to the leader: 4 Mbit/s with ticks of 100 ms. */
 export const forwardBytesPerTick = 50_000;
 
-/** In the order of a batch's commands; undefined for those that have timed out. */
+/** The callers in the order of a batch's commands; undefined for those that have timed out. */
 type Completions = (ProposalCompletion | undefined)[];
 
 interface LateCommand {
@@ -52,17 +52,19 @@ interface LateCommand {
 }
 
 interface Batch {
-  /** These two are set when the batch is closed. */
+  /** `sequence` and `data` are set when the batch is closed. */
   sequence: number;
   data: Uint8Array;
   completions: Completions;
   /** When each command arrived, which was before the batch opened if it waited in the queue. */
   arrivalTicks: number[];
+
   /** Size of the commands' bodies, for the limit. */
   bodyBytes: number;
   /** What the commands have taken from the write window. */
   windowCost: number;
   readonly windowMark: WindowMark;
+
   readonly openedTick: number;
   readonly createdMs: number;
   sentTick: number;
@@ -100,12 +102,13 @@ export interface PendingOptions {
 }
 
 export class Pending {
-  /** Set while a dashboard is open. */
+  /** There is an observer only while a dashboard or tracing is active. */
   observer: MemberObserver | undefined = undefined;
   /** Whether commands wait for the window. The queue in which they wait sets it. */
   isLimiting = (): boolean => false;
   readonly window: WriteWindow;
   readonly timing: Pick<PendingOptions, "tickMs" | "waitTicksMax">;
+
   readonly #builder = new BatchBuilder();
   readonly #options: PendingOptions;
   /** The batch that receives new commands. */
@@ -116,14 +119,16 @@ export class Pending {
   readonly #waiting = new Map<number, Batch>();
   #incarnation: number;
   #sequence = 0;
+
   /** The size of the commands in batches. */
   bodyBytes = 0;
   /** The part of them that is not proposed yet. */
   openBytes = 0;
-  /** Commands in batches. */
+  /** The number of commands in batches. */
   commands = 0;
-  /** Batches of this member that were applied, and commands without an outcome in time. */
+  /** The number of this member's batches that were applied. */
   appliedCount = 0;
+  /** The number of commands that have timed out. */
   failedCount = 0;
   tickCount = 0;
   #electionTick = Number.NEGATIVE_INFINITY;
@@ -147,14 +152,17 @@ export class Pending {
     if (this.#builder.byteLength + body.length > batchBytesMax) this.#close();
     this.#open ??= this.#newBatch();
     const batch = this.#open;
+
     this.#builder.add(kind, body);
     batch.completions.push(completion);
     batch.arrivalTicks.push(arrivalTick);
     batch.bodyBytes += body.length;
+
     batch.windowCost += windowCost;
     batch.windowMark.costBefore = this.window.cost;
     this.window.cost += windowCost;
     batch.windowMark.costAfter = this.window.cost;
+
     this.commands++;
     this.bodyBytes += body.length;
     this.openBytes += body.length;
@@ -202,12 +210,11 @@ export class Pending {
   take(data: Uint8Array): Readonly<Completions> | undefined {
     const batch = this.#find(data);
     if (batch === undefined) return undefined;
+
     this.#remove(batch, { isApplied: true });
     this.appliedCount++;
-    this.#options.onOutcome?.(
-      batch.completions.length,
-      this.tickCount - (batch.arrivalTicks[0] ?? 0),
-    );
+    const waitedTicks = this.tickCount - (batch.arrivalTicks[0] ?? 0);
+    this.#options.onOutcome?.(batch.completions.length, waitedTicks);
     this.observer?.onOutcome(batch.sequence);
     return batch.completions;
   }
@@ -237,20 +244,24 @@ export class Pending {
     this.#waiting.delete(batch.sequence);
     const { completions, arrivalTicks } = batch;
     const isAwaited = completions.map((each) => each !== undefined && !each.call?.cancelled);
+
     this.#incarnation = Math.max(this.#incarnation, last?.incarnation ?? 0);
-    this.#sequence = Math.max(this.#sequence, last?.sequence ?? 0);
-    batch.sequence = ++this.#sequence;
-    const stamp = { incarnation: this.#incarnation, sequence: batch.sequence };
+    this.#sequence = Math.max(this.#sequence, last?.sequence ?? 0) + 1;
+    const stamp = { incarnation: this.#incarnation, sequence: this.#sequence };
+
+    batch.sequence = this.#sequence;
     batch.data = restampBatch(batch.data, stamp, (i) => isAwaited[i] === true);
     batch.completions = completions.filter((_, i) => isAwaited[i]);
     batch.arrivalTicks = arrivalTicks.filter((_, i) => isAwaited[i]);
     this.commands -= completions.length - batch.completions.length;
+
     if (batch.completions.length > 0) {
       this.#closed.push(batch);
       this.openBytes += batch.bodyBytes;
     } else {
       this.#remove(batch, { isApplied: false });
     }
+
     for (const [i, each] of completions.entries()) {
       if (!isAwaited[i]) each?.onRejected(errCanceled);
     }
@@ -276,25 +287,31 @@ export class Pending {
     this.#propose([...this.#waiting.values()]);
   }
 
-  /**
-   * Proposes the batches again, oldest first. Only a timeout makes the next attempt wait longer.
-   */
+  /** Proposes the batches again, oldest first. Only a timeout delays the next attempt further. */
   onLinkChange(): void {
     const batches = [...this.#waiting.values()];
-    this.#propose(batches.filter((batch) => batch.linkRepeats++ < linkRepeatsMax));
+    for (const batch of batches) batch.linkRepeats++;
+    this.#propose(batches.filter((batch) => batch.linkRepeats <= linkRepeatsMax));
   }
 
   /** Rejects commands after their timeout, and repeats unanswered batches, oldest first. */
   tick(): void {
     this.tickCount++;
+
     let resend = false;
     const late: LateCommand[] = [];
     for (const batch of this.#waiting.values()) {
-      if (!this.#takeLate(batch, late)) this.#remove(batch, { isApplied: false });
-      else resend ||= !batch.isInLeaderLog && this.tickCount - batch.sentTick >= batch.resendTicks;
+      const hasCallers = this.#takeLate(batch, late);
+      if (!hasCallers) {
+        this.#remove(batch, { isApplied: false });
+      } else if (!batch.isInLeaderLog && this.tickCount - batch.sentTick >= batch.resendTicks) {
+        resend = true;
+      }
     }
+
     this.failedCount += late.length;
     for (const { completion, error } of late) rejectAll([completion], error);
+
     if (resend) {
       const lost = [...this.#waiting.values()].filter(({ isInLeaderLog }) => !isInLeaderLog);
       for (const batch of lost) batch.resendTicks *= 2;
@@ -334,11 +351,14 @@ export class Pending {
   #close(): void {
     const batch = this.#open;
     if (batch === undefined) return;
+
     const { self, resendTicksMin } = this.#options;
     const incarnation = this.#incarnation;
-    batch.sequence = ++this.#sequence;
+    this.#sequence++;
+    batch.sequence = this.#sequence;
     batch.data = this.#builder.finish({ member: self, incarnation, sequence: batch.sequence });
     batch.resendTicks = resendTicksMin + Math.floor(this.bodyBytes / forwardBytesPerTick);
+
     this.#open = undefined;
     this.#closed.push(batch);
     this.#options.onBatch?.(batch.completions.length);
@@ -359,9 +379,11 @@ export class Pending {
     if (this.#waiting.size === 0) return undefined;
     const origin = batchOrigin(data);
     if (origin.member !== this.#options.self) return undefined;
+
     // A member that was resumed from an image of its memory uses sequence numbers a second time.
     const batch = this.#waiting.get(origin.sequence);
-    return batch && (batch.data === data || equalBytes(batch.data, data)) ? batch : undefined;
+    if (batch === undefined) return undefined;
+    return batch.data === data || equalBytes(batch.data, data) ? batch : undefined;
   }
 
   /**
@@ -371,9 +393,9 @@ export class Pending {
   #takeLate({ completions, arrivalTicks }: Batch, late: LateCommand[]): boolean {
     for (const [i, completion] of completions.entries()) {
       const arrivalTick = arrivalTicks[i] ?? 0;
-      if (completion === undefined || this.tickCount - arrivalTick < this.#options.waitTicksMax) {
-        continue;
-      }
+      const waitedTicks = this.tickCount - arrivalTick;
+      if (completion === undefined || waitedTicks < this.#options.waitTicksMax) continue;
+
       completions[i] = undefined;
       const error = arrivalTick <= this.#electionTick ? errTimeoutLeaderFail : errTimeout;
       late.push({ completion, error });
@@ -386,27 +408,34 @@ export class Pending {
     const { windowMark: mark, windowCost: cost, createdMs: startMs } = batch;
     const endMs = this.#options.times?.nowMs() ?? 0;
     this.#options.times?.requests.onBatch(batch.data, endMs - startMs, isApplied);
+
     this.window.cost -= cost;
     if (isApplied) {
       const memberCount = this.#options.memberCount?.() ?? 1;
       const isLimiting = this.isLimiting();
       this.window.adapt({ mark, cost, startMs, endMs, memberCount, isLimiting });
     }
+
     this.commands -= batch.completions.length;
     this.bodyBytes -= batch.bodyBytes;
   }
 
   /** Proposes the batches in groups of up to `proposalBytesMax`. */
   #propose(batches: readonly Batch[]): void {
-    for (let from = 0, to = 1, bytes = 0; from < batches.length; to++) {
+    let from = 0;
+    let bytes = 0;
+    for (let to = 1; from < batches.length; to++) {
       bytes += batches[to - 1]?.data.length ?? 0;
-      if (bytes + (batches[to]?.data.length ?? Infinity) <= proposalBytesMax) continue;
+      const next = batches[to];
+      if (next !== undefined && bytes + next.data.length <= proposalBytesMax) continue;
+
       const group = batches.slice(from, to);
       const isInLeaderLog = this.#options.propose(group.map(({ data }) => data));
       for (const batch of group) {
         batch.sentTick = this.tickCount;
         batch.isInLeaderLog = isInLeaderLog;
       }
+
       from = to;
       bytes = 0;
     }
@@ -426,6 +455,7 @@ export function completeAll(
       releaseRows(outcome);
       continue;
     }
+
     if (outcome.kind !== "rejected") completion.call?.onPossibleEffect?.();
     completion.onOutcome(outcome);
   }

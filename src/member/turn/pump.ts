@@ -8,10 +8,7 @@ import type { Entry } from "../../raft/types.ts";
 import type { RaftLog } from "../../storage/wal/log.ts";
 import type { Outbox } from "./outbox.ts";
 
-/**
- * Raft needs some hundred rounds to apply a log of gigabytes. More than this means that it never
- * ends.
- */
+/** A log of gigabytes takes some hundred rounds to apply, so more than this is an endless loop. */
 const drainRoundsMax = 20_000;
 
 /** A write to the log that is not durable yet. */
@@ -33,9 +30,7 @@ export interface PumpHooks {
   onSnapshotSaved(): void;
   /** Requests a turn after a write has completed. */
   wake(): void;
-  /**
-   * Called when the log has failed. Its data cannot be trusted any more, so the member must stop.
-   */
+  /** Called when the log has failed. Its data cannot be trusted, so the member must stop. */
   fail(error: Error): void;
 }
 
@@ -44,7 +39,7 @@ export class Pump {
   readonly #log: RaftLog;
   readonly #outbox: Outbox;
   readonly #hooks: PumpHooks;
-  /** Oldest first, which is the order in which the log completes them. */
+  /** The unfinished writes, oldest first, which is the order in which the log completes them. */
   readonly #unsaved: Unsaved[] = [];
   #isHeld = false;
 
@@ -92,12 +87,14 @@ export class Pump {
     if (ready.snapshot !== undefined) this.#isHeld = true;
     this.#outbox.add(ready.messages);
     this.#persist(ready);
+
     const lastCommitted = ready.committed.at(-1);
     if (lastCommitted !== undefined) {
       assert(!this.#isHeld, "nothing behind a snapshot is durable before the snapshot is");
       this.#hooks.apply(ready.committed);
       this.#raft.applied(lastCommitted.index);
     }
+
     if (ready.readStates.length > 0 || ready.readsLost.length > 0) this.#hooks.onReads(ready);
     this.#raft.advance();
   }
@@ -112,9 +109,10 @@ export class Pump {
       else last.afterPersist.push(...ready.messagesAfterPersist);
       return;
     }
-    // Send the messages first: the write may block this thread, and peers should write at the same
-    // time.
+
+    // Send the messages first: the write may block this thread, and peers should write meanwhile.
     if (ready.mustSync) this.#outbox.flush();
+
     const unsaved: Unsaved = {
       persist: ready.persist,
       afterPersist: [...ready.messagesAfterPersist],

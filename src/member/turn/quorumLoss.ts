@@ -34,6 +34,7 @@ export class QuorumLoss {
   update(isLeaderLost: boolean): void {
     const isQuorumLost = isLeaderLost && !this.#canElect();
     if (isQuorumLost === this.#isQuorumLost) return;
+
     this.#isQuorumLost = isQuorumLost;
     if (isQuorumLost) this.#parts.onBegin();
     const message = isQuorumLost
@@ -47,6 +48,7 @@ export class QuorumLoss {
     const { latestMembership } = raft;
     const ids = [...latestMembership.voters, ...latestMembership.outgoing];
     const isThere = (id: MemberId): boolean => id === raft.status().id || link.connected(id);
-    return jointVote(new Map(ids.map((id) => [id, isThere(id)])), latestMembership) === "won";
+    const votes = new Map(ids.map((id) => [id, isThere(id)]));
+    return jointVote(votes, latestMembership) === "won";
   }
 }

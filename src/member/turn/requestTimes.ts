@@ -60,9 +60,7 @@ export class RequestTimes implements ReadTimes {
     }));
   }
 
-  /**
-   * Called for a group of entries. Logs them together if they were slow and no single command was.
-   */
+  /** Logs a group of entries together if it was slow even without its slow commands. */
   onRound(entries: number, tookMs: number): void {
     const restMs = tookMs - this.#loggedMs;
     this.#loggedMs = 0;

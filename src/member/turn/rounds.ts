@@ -10,17 +10,15 @@ import type { RaftNode } from "../../raft/node.ts";
 import type { Pending } from "./pending.ts";
 import { WriteSeries } from "./writeSeries.ts";
 
-/**
- * Batches of a follower in progress from which it holds commands. An idle member answers at once.
- */
+/** A follower holds commands once this many batches are in progress. An idle one never waits. */
 const batchesInFlightMax = 2;
 /** The shortest hold: about the duration of a round between nearby members. */
 export const holdMsMin = 1;
 /** The longest hold, since waiting for such a slow commit has no advantage. */
 export const holdMsMax = 200;
-/** A round with at least this share of the data in transit has the shortest hold ... */
+/** A round with at least this share of the data in transit has the shortest hold. */
 const largeShare = 0.5;
-/** ... and a smaller one a longer hold, in inverse proportion: 20 ms for a tenth. */
+/** A smaller round is held for this time divided by its share: 20 ms for a tenth. */
 const smallShareMs = 2;
 
 type Forward = Extract<Message, { readonly kind: "forward" }>;
@@ -70,27 +68,28 @@ export class Rounds {
     const { series } = this;
     const isWaiting = this.isWaiting;
     if (!isWaiting && !series.isDeferring) return;
+
     const nowMs = clock.nowMs();
     const sinceMs = nowMs - this.#beganMs;
     if (series.isDeferring) series.expire(nowMs);
     if (!isWaiting || sinceMs < this.#holdMs) return;
+
     const forwards = this.#forwards;
     if (forwards.length > 0) this.#forwards = [];
     this.forwardedBytes = 0;
     this.#beganMs = nowMs;
+
     const isBroadcast = series.onRound(nowMs, sinceMs);
     for (const message of forwards) raft.step(message);
     pending.proposeTurn();
     if (isBroadcast) raft.releaseDeferred();
   }
 
-  /**
-   * Called at the end of a turn. Sets a timer if the waiting commands may be due before the next
-   * event.
-   */
+  /** Called at the end of a turn. Sets a timer in case commands are due before the next event. */
   wakeWhenDue(): void {
     const { clock, wakeIn } = this.#parts;
     if (this.series.isDeferring) wakeIn?.(this.series.dueMs - clock.nowMs());
+
     if (!this.isWaiting || wakeIn === undefined) return;
     const ms = this.#holdMs - this.#sinceMs;
     if (ms > 0) wakeIn(ms);
@@ -110,6 +109,7 @@ export class Rounds {
     const { raft, pending } = this.#parts;
     const isBusy = pending.inFlightCount >= batchesInFlightMax && !pending.hasClosed;
     if (!raft.isCommitting && (!isBusy || this.#forwards.length > 0)) return 0;
+
     const inFlightBytes = raft.isCommitting ? raft.uncommittedBytes : pending.inFlightBytes;
     const waitingBytes = pending.openBytes + this.forwardedBytes;
     if (waitingBytes >= largeShare * inFlightBytes) return holdMsMin;

@@ -7,11 +7,10 @@ export class TurnRequests {
   isFullTurnDue = true;
   /** Whether the next tick must visit all components, because one may have started a timeout. */
   isFullTickDue = true;
-  /**
-   * The ticks since the start, including those that visited no component, and the time of the last.
-   */
+  /** The ticks since the start, including those that visited no component. */
   tickCount = 0;
   lastTickMs = Number.NEGATIVE_INFINITY;
+
   /** The owner's ports, whose requests lead to a full turn and a full tick. */
   readonly ports: MemberPorts;
   /** Requests for work that concerns only proposals, Raft and its log. */

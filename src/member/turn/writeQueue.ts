@@ -18,8 +18,7 @@ import type { Pending } from "./pending.ts";
 import { commandCost, costOf } from "./writeWindow.ts";
 
 /**
- * Between two applied batches, a client may pass the queue with so many commands, and so many
- * clients may.
+ * Between two applied batches, this many clients may each bypass the queue with this many commands.
  */
 const bypassCount = 16;
 const bypassCostMax = bypassCount * commandCost;
@@ -48,11 +47,12 @@ interface WriteChecks {
 }
 
 export class WriteQueue {
-  /** Set by the owner once the components that they consult exist. */
+  /** The owner sets the checks once the components that they consult exist. */
   checks: WriteChecks = { mustWait: () => false, rejects: () => false };
   readonly #parts: WriteQueueParts;
   readonly #pending: Pending;
   readonly #queue: FairQueue<QueuedCommand>;
+
   /** A small window lowers the cost that may pass it. */
   readonly #bypassCostMax: number;
   readonly #bypassed = new Map<ClientKey, number>();
@@ -65,6 +65,7 @@ export class WriteQueue {
     this.#parts = parts;
     this.#pending = pending;
     this.#bypassCostMax = Math.min(bypassCostMax, pending.window.bounds.costMin);
+
     this.#queue = new FairQueue<QueuedCommand>(this.#bypassCostMax, ({ body }) => costOf(body), {
       isFull: () =>
         this.bytes >= limits.queuedWriteBytes || this.#queue.length >= limits.waitingRequests,
@@ -73,12 +74,12 @@ export class WriteQueue {
     pending.isLimiting = () => this.#queue.length > 0;
   }
 
-  /** Commands in batches and in the queue. */
+  /** The number of commands in batches and in the queue. */
   get count(): number {
     return this.#pending.commands + this.#queue.length;
   }
 
-  /** Of the commands in the queue. */
+  /** The size of the commands in the queue. */
   get bytes(): number {
     return this.#queue.cost - commandCost * this.#queue.length;
   }
@@ -104,14 +105,12 @@ export class WriteQueue {
     }
   }
 
-  /**
-   * Fills the window from the queue. Call it whenever a batch has ended or the store may have
-   * caught up.
-   */
+  /** Fills the window from the queue. Call it when a batch ends or the store may have caught up. */
   admit(): void {
     while (this.#queue.length > 0 && this.#isOpen) {
       const command = this.#queue.shift();
       if (command === undefined || !this.#isStillWanted(command)) continue;
+
       const { kind, body, completion, arrivalTick } = command;
       const copiedBytes = this.#copiedBytes(completion);
       this.#queue.charge(copiedBytes);
@@ -127,16 +126,17 @@ export class WriteQueue {
     const pending = this.#pending;
     pending.tick();
     if (this.#queue.length === 0) return pending.commands > 0;
-    // They were never proposed, so clients can retry.
+
+    // These commands were never proposed, so their clients can retry.
     for (const { completion } of this.#queue.removeWhile(this.#isTooLate)) {
       completion.onRejected(errTooManyRequests);
     }
     this.admit();
+
     // A slow store can keep the queue waiting for seconds, which must not affect light clients.
     if (pending.window.isOpen && !this.checks.mustWait(pending.bodyBytes)) {
-      for (const command of this.#queue.removeWhile((each) =>
-        this.#takeBypass(each, bypassCostMax),
-      )) {
+      const light = this.#queue.removeWhile((each) => this.#takeBypass(each, bypassCostMax));
+      for (const command of light) {
         if (this.#isStillWanted(command)) {
           pending.add(command.kind, command.body, command.completion, 0, command.arrivalTick);
         }
@@ -170,11 +170,12 @@ export class WriteQueue {
     const client = clientOf(completion);
     if (this.#queue.costOf(client) === 0 && this.#takeBypass(command, this.#bypassCostMax)) {
       this.#pending.add(kind, body, completion);
+      return;
     }
+
     // The caller of a rejected command may encode its cleanup into the buffer that holds this body.
-    else if (this.#queue.push(client, { ...command, body: Buffer.from(body) })) {
-      completion.call?.withholdWindow?.(body.length);
-    }
+    const isQueued = this.#queue.push(client, { ...command, body: Buffer.from(body) });
+    if (isQueued) completion.call?.withholdWindow?.(body.length);
   }
 
   /** Whether the client has sent so little that its command need not wait. It is then counted. */
@@ -185,6 +186,7 @@ export class WriteQueue {
       this.#bypassed.clear();
       this.#bypassedCost = 0;
     }
+
     const { connection } = clientOf(completion);
     const before = this.#bypassed.get(connection) ?? 0;
     const costMax = Math.min(
@@ -194,21 +196,23 @@ export class WriteQueue {
     if (costOf(body) > costMax) return false;
     const bytes = body.length + this.#copiedBytes(completion, costMax);
     if (bytes + commandCost > costMax) return false;
+
     const { space } = this.#parts;
     const fits = space.admitsAny(bodyBytes) || bytes <= space.smallBytesMax(bodyBytes);
     if (!fits && wouldTakeSpace(kind, body)) return false;
+
     this.#bypassed.set(connection, before + bytes + commandCost);
     this.#bypassedCost += bytes + commandCost;
     return true;
   }
 
-  /** An estimate by the present values. It stops above `bytesMax`. */
+  /** Estimates what puts with `ignore_value` will copy. It stops counting above `bytesMax`. */
   #copiedBytes({ copiedKeys }: ProposalCompletion, bytesMax = Infinity): number {
+    if (copiedKeys === undefined) return 0;
+
     let bytes = 0;
-    if (copiedKeys !== undefined) {
-      for (const key of copiedKeys) {
-        if (bytes <= bytesMax) bytes += this.#parts.valueBytes(key);
-      }
+    for (const key of copiedKeys) {
+      if (bytes <= bytesMax) bytes += this.#parts.valueBytes(key);
     }
     return bytes;
   }
@@ -218,13 +222,16 @@ export class WriteQueue {
     const { completion, arrivalTick } = command;
     if (completion.call?.cancelled === true) {
       completion.onRejected(errCanceled);
-    } else if (this.#isTooLate(command)) {
-      completion.onRejected(errTooManyRequests);
-    } else {
-      completion.call?.onAdmitted?.();
-      return !this.checks.rejects(command, arrivalTick < this.#pending.tickCount);
+      return false;
     }
-    return false;
+    if (this.#isTooLate(command)) {
+      completion.onRejected(errTooManyRequests);
+      return false;
+    }
+
+    completion.call?.onAdmitted?.();
+    const hasWaited = arrivalTick < this.#pending.tickCount;
+    return !this.checks.rejects(command, hasWaited);
   }
 
   /** The margin makes a rejection, after which a retry is safe, more likely than a timeout. */

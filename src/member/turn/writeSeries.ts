@@ -7,23 +7,21 @@
 // are that slow, steady rounds go to all voters, and little but the commit index is deferred.
 import type { RaftNode } from "../../raft/node.ts";
 
-/**
- * Longest time for which a commit waits for the chosen quorum, before the other voters are used.
- */
+/** The longest time that a commit waits for the chosen quorum before the other voters are used. */
 export const deferMsMax = 5;
-/** Rounds with gaps below half that time are a series at once. Up to this multiple of it ... */
+/** Rounds are steady if their gaps are below this multiple of `deferMsMax`. */
 export const steadyGapFactor = 3;
-/** ... they become one after this many rounds, so that a short script meets no deferral. */
+/** Steady rounds become a series only after this many, so a short script meets no deferral. */
 export const steadyRoundsMin = 64;
-/** The number of steady rounds that a gap of that length cancels. */
+/** A longer gap cancels this many steady rounds for each multiple of the steady gap. */
 const pauseWeight = 8;
-/** After a late commit, so many steady rounds go to all voters, since their speed may vary. */
+/** After a late commit, this many steady rounds go to all voters, since their speed may vary. */
 export const broadcastRoundsMax = 4;
 
 type Raft = Pick<RaftNode, "role" | "isCommitting" | "setDeferring" | "releaseDeferred">;
 
 export class WriteSeries {
-  /** Infinite while no voter lacks uncommitted entries. */
+  /** When the commit counts as late; infinite while no voter lacks uncommitted entries. */
   #commitDueMs = Number.POSITIVE_INFINITY;
   #roundDueMs = 0;
   #steadyRounds = 0;
@@ -51,15 +49,18 @@ export class WriteSeries {
     const raft = this.#raft;
     const deferMs = this.#deferMs;
     if (deferMs === 0) return false;
+
     const steadyGapMs = steadyGapFactor * deferMs;
     const rounds = gapMs < steadyGapMs ? 1 : (-pauseWeight * gapMs) / steadyGapMs;
     this.#steadyRounds = Math.max(0, Math.min(this.#steadyRounds + rounds, 2 * steadyRoundsMin));
+
     const isBurst = 2 * gapMs < deferMs;
     this.#roundDueMs = nowMs + (isBurst ? deferMs : steadyGapMs);
     if (!this.isDeferring || !raft.isCommitting) this.#commitDueMs = Number.POSITIVE_INFINITY;
     if (!this.isDeferring && raft.role === "leader" && (isBurst || this.isSteady)) {
       this.#setDeferring(true);
     }
+
     if (this.#broadcastRoundsLeft > 0 && !isBurst) {
       this.#broadcastRoundsLeft--;
       return true;

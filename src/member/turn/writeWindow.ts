@@ -15,7 +15,7 @@ export const costOf = (body: Uint8Array): number => body.length + commandCost;
 export const costOfBatch = (data: Uint8Array): number =>
   data.length + commandCost * commandCountOf(data);
 
-/** They may change at any time. */
+/** The bounds may change at any time. */
 export interface WindowBounds {
   readonly costMin: number;
   readonly costMax: number;
@@ -27,10 +27,7 @@ export const defaultWindowBounds: WindowBounds = { costMin: 1 << 20, costMax: 64
 const probeShare = 1 / 8;
 /** The least delay that queueing may add to a batch. */
 const queueingMsMin = 15;
-/**
- * The least window, relative to those of the other members. It is below 1, so that all can shrink
- * together.
- */
+/** The smallest window relative to the other members'. It is below 1, so that all can shrink. */
 const fairShare = 0.85;
 /** The most by which the limit grows in one round trip. */
 const growthMax = 8;
@@ -57,16 +54,17 @@ export interface WindowSample {
 }
 
 export class WriteWindow {
-  /** Of the commands in progress. The command that crosses the limit is still admitted. */
+  /** The cost of the commands in progress. The one that crosses the limit is still admitted. */
   cost = 0;
   limit: number;
-  /** Of all members' batches that were applied so far. */
+  /** The cost of all members' batches that were applied so far. */
   deliveredCost = 0;
-  /** Of the last of those batches. */
+  /** The log index of the last applied batch. */
   logIndex = 0;
   /** The latency that a batch can expect. A single slow round trip does not raise it. */
   expectedLatencyMs = 0;
   readonly bounds: WindowBounds;
+
   readonly #targetMsMax: number;
   readonly #base = new BaseLatency();
   /** The limit outside of probes. */
@@ -97,6 +95,7 @@ export class WriteWindow {
       mark.costBefore < probeCost &&
       deliveredCost <= memberCount * (probeCost + mark.costAfter - mark.costBefore);
     const isProbe = base.probeRoundTripsLeft > 0 && mark.costBefore < probeCost;
+
     base.add({ startMs, endMs, isUnloaded, deliveredCost });
     if (startMs >= this.#lastRoundTripEndMs) {
       this.expectedLatencyMs = Math.min(latencyMs, this.#lastRoundTripMs);
@@ -104,27 +103,28 @@ export class WriteWindow {
       this.#lastRoundTripEndMs = endMs;
       base.onRoundTrip(this.logIndex);
     }
+
     const targetMs = Math.min(
       this.#targetMsMax,
       base.unqueuedMsMax + Math.max(queueingMsMin, base.ms),
     );
     if (cost > 0 && !isProbe) this.#resize(this.#gainAt(latencyMs, targetMs), cost, mark.costAfter);
     if (isLimiting) {
-      // Members estimate different base latencies, and the one with the lowest would yield to the
-      // others.
+      // Members estimate different base latencies. Without a fair size, the one with the lowest
+      // would yield to the others.
       const othersAverage = (deliveredCost - mark.costAfter) / Math.max(1, memberCount - 1);
       const fairSize = Math.min(this.bounds.costMax, fairShare * othersAverage);
       if (fairSize > this.#size && latencyMs < this.#targetMsMax) this.#size = fairSize;
       else base.probeIfDue(startMs, targetMs, this.logIndex);
     }
+
     this.limit = base.probeRoundTripsLeft > 0 ? probeCost : this.#size;
   }
 
-  /**
-   * The factor by which the cost in progress must change for a batch to take the target latency.
-   */
+  /** The factor by which the cost in progress must change to reach the target latency. */
   #gainAt(latencyMs: number, targetMs: number): number {
     if (latencyMs >= targetMs) return targetMs / latencyMs;
+
     const { unqueuedMsMax } = this.#base;
     const queuedMs = latencyMs - unqueuedMsMax;
     const gain = queuedMs > 0 ? (targetMs - unqueuedMsMax) / queuedMs : growthMax;
@@ -137,6 +137,7 @@ export class WriteWindow {
     const suitable = gain * costInProgress;
     // A client that sends little does not show that the window is too large.
     if (gain >= 1 && suitable <= this.#size) return;
+
     const roundTripCost = gain >= 1 ? costInProgress : Math.max(costInProgress, this.#size);
     const size = this.#size + (suitable - this.#size) * Math.min(1, batchCost / roundTripCost);
     this.#size = Math.min(this.bounds.costMax, Math.max(this.bounds.costMin, size));

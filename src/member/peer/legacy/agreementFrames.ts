@@ -44,7 +44,7 @@ export const stateCodec: LegacyCodec = {
   encode(message) {
     if (message.kind !== "stateDigests") return undefined;
     const digests = [...listOf(sample, message.samples), ...recordOf(scan, message.scan)];
-    return frameOf([Number(message.isRequest), ...digests]);
+    return frameOf([message.isRequest ? 1 : 0, ...digests]);
   },
 
   decode(reader) {

@@ -36,7 +36,7 @@ export const u48BigEndian = uint(6, "BE");
 export const flag: Type<boolean> = {
   bytes: 1,
   read: (frame, offset) => frame.readUInt8(offset) === 1,
-  write: (frame, offset, value) => frame.writeUInt8(Number(value), offset),
+  write: (frame, offset, value) => frame.writeUInt8(value ? 1 : 0, offset),
 };
 
 export const f64: Type<number> = {
@@ -63,7 +63,7 @@ export const leaseId: Type<LeaseId> = {
   write: (frame, offset, value) => frame.writeBigInt64LE(value, offset),
 };
 
-/** One byte. The first name has the number `first`. */
+/** A name that is encoded in one byte. The first name has the number `first`. */
 export const oneOf = <const Name extends string>(first: number, ...names: Name[]): Type<Name> => ({
   bytes: 1,
   read: (frame, offset) => names[frame.readUInt8(offset) - first] ?? rejectFrame("an unknown name"),
@@ -71,7 +71,9 @@ export const oneOf = <const Name extends string>(first: number, ...names: Name[]
 });
 
 export function pack<L extends Layout>(layout: L, values: Values<L>): Buffer {
-  const part = Buffer.allocUnsafe(Object.values(layout).reduce((sum, { bytes }) => sum + bytes, 0));
+  const length = Object.values(layout).reduce((sum, { bytes }) => sum + bytes, 0);
+  const part = Buffer.allocUnsafe(length);
+
   let offset = 0;
   for (const [name, type] of Object.entries(layout)) {
     type.write(part, offset, values[name]);

@@ -40,7 +40,9 @@ export class LegacyLink implements PeerLink {
   onFrame: PeerLink["onFrame"];
   readonly separatesLongFrames: boolean;
   readonly #link: VersionedLink;
-  /** A sender offers the same chunk in every turn until the link accepts it. */
+  /**
+   * Translations are cached, because a sender offers a chunk in every turn until it is accepted.
+   */
   readonly #bulkFrames = new WeakMap<Uint8Array, Uint8Array | undefined>();
 
   /** Takes over `link`: sets its `onFrame` and closes it. */
@@ -94,6 +96,7 @@ function toLegacy(frame: Uint8Array, isRelayed = false): Uint8Array | undefined 
   const message = decodeMessage(frame);
   if (message.kind === "bad" || message.kind === "unknown") return undefined;
   if (!isEnvelope(message)) return encode(message);
+
   const payload = isRelayed ? undefined : toLegacy(message.payload, true);
   return payload && encode({ ...message, payload });
 }
@@ -110,10 +113,14 @@ function encode(message: PeerMessage): Uint8Array | undefined {
   return undefined;
 }
 
-/** @returns other frames unchanged. That includes malformed ones, which the member counts. */
+/**
+ * Translates a legacy frame.
+ * @returns other frames unchanged. That includes malformed ones, which the member counts.
+ */
 export function fromLegacy(frame: Uint8Array, isRelayed = false): Uint8Array {
   const codec = frame[0] === format ? codecsByKind.get(frame[1] ?? 0) : undefined;
   if (codec === undefined) return frame;
+
   try {
     const reader = new Reader(frame.subarray(2));
     const message = codec.decode(reader);

@@ -19,7 +19,7 @@ const type = oneOf(
 const layout = { type, flags: u8, sequence: u32, delay: u32 };
 const Flag = { large: 1, urgent: 2, slowDisk: 4, arbiter: 8, backlog: 16 } as const;
 const noDelay = 0xffff_ffff;
-/** The echoes of probes that are never sent. */
+/** These reports take the form of echoes, with sequence numbers that no probe has. */
 const diskFaultSequence = 0;
 const indexLimitSequence = 0xffff_ffff;
 const padding = new Uint8Array(paddingBytes);
@@ -73,6 +73,7 @@ export const probeCodec: LegacyCodec = {
     reader.readRest();
     const has = (name: keyof typeof Flag): boolean => (flags & Flag[name]) !== 0;
     const delayMs = delay === noDelay ? undefined : delay;
+
     switch (kind) {
       case "probe":
         return { kind, sequence, large: has("large") };

@@ -38,6 +38,7 @@ export const relayCodec: LegacyCodec = {
     if (kind !== "ping" && kind !== "pong") {
       return { kind, ...reader.read(envelope), payload: reader.readRest() };
     }
+
     const { ms } = reader.read(time);
     const sentMs = Math.abs(new Reader(packTime(ms, 0)).read(time).ms);
     if (kind === "ping") return { kind, sentMs, confirms: ms < 0 || Object.is(ms, -0) };

@@ -23,6 +23,7 @@ export const leaseCodec: LegacyCodec = {
   encode(message) {
     const { kind } = message;
     if (kind !== "leaseQueries" && kind !== "leaseReplies") return undefined;
+
     const records =
       kind === "leaseQueries"
         ? message.queries.map((one) => pack(query, one))
@@ -66,6 +67,7 @@ export const changeCodec: LegacyCodec = {
   encode(message) {
     const { kind } = message;
     if (kind !== "changeRequest" && kind !== "changeRejection") return undefined;
+
     const head = pack(changeHead, { kind, ...message.number });
     if (kind === "changeRejection") return [head, pack(changeRejection, message)];
     const { id, peerUrls } = message;

@@ -56,6 +56,7 @@ export const snapshotCodec: LegacyCodec = {
     const body = reader.readRest();
     const checksum = crc32c(body);
     if (crc !== crcOf(pack(head, fields), body, checksum)) rejectFrame("the checksum is wrong");
+
     const { kind, transfer, sequence } = fields;
     if (kind === "snapshotChunk") return { kind, transfer, sequence, checksum, payload: body };
     return decodeBody(new Reader(body), { kind, transfer, sequence });
