@@ -14,6 +14,7 @@ export async function generateLoad(task: LoadTask): Promise<LoadResult> {
   const connections = await (task.client === "ws"
     ? Array.from({ length: count }, () => openSockets(endpoints, access))
     : openConnections(endpoints, count, { ...access, timeoutMs }));
+
   try {
     const result = await runLoad(task, connections);
     if (result.stopped !== undefined) await untilDrained(scope);

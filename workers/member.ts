@@ -15,6 +15,7 @@ const thread = {
   exit: (code: number) => process.exit(code),
 };
 process.on("exit", () => ThreadGate.current?.end());
+
 const receiver = workerData
   ? startHost(workerData, thread)
   : new ReusableThread({ ...thread, startHost });
@@ -24,6 +25,7 @@ process.on("uncaughtException", (error) => receiver.crash(error));
 function startHost(data: MemberThreadData, hostThread: HostThread): MemberHost {
   ThreadGate.current = new ThreadGate(data.gate);
   setDefaultProxy(data.settings.proxy);
+
   const host = new MemberHost(data, hostThread);
   host.bind();
   return host;

@@ -12,6 +12,7 @@ if (isMainThread && process.channel !== undefined) {
     await profiler.start(request.intervalUs);
     return { profiles: [] };
   };
+
   process.on("message", (request: AgentRequest) => {
     void perform(request)
       .catch((error: unknown): AgentReply => ({ profiles: [], error: String(error) }))

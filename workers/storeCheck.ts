@@ -2,4 +2,4 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { type CheckRequest, runCheck } from "../src/server/host/checkThread.ts";
 
-runCheck(workerData as CheckRequest, (news) => parentPort?.postMessage(news));
+runCheck(workerData as CheckRequest, (message) => parentPort?.postMessage(message));
