@@ -1,0 +1,69 @@
+// `npm run figures`: repeats the published measurements, and replaces their result files.
+import { spawnSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { projectRoot } from "../../support/paths.ts";
+import {
+  isMeasurementName,
+  type MeasurementName,
+  measurements,
+  repetitions,
+  resultPath,
+} from "./measurements.ts";
+
+const outputBytesMax = 64 << 20;
+const node = Number.parseInt(process.versions.node, 10);
+const allNames = Object.keys(measurements).filter(isMeasurementName);
+
+process.exitCode = main(process.argv.slice(2));
+
+function main(args: readonly string[]): number {
+  const available = allNames.filter((name) => measurements[name].node === node);
+  const selected = available.filter((name) => args.length === 0 || args.includes(name));
+  if (selected.length === 0 || selected.length < new Set(args).size) {
+    printUsage();
+    return 2;
+  }
+
+  for (const name of selected) {
+    const results = measure(name);
+    if (results === undefined) {
+      console.error(`${name} failed, so its results were not replaced`);
+      return 1;
+    }
+    writeFileSync(resultPath(name), results);
+  }
+
+  console.log("Run `npm run generate`, and compare the text around each table with its figures.");
+  return 0;
+}
+
+/** Returns the JSON lines of all runs, or undefined if one failed. */
+function measure(name: MeasurementName): string | undefined {
+  const program = join(projectRoot, ".build/bench/main.js");
+  let lines = "";
+
+  for (let repetition = 1; repetition <= repetitions; repetition++) {
+    for (const command of measurements[name].commands) {
+      console.log(`${name}, ${repetition} of ${repetitions}: ${command}`);
+      const run = spawnSync(process.execPath, [program, ...command.split(" "), "--json"], {
+        encoding: "utf8",
+        maxBuffer: outputBytesMax,
+        stdio: ["ignore", "pipe", "inherit"],
+      });
+      if (run.status !== 0) return undefined;
+      lines += run.stdout;
+    }
+  }
+
+  return lines;
+}
+
+function printUsage(): void {
+  console.error(`Usage: npm run figures -- [NAME...]
+
+Each measurement requires one version of Node, and this is Node ${node}. Without a
+name, all for this version run. bench/results/README.md has the requirements.
+`);
+  for (const name of allNames) console.error(`  ${name.padEnd(20)}Node ${measurements[name].node}`);
+}

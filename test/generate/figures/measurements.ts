@@ -1,0 +1,50 @@
+// The commands behind the published figures. Each has a file of results in bench/results.
+import { join } from "node:path";
+import { projectRoot } from "../../support/paths.ts";
+
+/** Each run of a command starts new clusters. */
+export const repetitions = 5;
+
+export interface Measurement {
+  /** The major version of Node with which the figures are published. */
+  readonly node: number;
+  /** The arguments of `quorlet bench`. */
+  readonly commands: readonly string[];
+}
+
+const besideEtcd = "--peer etcd --transport ws --rounds 1";
+const goPuts = `put ${besideEtcd} --client go --warmup 0`;
+const goCommands = [`${goPuts} --clients 1 --conns 1 --total 1500`, `${goPuts} --total 15000`];
+const firstPuts = `put ${besideEtcd} --rate 200 --warmup 0 --duration 2s`;
+
+export const measurements = {
+  layers: { node: 26, commands: ["layers --rounds 1"] },
+  headline: { node: 26, commands: ["headline --peer etcd --rounds 1 --duration 3s"] },
+  curve: {
+    node: 26,
+    commands: ["put --clients 1,10,100,1000 --peer etcd --rounds 1 --warmup-time 3s --duration 2s"],
+  },
+  "go-client": { node: 26, commands: goCommands },
+  "go-client-node20": { node: 20, commands: goCommands },
+  "slow-disk": { node: 26, commands: [`${firstPuts} --sync-delay 10ms`] },
+  "small-cpu": { node: 26, commands: [`${firstPuts} --cpu-limit 0.25`] },
+  failover: {
+    node: 26,
+    commands: ["failover leader-killed leader-unreachable --peer etcd --repetitions 1"],
+  },
+  maintenance: {
+    node: 26,
+    commands: [
+      "scale-restart --maintenance --shuffled --keys 25000 --value-bytes 1024 --settle 500 --peer etcd",
+    ],
+  },
+  tunnel: { node: 26, commands: ["tunnel --rounds 1 --ms 2000"] },
+} satisfies Record<string, Measurement>;
+
+export type MeasurementName = keyof typeof measurements;
+
+export const isMeasurementName = (name: string): name is MeasurementName =>
+  Object.hasOwn(measurements, name);
+
+export const resultPath = (name: MeasurementName): string =>
+  join(projectRoot, "bench/results", `${name}.jsonl`);
