@@ -3,7 +3,7 @@
 //   --tests            also compiles the tests
 //   --where-possible   does nothing without the compiler, as after `npm ci --omit=dev`
 import { spawnSync } from "node:child_process";
-import { existsSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 
 const compiler = "node_modules/typescript/bin/tsc";
 const isGlobalInstall = process.env.npm_config_global === "true" || process.env.npm_config_location === "global";
@@ -14,6 +14,7 @@ const isBuilt = existsSync(".build/bundle/main.cjs");
 if (isPrepare && isBuilt && process.env.npm_command === "exec") process.exit();
 
 if (existsSync(compiler) || !isPrepare) {
+  forgetOverwrittenOutput();
   compile(".config/tsconfig.product.json");
   if (process.argv.includes("--tests")) compile(".config/tsconfig.tests.json");
   await import("./bundle.mjs");
@@ -24,6 +25,15 @@ if (existsSync(compiler) || !isPrepare) {
   from a Git URL:  npm install -g "./$(npm pack --silent URL)"
   in a checkout:   npm ci && npm install -g "./$(npm pack --silent)"`);
   process.exit(1);
+}
+
+/** Commits up to 0.11.0 keep the compiler's state in another file, but write the same output. */
+function forgetOverwrittenOutput() {
+  if (!existsSync(".build/tsbuildinfo")) return;
+
+  for (const suffix of ["-product", "-tests", ""]) {
+    rmSync(`.build/tsbuildinfo${suffix}`, { force: true });
+  }
 }
 
 function compile(project) {

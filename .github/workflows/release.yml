@@ -32,6 +32,7 @@ jobs:
           version=$(node --print 'require("./package.json").version')
           [[ $GITHUB_REF_NAME == "v$version" ]] || { echo "the tag must be v$version" >&2; exit 1; }
       - run: npm ci --ignore-scripts
+      - run: npx tsc -p tsconfig.json --noEmit
       - run: .deploy/release "$RUNNER_TEMP/files" "ghcr.io/${GITHUB_REPOSITORY,,}"
       - run: docker build --file .deploy/Dockerfile --tag quorlet:${{ matrix.architecture }} .
       - name: Test the packages and the image

@@ -117,13 +117,10 @@ async function runOne(
   }
 }
 
-/** The compiled worker, or its source with what reads TypeScript in front. */
-function workerFile(tree: string): { readonly filename: string; readonly execArgv?: string[] } {
-  const compiled = join(tree, ".build/test/simulator/seedWorker.js");
+function workerFile(tree: string): { readonly filename: string; readonly execArgv: string[] } {
+  const filename = join(tree, ".build/test/simulator/seedWorker.js");
+  if (!existsSync(filename)) throw new Error(`${filename} is missing: npm run build`);
+
   // A thread cannot load the TypeScript that a test run without a build imports first.
-  if (existsSync(compiled)) return { filename: compiled, execArgv: threadFlags(process.execArgv) };
-  return {
-    filename: join(tree, "test/simulator/seedWorker.ts"),
-    execArgv: ["--import", import.meta.resolve("tsx")],
-  };
+  return { filename, execArgv: threadFlags(process.execArgv) };
 }

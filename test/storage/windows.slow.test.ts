@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { test } from "node:test";
-import { projectRoot } from "../support/paths.ts";
+import { nodeArgs, projectRoot } from "../support/paths.ts";
 
 const skip = process.platform !== "linux" && "the emulation needs /proc";
 const preload = join(projectRoot, "test/support/windowsFiles.cjs");
@@ -15,9 +15,9 @@ for (const name of [
   "directory/logPlace",
 ]) {
   test(`${name} passes under the file rules of Windows`, { skip }, () => {
-    const file = join(projectRoot, `.build/test/storage/${name}.test.js`);
+    const args = ["--require", preload, ...nodeArgs(new URL(`${name}.test.ts`, import.meta.url))];
     const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
-    const { status, stdout, stderr } = spawnSync(process.execPath, ["--require", preload, file], {
+    const { status, stdout, stderr } = spawnSync(process.execPath, args, {
       env,
       encoding: "utf8",
     });

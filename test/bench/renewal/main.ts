@@ -1,6 +1,6 @@
 // Measures what renewals cost three members that list a fleet of real certificates. Linux only.
 //
-//   node .build/test/bench/renewal/main.js CLIENTS [AT_ONCE]
+//   npm run build && node .build/test/bench/renewal/main.js CLIENTS [AT_ONCE]
 //
 // It renews one certificate at a time, and then AT_ONCE connected clients renew together, beside
 // a writer.
