@@ -261,7 +261,7 @@ export class SnapshotSender {
    * been lost.
    */
   #probeIfIdle(): void {
-    if (this.#silentTicks % probeTicks !== 0) return;
+    if (this.#window.length === 0 || this.#silentTicks % probeTicks !== 0) return;
     this.#cursor = Math.min(this.#cursor, this.#firstUnackedSequence + this.#window.length - 1);
   }
 

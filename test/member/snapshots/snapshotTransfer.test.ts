@@ -326,6 +326,20 @@ test("unacknowledged chunks are resent after a reconnection", () => {
   assert.equal(stepOf(world), "finished");
 });
 
+test("a transfer continues after a silence during which all its frames were acknowledged", () => {
+  const world = worldWith(rowsOf(3, 10));
+  world.connection = 1;
+  world.sender.turn();
+  world.deliver();
+  world.receiver?.turn();
+  world.deliver();
+  assert.equal(world.sender.framesInFlight, 0);
+
+  for (let i = 0; i < silentTicksMax; i++) world.sender.tick();
+  world.settle();
+  assert.equal(stepOf(world), "finished");
+});
+
 test("a transfer fails if the receiver stops responding or makes no progress", () => {
   const silent = worldWith(rowsOf(1, 1));
   silent.sender.turn();
