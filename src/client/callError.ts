@@ -23,7 +23,7 @@ export type FailureReason =
 
 interface CallErrorDetails {
   readonly reason: FailureReason;
-  /** Default: false. */
+  /** Whether a write may have taken effect. Default: false. */
   readonly maybeApplied?: boolean;
   readonly operation?: string;
   readonly cause?: unknown;
@@ -67,7 +67,7 @@ export const deadlineExceeded = (maybeApplied = false): CallError =>
     maybeApplied,
   });
 
-/** The same error for a write of which an earlier attempt may have taken effect. */
+/** Returns the error with `maybeApplied` set, because an earlier attempt may have succeeded. */
 export function asMaybeApplied(error: unknown): unknown {
   if (!(error instanceof CallError) || error.maybeApplied) return error;
   const { code, message, reason, operation, cause, stack } = error;
@@ -104,6 +104,7 @@ export function explained(
   { operation, isWrite }: { readonly operation: string; readonly isWrite: boolean },
 ): unknown {
   if (!(error instanceof EtcdError)) return error;
+
   const isOwn = error instanceof CallError;
   const detailed = new CallError(error.code, error.message, {
     reason: isOwn ? error.reason : reasonOf(error),
@@ -112,6 +113,7 @@ export function explained(
     operation,
     cause: error.cause,
   });
+
   // The first part of the stack is the message, which may have several lines. The frames follow it.
   const frames = /\n\s+at [\s\S]*/.exec(detailed.stack ?? "")?.[0] ?? "";
   detailed.stack = `${detailed.name}: ${operation}: ${detailed.message}${frames}`;

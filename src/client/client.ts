@@ -48,6 +48,7 @@ import { WatchPool } from "./watch/watchPool.ts";
 export class Client extends CoordinationClient implements Disposable {
   readonly #channel: Channel;
   readonly #parts: ClientParts;
+
   /** Calls for operators: members, alarms, defragmentation, snapshots. */
   readonly maintenance: Maintenance;
   /** The settings of the cluster, as in `quorlet config`. */
@@ -100,6 +101,7 @@ export class Client extends CoordinationClient implements Disposable {
   ): Promise<RevertResult> {
     rejectCondition("client.revert", options);
     checkWriteOptions("client.revert", options, revertOptions);
+
     return withTimeout(options, async (wait) => {
       const resolved = await new TimeResolver(this.#channel).resolveWithRetries({
         ...options,
@@ -117,6 +119,7 @@ export class Client extends CoordinationClient implements Disposable {
   async usage(prefix: Bytes = "", options: UsageOptions = {}): Promise<UsageResult> {
     warnUnknownOptions("client.usage", options, usageOptions);
     const request = usageRequest(this.#parts.scope.key(toBytes(prefix, "prefix")), options);
+
     const report = await withTimeout(options, async (wait) => {
       const counted = await retryWithin(wait, () => requestUsage(this.#channel, request, wait));
       return counted ?? (await countUsage(new Client(this.#channel), request, wait));

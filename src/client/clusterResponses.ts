@@ -3,7 +3,7 @@ import type { Header } from "./kv/results.ts";
 
 export interface ClusterMember {
   readonly id: bigint;
-  /** Empty until the member has started. */
+  /** The member's name, which is empty until the member has started. */
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
@@ -19,18 +19,21 @@ export interface MemberListResult {
 export interface StatusResult {
   readonly header: Header;
   readonly version: string;
-  /** 0n if unknown. */
+
+  /** The leader's ID, or 0n if the member knows no leader. */
   readonly leader: bigint;
   readonly raftIndex: number;
   readonly raftTerm: number;
   readonly raftAppliedIndex: number;
+
   readonly dbSizeBytes: number;
   readonly dbSizeInUseBytes: number;
-  /** 0 if there is no quota or the server is older than etcd 3.6. */
+  /** The storage quota, or 0 if there is none or the server is older than etcd 3.6. */
   readonly dbQuotaBytes: number;
-  /** Empty if the server is older than etcd 3.6. */
+  /** The version of the storage format. It is empty if the server is older than etcd 3.6. */
   readonly storageVersion: string;
-  /** Identifies the cluster's data. Undefined if the member has none yet, as with etcd. */
+
+  /** The ID of the cluster's data, or undefined if the member has none yet or is etcd. */
   readonly historyId: string | undefined;
   readonly errors: readonly string[];
   readonly isLearner: boolean;

@@ -30,7 +30,7 @@ export type { SettingName };
 
 export type Setting = {
   readonly name: string;
-  /** Such as "72h", "2GiB" or "off". */
+  /** The value as text, such as "72h", "2GiB" or "off". */
   readonly value: string;
   readonly isDefault: boolean;
 };
@@ -40,12 +40,14 @@ export type ConfigWarnings = {
   readonly warnings: readonly string[];
 };
 
-/**
- * A limit is a number, or text such as "500MB". "off" removes it, and an omitted one stays as it
- * is.
- */
+/** At least one limit must be given. "off" removes a limit. */
 export interface QuotaLimits {
+  /**
+   * The limit of the prefix's `usedBytes`, as a number or as text such as "500MB". Default: the
+   * current limit, if any.
+   */
   readonly bytes?: number | string;
+  /** The maximum number of keys with the prefix. Default: the current limit, if any. */
   readonly keys?: number | string;
 }
 
@@ -53,12 +55,13 @@ export type Quota = {
   readonly prefix: string;
   /** The exact prefix, if it is not UTF-8. */
   readonly prefixBase64?: string;
-  /** Missing if there is no limit. */
+  /** The limit of `usedBytes`, if there is one. */
   readonly bytesMax?: number;
+  /** The limit of `keys`, if there is one. */
   readonly keysMax?: number;
   /** `dataBytes` and the overhead of the store. `bytesMax` limits this number. */
   readonly usedBytes: number;
-  /** Keys and values with their history, as `usage` counts them. */
+  /** The size of the keys and values with their history, as `usage` counts it. */
   readonly dataBytes: number;
   readonly keys: number;
   /** Whether the bytes are still being counted, for a new quota or after a compaction. */
@@ -82,7 +85,8 @@ function senderOf<Action extends string>(
   return (action, request, options) => {
     const name = `${group}.${action}`;
     const isWrite = action !== "list";
-    (isWrite ? checkWriteOptions : warnUnknownOptions)(name, options, callOptions);
+    if (isWrite) checkWriteOptions(name, options, callOptions);
+    else warnUnknownOptions(name, options, callOptions);
     return unaryCall(channel, { path: paths[action], name, isWrite }, request, options);
   };
 }
@@ -96,7 +100,7 @@ export class Config {
     this.#send = senderOf(channel, "config", configPaths);
   }
 
-  /** Lists all settings; the limits of a user only if they are set. */
+  /** Lists all settings. The limits of a user are included only if they are set. */
   async list(options?: CallOptions): Promise<readonly Setting[]> {
     const response = await this.#send("list", linearizable(), options);
     return parsed(configListResponse.decode(response)).settings.map(toSetting);
@@ -191,13 +195,14 @@ export class Quotas {
 /** @throws {RangeError | TypeError} @internal */
 export function limitsOf(limits: QuotaLimits): Omit<QuotaRequest, "prefix"> {
   checkWriteOptions("quotas.set", limits, { bytes: true, keys: true });
-  const limitOf = (name: keyof QuotaLimits, type: ValueType<number>): number =>
-    limits[name] === undefined
-      ? QuotaLimit.unchanged
-      : (parseValue(name, type, `${limits[name]}`) ?? QuotaLimit.none);
   if (limits?.bytes === undefined && limits?.keys === undefined) {
     throw new RangeError(`bytes or keys must be given, as a limit or as "${off}"`);
   }
+
+  const limitOf = (name: keyof QuotaLimits, type: ValueType<number>): number => {
+    if (limits[name] === undefined) return QuotaLimit.unchanged;
+    return parseValue(name, type, `${limits[name]}`) ?? QuotaLimit.none;
+  };
   return { bytesMax: limitOf("bytes", size), keysMax: limitOf("keys", count) };
 }
 
@@ -216,6 +221,7 @@ export function toQuota(
   const bytes = fromLatin1(whole.slice(namespaceBytes));
   const prefix = utf8Text(bytes);
   const isText = toLatin1(utf8Bytes(prefix)) === toLatin1(bytes);
+
   return {
     prefix,
     ...(!isText && { prefixBase64: base64Of(bytes, 0, bytes.length) }),

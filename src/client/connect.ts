@@ -15,9 +15,15 @@ import { socketOptions } from "./options.ts";
 import { type OptionsOf, warnUnknownOptions } from "./unknownOptions.ts";
 
 export interface ConnectOptions extends SocketOptions {
-  /** TLS options for members with https and wss. If set, addresses without a scheme use https. */
+  /**
+   * The TLS options for https and wss addresses. If they are given, addresses without a scheme use
+   * https. Default: Node's trusted CAs and no client certificate.
+   */
   readonly tls?: TlsOptions & TlsFileOptions;
-  /** The URL of an outgoing HTTP proxy, or "env" for that in `HTTPS_PROXY` or `HTTP_PROXY`. */
+  /**
+   * The URL of an outgoing HTTP proxy, or "env" for that in `HTTPS_PROXY` or `HTTP_PROXY`. Default:
+   * no proxy.
+   */
   readonly httpProxy?: string | undefined;
 }
 
@@ -93,6 +99,7 @@ export function openChannel(
   const urls = splitAddresses(addresses).map((text) =>
     isTunnelUrl(text) ? text : memberUrl(text, { isSecure: tls !== undefined }),
   );
+
   const dial: Dial = (url, listener) => dialNode(tls?.current(), proxy)(url, listener);
   const channel = new SocketChannel(urls, dial, options);
   tls?.watch(channel, () => channel.reconnect());

@@ -18,6 +18,7 @@ type Variables = Readonly<Record<string, string | undefined>>;
  */
 export function connectFromEnv(options: ConnectOptions = {}, env: Variables = process.env): Client {
   if (!env.ETCDCTL_ENDPOINTS) throw new TypeError("ETCDCTL_ENDPOINTS must be set");
+
   const tls = { ...tlsOf(env), ...options.tls };
   return connect(env.ETCDCTL_ENDPOINTS, {
     ...(options.user === undefined && credentialsOf(env, options.password)),
@@ -31,6 +32,7 @@ function tlsOf(env: Variables): TlsFileOptions {
   if (!env.ETCDCTL_CERT !== !env.ETCDCTL_KEY) {
     throw new TypeError("ETCDCTL_CERT and ETCDCTL_KEY must be set together");
   }
+
   const pathIn = (name: string): string => {
     const { accessSync, constants, statSync } = process.getBuiltinModule("node:fs");
     const path = env[name] ?? "";
@@ -42,6 +44,7 @@ function tlsOf(env: Variables): TlsFileOptions {
       throw new Error(`${name} must be the path of a readable file: ${cause}`, { cause });
     }
   };
+
   return {
     ...(env.ETCDCTL_CACERT && { caFile: pathIn("ETCDCTL_CACERT") }),
     ...(env.ETCDCTL_CERT && { certFile: pathIn("ETCDCTL_CERT"), keyFile: pathIn("ETCDCTL_KEY") }),
@@ -52,6 +55,7 @@ function credentialsOf(env: Variables, given: string | undefined): Credentials |
   const { ETCDCTL_USER: user, ETCDCTL_PASSWORD: password } = env;
   if (!user) return undefined;
   if (password) return { user, password };
+
   const at = user.indexOf(":");
   if (at !== -1) return { user: user.slice(0, at), password: user.slice(at + 1) };
   if (given !== undefined) return { user, password: given };

@@ -108,7 +108,10 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    */
   async timeToLive(
     id: bigint,
-    options: { readonly keys?: boolean } & CallOptions = {},
+    options: {
+      /** Whether to also return the keys that are attached to the lease. Default: false. */
+      readonly keys?: boolean;
+    } & CallOptions = {},
   ): Promise<TimeToLive> {
     warnUnknownOptions("client.timeToLive", options, timeToLiveOptions);
     return this.#leases.timeToLive(leaseIdOf(id), { ...options, keys: options.keys ?? false });

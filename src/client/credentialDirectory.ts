@@ -3,9 +3,7 @@ import { FileError, namingFile } from "../base/fileError.ts";
 
 export const credentialNames = { ca: "ca.crt", key: "client.key", cert: "client.crt" } as const;
 
-/**
- * The file `endpoints` as a list with commas. After manual editing, it may have one URL per line.
- */
+/** Converts the file `endpoints` to a list with commas. If edited, it may have one URL per line. */
 export const parseEndpoints = (text: string): string => text.match(/[^\s,]+/g)?.join() ?? "";
 
 /**
@@ -17,6 +15,7 @@ export function directoryFlags(directory: string, endpoints?: string) {
   const { readFileSync } = process.getBuiltinModule("node:fs");
   const file = (name: string): string =>
     process.getBuiltinModule("node:path").resolve(directory, name);
+
   const path = file("endpoints");
   const list =
     endpoints ?? parseEndpoints(namingFile("read", path, () => readFileSync(path, "utf8")));
@@ -24,6 +23,7 @@ export function directoryFlags(directory: string, endpoints?: string) {
   if (endpoints === undefined && list === "") {
     throw new FileError("use", path, new Error("it lists no client URL"));
   }
+
   return {
     endpoints: list,
     cacert: file(credentialNames.ca),

@@ -138,6 +138,7 @@ export abstract class KeyClient {
   ): Promise<PutResult> {
     rejectCondition("client.put", options);
     checkWriteOptions("client.put", options, putOptions);
+
     if (options.ttl !== undefined) {
       return writeWithTtl(this.#channel, options, (leased) => this.put(key, value, leased));
     }
@@ -168,6 +169,7 @@ export abstract class KeyClient {
   ): Promise<PutResult | undefined> {
     rejectCondition("client.create", options);
     checkWriteOptions("client.create", options, putOptions);
+
     if (options.ttl !== undefined) {
       return writeWithTtl(this.#channel, options, (leased) => this.create(key, value, leased));
     }
@@ -188,15 +190,21 @@ export abstract class KeyClient {
   async update(
     key: Bytes,
     value: Bytes,
-    options: { readonly revision: number } & WriteOptions & CallOptions,
+    options: {
+      /** The `modRevision` that the key must have, or 0 if it must not exist. Required. */
+      readonly revision: number;
+    } & WriteOptions &
+      CallOptions,
   ): Promise<PutResult | undefined> {
     rejectCondition("client.update", options);
     checkWriteOptions("client.update", options, updateOptions);
+
     if (options?.ttl !== undefined) {
       return writeWithTtl(this.#channel, options, (leased) =>
         this.update(key, value, { ...leased, revision: options.revision }),
       );
     }
+
     const unchanged = compare(key).modRevision(
       "=",
       requiredInteger("options.revision", options?.revision),
@@ -224,6 +232,7 @@ export abstract class KeyClient {
    */
   scan(range: KeyRange, options: ScanOptions = {}): AsyncGenerator<KeyValue, void> {
     warnUnknownOptions("client.scan", options, scanOptions);
+
     const parts = {
       channel: this.#channel,
       scope: this.#scope,
@@ -312,10 +321,13 @@ export abstract class KeyClient {
   modify<T, Input = T, Result extends Input = Input>(
     key: Bytes,
     change: Modifier<T, Result> & KeepsLiterals<T, Input>,
-    options: ModifyOptions & { readonly codec: Codec<T, Input> },
+    options: ModifyOptions & {
+      /** Decodes the current value and encodes the new one. Default: UTF-8 text. */
+      readonly codec: Codec<T, Input>;
+    },
   ): Promise<Result | undefined>;
   /**
-   * The same for a codec whose type is a type parameter.
+   * Replaces the value of one key, with a codec whose type is a type parameter.
    * @example
    * const set = <T>(codec: Codec<T>, value: T) => client.modify("key", () => value, { codec });
    */
@@ -340,6 +352,7 @@ export abstract class KeyClient {
     options: ModifyOptions = {},
   ): Promise<unknown> {
     checkWriteOptions("client.modify", options, modifyOptions);
+
     const turn = this.#turns.take(this.#scope.key(toBytes(key)));
     try {
       const run = modification(key, change, options, turn);
@@ -356,7 +369,10 @@ export abstract class KeyClient {
    */
   async compact(
     revision: number,
-    options: { readonly physical?: boolean } & CallOptions = {},
+    options: {
+      /** Whether to wait until the history is removed from disk. Default: false. */
+      readonly physical?: boolean;
+    } & CallOptions = {},
   ): Promise<Header> {
     checkWriteOptions("client.compact", options, compactOptions);
     return await this.#kv.compact(revision, options);
@@ -381,6 +397,7 @@ export abstract class KeyClient {
    */
   async historyId(options: CallOptions = {}): Promise<string | undefined> {
     warnUnknownOptions("client.historyId", options, callOptions);
+
     const info = { path: historyIdPath, name: "historyId" };
     try {
       const response = await unaryCall(this.#channel, info, emptyBytes, options);

@@ -37,7 +37,7 @@ export interface Alarm {
 export interface HashResult {
   /** Hash of all keys up to the revision. It is equal on members with the same content. */
   readonly hash: number;
-  /** -1 if the store was never compacted. */
+  /** The revision of the last compaction, or -1 if there was none. */
   readonly compactRevision: number;
 }
 
@@ -60,15 +60,18 @@ export class Maintenance {
   /** @returns all members, including the new one. */
   async addMember(
     peerUrls: readonly string[],
-    given: { readonly learner?: boolean } & CallOptions = {},
+    given: {
+      /** Whether to add the member as a learner, which does not vote. Default: false. */
+      readonly learner?: boolean;
+    } & CallOptions = {},
   ): Promise<readonly ClusterMember[]> {
     checkWriteOptions("MemberAdd", given, addMemberOptions);
     const { learner = false } = given;
     const options = onlyCallOptions(given);
+
     const request = encodeMemberAddRequest(this.#writer, { peerUrls, isLearner: learner });
-    return serializable(
-      parsed(decodeMemberAddResponse(await this.#call("MemberAdd", request, options))).members,
-    );
+    const response = await this.#call("MemberAdd", request, options);
+    return serializable(parsed(decodeMemberAddResponse(response)).members);
   }
 
   /** Removes a member permanently. */
@@ -129,6 +132,7 @@ export class Maintenance {
    */
   async *snapshot(options: IterationOptions = {}): AsyncGenerator<Uint8Array, void> {
     warnUnknownOptions("maintenance.snapshot", options, waitOptions);
+
     const path = "/etcdserverpb.Maintenance/Snapshot";
     const messages = withItemTimeout(options, (wait) =>
       messagesOf(this.#channel, {
@@ -163,7 +167,8 @@ export class Maintenance {
 
   #call(name: string, request: Uint8Array, options?: CallOptions): Promise<Uint8Array> {
     checkWriteOptions(name, options, callOptions);
-    const path = `/etcdserverpb.${name.startsWith("Member") ? "Cluster" : "Maintenance"}/${name}`;
+    const service = name.startsWith("Member") ? "Cluster" : "Maintenance";
+    const path = `/etcdserverpb.${service}/${name}`;
     return unaryCall(this.#channel, { path, name, isWrite: true }, request, options);
   }
 }

@@ -1,5 +1,4 @@
-// The messages of a server stream as an async iterator. The member sends more messages as they are
-// read.
+// The messages of a server stream as an async iterator. The member sends more as they are read.
 import type { EtcdError } from "../base/errors.ts";
 import type { Channel, ClientStream, StreamOptions } from "./connection/channel.ts";
 
@@ -20,6 +19,7 @@ export async function* messagesOf(
   const messages: Uint8Array[] = [];
   let end: { readonly error: EtcdError | undefined } | undefined;
   let wake = (): void => {};
+
   const stream: ClientStream = channel.stream(
     path,
     {
@@ -38,6 +38,7 @@ export async function* messagesOf(
   stream.send(request);
   if (onOpen === undefined) stream.halfClose();
   else onOpen(stream);
+
   try {
     for (;;) {
       const message = messages.shift();

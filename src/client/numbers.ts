@@ -1,7 +1,6 @@
-// Checks numbers and names in arguments before anything is sent. The errors contain the name of the
-// argument.
+// Checks numbers and names in arguments before anything is sent. Each error names its argument.
 
-/** Longest delay of a timer: 24 days. */
+/** The longest delay of a timer, about 24 days. */
 export const timerMsMax = 0x7fff_ffff;
 
 /**
@@ -54,6 +53,7 @@ export function ttlSecOf(ttl: number): number {
 export function oneOf<T>(name: string, table: Readonly<Record<string, T>>, key: string): T {
   const found = Object.hasOwn(table, key) ? table[key] : undefined;
   if (found !== undefined) return found;
+
   for (const [valid, value] of Object.entries(table)) {
     if (valid.toLowerCase() === String(key).toLowerCase()) return value;
   }

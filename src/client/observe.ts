@@ -13,9 +13,9 @@ export interface ObservedCall {
   readonly operation: string;
   /** The gRPC path: "/etcdserverpb.KV/Put". */
   readonly path: string;
-  /** Set when the call has ended. */
+  /** The duration, which is set when the call has ended. */
   durationMs?: number;
-  /** Set if the call has failed. */
+  /** The error, which is set if the call has failed. */
   error?: unknown;
 }
 
@@ -53,8 +53,8 @@ interface NodeProcess {
 }
 
 /**
- * Undefined in browsers. The module is loaded by name, so that bundles for browsers contain nothing
- * of Node.
+ * The tracing channel, or undefined in browsers. Its module is not imported, so that bundles for
+ * browsers contain nothing of Node.
  */
 const events = (globalThis as unknown as { readonly process: NodeProcess | undefined }).process
   ?.getBuiltinModule?.("node:diagnostics_channel")
@@ -90,8 +90,10 @@ export async function observed<T>(
       "rpc.method": call.path.slice(1),
     },
   });
+
   const response = events === undefined ? run() : events.start.runStores(call, run);
   events?.end.publish(call);
+
   try {
     return await response;
   } catch (error) {

@@ -79,8 +79,7 @@ export function rejectCondition(method: string, options: unknown): void {
 const selections = ["limit", ...Object.keys(filterOptions)];
 
 /**
- * A deletion that ignored the limit or the filters of a read would delete more than that read
- * shows.
+ * Rejects a read's limit and filters, since ignoring them would delete more than the read shows.
  */
 export function checkDeleteOptions(
   method: string,

@@ -2,15 +2,15 @@
 import { nextTick } from "../protocol/http2/nextTick.ts";
 import { timerMsMax } from "./numbers.ts";
 
-// Captured at load time, so that an application's fake timers neither stop the client nor expire
-// its connections and leases. Under jsdom, the global timers are not Node's.
+// The timers are captured at load time, so that an application's fake timers neither stop the
+// client nor expire its connections and leases. Under jsdom, the global timers are not Node's.
 const { process: nodeProcess } = globalThis;
 const { setImmediate, setTimeout, clearTimeout } =
   nodeProcess?.getBuiltinModule?.("node:timers") ?? globalThis;
 
 /** The real time. Fake timers replace `performance.now`, but not `process.uptime`. */
 export const realTime = {
-  // Imported here because the gRPC modules may load after fake timers are installed.
+  // This is imported here because the gRPC modules may load after fake timers are installed.
   nextTick,
   nowMs: nodeProcess?.versions?.node
     ? (): number => nodeProcess.uptime() * 1_000
@@ -23,10 +23,7 @@ export const realTime = {
     clearTimeout(started),
 };
 
-/**
- * Runs a function after all pending events, so that callers resumed by them can still join the
- * turn.
- */
+/** Runs a function after all pending events, so that the callers they resume can join the turn. */
 export const afterTurn: (run: () => void) => void =
   typeof setImmediate === "function" ? (run) => void setImmediate(run) : macrotasks();
 

@@ -17,6 +17,7 @@ export function onAbort(signal: AbortSignal | undefined, listener: () => void): 
   if (!signal) return nothing;
   const { listeners, dispatch } = subscriptions.get(signal) ?? subscribe(signal);
   listeners.add(listener);
+
   return () => {
     if (!listeners.delete(listener) || listeners.size > 0) return;
     subscriptions.delete(signal);
@@ -44,6 +45,7 @@ export function anyOf(signals: readonly (AbortSignal | undefined)[]): {
   const abort = (): void => controller.abort(signals.find((signal) => signal?.aborted)?.reason);
   const stops = signals.map((signal) => onAbort(signal, abort));
   if (signals.some((signal) => signal?.aborted)) abort();
+
   return {
     signal: controller.signal,
     dispose: () => {

@@ -43,6 +43,7 @@ async function tried(
   const kept = retryForMs > 0 ? copyBytes(message) : message;
   const endMs = retryForMs > 0 ? realTime.nowMs() + retryForMs : 0;
   const backoff = retryForMs > 0 ? new Backoff() : undefined;
+
   let maybeApplied = false;
   for (;;) {
     try {
@@ -53,6 +54,7 @@ async function tried(
       const mayRepeat =
         backoff !== undefined && passes(failure, { repeatable }) && realTime.nowMs() < endMs;
       if (!mayRepeat || signal?.aborted) throw maybeApplied ? asMaybeApplied(failure) : failure;
+
       maybeApplied ||= failure instanceof CallError && failure.maybeApplied;
       await pause(backoff.failed(), signal);
     }

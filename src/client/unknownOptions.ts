@@ -40,6 +40,7 @@ export function suggestName(name: string, names: readonly string[]): string | un
   const given = normalized(name);
   const synonym = synonyms.get(given);
   if (synonym !== undefined && names.includes(synonym)) return synonym;
+
   let best: string | undefined;
   let least = given.length > 5 ? 3 : 2;
   for (const candidate of names) {
@@ -49,6 +50,7 @@ export function suggestName(name: string, names: readonly string[]): string | un
       least = edits;
     }
   }
+
   const isSimilar = (valid: string): boolean =>
     letters(valid) === letters(given) ||
     (Math.min(valid.length, given.length) > 2 && (valid.includes(given) || given.includes(valid)));
@@ -63,6 +65,7 @@ export function warnUnknownOptions(
   path = "",
 ): void {
   if (typeof options !== "object" || options === null) return;
+
   for (const name of Object.keys(options)) {
     const entry = Object.hasOwn(table, name) ? table[name] : undefined;
     if (entry === true) continue;
@@ -83,11 +86,13 @@ const safetyOptions = ["dryRun", "ignoreValue", "ignoreLease"];
  */
 export function checkWriteOptions(method: string, options: unknown, table: OptionTable): void {
   if (typeof options !== "object" || options === null) return;
+
   let hasUnknown = false;
   for (const name of Object.keys(options)) {
     if (Object.hasOwn(table, name)) continue;
     hasUnknown = true;
     if (!Reflect.get(options, name)) continue;
+
     const intended = safetyOptions.find((valid) => isNearMiss(normalized(name), normalized(valid)));
     const problem = `${method}: unknown option ${describe(name)}`;
     if (intended !== undefined && intended in table) {
@@ -95,6 +100,7 @@ export function checkWriteOptions(method: string, options: unknown, table: Optio
     }
     if (intended === "dryRun") throw new TypeError(`${problem}; this method has no dry run`);
   }
+
   if (hasUnknown) warnUnknownOptions(method, options, table);
 }
 
@@ -102,8 +108,7 @@ export function checkWriteOptions(method: string, options: unknown, table: Optio
 const neutralValues: readonly unknown[] = ["key", "ascend", "none"];
 
 /**
- * Rejects options of other methods if ignoring them would read or write something else than
- * intended.
+ * Rejects options of other methods if ignoring them would read or write the wrong data.
  * @throws {TypeError} if one of `names` is set.
  */
 export function rejectOptions(
@@ -129,6 +134,7 @@ const isNearMiss = (given: string, valid: string): boolean =>
 function hint(name: string, table: OptionTable, path: string): string {
   const names = Object.keys(table);
   if (names.length === 0) return "this method has no options";
+
   const nested = Object.entries(table).flatMap(([parent, entry]) =>
     Object.keys(entry)
       .filter((child) => normalized(child).startsWith(normalized(name)))
@@ -153,6 +159,7 @@ export function warnOnce(
 ): void {
   if (reported.has(problem) || reported.size >= warningsMax) return;
   reported.add(problem);
+
   const message = `${problem}; ${advice()}`;
   const host: Globals = globalThis;
   if (host.process?.emitWarning === undefined) host.console.warn(`quorlet: ${message}`);

@@ -66,9 +66,11 @@ export function json<T>(schema?: StandardSchema<T>, inverse?: (value: T) => unkn
   if (!hasInverse && isObject(inverse)) {
     throw new TypeError(`inverse must be a function; received ${describe(inverse)}`);
   }
+
   if (schema === undefined && !hasInverse) {
     return { encode: stringifyExactly, decode: (bytes) => JSON.parse(utf8Text(bytes)) };
   }
+
   if (typeof schema?.["~standard"]?.validate !== "function") {
     throw new TypeError(`schema must implement Standard Schema; received ${describe(schema)}`);
   }
@@ -83,6 +85,7 @@ function codecOfOutputs<T>(schema: StandardSchema<T>, inverse: (value: T) => unk
       if (tagOf(input) === "Promise") {
         throw new TypeError("json() does not support an asynchronous inverse");
       }
+
       const readBack = readAgain(schema, text);
       // The derived fields of `output` may be outdated, so they are derived from the input.
       checkLoss(input, text, () => ({
@@ -98,6 +101,7 @@ function codecOfOutputs<T>(schema: StandardSchema<T>, inverse: (value: T) => unk
 function codecOfInputs<T>(schema: StandardSchema<T>): Codec<T, unknown> {
   const decode = (text: string): T => validate(schema, JSON.parse(text));
   let lastRead: string | undefined;
+
   const codec: Codec<T, unknown> = {
     encode: (value) => {
       // Serialize first, because a schema may modify its input in place.
@@ -105,9 +109,11 @@ function codecOfInputs<T>(schema: StandardSchema<T>): Codec<T, unknown> {
       const output = validate(schema, value);
       const normalized = stableJson(schema, output);
       if (normalized !== undefined) return normalized;
+
       const text = input ?? stringify(value);
       const readBack = readAgain(schema, text);
       checkLoss(value, text, () => ({ output, readBack }));
+
       if (lastRead !== undefined) {
         warnIfConvertedTwice(codec, {
           before: lastRead,

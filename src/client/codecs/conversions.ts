@@ -7,8 +7,9 @@ import { warnOnce } from "../unknownOptions.ts";
 import { attempt, fieldAt, isObject, type Path } from "./jsonFields.ts";
 
 interface Rewrite {
-  /** The text that was read, and the one that is written. */
+  /** The text that was read. */
   readonly before: string;
+  /** The text that is being written. */
   readonly after: string;
   /** What the program has given to the codec. */
   readonly value: unknown;
@@ -25,27 +26,35 @@ export function warnIfConvertedTwice(codec: object, rewrite: Rewrite): void {
   if (reportedCodecs.has(codec)) return;
   const path = attempt(() => findConvertedTwice(rewrite));
   if (path === undefined) return;
+
   reportedCodecs.add(codec);
   const problem = `${path.join(".")} is written as it was read, and the codec will convert it again`;
   warnOnce(problem, () => advice, "QUORLET_CONVERTED_TWICE");
 }
 
-/** All paths begin with "value". @throws if a text is not JSON, or cannot be decoded. */
+/**
+ * Returns the path of the first such field. Every path begins with "value".
+ * @throws if a text is not JSON, or cannot be decoded.
+ */
 function findConvertedTwice({ before, after, value, decode }: Rewrite): Path | undefined {
   const stored = { value: JSON.parse(before) };
   const written = { value: JSON.parse(after) };
   const isAsGivenIn = (root: unknown) => (path: Path) =>
     fieldAt({ value: root }, path) === fieldAt({ value }, path);
+
   const repeated = changedFields(stored, written, [])
     .filter(isAsGivenIn(written.value))
     .filter(isAsGivenIn(decode(before)));
   if (repeated.length === 0) return undefined;
+
   const isKept = isAsGivenIn(decode(after));
   const converted = repeated.filter((path) => !isKept(path));
+
   // The earlier input restores a converted field, but not one that is generated or derived from
   // others.
   for (const path of converted) {
-    Object(fieldAt(written, path.slice(0, -1)))[`${path.at(-1)}`] = fieldAt(stored, path);
+    const parent = Object(fieldAt(written, path.slice(0, -1)));
+    parent[`${path.at(-1)}`] = fieldAt(stored, path);
   }
   return converted.find(isAsGivenIn(decode(JSON.stringify(written.value))));
 }

@@ -27,15 +27,18 @@ export function checkLoss(
   decoded?: () => { readonly output: unknown; readonly readBack: unknown },
 ): void {
   if (!text.includes("null") && !text.includes("{}")) return;
+
   let lost = attempt(() => lostFields(value)) ?? [];
   if (decoded !== undefined && lost.length > 0) {
     const { output, readBack } = decoded();
     // The schema may have renamed the field.
-    lost = [...lost, ...(attempt(() => lostFields(output)) ?? [])].filter(
+    const lostInOutput = attempt(() => lostFields(output)) ?? [];
+    lost = [...lost, ...lostInOutput].filter(
       ({ path }) => shapeOf(fieldAt(output, path)) !== shapeOf(fieldAt(readBack, path)),
     );
   }
   if (lost[0] === undefined) return;
+
   const { path, type } = lost[0];
   const place = path.length === 0 ? "" : ` in the field ${describe(path.at(-1))}`;
   throw new TypeError(`value must be serializable as JSON; received ${type}${place}`);
@@ -46,6 +49,7 @@ function lostFields(value: unknown): { path: Path; type: string }[] {
   const paths = new Map<unknown, Path>();
   JSON.stringify(value, function (this: unknown, name, field: unknown) {
     if (!isObject(field) && !isNonFinite(field)) return field;
+
     const path = paths.get(this)?.concat(name) ?? [];
     if (!isObject(field)) lost.push({ path, type: `${field}` });
     else if (lostTypes.includes(tagOf(field))) lost.push({ path, type: tagOf(field) });
@@ -58,9 +62,7 @@ function lostFields(value: unknown): { path: Path; type: string }[] {
 const isNonFinite = (value: unknown): boolean =>
   typeof value === "number" && !Number.isFinite(value);
 
-/**
- * The type and size, or the pattern. Other contents of a derived field may differ in every read.
- */
+/** Returns only the type and size, or the pattern, since a derived field may vary between reads. */
 function shapeOf(value: unknown): string {
   if (!isObject(value)) return isNonFinite(value) ? `${value}` : typeof value;
   if (tagOf(value) === "RegExp") return String(value);
@@ -78,10 +80,12 @@ const longIntegersOf = (text: string): Set<string> =>
 export function checkRounding(key: Uint8Array, before: string, after: string): void {
   const stored = longIntegersOf(before);
   if (stored.size === 0 || attempt(() => JSON.parse(before)) === undefined) return;
+
   const written = longIntegersOf(after);
   for (const integer of stored) {
     const rounded = String(Number(integer));
     if (written.has(integer) || stored.has(rounded) || !written.has(rounded)) continue;
+
     const problem = `the integer ${integer} would be rounded to ${rounded}`;
     throw new TypeError(`cannot write key ${quoteKey(key)}: ${problem}; use a codec that keeps it`);
   }

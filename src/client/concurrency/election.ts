@@ -25,7 +25,7 @@ import { type LockOptions, lockOptions, withQueueEntry } from "./lock.ts";
 import { type Ownership, takeOwnership } from "./ownership.ts";
 import { awaitFirst } from "./queue.ts";
 
-/** The same message as in etcd's Go client. */
+/** The message is the same as in etcd's Go client. */
 const errNotElected = new EtcdError(StatusCode.failedPrecondition, "election: not leader");
 
 export class Election {
@@ -60,8 +60,9 @@ export class Election {
    * signal has aborted, the client resigns and campaigns again. An error before that ends the loop
    * and rejects `done`.
    * @example
-   * await using loop = client.election("scheduler").lead("host-1", ({ signal }) =>
-   * runJobs(signal)); await loop.done;
+   * const election = client.election("scheduler");
+   * await using loop = election.lead("host-1", ({ signal }) => runJobs(signal));
+   * await loop.done;
    */
   lead(value: Bytes, run: (term: LeaderTerm) => unknown, options: LeadOptions = {}): LeaderLoop {
     const store = this.#helperStore;
@@ -69,7 +70,7 @@ export class Election {
     return new LeaderLoop({ store, election, value, run }, options);
   }
 
-  /** The leader's key and value; undefined if there is no leader. */
+  /** Returns the leader's key and value, or undefined if there is no leader. */
   async leader(options: CallOptions = {}): Promise<KeyValue | undefined> {
     warnUnknownOptions("election.leader", options, callOptions);
     return (await this.#readLeader(onlyCallOptions(options))).pair;
@@ -106,7 +107,7 @@ export class Election {
     return { pair: response.pairs[0], revision: response.header.revision };
   }
 
-  /** Yields all values of one leader until its end. */
+  /** Yields all values of one leader until its key is deleted. */
   async *#valuesOf(
     leader: KeyValue,
     options: { readonly from: number; readonly signal?: AbortSignal },
@@ -133,7 +134,7 @@ export class Election {
 /** The leadership of this client. It is valid while `lost` is not aborted. */
 export class Leadership implements AsyncDisposable {
   readonly key: Uint8Array;
-  /** Increases from leader to leader. */
+  /** A fencing token that increases from leader to leader. */
   readonly revision: number;
   readonly lease: Lease;
   readonly #client: KeyStore;
@@ -169,6 +170,7 @@ export class Leadership implements AsyncDisposable {
    */
   async proclaim(value: Bytes, options: CallOptions = {}): Promise<void> {
     checkWriteOptions("leadership.proclaim", options, callOptions);
+
     const { succeeded, header } = await retryWithin(options, (wait) =>
       this.#client
         .txn()
@@ -177,6 +179,7 @@ export class Leadership implements AsyncDisposable {
         .commit({ ...onlyCallOptions(options), ...wait }),
     );
     if (succeeded) return this.#ownership.onWritten(header.revision);
+
     this.#ownership.verify(undefined);
     throw errNotElected;
   }

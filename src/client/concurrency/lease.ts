@@ -7,20 +7,28 @@ import { callOptions, timeToLiveOptions, waitOptions } from "../options.ts";
 import { checkWriteOptions, type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
 
 export interface LeaseOptions {
-  /** Time to live in seconds. The cluster raises a TTL that is below its minimum. */
+  /**
+   * The time to live in seconds, rounded up. The cluster raises a TTL that is below its minimum.
+   * Required.
+   */
   readonly ttl: number;
-  /** The lease's id. Default: the cluster chooses one. */
+  /**
+   * The ID of the new lease. A request with an ID is not repeated after a lost response. Default:
+   * the cluster chooses one.
+   */
   readonly id?: bigint;
-  /** Limits the wait for the lease, including retries. */
+  /**
+   * Limits the wait for the lease, including retries, in milliseconds. Default: no overall limit.
+   */
   readonly timeoutMs?: number;
-  /** Limits only the wait for the lease. Unlike a helper's signal, it does not end the lease. */
+  /** Aborts only the wait. Unlike a helper's signal, it does not end the lease. Default: none. */
   readonly signal?: AbortSignal;
 }
 
 export const leaseOptions: OptionsOf<LeaseOptions> = { ttl: true, id: true, ...waitOptions };
 
 export interface TimeToLive {
-  /** Seconds left; -1 if the lease does not exist. */
+  /** The seconds left, or -1 if the lease does not exist. */
   readonly ttl: number;
   readonly grantedTtl: number;
   readonly keys: readonly Uint8Array[];
@@ -49,9 +57,10 @@ export class Lease implements AsyncDisposable {
   readonly ttl: number;
   readonly #host: LeaseHost;
   readonly #lost = new AbortController();
+
   /**
-   * Time of this client at which the lease may have expired. It is counted from the sending of the
-   * acknowledged request, so it is never too late.
+   * The time on this client's clock at which the lease may have expired. It is counted from when
+   * the acknowledged request was sent, so it is never later than the real expiry.
    * @internal
    */
   deadlineMs: number;
@@ -83,9 +92,9 @@ export class Lease implements AsyncDisposable {
   }
 
   /**
-   * Aborted if the lease has expired, was revoked by another client, may have expired because no
-   * response came in time, or is no longer kept alive because the client was closed. Not aborted by
-   * `revoke`.
+   * Aborts if the lease has expired, was revoked by another client, may have expired because no
+   * response came in time, or is no longer kept alive because the client was closed. `revoke` does
+   * not abort it.
    */
   get lost(): AbortSignal {
     this.#host.checkDeadline(this);
@@ -123,7 +132,12 @@ export class Lease implements AsyncDisposable {
   }
 
   /** Returns the remaining time, and with `keys` also the attached keys. */
-  timeToLive(options: { readonly keys?: boolean } & CallOptions = {}): Promise<TimeToLive> {
+  timeToLive(
+    options: {
+      /** Whether to also return the keys that are attached to the lease. Default: false. */
+      readonly keys?: boolean;
+    } & CallOptions = {},
+  ): Promise<TimeToLive> {
     warnUnknownOptions("lease.timeToLive", options, timeToLiveOptions);
     return this.#host.timeToLive(this.id, { ...options, keys: options.keys ?? false });
   }
@@ -146,5 +160,5 @@ export class Lease implements AsyncDisposable {
   }
 }
 
-/** Three keep-alives per TTL, so that two may be lost. */
+/** The client sends three keep-alives per TTL, so that two may be lost. */
 const keepAliveEveryMs = (ttl: number): number => (ttl * 1_000) / 3;

@@ -27,18 +27,20 @@ import { unaryCall } from "../unaryCall.ts";
 import { Lease, type LeaseHost, type LeaseOptions, type TimeToLive } from "./lease.ts";
 
 const keepAlivePath = "/etcdserverpb.Lease/LeaseKeepAlive";
-/** Shortest pause between two checks for due keep-alives. */
+/** The shortest pause between two checks for due keep-alives. */
 const checkMsMin = 20;
 
 export class LeaseKeeper implements LeaseHost {
   readonly #channel: Channel;
   readonly #onRenewal: ((response: Uint8Array) => void) | undefined;
   readonly #writer = new Writer();
+
   readonly #leases = new Map<LeaseId, Lease>();
-  /** Released leases that have not expired yet. */
+  /** The leases that are no longer kept alive, but have not expired yet. */
   readonly #releasedLeases = new Set<Lease>();
   /** Send times of pending keep-alives, oldest first. A response confirms only the oldest. */
   readonly #sentMs = new Map<LeaseId, number[]>();
+
   readonly #backoff = new Backoff();
   #stream: ClientStream | undefined;
   /** The leases that need a separate stream, with that stream while it is open. */
@@ -66,6 +68,7 @@ export class LeaseKeeper implements LeaseHost {
       const granted = parsed(decodeLeaseTtlResponse(response));
       return new Lease(this, { id: granted.id, ttl: granted.ttlSec, sentMs });
     };
+
     // Do not repeat a request with a chosen id: if the first response was lost, the second request
     // would fail because the lease exists.
     const lease = await (id === undefined ? retryTransient(grant, signal) : grant());
@@ -79,8 +82,10 @@ export class LeaseKeeper implements LeaseHost {
     const { ttl, grantedTtl } = await this.timeToLive(id, { ...options, keys: false });
     if (ttl <= 0) throw errLeaseNotFound;
     if (this.#channel.closed) throw clientClosed();
+
     const known = this.#leases.get(id);
     if (known !== undefined) return known;
+
     const lease = new Lease(this, { id, ttl: grantedTtl, sentMs });
     lease.deadlineMs = sentMs + ttl * 1_000;
     lease.nextKeepAliveMs = sentMs;
@@ -109,10 +114,12 @@ export class LeaseKeeper implements LeaseHost {
           },
           onEnd: (error: EtcdError | undefined) => reject(error ?? errStreamEnded),
         };
+
         const options = { followsLeader: true, ...(signal && { signal }) };
         const stream = this.#channel.stream(keepAlivePath, reader, options);
         stream.send(encodeLeaseIdRequest(this.#writer, { id }));
       });
+
     return retryTransient(renew, signal);
   }
 
@@ -146,6 +153,7 @@ export class LeaseKeeper implements LeaseHost {
         ...options,
         ...wait,
       });
+
     try {
       await retryWithin(options, revoke);
     } catch (error) {
@@ -190,6 +198,7 @@ export class LeaseKeeper implements LeaseHost {
   #checkLeases(): void {
     this.#timer = undefined;
     const nowMs = realTime.nowMs();
+
     for (const lease of [...this.#releasedLeases]) {
       if (lease.deadlineMs <= nowMs) this.#lose(lease);
     }
@@ -200,13 +209,14 @@ export class LeaseKeeper implements LeaseHost {
         this.#keepAlive(lease, nowMs);
       }
     }
+
     this.#arm();
   }
 
   #keepAlive(lease: Lease, nowMs: number): void {
     const stream = this.#streamOf(lease.id);
     this.#sentMs.set(lease.id, [...(this.#sentMs.get(lease.id) ?? []), nowMs]);
-    // Repeat it after a ninth of the TTL if no response comes.
+    // The keep-alive is repeated after a ninth of the TTL if no response comes.
     lease.nextKeepAliveMs = nowMs + (lease.ttl * 1_000) / 9;
     stream.send(encodeLeaseIdRequest(this.#writer, { id: lease.id }));
   }
@@ -219,12 +229,14 @@ export class LeaseKeeper implements LeaseHost {
       );
       return this.#stream;
     }
+
     const current = (): ClientStream | undefined => this.#separate.get(id);
     // The keep-alive is repeated at its usual time, since the permission may be granted again.
     const onEnd = (): void => {
       this.#separate.set(id, undefined);
       this.#sentMs.delete(id);
     };
+
     const stream = current() ?? this.#open(current, onEnd);
     this.#separate.set(id, stream);
     return stream;
@@ -244,6 +256,7 @@ export class LeaseKeeper implements LeaseHost {
         else onEnd(error);
       },
     };
+
     stream = this.#channel.stream(keepAlivePath, reader, { followsLeader: true });
     return stream;
   }
@@ -252,10 +265,12 @@ export class LeaseKeeper implements LeaseHost {
     const response = decodeLeaseTtlResponse(message);
     if (response instanceof Malformed) return;
     this.#backoff.succeeded();
+
     const lease = this.#leases.get(response.id);
     const pending = this.#sentMs.get(response.id) ?? [];
     const sentMs = pending.shift();
     if (lease === undefined || sentMs === undefined) return;
+
     if (response.ttlSec <= 0) {
       this.#lose(lease);
     } else {
@@ -269,10 +284,12 @@ export class LeaseKeeper implements LeaseHost {
 
   #onEnd(error: EtcdError | undefined): void {
     this.#stream = undefined;
+
     // Even a rejected stream is opened again: giving up would lose the leases for certain.
     const nowMs = realTime.nowMs();
     const isDenied = error?.code === StatusCode.permissionDenied;
     if (!isDenied) this.#reopenMs = nowMs + this.#backoff.failed();
+
     // Keep-alives may be lost with the stream, so send them again at once.
     for (const id of this.#sentMs.keys()) {
       if (this.#separate.has(id)) continue;
@@ -282,16 +299,17 @@ export class LeaseKeeper implements LeaseHost {
       lease.nextKeepAliveMs = Math.min(lease.nextKeepAliveMs, nowMs);
       if (isDenied) this.#separate.set(id, undefined);
     }
+
     this.#arm();
   }
 
   /** Checks all leases, since they may have expired before their next keep-alive. */
   async #findExpired(): Promise<void> {
-    const checkLeases = async (lease: Lease): Promise<void> => {
+    const loseIfExpired = async (lease: Lease): Promise<void> => {
       const { ttl } = await this.timeToLive(lease.id, { keys: false });
       if (ttl < 0) this.#lose(lease);
     };
-    await Promise.all([...this.#leases.values(), ...this.#releasedLeases].map(checkLeases));
+    await Promise.all([...this.#leases.values(), ...this.#releasedLeases].map(loseIfExpired));
   }
 
   #lose(lease: Lease): void {
@@ -304,11 +322,13 @@ export class LeaseKeeper implements LeaseHost {
     this.#timer?.stop();
     this.#timer = undefined;
     if (this.#leases.size === 0 && this.#releasedLeases.size === 0) return;
+
     let dueMs = Number.POSITIVE_INFINITY;
     for (const { deadlineMs } of this.#releasedLeases) dueMs = Math.min(dueMs, deadlineMs);
     for (const { nextKeepAliveMs, deadlineMs } of this.#leases.values()) {
       dueMs = Math.min(dueMs, deadlineMs, Math.max(nextKeepAliveMs, this.#reopenMs));
     }
+
     const delayMs = Math.max(checkMsMin, Math.ceil(dueMs - realTime.nowMs()));
     const startTimer = this.#leases.size > 0 ? timer : quietTimer;
     this.#timer = startTimer(() => this.#checkLeases(), Math.min(delayMs, timerMsMax));

@@ -16,22 +16,31 @@ import { awaitFirst, isLeaseGone, type QueueWait, readIfFirst, reasonOf } from "
 import { QueueKey } from "./queueKey.ts";
 
 /**
+ * The options of locks and campaigns. By default, `tryLock` times out after five seconds, and the
+ * other methods wait without a limit.
+ *
  * After a timeout or abort, the client leaves the queue, and waits up to two more seconds for that.
  * A lock or leadership that is already held is unaffected.
  */
 export interface LockOptions extends WaitOptions {
-  /** Seconds until others can acquire the lock if the holder fails. Default 10. */
+  /**
+   * The seconds until others can take over if the holder fails. It is ignored if `lease` is given.
+   * Default: 10.
+   */
   readonly ttl?: number;
-  /** An existing lease to use instead of a new one. It is not revoked with the lock. */
+  /**
+   * An existing lease to use, which is not revoked with the lock. Default: a new lease, which is
+   * revoked with the lock.
+   */
   readonly lease?: Lease;
 }
 
 export const lockOptions: OptionsOf<LockOptions> = { ttl: true, lease: true, ...waitOptions };
 
-/** Longer than a failover. */
+/** This timeout is long enough for a failover. */
 const tryTimeoutMsDefault = 5_000;
 const leaveMsMax = 2_000;
-/** Seconds. */
+/** The default TTL in seconds. */
 export const ttlDefault = 10;
 
 export class Lock implements AsyncDisposable {
@@ -109,6 +118,7 @@ export async function tryAcquireLock(
 ): Promise<Lock | undefined> {
   const busy = new BusyError();
   const { timeoutMs = tryTimeoutMsDefault } = options;
+
   try {
     return await withQueueEntry(
       client,
@@ -127,7 +137,7 @@ export async function tryAcquireLock(
   }
 }
 
-/** Thrown to leave the queue if the lock is not free. */
+/** This error makes `tryAcquireLock` leave the queue if the lock is not free. */
 class BusyError extends Error {}
 
 type Acquire<T> = (key: QueueKey, wait: Omit<QueueWait, "entry">) => Promise<T>;
@@ -156,12 +166,13 @@ export async function withQueueEntry<T>(
     );
   } catch (error) {
     if (blocker === undefined || !isTimeout(error)) throw error;
+
     const message = `${error.message} while waiting for the deletion of key ${quoteKey(blocker)}`;
     throw new CallError(error.code, message, error);
   }
 }
 
-/** Includes an abort by `AbortSignal.timeout`. */
+/** An abort by `AbortSignal.timeout` also counts as a timeout. */
 const isTimeout = (error: unknown): error is CallError =>
   error instanceof CallError &&
   (error.reason === "deadline" || Object(error.cause).name === "TimeoutError");
@@ -177,16 +188,19 @@ async function enterUntilAcquired<T>(
     throw new TypeError(`lease must be a Lease from client.lease(); received ${describe(given)}`);
   }
   if (given?.isRevoked) throw errLeaseNotFound;
+
   for (;;) {
     const lease = given ?? (await client.lease({ ttl, ...(signal && { signal }) }));
     const key = new QueueKey(client, nameBytes, { lease, owns: given === undefined });
     const ended = anyOf([signal, lease.lost]);
+
     try {
       return await acquire(key, { signal: ended.signal });
     } catch (error) {
       const reason = reasonOf(error, lease);
       await leaveQuietly(key);
-      if (!(key.owns || key.isShared) || signal?.aborted || !isLeaseGone(reason)) throw reason;
+      const canEnterAgain = key.owns || key.isShared;
+      if (!canEnterAgain || signal?.aborted || !isLeaseGone(reason)) throw reason;
     } finally {
       ended.dispose();
     }
@@ -208,7 +222,9 @@ async function leave(key: QueueKey): Promise<void> {
 async function leaveQuietly(key: QueueKey): Promise<void> {
   const done = new AbortController();
   leave(key)
-    .catch(() => key.owns && key.lease.stopKeepAlive())
+    .catch(() => {
+      if (key.owns) key.lease.stopKeepAlive();
+    })
     .finally(() => done.abort());
   await pause(leaveMsMax, done.signal);
 }

@@ -15,7 +15,7 @@ import type { QueueKey } from "./queueKey.ts";
 
 /** After so many failures in a row, which take about five seconds, the program is warned. */
 const silentFailuresMax = 12;
-/** A watch that fails after this time has worked until then. */
+/** A watch that lasts this long has worked, so its failure does not count as a repeated one. */
 const stableWatchMs = 2_000;
 
 const warnUnwatched = (error: unknown): void =>
@@ -25,7 +25,7 @@ const warnUnwatched = (error: unknown): void =>
     "QUORLET_KEY_NOT_WATCHED",
   );
 
-/** Called once the key is the first in its queue. */
+/** Starts to track the ownership of a key that has become the first in its queue. */
 export async function takeOwnership(
   client: KeyStore,
   key: QueueKey,
@@ -35,8 +35,10 @@ export async function takeOwnership(
   if (modRevision === entry.modRevision) {
     return new Ownership(client, entry, key).monitor(readRevision);
   }
+
   // No other call knows the lease, but the holder's watch must see the change.
   if (key.owns) return new Ownership(client, entry, key).monitor(modRevision - 1);
+
   const claimed = await key.claimAgain({ ...entry, modRevision }, signal);
   return new Ownership(client, claimed, key).monitor(claimed.modRevision);
 }
@@ -45,10 +47,12 @@ export class Ownership implements LeaseDependent {
   readonly key: Uint8Array;
   readonly revision: number;
   readonly lease: Lease;
+
   readonly #client: KeyStore;
   readonly #queueKey: QueueKey;
   readonly #lost = new AbortController();
   readonly #watching = new AbortController();
+
   /** The last change of the key that was seen before the release. */
   #modRevision: number;
   #isReleased = false;
@@ -90,6 +94,7 @@ export class Ownership implements LeaseDependent {
     // Repeating a release must not end a later acquisition that has taken over the key.
     let isAwaited = !this.#isReleased;
     this.#isReleased = true;
+
     try {
       await within(
         this.#release(() => isAwaited),
@@ -103,10 +108,12 @@ export class Ownership implements LeaseDependent {
   async #release(isAwaited: () => boolean): Promise<void> {
     const { key, revision, lease } = this;
     const { owns } = this.#queueKey;
-    const deleted =
-      (this.#isDetached || !(owns || lease.lost.aborted)) &&
-      this.#queueKey.release({ key, revision, modRevision: this.#modRevision }, isAwaited);
+    const mustDeleteKey = this.#isDetached || (!owns && !lease.lost.aborted);
+    const deleted = mustDeleteKey
+      ? this.#queueKey.release({ key, revision, modRevision: this.#modRevision }, isAwaited)
+      : undefined;
     this.#stop();
+
     if (deleted) await deleted;
     if (owns && !lease.lost.aborted) await lease.revoke();
   }
@@ -129,9 +136,11 @@ export class Ownership implements LeaseDependent {
   /** Reports a loss unless `pair`, the current state of the key, shows that it is still ours. */
   verify(pair: KeyValue | undefined): void {
     if (this.#isReleased || this.lost.aborted) return;
+
     const exists = pair?.createRevision === this.revision;
     if (exists) this.onWritten(pair.modRevision);
     if (exists && pair.lease === this.lease.id) return;
+
     this.#isDetached = exists;
     const change = exists ? "overwritten without its lease" : "deleted";
     this.onLost(new EtcdError(StatusCode.notFound, `key ${quoteKey(this.key)} was ${change}`));
@@ -148,6 +157,7 @@ export class Ownership implements LeaseDependent {
     const { signal } = this.#watching;
     const backoff = new Backoff();
     let failureCount = 0;
+
     for (let revision: number | undefined = verifiedAt; !signal.aborted; revision = undefined) {
       const startMs = realTime.nowMs();
       try {
@@ -157,10 +167,12 @@ export class Ownership implements LeaseDependent {
         }
       } catch (error) {
         if (signal.aborted) return;
+
         // An outage is reported by the loss of the lease.
         const isRepeated = !isTransient(error) && realTime.nowMs() - startMs < stableWatchMs;
         failureCount = isRepeated ? failureCount + 1 : 0;
         if (failureCount === silentFailuresMax) warnUnwatched(error);
+
         // After a compaction or a rejected watch, events may be missing: read the key again.
         if (isClosed(error)) this.onLost(error);
         else await pause(backoff.failed(), signal);
@@ -178,6 +190,7 @@ export class Ownership implements LeaseDependent {
   async #abandonLease(): Promise<void> {
     // The program has acquired other locks with this lease.
     if (this.lease.dependents.size > 0) return;
+
     this.lease.stopKeepAlive();
     // If this request fails, the lease is reported as lost when its TTL has elapsed.
     const remaining = await this.lease.timeToLive().catch(() => undefined);

@@ -14,10 +14,7 @@ import type { Lease } from "./lease.ts";
 /** A client's place in the queue. */
 export interface QueueEntry {
   readonly key: Uint8Array;
-  /**
-   * Revision that created the key. It increases from holder to holder, so it can be used for
-   * fencing.
-   */
+  /** The revision that created the key. It increases with each holder, as fencing requires. */
   readonly revision: number;
   readonly modRevision: number;
 }
@@ -51,6 +48,7 @@ export async function awaitFirst(
     onBlocked?.(last.key);
     await untilDeleted(client, last.key, { from: before.header.revision + 1, signal });
   }
+
   // The lease may have expired during the wait, which deletes the key.
   const own = await retryTransient(
     () => client.getAll(entry.key, { keysOnly: true, signal }),
@@ -71,6 +69,7 @@ export async function readIfFirst(
   const options = { sortBy: "create", order: "ascend", limit: 1, keysOnly: true, signal } as const;
   const prefix = queuePrefix(toBytes(name));
   const { header, pairs } = await retryTransient(() => client.getAll({ prefix }, options), signal);
+
   if (pairs[0]?.createRevision !== entry.revision) return undefined;
   return { readRevision: header.revision, modRevision: pairs[0].modRevision };
 }
@@ -111,10 +110,7 @@ async function untilDeleted(
   }
 }
 
-/**
- * The error for a caller whose wait was ended: the reason why the lease was lost, or the original
- * error.
- */
+/** Returns the reason for the loss of the lease if that aborted the wait, or else `error`. */
 export function reasonOf(error: unknown, lease: Lease): unknown {
   return hasCode(error, StatusCode.canceled) && lease.lost.aborted ? lease.lost.reason : error;
 }

@@ -33,11 +33,11 @@ interface QueueLease {
 
 /** What the calls that use one key know about each other. */
 interface KeyUsage {
-  /** Calls that are waiting, and holders. */
+  /** The number of waiting calls and holders. */
   users: number;
-  /** Deletions in progress. */
+  /** The number of deletions in progress. */
   deletions: number;
-  /** Increases with each call. */
+  /** The number of calls so far. A change shows that a later call has started. */
   calls: number;
   /** While the key has this modification revision, no other process holds it. */
   ownRevision: number;
@@ -51,7 +51,7 @@ interface WriteResult {
   readonly entry: QueueEntry | undefined;
 }
 
-/** By lease, and then by the key with its namespace. */
+/** The usage of each key, by lease and then by the key with its namespace. */
 const usages = new WeakMap<Lease, Map<string, KeyUsage>>();
 
 /** One call's use of the key. It lasts until `close`. */
@@ -62,6 +62,7 @@ export class QueueKey implements QueueLease {
   /** Whether another call may have written the key. The cleanup of that call may then delete it. */
   isShared = false;
   hasWaited = false;
+
   readonly #client: KeyStore;
   readonly #name: Uint8Array;
   readonly #id: string;
@@ -75,6 +76,7 @@ export class QueueKey implements QueueLease {
     this.owns = owns;
     this.#client = client;
     this.#name = name;
+
     this.#id = toLatin1(client.fullKey(this.key));
     this.#usages = usages.get(lease) ?? new Map();
     usages.set(lease, this.#usages);
@@ -89,24 +91,25 @@ export class QueueKey implements QueueLease {
       const { isWritten, entry } = await this.#attempt(value, current, attempts, signal);
       current = entry;
       if (entry === undefined) continue;
+
       // Nobody else knows a lease that was granted for this call.
       if (this.owns) return entry;
       this.isShared ||= !isWritten;
       // The process that granted an adopted lease may delete a key of version 1; see `#isOwn`.
-      if (isWritten && !(this.lease.isAdopted && entry.modRevision === entry.revision)) {
-        return entry;
-      }
+      const needsSecondWrite = this.lease.isAdopted && entry.modRevision === entry.revision;
+      if (isWritten && !needsSecondWrite) return entry;
     }
   }
 
   /**
-   * Rule 4. It keeps the value, and one write is enough: a later call finds no key ahead, and so
-   * deletes nothing.
+   * Writes the key again with the same value, as rule 4 requires. One write is enough: a later call
+   * finds no key ahead, and so deletes nothing.
    * @throws {EtcdError} if the key no longer exists.
    */
   async claimAgain(first: QueueEntry, signal: AbortSignal): Promise<QueueEntry> {
     this.isShared = true;
-    for (let attempts = 1, current = first; ; attempts++) {
+    let current = first;
+    for (let attempts = 1; ; attempts++) {
       const { isWritten, entry } = await this.#attempt(undefined, current, attempts, signal);
       if (entry?.revision !== first.revision) throw errLeaseNotFound;
       if (isWritten) return entry;
@@ -132,6 +135,7 @@ export class QueueKey implements QueueLease {
       await this.#lastWrite;
       const { calls } = usage;
       if (usage.users > 0) return;
+
       let { ownRevision } = usage;
       if (usage.mayHaveCreated) {
         const pair = await retryTransient(() => this.#client.get(this.key), signal);
@@ -140,6 +144,7 @@ export class QueueKey implements QueueLease {
         if (this.#isOwn(pair, usage)) ownRevision = pair.modRevision;
       }
       if (ownRevision === 0) return;
+
       const pair = await this.#deleteIf([this.#isUnchanged(ownRevision), this.#tag], signal);
       if (pair !== undefined && pair.createRevision <= ownRevision) {
         await this.#deleteOverwritten(pair.createRevision, () => usage.calls === calls);
@@ -147,7 +152,7 @@ export class QueueKey implements QueueLease {
     });
   }
 
-  /** Revokes the lease that was granted for this call after it has failed. */
+  /** Revokes the lease that was granted for this call, after the call has failed. */
   async revoke(): Promise<void> {
     await this.lease.revoke();
     // The key may have been overwritten without the lease.
@@ -162,7 +167,8 @@ export class QueueKey implements QueueLease {
   release({ revision, modRevision }: QueueEntry, isAwaited: () => boolean): Promise<void> {
     return this.#deleting(async (usage) => {
       const { calls } = usage;
-      for (let expected = modRevision; ; ) {
+      let expected = modRevision;
+      for (;;) {
         usage.ownRevision = Math.max(usage.ownRevision, expected);
         const pair = await this.#deleteIf([this.#isUnchanged(expected)], undefined);
         if (pair?.createRevision !== revision || usage.calls !== calls || !isAwaited()) return;
@@ -192,6 +198,7 @@ export class QueueKey implements QueueLease {
     const usage = this.#usage;
     usage.deletions++;
     this.close();
+
     try {
       await run(usage);
     } finally {
@@ -218,6 +225,7 @@ export class QueueKey implements QueueLease {
       const entry = { key, revision, modRevision: pair.modRevision };
       const [ahead] = (await predecessorOf(this.#client, this.#name, { entry, signal })).pairs;
       if (ahead === undefined || !isLastCall()) return;
+
       const isAhead = compare(ahead.key).createRevision("=", ahead.createRevision);
       pair = await this.#deleteIf([this.#isCreated(revision), isAhead, this.#tag], signal);
     }
@@ -240,7 +248,7 @@ export class QueueKey implements QueueLease {
   /**
    * Writes the key if it is as expected.
    * @param value undefined keeps the key's value.
-   * @param isExact otherwise it is enough that the key has not been deleted.
+   * @param isExact whether the key must be unchanged. If false, it must only not have been deleted.
    */
   async #write(
     value: Bytes | undefined,
@@ -253,6 +261,7 @@ export class QueueKey implements QueueLease {
       isExact || expected === undefined
         ? [this.#isUnchanged(expected?.modRevision ?? 0)]
         : [this.#isCreated(expected.revision), this.#tag];
+
     const get = op.get(key, { keysOnly: true });
     const { header, succeeded, results } = await this.#client
       .txn()
@@ -268,12 +277,14 @@ export class QueueKey implements QueueLease {
         usage.mayHaveCreated ||= maybeApplied && expected === undefined;
         throw error;
       });
+
     const [pair] = results[0].pairs;
     if (!succeeded) {
       if (pair !== undefined && this.#isOwn(pair, usage)) usage.ownRevision = pair.modRevision;
       const entry = pair && { key, revision: pair.createRevision, modRevision: pair.modRevision };
       return { isWritten: false, entry };
     }
+
     const modRevision = header.revision;
     if (pair === undefined || pair.modRevision === usage.ownRevision) {
       usage.ownRevision = modRevision;
@@ -306,6 +317,7 @@ export class QueueKey implements QueueLease {
     return compare(this.key).createRevision("=", revision);
   }
 
+  /** A condition that always holds, by which the members recognize the transaction. */
   get #tag(): Compare {
     return compare(this.key).modRevision("!=", callTagMin);
   }

@@ -52,9 +52,7 @@ export function asUser(channel: HeadedChannel, credentials: Partial<Credentials>
   return new UserChannel(channel, { user, password });
 }
 
-/**
- * Whether the cluster refused the login and not the request itself, so that a new login may help.
- */
+/** Whether the cluster rejected the token rather than the request, so that a new login may help. */
 export const isLoggedOut = (message: string): boolean =>
   [errInvalidAuthToken, errAuthOldRevision, errUserEmpty].some((error) =>
     message.endsWith(error.message),
@@ -66,7 +64,8 @@ export class UserChannel implements Channel {
   readonly #channel: HeadedChannel;
   readonly #credentials: Credentials;
   readonly #backoff = new Backoff();
-  /** Number of logins. It shows whether a rejection concerns the latest one. */
+
+  /** The number of logins, which shows whether a rejection concerns the latest one. */
   #logins = 0;
   #loggedInMs = 0;
   #isLoggedIn = false;
@@ -89,6 +88,7 @@ export class UserChannel implements Channel {
     const endMs = timeoutMs === undefined ? undefined : realTime.nowMs() + timeoutMsOf(timeoutMs);
     const left = (): CallOptions =>
       endMs === undefined ? options : { ...options, timeoutMs: endMs - realTime.nowMs() };
+
     for (let triesLeft = triesMax; ; triesLeft--) {
       if (!this.#isLoggedIn) await within(this.logIn(), left());
       const login = this.#logins;
@@ -104,6 +104,7 @@ export class UserChannel implements Channel {
 
   stream(path: string, reader: StreamReader, options: StreamOptions = {}): ClientStream {
     if (this.closed) return this.#channel.stream(path, reader, options);
+
     return new UserStream(reader, {
       open: (inner) => this.#channel.stream(path, inner, options),
       isLoggedIn: () => this.#isLoggedIn,
@@ -149,6 +150,7 @@ export class UserChannel implements Channel {
     if (realTime.nowMs() - this.#loggedInMs > stableTokenMs) this.#backoff.succeeded();
     const delayMs = this.#backoff.failed();
     if (delayMs > 0) await pause(delayMs, undefined);
+
     try {
       const { user, password } = this.#credentials;
       const request = encodePairRequest(new Writer(), [user, password]);
@@ -160,6 +162,7 @@ export class UserChannel implements Channel {
       const isOff = error instanceof EtcdError && error.message === errAuthNotEnabled.message;
       if (!isOff) throw explained(error, { operation: "log in", isWrite: false });
     }
+
     this.#loggedInMs = realTime.nowMs();
     this.#logins++;
     this.#isLoggedIn = true;

@@ -14,7 +14,7 @@ export interface StreamLogin {
 }
 
 const opensMax = 5;
-/** Most bytes kept until the first message arrives. More end the stream. */
+/** The limit of the bytes kept for resending. Exceeding it during a login ends the stream. */
 const earlyBytesMax = 64 << 20;
 /** The member refused the login after the first message. The reader must open a new stream. */
 const errLoggedOut = new EtcdError(StatusCode.unavailable, "the auth token is no longer valid");
@@ -23,10 +23,12 @@ export class UserStream implements ClientStream {
   readonly #reader: StreamReader;
   readonly #login: StreamLogin;
   #stream: ClientStream | undefined;
-  /** Messages sent before the first one arrived; undefined after that. */
+
+  /** The messages to send again after a login, or undefined once that is no longer possible. */
   #messagesBeforeFirstResponse: Uint8Array[] | undefined = [];
   #bytesBeforeFirstResponse = 0;
   #openAttemptsLeft = opensMax;
+
   #isHalfClosed = false;
   #isPaused = false;
   #isOver = false;
@@ -66,6 +68,7 @@ export class UserStream implements ClientStream {
 
   #keep(message: Uint8Array): void {
     if (this.#messagesBeforeFirstResponse === undefined) return;
+
     this.#bytesBeforeFirstResponse += message.length;
     if (this.#bytesBeforeFirstResponse <= earlyBytesMax) {
       this.#messagesBeforeFirstResponse.push(copyBytes(message));
@@ -98,6 +101,7 @@ export class UserStream implements ClientStream {
       onSilent: () => this.#reader.onSilent?.(),
     });
     this.#stream = stream;
+
     for (const message of this.#messagesBeforeFirstResponse ?? []) stream.send(message);
     if (this.#isHalfClosed) stream.halfClose();
     if (this.#isPaused) stream.pause();

@@ -42,31 +42,49 @@ import type { TransportListener } from "./transport.ts";
 import { WaitingCalls } from "./waitingCalls.ts";
 
 export interface BatchChannelLimits {
-  /** Most unanswered calls. Further ones fail with "too many requests". */
+  /**
+   * The maximum number of pending calls. Further calls fail with "too many requests".
+   * Default: 1,048,576.
+   */
   readonly callsMax: number;
-  /** Most calls sent to one member; the others wait here. Members accept 16,384 on a connection. */
+  /**
+   * The maximum number of calls in progress on one connection. Further calls wait in the client.
+   * Members accept 16,384, and with gRPC the client sends at most 2,000. Default: 8,192.
+   */
   readonly callsAtOnceMax: number;
-  /** Most bytes in the messages of these calls. */
+  /**
+   * The maximum total size of the requests of all pending calls, in bytes. Further calls fail with
+   * "too many requests". Default: 256 MiB.
+   */
   readonly callBytesMax: number;
-  /** Most open streams. */
+  /** The maximum number of open streams. A client's watches share one. Default: 1,024. */
   readonly streamsMax: number;
-  /** Most different paths. */
+  /** The maximum number of different gRPC methods that the client calls. Default: 256. */
   readonly methodsMax: number;
-  /** How often a read is sent if several members fail. */
+  /**
+   * The maximum number of times that a read is sent when members fail, apart from the retries of
+   * `retryForMs`. Default: 4.
+   */
   readonly attemptsMax: number;
   /**
-   * Default timeout of calls. It is longer than a member's own limit, so that the member can report
-   * the reason. Default: 30,000.
+   * The timeout of a request without `timeoutMs`, in milliseconds. The default is longer than a
+   * member's own limit, so that the member can report the reason. Default: 30,000.
    */
   readonly timeoutMsDefault: number;
-  /** Default window of streams. */
+  /**
+   * The number of unread bytes that a member may send on a stream, up to 16 MiB. Scans and
+   * snapshots have their own limit. Default: 4 MiB.
+   */
   readonly windowBytesDefault: number;
   /**
-   * Time without a response after which a member counts as silent. Reads and watches then move to
-   * another member or a new connection. Default: 2,000.
+   * The milliseconds without a response after which a member counts as silent. Reads and watches
+   * then move to another member or a new connection. Default: 2,000.
    */
   readonly idleTimeoutMs?: number;
-  /** @deprecated Use `idleTimeoutMs`. */
+  /**
+   * The former name of `idleTimeoutMs`, which takes precedence. Default: 2,000.
+   * @deprecated Use `idleTimeoutMs`.
+   */
   readonly silenceMsMax: number;
 }
 
@@ -85,7 +103,7 @@ export const defaultBatchChannelLimits: BatchChannelLimits = {
 /** A shorter timeout can expire on a healthy member, so it does not cause a failover. */
 const stalledMsMin = 500;
 
-/** Credit that members give a stream at most. */
+/** The maximum credit that members allow a stream. */
 const windowBytesMax = 16 << 20;
 
 export interface BatchChannelOptions extends ClientOptions {
@@ -113,21 +131,25 @@ export interface BatchChannelOptions extends ClientOptions {
 export class BatchChannel implements Channel {
   readonly retryForMs: number;
   readonly tracer?: Tracer;
+
   readonly #clock: Clock;
   readonly #options: BatchChannelOptions;
   readonly #limits: BatchChannelLimits;
   readonly #hooks: ConnectionHooks;
   readonly #pool: MemberPool;
+
   readonly #headers = new Map<string, string>();
   readonly #methods = new Map<string, number>();
   readonly #paths: string[] = [];
   readonly #waiting = new WaitingCalls();
   readonly #listeners = new Set<{ readonly listener: (event: ConnectionEvent) => void }>();
   readonly #owners: ChannelListener[] = [];
+
   #lastId = 0;
   #callCount = 0;
   #callBytes = 0;
   #streamCount = 0;
+
   #flushRequested = false;
   #fillRequested = false;
   #deadlineTimer: { stop(): void } | undefined;
@@ -139,11 +161,13 @@ export class BatchChannel implements Channel {
     if (options.tracer !== undefined) this.tracer = options.tracer;
     this.#clock = options.clock ?? { nowMs: () => realTime.nowMs() };
     this.#options = options;
+
     this.#limits = { ...defaultBatchChannelLimits, ...options.limits };
     for (const [name, value] of Object.entries(this.#limits)) {
       // 0 attempts means that reads are never repeated. Every other limit must be positive.
       boundOf(`limits.${name}`, value, name === "attemptsMax" ? 0 : 1);
     }
+
     const probe = () => ({ id: this.#nextId(), method: this.#methodOf(probePath) });
     this.#pool = new MemberPool(this.#limits.idleTimeoutMs ?? this.#limits.silenceMsMax, {
       check: (connection) => connection.check(probe),
@@ -155,6 +179,7 @@ export class BatchChannel implements Channel {
         }
       },
     });
+
     this.#hooks = {
       paths: this.#paths,
       onResponse: (call, response) => {
@@ -230,9 +255,11 @@ export class BatchChannel implements Channel {
     { member, hasHeartbeats }: { member?: MemberId; hasHeartbeats?: boolean } = {},
   ): void {
     this.detach(key);
+
     const connection = new MemberConnection(key, member, this.#hooks);
     for (const [name, value] of this.#headers) connection.header(name, value);
     if (hasHeartbeats) connection.expectHeartbeats();
+
     this.#pool.add(connection);
     if (this.#closed) connection.close();
     connect(connection);
@@ -242,7 +269,9 @@ export class BatchChannel implements Channel {
     // The same listener may be added more than once.
     const entry = { listener };
     this.#listeners.add(entry);
-    return () => void this.#listeners.delete(entry);
+    return () => {
+      this.#listeners.delete(entry);
+    };
   }
 
   listen(listener: ChannelListener): void {
@@ -270,6 +299,7 @@ export class BatchChannel implements Channel {
         reject(rejection);
         return;
       }
+
       const call: PendingCall = {
         id: this.#nextId(),
         method,
@@ -281,6 +311,7 @@ export class BatchChannel implements Channel {
         resolve,
         reject,
       };
+
       this.#options.onUse?.();
       this.#callCount++;
       this.#callBytes += message.length;
@@ -298,6 +329,7 @@ export class BatchChannel implements Channel {
     if (rejection !== undefined || connection === undefined) {
       return endedStream(reader, rejection ?? this.#noConnection());
     }
+
     const { windowBytesDefault } = this.#limits;
     const spec = {
       id: this.#nextId(),
@@ -309,6 +341,7 @@ export class BatchChannel implements Channel {
     const stream = connection.open(spec);
     this.#streamCount++;
     this.#pool.armCheck();
+
     const { signal } = options;
     const stopListening = onAbort(signal, () => {
       stream.cancel();
@@ -361,6 +394,7 @@ export class BatchChannel implements Channel {
   #methodOf(path: string): number {
     const known = this.#methods.get(path);
     if (known !== undefined) return known;
+
     const method = this.#paths.length;
     if (method >= this.#limits.methodsMax) return method;
     this.#paths.push(path);
@@ -368,7 +402,7 @@ export class BatchChannel implements Channel {
     return method;
   }
 
-  // Ids have 32 bits. When they repeat, the old calls have ended long ago.
+  // IDs have 32 bits. By the time they wrap around, the old calls have long ended.
   #nextId(): number {
     this.#lastId = (this.#lastId + 1) >>> 0;
     return this.#lastId;
@@ -457,6 +491,7 @@ export class BatchChannel implements Channel {
     this.#pool.remove(connection);
     this.#options.onLost?.(connection);
     if (connection.wasOpen) this.#emit(connection.key, "lost", connection.closeReason);
+
     const lost = connection.wasOpen
       ? unknownOutcome(errTimeoutConnectionLost)
       : this.#noConnection();
@@ -469,6 +504,7 @@ export class BatchChannel implements Channel {
     }
     for (const stream of streams) stream.onEnd(error);
     if (this.#closed) return;
+
     if (!connection.wasOpen) this.#waiting.onRejected(connection.key);
     const usable = [...this.#pool.connections.values()].filter(({ isGoingAway }) => !isGoingAway);
     for (const call of this.#waiting.takeRejectedByAll(usable.map(({ key }) => key))) {
@@ -512,11 +548,13 @@ export class BatchChannel implements Channel {
     this.#nextDeadlineMs = Number.POSITIVE_INFINITY;
     const nowMs = this.#clock.nowMs();
     let nextMs = Number.POSITIVE_INFINITY;
+
     const isStalled = (call: PendingCall): boolean =>
       call.deadlineMs <= nowMs && call.timeoutMs >= stalledMsMin;
     const stalled = [...this.#pool.connections.values()].filter((connection) =>
       [...connection.calls()].some(isStalled),
     );
+
     const groups = [...this.#pool.connections.values()].map((connection) => connection.calls());
     for (const calls of [this.#waiting.calls(), ...groups]) {
       for (const call of calls) {
@@ -524,6 +562,7 @@ export class BatchChannel implements Channel {
         else if (call.deadlineMs < nextMs) nextMs = call.deadlineMs;
       }
     }
+
     if (nextMs < Number.POSITIVE_INFINITY) this.#armDeadline(nextMs);
     for (const connection of stalled) this.#pool.onUnhealthy(connection);
   }
@@ -547,6 +586,7 @@ function endedStream(reader: StreamReader, error: EtcdError): ClientStream {
   queueMicrotask(() => {
     if (!over) reader.onEnd(error);
   });
+
   return {
     send() {},
     halfClose() {},

@@ -84,8 +84,7 @@ export class BatchStream implements ClientStream {
     if (!this.#over) this.#spec.reader.onSilent?.();
   }
 
-  // Return credit in steps of half a window, not for each message, so that the member can keep
-  // sending.
+  // Credit is returned after half a window: less often than per message, but before it runs out.
   #giveCredit(): void {
     if (this.#paused || this.#over || 2 * this.#readBytes < this.#spec.windowBytes) return;
     this.#output.credit(this.#readBytes);

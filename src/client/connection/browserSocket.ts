@@ -21,6 +21,7 @@ export function dialWith(Socket: WebSocketClass): Dial {
     const socket = new Socket(url);
     let isOpen = false;
     socket.binaryType = "arraybuffer";
+
     // Wait for the first message instead of `onopen`: a member that accepts this page sends a
     // greeting, and one that refuses it sends the reason and closes.
     socket.onmessage = ({ data }) => {
@@ -37,6 +38,7 @@ export function dialWith(Socket: WebSocketClass): Dial {
       }
       listener.onBatch(isArrayBuffer(data) ? new Uint8Array(data) : undefined);
     };
+
     socket.onclose = ({ reason, code }) => {
       const fallback = isOpen ? "the connection was lost" : "the member is unreachable";
       listener.onClose(reason || fallback, code);

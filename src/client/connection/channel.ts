@@ -4,21 +4,26 @@ import type { Tracer } from "../observe.ts";
 
 export interface CallOptions {
   /**
-   * Milliseconds until an attempt fails with DEADLINE_EXCEEDED. Zero or less expires immediately.
-   * Default: the client's `limits.timeoutMsDefault`, which is 30,000 unless it is set.
+   * The milliseconds until an attempt fails with DEADLINE_EXCEEDED. Zero or less expires at once.
+   * With the option `at` or `ttl`, and in methods that always retry, such as `revokeLease`, a given
+   * value covers all requests together. Default: the client's `limits.timeoutMsDefault` for each
+   * request, which is 30,000 unless it is set.
    */
   readonly timeoutMs?: number;
-  /** Aborting it fails the call with CANCELLED. A request that was sent may still take effect. */
+  /**
+   * Aborts the call, which then fails with CANCELLED. A request that was sent may still take
+   * effect. Default: none.
+   */
   readonly signal?: AbortSignal;
   /**
    * Milliseconds for which a call is repeated if it failed temporarily and had no effect. This
    * applies to reads, and to writes that no member accepted. Each attempt has its own timeout.
-   * Default: the client's `retryForMs`.
+   * Default: the client's `retryForMs`, which is 0 unless it is set.
    */
   readonly retryForMs?: number;
   /**
-   * Also repeat a write that may have been applied, because it is idempotent. Default:
-   * false.
+   * Declares a write idempotent, so that it is repeated within `retryForMs` even if it may have
+   * been applied. Default: false.
    */
   readonly repeatable?: boolean;
 }
@@ -31,7 +36,7 @@ export interface StreamOptions {
    * leader.
    */
   readonly followsLeader?: boolean;
-  /** Most unread bytes. The channel has a default. */
+  /** The maximum number of unread bytes. Default: the channel's `windowBytesDefault`. */
   readonly windowBytes?: number;
 }
 
@@ -40,7 +45,7 @@ export interface StreamReader {
   /** The bytes may be a view of a larger array: copy them to keep them. */
   onMessage(message: Uint8Array): void;
   /**
-   * The last call. `error` is undefined if the member has ended the stream successfully, and
+   * Called last. `error` is undefined if the member has ended the stream successfully, and
    * UNAVAILABLE if the connection was lost.
    */
   onEnd(error: EtcdError | undefined): void;
@@ -56,16 +61,16 @@ export interface ClientStream {
   halfClose(): void;
   /** Ends the stream without a call of `onEnd`. */
   cancel(): void;
-  /**
-   * Pauses this stream but no others. The member may still send as many bytes as the window allows.
-   */
+  /** Pauses only this stream. The member may still send as many bytes as the window allows. */
   pause(): void;
   resume(): void;
 }
 
 /** The user for a cluster with authentication. The client logs in again when its token expires. */
 export interface Credentials {
+  /** The name of the user. It requires `password`. Default: the client does not log in. */
   readonly user: string;
+  /** The user's password. It requires `user`. Default: none. */
   readonly password: string;
 }
 
@@ -73,9 +78,15 @@ export interface Credentials {
 export interface ClientOptions extends CallRules, Partial<Credentials> {}
 
 export interface CallRules {
-  /** Default for calls without an own value; see CallOptions. Default 0: do not repeat calls. */
+  /**
+   * The milliseconds for which a call is repeated if it failed temporarily and had no effect,
+   * unless the call sets its own `retryForMs`. Default: 0, which disables these retries.
+   */
   readonly retryForMs?: number;
-  /** Creates a span for every call: `trace.getTracer("my-service")` of OpenTelemetry's API. */
+  /**
+   * An OpenTelemetry tracer, such as `trace.getTracer("my-service")`. It gets a span for each
+   * request, but not for streams such as watches. Default: none.
+   */
   readonly tracer?: Tracer;
 }
 
@@ -83,7 +94,7 @@ export interface ConnectionEvent {
   /** The member's address, or its id if it runs in this process. */
   readonly member: string;
   readonly kind: "connected" | "lost";
-  /** Reason of the loss, if known. */
+  /** The reason why the connection was lost, or an empty string. */
   readonly reason: string;
   /** @deprecated Use `reason`. */
   readonly why: string;
@@ -97,7 +108,7 @@ export interface ChannelListener {
 }
 
 export interface Channel extends CallRules {
-  /** True after `close`. */
+  /** Whether `close` has been called. */
   readonly closed: boolean;
   /**
    * Makes one call of a gRPC method.
@@ -110,14 +121,17 @@ export interface Channel extends CallRules {
   unary(path: string, message: Uint8Array, options?: CallOptions): Promise<Uint8Array>;
   /** Opens a stream to one member. It ends if the connection is lost. Never throws. */
   stream(path: string, reader: StreamReader, options?: StreamOptions): ClientStream;
-  /** @returns a function that removes the listener. Missing if the channel has no connections. */
+  /**
+   * A channel without connections lacks this method.
+   * @returns a function that removes the listener.
+   */
   onConnection?(listener: (event: ConnectionEvent) => void): () => void;
   /**
-   * Called if the cluster has refused the token, so that the next call logs in again. Missing if
-   * there is no user.
+   * Makes the next call log in again, after the cluster has rejected the token. A channel without a
+   * user lacks this method.
    */
   logInAgain?(): void;
-  /** Missing if only the owner closes the channel and no clock is moved. */
+  /** A channel may lack this method if only its owner closes it and no test advances the clock. */
   listen?(listener: ChannelListener): void;
   /** Fails all open and later calls. Keeps nothing open that would delay the end of the process. */
   close(): void;

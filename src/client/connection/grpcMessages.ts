@@ -21,6 +21,7 @@ export class MessageCollector {
   add(chunk: Uint8Array): readonly Uint8Array[] | undefined {
     this.#chunks.push(chunk);
     this.#bytes += chunk.length;
+
     const messages: Uint8Array[] = [];
     while (this.#bytes >= this.#neededBytes) {
       const bytes = this.#joined();
@@ -28,7 +29,8 @@ export class MessageCollector {
       const length = new DataView(bytes.buffer, bytes.byteOffset).getUint32(1);
       this.#neededBytes = prefixBytes + length;
       if (bytes.length < this.#neededBytes) break;
-      // A plain array, as the other transports deliver it, and not a Buffer.
+
+      // The other transports also deliver a plain array, and not a Buffer.
       messages.push(new Uint8Array(bytes.buffer, bytes.byteOffset + prefixBytes, length));
       this.#chunks = [bytes.subarray(this.#neededBytes)];
       this.#bytes -= this.#neededBytes;

@@ -66,6 +66,7 @@ export function dialGrpc(
   const onTimeout = (): void => listener.onClose(timeoutMessage || connectTimeoutMessage);
   const timer = quietTimer(onTimeout, timeoutMs);
   whenClosed(listener, timer.stop);
+
   const origin = new URL(url);
   const { signal } = listener;
   const onEarlyClose = async (reason: string): Promise<void> => {
@@ -75,6 +76,7 @@ export function dialGrpc(
   };
   const onHttp1 = (status: string): void =>
     listener.onClose(`HTTP status ${upgradeStatus ?? status} from a server without HTTP/2`);
+
   const options = { socketPath, tunnel, proxy, onStep, signal };
   dial(origin, { ...options, tls: { ALPNProtocols: ["h2"], ...tls } }).then(
     (socket) => {
@@ -102,7 +104,7 @@ class GrpcTransport implements Transport {
   readonly #paths: string[] = [];
   readonly #headers = new Map<string, string>();
   readonly #calls = new Map<number, OpenCall>();
-  /** Defined once the transport is open. */
+  /** This timer exists once the transport is open. */
   #pingTimer: { stop(): void } | undefined;
 
   constructor(
@@ -116,11 +118,13 @@ class GrpcTransport implements Transport {
     this.#url = url;
     this.#listener = listener;
     this.#filter = filter;
+
     socket.on("data", () => listener.onActivity());
     socket.once("data", (chunk: Buffer) => {
       const status = http1StatusOf(chunk);
       if (status !== undefined) events.onHttp1(status);
     });
+
     let isClosed = false;
     const onClose = (reason: string): void => {
       if (this.#pingTimer !== undefined) listener.onClose(reason);
@@ -129,6 +133,7 @@ class GrpcTransport implements Transport {
     };
     socket.on("error", (error) => onClose(reasonOf(error)));
     socket.on("close", () => onClose("the server closed the connection"));
+
     // Any TCP server accepts the connection, but only an HTTP/2 server sends settings.
     const onSettings = (): void => {
       if (this.#pingTimer !== undefined) return;
@@ -137,6 +142,7 @@ class GrpcTransport implements Transport {
       listener.onOpen(this);
     };
     this.#client = new Http2Client(socket, onSettings, () => this.#onGoAway());
+
     whenClosed(listener, () => {
       this.#pingTimer?.stop();
       socket.destroy();
@@ -226,6 +232,7 @@ class GrpcTransport implements Transport {
       realTime.nextTick(() => this.#fail(id, draining));
       return;
     }
+
     const path = this.#paths[method] ?? "/";
     const fields: FieldPair[] = [
       [":method", "POST"],
@@ -237,6 +244,7 @@ class GrpcTransport implements Transport {
       ...this.#headers,
       ...headers,
     ];
+
     const isStream = Number.isFinite(creditBytes);
     const collector = new MessageCollector();
     let response: Uint8Array | undefined;
@@ -249,16 +257,19 @@ class GrpcTransport implements Transport {
       onData: (chunk) => {
         const messages = collector.add(chunk);
         if (messages === undefined) return this.#fail(id, outcome ?? compressed);
+
         if (isStream) {
           for (const message of messages) this.#listener.onMessage(id, message);
         } else {
           response = messages.at(-1) ?? response;
         }
-        this.credit(id, -messages.reduce((sum, message) => sum + messageCostBytes(message), 0));
+        const costBytes = messages.reduce((sum, message) => sum + messageCostBytes(message), 0);
+        this.credit(id, -costBytes);
       },
       onClose: () => {
         // If the connection is lost, the channel decides which calls to retry.
         if (!this.#calls.delete(id) || this.#socket.destroyed) return;
+
         if (outcome?.code !== StatusCode.ok) this.#listener.onFailure(id, outcome ?? reset);
         else if (isStream) this.#listener.onEnd(id);
         else if (response === undefined) this.#listener.onFailure(id, noMessage);
@@ -313,12 +324,13 @@ function outcomeOf(headers: ReadonlyMap<string, string>): Failure | undefined {
       ? proxyFailure(http, ` with gRPC status ${code}`, code)
       : { code, message };
   }
+
   if (http !== 200) return proxyFailure(http);
   const type = headers.get("content-type") ?? "application/grpc";
   return type.startsWith("application/grpc") ? undefined : proxyFailure(http, ` with ${type}`);
 }
 
-/** The status if these first bytes of a connection are a response in HTTP/1. */
+/** Returns the status code if these first bytes of a connection are an HTTP/1 response. */
 const http1StatusOf = (chunk: Buffer): string | undefined =>
   /^HTTP\/1\.\d (\d{3})/.exec(chunk.toString("latin1", 0, 12))?.[1];
 

@@ -23,14 +23,13 @@ import type { Transport, TransportListener } from "./transport.ts";
 
 /** The connection counts as lost after this many of the member's heartbeats are missing. */
 const missedHeartbeatsMax = 3;
-/** "Message too big" in RFC 6455. */
+/** The close code "Message too big" of RFC 6455. */
 const tooBigCode = 1009;
 
 /** Every member responds to this call, even if it does not implement it. */
 export const probePath = "/grpc.health.v1.Health/Check";
 /**
- * Checks without activity before the member gets a probe. After twice as many, it counts as
- * silent.
+ * A member is probed after this many checks without activity, and is silent after twice as many.
  */
 const quietChecksMax = 2;
 
@@ -93,30 +92,35 @@ export type Readiness = 0 | 1 | 2;
 export class MemberConnection implements TransportListener {
   /** Identifies the connection for its owner; the member's id if that is known in advance. */
   readonly key: string;
-  /** When a request last failed because the member was unhealthy. Maintained by the pool. */
+  /** When a request last failed because the member was unhealthy. The pool sets this field. */
   failedAtMs: number | undefined;
   /**
-   * Defined while the member reports no leader. The pool counts the checks in which there is one.
+   * The number of the pool's checks in which another member led while this one reported no leader.
+   * It is undefined unless this member reports no leader.
    */
   leaderlessChecks: number | undefined;
   /** Why the connection has ended; empty if that is unknown. */
   closeReason = "";
   /** Whether the member has closed the connection because a batch was too long. */
   wasBatchTooLarge = false;
+
   readonly #hooks: ConnectionHooks;
   readonly #closing = new AbortController();
   readonly signal: AbortSignal = this.#closing.signal;
-  /** Undefined until the connection opens. */
+  /** The transport, once the connection has opened. */
   #transport: Transport | undefined;
   /** Headers and stream operations that wait for the transport. */
   readonly #deferred: ((transport: Transport) => void)[] = [];
+
   readonly #calls = new Map<number, PendingCall>();
   readonly #streams = new Map<number, BatchStream>();
   /** Received parts of incomplete responses, by call. */
   readonly #parts = new Map<number, Uint8Array[]>();
+
   #member: MemberId | undefined;
   #definedMethodCount = 0;
   #readiness: Readiness = 1;
+
   /** Checks since the last activity, while calls or streams are open. */
   #checksSinceActivity = 0;
   #progress = 0;
@@ -142,7 +146,7 @@ export class MemberConnection implements TransportListener {
     return this.#readiness;
   }
 
-  /** If false, the member has received none of the calls. */
+  /** Whether the connection has ever opened. If not, the member has received none of the calls. */
   get wasOpen(): boolean {
     return this.#transport !== undefined;
   }
@@ -152,7 +156,7 @@ export class MemberConnection implements TransportListener {
     return this.#calls.size < Math.min(callsAtOnceMax, this.#transport?.callsMax ?? 0);
   }
 
-  /** False before the connection opens and while it drains. */
+  /** This is false before the connection opens and while it drains. */
   get acceptsCalls(): boolean {
     return (this.#transport?.callsMax ?? 0) > 0;
   }
@@ -170,7 +174,7 @@ export class MemberConnection implements TransportListener {
     return this.#checksSinceActivity > quietChecksMax;
   }
 
-  /** Checks in a row that have found the member silent. */
+  /** The number of consecutive checks that have found no activity. */
   get quietChecks(): number {
     return this.#checksSinceActivity;
   }
@@ -206,11 +210,13 @@ export class MemberConnection implements TransportListener {
     if (!this.isBusy || !this.wasOpen || progress !== this.#progress) this.#checksSinceActivity = 0;
     else this.#checksSinceActivity++;
     this.#progress = progress;
+
     if (this.#checksSinceActivity === quietChecksMax) {
       const { id, method } = probe();
       this.#define(method);
       this.#write((transport) => transport.call({ id, method, timeoutMs: 1_000 }, emptyBytes));
     }
+
     if (this.#checksSinceActivity !== 2 * quietChecksMax + 1) return false;
     for (const stream of [...this.#streams.values()]) stream.onSilent();
     return true;
@@ -221,7 +227,8 @@ export class MemberConnection implements TransportListener {
     const progress = this.#transport?.progress();
     this.#heartbeatTimer = quietTimer(() => {
       if (progress !== this.#transport?.progress()) this.#missedHeartbeats = 0;
-      if (++this.#missedHeartbeats > missedHeartbeatsMax) {
+      this.#missedHeartbeats++;
+      if (this.#missedHeartbeats > missedHeartbeatsMax) {
         this.onClose("the member stopped responding");
       } else {
         this.expectHeartbeats();
@@ -246,6 +253,7 @@ export class MemberConnection implements TransportListener {
     const { id, method } = spec;
     this.#define(method);
     this.#keepProcessAlive(true);
+
     const stream = new BatchStream(spec, {
       message: (message) => {
         const kept = this.wasOpen ? message : copyBytes(message);
@@ -255,6 +263,7 @@ export class MemberConnection implements TransportListener {
       credit: (bytes) => this.#write((transport) => transport.credit(id, bytes)),
       cancel: () => this.cancel(id),
     });
+
     this.#streams.set(id, stream);
     this.#write((transport) => transport.open(stream.head));
     return stream;
@@ -262,9 +271,8 @@ export class MemberConnection implements TransportListener {
 
   /** Removes a call or stream and cancels it at the member. */
   cancel(id: number): void {
-    if (this.#take(this.#calls, id) ?? this.#take(this.#streams, id)) {
-      this.#write((transport) => transport.cancel(id));
-    }
+    const taken = this.#take(this.#calls, id) ?? this.#take(this.#streams, id);
+    if (taken) this.#write((transport) => transport.cancel(id));
   }
 
   flush(): void {
@@ -283,9 +291,7 @@ export class MemberConnection implements TransportListener {
     return taken;
   }
 
-  /**
-   * Ends all streams, or only those that must be connected to the leader, if it is another member.
-   */
+  /** Ends all streams, or only those that must be connected to the leader. */
   endStreams({ all }: { readonly all: boolean }): void {
     for (const [id, stream] of [...this.#streams]) {
       if (!all && !stream.followsLeader) continue;
@@ -316,7 +322,9 @@ export class MemberConnection implements TransportListener {
   onBatch(batch: unknown): void {
     if (this.#closed) return;
     this.onActivity();
-    if (!(isUint8Array(batch) && readResponses(batch, this))) this.close();
+
+    const isValid = isUint8Array(batch) && readResponses(batch, this);
+    if (!isValid) this.close();
     else if (this.#isGoingAway && !this.isBusy) this.onClose("the member is stopping");
   }
 
@@ -327,6 +335,7 @@ export class MemberConnection implements TransportListener {
     this.wasBatchTooLarge = code === tooBigCode;
     this.#heartbeatTimer?.stop();
     this.#closing.abort();
+
     const calls = [...this.#calls.values()];
     const streams = [...this.#streams.values()];
     this.#calls.clear();
@@ -355,9 +364,11 @@ export class MemberConnection implements TransportListener {
     const call = this.#take(this.#calls, id);
     if (message === errNoLeader.message) this.#readiness = 0;
     const stream = this.#take(this.#streams, id);
+
     const method = (call ?? stream?.head)?.method;
     const path = method === undefined ? undefined : this.#hooks.paths[method];
     if (isMemberFault({ code, message }, path)) this.#hooks.onUnhealthy(this);
+
     if (call !== undefined) this.#hooks.onFailure(call, new EtcdError(code, message));
     else stream?.onEnd(new EtcdError(code, message));
   }
@@ -387,7 +398,8 @@ export class MemberConnection implements TransportListener {
 
   #define(method: number): void {
     while (this.#definedMethodCount <= method) {
-      const next = this.#definedMethodCount++;
+      const next = this.#definedMethodCount;
+      this.#definedMethodCount++;
       this.#write((transport) => transport.define(next, this.#hooks.paths[next] ?? ""));
     }
   }

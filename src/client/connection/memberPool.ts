@@ -4,7 +4,7 @@ import type { MemberId } from "../../base/brand.ts";
 import { quietTimer, realTime } from "../platform.ts";
 import type { MemberConnection } from "./memberConnection.ts";
 
-/** Checks for silence within `silenceMsMax`. */
+/** The number of checks for silence within `silenceMsMax`. */
 const checksPerSilence = 5;
 /** Writes fail after this many checks: 8 s by default. Members respond to a write within 7 s. */
 const writeChecksMax = 4 * checksPerSilence;
@@ -20,7 +20,7 @@ export interface MemberPoolHooks {
   check(connection: MemberConnection): boolean;
   /** @returns true if another connection to the same member is being opened. */
   onSilent(key: string): boolean;
-  /** Sends the unanswered reads of a connection by the best one. */
+  /** Moves the pending reads of a connection to the best connection. */
   moveReads(connection: MemberConnection): void;
   /** Fails the remaining calls of a connection whose member will not respond to them. */
   giveUp(connection: MemberConnection): void;
@@ -70,6 +70,7 @@ export class MemberPool {
     let bestRank = -1;
     for (const connection of this.#connections.values()) {
       if (connection.isGoingAway) continue;
+
       const rank = this.#rankOf(connection);
       const failedEarlier = (connection.failedAtMs ?? 0) < (best?.failedAtMs ?? 0);
       if (rank < bestRank || (rank === bestRank && !failedEarlier)) continue;
@@ -85,12 +86,18 @@ export class MemberPool {
    */
   #rankOf(connection: MemberConnection): number {
     if (connection.isRetired) return 0;
+
     const isLeader = this.#leader !== undefined && connection.member === this.#leader;
     const { failedAtMs } = connection;
     const isHealthy =
       failedAtMs === undefined || (isLeader && realTime.nowMs() - failedAtMs > leaderPenaltyMs);
-    const health = isHealthy ? 1 + (isLeader ? 3 : connection.readiness) : 0;
-    return 1 + health + (connection.acceptsCalls ? 8 : 0) + (connection.isSilent ? 0 : 16);
+    const readiness = isLeader ? 3 : connection.readiness;
+
+    // Each weight exceeds the sum of those below it.
+    const responding = connection.isSilent ? 0 : 16;
+    const connected = connection.acceptsCalls ? 8 : 0;
+    const health = isHealthy ? 1 + readiness : 0;
+    return 1 + responding + connected + health;
   }
 
   /** Fails over from a member that is connected but cannot serve. Its pending writes remain. */
@@ -105,13 +112,16 @@ export class MemberPool {
   /** Members learn about an election at different times. The highest term is the latest. */
   onLeader(leader: MemberId, term: number): void {
     if (term < this.#term) return;
+
     const known = this.#leader;
     if (known !== undefined) this.#pastLeaders.add(known);
     this.#pastLeaders.delete(leader);
     this.#leader = leader;
     this.#term = term;
+
     const connections = [...this.#connections.values()];
     if (known === leader || !connections.some(({ member }) => member === leader)) return;
+
     for (const connection of connections) {
       if (connection.member === leader) connection.failedAtMs = undefined;
     }
@@ -127,16 +137,18 @@ export class MemberPool {
   leaveSilentMembers(): void {
     const best = this.best();
     if (best === undefined || !best.wasOpen || best.isSilent) return;
+
     const isLeaderElsewhere = best.member !== undefined && best.member === this.#leader;
     for (const connection of [...this.#connections.values()]) {
       if (connection === best || !connection.isSilent) continue;
       connection.endStreams({ all: true });
       this.#hooks.moveReads(connection);
+
       // If the silent member is still the leader, it may complete its writes.
       if (!isLeaderElsewhere || connection.member === this.#leader) continue;
       // A silent former leader will not complete writes any more, even if it recovers. Another
-      // member may only be busy. Every running member responds to a write within this time, at
-      // least with an error.
+      // member may only be busy, but if it is running, it responds to a write within
+      // `writeChecksMax` checks, at least with an error.
       const hasLed = connection.member !== undefined && this.#pastLeaders.has(connection.member);
       if (!hasLed && connection.quietChecks < writeChecksMax) continue;
       this.#hooks.giveUp(connection);
@@ -154,11 +166,14 @@ export class MemberPool {
     const best = this.best();
     if (best?.member === undefined || best.member !== this.#leader) return;
     if (best.isSilent || best.leaderlessChecks !== undefined) return;
+
     for (const connection of [...this.#connections.values()]) {
       if (connection.leaderlessChecks === undefined || !connection.isBusy) continue;
       // Its last report may be out of date.
       if (connection.isProbeOverdue) continue;
-      if (++connection.leaderlessChecks < checksPerSilence) continue;
+      connection.leaderlessChecks++;
+      if (connection.leaderlessChecks < checksPerSilence) continue;
+
       this.#hooks.moveReads(connection);
       this.#hooks.giveUp(connection);
     }
@@ -168,6 +183,7 @@ export class MemberPool {
   // because of that.
   #check(): void {
     this.#checkTimer = undefined;
+
     let hasChanged = false;
     for (const connection of [...this.#connections.values()]) {
       if (connection.isRetired && !connection.isBusy) {
@@ -179,8 +195,10 @@ export class MemberPool {
         hasChanged ||= connection.quietChecks === writeChecksMax;
       }
     }
+
     if (hasChanged) this.leaveSilentMembers();
     this.#leavePartitionedMembers();
+
     if ([...this.#connections.values()].some(({ isBusy, isRetired }) => isBusy || isRetired)) {
       this.armCheck();
     }

@@ -1,6 +1,6 @@
 // Converts the addresses of members to URLs.
 
-/** Path at which members accept WebSockets. */
+/** The path at which members accept WebSockets. */
 const socketPath = "/v1/ws";
 
 /**
@@ -11,12 +11,14 @@ const socketPath = "/v1/ws";
  */
 export function memberUrl(text: string, { isSecure }: { readonly isSecure: boolean }): string {
   const hasScheme = /^[a-z][a-z\d+.-]*:\/\//i.test(text);
-  const given = hasScheme ? text : `${isSecure ? "https" : "http"}://${text}`;
+  const defaultScheme = isSecure ? "https" : "http";
+  const given = hasScheme ? text : `${defaultScheme}://${text}`;
   if (!/^(http|ws)s?:/i.test(given) || !URL.canParse(given)) {
     throw new TypeError(
       `an endpoint must be host:port or an http, https, ws or wss URL, got "${text}"`,
     );
   }
+
   const url = new URL(given);
   return url.protocol.startsWith("ws") ? webSocketUrl(url.href) : url.href;
 }

@@ -19,6 +19,7 @@ export const dialNode =
       const url = innerUrl(address);
       const tunnel = tunnelTo("client", address);
       const isWebSocketOnly = url.startsWith("ws");
+
       const { openWebSocket } = await import("./nodeWebSocket.ts");
       const error = await openWebSocket(isWebSocketOnly ? url : webSocketUrl(url), listener, {
         tls,
@@ -26,12 +27,14 @@ export const dialNode =
         proxy,
       });
       if (error === undefined) return;
+
       if (isWebSocketOnly) {
         if (!("code" in error) || error.code !== "ECONNRESET") throw error;
         const { explainEarlyClose } = await import("./tlsMismatch.ts");
         const options = { tls, proxy, signal: listener.signal };
         throw new Error(await explainEarlyClose(new URL(url), error.message, options));
       }
+
       const { dialGrpc } = await import("./grpcTransport.ts");
       const status = /^Unexpected server response: (\d+)/.exec(error.message)?.[1];
       dialGrpc(

@@ -14,7 +14,7 @@ import {
   whenClosed,
 } from "./transport.ts";
 
-/** Largest batch from a member, with one very large response. */
+/** The size limit of a batch from a member. It allows for one very large response. */
 const frameBytesMax = 512 << 20;
 
 /**
@@ -35,6 +35,7 @@ export async function openWebSocket(
     timer.stop,
   );
   whenClosed(listener, () => socket.destroy());
+
   // The path of a tunnel's URL is meant for the proxy.
   const target = tunnelBelow(socket) ? webSocketUrl(new URL(url).origin) : url;
   const webSocket = new WebSocket(target, {
@@ -44,6 +45,7 @@ export async function openWebSocket(
     handshakeTimeout: handshakeMsDefault,
     maxPayload: frameBytesMax,
   });
+
   return new Promise((resolve) => {
     webSocket.on("error", resolve);
     webSocket.on("open", () => {
@@ -56,6 +58,7 @@ export async function openWebSocket(
       });
       webSocket.on("close", (code) => listener.onClose(reason, code));
       webSocket.on("message", (data, isBinary) => listener.onBatch(isBinary ? data : undefined));
+
       listener.onOpen(
         new BatchTransport({
           send: (batch) => webSocket.send(batch, { binary: true, compress: false }),

@@ -3,7 +3,7 @@
 import { StatusCode } from "../../base/errors.ts";
 import type { Failure } from "../../protocol/batch/callBatch.ts";
 
-/** From the gRPC specification. */
+/** The gRPC specification defines this mapping. */
 const codesOfHttp: Readonly<Record<number, StatusCode>> = {
   400: StatusCode.internal,
   401: StatusCode.unauthenticated,
@@ -32,7 +32,7 @@ export const isFromProxy = ({ message }: Failure): boolean => message.startsWith
 export const mayHaveForwarded = (error: Failure): boolean =>
   isFromProxy(error) && !/^(?!408|499)[34]/.test(error.message.slice(messagePrefix.length));
 
-/** The same error, which is then handled like a member's. */
+/** Changes the message so that `isFromProxy` is false and the error is handled like a member's. */
 const asFinal = ({ code, message }: Failure): Failure => ({ code, message: `received ${message}` });
 
 /**

@@ -64,6 +64,7 @@ export async function retryTransient<T>(
 ): Promise<T> {
   const backoff = new Backoff();
   let maybeApplied = false;
+
   for (;;) {
     if (signal?.aborted) throw callAborted(signal, maybeApplied);
     try {
@@ -98,14 +99,17 @@ export function within<T>(
   { timeoutMs, signal }: Pick<CallOptions, "timeoutMs" | "signal">,
 ): Promise<T> {
   if (timeoutMs === undefined && signal === undefined) return work;
+
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(callAborted(signal));
     if (signal?.aborted) abort();
     const stopListening = onAbort(signal, abort);
+
     const late = timeoutMs === undefined ? undefined : timer(onLate, Math.max(0, timeoutMs));
     function onLate(): void {
       reject(deadlineExceeded());
     }
+
     const done = (): void => {
       late?.stop();
       stopListening();
@@ -115,9 +119,12 @@ export function within<T>(
 }
 
 export interface WaitOptions {
-  /** Limits the whole wait, including retries. The call then fails with the reason "deadline". */
+  /**
+   * Limits the whole wait, including retries, in milliseconds. The call then fails with the reason
+   * "deadline". Default: no overall limit, unless the method documents one.
+   */
   readonly timeoutMs?: number;
-  /** Ends the wait. The call then fails with the reason "aborted". */
+  /** Aborts the wait. The call then fails with the reason "aborted". Default: none. */
   readonly signal?: AbortSignal;
 }
 
@@ -127,18 +134,19 @@ export async function withTimeout<T>(
   run: (wait: Pick<WaitOptions, "signal">) => Promise<T>,
 ): Promise<T> {
   if (timeoutMs === undefined) return await run(signal ? { signal } : {});
+
   const ended = new AbortController();
   const late = timer(() => ended.abort(), timeoutMsOf(timeoutMs));
   const abort = (): void => ended.abort(signal?.reason);
   const stopListening = onAbort(signal, abort);
   if (signal?.aborted) abort();
+
   try {
     return await run({ signal: ended.signal });
   } catch (error) {
     const isAborted = error instanceof CallError && error.reason === "aborted";
-    throw isAborted && ended.signal.aborted && !signal?.aborted
-      ? deadlineExceeded(error.maybeApplied)
-      : error;
+    const hasTimedOut = ended.signal.aborted && !signal?.aborted;
+    throw isAborted && hasTimedOut ? deadlineExceeded(error.maybeApplied) : error;
   } finally {
     late.stop();
     stopListening();
@@ -147,9 +155,9 @@ export async function withTimeout<T>(
 
 export interface IterationOptions extends WaitOptions {
   /**
-   * Limits each wait for the next item, including retries. Time in the loop body does not count. To
-   * limit the total duration, pass `AbortSignal.timeout(ms)` as `signal`. After a timeout or abort,
-   * the iteration fails and its stream is closed.
+   * Limits each wait for the next item, including retries, in milliseconds. Time in the loop body
+   * does not count. To limit the total duration, pass `AbortSignal.timeout(ms)` as `signal`. After
+   * a timeout or abort, the iteration fails and its stream is closed. Default: no limit.
    */
   readonly timeoutMs?: number;
 }
@@ -164,6 +172,7 @@ export function withItemTimeout<T>(
     const abort = (): void => ended.abort(signal?.reason);
     const stopListening = onAbort(signal, abort);
     if (signal?.aborted) abort();
+
     let late = timer(abort, limitMs);
     try {
       for await (const item of open({ signal: ended.signal })) {
@@ -178,7 +187,9 @@ export function withItemTimeout<T>(
       stopListening();
     }
   }
-  return timeoutMs === undefined ? open(signal ? { signal } : {}) : limited(timeoutMsOf(timeoutMs));
+
+  if (timeoutMs === undefined) return open(signal ? { signal } : {});
+  return limited(timeoutMsOf(timeoutMs));
 }
 
 /** Like `retryTransient`, with one timeout for all attempts. */

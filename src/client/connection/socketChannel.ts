@@ -12,8 +12,9 @@ import { Backoff } from "./retry.ts";
 import type { Dial } from "./transport.ts";
 
 export interface SocketOptions extends ClientOptions {
-  /** Headers of all calls, such as `{ token: "…" }`. */
+  /** The headers to send with every call, such as `{ token: "…" }`. Default: none. */
   readonly headers?: Readonly<Record<string, string>>;
+  /** Overrides for the client's limits and timeouts. An omitted limit keeps its default. */
   readonly limits?: Partial<BatchChannelLimits>;
 }
 
@@ -22,7 +23,7 @@ const pauseMsMax = 2.5 * heartbeatMs;
 
 interface Endpoint {
   readonly url: string;
-  /** Key of the connection. It changes each time a silent member gets a new connection. */
+  /** The key of the current connection. It changes each time the connection is replaced. */
   key: string;
   /** Connections that `reconnect` replaces. */
   previousKeys: string[];
@@ -36,6 +37,7 @@ export class SocketChannel extends BatchChannel {
   readonly errors = new Map<string, string>();
   /** Called after each update of `errors`. */
   onError: (() => void) | undefined;
+
   readonly #dial: Dial;
   readonly #endpoints: readonly Endpoint[];
   #lastError = "";
@@ -67,6 +69,7 @@ export class SocketChannel extends BatchChannel {
           reason: "unavailable",
         }),
     });
+
     this.#dial = dial;
     for (const [name, value] of Object.entries(headers ?? {})) this.header(name, value);
     this.#endpoints = [...new Set(urls)].map((url) => ({
@@ -75,8 +78,9 @@ export class SocketChannel extends BatchChannel {
       previousKeys: [],
       backoff: new Backoff(),
     }));
+
     for (const [i, endpoint] of this.#endpoints.entries()) {
-      if (i * staggerMs === 0) this.#connect(endpoint);
+      if (i === 0 || staggerMs === 0) this.#connect(endpoint);
       else endpoint.timer = quietTimer(() => this.#connect(endpoint), i * staggerMs);
     }
     this.#watchForPauses();
@@ -90,13 +94,12 @@ export class SocketChannel extends BatchChannel {
   }
 
   /**
-   * Opens new connections, as for a new certificate. Each old one serves until its successor is
-   * open.
+   * Replaces all connections, as for a new certificate. Each serves until its successor is open.
    */
   reconnect(): void {
     for (const endpoint of this.#endpoints) {
       endpoint.timer?.stop();
-      // An earlier connection has ended with its certificate.
+      // Two keys are enough, because any older connection has ended when its certificate expired.
       endpoint.previousKeys = [...endpoint.previousKeys.slice(-1), endpoint.key];
       this.#connectAgain(endpoint);
     }
@@ -115,6 +118,7 @@ export class SocketChannel extends BatchChannel {
     const previousMs = this.#lastRunningMs;
     this.#lastRunningMs = realTime.wallMs();
     if (this.#lastRunningMs - previousMs <= pauseMsMax || this.closed) return;
+
     for (const endpoint of this.#endpoints) {
       const keys = [endpoint.key, ...endpoint.previousKeys];
       endpoint.timer?.stop();
@@ -134,8 +138,8 @@ export class SocketChannel extends BatchChannel {
   }
 
   /**
-   * Opens a second connection to the same URL. That of a silent member may be dead, and a load
-   * balancer sends the new one to another member than the one that is stopping.
+   * Opens a second connection to the same URL. The connection to a silent member may be dead, and
+   * if a member is stopping, a load balancer sends the new connection to another one.
    */
   #replace(key: string): boolean {
     const endpoint = this.#endpoints.find((endpoint) => endpoint.key === key);
@@ -144,13 +148,15 @@ export class SocketChannel extends BatchChannel {
   }
 
   #connectAgain(endpoint: Endpoint): void {
-    endpoint.key = `${endpoint.url}#${++this.#replacedConnectionCount}`;
+    this.#replacedConnectionCount++;
+    endpoint.key = `${endpoint.url}#${this.#replacedConnectionCount}`;
     this.#connect(endpoint);
   }
 
   #onLost({ key, closeReason }: MemberConnection): void {
     const endpoint = this.#endpoints.find((endpoint) => endpoint.key === key);
     if (endpoint === undefined || this.closed) return;
+
     this.#lastError = `${endpoint.url}: ${closeReason || "closed"}`;
     this.errors.set(endpoint.url, closeReason);
     endpoint.timer = quietTimer(() => this.#connect(endpoint), endpoint.backoff.failed());

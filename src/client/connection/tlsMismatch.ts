@@ -20,6 +20,7 @@ export async function explainEarlyClose(
       ? `${reason}; it may have rejected the client certificate, and its log has the reason`
       : `${reason}; it may require a client certificate`;
   }
+
   // The probe sends neither credentials nor a request, so the server need not be verified.
   const options = {
     socketPath,
@@ -36,6 +37,7 @@ export async function explainEarlyClose(
     },
     (error: NodeJS.ErrnoException) => /^ERR_SSL_.*ALERT/.test(error.code ?? ""),
   );
+
   return usesTls
     ? "the port requires TLS: use an https:// endpoint, with the CA and client certificates"
     : reason;

@@ -22,17 +22,18 @@ export class TlsSource {
   constructor({ caFile, certFile, keyFile, ...options }: TlsOptions & TlsFileOptions) {
     const { resolve } = process.getBuiltinModule("node:path");
     const { statSync } = process.getBuiltinModule("node:fs");
+
     const paths = { ca: caFile, cert: certFile, key: keyFile };
     this.#options = options;
     this.#files = parts.flatMap((part) => {
       const path = paths[part];
-      return path === undefined || options[part] !== undefined
-        ? []
-        : [[part, resolve(path)] as const];
+      if (path === undefined || options[part] !== undefined) return [];
+      return [[part, resolve(path)] as const];
     });
     // A pipe can be read only once.
     this.#isRereadable =
       this.#files.length > 0 && this.#files.every(([, path]) => statSync(path).isFile());
+
     try {
       this.#current = checked(this.#read());
     } catch (error) {
@@ -46,6 +47,7 @@ export class TlsSource {
   /** The previous contents stay in use while the files are missing or do not match. */
   current(): TlsOptions {
     if (!this.#isRereadable) return this.#current;
+
     try {
       const read = this.#read();
       const hasChanged = this.#files.some(([part]) => `${read[part]}` !== `${this.#current[part]}`);
@@ -59,11 +61,13 @@ export class TlsSource {
   /** Calls `onRenewed` after each change of the certificate, until the channel is closed. */
   watch(channel: { readonly closed: boolean }, onRenewed: () => void): void {
     if (!this.#isRereadable || !this.#files.some(([part]) => part === "cert")) return;
+
     const { X509Certificate } = process.getBuiltinModule("node:crypto");
     const remainingMs =
       Date.parse(new X509Certificate(`${this.#announced.cert}`).validTo) - Date.now();
     // After the expiry, each attempt to connect reads the files.
     const delayMs = remainingMs > 0 ? remainingMs / checksPerRemainder : checkMsMax;
+
     const check = (): void => {
       if (channel.closed) return;
       const previous = this.#announced;
@@ -77,7 +81,7 @@ export class TlsSource {
   #read(): TlsOptions {
     const { readFileSync } = process.getBuiltinModule("node:fs");
     const contents = this.#files.map(([part, path]) => [part, readFileSync(path)] as const);
-    // OpenSSL accepts an empty file, as it is while another program overwrites it.
+    // A file is briefly empty while another program overwrites it, and OpenSSL would accept that.
     const empty = contents.find(([, bytes]) => bytes.length === 0);
     if (empty !== undefined) throw new Error(`the file of tls.${empty[0]} must not be empty`);
     return { ...this.#options, ...Object.fromEntries(contents) };

@@ -16,18 +16,20 @@ export interface Transport {
   header(name: string, value: string): void;
   call(head: BatchedCallHead, message: Uint8Array): void;
   cancel(id: number): void;
+
   /** Opens a stream, to which `message`, `end` (half-close) and `credit` then apply. */
   open(head: OpenHead): void;
   message(id: number, message: Uint8Array): void;
   end(id: number): void;
   credit(id: number, bytes: number): void;
+
   /** Called at the end of a turn in which something was written. */
   flush(): void;
   /** Sets whether the transport keeps the process alive. */
   hold(isHeld: boolean): void;
   /** A number that changes with every byte sent or received, if the platform can tell. */
   progress(): number;
-  /** Limit of concurrent calls; 0 while the member drains. */
+  /** The maximum number of concurrent calls, which is 0 while the member drains. */
   readonly callsMax: number;
 }
 

@@ -6,12 +6,12 @@ import type { PendingCall } from "./memberConnection.ts";
 interface Waiting {
   readonly call: PendingCall;
   readonly message: Uint8Array;
-  /** Value of `#rejections` when the call was added. */
+  /** The value of `#rejections` when the call was added. */
   readonly rejections: number;
 }
 
 export class WaitingCalls {
-  /** In the order in which they were added. */
+  /** The calls by ID, oldest first. */
   readonly #calls = new Map<number, Waiting>();
   #rejections = 0;
   /** For each connection, the number of its last rejection. */

@@ -19,13 +19,12 @@ import { forgetReports, isRepeated } from "./outageReports.ts";
 export interface HelperOptions {
   /**
    * Receives each error after which the helper continues, such as an outage, a full disk or a lost
-   * lease. An error that stops the helper rejects `done` instead. Without this function, such
-   * errors are not shown anywhere. If it throws, that is an uncaught exception. The same error of
-   * an outage is passed to one function only every ten seconds, however many helpers share that
-   * function.
+   * lease. An error that stops the helper rejects `done` instead. If this function throws, that is
+   * an uncaught exception. During an outage, it receives the same error only every ten seconds,
+   * however many helpers share it. Default: these errors are not shown anywhere.
    */
   readonly onError?: (error: Error) => void;
-  /** Aborting it closes the helper. */
+  /** Closes the helper when it aborts. Default: none. */
   readonly signal?: AbortSignal;
 }
 
@@ -49,8 +48,7 @@ const temporaryErrors = [errCompacted, errFutureRevision, errInvalidAuthToken, e
 export function isPermanent(error: unknown): boolean {
   if (!(error instanceof EtcdError)) return true;
   if (isFromProxy(error)) return false;
-  // The other errors with this code are a full disk, a quota and the limits of an overloaded
-  // member.
+  // This code also reports a full disk, a quota or an overloaded member, which are temporary.
   if (error.code === StatusCode.resourceExhausted) return error.message.includes("larger than max");
   if (temporaryErrors.some(({ message }) => error.message.startsWith(message))) return false;
   return permanentCodes.includes(error.code);
@@ -83,6 +81,7 @@ export class BackgroundTask {
     if (signal && typeof signal.addEventListener !== "function") {
       throw new TypeError(`signal must be an AbortSignal; received ${describe(signal)}`);
     }
+
     this.#name = steps.name;
     this.#options = options;
     // The first attempt must not start before the owner's constructor has finished.
@@ -111,6 +110,7 @@ export class BackgroundTask {
   report(error: unknown): void {
     const reported = isError(error) ? error : new Error(String(error), { cause: error });
     this.#lastReported = reported;
+
     const { onError } = this.#options;
     if (onError === undefined || isRepeated(onError, reported)) return;
     // An exception in the callback must not be taken for a failure of the attempt.
@@ -143,15 +143,14 @@ export class BackgroundTask {
           this.#waiters.delete(check);
         };
       });
+
       this.#waiters.add(check);
       check();
       await within(met, wait).finally(() => this.#waiters.delete(check));
     });
   }
 
-  /**
-   * Like `until`, but closes the task on failure, because the caller will not receive the helper.
-   */
+  /** Like `until`, but closes the task on failure, since the caller will not receive the helper. */
   async untilStarted(isMet: () => boolean, { timeoutMs }: WaitOptions): Promise<void> {
     try {
       await this.until(isMet, timeoutMs === undefined ? {} : { timeoutMs });
@@ -175,6 +174,7 @@ export class BackgroundTask {
     const { signal } = this.#options;
     const stopListening = onAbort(signal, close);
     if (signal?.aborted) close();
+
     const backoff = new Backoff();
     while (this.isRunning) {
       const startMs = realTime.nowMs();
@@ -183,9 +183,11 @@ export class BackgroundTask {
         else if (isPermanent(error)) this.fail(error);
         else this.report(error);
       });
+
       if (realTime.nowMs() - startMs > stableAttemptMs) backoff.succeeded();
       await pause(backoff.failed(), this.#stop.signal);
     }
+
     stopListening();
     await steps.cleanUp?.().catch((error: unknown) => {
       if (!isClosed(error)) this.report(error);

@@ -3,11 +3,9 @@ import { CallError } from "../callError.ts";
 import type { WaitOptions } from "../connection/retry.ts";
 import { realTime } from "../platform.ts";
 
-/** Longer than a failover. A lease that cannot be revoked in this time is left to expire. */
+/** This is longer than a failover. A lease that cannot be revoked in time is left to expire. */
 export const revokeTimeoutMs = 5_000;
-/**
- * Applies after a timeout, so that closing several helpers in turn waits for an outage only once.
- */
+/** This limit follows a timeout, so that closing several helpers waits for an outage only once. */
 const outageTimeoutMs = 250;
 
 export class CleanupTimeout {

@@ -21,7 +21,7 @@ import { revokeTimeoutMs } from "./cleanupTimeout.ts";
 import type { HelperStore } from "./helperStore.ts";
 
 export interface LeadOptions extends HelperOptions {
-  /** Seconds until another process takes over if this one fails. Default 10. */
+  /** The seconds until another process takes over if this one fails. Default: 10. */
   readonly ttl?: number;
 }
 
@@ -72,6 +72,7 @@ export class LeaderLoop implements AsyncDisposable {
   constructor(parts: LoopParts, options: LeadOptions) {
     checkWriteOptions("election.lead", options, leadOptions);
     requireFunction("run", parts.run);
+
     this.#parts = { ...parts, value: copyBytes(toBytes(parts.value, "value")) };
     this.#ttl = ttlSecOf(options.ttl ?? ttlDefault);
     this.#task = new BackgroundTask(
@@ -117,12 +118,14 @@ export class LeaderLoop implements AsyncDisposable {
     await election.leader({ signal });
     // A lost lease can outlive an outage. Its key would block the election for another TTL.
     await this.#resign({ timeoutMs: revokeTimeoutMs, signal });
+
     const lease = await store.lease({ ttl: this.#ttl, timeoutMs: grantTimeoutMs, signal });
     this.#lease = lease;
     const leadership = await election.campaign(value, { lease, signal });
     this.#leadership = leadership;
     this.#task.onWorking();
     await this.#lead(leadership, signal);
+
     const { lost } = leadership;
     if (isClosed(lost.reason)) throw lost.reason;
     if (!signal.aborted && !lost.aborted) {
@@ -135,12 +138,14 @@ export class LeaderLoop implements AsyncDisposable {
     const { run } = this.#parts;
     const returned = new AbortController();
     const { signal, dispose } = anyOf([closed, lost, returned.signal]);
+
     // The function may ignore its signal, so the report does not wait for it to end.
     const reportLoss = (): void => {
       if (!closed.aborted && !isClosed(lost.reason)) this.#task.report(lost.reason);
     };
     const stopListening = onAbort(lost, reportLoss);
     if (lost.aborted) reportLoss();
+
     this.#term = { signal, held, revision };
     try {
       if (!signal.aborted) await run(this.#term);
@@ -170,9 +175,7 @@ export class LeaderLoop implements AsyncDisposable {
   }
 }
 
-/**
- * Whether the error only says that the signal has aborted, as those of `fetch` and this client do.
- */
+/** Whether the error only reports the abort of the signal, as from `fetch` or this client. */
 function isAbortError(signal: AbortSignal, error: unknown): boolean {
   const { name, cause }: Partial<Error> = Object(error);
   return [error, cause].includes(signal.reason) || name === "AbortError" || isClosed(error);

@@ -26,8 +26,8 @@ export interface ViewOptions<T> extends HelperOptions {
    */
   readonly codec?: Pick<Codec<T>, "decode">;
   /**
-   * Limits the wait until the keys are first loaded. The error's `cause` is then the last error
-   * that was retried. Default: no limit.
+   * Limits the wait until the keys are first loaded, in milliseconds. The error's `cause` is then
+   * the last error that was retried. Default: no limit.
    */
   readonly timeoutMs?: number;
 }
@@ -53,7 +53,7 @@ type Falsy = false | 0 | 0n | "" | null | undefined;
 
 type Listeners<T> = { readonly [E in keyof ViewEvents<T>]: Set<(event: ViewEvents<T>[E]) => void> };
 
-/** How long `waitFor` expects an event before it asks whether there is one. */
+/** How long `waitFor` waits for an event before it asks the cluster whether any key changed. */
 const eventWaitMs = 100;
 /** After so many watches in a row have failed to deliver a change, the view reloads instead. */
 const failedWatchesMax = 3;
@@ -65,10 +65,11 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   readonly #task: BackgroundTask;
   readonly #contents: ViewContents<T>;
   readonly #listeners: Listeners<T> = { change: new Set(), connection: new Set() };
+
   #revision = 0;
   /** The ID of the data that `#revision` belongs to. */
   #historyId: string | undefined;
-  /** Since the view last received a change. */
+  /** The number of watches that have failed since the view last received a change. */
   #failedWatchCount = 0;
   #isConnected = false;
   /** The running call of `#skipAhead`, which all waiters share. */
@@ -77,12 +78,14 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   private constructor(store: HelperStore, prefix: Bytes, options: ViewOptions<T>) {
     this.#store = store;
     this.#prefix = copyBytes(toBytes(prefix, "prefix"));
+
     // The overloads of `client.view` make T a string if there is no codec.
     const codec = options.codec ?? { decode: (bytes) => utf8Text(bytes) as T };
     requireFunction("codec.decode", codec.decode);
     this.#contents = new ViewContents(this.#prefix.length, codec, (error) =>
       this.#task.report(error),
     );
+
     const attempt = (signal: AbortSignal): Promise<void> =>
       this.#follow(signal).finally(() => this.#setConnected(false));
     this.#task = new BackgroundTask({ name: "view", attempt }, options);
@@ -183,8 +186,11 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
       throw new RangeError(`event must be "change" or "connection"; received ${describe(event)}`);
     }
     requireFunction("listener", listener);
+
     this.#listeners[event].add(listener);
-    return () => void this.#listeners[event].delete(listener);
+    return () => {
+      this.#listeners[event].delete(listener);
+    };
   }
 
   /**
@@ -194,6 +200,7 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   async waitFor(revision: number, options: WaitOptions = {}): Promise<void> {
     warnUnknownOptions("view.waitFor", options, waitOptions);
     requiredInteger("revision", revision);
+
     const ended = new AbortController();
     void this.#skipAheadUntil(ended.signal);
     // The revision of a disconnected view may be from before a restore, and thus too high.
@@ -213,6 +220,7 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   ): Promise<Exclude<R, Falsy>> {
     warnUnknownOptions("view.waitUntil", options, waitOptions);
     requireFunction("condition", condition);
+
     let result: unknown;
     await this.#task.until(() => {
       result = condition(this);
@@ -235,24 +243,26 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
     return this.close();
   }
 
-  /** Returns to start again if the contents must be reloaded. */
+  /** Loads and watches the keys. It returns if they must be reloaded, and then runs again. */
   async #follow(signal: AbortSignal): Promise<void> {
     const historyId = await this.#store.historyId({ signal });
     // A cluster that was restored or has lost its data may repeat revisions, so read it again.
     // etcd has no history ID, so it may have been restored during any interruption.
     const isSameHistory = historyId !== undefined && historyId === this.#historyId;
-    if (!(isSameHistory && (await this.#canResume(signal)))) {
+    const canResume = isSameHistory && (await this.#canResume(signal));
+    if (!canResume) {
       this.#historyId = undefined;
       if (!(await this.#load(historyId, signal))) return;
       this.#historyId = historyId;
     }
+
     this.#setConnected(true);
     this.#task.onWorking();
+
     const from = this.#revision + 1;
     try {
-      for await (const batch of this.#store
-        .watch({ prefix: this.#prefix }, { from, signal })
-        .batches()) {
+      const watch = this.#store.watch({ prefix: this.#prefix }, { from, signal });
+      for await (const batch of watch.batches()) {
         // `#skipAhead` may have passed this batch.
         if (batch.revision > this.#revision) this.#apply(batch, false);
       }
@@ -270,6 +280,7 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   async #canResume(signal: AbortSignal): Promise<boolean> {
     if (!(await this.#hasOwnRevision(signal))) return false;
     if (this.#failedWatchCount < failedWatchesMax) return true;
+
     // A proxy or a slow link may end the stream within the same long message each time.
     const isUnchanged = (await this.#unchangedUntil({ signal })) !== undefined;
     if (isUnchanged) this.#failedWatchCount = 0;
@@ -300,9 +311,13 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
           this.#task.report(error);
         }
         // The load starts again, and never ends if compactions keep overtaking it.
-        if (isCompacted(error) && ++overtakenCount > 1) this.#task.report(error);
+        if (isCompacted(error)) {
+          overtakenCount++;
+          if (overtakenCount > 1) this.#task.report(error);
+        }
         throw error;
       });
+
     const snapshot = await snapshotOf({ getAll }, { prefix: this.#prefix }, { signal });
     if (wasInterrupted && historyId !== (await this.#store.historyId({ signal }))) return false;
     this.#apply(snapshot, true);
@@ -318,9 +333,11 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   }
 
   async #skipAheadUntil(signal: AbortSignal): Promise<void> {
-    for (const backoff = new Backoff(); ; ) {
+    const backoff = new Backoff();
+    for (;;) {
       await pause(eventWaitMs + backoff.failed(), signal);
       if (signal.aborted) return;
+
       // An outage also ends the watch, which reports it.
       this.#skipping ??= this.#skipAhead().catch(() => {});
       await this.#skipping;
@@ -360,7 +377,9 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   #emit<E extends keyof ViewEvents<T>>(name: E, event: ViewEvents<T>[E]): void {
     const listeners = this.#listeners[name];
     for (const listener of listeners) {
-      queueMicrotask(() => listeners.has(listener) && listener(event));
+      queueMicrotask(() => {
+        if (listeners.has(listener)) listener(event);
+      });
     }
   }
 }

@@ -12,12 +12,14 @@ const recent = new WeakMap<object, { readonly sinceMs: number; readonly kinds: S
 /** Whether `onError` has recently received this error of an outage. If not, records it. */
 export function isRepeated(onError: object, error: Error): boolean {
   if (!isOutage(error)) return false;
+
   const nowMs = realTime.nowMs();
   let reports = recent.get(onError);
   if (reports === undefined || nowMs - reports.sinceMs >= repeatAfterMs) {
     reports = { sinceMs: nowMs, kinds: new Set() };
     recent.set(onError, reports);
   }
+
   // This message names whichever member was tried last.
   const kind = error.message.replace(/^(no connection): .*/s, "$1");
   if (reports.kinds.has(kind)) return true;
@@ -25,7 +27,7 @@ export function isRepeated(onError: object, error: Error): boolean {
   return false;
 }
 
-/** Makes the next outage be reported at once. */
+/** Ensures that the next outage is reported at once. */
 export function forgetReports(onError: object): void {
   recent.delete(onError);
 }

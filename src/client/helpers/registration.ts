@@ -23,11 +23,11 @@ import {
 import type { HelperStore } from "./helperStore.ts";
 
 export interface RegisterOptions extends HelperOptions {
-  /** Seconds until the key disappears if the process fails. Default 10. */
+  /** The seconds until the key disappears if the process fails. Default: 10. */
   readonly ttl?: number;
   /**
-   * Limits the wait until the key is first written. The error's `cause` is then the last error that
-   * was retried. Default: no limit.
+   * Limits the wait until the key is first written, in milliseconds. The error's `cause` is then
+   * the last error that was retried. Default: no limit.
    */
   readonly timeoutMs?: number;
 }
@@ -49,11 +49,13 @@ export class Registration implements AsyncDisposable {
   readonly #key: Uint8Array;
   readonly #ttl: number;
   readonly #task: BackgroundTask;
+
   #updates = 0;
   #wanted: Value;
   #stored: Value | undefined;
   #rejected: { readonly sequence: number; readonly error: unknown } | undefined;
   #updated = new AbortController();
+
   #lease: Lease | undefined;
   /** Our lease that the key was last seen with. It may be a lost one that outlived an outage. */
   #keyLeaseId: bigint | undefined;
@@ -65,6 +67,7 @@ export class Registration implements AsyncDisposable {
     this.#key = copyBytes(toBytes(key, "key"));
     this.#wanted = { bytes: copyBytes(toBytes(value, "value")), sequence: 0 };
     this.#ttl = ttlSecOf(options.ttl ?? ttlDefault);
+
     this.#task = new BackgroundTask(
       {
         name: "registration",
@@ -112,9 +115,11 @@ export class Registration implements AsyncDisposable {
   async update(value: Bytes, options: WaitOptions = {}): Promise<void> {
     checkWriteOptions("registration.update", options, waitOptions);
     const bytes = copyBytes(toBytes(value, "value"));
-    const sequence = ++this.#updates;
+    this.#updates++;
+    const sequence = this.#updates;
     this.#wanted = { bytes, sequence };
     this.#updated.abort();
+
     const isStored = (): boolean => (this.#stored?.sequence ?? 0) >= sequence;
     const isRejected = (): boolean => (this.#rejected?.sequence ?? 0) >= sequence;
     await this.#task.until(() => isStored() || isRejected(), options);
@@ -132,7 +137,10 @@ export class Registration implements AsyncDisposable {
     return this.close();
   }
 
-  /** Returns to start again after a failed write, or when another owner has released the key. */
+  /**
+   * Keeps the key present. It returns after a failed write, or when another owner has released the
+   * key, and then runs again.
+   */
   async #keep(signal: AbortSignal): Promise<void> {
     for (;;) {
       const { pairs, header } = await this.#store.getAll(this.#key, { signal });
@@ -142,6 +150,7 @@ export class Registration implements AsyncDisposable {
       if (pair !== undefined && pair.lease !== noLease && !this.#isPresent) {
         return await this.#waitForOwner(pair.lease, header.revision, signal);
       }
+
       const lease = await this.#liveLease(signal);
       const ended = anyOf([signal, lease.lost]);
       try {
@@ -182,6 +191,7 @@ export class Registration implements AsyncDisposable {
       if (!result?.succeeded) return undefined;
       revision = result.header.revision;
     }
+
     this.#keyLeaseId = lease.id;
     this.#stored = value;
     this.#revision = revision;
@@ -198,6 +208,7 @@ export class Registration implements AsyncDisposable {
       this.#lease = undefined;
     }
     if (!isPermanent(error) || this.#stored === undefined || value === this.#stored) throw error;
+
     this.#rejected = { sequence: value.sequence, error };
     if (this.#wanted === value) this.#wanted = this.#stored;
     this.#task.notify();
@@ -208,6 +219,7 @@ export class Registration implements AsyncDisposable {
   async #waitForUpdate(revision: number, signal: AbortSignal): Promise<void> {
     const updated = this.#updated.signal;
     if (updated.aborted) return;
+
     const watch = this.#store.watch(this.#key, { from: revision + 1, signal });
     updated.addEventListener("abort", () => watch.close());
     for await (const { kind } of watch) {
@@ -228,9 +240,8 @@ export class Registration implements AsyncDisposable {
 
   async #revoke(options: WaitOptions): Promise<void> {
     const earlier = this.#keyLeaseId === this.#lease?.id ? undefined : this.#keyLeaseId;
-    await Promise.all([
-      this.#lease?.revoke(options),
-      earlier !== undefined && this.#store.revokeLease(earlier, options),
-    ]);
+    const revocations = [this.#lease?.revoke(options)];
+    if (earlier !== undefined) revocations.push(this.#store.revokeLease(earlier, options));
+    await Promise.all(revocations);
   }
 }

@@ -8,9 +8,9 @@ import type { WatchEvent } from "../watch/watchEvent.ts";
 export interface ViewChange<T> {
   /** The key without the view's prefix. */
   readonly key: string;
-  /** Undefined if the key was deleted. */
+  /** The new value, or undefined if the key was deleted. */
   readonly value: T | undefined;
-  /** Undefined if the key is new. */
+  /** The previous value, or undefined if the key is new. */
   readonly previous: T | undefined;
 }
 
@@ -41,19 +41,20 @@ export class ViewContents<T> {
     this.#onInvalid = onInvalid;
   }
 
-  /** The number of keys in the cluster. */
+  /** The number of keys below the prefix, including the invalid ones. */
   get storedCount(): number {
     return this.#stored.size;
   }
 
-  /** In any order. */
+  /** The decoded values, in any order. */
   get values(): ReadonlyMap<string, T> {
     return this.#values;
   }
 
-  /** In the byte order of the keys. Sorting is deferred, since many views are never iterated. */
+  /** Returns the values in key order. Sorting is deferred, since many views are never iterated. */
   sorted(): ReadonlyMap<string, T> {
     if (this.#isSorted) return this.#values;
+
     const entries = Array.from(this.#values, (entry) => ({ id: idOf(entry[0]), entry }));
     entries.sort((a, b) => (a.id < b.id ? -1 : 1));
     this.#values = new Map(entries.map(({ entry }) => entry));
@@ -78,6 +79,7 @@ export class ViewContents<T> {
         changes.push(this.#put(id, pair));
       }
     }
+
     for (const id of deleted) changes.push(this.#delete(id));
     return changes.filter((change) => change !== undefined);
   }
@@ -90,6 +92,7 @@ export class ViewContents<T> {
       if (old.isValid) this.#stored.set(id, valid);
       return undefined;
     }
+
     try {
       const key = nameOf(id);
       if (key === undefined) throw new TypeError(`key ${quoteKey(pair.key)} must be valid UTF-8`);
@@ -114,7 +117,9 @@ export class ViewContents<T> {
   }
 }
 
-/** Sorting needs the ID of every key, and ASCII text is its own. */
+/**
+ * Returns the key's bytes as Latin-1. Sorting calls this for every key, so ASCII has a fast path.
+ */
 const idOf = (name: string): string => (/[^ -~]/.test(name) ? toLatin1(utf8Bytes(name)) : name);
 
 /** @returns undefined for a binary key, whose text could equal that of another key. */

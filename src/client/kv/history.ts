@@ -16,7 +16,7 @@ import { parsed } from "./results.ts";
 import { timesOf } from "./times.ts";
 
 export interface HistoryOptions extends WaitOptions {
-  /** Returns only this many of the most recent changes. Default: all. */
+  /** The maximum number of changes, at least 1. The most recent ones are returned. Default: all. */
   readonly limit?: number;
 }
 
@@ -50,6 +50,7 @@ export async function readHistory(
 ): Promise<readonly HistoryEvent[]> {
   const { signal } = options;
   const events = await readEvents(source, key, options);
+
   const times = await timesOf(
     (path, request) =>
       retryTransient(
@@ -67,13 +68,16 @@ async function readEvents(
   { limit = Number.POSITIVE_INFINITY, signal }: HistoryOptions,
 ): Promise<readonly WatchEvent[]> {
   boundOf("limit", limit);
+
   const wait = signal ? { signal } : {};
-  const {
-    header,
-    pairs: [current],
-  } = await source.store.getAll(key, { keysOnly: true, ...wait });
+  const { header, pairs: currentPairs } = await source.store.getAll(key, {
+    keysOnly: true,
+    ...wait,
+  });
+  const [current] = currentPairs;
   const to = current?.modRevision ?? header.revision;
   const wanted = { key, to, limit, endsWithEvent: current !== undefined, ...wait };
+
   let retained: readonly WatchEvent[] = [];
   let from = 1;
   while (from <= to) {
@@ -82,6 +86,7 @@ async function readEvents(
       return [...retained, ...events].slice(-limit);
     } catch (error) {
       if (!(error instanceof CompactedError)) throw error;
+
       // A compaction keeps the value that was current at its revision.
       const { pairs } = await source.store.getAll(key, {
         revision: error.compactRevision,
@@ -99,26 +104,33 @@ function replay(
   { key, from, to, endsWithEvent, limit, ...wait }: Replay,
 ): Promise<readonly WatchEvent[]> {
   const events: WatchEvent[] = [];
+
   /** @returns whether the replay is complete. */
   function receive(response: WatchResponse): boolean {
     if (response.compactRevision > 0) throw new CompactedError(response.compactRevision);
     if (response.canceled) throw new EtcdError(StatusCode.unknown, response.cancelReason);
+
     for (const message of response.events) {
       const event = toEvent(message, scope);
       if (event.pair.modRevision <= to) events.push(event);
       if (event.pair.modRevision >= to) return true;
     }
     if (events.length > 2 * limit) events.splice(0, events.length - limit);
-    return !response.created && response.events.length === 0 && response.header.revision >= to;
+
+    const isProgress = !response.created && response.events.length === 0;
+    return isProgress && response.header.revision >= to;
   }
+
   return new Promise((resolve, reject) => {
     let next: { stop(): void } | undefined;
+
     function end(error?: unknown): void {
       if (error === undefined) resolve(events);
       else reject(error);
       next?.stop();
       stream.cancel();
     }
+
     function onMessage(message: Uint8Array): void {
       try {
         if (receive(parsed(decodeWatchResponse(new Uint8Array(message))))) end();
@@ -126,10 +138,12 @@ function replay(
         end(error);
       }
     }
+
     function requestProgress(): void {
       next = timer(requestProgress, progressIntervalMs);
       stream.send(encodeWatchRequest(new Writer(), { kind: "progress" }));
     }
+
     const stream = channel.stream(
       "/etcdserverpb.Watch/Watch",
       { onMessage, onEnd: (error) => end(error ?? errStreamEnded) },

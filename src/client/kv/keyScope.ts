@@ -42,6 +42,7 @@ export class KeyScope {
   keys<T extends Keys>(request: T): T {
     const { key, rangeEnd } = request;
     if (this.isWhole || (key.length === 0 && rangeEnd.length === 0)) return request;
+
     const isOpen = rangeEnd.length === 1 && rangeEnd[0] === 0;
     const end = isOpen ? prefixEnd(this.#prefix) : this.key(rangeEnd);
     return { ...request, key: this.key(key), rangeEnd: rangeEnd.length === 0 ? rangeEnd : end };
@@ -76,7 +77,7 @@ export class KeyScope {
     }
   }
 
-  /** The pair with its key in this scope. */
+  /** Removes the prefix from the key of a key-value. */
   strip(pair: KeyValue): KeyValue {
     if (this.isWhole) return pair;
     const { createRevision, modRevision, version, value, lease } = pair;

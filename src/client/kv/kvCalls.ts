@@ -1,5 +1,4 @@
-// The calls of etcd's KV service: encodes each request within a key scope, and decodes its
-// response.
+// The calls of etcd's KV service. Each encodes its request in a key scope and decodes the response.
 
 import {
   decodeCompactionResponse,
@@ -74,6 +73,7 @@ export class KvCalls {
     );
     const info = { path: "/etcdserverpb.KV/Put", name: "put", keys: key, isWrite: true };
     const response = await unaryCall(this.#channel, info, request, options);
+
     const kept = options.previous === true ? ownResponse(response) : response;
     return toPutResult(parsed(decodePutResponse(kept)), this.#scope);
   }
@@ -88,6 +88,7 @@ export class KvCalls {
       .if(condition)
       .then({ kind: "put", request })
       .commit(onlyCallOptions(options));
+
     const [result] = results;
     if (!succeeded || result?.kind !== "put") return undefined;
     return { header, previous: result.previous };
@@ -101,6 +102,7 @@ export class KvCalls {
     const path = "/etcdserverpb.KV/DeleteRange";
     const info = { path, name: "delete", keys: range, isWrite: true };
     const response = await unaryCall(this.#channel, info, request, options);
+
     const kept = options.previous === true ? ownResponse(response) : response;
     return toDeleteResult(parsed(decodeDeleteRangeResponse(kept)), this.#scope);
   }
@@ -122,6 +124,7 @@ export class KvCalls {
       revision: requiredInteger("revision", revision),
       physical: options.physical ?? false,
     };
+
     const bytes = encodeCompactionRequest(this.#writer, request);
     const info = { path: "/etcdserverpb.KV/Compact", name: "compact", isWrite: true };
     const response = await unaryCall(this.#channel, info, bytes, options);

@@ -13,12 +13,13 @@ import { type KeyRange, keyAfter, type RangeOptions, rangeOf } from "./requests.
 import type { RangeResult } from "./results.ts";
 import type { TimeOptions } from "./times.ts";
 
+/** The options of `client.pages`. `timeoutMs` applies to each page, including its retries. */
 export type PageOptions = Omit<RangeOptions, "limit" | "sortBy" | "order" | "countOnly"> &
   TimeOptions &
   CallOptions & {
     /**
-     * Pairs in a page. Pages become smaller if one is too large or too slow to be read. Default:
-     * 1,000, or fewer after a page that exceeded 8 MiB or five seconds.
+     * The maximum number of key-values in a page. Pages become smaller if one is too large or too
+     * slow to be read. Default: 1,000, or fewer after a page that exceeded 8 MiB or five seconds.
      */
     readonly size?: number;
   };
@@ -32,15 +33,15 @@ export const pageOptions: OptionsOf<PageOptions> = {
 };
 
 export const pageSizeDefault = 1_000;
-/** For callers that do not show their pages. The size of the values is not known yet. */
+/** Callers that do not expose their pages start small, since the size of the values is unknown. */
 const firstPageSize = 100;
 const pageBytesTarget = 8 << 20;
 const pageMsTarget = 5_000;
 /** A page of this size is slow because of latency, which a smaller page would not reduce. */
 const smallPageBytes = 64 << 10;
-/** The most by which one page changes the size of the next. */
+/** The maximum factor between the sizes of two consecutive pages. */
 const resizeFactor = 10;
-/** A single pair cannot be divided. A dead connection is detected by its missing heartbeats. */
+/** A page of one key cannot shrink, so it gets more time. Heartbeats detect a dead connection. */
 const singlePairTimeoutMs = 600_000;
 
 /** Yields the pairs of a range, sorted by key. All pages show the revision of the first one. */
@@ -53,6 +54,7 @@ export async function* pagesOf(
   if (size !== undefined && !(Number.isSafeInteger(size) && size > 0)) {
     throw new RangeError(`size must be a positive integer; received ${describe(size)}`);
   }
+
   const { rangeEnd, key } = rangeOf(range);
   let targetMs = Math.min(pageMsTarget, (options.timeoutMs ?? Number.POSITIVE_INFINITY) / 4);
   let { revision } = options;
@@ -70,6 +72,7 @@ export async function* pagesOf(
         return await store.getAll({ key: from, rangeEnd }, request);
       } catch (error) {
         if (limit === 1 || rangeEnd.length === 0 || !isTooLargeOrSlow(error)) throw error;
+
         limit = Math.ceil(limit / resizeFactor);
         adapts = true;
         // The client's default timeout may be shorter than the target.
@@ -84,8 +87,10 @@ export async function* pagesOf(
     const page = await retryWithin(options, read);
     const elapsedMs = realTime.nowMs() - startMs;
     yield page;
+
     const last = page.pairs.at(-1);
     if (!page.more || last === undefined) return;
+
     rejectSorting("client.pages", options);
     if (adapts) limit = Math.min(size ?? pageSizeDefault, nextSize(page, targetMs / elapsedMs));
     revision ||= page.header.revision;

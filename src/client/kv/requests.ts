@@ -34,49 +34,66 @@ export type KeyRange =
   | { readonly key: Bytes; readonly rangeEnd: Bytes };
 
 export interface RangeOptions {
-  /** Maximum number of pairs; 0 for all. */
+  /** The maximum number of key-values to return. Default: 0, which means no limit. */
   readonly limit?: number;
-  /** Revision to read; 0 for the current one. */
+  /** The revision to read. Default: 0, which means the current one. */
   readonly revision?: number;
+  /** The field to sort by: "key", "version", "create", "mod" or "value". Default: "key". */
   readonly sortBy?: keyof typeof SortTarget;
+  /**
+   * The sort order: "ascend", "descend" or "none". "none" also sorts in ascending order, but as in
+   * etcd it may apply `limit` first, so set an order to combine `sortBy` with `limit`.
+   * Default: "none".
+   */
   readonly order?: keyof typeof SortOrder;
-  /** Read from the connected member without a quorum. The result may be stale. */
+  /**
+   * Whether to read from the connected member without a quorum. The result may then be stale.
+   * Default: false.
+   */
   readonly serializable?: boolean;
-  /** Omit the values. */
+  /** Whether to omit the values. Default: false. */
   readonly keysOnly?: boolean;
-  /** Return only `count`, and no pairs. */
+  /** Whether to return only `count`, and no key-values. Default: false. */
   readonly countOnly?: boolean;
-  /** Select the keys that were last modified at or after this revision. */
+
+  /** Selects the keys that were last modified at or after this revision. Default: no bound. */
   readonly minModRevision?: number;
-  /** Select the keys that were last modified at or before this revision. */
+  /** Selects the keys that were last modified at or before this revision. Default: no bound. */
   readonly maxModRevision?: number;
-  /** Select the keys that were created at or after this revision. */
+  /** Selects the keys that were created at or after this revision. Default: no bound. */
   readonly minCreateRevision?: number;
-  /** Select the keys that were created at or before this revision. */
+  /** Selects the keys that were created at or before this revision. Default: no bound. */
   readonly maxCreateRevision?: number;
 }
 
 export interface PutOptions {
-  /** Attach the key to the lease with this ID. */
+  /** The ID of the lease to attach the key to. Default: none, which detaches any current lease. */
   readonly lease?: bigint;
-  /** Return the previous pair. */
+  /** Whether to return the previous key-value. Default: false. */
   readonly previous?: boolean;
-  /** Keep the value and change only the lease. The given value must be empty. */
+  /**
+   * Whether to keep the value and change only the lease. The key must exist, and the given value
+   * must be empty. Default: false.
+   */
   readonly ignoreValue?: boolean;
-  /** Keep the lease and change only the value. */
+  /**
+   * Whether to keep the lease and change only the value. The key must exist, and `lease` must not
+   * be given. Default: false.
+   */
   readonly ignoreLease?: boolean;
 }
 
 export interface WriteOptions extends PutOptions {
   /**
-   * Seconds until the key expires. It gets a new lease, which takes one extra request and is not
-   * kept alive. Writing the key again without `ttl` makes it permanent. This also works with etcd.
+   * The seconds until the key expires. It gets a new lease, which takes one extra request and is
+   * not kept alive. Writing the key again without `ttl` makes it permanent. This also works with
+   * etcd. It cannot be combined with `lease` or `ignoreLease`. Default: no expiry.
    */
   readonly ttl?: number;
 }
 
 export interface DeleteOptions {
-  /** Return the deleted pairs. */
+  /** Whether to return the deleted key-values. Default: false. */
   readonly previous?: boolean;
 }
 
@@ -88,6 +105,7 @@ export function toBytes(input: Bytes, name = "key"): Uint8Array {
   if (typeof input === "string") return utf8Bytes(input);
   // biome-ignore lint/plugin: other arrays are converted below
   if (input instanceof Uint8Array) return input;
+
   const given: unknown = input;
   if (ArrayBuffer.isView(given)) {
     return new Uint8Array(given.buffer, given.byteOffset, given.byteLength);
@@ -148,6 +166,7 @@ export function rangeOf(range: KeyRange): { key: Uint8Array; rangeEnd: Uint8Arra
   if (isBytes(range) || range === null || Array.isArray(range)) {
     return { key: toBytes(range as Bytes), rangeEnd: emptyBytes };
   }
+
   if ("rangeEnd" in range) {
     checkFields(range, ["key", "rangeEnd"]);
     return {
@@ -155,6 +174,7 @@ export function rangeOf(range: KeyRange): { key: Uint8Array; rangeEnd: Uint8Arra
       rangeEnd: toBytes(range.rangeEnd, "range.rangeEnd"),
     };
   }
+
   if ("all" in range) {
     if (range.all !== true) {
       throw new TypeError(`range.all must be true or omitted; received ${describe(range.all)}`);
@@ -162,11 +182,13 @@ export function rangeOf(range: KeyRange): { key: Uint8Array; rangeEnd: Uint8Arra
     checkFields(range, ["all"], { isUnbounded: true });
     return { key: noEnd, rangeEnd: noEnd };
   }
+
   if ("prefix" in range) {
     const prefix = toBytes(range.prefix, "range.prefix");
     checkFields(range, ["prefix"], { isUnbounded: prefix.length === 0 });
     return { key: orFirst(prefix), rangeEnd: prefixEnd(prefix) };
   }
+
   checkFields(range, ["from", "to"], { isUnbounded: !("to" in range) });
   if (!("from" in range)) throw invalidRange(range);
   const rangeEnd = "to" in range ? toBytes(range.to as Bytes, "range.to") : noEnd;
@@ -180,6 +202,7 @@ function checkFields(range: object, form: readonly string[], { isUnbounded = fal
   for (const name of rangeFieldNames) {
     if (!form.includes(name) && Reflect.get(range, name) !== undefined) throw invalidRange(range);
   }
+
   for (const name of Object.keys(range)) {
     if (rangeFieldNames.includes(name)) continue;
     const intended = suggestName(name, rangeFieldNames);
@@ -188,6 +211,7 @@ function checkFields(range: object, form: readonly string[], { isUnbounded = fal
     }
     if (isUnbounded) throw invalidRange(range);
   }
+
   warnUnknownOptions("range", range, rangeFields);
 }
 

@@ -27,7 +27,7 @@ export class KeyValue implements KeyValueMessage {
   readonly value: Uint8Array;
   readonly createRevision: number;
   readonly modRevision: number;
-  /** Number of changes since the key was created; 1 for a new key. */
+  /** The number of writes since the key was created, which is 1 for a new key. */
   readonly version: number;
   /** The ID of the attached lease, or 0n. */
   readonly lease: LeaseId;
@@ -68,7 +68,7 @@ export class KeyValue implements KeyValueMessage {
     }
   }
 
-  /** For logs: text if the bytes are UTF-8, otherwise base64 in a property whose name says so. */
+  /** Returns a form for logs. Bytes that are not UTF-8 appear as `keyBase64` or `valueBase64`. */
   toJSON(): Readonly<Record<string, string | number>> {
     const { createRevision, modRevision, version, lease } = this;
     return {
@@ -97,6 +97,7 @@ function withKey(cause: unknown, key: Uint8Array): unknown {
     (type) => cause.constructor.name === type.name,
   );
   if (Type === undefined) return cause;
+
   const message = `cannot decode the value of key ${quoteKey(key)}: ${cause.message}`;
   return Object.assign(new Type(message, { cause }), cause);
 }
@@ -121,7 +122,7 @@ export interface Header {
   readonly clusterId: bigint;
   /** The member that responded. */
   readonly memberId: bigint;
-  /** Revision of the whole store. */
+  /** The revision of the whole store. */
   readonly revision: number;
   readonly term: number;
 }
@@ -131,7 +132,7 @@ export interface RangeResult {
   readonly pairs: readonly KeyValue[];
   /** Whether `limit` has left out some pairs. */
   readonly more: boolean;
-  /** Number of keys in the range, without `limit`. */
+  /** The number of keys in the range, regardless of `limit`. */
   readonly count: number;
 }
 
@@ -162,10 +163,7 @@ export interface TxnResult {
   readonly results: readonly TxnOpResult[];
 }
 
-/**
- * Copies a response that is a small part of a larger array, so that it can be kept without that
- * array.
- */
+/** Copies a response that is a small part of a larger array, so that the array can be freed. */
 export function ownResponse(response: Uint8Array): Uint8Array {
   return response.length * 2 < response.buffer.byteLength ? copyBytes(response) : response;
 }
@@ -184,7 +182,7 @@ export function toHeader({ clusterId, memberId, revision, raftTerm }: ResponseHe
   );
 }
 
-/** Not enumerable, so that results still compare equal to plain objects. */
+/** The property is not enumerable, so that results still compare equal to plain objects. */
 const toJsonProperty: PropertyDescriptor = {
   value(this: object): object {
     return withStringIds(this);
@@ -197,6 +195,7 @@ export function serializable<T extends object>(result: T): T {
   for (const part of parts) {
     if (typeof part === "object" && part !== null) serializable(part);
   }
+
   if ("toJSON" in result || !parts.some((part) => typeof part === "bigint")) return result;
   return Object.defineProperty(result, "toJSON", toJsonProperty);
 }

@@ -19,24 +19,30 @@ import { compare, op } from "./txn.ts";
 
 /** Options for a revert to the revision that was current at a time, to within a second. */
 export interface RevertToTimeOptions extends Omit<RevertOptions, "revision"> {
+  /**
+   * The time to restore: a `Date`, a timestamp, or an age such as "1h". etcd records no times, so
+   * this does not work with it. Required.
+   */
   readonly at: PointInTime;
 }
 
 export interface RevertOptions extends WaitOptions {
-  /** The revision to restore. It must not have been compacted. */
+  /** The revision to restore. It must not have been compacted. Required. */
   readonly revision: number;
-  /** Write nothing, and only report what would change. */
+  /** Whether to write nothing, and only report what would change. Default: false. */
   readonly dryRun?: boolean;
   /**
-   * Also revert the keys that have a lease now or had one at the revision. This can delete the key
-   * of a lock that is held, and restore the key of a former holder without its lease.
+   * Whether to also revert the keys that have a lease now or had one at the revision. This can
+   * delete the key of a lock that is held, and restore the key of a former holder without its
+   * lease. Default: false.
    */
   readonly includeLeased?: boolean;
   /**
-   * Called for each skipped key before the first write, and for any other after its transaction.
+   * Receives the outcome for each key that differs: before the first write if the key is skipped,
+   * and otherwise after its transaction. A dry run also calls it. Default: none.
    */
   readonly onChange?: (change: RevertChange) => void;
-  /** Cancels the revert. Transactions that have been committed are not rolled back. */
+  /** Aborts the revert. Committed transactions are not rolled back. Default: none. */
   readonly signal?: AbortSignal;
 }
 
@@ -79,7 +85,7 @@ export type RevertChange =
       readonly pair: KeyValue | undefined;
     };
 
-/** Numbers of keys. */
+/** The number of keys with each outcome. */
 export interface RevertResult {
   readonly put: number;
   readonly deleted: number;
@@ -89,25 +95,25 @@ export interface RevertResult {
   readonly skipped: number;
 }
 
-/** The part of the client that this uses. */
+/** The part of the client that a revert uses. */
 export interface RevertStore extends Pick<KeyStore, "get" | "txn"> {
   scan(range: KeyRange, options?: ScanOptions): AsyncGenerator<KeyValue, void>;
   timeToLive(id: bigint, options?: CallOptions): Promise<TimeToLive>;
 }
 
-/** etcd takes 128 by default. */
+/** etcd accepts 128 operations in a transaction by default. */
 const txnOpsMax = 100;
 /** etcd takes requests of 1.5 MiB by default. A larger pair gets a transaction of its own. */
 const txnBytesMax = 1 << 20;
 /** Maximum memory for the changes of one call. */
 const heldBytesMaxDefault = 1 << 30;
-/** Of a change without its key and value: objects in memory, fields in a transaction. */
+/** The overhead of a change beyond its key and value, both in memory and in a transaction. */
 const changeBytes = 300;
 
-/** A key that is not as it was. */
+/** A key that differs from its state at the old revision. */
 interface Step {
   readonly key: Uint8Array;
-  /** undefined if the key did not exist. */
+  /** The key-value at the old revision, or undefined if the key did not exist. */
   readonly old: KeyValue | undefined;
   /** The old lease if it still exists. */
   readonly lease: LeaseId;
@@ -124,11 +130,13 @@ export async function revertRange(
   const { dryRun = false, includeLeased = false, onChange, signal } = options;
   const revision = boundOf("revision", requiredInteger("revision", options.revision));
   const read = signal === undefined ? {} : { signal };
+
   const counts = { put: 0, delete: 0, kept: 0, skipped: 0 };
   const report = (change: RevertChange): void => {
     counts[change.kind]++;
     onChange?.(change);
   };
+
   const leases = new LeaseFinder(store, read);
   const steps: Step[] = [];
   let heldBytes = 0;
@@ -143,6 +151,7 @@ export async function revertRange(
       }
       continue;
     }
+
     const step = await stepOf(old, present, leases);
     if (step === undefined) continue;
     heldBytes += sizeOf(step);
@@ -155,6 +164,7 @@ export async function revertRange(
     }
     steps.push(step);
   }
+
   if (dryRun) {
     for (const step of steps) report(changeOf(step));
   } else {
@@ -178,6 +188,7 @@ async function* differences(
 ): AsyncGenerator<Difference, void> {
   const next = async (pairs: AsyncGenerator<KeyValue, void>): Promise<KeyValue | undefined> =>
     (await pairs.next()).value ?? undefined;
+
   try {
     let old = await next(before);
     let present = await next(now);
@@ -188,6 +199,7 @@ async function* differences(
         present: order >= 0 ? present : undefined,
       };
       if (difference.old?.modRevision !== difference.present?.modRevision) yield difference;
+
       if (order <= 0) old = await next(before);
       if (order >= 0) present = await next(now);
     }
@@ -196,9 +208,11 @@ async function* differences(
   }
 }
 
-/** The order of two keys; a missing one comes last. Works in browsers, too. */
+/** Compares two byte strings without `Buffer`, which browsers lack. A missing one comes last. */
 function orderOf(a: Uint8Array | undefined, b: Uint8Array | undefined): number {
-  if (a === undefined || b === undefined) return a === undefined ? 1 : -1;
+  if (a === undefined) return 1;
+  if (b === undefined) return -1;
+
   const length = Math.min(a.length, b.length);
   for (let at = 0; at < length; at++) {
     const difference = (a[at] ?? 0) - (b[at] ?? 0);
@@ -215,9 +229,11 @@ async function stepOf(
 ): Promise<Step | undefined> {
   const key = old?.key ?? present?.key;
   if (key === undefined) return undefined;
+
   const lease = await leases.find(old);
   const step = { key, old, lease, readRevision: present?.modRevision ?? 0 };
   if (isDone(step, present)) return undefined;
+
   // The pairs of one response share memory. Without a copy, a change would keep all of it.
   return { ...step, key: copyBytes(key), old: old && ownPair(old) };
 }
@@ -247,16 +263,17 @@ function* partsOf(steps: readonly Step[]): Generator<readonly Step[], void> {
       part = [];
       bytes = 0;
     }
+
     part.push(step);
     bytes += size;
   }
   if (part.length > 0) yield part;
 }
 
-const changeOf = ({ key, old, lease }: Step): RevertChange =>
-  old === undefined
-    ? { kind: "delete", key }
-    : { kind: "put", key, pair: old, lostLease: old.lease === lease ? undefined : old.lease };
+function changeOf({ key, old, lease }: Step): RevertChange {
+  if (old === undefined) return { kind: "delete", key };
+  return { kind: "put", key, pair: old, lostLease: old.lease === lease ? undefined : old.lease };
+}
 
 interface Writing {
   readonly store: RevertStore;
@@ -279,6 +296,7 @@ async function write(part: readonly Step[], writing: Writing): Promise<void> {
       for (const step of steps) report(changeOf(step));
       return;
     }
+
     const unchanged: Step[] = [];
     for (const [i, step] of steps.entries()) {
       if (modRevisionIn(result.results[i]) === step.readRevision) {
@@ -294,7 +312,7 @@ async function write(part: readonly Step[], writing: Writing): Promise<void> {
 }
 
 /**
- * May be repeated after a lost response, since the first attempt changes what the comparisons see.
+ * Retrying after a lost response is safe, since a successful attempt makes the comparisons false.
  * @returns undefined if a lease has ended since it was looked up.
  */
 async function commit(
@@ -310,6 +328,7 @@ async function commit(
       ),
     )
     .else(...steps.map(({ key }) => op.get(key, { keysOnly: true })));
+
   try {
     return await retryTransient(() => txn.commit(read), read.signal);
   } catch (error) {
@@ -327,6 +346,7 @@ async function withoutLostLeases(
   leases: LeaseFinder,
 ): Promise<readonly Step[]> {
   leases.forget();
+
   let lost = 0;
   const found: Step[] = [];
   for (const step of steps) {
@@ -334,11 +354,12 @@ async function withoutLostLeases(
     if (lease !== step.lease) lost++;
     found.push({ ...step, lease });
   }
+
   if (lost === 0) throw errLeaseNotFound;
   return found;
 }
 
-/** Finds out which old leases still exist. Asks once for each. */
+/** Finds out which old leases still exist, with one request for each. */
 class LeaseFinder {
   readonly #store: RevertStore;
   readonly #read: { readonly signal?: AbortSignal };
@@ -355,6 +376,7 @@ class LeaseFinder {
     const { lease } = pair;
     const known = this.#found.get(lease);
     if (known !== undefined) return known;
+
     const { ttl } = await retryTransient(
       () => this.#store.timeToLive(lease, this.#read),
       this.#read.signal,

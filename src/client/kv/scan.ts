@@ -43,9 +43,11 @@ export async function* scanRange(
   const { value: first } = await pagesOf(parts.store, range, options).next();
   if (!first) return;
   yield* first.pairs;
+
   let lastKey = first.pairs.at(-1)?.key;
   if (!first.more || lastKey === undefined) return;
   rejectSorting("client.scan", options);
+
   const pageRequest = { ...options, revision: options.revision || first.header.revision };
   const backoff = new Backoff();
   for (;;) {
@@ -62,6 +64,7 @@ export async function* scanRange(
         for await (const { pairs } of pagesOf(parts.store, rest, pageRequest)) yield* pairs;
         return;
       }
+
       // Continue after the last pair, on another member.
       if (!isTransient(error) || signal?.aborted) throw error;
       await pause(backoff.failed(), signal);
@@ -74,11 +77,12 @@ async function* streamOf(
   range: KeyRange,
   options: ScanOptions,
 ): AsyncGenerator<KeyValue, void> {
-  // The first page has also ignored the unknown option `limit`.
+  // A scan has no option `limit`, and its first page has ignored it too.
   const unlimited = rangeRequest(range, { ...options, limit: 0 });
   const request = encodeRangeRequest(new Writer(), scope.keys(unlimited));
   const stream = { windowBytes, ...(options.signal && { signal: options.signal }) };
   const info = { path: "/etcdserverpb.KV/RangeStream", request, options: stream };
+
   for await (const message of messagesOf(channel, info)) {
     yield* toRangeResult(parsed(decodeRangeResponse(responseIn(message))), scope).pairs;
   }

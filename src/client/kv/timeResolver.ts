@@ -32,12 +32,12 @@ export class TimeResolver {
     return withRevision(options, (at) => this.revisionAt(at, options));
   }
 
-  /** For an operation that waits for an unavailable cluster. */
+  /** Like `resolve`, but retries while the cluster is unavailable. */
   resolveWithRetries<Options extends TimeOptions & WaitOptions>(
     options: Options,
   ): Promise<Omit<Options, "at">> {
     return withRevision(options, (at) => {
-      // An age must not move with each attempt.
+      // An age such as "1h" must mean the same time in every attempt.
       const time = new Date(timeMsOf(at));
       return retryWithin(options, (wait) => this.revisionAt(time, wait));
     });

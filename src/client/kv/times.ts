@@ -20,8 +20,9 @@ export type PointInTime = Date | string;
 
 export interface TimeOptions {
   /**
-   * Use the revision that was current at this time, to within a second, instead of `revision`. This
-   * takes one extra request, and does not work with etcd or inside a transaction.
+   * Reads the revision that was current at this time, to within a second. This takes one extra
+   * request, cannot be combined with `revision`, and does not work with etcd or inside a
+   * transaction. Default: the present.
    */
   readonly at?: PointInTime;
 }
@@ -38,6 +39,7 @@ type Send = (path: string, request: Uint8Array) => Promise<Uint8Array>;
 /** @throws {TypeError | RangeError} */
 export function timeMsOf(at: PointInTime): number {
   if (typeof at === "string") return parsePointInTime(at, Date.now());
+
   // The Date may come from another realm, such as a test runner's sandbox.
   if (typeof at?.getTime !== "function") {
     throw new TypeError(`a time must be a Date or a string; received ${describe(at)}`);
@@ -71,9 +73,8 @@ export async function timesOf(
     for (let from = 0; from < revisions.length; from += timedRevisionsMax) {
       const page = { revisions: revisions.slice(from, from + timedRevisionsMax) };
       const request = revisionTimesRequest.encode(new Writer(), page);
-      const { times } = parsed(
-        revisionTimesResponse.decode(await send(revisionTimesPath, request)),
-      );
+      const response = await send(revisionTimesPath, request);
+      const { times } = parsed(revisionTimesResponse.decode(response));
       for (const { revision, timeMs } of times) found.set(revision, new Date(timeMs));
     }
   } catch (error) {

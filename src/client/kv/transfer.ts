@@ -32,8 +32,10 @@ const exportTimeoutMsDefault = 30_000;
 const writesAtOnce = 256;
 const writtenBytesAtOnce = 2 << 20;
 
-export const leasedWarning = (count: number): string =>
-  `${count === 1 ? "1 key has" : `${count} keys have`} a lease. Imported keys never expire, so a lock or election key blocks its lock or election until it is deleted.`;
+export const leasedWarning = (count: number): string => {
+  const subject = count === 1 ? "1 key has" : `${count} keys have`;
+  return `${subject} a lease. Imported keys never expire, so a lock or election key blocks its lock or election until it is deleted.`;
+};
 
 export const withoutLeased = (pairs: Iterable<FilePair>): Iterable<FilePair> => ({
   *[Symbol.iterator]() {
@@ -57,32 +59,30 @@ export function exportLine(pair: KeyValue): ExportLine {
   return { line: `${JSON.stringify(pair, isLeased ? leasedLineFields : lineFields)}\n`, isLeased };
 }
 
-/**
- * Yields the counts so far. An import is no transaction: what was written before an error stays.
- */
+/** Yields the counts so far. An import is not atomic: keys written before an error remain. */
 export async function* importPairs(
   client: Client,
   pairs: Iterable<FilePair>,
   { overwrites }: { readonly overwrites: boolean },
 ): AsyncGenerator<ImportCounts> {
   const counts = { written: 0, kept: 0 };
+
   async function isWritten(key: Uint8Array, value: Uint8Array): Promise<boolean> {
-    return (await (overwrites ? client.put(key, value) : client.create(key, value))) !== undefined;
+    const result = overwrites ? await client.put(key, value) : await client.create(key, value);
+    return result !== undefined;
   }
+
   async function write({ key, value }: FilePair): Promise<void> {
     try {
       const outcome = (await isWritten(key, value)) ? "written" : "kept";
       counts[outcome]++;
     } catch (cause) {
       const reason = errorMessage(cause);
-      throw new Error(
-        `The import stopped at ${quoteKey(key).replace(/^"(.*)"$/, "$1")}: ${reason}`,
-        {
-          cause,
-        },
-      );
+      const name = quoteKey(key).replace(/^"(.*)"$/, "$1");
+      throw new Error(`The import stopped at ${name}: ${reason}`, { cause });
     }
   }
+
   for (const group of groupsOf(pairs)) {
     const outcomes = await Promise.allSettled(group.map(write));
     yield { ...counts };
@@ -92,13 +92,15 @@ export async function* importPairs(
   }
 }
 
-/** The keys that are requested at once. */
+/** Splits the keys into groups whose requests are sent together. */
 export function* groupsOf(pairs: Iterable<FilePair>): Generator<readonly FilePair[]> {
   const group: FilePair[] = [];
   let bytes = 0;
   for (const pair of pairs) {
     bytes += pair.key.length + pair.value.length;
-    if (group.push(pair) < writesAtOnce && bytes < writtenBytesAtOnce) continue;
+    group.push(pair);
+    if (group.length < writesAtOnce && bytes < writtenBytesAtOnce) continue;
+
     yield group.splice(0);
     bytes = 0;
   }
@@ -119,6 +121,7 @@ function fieldOf(fields: Readonly<Record<string, unknown>>, name: string): Uint8
   if (typeof base64 !== "string") {
     throw new SyntaxError(`the ${name} must be a string of valid Unicode`);
   }
+
   const binary = atob(base64);
   return new Uint8Array(binary.length).map((_, i) => binary.charCodeAt(i));
 }

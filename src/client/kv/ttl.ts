@@ -36,22 +36,22 @@ export function writeWithTtl<T>(
     ttlSec: checkTtl({ ttl, ...options }),
     id: leaseIdOf(undefined),
   });
+
   return withTimeout(options, async (wait) => {
     const limited = { ...options, ...wait };
-    const { id } = parsed(
-      decodeLeaseTtlResponse(await unaryCall(channel, grant, request, limited)),
-    );
+    const response = await unaryCall(channel, grant, request, limited);
+    const { id } = parsed(decodeLeaseTtlResponse(response));
     // If this fails, the unused lease expires.
     const discard = (): Promise<unknown> =>
       unaryCall(channel, revoke, encodeLeaseIdRequest(new Writer(), { id }), wait).catch(() => {});
+
     try {
       const result = await write({ ...limited, lease: id });
       // An earlier attempt of a repeated write may have used the lease.
       if (result === undefined && !options.repeatable) await discard();
       return result;
     } catch (error) {
-      // An error that is not a `CallError` is an invalid argument, or an invalid response to a
-      // write.
+      // Any other `EtcdError` is an invalid response to the write. The rest are invalid arguments.
       const maybeApplied =
         error instanceof CallError ? error.maybeApplied : error instanceof EtcdError;
       if (!maybeApplied) await discard();

@@ -54,7 +54,7 @@ export interface Comparison {
   version(relation: Relation, value: number): Compare;
   createRevision(relation: Relation, value: number): Compare;
   modRevision(relation: Relation, value: number): Compare;
-  /** False for a missing key. */
+  /** This comparison is always false for a missing key. */
   value(relation: Relation, value: Bytes): Compare;
   lease(relation: Relation, value: bigint): Compare;
 }
@@ -77,6 +77,7 @@ export function compare(range: KeyRange): Comparison {
     result: oneOf("relation", results, relation),
     operand,
   });
+
   return {
     version: (relation, value) =>
       row("version", relation, { kind: "version", value: requiredInteger("version", value) }),
@@ -144,9 +145,7 @@ export class Txn {
     return { compare: this.#compare, success: this.#success, failure: this.#failure };
   }
 
-  /**
-   * All comparisons must be true to execute the `then` branch. Without any, it is always executed.
-   */
+  /** Adds conditions. The `then` branch is executed if all are true, or if there are none. */
   if(...compares: readonly Compare[]): With<this, "~if", true> {
     for (const condition of compares.map(checkCondition)) this.#compare.push(condition);
     return this as With<this, "~if", true>;

@@ -24,13 +24,15 @@ import { pagesOf } from "./pages.ts";
 import { type Bytes, toBytes } from "./requests.ts";
 
 export interface UsageOptions extends WaitOptions {
-  /** Levels below the prefix to list, from 1 to 32. Default: 1. */
+  /** The number of levels below the prefix to list, from 1 to 32. Default: 1. */
   readonly depth?: number;
-  /** Most entries in each list, from 1 to 1,000. Default: 10. */
+  /** The maximum number of entries in each list, from 1 to 1,000. Default: 10. */
   readonly limit?: number;
-  /** Ends each level of a key. Default: "/". */
+  /** The text or bytes that end each level of a key. Default: "/". */
   readonly separator?: Bytes;
-  /** Reads the member's own state, which needs no quorum but may be stale. */
+  /**
+   * Whether to read the member's own state, which needs no quorum but may be stale. Default: false.
+   */
   readonly serializable?: boolean;
 }
 
@@ -46,9 +48,9 @@ export const usageOptions: OptionsOf<UsageOptions> = {
 export interface UsageTotal {
   readonly keys: number;
   readonly liveBytes: number;
-  /** Older versions and deletions, which a compaction removes. */
+  /** The size of older versions and deletions, which a compaction removes. */
   readonly historyBytes?: number;
-  /** Stored puts and deletions, including the current versions. */
+  /** The number of stored puts and deletions, including the current versions. */
   readonly revisions?: number;
 }
 
@@ -60,7 +62,7 @@ export interface UsageEntry extends UsageTotal {
 }
 
 export interface KeyUsageEntry extends UsageEntry {
-  /** Puts since the key was created; 0 for a deleted key. */
+  /** The number of puts since the key was created, or 0 for a deleted key. */
   readonly version: number;
   /** Whether the name has only the first 1,024 bytes of the key. */
   readonly isTruncated: boolean;
@@ -71,9 +73,9 @@ export interface UsageResult {
   /** Whether the user may read only a part of the prefix, and only that part was counted. */
   readonly isPartial: boolean;
   readonly total: UsageTotal;
-  /** By live and history bytes, largest first. */
+  /** The prefixes, sorted by their live and history bytes, largest first. */
   readonly prefixes: readonly (UsageEntry & { readonly depth: number })[];
-  /** Prefixes that the limit has left out. */
+  /** The number of prefixes that the limit has left out. */
   readonly omittedPrefixes: number;
   readonly largestKeys: readonly KeyUsageEntry[];
   readonly mostRewrittenKeys: readonly KeyUsageEntry[];
@@ -90,6 +92,7 @@ export function usageRequest(prefix: Uint8Array, options: UsageOptions): UsageRe
     limit: options.limit ?? usageDefaults.limit,
     serializable: options.serializable === true,
   };
+
   const problem = usageRequestProblem(request);
   if (problem !== undefined) throw new RangeError(problem);
   return request;
@@ -128,17 +131,17 @@ export async function countUsage(
 ): Promise<UsageReport> {
   const summary = new UsageSummary(request);
   const range = { prefix: fromLatin1(request.prefix) };
+  const pages = pagesOf(store, range, { ...options, serializable: request.serializable });
+
   let revision = 0;
-  for await (const page of pagesOf(store, range, {
-    ...options,
-    serializable: request.serializable,
-  })) {
+  for await (const page of pages) {
     revision ||= page.header.revision;
     for (const { key, value, version } of page.pairs) {
       const liveBytes = key.length + value.length;
       summary.add({ ...emptyKeyCounts(spanOf(key)), liveBytes, revisions: 1, version });
     }
   }
+
   return { revision, ...summary.finish(), hasHistory: false, isPartial: false };
 }
 
@@ -149,6 +152,7 @@ export function toUsageResult(report: UsageReport, namespaceBytes = 0): UsageRes
     liveBytes,
     ...(report.hasHistory && { historyBytes, revisions }),
   });
+
   const entryOf = (entry: NamedUsage): UsageEntry => {
     const latin1 = entry.name.slice(namespaceBytes);
     const bytes = fromLatin1(latin1);
@@ -160,8 +164,10 @@ export function toUsageResult(report: UsageReport, namespaceBytes = 0): UsageRes
       ...countsOf(entry),
     };
   };
+
   const keysOf = (keys: UsageReport["largestKeys"]): KeyUsageEntry[] =>
     keys.map((key) => ({ ...entryOf(key), version: key.version, isTruncated: key.isTruncated }));
+
   return {
     revision: report.revision,
     isPartial: report.isPartial,

@@ -13,7 +13,7 @@ export class KeyTurns {
   /** The end of the last turn for each key. */
   readonly #lastEnds = new Map<string, Promise<void>>();
 
-  /** @param key with its namespace. */
+  /** @param key the full key, including its namespace. */
   take(key: Uint8Array): Turn {
     const id = toLatin1(key);
     const started = this.#lastEnds.get(id);
@@ -21,6 +21,7 @@ export class KeyTurns {
     const ended = new Promise<void>((resolve) => {
       end = resolve;
     });
+
     const lastEnd = Promise.all([started, ended]).then(() => {
       if (this.#lastEnds.get(id) === lastEnd) this.#lastEnds.delete(id);
     });

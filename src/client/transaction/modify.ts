@@ -14,7 +14,10 @@ import { type TransactionOptions, transactionOptions } from "./runTransaction.ts
 import type { Transaction } from "./transaction.ts";
 
 export interface ModifyOptions extends TransactionOptions {
-  /** Seconds until the key expires, if it is new or has no lease. A key with a lease keeps it. */
+  /**
+   * The seconds until the key expires, if it is new or has no lease. A key with a lease keeps it.
+   * Default: no new expiry.
+   */
   readonly ttl?: number;
 }
 
@@ -61,16 +64,19 @@ export function modification(
   requireFunction("codec.decode", codec?.decode);
   requireFunction("codec.encode", codec.encode);
   if (ttl !== undefined) checkTtl({ ttl });
+
   return async (transaction) => {
     await turn.started;
     const pair = await transaction.get(key);
     const current = pair?.as(codec);
     const check = pair && (codec === text ? checkerOfText(pair) : checkerOfJson(pair, codec));
+
     const changed = change(current as never);
     // An asynchronous function may be slow, or wait for another call with this key.
     if (typeof Object(changed).then === "function") turn.end();
     const value = await changed;
     if (value === undefined) return undefined;
+
     const lease = pair?.lease ?? noLease;
     const expiry = lease === noLease && ttl !== undefined ? { ttl } : { lease };
     const encoded = toBytes(codec.encode(value as never), "value");
@@ -80,7 +86,9 @@ export function modification(
   };
 }
 
-/** Applies to any codec that stores JSON. */
+/**
+ * Returns a check for rounded integers and repeated conversions, for any codec that stores JSON.
+ */
 const checkerOfJson =
   (pair: KeyValue, codec: Codec<unknown, never>) =>
   (value: unknown, encoded: Uint8Array): void => {

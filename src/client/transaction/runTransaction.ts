@@ -24,17 +24,18 @@ import type { OptionsOf } from "../unknownOptions.ts";
 import { Transaction } from "./transaction.ts";
 
 export interface TransactionOptions extends WaitOptions {
-  /** Limits all runs of the function and the commit together. Default 30,000. */
+  /** Limits all runs of the function and the commit together, in milliseconds. Default: 30,000. */
   readonly timeoutMs?: number;
   /**
    * Conditions that must hold at the commit, such as `lock.held`. If one is false, the transaction
-   * rejects with the code FAILED_PRECONDITION.
+   * rejects with the code FAILED_PRECONDITION. An explicit `undefined`, as from `lock?.held`,
+   * causes a TypeError. Default: no conditions.
    */
   readonly if?: Compare | readonly Compare[];
   /**
    * Called once, before the call resolves, with the revision of the commit, as `view.waitFor` takes
-   * it. A transaction without writes reports the revision of its reads, or 0 if it has none. If the
-   * function throws, that is an unhandled rejection.
+   * it. A transaction without writes reports the revision of its reads, or 0 if it has none. If
+   * this function throws, that is an unhandled rejection. Default: none.
    */
   readonly onCommit?: (revision: number) => void;
 }
@@ -58,9 +59,11 @@ export async function runTransaction<T>(
   options: TransactionOptions,
 ): Promise<T> {
   // An undefined condition, as in `lock?.held`, must not permit an unprotected commit.
-  const required = ("if" in options ? [options.if as Compare].flat() : []).map(checkCondition);
+  const given = "if" in options ? [options.if as Compare].flat() : [];
+  const required = given.map(checkCondition);
   const { onCommit, timeoutMs } = options;
   if (onCommit) requireFunction("onCommit", onCommit);
+
   const runs = new Runs();
   const limits = { ...options, timeoutMs: timeoutMs ?? timeoutMsDefault };
   return await withTimeout(limits, async (wait) => {
@@ -70,10 +73,12 @@ export async function runTransaction<T>(
       try {
         const outcome = await runOnce(transaction, run);
         runs.onRun(transaction);
+
         const revision = outcome && (await new Commit(parts, transaction, required).send());
         if (transaction.isIncomplete) throw notAwaited(typeof revision === "number");
         if (revision === "conflict") runs.onConflict(transaction);
         if (outcome === undefined || typeof revision !== "number") continue;
+
         // An exception of the listener must not look like a failed commit.
         if (onCommit) void Promise.resolve(revision).then(onCommit);
         return outcome.result;
@@ -100,6 +105,7 @@ async function runOnce<T>(
   try {
     const result = await within(Promise.resolve(run(transaction)), { signal });
     if (transaction.staleError !== undefined) return undefined;
+
     await within(transaction.settle(), { signal });
     // A late read that failed may have prevented a write.
     return transaction.isIncomplete || transaction.staleError ? undefined : { result };
@@ -139,6 +145,7 @@ class Runs {
   explain(error: unknown): unknown {
     const isEnded = error instanceof CallError && ["deadline", "aborted"].includes(error.reason);
     if (!isEnded || this.#conflicts === 0) return error;
+
     const key = this.#changedKey;
     const changed = key === undefined ? "a key that it read" : `key ${quoteKey(fromLatin1(key))}`;
     const runs = `${this.#count} ${this.#count === 1 ? "run" : "runs"} of the transaction`;
@@ -166,6 +173,7 @@ class Commit {
     const isReadOnly = writes.isEmpty;
     // Without writes, the transaction takes effect at the revision of its reads.
     if (isReadOnly && this.#required.length === 0) return revision;
+
     try {
       const result = await this.#withLeases(writes.ttls);
       if (result === undefined) return "conflict";
@@ -191,15 +199,18 @@ class Commit {
     const { writes, signal, isIncomplete } = this.#transaction;
     // A late write may have come while the leases were granted.
     if (isIncomplete) throw notAwaited(false);
+
     const conditions = writes.isEmpty ? [] : this.#transaction.finalConditions();
     const operations = writes.operations(this.#leases);
     const txn = this.#txnOf(conditions, operations);
+
     // Nesting distinguishes a false condition of the caller from a conflict.
     const isNested = this.#required.length > 0;
     const outer = isNested ? this.#txnOf(this.#required, [op.txn(txn)]) : txn;
     const result = await outer.commit({ signal, retryForMs: 0 }).catch((error: unknown) => {
       throw explain(error, conditions.length, operations.length, this.#required.length);
     });
+
     if (isNested && !result.succeeded) {
       throw failure(StatusCode.failedPrecondition, "a condition of the transaction is false");
     }
@@ -227,6 +238,7 @@ function explain(
   // The response arrived, but could not be decoded.
   if (!(error instanceof CallError)) return failure(error.code, error.message, true);
   if (error.message !== errTooManyOps.message) return error;
+
   const counts = `${conditions} comparisons, one for each key and range that was read, and ${operations} writes`;
   const reserved = required > 0 ? ` minus ${required} for the option "if"` : "";
   const limit = `neither may exceed the server's --max-txn-ops (default 128)${reserved}`;

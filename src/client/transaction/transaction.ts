@@ -20,7 +20,7 @@ import { after, intervalOf, isSingleKey, rangeOfInterval, WriteSet } from "./wri
 const pastOptions = ["revision", "at"];
 const pastAdvice = "a transaction reads the current revision";
 const selectionOptions = ["sortBy", "order", ...Object.keys(filterOptions)];
-/** Consecutive late reads for which a commit waits: as many as it may depend on by default. */
+/** A commit waits for this many consecutive late reads, the default limit of its comparisons. */
 const lateReadRoundsMax = 128;
 
 const hasEnded = (): TypeError =>
@@ -33,19 +33,21 @@ export class Transaction {
   /** @internal */
   readonly writes = new WriteSet();
   /**
-   * Set if the revision became unreadable. The function must then run again, even if it has caught
-   * this error.
+   * The error that made the revision unreadable, if any. The function must then run again, even if
+   * it has caught this error.
    * @internal
    */
   staleError: EtcdError | undefined;
+
   readonly #store: Pick<KeyStore, "getAll">;
   /** The modification revision of each key that was read; 0 if it did not exist. */
   readonly #readKeys = new Map<string, number>();
   readonly #readRanges = new Map<string, Interval>();
-  /** 0 until the first read has chosen it. */
+  /** The revision of all reads, or 0 until the first read has chosen it. */
   #revision = 0;
   #firstRead: Promise<unknown> | undefined;
   readonly #pendingReads = new Set<Promise<unknown>>();
+
   #state: "running" | "returned" | "ended" = "running";
   #hasLateWrites = false;
   #hasFinalConditions = false;
@@ -68,7 +70,13 @@ export class Transaction {
   }
 
   /** Reads a range in key order. With a `limit`, keys after the last result cause no conflict. */
-  async getAll(range: KeyRange, options: { readonly limit?: number } = {}): Promise<KeyValue[]> {
+  async getAll(
+    range: KeyRange,
+    options: {
+      /** The maximum number of key-values to return. Default: 0, which means no limit. */
+      readonly limit?: number;
+    } = {},
+  ): Promise<KeyValue[]> {
     this.#checkOpen();
     rejectOptions("transaction.getAll", options, pastOptions, pastAdvice);
     rejectOptions(
@@ -78,6 +86,7 @@ export class Transaction {
       "it reads all keys in key order",
     );
     warnUnknownOptions("transaction.getAll", options, { limit: true });
+
     const limit = boundOf("limit", integerOf("limit", options.limit), 0) || Infinity;
     const interval = intervalOf(range);
     const own = this.writes.within(interval);
@@ -90,6 +99,7 @@ export class Transaction {
       .map((pair) => ({ key: toLatin1(pair.key), pair }))
       .sort((a, b) => (a.key < b.key ? -1 : 1))
       .slice(0, limit);
+
     const last = pairs[limit - 1];
     const read = last ? { from: interval.from, to: after(last.key) } : interval;
     // A limit can reduce the interval to a key that this transaction has put, and so has not read.
@@ -101,7 +111,16 @@ export class Transaction {
   put(
     key: Bytes,
     value: Bytes,
-    options: { readonly lease?: bigint; readonly ttl?: number } = {},
+    options: {
+      /**
+       * The ID of the lease to attach the key to. Default: none, which detaches any current lease.
+       */
+      readonly lease?: bigint;
+      /**
+       * The seconds until the key expires. It cannot be combined with `lease`. Default: no expiry.
+       */
+      readonly ttl?: number;
+    } = {},
   ): void {
     this.#beginWrite();
     rejectOptions(
@@ -112,6 +131,7 @@ export class Transaction {
     );
     checkWriteOptions("transaction.put", options, { lease: true, ttl: true });
     if (options.ttl !== undefined) checkTtl(options);
+
     const pair = new KeyValue({
       key: copyBytes(toBytes(key)),
       value: copyBytes(toBytes(value, "value")),
@@ -139,11 +159,11 @@ export class Transaction {
    */
   async settle(): Promise<void> {
     this.#state = "returned";
-    let rounds = 0;
-    do {
+    for (let round = 0; round < lateReadRoundsMax; round++) {
       await Promise.allSettled(this.#pendingReads);
       await new Promise<void>(afterTurn);
-    } while (this.#pendingReads.size > 0 && ++rounds < lateReadRoundsMax);
+      if (this.#pendingReads.size === 0) return;
+    }
   }
 
   /**
@@ -156,8 +176,8 @@ export class Transaction {
   }
 
   /**
-   * Later calls throw, unless the transaction is incomplete. Its caller then receives the error,
-   * and another one in work that nobody awaits would end the process.
+   * Makes later calls throw, unless the transaction is incomplete. In that case its caller already
+   * receives an error, and a second one, in work that nobody awaits, would end the process.
    * @internal
    */
   end(): void {
@@ -185,9 +205,9 @@ export class Transaction {
   }
 
   /**
-   * True while nothing that was read has changed. A comparison over a range sees only the keys that
-   * exist, so it detects insertions. To detect deletions, each key needs its own. Reads that
-   * end after this call fail.
+   * Returns conditions that hold while nothing that was read has changed. A comparison over a range
+   * sees only the keys that exist, so it detects insertions. To detect deletions, each key needs
+   * its own. Reads that end after this call fail.
    * @internal
    */
   finalConditions(): readonly Compare[] {
@@ -221,6 +241,7 @@ export class Transaction {
   #recordRead(interval: Interval, stored: readonly KeyValue[]): void {
     // The caller may still see a read that ends after the function, so it is a condition or fails.
     if (this.#hasFinalConditions && !this.isIncomplete) throw hasEnded();
+
     if (isSingleKey(interval)) this.#readKeys.set(interval.from, 0);
     else this.#readRanges.set(JSON.stringify(interval), interval);
     for (const pair of stored) {
@@ -239,6 +260,7 @@ export class Transaction {
     const store = { getAll: this.#readAtRevision };
     const firstSize = limit < pageSizeDefault ? limit : undefined;
     const range = rangeOfInterval(interval);
+
     try {
       for await (const { pairs } of pagesOf(store, range, { signal: this.signal }, firstSize)) {
         for (const pair of pairs) {
@@ -261,6 +283,7 @@ export class Transaction {
     while (this.#firstRead !== undefined) await this.#firstRead;
     const read = this.#store.getAll(range, { ...options, revision: this.#revision });
     if (this.#revision > 0) return await read;
+
     this.#firstRead = read
       .then(({ header }) => {
         this.#revision = header.revision;

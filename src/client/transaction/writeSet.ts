@@ -31,7 +31,7 @@ interface Put {
 }
 
 export class WriteSet {
-  /** These follow all deletions that cover them. */
+  /** Each of these puts was made after any deletion that covers its key. */
   readonly #puts = new Map<string, Put>();
   readonly #deletions = new Map<string, Interval>();
 
@@ -63,7 +63,7 @@ export class WriteSet {
     };
   }
 
-  /** @param leases by TTL. */
+  /** @param leases the ID of the lease for each TTL. */
   operations(leases: ReadonlyMap<number | undefined, bigint | undefined>): readonly RequestOp[] {
     const deletions = [...this.#deletions.values()].flatMap((range) => this.#withoutPuts(range));
     return [

@@ -1,5 +1,4 @@
-// Reads a range and then its changes, without gaps or repetitions, even after a restart of the
-// program.
+// Reads a range and then its changes, without gaps or repetitions, even across program restarts.
 
 import { isCompacted, isTooLarge } from "../callError.ts";
 import type { KeyStore } from "../concurrency/keyStore.ts";
@@ -13,8 +12,8 @@ import { CompactedError, type WatchBatch, type WatchEvent } from "./watchEvent.t
 
 export interface FollowOptions extends IterationOptions {
   /**
-   * First revision to read: the last `revision` that an earlier reader received, plus one. Default:
-   * start with all pairs.
+   * The first revision to read: the last `revision` that an earlier reader received, plus one.
+   * Default: start with a snapshot of the range.
    */
   readonly from?: number;
 }
@@ -44,6 +43,7 @@ export async function* followRange(
       next = snapshot.revision + 1;
       yield snapshot;
     }
+
     const watch = store.watch(range, { ...options, from: next });
     try {
       for await (const batch of watch.batches()) {
@@ -74,6 +74,7 @@ export async function snapshotOf(
         revision ||= page.header.revision;
         for (const pair of page.pairs) pairs.push(pair);
       }
+
       const events = pairs.map((pair): WatchEvent => ({ kind: "put", pair, previous: undefined }));
       return { revision, isSnapshot: true, isWhole: true, events };
     } catch (error) {

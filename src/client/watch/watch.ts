@@ -1,9 +1,12 @@
 // One watch: its reader receives events in the order of their revisions, without gaps or
 // repetitions, even if members or connections fail.
 //
-//   client.watch() ──► live ◄── read empty ── parked      a parked watch is cancelled at the member and
-//                       │  └──── buffer full ───▲         begins again, in the past, once it is read
+//   client.watch() ──► live ◄── read empty ── parked
+//                       │  └──── buffer full ───▲
 //                       └── close, abort, compacted, refused ──► over
+//
+// A parked watch is cancelled at the member. Once its buffer has been read, it starts again after
+// the last revision that it received.
 import { type EtcdError, StatusCode } from "../../base/errors.ts";
 import type { WatchCreateRequest, WatchEventMessage } from "../../protocol/proto/watch.ts";
 import { WatchFilter } from "../../protocol/proto/watch.ts";
@@ -19,17 +22,26 @@ import { type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
 import { batchBytes, toEvent, type WatchBatch, type WatchEvent } from "./watchEvent.ts";
 
 export interface WatchOptions extends IterationOptions {
-  /** First revision to receive, past or future. Default: the next one. */
+  /**
+   * The first revision to receive, past or future. Default: the next one after a member has
+   * accepted the watch.
+   */
   readonly from?: number;
-  /** Include the previous pair in events. */
+  /** Whether to include the previous key-value in events. Default: false. */
   readonly previous?: boolean;
-  /** Omit puts or deletions. */
+  /** The events to omit: "noPut" omits puts, and "noDelete" omits deletions. Default: none. */
   readonly filters?: readonly (keyof typeof WatchFilter)[];
-  /** Periodically yield a batch without events from `batches` while nothing changes. */
+  /**
+   * Whether `batches` also yields a periodic batch without events when the revision has advanced
+   * but no watched key has changed. Default: false.
+   */
   readonly progress?: boolean;
-  /** Aborting it fails the reader with CANCELLED. */
+  /** Aborts the watch. Its reader then fails with CANCELLED. Default: none. */
   readonly signal?: AbortSignal;
-  /** Maximum number of bytes to buffer before the watch pauses. Default 8 MiB. */
+  /**
+   * The size of the unread events, in bytes, above which the watch pauses until they have been
+   * read. Default: 8 MiB.
+   */
   readonly bufferBytesMax?: number;
 }
 
@@ -78,18 +90,21 @@ export class Watch implements AsyncIterable<WatchEvent> {
   readonly #scope: KeyScope;
   readonly #range: ReturnType<typeof rangeOf>;
   readonly #stopListening: (() => void) | undefined;
+
   /** Last revision that is complete in the buffer or was read; undefined if it is not known yet. */
   #receivedRevision: number | undefined;
   #read = 0;
   #buffer: WatchBatch[] = [];
   #bufferedBytes = 0;
+
   #isAccepted = false;
-  /** Revision of the store when a member accepted the watch. */
+  /** The revision of the store when a member accepted the watch. */
   #acceptedAtRevision = 0;
   #parked = false;
   #over = false;
+  /** The error that the next reader receives once the buffer is empty. */
   #failure: EtcdError | undefined;
-  /** The same error. It is kept for `ready` after a reader has received it. */
+  /** The error that ended the watch. It is kept for `ready` after a reader has received it. */
   #endReason: EtcdError | undefined;
   readonly #waiters: Waiter[] = [];
   readonly #readyWaiters: Waiter[] = [];
@@ -102,6 +117,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
     this.#filters = (options.filters ?? []).map((name) => oneOf("filters", WatchFilter, name));
     this.#options = options;
     this.#host = host;
+
     const from = integerOf("from", options.from);
     if (from > 0) this.#receivedRevision = from - 1;
     this.#bufferBytesMax = boundOf(
@@ -111,6 +127,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
     );
     const { signal, timeoutMs } = options;
     this.#timeoutMs = timeoutMs === undefined ? undefined : timeoutMsOf(timeoutMs);
+
     const abort = (): void => this.#end(callAborted(signal), { drop: true });
     if (signal?.aborted) {
       abort();
@@ -134,6 +151,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
 
   async #accepted(): Promise<number> {
     if (!this.#isAccepted) await this.#untilAccepted();
+
     const { from = 0 } = this.#options;
     // Members accept a watch in the past before they check whether its history is available.
     const isPast =
@@ -188,13 +206,16 @@ export class Watch implements AsyncIterable<WatchEvent> {
     let at = 0;
     const next = async (): Promise<IteratorResult<WatchEvent, undefined>> => {
       for (;;) {
-        const value = batch?.events[at++];
+        const value = batch?.events[at];
+        at++;
         if (value !== undefined) return { done: false, value };
+
         batch = await this.#take();
         at = 0;
         if (batch === undefined) return over;
       }
     };
+
     return {
       next,
       return: async () => {
@@ -212,8 +233,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
     return {
       ...this.#range,
       startRevision: this.#receivedRevision === undefined ? 0 : this.#receivedRevision + 1,
-      // Always request progress, so that a watch that is idle for days can resume after a
-      // compaction.
+      // Progress is always requested, so that a long idle watch can resume after a compaction.
       progressNotify: true,
       filters: this.#filters,
       prevKv: this.#options.previous ?? false,
@@ -242,6 +262,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
       const { modRevision } = event.pair;
       // The event was already received from another member.
       if (modRevision <= (this.#receivedRevision ?? 0)) continue;
+
       if (modRevision !== revision && events.length > 0) {
         this.#push({ revision, events });
         events = [];
@@ -249,6 +270,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
       revision = modRevision;
       events.push(event);
     }
+
     if (events.length > 0) {
       this.#push({ revision, events });
       this.#receivedRevision = revision;
@@ -260,6 +282,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
   onProgress(revision: number): void {
     if (revision <= (this.#receivedRevision ?? 0)) return;
     this.#receivedRevision = revision;
+
     if (this.#options.progress) {
       this.#push({ revision, events: [] });
       this.#parkIfFull();
@@ -283,6 +306,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
       waiter.resolve(batch);
       return;
     }
+
     this.#buffer.push(batch);
     this.#bufferedBytes += batchBytes(batch);
   }
@@ -302,6 +326,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
       if (this.#buffer.length === 0) this.#unpark();
       return Promise.resolve(batch);
     }
+
     const failure = this.#failure;
     this.#failure = undefined;
     if (failure !== undefined) return Promise.reject(failure);
@@ -312,7 +337,8 @@ export class Watch implements AsyncIterable<WatchEvent> {
   /** Fails the watch if the wait exceeds its timeout. */
   #limited<T>(wait: Promise<T>): Promise<T> {
     if (this.#timeoutMs === undefined) return wait;
-    return wait.finally(timer(() => this.onFailed(deadlineExceeded()), this.#timeoutMs).stop);
+    const deadline = timer(() => this.onFailed(deadlineExceeded()), this.#timeoutMs);
+    return wait.finally(deadline.stop);
   }
 
   #unpark(): void {
@@ -327,14 +353,16 @@ export class Watch implements AsyncIterable<WatchEvent> {
       this.#bufferedBytes = 0;
     }
     if (this.#over) return;
+
     this.#over = true;
     this.#endReason = error;
     this.#stopListening?.();
     this.#host.leave(this);
+
     const [first, ...rest] = this.#waiters.splice(0);
-    if (error === undefined || first === undefined) this.#failure = error;
-    if (error === undefined) first?.resolve(undefined);
-    else first?.reject(error);
+    if (first === undefined) this.#failure = error;
+    else if (error === undefined) first.resolve(undefined);
+    else first.reject(error);
     for (const waiter of rest) waiter.resolve(undefined);
     for (const waiter of this.#readyWaiters.splice(0)) waiter.reject(error ?? watchClosed());
   }

@@ -16,10 +16,7 @@ export interface WatchEvent {
   readonly previous: KeyValue | undefined;
 }
 
-/**
- * All events of one revision in the watched range. There are none if the batch only reports
- * progress.
- */
+/** All events of one revision in the watched range, or none if the batch only reports progress. */
 export interface WatchBatch {
   /** All events up to this revision were received. */
   readonly revision: number;

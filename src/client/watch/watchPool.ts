@@ -27,7 +27,7 @@ import { Watch, type WatchHost, type WatchSettings } from "./watch.ts";
 import { CompactedError } from "./watchEvent.ts";
 
 const path = "/etcdserverpb.Watch/Watch";
-/** Watch id for messages about the whole stream. */
+/** The watch ID of messages about the whole stream. */
 const streamWatchId = -1;
 /** A stream that lasts this long has worked, even without events. */
 const stableStreamMs = 2_000;
@@ -38,6 +38,7 @@ export class WatchPool implements WatchHost {
   readonly #channel: Channel;
   readonly #writer = new Writer();
   readonly #backoff = new Backoff();
+
   /** Watches on the stream, by their id. */
   readonly #live = new Map<number, Watch>();
   readonly #ids = new Map<Watch, number>();
@@ -45,16 +46,17 @@ export class WatchPool implements WatchHost {
   #unconfirmed: number[] = [];
   /** Watches without a stream. */
   readonly #waiting = new Set<Watch>();
+
   #stream: ClientStream | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #lastId = 0;
   /** When the stream accepted its first watch. */
   #acceptedMs: number | undefined;
-  /** Streams in a row that accepted a watch and ended without a response for it. */
-  #emptyStreamCount = 0;
   /**
-   * Set once a message was too large. Not earlier, because etcd is very slow to split a long one.
+   * The number of consecutive streams that accepted a watch and ended without a response for it.
    */
+  #emptyStreamCount = 0;
+  /** Fragments are requested only once a message was too large, as etcd splits messages slowly. */
   #wantsFragments = false;
   /** The events of the fragments so far. Those of different watches are not interleaved. */
   #fragments: WatchResponse["events"][] = [];
@@ -73,6 +75,7 @@ export class WatchPool implements WatchHost {
       queueMicrotask(() => watch.onFailed(clientClosed()));
       return;
     }
+
     this.#waiting.add(watch);
     // New watches must also wait for the pause after a failure.
     if (this.#timer === undefined) this.#createAll();
@@ -91,6 +94,7 @@ export class WatchPool implements WatchHost {
   async hasHistory(key: Uint8Array, revision: number): Promise<boolean> {
     const info = { path: "/etcdserverpb.KV/Range", name: "watch", keys: key };
     const request = rangeRequest(key, { revision, countOnly: true });
+
     try {
       await retryTransient(
         () => unaryCall(this.#channel, info, encodeRangeRequest(this.#writer, request)),
@@ -114,9 +118,11 @@ export class WatchPool implements WatchHost {
 
   #createAll(): void {
     if (this.#waiting.size === 0) return;
+
     this.#stream ??= this.#open();
     for (const watch of this.#waiting) {
-      const id = ++this.#lastId;
+      this.#lastId++;
+      const id = this.#lastId;
       this.#live.set(id, watch);
       this.#ids.set(watch, id);
       this.#unconfirmed.push(id);
@@ -130,6 +136,7 @@ export class WatchPool implements WatchHost {
     let stream: ClientStream | undefined;
     this.#fragments = [];
     this.#acceptedMs = undefined;
+
     const isCurrent = (): boolean => stream !== undefined && stream === this.#stream;
     stream = this.#channel.stream(
       path,
@@ -159,8 +166,10 @@ export class WatchPool implements WatchHost {
       this.#failAll(errMalformed(response.reason));
       return;
     }
+
     if (response.created) this.#acceptedMs ??= realTime.nowMs();
     else if (!response.fragment) this.#onWorking();
+
     if (response.fragment) this.#fragments.push(response.events);
     else if (response.created) this.#onCreated(response);
     else if (response.watchId === streamWatchId) this.#onProgress(response.header.revision);
@@ -171,6 +180,7 @@ export class WatchPool implements WatchHost {
     const id = this.#unconfirmed.shift() ?? streamWatchId;
     const watch = this.#live.get(id);
     if (watch === undefined) return;
+
     if (!response.canceled) watch.onCreated(response.header.revision);
     else if (this.#isLoggedOut(response)) this.#reopen();
     else this.#fail(watch, id, cancelErrorOf(response.cancelReason));
@@ -181,6 +191,7 @@ export class WatchPool implements WatchHost {
     const earlier = response.events.length > 0 ? this.#fragments.splice(0) : [];
     const watch = this.#live.get(id);
     if (watch === undefined) return;
+
     const { canceled, compactRevision, cancelReason, events, header } = response;
     if (this.#isLoggedOut(response)) {
       this.#reopen();
@@ -218,10 +229,15 @@ export class WatchPool implements WatchHost {
     this.#stream = undefined;
     const needsFragments = isTooLarge(error) && !this.#wantsFragments;
     this.#wantsFragments ||= needsFragments;
-    if (this.#channel.closed || !(isTransient(error) || needsFragments)) {
-      this.#failAll(this.#channel.closed ? clientClosed() : error);
+    if (this.#channel.closed) {
+      this.#failAll(clientClosed());
       return;
     }
+    if (!isTransient(error) && !needsFragments) {
+      this.#failAll(error);
+      return;
+    }
+
     const interrupted = [...this.#live.values()];
     this.#live.clear();
     this.#ids.clear();
@@ -231,6 +247,7 @@ export class WatchPool implements WatchHost {
       else watch.onFailed(error);
     }
     if (this.#waiting.size === 0) return;
+
     if (this.#acceptedMs !== undefined) {
       this.#countAccepted(realTime.nowMs() - this.#acceptedMs, error);
     }
@@ -240,11 +257,15 @@ export class WatchPool implements WatchHost {
     }, this.#backoff.failed());
   }
 
-  /** A proxy can end every stream within the same long message. */
+  /** Warns if streams keep ending early, as when a proxy ends each at the same long message. */
   #countAccepted(lastedMs: number, { message }: EtcdError): void {
     if (lastedMs >= stableStreamMs) {
       this.#onWorking();
-    } else if (++this.#emptyStreamCount === emptyStreamsMax) {
+      return;
+    }
+
+    this.#emptyStreamCount++;
+    if (this.#emptyStreamCount === emptyStreamsMax) {
       warnOnce(
         `a watch is interrupted repeatedly before its next event (${message})`,
         () => "check whether a proxy limits the size of messages",
