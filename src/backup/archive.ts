@@ -18,7 +18,7 @@ import { decodeSegment, type Segment } from "./segment.ts";
 
 export interface Archive {
   readonly destination: Destination;
-  /** Includes the segments and releases that were stored after the manifest. */
+  /** The manifest, updated with the segments and releases that were stored after it. */
   readonly manifest: Manifest;
   /** The highest number in use, even if that manifest is damaged. */
   readonly manifestNumber: number;
@@ -73,6 +73,7 @@ export async function readSegment(
 ): Promise<Segment> {
   const name = segmentName(period, number);
   const segment = await decodeSegment(name, await readObject(destination, name));
+
   if (segment.backupId !== manifest.backupId) {
     throw damagedFile(name, "it belongs to another backup");
   }
@@ -102,11 +103,14 @@ export async function findArchive(destination: Destination): Promise<Archive | u
         else if (listing < listingsMax) continue listings;
       }
     }
+
     if (damage.length > 0) {
       const reasons = damage.map(({ message }) => message).join("; ");
       throw new BackupError(`${destination.location} has no intact manifest: ${reasons}`);
     }
-    if (!(await destination.list()).some(({ name }) => parseName(name))) return undefined;
+
+    const objects = await destination.list();
+    if (!objects.some(({ name }) => parseName(name))) return undefined;
     if (listing === listingsMax) {
       throw new BackupError(
         `${destination.location} contains backup files, but its ${manifestPrefix}* files are missing`,
@@ -128,11 +132,14 @@ async function withLaterSegments(archive: Archive): Promise<Archive> {
   let { manifest } = archive;
   let last = manifest.periods.at(-1);
   if (last === undefined) return archive;
+
   const nextName = ({ number, end }: Period): string => segmentName(number, end.segment + 1);
   // Some services respond to the read of a missing object with "access denied".
   if ((await destination.list(nextName(last))).length === 0) return archive;
+
   const stored = await destination.list(segmentPrefix(last.number));
-  for (const names = new Set(stored.map(({ name }) => name)); names.has(nextName(last)); ) {
+  const names = new Set(stored.map(({ name }) => name));
+  while (names.has(nextName(last))) {
     try {
       const { end } = await readSegment(archive, last.number, last.end.segment + 1);
       last = { ...last, end };
@@ -171,14 +178,16 @@ export const withLastPeriod = (manifest: Manifest, period: Period): Manifest => 
 export function* filesOf(period: Period, snapshotIndex = 0): Generator<string, void> {
   const snapshots = period.snapshots.slice(snapshotIndex);
   for (const { name } of snapshots) yield name;
+
   const first = snapshots[0]?.nextSegment ?? Number.POSITIVE_INFINITY;
   for (let number = first; number <= period.end.segment; number++) {
     yield segmentName(period.number, number);
   }
 }
 
-/** The damage that was found when the backup was opened. */
-export const damageOf = ({ damagedManifests, damagedSegment }: Archive): BackupFileError[] => [
-  ...damagedManifests,
-  ...(damagedSegment ? [damagedSegment] : []),
-];
+/** Lists the damage that was found when the backup was opened. */
+export const damageOf = ({ damagedManifests, damagedSegment }: Archive): BackupFileError[] => {
+  const damage = [...damagedManifests];
+  if (damagedSegment) damage.push(damagedSegment);
+  return damage;
+};

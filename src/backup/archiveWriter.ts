@@ -23,7 +23,7 @@ import {
 import { encodeSegment } from "./segment.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** Older manifests replace a damaged one. */
+/** Several manifests are kept, so that an older one can replace a damaged one. */
 const manifestsKept = 3;
 /** See `Manifest.checkpoints`. */
 export const checkpointsKept = 16;
@@ -42,7 +42,7 @@ function asSuperseded(error: unknown): never {
 export type PeriodsChange = (periods: readonly Period[]) => readonly Period[];
 
 export interface WriterOptions {
-  /** Continues the times of the archive. */
+  /** The timeline that continues the recorded times of the archive. */
   readonly timeline: Timeline;
   /** See `WriterRecord`. */
   readonly idleIntervalMs: number;
@@ -54,6 +54,7 @@ export interface WriterOptions {
 export class ArchiveWriter {
   readonly destination: Destination;
   readonly #options: WriterOptions;
+
   #manifest: Manifest;
   #number: number;
   /** Who wrote the manifest with `#number`; undefined if that is damaged. */
@@ -61,7 +62,7 @@ export class ArchiveWriter {
   /** The stored manifests of this backup, newest first; undefined before the first listing. */
   #numbers: number[] | undefined;
   #isStopping = false;
-  /** Set if files were removed by someone else. The owner resets it. */
+  /** Whether someone else has removed files. The owner of this writer resets it. */
   hasLostFiles = false;
 
   /** @param archive undefined for an empty destination. */
@@ -103,12 +104,14 @@ export class ArchiveWriter {
    */
   async append(content: SegmentContent, change: PeriodsChange): Promise<void> {
     await this.#checkOwnership();
+
     const { end } = content;
     if (end.segment > this.period.end.segment) {
       // A segment is readable without its manifest, but its times need the steps before it.
       if (!this.isUpToDate) await this.#commit(this.#manifest.periods);
       await this.#addSegment(content);
     }
+
     await this.#commit(change(withLastPeriod(this.#manifest, { ...this.period, end }).periods));
   }
 
@@ -120,12 +123,13 @@ export class ArchiveWriter {
     await this.#checkOwnership();
   }
 
-  /** Like `commit`, but a full destination gets space for the manifest by losing its oldest one. */
+  /** Like `commit`, but removes the oldest manifest after a failure, in case the disk is full. */
   async commitRetention(periods: readonly Period[]): Promise<void> {
     try {
       await this.commit(periods);
     } catch (error) {
       if (!(error instanceof DestinationError) || periods === this.#manifest.periods) throw error;
+
       const oldest = (await this.#checkOwnership()).slice(manifestsKept - 1).at(-1);
       if (oldest !== undefined) await this.destination.remove(manifestName(oldest));
       await this.commit(periods);
@@ -141,6 +145,7 @@ export class ArchiveWriter {
     const { backupId, writerId } = this.#manifest;
     const numbers = await manifestNumbers(destination);
     const [newest] = numbers;
+
     if (newest === undefined) {
       await this.#checkWithoutManifests();
     } else if (newest !== this.#number || this.#lastWriterId !== undefined) {
@@ -150,6 +155,7 @@ export class ArchiveWriter {
       if (!isExpected && stored.writerId !== writerId) throw new Superseded();
       this.#number = Math.max(this.#number, newest);
     }
+
     // A volume can be mounted between the last check and the manifest that followed it.
     const unknown = numbers.find((one) => one !== newest && this.#numbers?.includes(one) === false);
     if (this.hasCommitted && newest !== undefined && unknown !== undefined) {
@@ -159,16 +165,18 @@ export class ArchiveWriter {
         throw new Superseded();
       }
     }
+
     this.#numbers = numbers;
     return numbers;
   }
 
   async #checkWithoutManifests(): Promise<void> {
     if (this.#number === 0) return;
+
     const names = (await this.destination.list()).map(({ name }) => name).filter(parseName);
     const own = this.#manifest.periods.flatMap(({ snapshots }) => snapshots.map((s) => s.name));
-    const foreign = (name: string): boolean => parseName(name)?.kind === "snapshot";
-    if (names.some(foreign) && !own.some((name) => names.includes(name))) throw new Superseded();
+    const hasSnapshots = names.some((name) => parseName(name)?.kind === "snapshot");
+    if (hasSnapshots && !own.some((name) => names.includes(name))) throw new Superseded();
     this.hasLostFiles = true;
   }
 
@@ -177,6 +185,7 @@ export class ArchiveWriter {
     const { backupId } = this.#manifest;
     const name = segmentName(period.number, content.end.segment);
     const chunks = await encodeSegment({ backupId, period: period.number, ...content });
+
     const isStored =
       (await destination.create(name, chunks)) ||
       Buffer.concat(chunks).equals(await readObject(destination, name).catch(asSuperseded));
@@ -195,8 +204,10 @@ export class ArchiveWriter {
         ? manifest
         : await readManifest(destination, number).catch(asSuperseded);
       if (stored.writerId !== manifest.writerId) throw new Superseded();
+
       numbers.unshift(number);
       if (!isCreated) continue;
+
       this.#manifest = manifest;
       this.#number = number;
       this.#lastWriterId = manifest.writerId;
@@ -211,11 +222,14 @@ export class ArchiveWriter {
     const { host, pid, scope } = timeline.clocks;
     const uptimeMs = Math.round(timeline.clocks.uptimeMs());
     timeline.forgetBefore(periods[0]?.snapshots[0]?.timeMs ?? 0);
+
     const checkpoints = (previous.checkpoints ?? []).filter((one) => this.#numbers?.includes(one));
     const isCheckpoint =
       checkpoints.length === 0 ||
       timeline.spans.at(-1) !== previous.clock?.at(-1) ||
       outlineOf(periods) !== outlineOf(previous.periods);
+    if (isCheckpoint) checkpoints.push(number);
+
     return {
       backupId: previous.backupId,
       writerId: previous.writerId,
@@ -230,7 +244,7 @@ export class ArchiveWriter {
         isStopped: this.#isStopping,
       },
       clock: timeline.spans,
-      checkpoints: [...checkpoints, ...(isCheckpoint ? [number] : [])].slice(-checkpointsKept),
+      checkpoints: checkpoints.slice(-checkpointsKept),
       periods,
     };
   }
@@ -249,7 +263,7 @@ export class ArchiveWriter {
   }
 }
 
-/** What a reader cannot learn from later segments. */
+/** Summarizes the parts of a manifest that a reader cannot learn from later segments. */
 const outlineOf = (periods: readonly Period[]): string =>
   periods
     .map((one) => [one.number, one.heldRevision, one.bundles, one.snapshots.map((s) => s.name)])

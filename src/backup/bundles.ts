@@ -68,10 +68,12 @@ export class BundleWriter {
     if (clusterId !== period.clusterId) {
       throw new Error(`the CAs belong to cluster ${clusterId}, not to ${period.clusterId}`);
     }
+
     const snapshotName = period.snapshots.at(-1)?.name;
     const isRecorded = this.#stored !== undefined && this.#stored.name === period.bundles?.at(-1);
     const isSame = isRecorded && stored !== undefined && Buffer.compare(stored, bytes) === 0;
     if (isSame && snapshotName === this.#snapshotName) return undefined;
+
     const name = bundleName(period.number, randomUUID());
     const header = { backupId: archive.manifest.backupId, name };
     await archive.destination.create(name, encodeFile(header, [Buffer.from(bytes)]));
@@ -85,6 +87,7 @@ export class BundleWriter {
     const name = own.flatMap(({ bundles = [] }) => bundles).at(-1);
     if (name === undefined) return undefined;
     if (name === this.#stored?.name) return this.#stored.bytes;
+
     try {
       return await readBundle(archive, name);
     } catch (error) {

@@ -11,12 +11,12 @@ import type { Source } from "./source.ts";
 /** A segment is stored early when it reaches either limit. */
 const segmentBytesMax = 16 << 20;
 const segmentLeasesMax = 10_000;
-/** Has space for the revision that fills a segment. Unused pages of a buffer take no memory. */
+/** This leaves space for the revision that fills a segment. Unused pages take no memory. */
 const usualCapacityBytes = segmentBytesMax + (4 << 20);
 const initialCapacityBytes = 64 << 10;
 /** Revisions that arrive within this time share a mark. */
 const markIntervalMs = 10;
-/** Number of revisions that are compared after a reconnection. */
+/** The number of revisions that are compared after a reconnection. */
 export const digestCount = 16;
 
 const capacityFor = (bytes: number): number =>
@@ -28,8 +28,9 @@ export class ChangeBuffer {
   readonly #source: Pick<Source, "leaseTtl">;
   /** The end of the last segment that was taken. */
   #taken: Position;
+
   /**
-   * Small until it is needed: V8 counts a large buffer in full, and collects all garbage for it.
+   * This starts small, because V8 counts a large buffer in full and runs a full collection for it.
    */
   #bytes: Buffer = Buffer.allocUnsafeSlow(initialCapacityBytes);
   /**
@@ -37,6 +38,7 @@ export class ChangeBuffer {
    */
   #previousBytes: Buffer = Buffer.alloc(0);
   #length = 0;
+
   /** The offset after each complete revision. */
   #revisionEnds: number[] = [];
   #times: TimeMark[] = [];
@@ -87,6 +89,7 @@ export class ChangeBuffer {
     this.#revisionEnds.push(this.#length);
     for (const lease of this.#incompleteLeases) this.#leases.add(lease);
     this.#incompleteLeases.length = 0;
+
     const mark = this.#times.at(-1);
     if (mark?.[1] !== this.confirmedMs || Math.abs(nowMs - this.#markStartMs) >= markIntervalMs) {
       this.#times.push([this.revision, this.confirmedMs, nowMs]);
@@ -137,11 +140,13 @@ export class ChangeBuffer {
     };
     const content = { firstRevision: previous.revision + 1, end, times, events, leases: [] };
     if (events.length === 0) return { ...content, times: [] };
+
     const leases = this.#leases;
     this.#taken = end;
     this.#revisionEnds = [];
     this.#times = [];
     this.#leases = new LeaseTtls(this.#source);
+
     const isSmall = this.#bytes.length === initialCapacityBytes;
     const capacity = isSmall
       ? initialCapacityBytes
@@ -150,6 +155,7 @@ export class ChangeBuffer {
     const next = isReusable ? this.#previousBytes : Buffer.allocUnsafeSlow(capacity);
     this.#previousBytes = this.#bytes;
     this.#moveTo(next, events.length);
+
     return { ...content, leases: await leases.finish(() => this.#leases) };
   }
 

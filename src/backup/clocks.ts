@@ -17,9 +17,9 @@ export interface Clocks {
 export interface Runtime extends Clocks {
   /** Resolves early if the signal is aborted. */
   pause(delayMs: number, signal: AbortSignal): Promise<void>;
-  /** In [0, 1). */
+  /** Returns a number in [0, 1). */
   random(): number;
-  /** For a process of the same scope. */
+  /** The result is meaningful only for a process of the same scope. */
   processExists(pid: number): boolean;
 }
 

@@ -7,7 +7,7 @@ import { Reader } from "../protocol/proto/reader.ts";
 import { EventType } from "../protocol/proto/watch.ts";
 import type { RevisionDigest } from "./format.ts";
 
-/** Size of the length before each event in a segment. */
+/** The size of the length field before each event in a segment. */
 export const eventLengthBytes = 4;
 
 export interface Change {
@@ -32,6 +32,7 @@ export function changeOf(event: Uint8Array): Change {
     else if (tag === 0x12) keyValue = outer.bytes();
     else outer.skip(tag, 0);
   }
+
   let key = emptyBytes;
   let revision = 0;
   let lease = noLease;
@@ -42,12 +43,13 @@ export function changeOf(event: Uint8Array): Change {
     else if (tag === 0x30) lease = inner.leaseId();
     else inner.skip(tag, 0);
   }
+
   const fault = outer.fault ?? inner.fault;
   if (fault !== undefined) throw errMalformed(fault.reason);
   return { revision, isDelete, key, keyValue, lease };
 }
 
-/** @param events each with its length before it. */
+/** @param events encoded events, each preceded by its length. */
 export function* changesOf(events: Buffer): Generator<Change, void> {
   for (let at = 0; at < events.length; ) {
     const from = at + eventLengthBytes;

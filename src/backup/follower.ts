@@ -28,7 +28,7 @@ const watchWindowBytes = 4 << 20;
 /** Interval of the reads that show whether the watch is up to date. */
 const headIntervalMs = 1_000;
 const pollIntervalMs = 10;
-/** Most reads that wait for the watch to reach their revision. Further ones replace the last. */
+/** At most this many reads wait for the watch to reach them. A further one replaces the last. */
 const headsMax = 10_000;
 /** A stream that is behind and silent for this long is replaced. */
 const stallTimeoutMs = 60_000;
@@ -104,6 +104,7 @@ export async function findGap(
       throw error;
     },
   });
+
   signal.addEventListener("abort", stop);
   if (signal.aborted) stop();
   const loops = [follower.watchChanges(done.signal), follower.watchHead(done.signal)];
@@ -117,6 +118,7 @@ export async function findGap(
     signal.removeEventListener("abort", stop);
     await Promise.allSettled(loops);
   }
+
   if (!isVerified) throw callAborted(signal);
   return undefined;
 }
@@ -129,7 +131,7 @@ export interface FollowerOptions {
   readonly buffer: ChangeBuffer;
   /** The period that the buffer continues. */
   readonly period: () => Period;
-  /** Called when a new stream is known to continue it. */
+  /** Called when a new stream is known to continue the period. */
   readonly onVerified?: () => void;
   /** Called when the buffer is full. The stream is paused until the result resolves. */
   readonly whenFull: () => Promise<void>;
@@ -143,12 +145,13 @@ export class Follower {
   readonly #buffer: ChangeBuffer;
   /** Reads whose revision the watch has not reached. */
   readonly #heads: Head[] = [];
+
   /** Whether a stream is open and is known to continue the recorded history. */
   #isVerified = false;
   /**
-   * Set if a message exceeded the server's limit or did not arrive in time, until the watch has
-   * caught up. etcd needs quadratic time to split a message with many small events, which can take
-   * minutes.
+   * Fragments are requested only after a message exceeded the server's limit or did not arrive in
+   * time, and until the watch has caught up. etcd needs quadratic time to split a message with many
+   * small events, which can take minutes.
    */
   #wantsFragments = false;
   /** Earlier revisions are compacted, or too large to be repeated. */
@@ -159,9 +162,9 @@ export class Follower {
   /** If no event has arrived at this time, the cluster lacks the last recorded revision. */
   #replayDueMs = Infinity;
   #stream: AbortController | undefined;
-  /** As the cluster reported it directly before the stream was opened. */
+  /** The history ID that the cluster reported directly before the stream was opened. */
   #streamHistoryId: string | undefined;
-  /** That of the period. If it has none, it gets that of a cluster which continues it. */
+  /** The period's history ID. A period without one adopts that of a cluster that continues it. */
   historyId: string | undefined;
 
   constructor(options: FollowerOptions) {
@@ -179,6 +182,7 @@ export class Follower {
       const abort = (): void => stream.abort();
       signal.addEventListener("abort", abort);
       this.#stream = stream;
+
       const startMs = this.#runtime.uptimeMs();
       const startRevision = this.#buffer.revision;
       let failure: EtcdError | undefined;
@@ -192,11 +196,13 @@ export class Follower {
         signal.removeEventListener("abort", abort);
         this.#buffer.discardIncompleteRevision();
       }
+
       const isCurrent = this.#isVerified && this.#heads.length === 0;
       const isStable = isCurrent && this.#runtime.uptimeMs() - startMs >= stableStreamMs;
       const hasWorked = isStable || this.#buffer.revision > startRevision;
       if (hasWorked) backoff.succeeded();
       if (hasWorked && isCurrent) this.#wantsFragments = false;
+
       if (stream.signal.reason === errStalled) failure = errStalled;
       const isAvoided = failure !== undefined && this.#avoid(failure);
       this.#isVerified = false;
@@ -218,6 +224,7 @@ export class Follower {
       return true;
     }
     if (!isLarge) return false;
+
     const revision = this.#nextRevision;
     // The last recorded revision must be compared, unless only a snapshot has recorded it.
     if (revision > this.#buffer.revision || this.#buffer.digests().at(-1)?.[0] === revision) {
@@ -235,13 +242,15 @@ export class Follower {
     });
   }
 
-  /** Advances the confirmed time, also while nothing is written. @throws {HistoryGap} */
+  /**
+   * Advances the confirmed time, even while nothing is written.
+   * @throws {HistoryGap}
+   */
   async watchHead(signal: AbortSignal): Promise<void> {
-    for (
+    for (;;) {
       await this.#runtime.pause(headIntervalMs, signal);
-      !signal.aborted;
-      await this.#runtime.pause(headIntervalMs, signal)
-    ) {
+      if (signal.aborted) return;
+
       if (this.#runtime.uptimeMs() > this.#replayDueMs) {
         throw differentHistory(this.#buffer.revision);
       }
@@ -249,6 +258,7 @@ export class Follower {
       if (wasBehind && this.#runtime.uptimeMs() - this.#lastMessageMs > stallTimeoutMs) {
         this.#stream?.abort(errStalled);
       }
+
       await this.#readHead(signal).catch((error: unknown) => {
         if (!(error instanceof EtcdError)) throw error;
         if (!signal.aborted) this.#options.onError(error);
@@ -278,6 +288,7 @@ export class Follower {
     if (gap !== undefined) throw gap;
     // The cluster was upgraded or replaced. A new stream shows which.
     if (this.#isVerified && head.historyId && !historyId) this.#stream?.abort();
+
     if (this.#heads.length >= headsMax) this.#heads.pop();
     if (this.#heads.length === 0) this.#lastMessageMs = this.#runtime.uptimeMs();
     this.#heads.push(head);
@@ -309,6 +320,7 @@ export class Follower {
     const mustLackLast = !mustRepeatLast && this.#options.period().snapshots.length > 0;
     const startRevision = Math.max(this.#startRevisionMin, lastRecorded - digestCount + 1);
     this.#nextRevision = startRevision;
+
     /** The revision whose events are arriving; 0 between revisions. */
     let current = 0;
     let repeated: RevisionDigest | undefined;
@@ -332,10 +344,12 @@ export class Follower {
         }
         if (current === lastRecorded) this.#markVerified();
       }
+
       if (current > 0) this.#nextRevision = current + 1;
       current = 0;
       repeated = undefined;
     };
+
     const startNewRevision = (revision: number): void => {
       if (!this.#isVerified && mustRepeatLast) throw differentHistory(lastRecorded);
       if (revision !== buffer.revision + 1) {
@@ -355,6 +369,7 @@ export class Follower {
           this.#options.source.channel.logInAgain?.();
           throw new EtcdError(StatusCode.unavailable, `watch canceled: ${response.cancelReason}`);
         }
+
         if (response.created && !mustRepeatLast) {
           const timeoutMs = lastRecorded === 1 ? 0 : replayTimeoutMs;
           replayTimer = setTimeout(() => this.#markVerified(), timeoutMs);
@@ -362,6 +377,7 @@ export class Follower {
           this.#replayDueMs = this.#runtime.uptimeMs() + compactedReplayTimeoutMs;
         }
         if (response.hasEvents) this.#replayDueMs = Infinity;
+
         for (const event of encodedEventsOf(message)) {
           const change = changeOf(event);
           if (change.revision !== current) {
@@ -371,12 +387,14 @@ export class Follower {
             if (change.revision > lastRecorded) startNewRevision(change.revision);
             current = change.revision;
           }
+
           if (current > lastRecorded) buffer.add(event, change);
           else repeated = extendDigest(repeated, change);
           if (buffer.incompleteBytes > revisionBytesMax) {
             throw this.#gap(`revision ${current} has more than ${revisionBytesMax} bytes`);
           }
         }
+
         if (!response.fragment && response.hasEvents) endRevision(nowMs);
         if (buffer.isFull && !(await this.#waitForSpace(signal))) return;
         this.#lastMessageMs = this.#runtime.uptimeMs();
@@ -408,6 +426,7 @@ export class Follower {
     const allKeys = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
     const fixed = { progressNotify: false, filters: [], prevKv: false, watchId: backupWatchId };
     const create = { ...allKeys, ...fixed, startRevision, fragment: this.#wantsFragments };
+
     this.#lastMessageMs = this.#runtime.uptimeMs();
     return messagesOf(this.#options.source.channel, {
       path: "/etcdserverpb.Watch/Watch",

@@ -10,7 +10,7 @@ export type RevisionDigest = readonly [revision: number, puts: number, deletes: 
 
 /** The end of a period's recorded history. */
 export interface Position {
-  /** Number of the last segment; 0 before the first one. */
+  /** The number of the last segment, or 0 before the first one. */
   readonly segment: number;
   readonly revision: number;
   /** When the backup first learned of `revision`. */
@@ -28,26 +28,26 @@ export interface SnapshotRecord {
   readonly revision: number;
   /** The snapshot contains no write that was made after this time. */
   readonly timeMs: number;
-  /** Uncompressed size. */
+  /** The uncompressed size. */
   readonly bytes: number;
-  /** Of the compressed file, in hexadecimal. */
+  /** The hash of the compressed file, in hexadecimal. */
   readonly sha256: string;
-  /** Number of the segment that contains the next revision. */
+  /** The number of the segment that contains the next revision. */
   readonly nextSegment: number;
   /** `Position.eventBytes` when the snapshot was complete. */
   readonly eventBytes: number;
-  /** Changes with every change to users and roles. */
+  /** A value that changes whenever users or roles do. */
   readonly authVersion: string;
-  /** The number of changes of settings and quotas that it contains. Missing: 0. */
+  /** The number of changes of settings and quotas that it contains. It is omitted if it is 0. */
   readonly configVersion?: number;
 }
 
 /** A history without gaps. It is recoverable from its first snapshot. */
 export interface Period {
   readonly number: number;
-  /** In hexadecimal. */
+  /** The cluster's ID in hexadecimal. */
   readonly clusterId: string;
-  /** Absent for etcd, and for releases of Quorlet that have none. */
+  /** The cluster's history ID. etcd and early releases of Quorlet have none. */
   readonly historyId?: string | undefined;
   /** Why the previous period could not be continued; "" for the first one. */
   readonly gapReason: string;
@@ -56,8 +56,8 @@ export interface Period {
   /** The files with the cluster's CAs, oldest first. Earlier ones stay for copies in progress. */
   readonly bundles?: readonly string[];
   /**
-   * Set when the period ends. Unless it is 0, retention keeps this revision and the later ones. If
-   * an ended period lacks it, the `gapReason` of the next one decides.
+   * Retention keeps this revision and the later ones, unless it is 0. It is set when the period
+   * ends. If an ended period lacks it, the `gapReason` of the next one decides.
    */
   readonly heldRevision?: number;
   /**
@@ -96,13 +96,13 @@ export interface WriterRecord {
 }
 
 export interface Manifest {
-  /** Random, and the same in all files of a backup. */
+  /** A random ID that is the same in all files of a backup. */
   readonly backupId: string;
   /** Identifies the process that wrote this manifest. */
   readonly writerId: string;
-  /** Use `writerOf`. */
+  /** Read this with `writerOf`, because it may describe an earlier writer. */
   readonly writer?: WriterRecord;
-  /** Use `spansOf`. */
+  /** Read this with `spansOf`, which supplies the default. */
   readonly clock?: readonly ClockSpan[];
   /**
    * The last manifests that recorded more than a new segment. They are kept, so that a slow copy of
@@ -155,10 +155,13 @@ export type ParsedName =
 export function parseName(name: string): ParsedName | undefined {
   const manifest = /^manifest-(\d{12})$/.exec(name);
   if (manifest) return { kind: "manifest", number: Number(manifest[1]) };
+
   const segment = /^segment-(\d{6,})-(\d{12})$/.exec(name);
   if (segment) return { kind: "segment", period: Number(segment[1]), number: Number(segment[2]) };
+
   const [, kind, period] = /^(cas|release)-(\d{6,})-[0-9a-f-]{36}$/.exec(name) ?? [];
   if (kind === "cas" || kind === "release") return { kind, period: Number(period) };
+
   const snapshot = /^snapshot-(\d{6,})-\d{12,}-\d+\.db\.gz$/.exec(name);
   return snapshot ? { kind: "snapshot", period: Number(snapshot[1]) } : undefined;
 }
@@ -191,6 +194,7 @@ export function decodeFile<Header>(name: string, bytes: Buffer): { header: Heade
   if (checksum !== bytes.toString("latin1", content.length)) {
     throw damagedFile(name, "checksum mismatch");
   }
+
   const lineEnd = content.indexOf(newline);
   const { format, ...header } = JSON.parse(content.toString("utf8", 0, lineEnd));
   if (!formatVersions.includes(format)) {

@@ -13,7 +13,9 @@ import {
   releasePrefix,
 } from "./format.ts";
 
-/** The reasons with which releases without holds recorded a possible reset. */
+/**
+ * The gap reasons with which versions before 0.5.0, which had no holds, recorded a possible reset.
+ */
 const resetReasons = /restored|replaced|changed|no events/;
 
 /** Gives each period but the last its `heldRevision`, if a release before 0.5.0 ended it. */
@@ -44,6 +46,7 @@ export async function findReleases(
 ): Promise<number[]> {
   const held = periods.filter(isHeld).map(({ number }) => number);
   if (held.length === 0) return [];
+
   const names = new Set((await destination.list(releasePrefix)).map(({ name }) => name));
   return held.filter((number) => names.has(releaseName(number, backupId)));
 }
@@ -67,5 +70,6 @@ export async function releasePeriod(
       `period ${number} cannot be released yet, because no later period has a snapshot`,
     );
   }
+
   await destination.create(releaseName(number, backupId), encodeFile({}));
 }

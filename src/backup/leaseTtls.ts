@@ -10,7 +10,7 @@ const lookupsMax = 64;
 /** The leases of one segment. Nothing is cached for longer, since clients can reuse an ID. */
 export class LeaseTtls {
   readonly #source: Pick<Source, "leaseTtl">;
-  /** Undefined until the cluster has responded. */
+  /** The TTL of each lease in seconds, or undefined until the cluster has responded. */
   readonly #ttls = new Map<LeaseId, number | undefined>();
   readonly #queue: LeaseId[] = [];
   readonly #workers = new Set<Promise<void>>();
@@ -28,6 +28,7 @@ export class LeaseTtls {
     if (this.#ttls.has(id)) return;
     this.#ttls.set(id, undefined);
     this.#queue.push(id);
+
     if (this.#workers.size >= lookupsMax) return;
     const worker = this.#work(() => this.#workers.delete(worker));
     this.#workers.add(worker);
@@ -36,6 +37,7 @@ export class LeaseTtls {
   /** Waits for the lookups. Those that failed are repeated for the `next` segment. */
   async finish(next: () => LeaseTtls): Promise<Segment["leases"]> {
     await Promise.all(this.#workers);
+
     const found: [string, number][] = [];
     for (const [id, ttlSec] of this.#ttls) {
       if (ttlSec === undefined) next().add(id);
@@ -59,6 +61,10 @@ export class LeaseTtls {
   }
 
   #take(): LeaseId | undefined {
-    return this.#nextIndex < this.#queue.length ? this.#queue[this.#nextIndex++] : undefined;
+    if (this.#nextIndex >= this.#queue.length) return undefined;
+
+    const id = this.#queue[this.#nextIndex];
+    this.#nextIndex++;
+    return id;
   }
 }

@@ -15,6 +15,7 @@ export function metricsPage(status: BackupStatus): string {
   const page = new MetricsText();
   const gauge = (name: string, help: string, value: number): void =>
     page.gauge(`quorlet_backup_${name}`, help, value);
+
   gauge(
     "age_seconds",
     "Time since the last moment up to which every write is backed up. It stays low in an idle cluster.",
@@ -36,12 +37,13 @@ export function metricsPage(status: BackupStatus): string {
     "The earliest recoverable time, or 0.",
     status.oldestTimeMs / 1000,
   );
-  gauge("active", "1 if this process writes the backup.", Number(status.state === "active"));
+  gauge("active", "1 if this process writes the backup.", status.state === "active" ? 1 : 0);
   gauge(
     "held_periods",
     "Periods whose last state before a reset is kept until an operator releases it.",
     status.heldPeriods,
   );
+
   page.counter(
     "quorlet_backup_clock_steps_total",
     "Steps of the wall clock that this process recorded.",
@@ -52,17 +54,21 @@ export function metricsPage(status: BackupStatus): string {
   return page.take();
 }
 
-/** @throws {Error} of the system if the address cannot be used. */
+/** @throws a system error if the address cannot be used. */
 export async function listenForMetrics(
   { hostname, port }: URL,
   status: () => BackupStatus,
 ): Promise<MetricsListener> {
   const server = createServer(({ url = "" }, response) => {
-    if (url.split("?")[0] !== "/metrics") return void response.writeHead(404).end();
+    if (url.split("?")[0] !== "/metrics") {
+      response.writeHead(404).end();
+      return;
+    }
     response.setHeader("content-type", metricsContentType);
     response.end(metricsPage(status()));
   });
   server.maxConnections = connectionsMax;
+
   await listenOn(server, { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port || 80) });
   return {
     close: () => server.close().closeAllConnections(),

@@ -1,5 +1,5 @@
-// Which cluster may start a period, what stays of the earlier ones, and which periods belong to
-// clusters that ran at the same time.
+// Decides which cluster may start a period, what remains of the earlier ones, and which periods
+// belong to clusters that ran at the same time.
 import type { HistoryGap } from "./follower.ts";
 import { BackupError, isHeld, type Manifest, type Period } from "./format.ts";
 import { reclaimed } from "./holds.ts";
@@ -26,6 +26,7 @@ export function checkCluster(
   const { location, newClusterId } = options;
   const last = manifest.periods.at(-1);
   if (!last || manifest.periods.some((period) => period.clusterId === clusterId)) return;
+
   const origin = originOf(manifest, clusterId);
   if (origin === "drill") {
     throw new BackupError(
@@ -42,7 +43,7 @@ export interface PeriodStart {
   readonly head: Head;
   /** Why the last period cannot be continued; undefined for the first one. */
   readonly gap: HistoryGap | undefined;
-  /** Set if this process takes the destination back from that writer, which ended its period. */
+  /** If this process takes the destination back: the writer that took it, and the period before. */
   readonly reclaim: { readonly writerId: string; readonly own: Period } | undefined;
 }
 
@@ -50,6 +51,7 @@ export interface PeriodStart {
 export function withNewPeriod(periods: readonly Period[], start: PeriodStart): Period[] {
   const { head, gap, reclaim } = start;
   const { clusterId, historyId, revision, receivedMs, sentMs: confirmedMs } = head;
+
   // Nothing can be restored from a period without a snapshot.
   const earlier = periods.filter(({ snapshots }) => snapshots.length > 0);
   const ended = (period: Period): Period => {
@@ -58,6 +60,7 @@ export function withNewPeriod(periods: readonly Period[], start: PeriodStart): P
     const heldRevision = period.heldRevision || (gap?.mayBeReset ? period.end.revision : 0);
     return { ...period, heldRevision };
   };
+
   return [
     ...earlier.map(ended),
     {
@@ -74,6 +77,7 @@ export function withNewPeriod(periods: readonly Period[], start: PeriodStart): P
 
 function gapReasonOf(periods: readonly Period[], { head, gap, reclaim }: PeriodStart): string {
   if (reclaim) return "another cluster had taken over the backup";
+
   const last = periods.at(-1);
   const own = periods.findLast((period) => isSameHistory(period, head));
   if (!own || !last || isSameHistory(own, last)) return gap?.message ?? "";
@@ -89,6 +93,7 @@ function gapReasonOf(periods: readonly Period[], { head, gap, reclaim }: PeriodS
 export function rivalOf(periods: readonly Period[], period: Period): Period | undefined {
   return periods.findLast((other) => {
     if (isSameHistory(other, period) || other.snapshots.length === 0) return false;
+
     // A period without a history ID can match both, and then proves nothing.
     const clear = periods.filter((one) => isSameHistory(one, other) !== isSameHistory(one, period));
     const has = (identity: Identity, from: number, to: number): boolean =>

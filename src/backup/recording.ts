@@ -72,16 +72,17 @@ export class Recording {
   readonly #runtime: Runtime;
   readonly #buffer: ChangeBuffer;
   readonly #follower: Follower;
+
   /** Ends all loops. */
   readonly #stop = new AbortController();
   /** Serializes the calls of the writer. */
   #writing: Promise<unknown> = Promise.resolve();
-  /** Taken from the buffer, but not yet stored. */
+  /** The content that was taken from the buffer, but is not yet stored. */
   #unstored: SegmentContent | undefined;
   /** The ends of the segments that were stored since the running snapshot began. */
   #endsDuringSnapshot: Position[] | undefined;
   #hasMissingFiles = false;
-  /** Until then, a flush without new writes stores nothing. */
+  /** Until this uptime, a flush without new writes stores nothing. */
   #manifestDueMs = 0;
 
   constructor(options: RecordingOptions) {
@@ -91,6 +92,7 @@ export class Recording {
     this.#options = options;
     this.#runtime = options.source.runtime;
     this.#writer = writer;
+
     const leaseTtl: Source["leaseTtl"] = (id) =>
       source.leaseTtl(id).catch((error: unknown) => {
         if (!this.#stop.signal.aborted) onError(error);
@@ -126,9 +128,11 @@ export class Recording {
       }),
     );
     await Promise.all(loops);
+
     const [failure] = failures;
     if (failure instanceof HistoryGap) await this.#flush();
     if (failure !== undefined) throw failure;
+
     this.#writer.announceStop();
     await this.#flush(unchanged);
   }
@@ -206,12 +210,14 @@ export class Recording {
       const { historyId } = this.#follower;
       const identified = changingLast(() => ({ historyId }));
       const startMs = this.#runtime.uptimeMs();
+
       this.#unstored = content;
       await writer.append(content, (periods) => (change ?? unchanged)(identified(periods)));
       const ends = this.#endsDuringSnapshot;
       if (ends?.at(-1)?.segment !== end.segment) ends?.push(end);
       this.#manifestDueMs = startMs + idleIntervalMs - flushIntervalMs / 2;
     }
+
     this.#unstored = undefined;
     this.#options.onFlushed(end.confirmedMs);
   }
@@ -234,22 +240,26 @@ export class Recording {
     let inventoryDueMs = 0;
     let releasesDueMs = 0;
     let snapshotAllowedMs = 0;
+
     const step = async (): Promise<void> => {
       if (this.#runtime.uptimeMs() >= releasesDueMs) {
         if (await this.#applyReleases()) inventoryDueMs = 0;
         releasesDueMs = this.#runtime.uptimeMs() + settings.idleIntervalMs;
       }
+
       const hasExpired = this.#retainedPeriods() !== writer.manifest.periods;
       if (hasExpired || writer.hasLostFiles || this.#runtime.uptimeMs() >= inventoryDueMs) {
         await this.#takeInventory();
         inventoryDueMs = this.#runtime.uptimeMs() + inventoryIntervalMs;
       }
+
       const auth = await this.#options.source.auth(signal);
       const configVersion = await this.#options.source.configVersion(signal);
       const reason = this.#snapshotReason(auth.version, configVersion);
       const startMs = this.#runtime.uptimeMs();
       if (reason === undefined || startMs < snapshotAllowedMs) return;
-      // Also after a failure, which may leave a file behind.
+
+      // An inventory follows even a failed snapshot, which may leave a file behind.
       inventoryDueMs = 0;
       try {
         await this.#takeSnapshot(auth, configVersion, reason);
@@ -260,9 +270,11 @@ export class Recording {
           this.#runtime.uptimeMs() + (this.#runtime.uptimeMs() - startMs) * snapshotPauseFactor;
       }
     };
+
     while (!signal.aborted) {
       const isDone = await this.#attempt(step);
       if (bundles) await this.#attempt(() => this.#updateBundle(bundles));
+
       const isUrgent = !isDone || inventoryDueMs === 0 || writer.period.snapshots.length === 0;
       await this.#runtime.pause(
         Math.min(settings.flushIntervalMs, isUrgent ? 1_000 : Infinity),
@@ -301,6 +313,7 @@ export class Recording {
     if (this.#hasMissingFiles) return "files are missing from the destination";
     if (last.authVersion !== authVersion) return "users or roles changed";
     if ((last.configVersion ?? 0) < configVersion) return "settings or quotas changed";
+
     const { timeline, settings } = this.#options;
     if (timeline.measuredAgeMs(last.timeMs) >= settings.snapshotIntervalMs) return "scheduled";
     const isLarge =
@@ -320,6 +333,7 @@ export class Recording {
     const start = writer.period.end;
     const ends = [start];
     this.#endsDuringSnapshot = ends;
+
     try {
       const transfer = { file, signal, onTransfer };
       const { authRevision, configVersion, ...found } = await downloadSnapshot(
@@ -327,6 +341,7 @@ export class Recording {
         transfer,
         source.nowMs,
       );
+
       const { revision, timeMs, bytes } = found;
       const lacksChanges = authRevision < auth.revision || configVersion < configVersionMin;
       if (revision < start.revision || lacksChanges) {
@@ -334,15 +349,18 @@ export class Recording {
         await this.#follower.catchUp(signal);
         throw new Error(`the member that sent a snapshot is behind, at revision ${revision}`);
       }
-      // Proves that the snapshot belongs to the recorded history.
+
+      // Catching up proves that the snapshot belongs to the recorded history.
       if (!(await this.#follower.catchUp(signal))) return;
       const name = snapshotName(writer.period.number, revision, timeMs);
       const sha256 = await uploadSnapshot(writer.destination, { name, bytes }, transfer);
       await this.#flush();
+
       const { end } = writer.period;
       if (end.revision < revision) {
         throw new Error(`the snapshot has a future revision, ${revision}`);
       }
+
       const nextSegment = (ends.findLast((end) => end.revision <= revision) ?? start).segment + 1;
       const { eventBytes } = end;
       const snapshot = {
@@ -354,6 +372,7 @@ export class Recording {
         authVersion: auth.version,
         ...(configVersion > 0 && { configVersion }),
       };
+
       await this.#flush(changingLast(({ snapshots }) => ({ snapshots: [...snapshots, snapshot] })));
       this.#hasMissingFiles = false;
       onSnapshot(snapshot, reason);
@@ -372,6 +391,7 @@ export class Recording {
     const stored = new Set(names);
     this.#hasMissingFiles = [...filesOf(period, -1)].some((name) => !stored.has(name));
     if (this.#hasMissingFiles) return;
+
     // A commit after the listing proves that no other process can still record a listed snapshot.
     // No segment is stored before it, since the destination may be full.
     await this.#write(() => writer.commitRetention(this.#retainedPeriods()));

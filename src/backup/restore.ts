@@ -32,7 +32,7 @@ import { timeText, WallClock } from "./wallClock.ts";
 
 /** While a backup keeps up, the time of a write is known to within one or two seconds. */
 const timeUncertaintyMsMax = 3_000;
-/** Most attempts of a restore whose files expire while it reads them. */
+/** The maximum number of attempts of a restore whose files expire while it reads them. */
 const attemptsMax = 5;
 /** The clocks of two hosts may differ by this much without a warning. */
 const clockDifferenceMsMax = 60_000;
@@ -60,7 +60,10 @@ export async function restoreBackup(
   let current = archive;
   for (let attempt = 1; ; attempt++) {
     const warnings: string[] = [];
-    const onWarning = (message: string): void => void warnings.push(message);
+    const onWarning = (message: string): void => {
+      warnings.push(message);
+    };
+
     try {
       const restored = await restoreOnce(current, target, { ...options, onWarning });
       for (const message of warnings) options.onWarning(message);
@@ -83,27 +86,22 @@ async function restoreOnce(
   const { manifest } = archive;
   const { period, snapshots, timeMs, warnings } = resolveTarget(manifest, requested);
   const target = { ...requested, timeMs };
+
   for (const message of warnings) options.onWarning(message);
   for (const { message } of damageOf(archive)) {
     options.onWarning(`${message}; the end of the backup may be missing`);
   }
-  const isLatest = (timeMs ?? target.revision ?? target.period) === undefined;
-  const doubts = [
-    isLatest && laterWritesWarning(manifest.periods, period),
-    target.period === undefined &&
-      (rivalWarning(manifest.periods, period) ?? resetWarning(manifest.periods, period, isLatest)),
-    target.revision === undefined && futureEndWarning(manifest),
-    (timeMs ?? target.revision) === undefined && catchUpWarning(manifest, period),
-  ];
-  for (const doubt of doubts) {
+  for (const doubt of collectDoubts(manifest, period, target)) {
     if (doubt) options.onWarning(doubt);
   }
+
   const { snapshot, scratch } = await fetchFirstIntact(archive, { period, snapshots }, options);
   try {
     const restored = new RestoredFile(new BoltFile(new SnapshotFile(scratch.fd)), options);
     await restored.copyKeys();
     const moment = await replay(archive, { period, snapshot, target, restored }, options);
     await restored.finish();
+
     const foreign = foreignWarning(period, moment.revision);
     if (foreign) options.onWarning(foreign);
     if (restored.unknownLeaseCount > 0) {
@@ -111,19 +109,36 @@ async function restoreOnce(
         `leases that ended before their TTL was recorded get a TTL of ${unknownLeaseTtlSec} s (${restored.unknownLeaseCount} in this file)`,
       );
     }
+
     const wall = wallMoment(new WallClock(manifest), moment);
-    const isAsRequested = moment.timeMs === timeMs;
-    return {
-      ...wall,
-      timeMs: (isAsRequested && requested.timeMs) || wall.timeMs,
-      period: period.number,
-    };
+    const requestedMs = moment.timeMs === timeMs ? requested.timeMs : undefined;
+    return { ...wall, timeMs: requestedMs || wall.timeMs, period: period.number };
   } finally {
     await scratch.close();
   }
 }
 
-/** Says so if the period ends among writes that the backup received late. */
+/** Returns the reasons why the restored state may not be the one that the user expects. */
+function collectDoubts(
+  manifest: Manifest,
+  period: Period,
+  target: RestoreTarget,
+): (string | undefined)[] {
+  const { periods } = manifest;
+  const isEndOfPeriod = (target.timeMs ?? target.revision) === undefined;
+  const isLatest = isEndOfPeriod && target.period === undefined;
+
+  const doubts: (string | undefined)[] = [];
+  if (isLatest) doubts.push(laterWritesWarning(periods, period));
+  if (target.period === undefined) {
+    doubts.push(rivalWarning(periods, period) ?? resetWarning(periods, period, isLatest));
+  }
+  if (target.revision === undefined) doubts.push(futureEndWarning(manifest));
+  if (isEndOfPeriod) doubts.push(catchUpWarning(manifest, period));
+  return doubts;
+}
+
+/** Returns a warning if the period ends among writes that the backup received late. */
 export function catchUpWarning(manifest: Manifest, period: Period): string | undefined {
   const endMs = endTimeOf(period);
   if (period.end.receivedMs - endMs <= timeUncertaintyMsMax) return undefined;
@@ -131,7 +146,7 @@ export function catchUpWarning(manifest: Manifest, period: Period): string | und
   return `period ${period.number} ends while the backup was catching up: it has all writes up to ${time}, but may have only some of the later ones`;
 }
 
-/** Reveals a wrong clock that no writer has noticed, or that of this host. */
+/** Returns a warning if this host's clock is wrong, or a writer's was without being noticed. */
 export function futureEndWarning(manifest: Manifest): string | undefined {
   const period = manifest.periods.at(-1);
   const endMs = period ? new WallClock(manifest).toWall(endTimeOf(period)) : 0;
@@ -139,7 +154,7 @@ export function futureEndWarning(manifest: Manifest): string | undefined {
   return `the backup ends in the future, at ${timeText(endMs)}, so either its times or this host's clock are wrong`;
 }
 
-/** Says so if the revision was written by a cluster that had taken over the backup. */
+/** Returns a warning if the revision was written by a cluster that had taken over the backup. */
 export function foreignWarning(
   { number, foreignRevision = Infinity, end }: Period,
   revision = end.revision,
@@ -152,19 +167,15 @@ export function foreignWarning(
 
 function laterWritesWarning(periods: readonly Period[], period: Period): string | undefined {
   const next = periods[periods.indexOf(period) + 1];
-  return (
-    next &&
-    `later writes are not recoverable: ${next.gapReason}, and period ${next.number} has no complete snapshot yet`
-  );
+  if (next === undefined) return undefined;
+  return `later writes are not recoverable: ${next.gapReason}, and period ${next.number} has no complete snapshot yet`;
 }
 
-/** Says so if another cluster used the backup while the cluster of this period existed. */
+/** Returns a warning if another cluster used the backup while this period's cluster existed. */
 export function rivalWarning(periods: readonly Period[], period: Period): string | undefined {
   const rival = rivalOf(periods, period);
-  return (
-    rival &&
-    `two clusters that existed at the same time have written to this backup: period ${period.number} has cluster ${period.clusterId}, and --period ${rival.number} selects the other one, ${rival.clusterId}`
-  );
+  if (rival === undefined) return undefined;
+  return `two clusters that existed at the same time have written to this backup: period ${period.number} has cluster ${period.clusterId}, and --period ${rival.number} selects the other one, ${rival.clusterId}`;
 }
 
 /** Names the state before a reset, which the user may expect instead of one of this period. */
@@ -180,6 +191,7 @@ function resetWarning(
   const hasFallen = isLatest && previous && previous.end.revision > period.end.revision;
   const reset = held ?? (hasFallen ? previous : undefined);
   if (reset === undefined) return undefined;
+
   const revision = reset.heldRevision || reset.end.revision;
   const flags = revision < reset.end.revision ? ` --to-revision ${revision}` : "";
   return `the cluster may have been reset or restored after revision ${revision}; --period ${reset.number}${flags} selects the state before that`;
@@ -196,9 +208,8 @@ async function fetchFirstIntact(
     try {
       await fetchSnapshot(archive.destination, snapshot, { ...options, file: scratch });
       for (const reason of reasons) {
-        options.onWarning(
-          `${reason}; using the snapshot of ${timeText(new WallClock(archive.manifest).toWall(snapshot.timeMs))}, with its users and roles`,
-        );
+        const time = timeText(new WallClock(archive.manifest).toWall(snapshot.timeMs));
+        options.onWarning(`${reason}; using the snapshot of ${time}, with its users and roles`);
       }
       return { snapshot, scratch };
     } catch (error) {
@@ -207,6 +218,7 @@ async function fetchFirstIntact(
       reasons.push(error.message);
     }
   }
+
   const last = momentBefore(archive.manifest.periods, period);
   throw new BackupFileError([...reasons, lastMomentText(archive.manifest, last)].join("\n"));
 }
@@ -242,14 +254,17 @@ async function replay(
   let reached: Moment = { revision: snapshot.revision, timeMs: snapshot.timeMs };
   const clock = new WallClock(archive.manifest);
   let doneBytes = 0;
+
   for (let number = snapshot.nextSegment; number <= period.end.segment; number++) {
     if (reached.revision === lastRevision) return reached;
     signal?.throwIfAborted();
+
     const next = { period: period.number, number, revision: reached.revision };
     const segment = await readNextSegment(archive, next).catch((error: unknown) => {
       if (!(error instanceof BackupFileError)) throw error;
       throw new BackupFileError(`${error.message}\n${lastMomentText(archive.manifest, reached)}`);
     });
+
     const { times, end, events, leases } = segment;
     const firstLater = times.find(([, , receivedMs]) => receivedMs > timeMs);
     const lastInTime = firstLater === undefined ? end.revision : firstLater[0] - 1;
@@ -257,6 +272,7 @@ async function replay(
     await restored.addChanges(changesBetween(events, reached.revision, revision), leases);
     doneBytes += events.length;
     onTransfer("applying changes", doneBytes, 0);
+
     if (firstLater !== undefined) {
       const [, afterMs, receivedMs] = firstLater;
       if (afterMs < timeMs && receivedMs - afterMs > timeUncertaintyMsMax) {
@@ -272,9 +288,11 @@ async function replay(
       const isLate = receivedMs - afterMs > timeUncertaintyMsMax;
       return { revision, timeMs: isLate ? afterMs : receivedMs };
     }
+
     reached = momentOf(end);
     if (timeMs <= reached.timeMs) break;
   }
+
   if (reached.revision === lastRevision) return reached;
   return { revision: reached.revision, timeMs: Math.min(timeMs, endTimeOf(period)) };
 }

@@ -9,7 +9,7 @@ import {
 } from "./format.ts";
 import { timeText, WallClock } from "./wallClock.ts";
 
-/** Without a time or a revision, the latest state. */
+/** A target without a time or a revision means the latest state. */
 export interface RestoreTarget {
   readonly timeMs?: number | undefined;
   readonly revision?: number | undefined;
@@ -30,7 +30,7 @@ export interface RecoverablePeriod {
 
 export interface RestorePoint {
   readonly period: Period;
-  /** Those that are not later than the target, newest first. */
+  /** The snapshots that are not later than the target, newest first. */
   readonly snapshots: readonly SnapshotRecord[];
 }
 
@@ -75,6 +75,7 @@ export function findRestorePoint(
   if (allowed.length === 0) {
     throw new BackupError(`--period must be one of ${numbersOf(all)}, but is ${target.period}`);
   }
+
   const { timeMs, revision } = target;
   const isNotLater = (moment: Moment): boolean =>
     moment.timeMs <= (timeMs ?? Infinity) && moment.revision <= (revision ?? Infinity);
@@ -87,20 +88,20 @@ export function findRestorePoint(
       `revision ${revision} occurs in periods ${numbersOf(matches)}, whose contents may differ; select one with --period`,
     );
   }
+
   const period = matches.at(-1)?.period;
   if (period !== undefined) {
     return { period, snapshots: period.snapshots.filter(isNotLater).reverse() };
   }
+
   const before = started.at(-1)?.last;
   const after = allowed.find(({ first }) => !isNotLater(first))?.first;
   const text = (moment: Moment): string => momentText(wallMoment(clock, moment));
-  throw new BackupError(
-    [
-      `${requestedMs === undefined ? `revision ${revision}` : timeText(requestedMs)} is not in the backup.`,
-      ...(before ? [`The last recoverable moment before it is ${text(before)}.`] : []),
-      ...(after ? [`The first recoverable moment after it is ${text(after)}.`] : []),
-    ].join("\n"),
-  );
+  const requested = requestedMs === undefined ? `revision ${revision}` : timeText(requestedMs);
+  const lines = [`${requested} is not in the backup.`];
+  if (before) lines.push(`The last recoverable moment before it is ${text(before)}.`);
+  if (after) lines.push(`The first recoverable moment after it is ${text(after)}.`);
+  throw new BackupError(lines.join("\n"));
 }
 
 /**
@@ -112,6 +113,7 @@ export function resolveTarget(manifest: Manifest, target: RestoreTarget): Resolv
   const { periods } = manifest;
   const wallMs = target.timeMs;
   if (wallMs === undefined) return { ...findRestorePoint(periods, target, clock), warnings: [] };
+
   const errors: BackupError[] = [];
   for (const timeMs of clock.fromWall(wallMs)) {
     const endMs = unconfirmedAfter(manifest, timeMs);
@@ -122,17 +124,23 @@ export function resolveTarget(manifest: Manifest, target: RestoreTarget): Resolv
         clock,
         wallMs,
       );
-      const warnings = [
-        clock.doubtAbout(wallMs, timeMs),
-        endMs &&
-          `the backup is known to be complete only up to ${timeText(clock.toWall(endMs))}; later writes may be missing`,
-      ];
-      return { ...point, timeMs, warnings: warnings.filter((one) => typeof one === "string") };
+
+      const warnings: string[] = [];
+      const doubt = clock.doubtAbout(wallMs, timeMs);
+      if (doubt !== undefined) warnings.push(doubt);
+      if (endMs) {
+        const end = timeText(clock.toWall(endMs));
+        warnings.push(
+          `the backup is known to be complete only up to ${end}; later writes may be missing`,
+        );
+      }
+      return { ...point, timeMs, warnings };
     } catch (error) {
       if (!(error instanceof BackupError)) throw error;
       errors.push(error);
     }
   }
+
   const steps = clock.steps
     .slice(-reportedStepsMax)
     .map(({ fromMs, toMs }) => `${timeText(fromMs)} to ${timeText(toMs)}`)
@@ -146,6 +154,7 @@ export function resolveTarget(manifest: Manifest, target: RestoreTarget): Resolv
 function unconfirmedAfter(manifest: Manifest, timeMs: number): number | undefined {
   const period = manifest.periods.at(-1);
   if (period === undefined) return undefined;
+
   const writer = writerOf(manifest);
   const endMs = endTimeOf(period);
   const idleMs = writer?.isStopped === false ? writer.idleIntervalMs + manifestDelayMs : 0;
@@ -156,7 +165,7 @@ function unconfirmedAfter(manifest: Manifest, timeMs: number): number | undefine
 const numbersOf = (list: readonly RecoverablePeriod[]): string =>
   list.map(({ period }) => period.number).join(", ");
 
-/** Completes the error about a file. */
+/** Returns the sentence that ends the error about a missing or damaged file. */
 export const lastMomentText = (manifest: Manifest, moment: Moment | undefined): string =>
   moment === undefined
     ? "No earlier moment is recoverable."

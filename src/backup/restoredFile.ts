@@ -18,7 +18,7 @@ import type { Transfer } from "./snapshots.ts";
 
 const chunkBytes = 1 << 20;
 const headBytes = 3 * pageBytes;
-/** For a lease that had ended before the backup could ask for its TTL. */
+/** The TTL of a lease that had expired or was revoked before the backup could look it up. */
 export const unknownLeaseTtlSec = 60;
 const storedPut = Uint8Array.of(RowFlag.put);
 const storedTombstone = Uint8Array.of(RowFlag.tombstone);
@@ -32,12 +32,13 @@ export class RestoredFile {
   readonly #writer = new Writer();
   /** The TTL of each lease that a change attached; 0 if unknown. IDs are unsigned, as rows sort. */
   readonly #leases = new Map<bigint, number>();
+
   #pages: Buffer[] = [];
   #pendingBytes = 0;
   #writtenBytes = headBytes;
   #revision = 0;
   #subRevision = 0;
-  /** Number of leases that got `unknownLeaseTtlSec`. Final after `finish`. */
+  /** The number of leases that got `unknownLeaseTtlSec`. It is final after `finish`. */
   unknownLeaseCount = 0;
 
   /** @param transfer has the empty file to write. */
@@ -46,7 +47,7 @@ export class RestoredFile {
     this.#transfer = transfer;
   }
 
-  /** Must be called first. */
+  /** Copies the snapshot's keys. This must be called before the other methods. */
   async copyKeys(): Promise<void> {
     for (const { name, rows } of this.#snapshot.buckets()) {
       if (`${name}` === "key") await this.#copy(rows, this.#keys);
@@ -58,17 +59,20 @@ export class RestoredFile {
     for (const { revision, isDelete, key, keyValue, lease } of changes) {
       this.#subRevision = revision === this.#revision ? this.#subRevision + 1 : 0;
       this.#revision = revision;
+
       const kind = isDelete ? storedTombstone : storedPut;
       // For a deletion, etcd stores only the key.
       if (isDelete) this.#writer.bytes(0x0a, key);
       const value = isDelete ? this.#writer.finish() : keyValue;
       this.#keys.add(this.#revisionWriter.write(revision, this.#subRevision, kind), value);
+
       if (lease !== noLease) {
         const id = BigInt.asUintN(64, lease);
         if (!this.#leases.has(id)) this.#leases.set(id, 0);
       }
       if (this.#pendingBytes >= chunkBytes) await this.#writePages();
     }
+
     for (const [text, ttlSec] of ttls) {
       const id = BigInt.asUintN(64, BigInt(text));
       if (this.#leases.has(id)) this.#leases.set(id, ttlSec);
@@ -84,6 +88,7 @@ export class RestoredFile {
       const all = bucket === "lease" ? this.#mergeLeases(rows) : rows;
       await this.#copy(all, this.#database.bucket(bucket));
     }
+
     const head = Buffer.concat(headPages(this.#database.finish()));
     await this.#writePages();
     await this.#writeAt(0, Buffer.concat([head], headBytes));
@@ -97,6 +102,7 @@ export class RestoredFile {
       const id = row.key.readBigUInt64BE();
       for (; (added[at] ?? id) < id; at++) yield this.#leaseRow(added[at] ?? id);
       if (added[at] === id) at++;
+
       // A client may have granted the same ID again, with another TTL.
       const ttlSec = this.#leases.get(id) ?? 0;
       yield ttlSec === 0 || ttlSec === grantedTtlOf(row.value) ? row : this.#leaseRow(id);
@@ -104,10 +110,11 @@ export class RestoredFile {
     for (const id of added.subarray(at)) yield this.#leaseRow(id);
   }
 
-  /** leasepb.Lease: ID and TTL. */
+  /** Encodes a leasepb.Lease, which has an ID and a TTL. */
   #leaseRow(id: bigint): BoltEntry {
     const ttlSec = this.#leases.get(id) ?? 0;
     if (ttlSec === 0) this.unknownLeaseCount++;
+
     const key = Buffer.alloc(8);
     key.writeBigUInt64BE(id);
     this.#writer.integer(0x10, ttlSec || unknownLeaseTtlSec);

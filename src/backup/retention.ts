@@ -9,7 +9,7 @@ import { endTimeOf, isHeld, type Manifest, type Period, parseName, releaseName }
 export interface Retention {
   /** Every recorded moment of this age or younger stays recoverable. */
   readonly keepMs: number;
-  /** Number of newest snapshots to keep. */
+  /** The number of newest snapshots to keep. */
   readonly keepSnapshots: number;
 }
 
@@ -28,6 +28,7 @@ export function retainedPeriods(
   ageMsOf: (timeMs: number) => number,
 ): readonly Period[] {
   if (keepMs === 0 && keepSnapshots === 0) return periods;
+
   const all = periods.flatMap((period) =>
     period.snapshots.map((snapshot, index) => {
       const next = period.snapshots[index + 1];
@@ -38,14 +39,17 @@ export function retainedPeriods(
       };
     }),
   );
-  const oldest = all.findIndex(
-    ({ neededUntilMs }, at) =>
-      all.length - at <= Math.max(1, keepSnapshots) ||
-      (keepMs > 0 && ageMsOf(neededUntilMs) <= keepMs) ||
-      (all.length - at === 2 && ageMsOf(neededUntilMs) < graceMs),
-  );
-  const expired = new Set(all.slice(0, oldest).flatMap((one) => (one.isHeld ? [] : one.snapshot)));
+
+  const oldestKept = all.findIndex(({ neededUntilMs }, at) => {
+    const placeFromEnd = all.length - at;
+    if (placeFromEnd <= Math.max(1, keepSnapshots)) return true;
+    if (keepMs > 0 && ageMsOf(neededUntilMs) <= keepMs) return true;
+    return placeFromEnd === 2 && ageMsOf(neededUntilMs) < graceMs;
+  });
+  const removable = all.slice(0, oldestKept).filter((one) => !one.isHeld);
+  const expired = new Set(removable.map(({ snapshot }) => snapshot));
   if (expired.size === 0) return periods;
+
   return periods
     .map((period) => ({ ...period, snapshots: period.snapshots.filter((s) => !expired.has(s)) }))
     .filter(({ snapshots }, at) => snapshots.length > 0 || at === periods.length - 1);
@@ -61,9 +65,11 @@ export function unneededFiles(
   );
   const byNumber = new Map(periods.map((period) => [period.number, period]));
   const current = periods.at(-1)?.number ?? 0;
+
   return names.filter((name) => {
     const file = parseName(name);
     if (file === undefined || file.kind === "manifest" || file.period > current) return false;
+
     const period = byNumber.get(file.period);
     if (file.kind === "release") {
       return name === releaseName(file.period, backupId) && !(period && isHeld(period));

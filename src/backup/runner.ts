@@ -35,7 +35,7 @@ import { stepText, WallClock } from "./wallClock.ts";
 
 /** The same failure is logged at most once in this time. */
 const repeatedFailureIntervalMs = 60_000;
-/** The same for a condition that an operator may leave as it is for days. */
+/** A condition that an operator may leave as it is for days is logged at this interval. */
 const reminderIntervalMs = 3_600_000;
 const loggedMessagesMax = 100;
 
@@ -43,7 +43,7 @@ const loggedMessagesMax = 100;
  * Times are milliseconds since the epoch. Revisions and times are 0 until a state is recoverable.
  */
 export interface BackupStatus {
-  /** `standby` while another process writes to the destination. */
+  /** The state is `standby` while another process writes to the destination. */
   readonly state: "starting" | "active" | "standby";
   /** The newest recoverable revision. */
   readonly revision: number;
@@ -54,13 +54,13 @@ export interface BackupStatus {
   readonly snapshotTimeMs: number;
   /** The earliest recoverable time. */
   readonly oldestTimeMs: number;
-  /** Periods whose last state retention keeps until they are released. */
+  /** The number of periods whose last state retention keeps until they are released. */
   readonly heldPeriods: number;
-  /** Steps of the wall clock that this process has recorded. */
+  /** The number of steps of the wall clock that this process has recorded. */
   readonly clockSteps: number;
-  /** Gaps that this process has recorded. */
+  /** The number of gaps that this process has recorded. */
   readonly gaps: number;
-  /** Failed steps since the start of this process. */
+  /** The number of failed steps since the start of this process. */
   readonly failures: number;
 }
 
@@ -70,7 +70,7 @@ export interface BackupOptions {
   readonly connectionErrors?: () => string;
   readonly destination: Destination;
   readonly settings: BackupSettings;
-  /** A cluster that may continue the backup of another one, in hexadecimal. */
+  /** The hexadecimal ID of a cluster that may continue the backup of another one. */
   readonly newClusterId?: string | undefined;
   /** Provides the CAs. The destination must be encrypted. */
   readonly bundleSource?: BundleSource | undefined;
@@ -86,14 +86,16 @@ export class BackupRunner {
   readonly #startMs: number;
   /** The uptime before which each message is not logged again. */
   readonly #quietUntilMs = new Map<string, number>();
+
   #timeline: Timeline;
   #manifest: Manifest | undefined;
   /** The last manifest that this process wrote. */
   #written: Manifest | undefined;
   /** The uptime before which every write is recoverable. */
   #confirmedMs: number | undefined;
-  /** Of the cluster, once it has responded. */
+  /** The identity of the cluster, once it has responded. */
   #identity: Identity | undefined;
+
   #state: BackupStatus["state"] = "starting";
   #hasLoggedWait = false;
   #clockSteps = 0;
@@ -114,6 +116,7 @@ export class BackupRunner {
     const { end, snapshots } = recoverable.at(-1) ?? {};
     const clock = new WallClock(this.#manifest);
     const wallMs = (timeMs: number | undefined): number => (timeMs ? clock.toWall(timeMs) : 0);
+
     return {
       state: this.#state,
       revision: end?.revision ?? 0,
@@ -132,6 +135,7 @@ export class BackupRunner {
   #ageMs(): number {
     const uptimeMs = this.#runtime.uptimeMs();
     if (this.#confirmedMs !== undefined) return uptimeMs - this.#confirmedMs;
+
     const periods = this.#manifest?.periods ?? [];
     const recoverable = periods.filter(({ snapshots }) => snapshots.length > 0);
     const identity = this.#identity;
@@ -152,6 +156,7 @@ export class BackupRunner {
       throw new BackupError(`cannot create a file in ${scratchDirectory}: ${error.message}`);
     });
     await scratch.close();
+
     const backoff = new Backoff();
     let standby: Standby | undefined;
     while (!signal.aborted) {
@@ -194,12 +199,14 @@ export class BackupRunner {
         `${unreadable.message}. If the key was replaced, add the new one to that file and start this command again. Otherwise that manifest is damaged: delete it.`,
       );
     }
+
     const manifest = archive?.manifest;
     if (manifest && this.#manifest && manifest.backupId !== this.#manifest.backupId) {
       throw new BackupError(
         `${this.#options.destination.location} now holds a different backup, perhaps because a volume was mounted there. Nothing in it was changed. To continue that backup, start this command again.`,
       );
     }
+
     if (manifest === undefined && this.#manifest !== undefined) this.#confirmedMs = undefined;
     this.#manifest = manifest;
     this.#timeline = timeline;
@@ -216,6 +223,7 @@ export class BackupRunner {
     if (!this.#hasLoggedWait) log.info("another process writes to this destination; standing by");
     this.#hasLoggedWait = true;
     this.#state = "standby";
+
     if (conflict === undefined || !this.#isDue("conflict", repeatedFailureIntervalMs)) return;
     this.#failures++;
     log.error(`this cluster is not backed up to ${destination.location}: ${conflict}`);
@@ -230,12 +238,14 @@ export class BackupRunner {
       idleIntervalMs: settings.idleIntervalMs,
       onRemovalError: (error) => this.#logFailure(error),
     });
+
     // A damaged segment after the last manifest occupies the name of the next one.
     const damage = archive?.damagedSegment?.message;
     let gap = takeover.gap ?? (damage ? new HistoryGap(damage, { mayBeReset: false }) : undefined);
     const own = takeover.isReclaim ? this.#written?.periods.at(-1) : undefined;
     let reclaim = own && archive && { own, writerId: archive.manifest.writerId };
     for (const { message } of archive?.damagedManifests ?? []) log.warn(message);
+
     while (!signal.aborted) {
       if (writer.manifest.periods.length === 0 || gap !== undefined) {
         const head = await this.#readHead(signal);
@@ -243,12 +253,14 @@ export class BackupRunner {
         await this.#startPeriod(writer, { head, gap, reclaim });
         reclaim = undefined;
       }
+
       const { number: period, end, bundles } = writer.period;
       log.info("backup started", { to: destination.location, period, revision: end.revision });
       this.#hasLoggedWait = false;
       if (bundles && !bundleSource) {
         log.warn("the CAs and revocations in this backup are not updated without --include-cas");
       }
+
       const recording = new Recording({
         source: this.#source,
         writer,
@@ -284,10 +296,12 @@ export class BackupRunner {
     this.#state = "active";
     this.#manifest = manifest;
     this.#onConfirmed(confirmedMs);
+
     for (const stepMs of this.#timeline.takeSteps()) {
       this.#clockSteps++;
       log.warn(`the clock stepped ${stepText(stepMs)}; --to-time may be inexact around this time`);
     }
+
     const held = manifest.periods.filter(isHeld).map(({ number }) => number);
     if (held.length === 0 || !this.#isDue(`held ${held}`, reminderIntervalMs)) return;
     log.warn(
@@ -305,7 +319,8 @@ export class BackupRunner {
   async #startPeriod(writer: ArchiveWriter, start: PeriodStart): Promise<void> {
     await writer.commit(withNewPeriod(writer.manifest.periods, start));
     this.#written = writer.manifest;
-    this.#manifest = this.#written;
+    this.#manifest = writer.manifest;
+
     const reason = writer.period.gapReason;
     if (reason === "") return;
     this.#gaps++;
@@ -321,7 +336,10 @@ export class BackupRunner {
     return true;
   }
 
-  /** Counts and logs a failure. @throws the error if repeating the step cannot help. */
+  /**
+   * Counts and logs a failure.
+   * @throws the error if repeating the step cannot help.
+   */
   #onError(error: unknown): void {
     if (this.#isFatal(error)) throw error;
     this.#logFailure(error);
@@ -331,6 +349,7 @@ export class BackupRunner {
     this.#failures++;
     const { message } = error as Error;
     if (!this.#isDue(message, repeatedFailureIntervalMs)) return;
+
     const isTimeout = error instanceof EtcdError && error.code === StatusCode.deadlineExceeded;
     const connection = isTimeout && this.#options.connectionErrors?.();
     const subject = error instanceof EtcdError ? "a request to the cluster" : "a backup step";

@@ -24,12 +24,12 @@ interface SegmentTables {
 }
 
 export interface Segment extends SegmentHeader, SegmentTables {
-  /** See `changesOf`. */
+  /** The encoded events, each preceded by its length. */
   readonly events: Buffer;
 }
 
 const chunkSize = 256 << 10;
-/** The fastest level, because the backup often shares its cores with a member. */
+/** The fastest level is used, because the backup often shares its cores with a member. */
 const brotliOptions = { params: { [constants.BROTLI_PARAM_QUALITY]: 0 }, chunkSize };
 
 export async function encodeSegment(segment: Segment): Promise<Buffer[]> {

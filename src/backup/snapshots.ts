@@ -30,7 +30,7 @@ export async function openScratchFile(directory: string): Promise<FileHandle> {
   return file;
 }
 
-/** An error of the system has no path for a scratch file. Other errors are returned unchanged. */
+/** Adds the directory to a system error, since a scratch file has no path. Other errors pass. */
 export function namingScratchDirectory(error: unknown, directory: string): unknown {
   const { syscall, message } = error as NodeJS.ErrnoException;
   if (syscall === undefined) return error;
@@ -65,6 +65,7 @@ export async function downloadSnapshot(
     request: emptyBytes,
     options: { windowBytes, ...(signal && { signal }) },
   });
+
   let timeMs = 0;
   let bytes = 0;
   let writtenBytes = 0;
@@ -76,11 +77,13 @@ export async function downloadSnapshot(
     blobs.push(blob);
     bytes += blob.length;
     if (bytes - writtenBytes < chunkBytes) continue;
+
     await write();
     writtenBytes = bytes;
     onTransfer("downloading a snapshot", bytes, bytes + remainingBytes);
   }
   await write();
+
   const snapshot = new SnapshotFile(file.fd);
   await snapshot.check((done, total) => onTransfer("checking the snapshot", done, total));
   const { revision, meta, configVersion } = new EtcdDatabase(snapshot);
@@ -96,17 +99,14 @@ export async function uploadSnapshot(
   async function* read(): AsyncGenerator<Uint8Array, void> {
     for (let at = 0; at < bytes; ) {
       signal?.throwIfAborted();
-      const { buffer, bytesRead } = await file.read(
-        Buffer.allocUnsafe(chunkBytes),
-        0,
-        chunkBytes,
-        at,
-      );
+      const buffer = Buffer.allocUnsafe(chunkBytes);
+      const { bytesRead } = await file.read(buffer, 0, chunkBytes, at);
       at += bytesRead;
       onTransfer("storing the snapshot", at, bytes);
       yield buffer.subarray(0, bytesRead);
     }
   }
+
   const hash = createHash("sha256");
   async function* hashed(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
     for await (const chunk of chunks) {
@@ -114,6 +114,7 @@ export async function uploadSnapshot(
       yield chunk;
     }
   }
+
   await pipeThrough(read, createGzip(gzipOptions), async (chunks) => {
     if (await destination.create(name, hashed(chunks))) return;
     throw new DestinationError("unavailable", `${name} already exists in ${destination.location}`);
@@ -138,6 +139,7 @@ export async function fetchSnapshot(
       yield chunk;
     }
   }
+
   let done = 0;
   try {
     await pipeThrough(read, createGunzip(gzipOptions), async (chunks) => {
@@ -152,5 +154,6 @@ export async function fetchSnapshot(
     const { code, message } = error as NodeJS.ErrnoException;
     throw `${code}`.startsWith("Z_") ? damagedFile(name, message) : error;
   }
+
   if (hash.digest("hex") !== sha256) throw damagedFile(name, "checksum mismatch");
 }

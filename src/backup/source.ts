@@ -15,7 +15,7 @@ import {
 import { Writer } from "../protocol/proto/writer.ts";
 import type { Runtime } from "./clocks.ts";
 
-/** Long enough for an election. */
+/** This timeout is long enough for an election. */
 const requestTimeoutMs = 3_000;
 /** A linearizable RangeRequest with the key "\0" and count_only. */
 const headRequest = Uint8Array.of(0x0a, 1, 0, 0x48, 1);
@@ -23,7 +23,7 @@ const headRequest = Uint8Array.of(0x0a, 1, 0, 0x48, 1);
 const historyIdRetryMs = 30_000;
 
 export interface Head {
-  /** In hexadecimal. */
+  /** The cluster's ID in hexadecimal. */
   readonly clusterId: string;
   readonly historyId: string | undefined;
   readonly revision: number;
@@ -63,14 +63,14 @@ export class Source {
   async #readHead(signal: AbortSignal | undefined) {
     if (this.runtime.uptimeMs() >= this.#historyIdDueMs) {
       try {
-        return parsed(
-          historyIdResponse.decode(await this.#read(historyIdPath, emptyBytes, signal)),
-        );
+        const response = await this.#read(historyIdPath, emptyBytes, signal);
+        return parsed(historyIdResponse.decode(response));
       } catch (error) {
         if (!isUnimplemented(error)) throw error;
         this.#historyIdDueMs = this.runtime.uptimeMs() + historyIdRetryMs;
       }
     }
+
     const response = await this.#read("/etcdserverpb.KV/Range", headRequest, signal);
     return {
       header: parsed(decodeRangeResponse(response)).header,
@@ -79,7 +79,7 @@ export class Source {
     };
   }
 
-  /** Rises with each change of a setting or quota; 0 for a cluster without them. */
+  /** Returns a number that rises with each change of a setting or quota, or 0 if there is none. */
   async configVersion(signal?: AbortSignal): Promise<number> {
     return (await this.#readHead(signal)).configVersion;
   }

@@ -70,14 +70,14 @@ export class Standby {
       const { state, action } = next(this.#state, observation, this.#options.runtime.uptimeMs());
       this.#state = state;
       if (action.kind === "takeOver") return { ...action, archive: this.#archive };
+
       if (action.kind === "pause") {
         observation = await this.#pause(action, signal);
       } else if (action.kind === "readCluster") {
         observation = await this.#readCluster(action, signal);
       } else {
-        observation = await this.#readBackup(
-          action.kind === "readBackup" ? "backup" : "finalBackup",
-        );
+        const kind = action.kind === "readBackup" ? "backup" : "finalBackup";
+        observation = await this.#readBackup(kind);
       }
     }
     return undefined;
@@ -100,6 +100,7 @@ export class Standby {
       kind === "backup" &&
       (await manifestNumbers(destination))[0] === previous.manifestNumber;
     const archive = isKnown ? previous : await findArchive(destination);
+
     let ageMs = 0;
     if (previous === undefined || archive?.manifestNumber !== previous.manifestNumber) {
       const ageMsMax = runtime.uptimeMs() - this.#readMs + writeMsMax;
@@ -108,6 +109,7 @@ export class Standby {
       const writer = archive && writerOf(archive.manifest);
       ageMs = writer ? timeline.nowMs() - writer.timeMs : 0;
     }
+
     this.#archive = archive;
     this.#readMs = startMs;
     return { kind, backup: archive, ageMs };
@@ -123,18 +125,19 @@ export class Standby {
       // Only root may take a snapshot. Other users fail here, before anything is stored.
       const { version: authVersion } = await source.auth(signal);
       checkCluster(manifest, head);
+
       const gap = compare && (await findGap(compare.period, signal));
       const own = gap && compare?.ownPeriod;
       const continuesOwnPeriod = own !== undefined && (await findGap(own, signal)) === undefined;
+
       const writer = writerOf(manifest);
+      const hasWriterExited =
+        writer !== undefined && sharesScope(runtime, writer) && !runtime.processExists(writer.pid);
       return {
         kind: "cluster",
         head,
         authVersion,
-        hasWriterExited:
-          writer !== undefined &&
-          sharesScope(runtime, writer) &&
-          !runtime.processExists(writer.pid),
+        hasWriterExited,
         ...(compare && { comparison: { gap, continuesOwnPeriod } }),
       };
     } catch (error) {

@@ -6,8 +6,9 @@
 //   following  when the writer has stopped or exited, or has missed its idle interval
 //   behind     the same, or when a writer that was seen to back up this cluster is silent for a
 //              flush interval
-//   diverged   when the writer has stopped or exited, or this process has seen it stay silent for an
-//              idle interval; the manifest's age at the start is ignored, since it rests on wall clocks
+//   diverged   when the writer has stopped or exited, or this process has seen it stay silent for
+//              an idle interval; the manifest's age at the start is ignored, since it rests on
+//              wall clocks
 //
 // A process leaves `conflict` if the period comes to match its cluster. Each timeout includes a
 // random delay. Directly before a takeover, a process compares its cluster again and checks that
@@ -22,7 +23,7 @@ import { gapInHead, HistoryGap } from "./follower.ts";
 import { endTimeOf, type Manifest, type Period, writerOf } from "./format.ts";
 import type { Head } from "./source.ts";
 
-/** Added to the writer's intervals before another process takes over. */
+/** This delay is added to the writer's intervals before another process takes over. */
 const takeoverDelayMs = 2_000;
 /** The time that a writer usually needs at most to store a manifest. */
 const uploadMs = 1_000;
@@ -33,7 +34,7 @@ const usualFlushIntervalMs = 5_000;
 export interface Candidate {
   readonly host: string;
   readonly flushIntervalMs: number;
-  /** In [0, 1). It varies the delay, so that two waiting processes do not start together. */
+  /** A number in [0, 1) that varies the delay, so that two processes do not start together. */
   readonly jitter: number;
   /** The last manifest that this process wrote, if it has been the writer. */
   readonly written: Manifest | undefined;
@@ -64,9 +65,9 @@ export type Standing =
  */
 type Relation = "unknown" | "peer" | "successor";
 
-/** What has changed since the last comparison. Each kind includes the earlier ones. */
-const changes = ["nothing", "manifest", "confirmedTime", "revision", "period"] as const;
-type Change = (typeof changes)[number];
+/** What has changed since the last comparison. Each kind includes those of a lower rank. */
+const changeRanks = { nothing: 0, manifest: 1, confirmedTime: 2, revision: 3, period: 4 } as const;
+type Change = keyof typeof changeRanks;
 
 export type StoredBackup = Pick<Archive, "manifest" | "manifestNumber">;
 
@@ -79,10 +80,11 @@ export interface TakeoverState {
   readonly backup:
     | (StoredBackup & {
         readonly readMs: number;
-        /** When this process last saw the previous manifest, and when it first saw this one. */
+        /** When this process last saw the previous manifest. */
         readonly absentMs: number;
+        /** When this process first saw this manifest. */
         readonly seenMs: number;
-        /** Its age at that time. Only the wall clocks attest it. */
+        /** The manifest's age at `seenMs`, which is known only from wall clocks. */
         readonly ageMs: number;
       })
     | undefined;
@@ -94,7 +96,7 @@ export interface ClusterObservation {
   readonly authVersion: string;
   /** True only if the writer ran on this host, and its process no longer exists. */
   readonly hasWriterExited: boolean;
-  /** Set if the action asked for it. */
+  /** The result of the comparison, if the action asked for one. */
   readonly comparison?: {
     readonly gap: HistoryGap | undefined;
     /** Whether there is a gap, but the cluster continues `ownPeriod`. */
@@ -106,7 +108,7 @@ export type Observation =
   | { readonly kind: "pauseEnded" }
   | {
       readonly kind: "backup" | "finalBackup";
-      /** Undefined for an empty destination. */
+      /** The stored backup, or undefined if the destination is empty. */
       readonly backup: StoredBackup | undefined;
       readonly ageMs: number;
     }
@@ -167,6 +169,7 @@ export function next(state: TakeoverState, observation: Observation, nowMs: numb
       if (!backup?.manifest.periods.length) {
         return { state, action: { kind: "takeOver", gap: undefined, isReclaim: false } };
       }
+
       const updated = withBackup(state, { ...backup, ageMs }, nowMs);
       return observation.kind === "backup" ? readCluster(updated) : onFinalBackup(state, updated);
     }
@@ -177,7 +180,7 @@ export function next(state: TakeoverState, observation: Observation, nowMs: numb
   }
 }
 
-const greater = (a: Change, b: Change): Change => (changes.indexOf(a) > changes.indexOf(b) ? a : b);
+const greater = (a: Change, b: Change): Change => (changeRanks[a] > changeRanks[b] ? a : b);
 
 const gapOf = (standing: Standing): HistoryGap | undefined =>
   "gap" in standing ? standing.gap : undefined;
@@ -191,6 +194,7 @@ const lastPeriodOf = ({ manifest }: StoredBackup): Period =>
 /** Unless a decision is near, the destination is read only once per idle interval. */
 function isReadDue({ self, standing, change, backup }: TakeoverState, nowMs: number): boolean {
   if (backup === undefined) return true;
+
   const idleIntervalMs = writerOf(backup.manifest)?.idleIntervalMs ?? self.flushIntervalMs;
   if (standing.name === "conflict") return nowMs - backup.readMs >= idleIntervalMs;
   const isIdle = standing.name === "following" && change === "nothing";
@@ -206,6 +210,7 @@ function withBackup(
   if (previous?.manifestNumber === read.manifestNumber) {
     return { ...state, backup: { ...previous, readMs: nowMs } };
   }
+
   const { manifest, manifestNumber } = read;
   const ageMs = previous || self.written ? 0 : read.ageMs;
   const absentMs = previous?.readMs ?? Number.NEGATIVE_INFINITY;
@@ -231,6 +236,7 @@ function readCluster(state: TakeoverState, { mustCompare = false } = {}): Transi
   // A cluster with another ID was recovered on purpose, and a reclaim is never reclaimed.
   const mayReclaim =
     own?.clusterId === period.clusterId && period.reclaimedFrom !== written?.writerId;
+
   const isDue = mustCompare || state.change !== "nothing" || own !== undefined;
   const compare = isDue ? { period, ...(mayReclaim && { ownPeriod: own }) } : undefined;
   return { state, action: { kind: "readCluster", manifest: backup.manifest, compare } };
@@ -242,9 +248,11 @@ function onCluster(before: TakeoverState, seen: ClusterObservation, nowMs: numbe
   if (!comparison && !gapOf(before.standing) && gapInHead(period, head)) {
     return readCluster(before, { mustCompare: true });
   }
+
   const standing = standingAfter(before, seen, nowMs);
   const writer = relationAfter(before, standing, seen);
   const state: TakeoverState = { ...before, standing, writer, change: "nothing" };
+
   if (writer === "successor") return { state, action: { kind: "readFinalBackup" } };
   if (standing.name === "conflict" || !isWriterGone(state, seen, nowMs)) return pause(state, head);
   if (!comparison) return readCluster(state, { mustCompare: true });
@@ -255,6 +263,7 @@ function standingAfter(state: TakeoverState, seen: ClusterObservation, nowMs: nu
   const { standing, change } = state;
   const { head, authVersion, comparison } = seen;
   const { end, snapshots } = lastPeriodOf(backupOf(state));
+
   const gap = comparison ? comparison.gap : gapOf(standing);
   if (gap) {
     // A new period can be the writer's own response to the gap that this process has seen.
@@ -262,13 +271,16 @@ function standingAfter(state: TakeoverState, seen: ClusterObservation, nowMs: nu
       standing.name === "diverged" && ["confirmedTime", "revision"].includes(change);
     return { name: isIgnored || standing.name === "conflict" ? "conflict" : "diverged", gap };
   }
+
   const lacksWrite = head.revision > end.revision;
   if (!lacksWrite && authVersion === snapshots.at(-1)?.authVersion) return { name: "following" };
+
   const writeSinceMs = lacksWrite ? nowMs : Number.POSITIVE_INFINITY;
   const newlyBehind: Standing = { name: "behind", sinceMs: nowMs, writeSinceMs };
   if (change === "revision" || change === "period") return newlyBehind;
   if (standing.name === "conflict" && !standing.gap && lacksWrite) return standing;
   if (standing.name !== "behind") return newlyBehind;
+
   const isOmitted =
     lacksWrite && change === "confirmedTime" && confirmationMs(state) > standing.writeSinceMs;
   if (isOmitted) return { name: "conflict", gap: undefined };
@@ -295,7 +307,8 @@ function relationAfter(
   // A cluster that is alive and continues what this process wrote was not reset after all.
   if (comparison?.continuesOwnPeriod) return "successor";
   if (standing.name === "diverged" || standing.name === "conflict") return "unknown";
-  const hasProgress = greater(change, "manifest") !== "manifest";
+
+  const hasProgress = changeRanks[change] > changeRanks.manifest;
   return hasProgress || writer === "successor" ? "peer" : writer;
 }
 
@@ -310,11 +323,13 @@ function isWriterGone(state: TakeoverState, seen: ClusterObservation, nowMs: num
   const delayMs = takeoverDelayMs * (0.75 + self.jitter / 2);
   const flushTimeoutMs = self.flushIntervalMs + delayMs;
   const isDiverged = standing.name === "diverged";
+
   // Release 0.4 does not describe itself in the manifest.
   if (writer === undefined) {
     if (isDiverged) return silenceMs >= Math.max(flushTimeoutMs, 2 * usualFlushIntervalMs);
     return self.written === undefined || silenceMs >= flushTimeoutMs;
   }
+
   if (standing.name === "behind" && state.writer === "peer") {
     if (Math.min(silenceMs, nowMs - standing.sinceMs) >= flushTimeoutMs) return true;
   }
@@ -329,11 +344,13 @@ function onFinalBackup(before: TakeoverState, state: TakeoverState): Transition 
   const current = backupOf(state);
   const gap = gapOf(state.standing);
   const isReclaim = state.writer === "successor";
+
   // The writer from which the destination is taken back is still writing.
   const isAsCompared = isReclaim
     ? current.manifest.writerId === compared.manifest.writerId
     : current.manifestNumber === compared.manifestNumber;
   if (!isAsCompared) return pause(state);
+
   // A copy of the cluster has the same history ID, and a compaction removes the revisions in which
   // it differs. Its backup process, however, usually runs on another host.
   const mayBeCopy =
@@ -351,6 +368,7 @@ function pause(state: TakeoverState, head?: Head): Transition {
   const period = lastPeriodOf(backup);
   const isOtherHistory = standing.name === "diverged" || standing.name === "conflict";
   const hasAllKeysMs = head?.revision === period.end.revision ? head.sentMs : 0;
+
   const action: Action = {
     kind: "pause",
     delayMs: Math.min(self.flushIntervalMs, takeoverDelayMs / 2),

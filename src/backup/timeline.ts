@@ -23,7 +23,7 @@ export class Timeline {
   #steps: number[] = [];
 
   /**
-   * @param manifest whose times are continued.
+   * @param manifest the manifest whose times are continued.
    * @param ageMsMax the longest time that can have passed since it was written, if that is known.
    */
   constructor(clocks: Clocks, manifest?: Manifest, ageMsMax = Number.POSITIVE_INFINITY) {
@@ -37,10 +37,12 @@ export class Timeline {
 
     const writer = writerOf(manifest);
     const isMeasured = writer && sharesScope(clocks, writer) && writer.uptimeMs <= beforeMs;
-    const writtenMs = writer ? writer.timeMs + (isMeasured ? beforeMs - writer.uptimeMs : 0) : 0;
+    const downtimeMs = isMeasured ? beforeMs - writer.uptimeMs : 0;
+    const writtenMs = writer ? writer.timeMs + downtimeMs : 0;
     const earliestMs = Math.round(Math.max(writtenMs, lastRecordedMs(manifest)));
     const aheadMs = readMs - earliestMs;
     this.#nowMs = Math.max(readMs, earliestMs);
+
     if (aheadMs < -stepMsMin) {
       // Releases without a timeline recorded the wrong times themselves.
       this.#step(earliestMs, aheadMs, writer ? 0 : -aheadMs);
@@ -51,7 +53,7 @@ export class Timeline {
     }
   }
 
-  /** The same array until a span is added or removed. */
+  /** Returns the same array until a span is added or removed, so callers can compare identities. */
   get spans(): readonly ClockSpan[] {
     return this.#spans;
   }
@@ -65,9 +67,11 @@ export class Timeline {
     const beforeMs = this.clocks.uptimeMs();
     const readMs = this.clocks.wallMs() - this.#offsetMs;
     const afterMs = this.clocks.uptimeMs();
+
     const earliestMs = Math.round(this.#nowMs + beforeMs - this.#readBetween[1]);
     const latestMs = this.#nowMs + afterMs - this.#readBetween[0];
     this.#readBetween = [beforeMs, afterMs];
+
     if (readMs < earliestMs - stepMsMin || readMs > latestMs + stepMsMin) {
       this.#step(earliestMs, readMs - earliestMs, 0);
     } else {

@@ -39,6 +39,7 @@ export async function verifyBackup(archive: Archive, options: VerifyOptions): Pr
   const check = new FileCheck(archive, options);
   const periods = recoverablePeriods(archive.manifest.periods);
   for (const { period } of periods) await check.checkPeriod(period);
+
   // Retention and new bundles may have replaced files meanwhile.
   const current = await openArchive(archive.destination);
   await readBundles(current, 1).catch((error: Error) => {
@@ -46,12 +47,15 @@ export async function verifyBackup(archive: Archive, options: VerifyOptions): Pr
     check.problems.push(error.message);
   });
   for (const error of damageOf(archive)) check.report(error);
+
   const { problems, snapshots, segments } = check;
   if (problems.length > 0) {
     const more = problems.length - reportedFilesMax;
-    const summary = more > 0 ? [`${more} more files are damaged or missing.`] : [];
-    throw new BackupFileError([...problems.slice(0, reportedFilesMax), ...summary].join("\n"));
+    const lines = problems.slice(0, reportedFilesMax);
+    if (more > 0) lines.push(`${more} more files are damaged or missing.`);
+    throw new BackupFileError(lines.join("\n"));
   }
+
   return { ...(await trialRestore(current, options)), snapshots, segments };
 }
 
@@ -83,6 +87,7 @@ class FileCheck {
   async #reportUnlessExpired(name: string, error: unknown): Promise<void> {
     if (!(error instanceof BackupFileError)) throw error;
     if (this.#current.files?.has(name) === false) return;
+
     const archive = await reopenAfterRetention(this.#current.archive);
     if (archive !== undefined) {
       const files = new Set(archive.manifest.periods.flatMap((period) => [...filesOf(period)]));
@@ -92,7 +97,7 @@ class FileCheck {
   }
 
   async checkPeriod(period: Period): Promise<void> {
-    /** Undefined after a damaged file, until the next intact snapshot. */
+    // After a damaged file, no moment is reached until the next intact snapshot.
     let reached: Moment | undefined;
     for (const [index, snapshot] of period.snapshots.entries()) {
       this.snapshots++;
@@ -103,6 +108,7 @@ class FileCheck {
       } catch (error) {
         await this.#reportUnlessExpired(snapshot.name, error);
       }
+
       const end = period.snapshots[index + 1]?.nextSegment ?? period.end.segment + 1;
       for (let number = snapshot.nextSegment; number < end; number++) {
         reached = await this.#checkSegment(period.number, number, reached);
@@ -118,6 +124,7 @@ class FileCheck {
   ): Promise<Moment | undefined> {
     this.#options.signal?.throwIfAborted();
     this.segments++;
+
     try {
       const { end, events } = await (reached === undefined
         ? readSegment(this.#archive, period, number)
@@ -139,16 +146,20 @@ async function trialRestore(archive: Archive, options: VerifyOptions): Promise<R
     const restored = await restoreBackup(archive, {}, { ...options, file });
     const snapshot = new SnapshotFile(file.fd);
     await snapshot.check((bytes, total) => options.onTransfer("checking the result", bytes, total));
+
     const rows = new EtcdRows(new EtcdDatabase(snapshot), { members: [], bumpRevision: 0 });
     let count = 0;
     let bytes = 0;
     for (const { value } of rows.rows()) {
       bytes += value.length;
-      if (++count % rowsPerTurn !== 0) continue;
+      count++;
+      if (count % rowsPerTurn !== 0) continue;
+
       options.onTransfer("reading the result", bytes, 0);
       await nextTurn();
       options.signal?.throwIfAborted();
     }
+
     if (rows.revision === restored.revision) return restored;
     throw new BackupError(
       `the trial restore has revision ${rows.revision} instead of ${restored.revision}`,

@@ -34,6 +34,7 @@ export class WallClock {
     const lastMs = periods.reduce((ms, period) => Math.max(ms, endTimeOf(period)), 0);
     const latestOffsetMs = spans.at(-1)?.offsetMs ?? 0;
     const firstAgreeing = spans.findIndex(({ offsetMs }) => offsetMs === latestOffsetMs);
+
     this.#spans = spans.map((span, at) => {
       const next = spans[at + 1];
       const isCorrected = at > firstAgreeing;
@@ -44,6 +45,7 @@ export class WallClock {
         correctedOffsetMs: isCorrected ? latestOffsetMs : span.offsetMs,
       };
     });
+
     let agreeingMs = 0;
     let otherMs = 0;
     for (const { startMs, endMs, offsetMs } of this.#spans) {
@@ -58,9 +60,8 @@ export class WallClock {
   get steps(): ClockStep[] {
     return this.#spans.flatMap(({ startMs, offsetMs }, at) => {
       const earlierMs = this.#spans[at - 1]?.offsetMs ?? offsetMs;
-      return earlierMs === offsetMs
-        ? []
-        : [{ fromMs: startMs + earlierMs, toMs: startMs + offsetMs }];
+      if (earlierMs === offsetMs) return [];
+      return [{ fromMs: startMs + earlierMs, toMs: startMs + offsetMs }];
     });
   }
 
@@ -68,29 +69,29 @@ export class WallClock {
     return recordedMs + (this.#spanAt(recordedMs)?.correctedOffsetMs ?? 0);
   }
 
-  /** @returns the recorded times that it can mean, the most likely one first. */
+  /** Returns the recorded times that a wall-clock time can mean, the most likely one first. */
   fromWall(wallMs: number): number[] {
     const recordedIn = (span: Span): number => wallMs - span.correctedOffsetMs;
     const started = this.#spans.filter((span) => span.startMs <= recordedIn(span));
     const containing = started.filter((span) => recordedIn(span) <= span.endMs);
     if (containing.length > 0) return containing.map(recordedIn).reverse();
-    // The clock skipped it, or no process ran.
+
+    // The clock skipped this time, or no process was running.
     const before = started.at(-1) ?? this.#spans[0];
     const after = before && this.#spans[this.#spans.indexOf(before) + 1];
-    return [after, before].flatMap((span) => (span ? [recordedIn(span)] : []));
+    return [after, before].filter((span) => span !== undefined).map(recordedIn);
   }
 
   /** @returns a warning if `recordedMs` may not be the moment that the user means. */
   doubtAbout(wallMs: number, recordedMs: number): string | undefined {
     const offsets = [wallMs - recordedMs, this.#spanAt(recordedMs)?.offsetMs];
     if (offsets.every((offsetMs) => offsetMs === this.#trustedOffsetMs)) return undefined;
+
     const distanceMs = ({ fromMs, toMs }: ClockStep): number =>
       Math.min(Math.abs(fromMs - wallMs), Math.abs(toMs - wallMs));
     const [nearest] = this.steps.sort((a, b) => distanceMs(a) - distanceMs(b));
-    return (
-      nearest &&
-      `the backup's clock stepped from ${timeText(nearest.fromMs)} to ${timeText(nearest.toMs)}, so this may not be the state of ${timeText(wallMs)}. Check the result, or use --to-revision.`
-    );
+    if (nearest === undefined) return undefined;
+    return `the backup's clock stepped from ${timeText(nearest.fromMs)} to ${timeText(nearest.toMs)}, so this may not be the state of ${timeText(wallMs)}. Check the result, or use --to-revision.`;
   }
 
   #spanAt(recordedMs: number): Span | undefined {

@@ -22,7 +22,7 @@ import {
 } from "./destination.ts";
 
 const partialName = ".partial";
-/** Other programs use a directory of that name too. */
+/** Only files with such a name are removed, because other programs also use `.partial`. */
 const partialFile = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 /**
  * A partial file without a write for this long was left by a crash. If its writer is only slow,
@@ -52,10 +52,13 @@ export class DirectoryDestination implements Destination {
   static async open(directory: string, mayCreate: boolean): Promise<DirectoryDestination> {
     const destination = new DirectoryDestination(directory);
     const found = await destination.#attempt("open", fs.stat(directory).catch(ignoreMissing));
-    if (found === undefined ? !mayCreate : !found.isDirectory()) {
-      const problem = found === undefined ? "does not exist" : "is not a directory";
-      throw new DestinationError("configuration", `${directory} ${problem}`);
+    if (found === undefined && !mayCreate) {
+      throw new DestinationError("configuration", `${directory} does not exist`);
     }
+    if (found !== undefined && !found.isDirectory()) {
+      throw new DestinationError("configuration", `${directory} is not a directory`);
+    }
+
     if (mayCreate) await destination.#attempt("create", makeDirectoryDurably(directory));
     return destination;
   }
@@ -65,6 +68,7 @@ export class DirectoryDestination implements Destination {
     const step = <T>(work: Promise<T>): Promise<T> => this.#attempt(`write ${name} to`, work);
     const partial = path.join(await step(this.#preparePartials()), randomUUID());
     const handle = await step(fs.open(partial, "wx", 0o600));
+
     try {
       try {
         for await (const chunk of content) await step(handle.appendFile(chunk));
@@ -72,8 +76,9 @@ export class DirectoryDestination implements Destination {
       } finally {
         await step(handle.close());
       }
+
       const isCreated = await step(publish(partial, file));
-      // Also if the name exists, because its writer may have crashed before this step.
+      // The sync is needed even if the name exists, as its writer may have crashed before syncing.
       await step(syncDirectoryAsync(this.location));
       return isCreated;
     } finally {
@@ -97,6 +102,7 @@ export class DirectoryDestination implements Destination {
   async list(prefix = ""): Promise<StoredObject[]> {
     const all = await this.#attempt("list", fs.readdir(this.location));
     const names = all.filter((name) => name.startsWith(prefix) && isObjectName(name));
+
     const objects: StoredObject[] = [];
     const add = async (name: string): Promise<void> => {
       const found = await fs.stat(this.#pathOf(name)).catch(ignoreMissing);
@@ -111,17 +117,18 @@ export class DirectoryDestination implements Destination {
   async remove(name: string): Promise<void> {
     const action = `remove ${name} from`;
     await this.#attempt(action, fs.unlink(this.#pathOf(name)).catch(ignoreMissing));
-    // Keeps removals in order across a power failure.
+    // The sync keeps removals in order across a power failure.
     await this.#attempt(action, syncDirectoryAsync(this.location));
   }
 
   /** Creates the directory of partial files, removes abandoned ones, and returns its path. */
   async #preparePartials(): Promise<string> {
     const directory = path.join(this.location, partialName);
-    // Not recursive: a destination that was removed or unmounted must not be recreated empty.
+    // Parents are not created, since a removed or unmounted destination must not reappear empty.
     await fs.mkdir(directory, { mode: 0o700 }).catch((error: unknown) => {
       if (codeOf(error) !== "EEXIST") throw error;
     });
+
     for (const name of (await fs.readdir(directory)).filter((name) => partialFile.test(name))) {
       const file = path.join(directory, name);
       const found = await fs.lstat(file).catch(ignoreMissing);

@@ -13,7 +13,7 @@ const samplesMax = 3;
 
 /** The header of an object does not fit the key. */
 class Mismatch extends Error {}
-/** It is that of an encrypted file, but names no key of the key file. */
+/** The object is encrypted, but its header names no key of the key file. */
 class OtherKey extends Mismatch {}
 
 /** Whether a read failed for a file that may be intact, and was encrypted with another key. */
@@ -38,6 +38,7 @@ export async function readKeys(file: string): Promise<Keys> {
   });
   // PowerShell redirects output as UTF-16.
   const lines = bytes.toString(bytes[0] === 0xff ? "utf16le" : "utf8").split("\n");
+
   const age = await importPackage<typeof import("age-encryption")>("age-encryption");
   const keys = { file, encrypter: new age.Encrypter(), decrypter: new age.Decrypter() };
   const invalid = (problem: string): DestinationError =>
@@ -45,17 +46,20 @@ export async function readKeys(file: string): Promise<Keys> {
       "configuration",
       `${file} must contain a secret key from age-keygen (AGE-SECRET-KEY-…), but ${problem}`,
     );
+
   let count = 0;
   for (const [index, line] of lines.map((text) => text.trim()).entries()) {
     if (line === "" || line.startsWith("#")) continue;
     try {
       keys.decrypter.addIdentity(line);
-      if (count++ === 0) keys.encrypter.addRecipient(await age.identityToRecipient(line));
+      if (count === 0) keys.encrypter.addRecipient(await age.identityToRecipient(line));
+      count++;
     } catch {
       // The library's message may quote the key.
       throw invalid(`line ${index + 1} is ${line.startsWith("age1") ? "a public key" : "invalid"}`);
     }
   }
+
   if (count === 0) throw invalid("contains none");
   return keys;
 }
@@ -74,6 +78,7 @@ export function encrypted(inner: Destination, { file, encrypter, decrypter }: Ke
       if (isEncrypted(head)) return;
       throw new Mismatch(`${subject} is not encrypted, but a key was given`);
     });
+
     try {
       const content = await decrypter.decrypt(streamOf(source));
       hasDecrypted = true;
@@ -96,7 +101,10 @@ export function encrypted(inner: Destination, { file, encrypter, decrypter }: Ke
       yield* decrypt(name);
     } catch (error) {
       if (!(error instanceof Mismatch)) throw error;
-      for (const other of hasDecrypted ? [] : (await inner.list()).slice(-samplesMax)) {
+
+      // If the key decrypts any other object, then this one is damaged.
+      const samples = hasDecrypted ? [] : (await inner.list()).slice(-samplesMax);
+      for (const other of samples) {
         const chunks = decrypt(other.name);
         await chunks.next().catch(() => {});
         await chunks.return();
@@ -121,6 +129,8 @@ function streamOf(chunks: Chunks): ReadableStream<Uint8Array> {
       if (done) controller.close();
       else controller.enqueue(value);
     },
-    cancel: async () => void (await iterator.return?.()),
+    async cancel() {
+      await iterator.return?.();
+    },
   });
 }

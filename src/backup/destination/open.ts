@@ -1,5 +1,4 @@
-// Opens the destination that a location names. The libraries for S3 and encryption load on first
-// use.
+// Opens the destination that a location names. The S3 and encryption libraries load on first use.
 import { defaultProxy, type ProxyRules } from "../../protocol/net/proxyRules.ts";
 import { type Destination, DestinationError } from "./destination.ts";
 import { DirectoryDestination } from "./directory.ts";
@@ -9,8 +8,7 @@ import { type Environment, s3SettingsOf } from "./s3Settings.ts";
 
 export interface DestinationOptions {
   /**
-   * Whether objects will be stored. A missing directory is then created, and the rights are
-   * checked.
+   * Whether objects will be stored. If so, a missing directory is created and rights are checked.
    */
   readonly write?: boolean;
   /** A file from `age-keygen`, with which all objects are encrypted. */
@@ -31,6 +29,7 @@ export async function openDestination(
   options: DestinationOptions = {},
 ): Promise<Destination> {
   if (options.keyFile === undefined) return plain(await openStorage(location, options));
+
   const { encrypted, readKeys } = await import("./encrypted.ts");
   const keys = await readKeys(options.keyFile);
   return encrypted(await openStorage(location, options), keys);
@@ -49,8 +48,10 @@ async function openByScheme(
   if (/^s3:/i.test(location)) {
     const settings = { ...s3SettingsOf(location, environment), ...(proxy && { proxy }) };
     const signal = write ? undefined : interrupted?.();
-    return await (await import("./s3.ts")).S3Destination.open(settings, { write, signal });
+    const { S3Destination } = await import("./s3.ts");
+    return await S3Destination.open(settings, { write, signal });
   }
+
   if (location === "" || /^[a-z][a-z0-9+.-]+:\//i.test(location)) {
     const message = `a backup location must be a directory or s3://BUCKET/PATH, but is ${JSON.stringify(location)}`;
     throw new DestinationError("configuration", message);

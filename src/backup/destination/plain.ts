@@ -22,6 +22,7 @@ export async function* withHead(
     }
     yield chunk;
   }
+
   if (head === undefined) return;
   check(head);
   if (head.length > 0) yield head;

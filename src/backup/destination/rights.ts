@@ -1,7 +1,7 @@
 // Checks that a backup may store, restore and expire files, before it relies on a destination.
 import { type Destination, DestinationError } from "./destination.ts";
 
-/** It is not the name of a backup's file. Processes that start together share it. */
+/** No file of a backup has this name. Processes that start together share the probe. */
 const probeName = "access-test";
 
 /**
@@ -14,8 +14,9 @@ const probeName = "access-test";
 export async function checkRights(storage: Destination): Promise<void> {
   const remove = (): Promise<void> =>
     check("delete files, in order to expire them", () => storage.remove(probeName));
+
   await check("list its files", () => storage.list(probeName));
-  // First, so that a bucket that denies deletions does not keep the probe.
+  // Deletion is tested before storing, so that a bucket that denies it does not keep the probe.
   await remove();
   await check("store files", () => storage.create(probeName, [Buffer.from("test\n")]));
   try {

@@ -36,6 +36,7 @@ export class S3Destination implements Destination {
       throw errorOf(`open ${settings.location}`, error);
     });
     const destination = new S3Destination(settings, bucket);
+
     // Some servers would create a misspelled bucket at the first write.
     await destination.#attempt("open", bucket.list(settings.folder, 1).next());
     if (options.write) {
@@ -49,6 +50,7 @@ export class S3Destination implements Destination {
     const key = this.#keyOf(name);
     const step = <T>(work: Promise<T>): Promise<T> => this.#attempt(`write ${name} to`, work);
     const hash = createHash("sha256");
+
     let upload: Upload | undefined;
     let parts = 0;
     let outcome: WriteOutcome | undefined;
@@ -58,7 +60,8 @@ export class S3Destination implements Destination {
         if (upload === undefined && part.length < partBytes) {
           outcome = await step(this.#bucket.put(key, part));
         } else if (part.length > 0) {
-          if (++parts > partsMax) {
+          parts++;
+          if (parts > partsMax) {
             const message = `${name} exceeds the limit of ${partsMax} parts of ${partBytes >> 20} MiB`;
             throw new DestinationError("configuration", message);
           }
@@ -70,6 +73,7 @@ export class S3Destination implements Destination {
     } finally {
       if (outcome !== "created") await upload?.abort();
     }
+
     if (outcome !== "uncertain") return outcome === "created";
     return (await this.#storedHash(name)) === hash.digest("hex");
   }
@@ -118,7 +122,9 @@ export class S3Destination implements Destination {
     });
   }
 
-  /** Shows whether an attempt without a response has stored the object, or another writer. */
+  /**
+   * The hash shows whether this writer's unconfirmed attempt or another writer stored the object.
+   */
   async #storedHash(name: string): Promise<string> {
     const hash = createHash("sha256");
     try {
@@ -138,16 +144,14 @@ export class S3Destination implements Destination {
         if (hasCode(error, "NotImplemented")) return "created";
         throw this.#errorOf("write to", error);
       });
+    // The first write may create the probe, but the second one must then be rejected.
     if ((await put()) === "created" && (await put()) === "created") {
       const message = `the server of ${this.location} must support conditional writes (If-None-Match)`;
       throw new DestinationError("configuration", message);
     }
   }
 
-  /**
-   * Parts can need more rights than small objects, which would show only when the cluster has
-   * grown.
-   */
+  /** Uploads in parts can need more rights, which would otherwise show only once the data grows. */
   async #checkUploadsInParts(): Promise<void> {
     let upload: Upload | undefined;
     try {
@@ -187,10 +191,7 @@ const isRequestError = (error: unknown): error is S3RequestError =>
 const hasCode = (error: unknown, code: string): boolean =>
   isRequestError(error) && error.code === code;
 
-/**
- * Yields full parts, and then one that is shorter and may be empty. Some services reject unequal
- * parts.
- */
+/** Yields equal parts, as some services require, and then a shorter one that may be empty. */
 async function* partsOf(content: Chunks): AsyncGenerator<Buffer, void> {
   const pending: Uint8Array[] = [];
   let free = partBytes;

@@ -55,7 +55,10 @@ const defaultLimits: S3Limits = {
   idleTimeoutMs: 30_000,
   retryDelaysMs: [200, 1_000, 2_000, 4_000, 8_000, 8_000, 8_000],
 };
-/** For a running backup, which logs the failure and repeats the step, and for a wrong endpoint. */
+/**
+ * Few retries suffice if the endpoint may be wrong, or if a running backup will log the failure and
+ * repeat the step.
+ */
 const briefRetries = 2;
 /** A request that times out has already waited for longer than all pauses together. */
 const timeoutsMax = 3;
@@ -84,7 +87,7 @@ export class S3Bucket {
   readonly #handler: S3Handler;
   readonly #client: S3Client;
   readonly #region: string;
-  /** Undefined if the keys are in variables. */
+  /** The source of the credentials, or undefined if the keys are in environment variables. */
   readonly #credentialSource: CredentialSource | undefined;
   #hasCredentials = false;
   #hasResponded = false;
@@ -113,11 +116,13 @@ export class S3Bucket {
   /** Yields the objects whose key starts with the prefix and has no further slash, in pages. */
   async *list(Prefix: string, MaxKeys?: number): AsyncGenerator<{ key: string; bytes: number }[]> {
     const query = { Bucket: this.#settings.bucket, Prefix, Delimiter: "/", MaxKeys };
-    for (let ContinuationToken: string | undefined; ; ) {
+    let ContinuationToken: string | undefined;
+    for (;;) {
       const input = { ...query, ContinuationToken };
       const page = await this.#request("list", (s3) => s3.send(new ListObjectsV2Command(input)));
       yield (page.Contents ?? []).map(({ Key = "", Size = 0 }) => ({ key: Key, bytes: Size }));
       if (!page.IsTruncated) return;
+
       if (!page.NextContinuationToken || page.NextContinuationToken === ContinuationToken) {
         const message = `${this.#handler.server} sent an incomplete listing without a new continuation token`;
         throw new S3RequestError("configuration", "", message);
@@ -131,13 +136,16 @@ export class S3Bucket {
     let received = 0;
     let size: number | undefined;
     let etag: string | undefined;
-    for (let failures: Failures = { count: 0, timeouts: 0 }; received !== size; ) {
+    let failures: Failures = { count: 0, timeouts: 0 };
+
+    while (received !== size) {
       const rest = received > 0 && { Range: `bytes=${received}-`, IfMatch: etag };
       const input = { ...this.#objectOf(key), ...rest };
       const send = (s3: S3Client) => s3.send(new GetObjectCommand(input));
       const { Body, ETag, ContentLength, $metadata } = await this.#request("get", send, failures);
       etag ??= ETag;
       size ??= ContentLength;
+
       // A server may ignore the range.
       let at = $metadata.httpStatusCode === 206 ? received : 0;
       try {
@@ -157,7 +165,7 @@ export class S3Bucket {
     }
   }
 
-  /** Never replaces an object. */
+  /** Stores an object unless its key exists. */
   put(key: string, bytes: Uint8Array): Promise<WriteOutcome> {
     const input = { ...this.#newObjectOf(key), ...contentOf(bytes), IfNoneMatch: "*" };
     return this.#ifAbsent("put", (s3) => s3.send(new PutObjectCommand(input)));
@@ -170,6 +178,7 @@ export class S3Bucket {
     );
     const upload = { ...this.#objectOf(key), UploadId };
     const Parts: { PartNumber: number; ETag: string | undefined }[] = [];
+
     return {
       add: async (part) => {
         const input = { ...upload, ...contentOf(part), PartNumber: Parts.length + 1 };
@@ -225,11 +234,12 @@ export class S3Bucket {
   ): Promise<T> {
     for (;;) {
       try {
-        // The SDK caches them. Asking first distinguishes their errors from those of the bucket.
+        // Fetching the SDK's cached credentials first separates their errors from the bucket's.
         await this.#client.config.credentials().catch((cause: unknown) => {
           throw credentialsErrorOf(cause, this.#credentialSource?.name, this.#hasCredentials);
         });
         this.#hasCredentials = true;
+
         const result = await send(this.#client);
         this.#hasResponded = true;
         return result;
@@ -242,11 +252,13 @@ export class S3Bucket {
   async #pauseOrThrow(operation: Operation, cause: unknown, failures: Failures): Promise<void> {
     const { write, limits, signal } = this.#options;
     signal?.throwIfAborted();
+
     const permission = permissions[operation];
     const context = { server: this.#handler.server, region: this.#region, permission };
     const error = requestErrorOf(cause, context);
-    // Only an error without a response is already converted.
+    // Only an error without a response is already an `S3RequestError`.
     this.#hasResponded ||= error !== cause;
+
     const source = this.#credentialSource;
     if (source === undefined && error.code === "ExpiredToken") {
       throw new S3RequestError("expired", error.code, error.message, cause);
@@ -255,6 +267,7 @@ export class S3Bucket {
       failures.hasReloadedKeys = true;
       return source.reload();
     }
+
     // A failure would discard a whole restore, or the earlier parts of an upload.
     const isPatient = this.#hasResponded && (!write || operation === "part");
     const delaysMs = isPatient ? limits.retryDelaysMs : limits.retryDelaysMs.slice(0, briefRetries);
@@ -262,6 +275,7 @@ export class S3Bucket {
     if (error.code === "ETIMEDOUT") failures.timeouts++;
     const canRecover = error.kind === "unavailable" && error.code !== "NoSuchUpload";
     if (!canRecover || delayMs === undefined || failures.timeouts === timeoutsMax) throw error;
+
     failures.count++;
     await delay(delayMs, undefined, { signal });
   }

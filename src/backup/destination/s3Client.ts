@@ -14,17 +14,20 @@ export async function createClient(
 ): Promise<{ client: S3Client; region: string; credentialSource: CredentialSource | undefined }> {
   // The warning is about future versions of the SDK, which users of the bundle cannot install.
   process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED = "true";
+
   // Keys in variables do not belong to a profile, so its endpoint must not receive their backup.
   const profile = settings.keys ? undefined : await readProfile();
   const region = settings.region ?? profile?.fields.region ?? defaultRegion;
   const endpoint = settings.endpoint ?? profile?.endpoint;
   const style = settings.addressingStyle ?? (endpoint ? "path" : "virtual");
+
   // Other services have regions such as my_zone, which the SDK rejects as part of a host name.
   const isForeignRegion = /_|^-|-$/.test(region);
   if (isForeignRegion && endpoint === undefined) {
     const message = `the region must be a name such as eu-west-1, but is ${JSON.stringify(region)}`;
     throw new S3RequestError("configuration", "", message);
   }
+
   const source = profile && credentialSourceOf(profile, requestHandler);
   const client = new S3Client({
     region: isForeignRegion ? defaultRegion : region,
@@ -63,6 +66,7 @@ async function readProfile(): Promise<Profile & { endpoint: string | undefined }
     const message = `AWS_PROFILE must name a profile in the AWS configuration files, but is ${JSON.stringify(name)}`;
     throw new S3RequestError("configuration", "", message);
   }
+
   const fields = { ...configFile[name], ...credentialsFile[name] };
   const services = configFile[`services.${fields.services}`];
   const endpoint = services?.["s3.endpoint_url"] ?? fields.endpoint_url;

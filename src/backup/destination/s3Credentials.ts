@@ -11,7 +11,7 @@ export interface Profile {
 }
 
 export interface CredentialSource {
-  /** For messages. It is missing if the SDK selects the source. */
+  /** The name of the source in messages. It is missing if the SDK selects the source. */
   readonly name?: string;
   readonly provider: ReturnType<typeof fromIni>;
   /**
@@ -32,24 +32,27 @@ const credentialField =
 export function credentialSourceOf(profile: Profile, requestHandler: S3Handler): CredentialSource {
   const { env } = process;
   const options = { clientConfig: { requestHandler } };
+
   if (Object.keys(profile.fields).some((field) => credentialField.test(field))) {
     const load = (): CredentialSource["provider"] => fromIni({ ...options, ignoreCache: true });
     let current = load();
     const provider: CredentialSource["provider"] = (properties) => current(properties);
     return {
       name: `the profile ${JSON.stringify(profile.name)}`,
-      // Otherwise the client would keep the result.
+      // Without this flag, the client would cache the result and not notice a reload.
       provider: Object.assign(provider, { memoized: true }),
       reload: () => {
         current = load();
       },
     };
   }
+
   if (env.AWS_WEB_IDENTITY_TOKEN_FILE) {
     if (env.AWS_ROLE_ARN) return { provider: defaultProvider(options) };
     const message = "AWS_WEB_IDENTITY_TOKEN_FILE requires AWS_ROLE_ARN";
     throw new S3RequestError("configuration", "", message);
   }
+
   if (env.AWS_CONTAINER_CREDENTIALS_RELATIVE_URI || env.AWS_CONTAINER_CREDENTIALS_FULL_URI) {
     try {
       return { name: "the container's credential endpoint", provider: fromHttp() };
@@ -59,5 +62,6 @@ export function credentialSourceOf(profile: Profile, requestHandler: S3Handler):
       throw new S3RequestError("configuration", "", message, cause);
     }
   }
+
   return { provider: defaultProvider(options) };
 }

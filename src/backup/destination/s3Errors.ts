@@ -13,7 +13,7 @@ const rejectedKeyCode =
   /^(ExpiredToken|InvalidToken|TokenRefreshRequired|InvalidAccessKeyId|SignatureDoesNotMatch|AccessDenied|401|403)$/;
 const certificateCode = /CERT|UNABLE_TO_VERIFY|UNABLE_TO_GET_ISSUER/;
 const detailLengthMax = 600;
-/** For a status without an error document. */
+/** The error codes of responses that have a status but no error document. */
 const codesOfStatus: Readonly<Record<number, string>> = {
   412: "PreconditionFailed",
   501: "NotImplemented",
@@ -70,30 +70,36 @@ export function requestErrorOf(cause: unknown, context: RequestContext): S3Reque
   if (Object(cause).name === "EndpointError") {
     return new S3RequestError("configuration", "", errorMessage(cause), cause);
   }
+
   const { Code, $response, $metadata = {} }: SdkError = Object(cause);
   const { httpStatusCode: status } = $metadata;
   if (status === undefined) return networkErrorOf(cause, context.server);
+
   const code = Code ?? codesOfStatus[status] ?? `${status}`;
   const region = $response?.headers["x-amz-bucket-region"] ?? context.region;
   const usualHint = code === "AccessDenied" ? `this needs ${context.permission}` : hints[code];
   const hint = region === context.region ? usualHint : `set AWS_REGION to ${region}`;
+
   const isTransient =
     (status >= 500 && status !== 501) ||
     [200, 408].includes(status) ||
     transientCode.test(code) ||
     isRetriedBySdk(cause);
+
   const text = errorMessage(cause).slice(0, detailLengthMax).replace(/\.$/, "");
   const detail = Code === undefined || text === "UnknownError" ? STATUS_CODES[status] : text;
+  const advice = hint ? `; ${hint}` : "";
   return new S3RequestError(
     isTransient && code !== "PreconditionFailed" ? "unavailable" : "configuration",
     code,
-    `${context.server} responded with ${code} (${detail})${hint ? `; ${hint}` : ""}`,
+    `${context.server} responded with ${code} (${detail})${advice}`,
     cause,
   );
 }
 
 export function networkErrorOf(cause: unknown, server: string): S3RequestError {
   if (cause instanceof S3RequestError) return cause;
+
   const code = String(Object(cause).code ?? "");
   // The error for a name with several addresses has no message.
   const message = `the request to ${server} failed: ${errorMessage(cause).trim() || code}`;
@@ -116,8 +122,11 @@ export function credentialsErrorOf(
     kind === "unavailable" ||
     ($metadata?.httpStatusCode ?? 0) >= 500 ||
     isRetriedBySdk(cause);
+
+  const origin = source ? ` from ${source}` : "";
+  const detail = Code ? `${Code} (${text})` : text;
   const message = text.includes("from any providers")
     ? "found no AWS credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, select a profile with AWS_PROFILE, or give this pod or machine a role"
-    : `cannot get AWS credentials${source ? ` from ${source}` : ""}: ${Code ? `${Code} (${text})` : text}`;
+    : `cannot get AWS credentials${origin}: ${detail}`;
   return new S3RequestError(isTransient ? "unavailable" : "configuration", "", message, cause);
 }

@@ -13,7 +13,7 @@ import { hostOf, proxyFor } from "../../protocol/net/proxyRules.ts";
 import { networkErrorOf, S3RequestError } from "./s3Errors.ts";
 import type { S3Settings } from "./s3Settings.ts";
 
-/** For responses other than an object. A page of 1,000 names has less than 2 MiB. */
+/** The limit of any response other than an object. A page of 1,000 names has less than 2 MiB. */
 const responseBytesMax = 16 << 20;
 /** Node does not report the progress of a single write to a TLS socket. */
 const sliceBytes = 64 << 10;
@@ -36,7 +36,7 @@ export class S3Handler {
   readonly #settings: S3Settings;
   readonly #idleTimeoutMs: number;
   readonly #signal: AbortSignal | undefined;
-  /** By origin: the bucket's, and those of credential services. */
+  /** The routes to the bucket and to credential services, by origin. */
   readonly #routes = new Map<string, Route>();
 
   constructor(settings: S3Settings, idleTimeoutMs: number, signal: AbortSignal | undefined) {
@@ -49,6 +49,7 @@ export class S3Handler {
     this.#signal?.throwIfAborted();
     const { server, handler } = this.#routeOf(request);
     this.server = server;
+
     const abort = new AbortController();
     const timedOut = (ms: number): S3RequestError => {
       const message = `the request to ${server} failed: no response for ${Math.round(ms / 1000)} s`;
@@ -62,18 +63,22 @@ export class S3Handler {
       clearTimeout(timer);
       if (isWaiting) timer = setTimeout(() => abort.abort(timedOut(ms)), ms);
     };
+
     const onInterrupt = (): void => abort.abort(this.#signal?.reason);
     this.#signal?.addEventListener("abort", onInterrupt);
     onProgress(0);
+
     const sent = HttpRequest.clone(request);
     if (isUint8Array(request.body)) sent.body = Readable.from(slicesOf(request.body, onProgress));
     try {
       const { response } = await handler.handle(sent, { abortSignal: abort.signal });
       isWaiting = false;
       clearTimeout(timer);
+
       const body: IncomingMessage = response.body;
       body.setTimeout(this.#idleTimeoutMs, () => body.destroy(timedOut(this.#idleTimeoutMs)));
       if (request.query["x-id"] === "GetObject" && response.statusCode < 300) return { response };
+
       const bytes = await collect(body);
       // A server can reject an upload early. The rest is not sent.
       if (sent.body?.readable) abort.abort();
@@ -95,22 +100,24 @@ export class S3Handler {
   }
 
   #routeOf({ protocol, hostname, port }: HttpRequest): Route {
-    const url = new URL(`${protocol}//${hostname}${port ? `:${port}` : ""}`);
-    let route = this.#routes.get(url.origin);
-    if (route === undefined) {
-      let proxy: URL | undefined;
-      try {
-        proxy = proxyFor(url, this.#settings.proxy);
-      } catch (error) {
-        throw new S3RequestError("configuration", "", errorMessage(error));
-      }
-      const agent = agentFor(url, proxy, this.#settings.ca);
-      route = {
-        server: proxy ? `${url.origin} through the proxy ${proxy.origin}` : url.origin,
-        handler: new NodeHttpHandler({ httpAgent: agent, httpsAgent: agent }),
-      };
-      this.#routes.set(url.origin, route);
+    const portSuffix = port ? `:${port}` : "";
+    const url = new URL(`${protocol}//${hostname}${portSuffix}`);
+    const known = this.#routes.get(url.origin);
+    if (known !== undefined) return known;
+
+    let proxy: URL | undefined;
+    try {
+      proxy = proxyFor(url, this.#settings.proxy);
+    } catch (error) {
+      throw new S3RequestError("configuration", "", errorMessage(error));
     }
+
+    const agent = agentFor(url, proxy, this.#settings.ca);
+    const route = {
+      server: proxy ? `${url.origin} through the proxy ${proxy.origin}` : url.origin,
+      handler: new NodeHttpHandler({ httpAgent: agent, httpsAgent: agent }),
+    };
+    this.#routes.set(url.origin, route);
     return route;
   }
 }
@@ -121,6 +128,7 @@ function agentFor(url: URL, proxy: URL | undefined, ca: string | undefined): htt
     return proxy ? new HttpProxyAgent(proxy, options) : new http.Agent(options);
   }
   if (proxy === undefined) return new https.Agent(options);
+
   // The constructor's options apply to the proxy, and these to the connection inside the tunnel.
   const agent = new HttpsProxyAgent(proxy, options);
   Object.assign(agent.options, {

@@ -18,7 +18,7 @@ const encryptions = ["AES256", "aws:kms", "aws:kms:dsse"] as const;
 export interface S3Settings {
   readonly location: string;
   readonly bucket: string;
-  /** Empty, or a path that ends with a slash. */
+  /** The path within the bucket. It is empty or ends with a slash. */
   readonly folder: string;
   /**
    * Without keys, the SDK finds the credentials, and a profile may name the region and endpoint.
@@ -47,17 +47,20 @@ export function s3SettingsOf(location: string, environment: Environment): S3Sett
       "an S3 location must have the form s3://BUCKET/PATH, without . or .. in the path",
     );
   }
+
   // A value from a file or a Kubernetes Secret often ends with a line break.
   const read: Read = (name) => environment[name]?.trim() || undefined;
   const region = read("AWS_REGION") ?? read("AWS_DEFAULT_REGION");
   if (region !== undefined && !/^[\w-]+$/.test(region)) {
     throw invalid(`AWS_REGION must be a name such as eu-west-1, but is ${JSON.stringify(region)}`);
   }
+
   const encryption = choiceOf(read, "QUORLET_S3_SSE", encryptions);
   const kmsKeyId = read("QUORLET_S3_SSE_KMS_KEY_ID");
   if (kmsKeyId !== undefined && !encryption?.startsWith("aws:kms")) {
     throw invalid("QUORLET_S3_SSE_KMS_KEY_ID requires QUORLET_S3_SSE=aws:kms or aws:kms:dsse");
   }
+
   const endpoint = read("AWS_ENDPOINT_URL_S3") ?? read("AWS_ENDPOINT_URL");
   const caFile = read("AWS_CA_BUNDLE");
   return {
@@ -79,6 +82,7 @@ function keysOf(read: Read): S3Keys | undefined {
   const accessKeyId = read("AWS_ACCESS_KEY_ID");
   const secretAccessKey = read("AWS_SECRET_ACCESS_KEY");
   const sessionToken = read("AWS_SESSION_TOKEN");
+
   if (accessKeyId === undefined && secretAccessKey === undefined) return undefined;
   // The SDK would silently continue with another identity.
   if (accessKeyId === undefined || secretAccessKey === undefined) {
@@ -109,6 +113,7 @@ function readCertificates(file: string): string {
   } catch (error) {
     throw invalid(`cannot read AWS_CA_BUNDLE: ${errorMessage(error)}`);
   }
+
   if (text.includes("-----BEGIN CERTIFICATE-----")) return text;
   throw invalid(`AWS_CA_BUNDLE must name a file of PEM certificates, but ${file} contains none`);
 }
