@@ -28,8 +28,8 @@ import { restoreSnapshot } from "./restore.ts";
 import { SnapshotFile, SnapshotFileError } from "./snapshotFile.ts";
 
 /**
- * Added to etcd's term. If an operator returns some members to etcd, its next leaders use other
- * terms than Quorlet's did, so the comparison of histories finds the difference.
+ * This gap is added to etcd's term. If an operator returns some members to etcd, its next leaders
+ * use other terms than Quorlet's did, so the comparison of histories finds the difference.
  */
 const termGap = 1_000_000;
 
@@ -60,15 +60,13 @@ export function convertEtcd(conversion: Conversion): Promise<void> {
   });
 }
 
-/**
- * An etcd that was killed may not have installed the last database that it received from its
- * leader.
- */
+/** An etcd that was killed may not have installed the last database that its leader sent. */
 function latestDatabase(dataDir: string): string {
   const file = etcdDatabaseIn(dataDir);
   const index = snapshotsIn(path.dirname(file)).at(-1)?.index ?? 0;
   const received = path.join(path.dirname(file), `${index.toString(16).padStart(16, "0")}.snap.db`);
   if (!existsSync(received)) return file;
+
   const opened = new SnapshotFile(file);
   try {
     return new EtcdDatabase(opened).meta.lastEntry < index ? received : file;
@@ -88,6 +86,7 @@ async function build(database: EtcdDatabase, target: Target): Promise<void> {
   const { start, log } = readHistory({ snapDir: path.dirname(file), walDir }, stored);
   // etcd does not sync its commit index, so the database may be ahead of it.
   const commit = LogIndex(Math.max(log.committed, stored));
+
   const members = new EtcdMembers(database, start);
   for (const { index, request, memberChange } of log.entries()) {
     const publication = index <= commit ? publicationIn(request) : undefined;
@@ -97,6 +96,7 @@ async function build(database: EtcdDatabase, target: Target): Promise<void> {
       throw unknownOutcome("a change of members");
     }
   }
+
   const [id = noMember] = integersIn(log.metadata, 1).map(MemberId);
   const [clusterId = 0n] = integersIn(log.metadata, 2);
   const { present, learners, removed } = members;
@@ -106,10 +106,12 @@ async function build(database: EtcdDatabase, target: Target): Promise<void> {
       `the member ${id.toString(16)} was removed from the cluster, or has not finished joining it: ${rejoin}`,
     );
   }
+
   function* entries(from: number, to: number): Generator<Entry, void> {
     for (const entry of log.entries(from, to)) yield entryOf(entry, { stored, leaseTtlSecMin });
   }
   const uncommitted = [...entries(commit, log.lastIndex)];
+
   await restoreSnapshot({
     ...target,
     dataDir: target.staging,
@@ -162,14 +164,17 @@ function readHistory(
   if (!existsSync(walDir)) {
     throw new SnapshotFileError(`${walDir} is missing: set --wal-dir as it was set for etcd`);
   }
+
   const files = snapshotsIn(snapDir).filter(({ index }) => index <= stored);
   let start: RaftSnapshot | undefined;
   for (const { file } of files.toReversed()) start ??= readRaftSnapshot(file);
   start ??= emptySnapshot;
+
   const after = start.index;
   const damaged = files.filter(({ index }) => index > after);
   const damage = damaged.map(({ file }) => `${file} is damaged`).join(", ");
   const remedy = damage ? `${damage}, so ${rejoin}` : `run etcd on it once more, or ${rejoin}`;
+
   const log = new EtcdLog(walDir, after, remedy);
   log.require(stored);
   // A snapshot from a leader may have replaced entries that are still in the log.

@@ -1,4 +1,4 @@
-// Writes the stores of a data directory anew, without free pages, while no member runs on it.
+// Rewrites the stores of a data directory without free pages, while no member runs on it.
 import { statSync } from "node:fs";
 import path from "node:path";
 import { type OnProgress, silentLog } from "../base/ports.ts";
@@ -13,7 +13,7 @@ import type { StoreOwner } from "../storage/lmdb/lmdbOwner.ts";
 import { dataVersionOf } from "../storage/lmdb/lmdbPages.ts";
 
 export interface DefragmentedStore {
-  /** Of its member. */
+  /** The name of the store's member. */
   readonly name: string;
   readonly bytesBefore: number;
   readonly bytesAfter: number;
@@ -33,6 +33,7 @@ export async function defragmentDataDir(
   if (state.kind !== "ours" || !state.complete) {
     throw new DataDirError({ kind: "io", directory, why: "it contains no member data" });
   }
+
   const claimed = await claimDataDir(directory, state.marker);
   try {
     const { clusterId, members } = claimed.marker;
@@ -52,6 +53,7 @@ export async function defragmentDataDir(
 function rewrite(file: string, owner: StoreOwner, onConvert: OnProgress): void {
   const directory = path.dirname(file);
   if (checkLmdbFile(file) !== undefined) throw new DataDirError({ kind: "damaged", file });
+
   const found = dataVersionOf(file);
   const addon = chooseAddon("auto", found);
   if (addon.dataVersion !== found) {
@@ -59,6 +61,7 @@ function rewrite(file: string, owner: StoreOwner, onConvert: OnProgress): void {
       "its storage engine cannot be loaded; use the same Node.js version as the member";
     throw new DataDirError({ kind: "io", directory, why: reason });
   }
+
   clearConverted(directory);
   convertStore(addon, { directory, owner, log: silentLog, onConvert });
 }

@@ -1,9 +1,9 @@
 // The names and URLs of members, in the forms in which etcd writes them.
 //
-//   v2 store:       JSON nodes { Value, Children }. /0/members/<ID>/raftAttributes has the peer URLs, and
-//                   /0/members/<ID>/attributes the name and the client URLs, each as JSON.
-//   publication:    up to 3.5, a v2 request { method 2, path 3, value 4 } for those attributes;
-//                   later, a request with the field 1301 { member ID 1, { name 1, client URLs 2 } 2 }
+//   v2 store:     JSON nodes { Value, Children }. /0/members/<ID>/raftAttributes has the peer URLs,
+//                 and /0/members/<ID>/attributes the name and the client URLs, each as JSON.
+//   publication:  up to 3.5, a v2 request { method 2, path 3, value 4 } for those attributes;
+//                 later, a request with the field 1301 { member ID 1, { name 1, client URLs 2 } 2 }
 import { MemberId } from "../base/brand.ts";
 import { utf8Text } from "../base/bytes.ts";
 import type { MemberAttributes } from "../state/apply/memberRecord.ts";
@@ -21,11 +21,10 @@ const attributesPath = /^\/0\/members\/([0-9a-f]+)\/attributes$/;
 
 export const memberIdOf = (hex: string): MemberId => MemberId(BigInt(`0x${hex}`));
 
-/** @param json its ID is not read, because a JavaScript number would round it. */
+/** The ID in the JSON is not used, because a JavaScript number would round it. */
 export function etcdMemberOf(id: MemberId, json: Uint8Array | string): MemberAttributes {
-  const { name, peerURLs, clientURLs } = JSON.parse(
-    typeof json === "string" ? json : utf8Text(json),
-  );
+  const text = typeof json === "string" ? json : utf8Text(json);
+  const { name, peerURLs, clientURLs } = JSON.parse(text);
   return { id, logId: 0, name: name ?? "", peerUrls: peerURLs ?? [], clientUrls: clientURLs ?? [] };
 }
 
@@ -52,6 +51,7 @@ export function publicationIn(request: Uint8Array): Publication | undefined {
       clientUrls: allBytesIn(attributes, 2).map((url) => utf8Text(url)),
     };
   }
+
   if (utf8Text(bytesIn(request, 2)) !== "PUT") return undefined;
   const [, hex] = attributesPath.exec(utf8Text(bytesIn(request, 3))) ?? [];
   return hex === undefined ? undefined : etcdMemberOf(memberIdOf(hex), bytesIn(request, 4));

@@ -67,7 +67,7 @@ const uncheckedKinds: ReadonlySet<CommandKind> = new Set([
   CommandKind.alarm,
 ]);
 
-/** etcd's defaults; its log does not say which values it ran with. */
+/** These are etcd's defaults, since its log does not say which values it ran with. */
 const bcryptCost = 10;
 const defaultLeaseTtlSecMin = 2;
 const saltBytes = 16;
@@ -96,6 +96,7 @@ export function entryOf(
     const writer = new AuthenticatedCommandWriter(command.caller);
     batch.add(CommandKind.authenticated, writer.write(command.kind, command.body, 0));
   }
+
   const data = batch.finish({ member: origin, incarnation: 1, sequence: index });
   return { kind: EntryKind.normal, index: LogIndex(index), term: Term(term), data };
 }
@@ -116,17 +117,24 @@ export function etcdCommandOf(
     const number = tag >>> 3;
     // A request of version 2 may also stand alone. Its own field 2 then comes before all others.
     if (number === Field.version2) return undefined;
-    if (number === Field.id) reader.skip(tag, 0);
-    else if (number === Field.header) header = reader.bytes();
-    else [field, message] = [number, reader.bytes()];
+    if (number === Field.id) {
+      reader.skip(tag, 0);
+    } else if (number === Field.header) {
+      header = reader.bytes();
+    } else {
+      field = number;
+      message = reader.bytes();
+    }
   }
   wellFormed(reader.fault);
   if (request.length === 0 || fieldsWithoutEffect.has(field)) return undefined;
+
   const action = actionByField.get(field);
   if (action !== undefined) {
     const body = encodeAuthChange(action, withPasswordHash(action, message, header));
     return { kind: CommandKind.auth, body, caller: callerOf(header) };
   }
+
   const kind = kindByField.get(field);
   if (kind === undefined) {
     throw new SnapshotFileError(`its log has a request of unknown kind ${field}: use a snapshot`);
@@ -158,6 +166,7 @@ function withPasswordHash(action: AuthAction, message: Uint8Array, header: Uint8
     const passwordHash = user.hasNoPassword ? "" : hashOf(user, header);
     return encodeUserAddRequest(new Writer(), { ...user, password: "", passwordHash });
   }
+
   if (action !== AuthAction.userPassword) return message;
   const change = wellFormed(decodePasswordRequest(message));
   return encodePairRequest(new Writer(), [change.name, hashOf(change, header)]);
@@ -175,6 +184,7 @@ function hashOf(
   if (passwordHash !== "" || password === "") {
     return Buffer.from(passwordHash, "base64").toString("latin1");
   }
+
   const salt = encodeBase64(createHash("sha256").update(header).digest(), saltBytes);
   return hashSync(password, `$2b$${bcryptCost}$${salt}`);
 }

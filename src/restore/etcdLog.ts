@@ -20,8 +20,7 @@ export interface EtcdEntry {
   readonly index: number;
   readonly term: number;
   /**
-   * An etcdserverpb.InternalRaftRequest. Empty for a change of members, and for a leader's first
-   * entry.
+   * An etcdserverpb.InternalRaftRequest, or empty for a member change or a leader's first entry.
    */
   readonly request: Uint8Array;
   /** A raftpb.ConfChange. */
@@ -38,11 +37,13 @@ interface Place {
 }
 
 export class EtcdLog {
-  /** Member ID 1, cluster ID 2. */
+  /** The metadata record, with the member ID in field 1 and the cluster ID in field 2. */
   metadata = emptyBytes;
-  /** Of the last state record. */
+  /** The term in the last state record. */
   term = 0;
+  /** The commit index in the last state record. */
   committed = 0;
+
   readonly #after: number;
   readonly #remedy: string;
   #places: Place[] = [];
@@ -59,11 +60,13 @@ export class EtcdLog {
   ) {
     this.#after = after;
     this.#remedy = remedy;
+
     const names = readdirSync(folder)
       .filter((name) => fileName.test(name))
       .sort();
     const first = names.findLastIndex((name) => firstIndexOf(name) <= after + 1);
     if (first < 0) throw this.#gap();
+
     for (const name of names.slice(first)) {
       this.#read(path.join(folder, name), name === names.at(-1));
     }
@@ -102,6 +105,7 @@ export class EtcdLog {
         this.metadata = copyBytes(record.data);
         continue;
       }
+
       const { numbers, data } = fieldsOf(record.data);
       if (record.type === EtcdRecordType.entry) {
         const [type, term, index] = numbers;
@@ -110,7 +114,9 @@ export class EtcdLog {
         const length = memberChange ? 0 : data.length;
         this.#add(index, { term, file, at, length, memberChange });
       } else if (record.type === EtcdRecordType.state) {
-        [this.term, , this.committed] = numbers;
+        const [term, , committed] = numbers;
+        this.term = term;
+        this.committed = committed;
       } else if (record.type === EtcdRecordType.snapshot) {
         const [index, term] = numbers;
         // A snapshot from a later leader has replaced these entries.

@@ -3,7 +3,8 @@
 // They follow from Raft's last snapshot and the entries after it. The database is unreliable: etcd
 // 3.5.1 to 3.5.19 never update a member's row, and many releases keep the rows of removed members.
 //
-//   <term>-<index>.snap:  checksum 1, data 2 { v2 store 1, metadata 2 { voters and learners 1, index 2, term 3 } }
+//   <term>-<index>.snap:  checksum 1, data 2 { v2 store 1, metadata 2 }
+//   metadata:             voters and learners 1, index 2, term 3
 //   change:               type 2, member ID 3, the member as JSON 4
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
@@ -57,6 +58,7 @@ export function readRaftSnapshot(file: string): RaftSnapshot | undefined {
   const bytes = readFileSync(file);
   const data = bytesIn(bytes, 2);
   if (data.length === 0 || Number(integersIn(bytes, 1)[0]) !== crc32c(data) >>> 0) return undefined;
+
   const metadata = bytesIn(data, 2);
   const idsIn = (field: number): MemberId[] =>
     integersIn(bytesIn(metadata, 1), field).map(MemberId);
@@ -83,10 +85,12 @@ export class EtcdMembers {
     this.#ids = new Set([...voters, ...learners]);
     this.learners = new Set(learners);
     for (const member of members) this.#attributes.set(member.id, member);
+
     for (const { key } of database.rows("members_removed")) {
       this.#removed.add(memberIdOf(utf8Text(key)));
       this.#added.add(memberIdOf(utf8Text(key)));
     }
+
     for (const { key, value } of database.rows("members")) {
       const id = memberIdOf(utf8Text(key));
       this.#added.add(id);
@@ -97,7 +101,7 @@ export class EtcdMembers {
   }
 
   /**
-   * Ordered by ID.
+   * The current members, ordered by ID.
    * @throws {SnapshotFileError}
    */
   get present(): readonly MemberAttributes[] {
@@ -127,6 +131,7 @@ export class EtcdMembers {
       this.learners.delete(id);
       return true;
     }
+
     const member = etcdMemberOf(id, bytesIn(change, 4));
     if (type === ChangeType.update) {
       const known = this.#attributes.get(id);
@@ -136,10 +141,12 @@ export class EtcdMembers {
       }
       return true;
     }
+
     if (this.#ids.has(id)) {
       if (type === ChangeType.addVoter) this.learners.delete(id);
       return true;
     }
+
     // A promotion has no URLs.
     if (member.peerUrls.length === 0) return true;
     const isLearner = type === ChangeType.addLearner;
@@ -149,6 +156,7 @@ export class EtcdMembers {
       // Whether etcd accepts a second learner depends on its settings.
       if (isLearner && this.learners.size > 0) return isStored;
     }
+
     this.#attributes.set(id, member);
     this.#ids.add(id);
     if (isLearner) this.learners.add(id);

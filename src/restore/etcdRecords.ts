@@ -1,8 +1,9 @@
 // The records in one file of the Raft log of an etcd.
 //
 //   file:    frames, then zeros
-//   frame:   | length of the record: 56 bits, and padding bytes: lowest 3 of the other 8 | record |      LE
-//   record:  type 1, checksum 2, data 3. The checksum is CRC-32C of the data of all records up to here.
+//   frame:   a little-endian 64-bit header, the record, and padding. The header's low 56 bits are
+//            the length of the record, and the next 3 bits are the number of padding bytes.
+//   record:  type 1, checksum 2, data 3. The checksum is the CRC-32C of all records' data so far.
 import { emptyBytes } from "../base/bytes.ts";
 import { crc32c } from "../base/crc.ts";
 import { Reader } from "../protocol/proto/reader.ts";
@@ -41,6 +42,7 @@ export function* etcdRecords(
   for (let at = 0; at + frameHeadBytes <= bytes.length; ) {
     const length = bytes.readUIntLE(at, 6) + bytes.readUInt8(at + 6) * 2 ** 48;
     if (length === 0) return;
+
     const from = at + frameHeadBytes;
     const to = from + length;
     const record = to > bytes.length ? undefined : recordOf(bytes.subarray(from, to));
@@ -50,6 +52,7 @@ export function* etcdRecords(
       if (isLast && isTorn(bytes, from, to)) return;
       throw new SnapshotFileError(`its log is damaged: byte ${at} of ${name}`);
     }
+
     yield record;
     at = to + (bytes.readUInt8(at + 7) & 7);
   }
@@ -94,6 +97,7 @@ function recordOf(bytes: Uint8Array): EtcdRecord | undefined {
 function isTorn(bytes: Buffer, from: number, to: number): boolean {
   if (!isLengthPlausible(bytes, from, to)) return false;
   if (to > bytes.length) return true;
+
   for (let at = from; at < to; ) {
     const end = Math.min(to, at - (at % sectorBytes) + sectorBytes);
     if (bytes.subarray(at, end).every((byte) => byte === 0)) return true;
@@ -103,8 +107,8 @@ function isTorn(bytes: Buffer, from: number, to: number): boolean {
 }
 
 /**
- * A damaged length may reach into the zeros at the end. The record then is whole at an earlier
- * byte.
+ * A damaged length may reach into the zeros at the end of the file, and so look like a torn write.
+ * The record's data then ends before the frame does.
  */
 function isLengthPlausible(bytes: Buffer, from: number, to: number): boolean {
   const sectorEnd = from - (from % sectorBytes) + sectorBytes;

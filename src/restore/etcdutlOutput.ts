@@ -33,10 +33,12 @@ export async function importEtcdutlOutput(options: InPlaceOptions): Promise<bool
     throw new StartError(`cannot import ${member}: ${errorMessage(error)}`, { cause: error });
   });
   if (found === undefined && !isStaged(dataDir)) return false;
+
   await replaceInPlace(options, async (staging) => {
     // An etcd may have run until the database was locked.
     const identity = await restoredIdentity(member);
     if (identity === undefined) throw new Error("it is in use by a running etcd: stop it first");
+
     const { restoreSnapshot } = await import("./restore.ts");
     await restoreSnapshot({
       ...options,
@@ -53,28 +55,30 @@ export async function importEtcdutlOutput(options: InPlaceOptions): Promise<bool
   return true;
 }
 
-/**
- * A restore writes a snapshot and one entry for each member, all in term 1. Leaders have later
- * terms.
- */
+/** A restore writes a snapshot and one entry per member, all in term 1, which no leader has. */
 async function restoredIdentity(member: string): Promise<Identity | undefined> {
   const log = path.join(member, "wal", firstLogName);
   if (!existsSync(log) || !existsSync(path.join(member, "snap", "db"))) return undefined;
+
   const files = await fs.readdir(member, { recursive: true });
   const names = files
     .map((file) => path.basename(file))
     .filter((name) => /\.(wal|snap)$/.test(name));
   if (names.length !== 2 || !names.some((name) => firstSnapshotName.test(name))) return undefined;
+
   const members: MemberSeed[] = [];
   let selfId: bigint | undefined;
   for (const record of etcdRecords(await fs.readFile(log), { name: firstLogName, isLast: true })) {
     if (record.type === EtcdRecordType.metadata) [selfId] = integersIn(record.data, 1);
     if (record.type !== EtcdRecordType.entry) continue;
+
     const { numbers, data: change } = fieldsOf(record.data);
     const [type, term] = numbers;
     if (type !== confChangeEntry || term !== 1) return undefined;
-    members.push(etcdMemberOf(MemberId(integersIn(change, 3)[0] ?? 0n), fieldsOf(change).data));
+    const id = MemberId(integersIn(change, 3)[0] ?? 0n);
+    members.push(etcdMemberOf(id, fieldsOf(change).data));
   }
+
   const self = members.find(({ id }) => id === selfId);
   return self && { self, seed: { clusterId: clusterId(members.map(({ id }) => id)), members } };
 }

@@ -18,7 +18,7 @@ import { restoreSnapshot } from "./restore.ts";
 import { SnapshotFile, SnapshotFileError } from "./snapshotFile.ts";
 
 const rowsPerTurn = 10_000;
-/** Within the data directory, the one place that surely is writable and large. */
+/** This folder is in the data directory, the only place that is sure to be writable and large. */
 const replayingName = ".replaying";
 
 export interface EtcdImport extends InPlaceOptions {
@@ -42,6 +42,7 @@ export async function importEtcd(wanted: EtcdImport): Promise<number> {
   const { source, dataDir } = wanted;
   // Refuse a foreign directory before anything is written into it; it may be the source itself.
   if (!existsSync(path.join(dataDir, restoringName))) await inspectDataDir(dataDir);
+
   try {
     const isDirectory = statSync(source).isDirectory();
     const file = isDirectory ? etcdDatabaseIn(source) : source;
@@ -49,9 +50,11 @@ export async function importEtcd(wanted: EtcdImport): Promise<number> {
     if (lock === undefined) {
       throw new StartError(`${source} is in use by a running etcd: stop it first`);
     }
+
     try {
       warnOfFewerMembers(file, wanted);
-      return await (isDirectory ? beginWithDirectory : beginWithFile)(file, wanted);
+      if (isDirectory) return await beginWithDirectory(file, wanted);
+      return await beginWithFile(file, wanted);
     } finally {
       await lock.release();
     }
@@ -87,6 +90,7 @@ async function beginWithDirectory(file: string, wanted: EtcdImport): Promise<num
   try {
     const database = new EtcdDatabase(opened);
     await opened.checkIntegrity(onProgress);
+
     const { lastEntry, compacted, sweptRevision: swept } = database.meta;
     const logFolder = path.join(source, "member", "wal");
     const log = existsSync(logFolder) ? new EtcdLog(logFolder, lastEntry) : undefined;
@@ -97,10 +101,11 @@ async function beginWithDirectory(file: string, wanted: EtcdImport): Promise<num
       );
     }
     if (count === 0 && swept === compacted) return await beginWithFile(file, wanted);
+
     if (count > 0) {
       onStatus?.(`replaying entries ${lastEntry + 1} to ${lastEntry + count} of ${logFolder}`);
     }
-    // Loaded here, since only this start needs the state machine in the main thread.
+    // This module loads late, since only this start needs the state machine in the main thread.
     const { replayEtcd } = await import("./replay.ts");
     // Uncommitted entries count too, because a member that is elected would commit them.
     const entries = log?.entries() ?? [];
@@ -134,16 +139,18 @@ async function beginWithFile(file: string, wanted: EtcdImport): Promise<number> 
   if (!hasSum && file === wanted.source) {
     wanted.onStatus?.(`${file} has no checksum, so its contents cannot be verified`);
   }
+
   const seed = seedMembers(members, tokenFor(token, begunWith));
   const self = seed.members.find((member) => member.name === name);
   if (self === undefined) throw new StartError(`--initial-cluster must include the member ${name}`);
+
   return restoreSnapshot({
     ...wanted,
     file,
     seed,
     self,
     begunWith,
-    // `stateOf` has verified the file.
+    // The file was verified above.
     skipHashCheck: true,
     bumpRevision: 0,
   });
@@ -154,17 +161,18 @@ interface SourceState {
   readonly hasSum: boolean;
 }
 
-/** Reads the whole file: the ids of the members depend on it, and the store names its owner. */
+/** Reads the whole file first, as the member IDs depend on it and a store needs its member's ID. */
 async function stateOf(path: string, onProgress: EtcdImport["onProgress"]): Promise<SourceState> {
   const file = new SnapshotFile(path);
   try {
     const database = new EtcdDatabase(file);
     await file.checkIntegrity(onProgress);
+
     const rows = new EtcdRows(database, { members: [], bumpRevision: 0 });
     let count = 0;
     for (const _ of rows.rows()) {
       count++;
-      // Signals must end the process meanwhile.
+      // Yielding lets a signal end the process.
       if (count % rowsPerTurn === 0) await nextTurn();
     }
     return { begunWith: rows.fingerprint, hasSum: file.hasSum };

@@ -44,6 +44,7 @@ export async function replaceInPlace(options: InPlaceOptions, build: Build): Pro
   const { dataDir, walDir } = options;
   const member = path.join(dataDir, nestedName);
   const staging = path.join(dataDir, importingName);
+
   try {
     const lock = await lockDirectory(dataDir);
     try {
@@ -60,21 +61,24 @@ export async function replaceInPlace(options: InPlaceOptions, build: Build): Pro
   }
 }
 
-/** Steps 1 and 2. */
+/** Performs steps 1 and 2. */
 async function stage({ dataDir, walDir }: InPlaceOptions, build: Build): Promise<void> {
   const member = path.join(dataDir, nestedName);
   const staging = path.join(dataDir, importingName);
   const lock = await lockForReading(etcdDatabaseIn(dataDir));
   if (lock === undefined) throw new Error("it is in use by a running etcd: stop it first");
+
   try {
     await fs.rm(staging, { recursive: true, force: true });
     await build(staging);
     await fs.writeFile(path.join(staging, nestedName, "snap"), etcdBarrier);
     await syncDirectoryAsync(path.join(staging, nestedName));
+
     const { bavail, bsize } = await fs.statfs(dataDir);
     if (bavail * bsize < freeBytesMin) {
       throw new Error(`less than ${freeBytesMin >> 20} MiB would be left on its device`);
     }
+
     if (walDir !== undefined) await moveAside(path.join(walDir, keptLogName));
     await moveAside(`${member}.etcd`);
     await fs.rename(member, `${member}.etcd`);
@@ -92,6 +96,7 @@ async function stage({ dataDir, walDir }: InPlaceOptions, build: Build): Promise
  */
 async function moveAside(original: string): Promise<void> {
   if (!existsSync(original)) return;
+
   let number = 2;
   while (existsSync(`${original}.${number}`)) number++;
   await fs.rename(original, `${original}.${number}`);
@@ -102,11 +107,14 @@ async function moveAside(original: string): Promise<void> {
 async function moveEtcdLog(walDir: string): Promise<void> {
   const names = await logsIn(walDir);
   if (!names.some((name) => name.endsWith(".wal"))) return;
+
   const kept = path.join(walDir, keptLogName);
   await makeDirectoryDurably(kept);
+
   // The files that identify the directory as etcd's go last, so that a repetition finds the rest.
-  const isWal = (name: string): number => Number(name.endsWith(".wal"));
-  for (const name of names.toSorted((a, b) => isWal(a) - isWal(b))) {
+  const segments = names.filter((name) => name.endsWith(".wal"));
+  const others = names.filter((name) => !name.endsWith(".wal"));
+  for (const name of [...others, ...segments]) {
     await fs.rename(path.join(walDir, name), path.join(kept, name));
   }
   await syncDirectoryAsync(kept);

@@ -16,7 +16,7 @@ export interface KeptFile {
  * Renames the file at `path`, unless it is empty or `nextPath` is a later snapshot of the same
  * history.
  *
- * @throws {Error} of the system.
+ * @throws a system error if a file cannot be read or renamed.
  */
 export async function keepIfNotSuperseded(
   path: string,
@@ -24,6 +24,7 @@ export async function keepIfNotSuperseded(
 ): Promise<KeptFile | undefined> {
   const reason = reasonToKeep(path, nextPath);
   if (reason === undefined) return undefined;
+
   let kept = `${path}.previous`;
   for (let n = 2; existsSync(kept); n++) kept = `${path}.previous.${n}`;
   await rename(path, kept);
@@ -52,6 +53,7 @@ function differenceOf(previous: EtcdDatabase, next: EtcdDatabase): string | unde
     return `the revision went back from ${previous.revision} to ${next.revision}`;
   }
   if (next.revision - previous.revision >= fixedBump) return "the cluster was restored in between";
+
   const last = previous.lastChange();
   if (last === undefined) return undefined;
   if (last.revision <= next.meta.compacted) {
@@ -59,6 +61,7 @@ function differenceOf(previous: EtcdDatabase, next: EtcdDatabase): string | unde
     const isRelated = memberIdsOf(next).some((id) => ids.has(id));
     return isRelated ? undefined : "the cluster has none of the previous members";
   }
+
   for (const { key, value, revision } of next.changes({ descending: true })) {
     if (key.equals(last.key) && value.equals(last.value)) return undefined;
     if (revision < last.revision) break;

@@ -27,6 +27,7 @@ export interface QuotaShortage {
 export function quotaShortageOf(restored: RestoredSize): QuotaShortage | undefined {
   const { usedBytes, etcdBytes, config, quotaBytes = storedQuotaOf(config) } = restored;
   if (usedBytes < fullShare * quotaBytes) return undefined;
+
   const neededBytes = Math.ceil(usedBytes / suggestedShare / mebibyte) * mebibyte;
   return {
     message: `the data needs ${usedBytes} bytes in Quorlet and ${etcdBytes} in etcd, so the quota of ${quotaBytes} bytes leaves no space for writes: set --quota-backend-bytes to ${neededBytes} or more on every member`,

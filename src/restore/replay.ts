@@ -31,7 +31,7 @@ import type { EtcdEntry } from "./etcdLog.ts";
 import { outcomeCheckOf } from "./uncertainReplays.ts";
 import { flushState, unflushedBytesMax, writeRows } from "./writeRows.ts";
 
-/** Signals must end the process between two steps. */
+/** Steps are limited, so that a signal can end the process between two of them. */
 const stepRowsMax = 10_000;
 /** No member ever opens this store. */
 const owner = { clusterId: 1n, memberId: MemberId(1n) };
@@ -39,9 +39,9 @@ const denials = new Set([errPermissionDenied, errUserEmpty, errAuthOldRevision])
 
 export interface EtcdReplay {
   readonly database: EtcdDatabase;
-  /** The entries that it lacks. */
+  /** The entries that the database lacks. */
   readonly entries: Iterable<EtcdEntry>;
-  /** For all that is written; the caller removes it. */
+  /** The folder that receives all files. The caller removes it. */
   readonly folder: string;
   readonly storeEngine: StoreEngine;
   readonly onProgress: OnProgress | undefined;
@@ -58,15 +58,18 @@ export async function replayEtcd(replay: EtcdReplay): Promise<string> {
   const { name } = chooseAddon(storeEngine, undefined);
   const directory = path.join(folder, "store");
   const engine = new LmdbEngine({ engine: name, directory, mapBytes: defaultMapBytes, owner });
+
   try {
     const rows = new EtcdRows(database, { members: [], bumpRevision: 0 });
     await writeRows(engine, rows.rows(), { fileBytes: database.file.bytes, onProgress });
+
     let deniedCount = 0;
     const uncertain = new Set<string>();
     await applyEtcdEntries(engine, renumbered(entries), {
       onDenied: () => deniedCount++,
       onUncertain: (request) => uncertain.add(request),
     });
+
     for (const request of uncertain) {
       onStatus?.(
         `the log has ${request}, which etcd may have applied differently: to be sure, restart etcd and import a snapshot instead`,
@@ -77,6 +80,7 @@ export async function replayEtcd(replay: EtcdReplay): Promise<string> {
         `requests skipped for lack of permission: ${deniedCount}. An etcd before 3.5.30 may have allowed them: to be sure, restart etcd and import a snapshot instead`,
       );
     }
+
     const file = path.join(folder, "db");
     await writeDatabase(engine, file);
     return file;
@@ -88,7 +92,10 @@ export async function replayEtcd(replay: EtcdReplay): Promise<string> {
 /** The rows of a cluster without members are at index 0 and term 1. */
 function* renumbered(entries: Iterable<EtcdEntry>): Generator<Entry, void> {
   let index = 0;
-  for (const { request } of entries) yield entryOf({ index: ++index, term: 1, request });
+  for (const { request } of entries) {
+    index++;
+    yield entryOf({ index, term: 1, request });
+  }
 }
 
 interface ReplayChecks {
@@ -120,14 +127,17 @@ export async function applyEtcdEntries(
       if (uncertain !== undefined) onUncertain(uncertain);
     }
   };
+
   for (const entry of entries) {
     apply(entry);
     if (applier.unflushedBytes > unflushedBytesMax) await flushState(applier, engine);
   }
+
   do {
     applier.store.sweep(stepRowsMax);
     await flushState(applier, engine);
   } while (!applier.store.compactionSettled);
+
   const applied = { index: applier.applied, term: applier.appliedTerm };
   for (const entry of uncommitted) apply(entry);
   return applied;
@@ -138,12 +148,18 @@ async function writeDatabase(engine: Engine, file: string): Promise<void> {
   try {
     // The first pages name the root, so they are written again at the end.
     writeFileSync(fd, Buffer.concat(headPages({ rootPage: 0, pageCount: 0 })));
+
     const writer = new DbFileWriter((bytes, fillBytes) => {
       writeFileSync(fd, Buffer.concat([bytes], bytes.length + fillBytes));
     });
     const content = new EtcdFile(engine.pin(), writer);
     let rowCount = 0;
-    while (content.step(() => ++rowCount % stepRowsMax !== 0)) await nextTurn();
+    const mayContinue = (): boolean => {
+      rowCount++;
+      return rowCount % stepRowsMax !== 0;
+    };
+    while (content.step(mayContinue)) await nextTurn();
+
     const head = Buffer.concat(headPages(writer.finish()));
     writeSync(fd, head, 0, head.length, 0);
   } finally {

@@ -1,6 +1,6 @@
 // Makes the data directory of one member of a new cluster from a snapshot in etcd's format. All
-// members begin with the same file: their logs start after the same moment, which no log reaches
-// back to, so a member without this state gets it from the others.
+// members begin with the same file. Their logs start after its state, so a member that lacks this
+// state cannot replay it, and gets it from the others.
 //
 //   <directory>/.restoring/    built here; becomes <directory>/member when all files are durable
 //
@@ -69,15 +69,15 @@ function configWarning(rows: readonly ConfigRow[]): string {
   const limit = (flag: string, value: number, type: ValueType<number>): string =>
     Number.isFinite(value) ? ` --${flag} ${type.format(value)}` : "";
   const texts = rows.flatMap((row) => {
-    if (row.kind !== "quota") return row.kind === "setting" ? `${row.name} ${row.text}` : [];
+    if (row.kind === "setting") return `${row.name} ${row.text}`;
+    if (row.kind !== "quota") return [];
     return `quota ${prefixText(row.prefix)}${limit("bytes", row.bytesMax, size)}${limit("keys", row.keysMax, count)}`;
   });
-  const rank = (text: string): number => Number(/^(quota |user\.)/.test(text));
-  const listed = texts
-    .toSorted((a, b) => rank(a) - rank(b))
-    .slice(0, listedConfigMax)
-    .map(escapeControls)
-    .join(", ");
+
+  // The list may be cut, so the settings of the whole cluster come first.
+  const isScoped = (text: string): boolean => /^(quota |user\.)/.test(text);
+  const ordered = [...texts.filter((text) => !isScoped(text)), ...texts.filter(isScoped)];
+  const listed = ordered.slice(0, listedConfigMax).map(escapeControls).join(", ");
   const rest = texts.length > listedConfigMax ? ` and ${texts.length - listedConfigMax} more` : "";
   return `the restored settings and quotas are in force again: ${listed}${rest}. Check them with quorlet config list and quorlet quota list`;
 }
@@ -94,9 +94,9 @@ interface LogContinuation extends Continuation {
 export interface RestoreOptions extends Omit<NewCluster, "members"> {
   readonly continuation?: LogContinuation;
   readonly file: string;
-  /** Missing or empty. */
+  /** The data directory to fill, which must be missing or empty. */
   readonly dataDir: string;
-  /** Folder for the log; missing: in the data directory. */
+  /** The directory for the log. Default: a folder in the data directory. */
   readonly walDir?: string | undefined;
   /** The new cluster, with all its members. */
   readonly seed: ClusterSeed;
@@ -105,7 +105,7 @@ export interface RestoreOptions extends Omit<NewCluster, "members"> {
   readonly skipHashCheck: boolean;
   /** See DataMarker. */
   readonly begunWith?: string;
-  /** Default "auto". */
+  /** The storage engine. Default: "auto". */
   readonly storeEngine?: StoreEngine;
   /** The member's --quota-backend-bytes, if it is set; Infinity for no limit. */
   readonly quotaBytes?: number | undefined;
@@ -127,9 +127,9 @@ export async function restoreSnapshot(restoration: RestoreOptions): Promise<numb
   try {
     if (!skipHashCheck) await file.check(onProgress);
     const database = new EtcdDatabase(file);
-    const made = [dataDir, ...(walDir === undefined ? [] : [walDir])].filter(
-      (directory) => !existsSync(directory),
-    );
+
+    const directories = walDir === undefined ? [dataDir] : [dataDir, walDir];
+    const made = directories.filter((directory) => !existsSync(directory));
     await makeDirectoryDurably(dataDir);
     const lock = await lockDirectory(dataDir);
     try {
@@ -158,17 +158,19 @@ async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promis
   const { continuation } = restoration;
   const staging = path.join(dataDir, restoringName);
   await remove(staging);
-  // Another process may have used it until now.
+  // Another process may have filled the directory before this one got the lock.
   const state = await inspectDataDir(dataDir);
   if (state.kind === "ours") {
     throw new DataDirError({ kind: "foreign", directory: dataDir, found: markerName });
   }
+
   const { clusterId, members } = seed;
   const marker = { clusterId, members: [self], peers: members, ...(begunWith && { begunWith }) };
   const location = await openDataLocation(marker, staging, {
     engine: await chooseEngine(staging, storeEngine),
     ...(walDir && { logDirectoryOf: () => walDir }),
   });
+
   let revision: number;
   try {
     const { folders, started, raiseFeatureLevel } = await location.boot(self.id);
@@ -188,6 +190,7 @@ async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promis
       revisionFloor: restoration.revisionFloor,
       isRestoredByEtcd: restoration.isRestoredByEtcd,
     };
+
     const rows = new EtcdRows(database, cluster);
     const owner = { clusterId, memberId: self.id };
     const { applied, usedBytes } = await writeStore(rows.rows(), {
@@ -196,6 +199,7 @@ async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promis
       fileBytes: database.file.bytes,
       ...restoration,
     });
+
     const shortage = quotaShortageOf({
       usedBytes,
       etcdBytes: database.file.bytes,
@@ -205,6 +209,7 @@ async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promis
     // Only a conversion takes the place of an etcd that could continue to accept writes.
     if (continuation && shortage?.isNew) throw new SnapshotFileError(shortage.message);
     if (shortage) restoration.onWarning?.(shortage.message);
+
     const snapshot = {
       ...(applied ?? firstApplied(cluster)),
       membership: firstMembership(cluster),
@@ -212,15 +217,18 @@ async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promis
     await writeLog(snapshot, { folders, owner, continuation });
     await started();
     await raiseFeatureLevel(rows.featureLevel);
+
     revision = rows.revision;
     if (rows.hasCorruptAlarm) restoration.onWarning?.(corruptWarning);
     if (rows.config.length > 0) restoration.onWarning?.(configWarning(rows.config));
   } finally {
     await location.release();
   }
+
   for (const file of [staging, path.join(dataDir, lockName), walDir]) {
     if (file !== undefined && existsSync(file)) inheritOwner({ file, reference: dataDir });
   }
+
   const target = path.join(dataDir, nestedName);
   if (existsSync(target)) {
     // It is a mount point, or contains the log directory.
@@ -240,9 +248,9 @@ interface Target {
 }
 
 interface WrittenStore {
-  /** The position that it has reached, if it continues a log. */
+  /** The position that the store has reached, if it continues a log. */
   readonly applied: Applied | undefined;
-  /** Includes the entries that it has yet to apply. */
+  /** The size of the store, including the entries that it has yet to apply. */
   readonly usedBytes: number;
 }
 
@@ -260,6 +268,7 @@ async function writeStore(
   const engine = new LmdbEngine({ engine: name, directory, mapBytes: defaultMapBytes, owner });
   let applied: Applied | undefined;
   let usedBytes = continuation?.uncommitted.reduce((sum, { data }) => sum + data.length, 0) ?? 0;
+
   try {
     await writeRows(engine, rows, { fileBytes, onProgress });
     applied = await continuation?.applyCommitted(engine);
@@ -267,12 +276,13 @@ async function writeStore(
   } finally {
     await engine.close();
   }
+
   await syncFileAsync(path.join(directory, dataName));
   await syncDirectoryAsync(directory);
   return { applied, usedBytes };
 }
 
-/** A log that begins after the restored state. */
+/** Writes a log that begins after the restored state. */
 async function writeLog(
   snapshot: Applied & { readonly membership: Membership },
   { folders, owner, continuation }: Target,
@@ -281,7 +291,7 @@ async function writeLog(
   const disk = new FsLogDisk(folders.log);
   const log = openRaftLog({
     disk,
-    // base/system.ts would bring along what servers write logs with.
+    // Importing the clock from base/system.ts would also load the server's logging.
     clock: { nowMs: () => performance.now() },
     log: silentLog,
     owner,
@@ -294,6 +304,7 @@ async function writeLog(
     mayRepair: false,
     recentBytesMax: 0,
   });
+
   try {
     await new Promise<void>((resolve, reject) => {
       const isDurable = log.save(
@@ -318,6 +329,7 @@ async function moveFiles(staging: string, directory: string): Promise<void> {
   const others = names.filter((name) => name !== markerName);
   for (const name of others) await fs.rename(path.join(staging, name), path.join(directory, name));
   await syncDirectoryAsync(directory);
+
   await fs.rename(path.join(staging, markerName), path.join(directory, markerName));
   await syncDirectoryAsync(directory);
   await remove(staging);

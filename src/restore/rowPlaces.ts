@@ -6,7 +6,7 @@ export interface RowPlace {
   readonly bytes: number;
 }
 
-/** Per row: the end of its key, its offset and its size, which is 0 for a deletion. */
+/** Each row has three fields: the end of its key, its offset, and its size (0 for a deletion). */
 const fields = 3;
 
 export class RowPlaces {
@@ -14,7 +14,7 @@ export class RowPlaces {
   #rows = new Float64Array(fields << 10);
   #count = 0;
 
-  /** Call it in the order of revisions, without `place` for a deletion. */
+  /** Rows must be added in the order of their revisions. A deletion has no `place`. */
   add(key: Uint8Array, place: RowPlace | undefined): void {
     const from = this.#keyEnd(this.#count - 1);
     const to = from + key.length;
@@ -23,12 +23,15 @@ export class RowPlaces {
       larger.set(this.#keys);
       this.#keys = larger;
     }
-    const slot = fields * this.#count++;
+
+    const slot = fields * this.#count;
+    this.#count++;
     if (slot === this.#rows.length) {
       const larger = new Float64Array(2 * slot);
       larger.set(this.#rows);
       this.#rows = larger;
     }
+
     this.#keys.set(key, from);
     this.#rows.set([to, place?.at ?? 0, place?.bytes ?? 0], slot);
   }
@@ -38,11 +41,13 @@ export class RowPlaces {
     const rows = this.#rows;
     const order = new Uint32Array(this.#count).map((_, row) => row);
     order.sort((a, b) => this.#compareKeys(a, b) || a - b);
+
     const kept = order.filter((row, index) => {
       const next = order[index + 1];
       const isLast = next === undefined || this.#compareKeys(row, next) !== 0;
       return isLast && rows[fields * row + 2] !== 0;
     });
+
     return {
       *[Symbol.iterator]() {
         for (const row of kept) {
@@ -62,6 +67,7 @@ export class RowPlaces {
     const bEnd = this.#keyEnd(b);
     let i = this.#keyEnd(a - 1);
     let j = this.#keyEnd(b - 1);
+
     for (; i < aEnd && j < bEnd; i++, j++) {
       const difference = (keys[i] ?? 0) - (keys[j] ?? 0);
       if (difference !== 0) return difference;

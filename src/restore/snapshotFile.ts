@@ -9,7 +9,7 @@ import type { ByteSource } from "../storage/bolt/fileReader.ts";
 import { useNativeCrc } from "../storage/wal/nativeCrc.ts";
 
 const sumBytes = 32;
-/** Sectors of the smallest disk: the file without its sum consists of whole ones. */
+/** The smallest sector size. Without its checksum, the file is a whole number of sectors. */
 const sectorBytes = 512;
 const chunkBytes = 1 << 20;
 
@@ -24,7 +24,7 @@ export class SnapshotFile implements ByteSource {
 
   /**
    * @param file a path, or the descriptor of an open file.
-   * @throws {Error} of the system.
+   * @throws a system error if the file cannot be opened.
    */
   constructor(file: string | number) {
     useNativeCrc();
@@ -32,6 +32,7 @@ export class SnapshotFile implements ByteSource {
     const stats = fstatSync(this.#fd);
     this.length = stats.size;
     if (typeof file === "number" || !stats.isDirectory()) return;
+
     closeSync(this.#fd);
     // The error of the first read would not name the file.
     const error = new Error(`EISDIR: is a directory, read '${file}'`);
@@ -68,6 +69,7 @@ export class SnapshotFile implements ByteSource {
     if (!this.hasSum) {
       throw new SnapshotFileError("snapshot missing hash but --skip-hash-check=false");
     }
+
     const end = this.length - sumBytes;
     const hash = createHash("sha256");
     const chunk = Buffer.allocUnsafe(chunkBytes);
@@ -79,6 +81,7 @@ export class SnapshotFile implements ByteSource {
       at += bytesRead;
       onProgress(at, end);
     }
+
     const found = hash.digest();
     const wanted = this.read(end, sumBytes);
     if (!equalBytes(found, wanted)) {

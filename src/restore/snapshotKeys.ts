@@ -14,15 +14,13 @@ import { SnapshotFile, SnapshotFileError } from "./snapshotFile.ts";
 const headBytes = 512;
 
 export interface SnapshotChange {
-  /** Of a deletion, only the key is set. */
+  /** The key-value. For a deletion, only its key is set. */
   readonly keyValue: KeyValue;
   readonly isDeletion: boolean;
   readonly revision: number;
 }
 
-/**
- * False if the file cannot be read. Does not read from a pipe, which would consume its contents.
- */
+/** Returns false for an unreadable file, and for a pipe, whose contents a read would consume. */
 export function isSnapshot(path: string): boolean {
   try {
     return statSync(path).isFile() && startsLikeBoltFile(headOf(path));
@@ -71,6 +69,7 @@ export class SnapshotKeys {
     if (lock === undefined) {
       throw new SnapshotFileError("it is in use by a running etcd; use snapshot save to copy it");
     }
+
     let file: SnapshotFile | undefined;
     try {
       file = new SnapshotFile(path);
@@ -115,6 +114,7 @@ export class SnapshotKeys {
       const at = (this.#offsets.get(row.buffer) ?? 0) + row.byteOffset;
       places.add(key, isDeletion ? undefined : { at, bytes: row.length });
     }
+
     const file = this.#file;
     const latest = places.latest();
     return {

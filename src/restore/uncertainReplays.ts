@@ -15,27 +15,30 @@ import { decodeAuthChange } from "../state/auth/changes.ts";
 /** @returns a description of the request if its outcome is uncertain. */
 type OutcomeCheck = (outcome: Outcome) => string | undefined;
 
-/** Call it before the entry is applied. An entry of etcd has at most one command. */
+/** This must be called before the entry is applied. An entry of etcd has at most one command. */
 export function outcomeCheckOf({ alarms, auth }: Applier, { data }: Entry): OutcomeCheck {
   let check: OutcomeCheck = () => undefined;
   forEachCommand(data, (_kind, start, to) => {
     const { kind, from } = readAuthenticated(data, start);
     const body = data.subarray(from, to);
-    // Current releases of etcd reject it, and earlier ones apply it.
+
+    // Current releases of etcd reject such a transaction, and earlier ones apply it.
     if (alarms.isOutOfSpace && hasOnlyNestedPuts(kind, body)) {
       check = (outcome) =>
         outcome.kind === "rejected" ? undefined : "a nested put during a NOSPACE alarm";
     }
+
     const change = kind === CommandKind.auth ? decodeAuthChange(body) : undefined;
     if (change === undefined || change instanceof Malformed) return;
     const grant = change.kind === "roleGrant" ? change.request : undefined;
     const isAmbiguous = grant !== undefined && keepsOldPermission(auth, grant);
+
     check = (outcome) => {
       if (outcome.kind !== "rejected") {
         return isAmbiguous ? "a permission that was granted again" : undefined;
       }
       if (outcome.error === errAuthNameTooLong) return "a user or role with a very long name";
-      // Only current releases of etcd reject it.
+      // Only current releases of etcd reject an empty range.
       const isEmptyRange = grant !== undefined && outcome.error === errInvalidAuthManagement;
       return isEmptyRange ? "a permission for an invalid range" : undefined;
     };
@@ -43,10 +46,7 @@ export function outcomeCheckOf({ alarms, auth }: Applier, { data }: Entry): Outc
   return check;
 }
 
-/**
- * etcd replaces only the first permission that begins at the key. Quorlet replaces all of that
- * range.
- */
+/** etcd replaces only the first permission that begins at the key, and Quorlet all of the range. */
 function keepsOldPermission(auth: Applier["auth"], { role, permission }: GrantRequest): boolean {
   if (permission === undefined) return false;
   const { permissions = [] } = auth.roles.get(role) ?? {};

@@ -4,10 +4,10 @@ import type { OnProgress } from "../base/ports.ts";
 import type { Applier } from "../state/apply/applier.ts";
 import type { Engine, EngineBatch, TableRow } from "../storage/engine.ts";
 
-/** Of one batch for the store. */
+/** These two limits apply to each batch for the store. */
 const batchRowsMax = 4_096;
 const batchBytesMax = 4 << 20;
-/** Call `flushState` when a state machine has more. */
+/** A state machine with more unflushed bytes than this needs a call of `flushState`. */
 export const unflushedBytesMax = 4 << 20;
 
 /** Writes one batch while it reads the next one. */
@@ -24,8 +24,9 @@ export async function writeRows(
   for (const puts of batchesOf(rows)) {
     await writing;
     writing = writeBatch(engine, { puts, deletes: [] });
-    // Awaited in the next round, which may end by another error.
+    // The write is awaited in the next round, but another error may end the loop before that.
     writing.catch(() => {});
+
     for (const { key, value } of puts) doneBytes += key.length + value.length;
     onProgress?.(Math.min(doneBytes, fileBytes), fileBytes);
   }
@@ -54,6 +55,7 @@ function* batchesOf(rows: Iterable<TableRow>): Generator<readonly TableRow[], vo
     batch.push(row);
     bytes += row.key.length + row.value.length;
     if (batch.length < batchRowsMax && bytes < batchBytesMax) continue;
+
     yield batch;
     batch = [];
     bytes = 0;
