@@ -25,7 +25,7 @@ const silentWeight = 4;
 export class ConnectionLimit {
   readonly #connectionsMax: number;
   readonly #onFull: (connectionsMax: number) => void;
-  /** Oldest first. */
+  /** The open connections, oldest first. */
   readonly #open = new Map<Socket, Entry>();
 
   /** @param onFull called for each connection that is closed because of the limit. */
@@ -38,6 +38,7 @@ export class ConnectionLimit {
   add(socket: Socket): void {
     const isFull = this.#open.size >= this.#connectionsMax;
     const replaced = isFull ? (this.#evictionCandidate() ?? socket) : undefined;
+
     this.#open.set(socket, {
       socket,
       address: remoteHostOf(socket) ?? "",
@@ -45,6 +46,7 @@ export class ConnectionLimit {
       state: "idle",
     });
     socket.once("close", () => this.#open.delete(socket));
+
     if (replaced === undefined) return;
     this.#open.delete(replaced);
     replaced.destroy();
@@ -92,6 +94,7 @@ function findLargestGroup(
 ): readonly Entry[] {
   const groups = new Map<string, Entry[]>();
   let largest: Entry[] = [];
+
   for (const entry of entries) {
     const key = keyOf(entry);
     const group = groups.get(key) ?? [];

@@ -43,6 +43,7 @@ export class DelayQueue {
   #schedule(): void {
     clearTimeout(this.#timer);
     if (this.#first === undefined || !Number.isFinite(this.#first.dueMs)) return;
+
     const delayMs = Math.max(1, Math.ceil(this.#first.dueMs - performance.now()));
     this.#timer = setTimeout(() => this.#runUntil(performance.now()), delayMs).unref();
   }

@@ -12,18 +12,20 @@ import { queuedBytes, readDirectly, writeDirectly } from "../../protocol/net/dir
 
 /** With its header, a copied frame fits into Node's buffer pool. */
 export const copiedBytesMax = 4_000;
-/** Such frames are freed once they are written. They would be almost half of a leader's garbage. */
+/** Frames from this size are freed once written. They would be almost half a leader's garbage. */
 export const freedBytesMin = 32_768;
 
-/** First bytes of unfragmented frames. */
+/** The first byte of each kind of unfragmented frame. */
 const finalBinary = 0x82;
 const ping = 0x89;
 const pong = 0x8a;
+
 const maskedBit = 0x80;
 const maskBytes = 4;
-/** Announces a 16-bit length; shorter lengths take its place. */
+/** This value announces a 16-bit length. A length below it is stored in its place. */
 const length16 = 126;
 const length64 = 127;
+
 const open = 1;
 const sendOptions = { binary: true, compress: false } as const;
 
@@ -56,7 +58,7 @@ interface Parser {
   readonly _errored?: boolean;
 }
 
-/** Without this field, ws sends and receives every frame. */
+/** Reads a private field of ws. If that field is missing, ws sends and receives every frame. */
 const isOpen = (socket: WebSocket): boolean =>
   (socket as { readonly _readyState?: number })._readyState === open;
 
@@ -83,12 +85,14 @@ function write({ stream, isOutgoing }: FrameConnection, type: number, frame: Uin
   const { length } = frame;
   const maskOffset = length < length16 ? 2 : 4;
   const payloadOffset = isOutgoing ? maskOffset + maskBytes : maskOffset;
+
   message[0] = type;
   message[1] = Math.min(length, length16) | (isOutgoing ? maskedBit : 0);
   message[2] = length >>> 8;
   message[3] = length;
   for (let i = maskOffset; i < payloadOffset; i++) message[i] = 0;
   message.set(frame, payloadOffset);
+
   const end = payloadOffset + length;
   const written = writeDirectly(stream, message, end);
   if (written < end) stream.write(Buffer.from(message.subarray(written, end)));
@@ -105,9 +109,11 @@ export function receiveFrames(
   const { socket, stream, isOutgoing } = connection;
   const parser = (socket as { readonly _receiver?: Parser })._receiver ?? {};
   const expectedMask = isOutgoing ? 0 : maskedBit;
+
   /** The frame that is being received, and how much of it has arrived. */
   let partial: Uint8Array | undefined;
   let partialBytes = 0;
+
   /** @returns the end of the bytes that belong to the frame. */
   const collect = (frame: Uint8Array, bytes: Uint8Array, from: number, end: number): number => {
     const to = Math.min(end, from + frame.length - partialBytes);
@@ -115,27 +121,33 @@ export function receiveFrames(
     partial = frame;
     partialBytes += to - from;
     if (partialBytes < frame.length) return to;
+
     partial = undefined;
     partialBytes = 0;
     connection.hasReceived = true;
     if (isOpen(socket)) link.onFrame?.(peer, frame);
     return to;
   };
+
   readDirectly(stream, (bytes, end) => {
     const isBetweenMessages =
       parser._state === 0 &&
       parser._bufferedBytes === 0 &&
       parser._fragmented === 0 &&
       parser._errored === false;
+
     let at = partial === undefined ? 0 : collect(partial, bytes, 0, end);
     while (isBetweenMessages && at < end && isOpen(socket)) {
       const type = bytes[at];
       // A header that is incomplete is read from stale bytes, but it then ends after `end`.
       let length = (bytes[at + 1] ?? 0) ^ expectedMask;
       let from = at + 2;
+
       // ws limits the pongs that wait for a peer that does not read.
       const isControl = type === pong || (type === ping && queuedBytes(stream) === 0);
-      if (type === finalBinary ? length > length64 : !isControl || length > 0) break;
+      const isSupported = type === finalBinary ? length <= length64 : isControl && length === 0;
+      if (!isSupported) break;
+
       if (length === length16) {
         length = ((bytes[from] ?? 0) << 8) | (bytes[from + 1] ?? 0);
         from += 2;
@@ -143,16 +155,19 @@ export function receiveFrames(
         length = uint32BeAt(bytes, from) * 2 ** 32 + uint32BeAt(bytes, from + 4);
         from += 8;
       }
+
       if (!isOutgoing) {
         // Members mask their frames with a key of zeros. Any other key is left to ws.
         if (uint32BeAt(bytes, from) !== 0) break;
         from += 4;
       }
+
       if (from > end || length > frameBytesMax) break;
       if (from + length > end) {
         at = collect(Buffer.allocUnsafeSlow(length), bytes, from, end);
         break;
       }
+
       at = from + length;
       if (type === pong) continue;
       connection.hasReceived = true;
@@ -163,6 +178,7 @@ export function receiveFrames(
         write(connection, pong, emptyBytes);
       }
     }
+
     if (at < end) stream.emit("data", Buffer.from(bytes.subarray(at, end)));
   });
 }

@@ -19,6 +19,7 @@ async function queryDns(host: string): Promise<readonly string[]> {
     if (code !== "ENOTFOUND" && code !== "ENODATA") failure = code;
     return [];
   };
+
   for (const name of searchNames(host, await textOf("/etc/resolv.conf"))) {
     const queries = [resolver.resolve4(name), resolver.resolve6(name)];
     const addresses = (await Promise.all(queries.map((query) => query.catch(onError)))).flat();
@@ -26,23 +27,29 @@ async function queryDns(host: string): Promise<readonly string[]> {
     // After a timeout, a later search domain could yield the address of a different host.
     if (failure === "ETIMEOUT") break;
   }
+
   throw Object.assign(new Error(`cannot resolve ${host} (${failure})`), { code: failure });
 }
 
 /** @param text in the format of hosts(5). */
 export function addressesInHostsFile(host: string, text: string): readonly string[] {
-  return wordsByLine(text.toLowerCase()).flatMap(([address = "", ...names]) =>
-    names.includes(host.toLowerCase()) && isIP(address) !== 0 ? [address] : [],
-  );
+  const name = host.toLowerCase();
+  const addresses: string[] = [];
+  for (const [address = "", ...names] of wordsByLine(text.toLowerCase())) {
+    if (names.includes(name) && isIP(address) !== 0) addresses.push(address);
+  }
+  return addresses;
 }
 
 /** The names to query, in order, according to `search` and `ndots` in resolv.conf(5). */
 export function searchNames(host: string, text: string): readonly string[] {
   if (host.endsWith(".")) return [host];
+
   const lines = wordsByLine(text);
   const [, ...domains] = lines.findLast(([key]) => key === "search" || key === "domain") ?? [];
   const option = lines.flat().findLast((word) => word.startsWith("ndots:"));
   const dotsMin = Number(option?.split(":")[1] ?? 1);
+
   const qualified = domains.filter((domain) => domain !== ".").map((domain) => `${host}.${domain}`);
   return host.split(".").length > dotsMin ? [host, ...qualified] : [...qualified, host];
 }
@@ -55,5 +62,5 @@ const wordsByLine = (text: string): string[][] =>
       .split(/\s+/),
   );
 
-/** Empty if the system has no such file. */
+/** Not every system has these files. */
 const textOf = (file: string): Promise<string> => readFile(file, "utf8").catch(() => "");

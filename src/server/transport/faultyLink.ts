@@ -18,6 +18,7 @@ interface Delay {
 export class FaultyLink implements PeerLink {
   onFrame: PeerLink["onFrame"];
   readonly separatesLongFrames: boolean;
+
   readonly #link: PeerLink;
   readonly #delays = new Map<bigint, Delay>();
   #muted: ReadonlySet<MemberId> = new Set();
@@ -47,6 +48,7 @@ export class FaultyLink implements PeerLink {
       this.#delays.delete(peer);
       link.flush();
     }
+
     for (const [peer, conditions] of peers) {
       if (!this.#delays.has(peer)) {
         this.#delays.set(peer, { link: new SlowLink(conditions), bytes: 0 });
@@ -59,6 +61,7 @@ export class FaultyLink implements PeerLink {
     const delay = this.#delays.get(to);
     if (delay === undefined) return this.#link.send(to, frame, isLong);
     if (delay.bytes > delayedBytesMax || !this.connected(to)) return false;
+
     sendLater(delay, frame, (copy) => this.#link.send(to, copy, isLong));
     return true;
   }
@@ -68,6 +71,7 @@ export class FaultyLink implements PeerLink {
     const delay = this.#delays.get(to);
     if (delay === undefined) return this.#link.sendBulk(to, frame);
     if (delay.bytes > delayedBulkBytesMax || !this.connected(to)) return false;
+
     // Long frames use the same connection, but may fill it with all that becomes due at once.
     sendLater(delay, frame, (copy) => {
       if (!this.#link.send(to, copy, true)) this.#lostBulkFrames++;

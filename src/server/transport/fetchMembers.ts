@@ -9,9 +9,9 @@ import { peerNames } from "./nameResolver.ts";
 import { ownVersions, versionsText } from "./protocolVersion.ts";
 import { parseUnixUrl } from "./unixSocket.ts";
 
-/** Time for each peer's response. */
+/** The time limit for each peer's response. */
 const responseMsMax = 5_000;
-/** Most characters of a response. */
+/** The maximum length of a response, in characters. */
 const responseLengthMax = 1 << 20;
 
 /** @returns the peer's JSON; rejects if there is no valid response. */
@@ -21,9 +21,11 @@ export function fetchMembers(
   timeoutMs = responseMsMax,
 ): Promise<string> {
   const unix = parseUnixUrl(peerUrl);
-  const url = `${unix?.origin ?? innerUrl(peerUrl).replace(/^ws/, "http").replace(/\/$/, "")}${membersPath}`;
+  const baseUrl = unix?.origin ?? innerUrl(peerUrl).replace(/^ws/, "http").replace(/\/$/, "");
+  const url = `${baseUrl}${membersPath}`;
   const signal = AbortSignal.timeout(timeoutMs);
   let timeoutMessage = "the request timed out";
+
   return new Promise((resolve, reject) => {
     const request = httpRequest(new URL(url), {
       socketPath: unix?.path,
@@ -36,6 +38,7 @@ export function fetchMembers(
       },
       headers: { [protocolHeader]: versionsText(ownVersions), [levelHeader]: `${supportedLevel}` },
     });
+
     request.on("response", (response) => {
       let text = "";
       response.setEncoding("utf8");
@@ -51,6 +54,7 @@ export function fetchMembers(
         else reject(new Error(rejectionOf(response)));
       });
     });
+
     request
       .on("error", (error) => reject(signal.aborted ? new Error(timeoutMessage) : error))
       .end();

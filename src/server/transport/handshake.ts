@@ -7,10 +7,10 @@
 //   x-quorlet-lane       "bulk"; omitted for the main connection
 //   x-quorlet-birth      optional: the sender's log ID, hexadecimal
 //   x-quorlet-instance   optional: 16 random hexadecimal digits, new at each start (instances.ts)
-//   x-quorlet-key        only between the members of one process: the receiver's key (loopbackNetwork.ts)
+//   x-quorlet-key        only within one process: the receiver's key (loopbackNetwork.ts)
 //   x-quorlet-peer-url   the sender's peer URLs, separated by commas
-//   x-quorlet-standing   optional: how the sender stands towards the receiver (verdict.ts); with it:
-//   x-quorlet-knows      the log ID with which the sender knows the receiver, hexadecimal; 0 for none
+//   x-quorlet-standing   optional: the sender's `Standing` with the receiver (verdict.ts); with it:
+//   x-quorlet-knows      the receiver's log ID as the sender knows it, hexadecimal; 0 for none
 //   x-quorlet-history    the sender's history IDs, separated by commas
 //   x-quorlet-leader     "1" if the sender has a leader, otherwise "0"
 //   x-quorlet-origin     since 0.11.0: where the sender's data began (verdict.ts); with it:
@@ -22,12 +22,12 @@
 // its reason in x-quorlet-refused, with one of these statuses:
 //
 //   400  no common protocol version, an unknown lane or a malformed ID
-//   403  an Origin header, a wrong key, an unknown sender, a duplicate connection, a dial by the higher
-//        ID in version 1, or a certificate that does not match the sender's address
+//   403  an Origin header, a wrong key, an unknown sender, a duplicate connection, a dial by the
+//        higher ID in version 1, or a certificate that does not match the sender's address
 //   404  unknown path
 //   409  the sender is known with a different log ID, so it has lost its data or was restored
 //   410  the sender was removed from the cluster
-//   412  the cluster ID or the receiver's ID does not match, or the sender's feature level is too low
+//   412  a wrong cluster ID or receiver's ID, or the sender's feature level is too low
 //   503  the member is starting, or disagrees with the sender but must not stop it
 //
 // member/agreement/verdict.ts chooses among 409, 410 and 503, and decides whether the sender stops.
@@ -77,19 +77,20 @@ export const rejectionHeader = "x-quorlet-refused";
 
 export const levelHeader = "x-quorlet-level";
 
-/** 0 if the header is missing or malformed. */
+/** Returns 0 if the header is missing or malformed. */
 export const levelIn = (headers: IncomingHttpHeaders): number => Number(headers[levelHeader]) || 0;
 
-/** Marks a request as a member's, which is then sent the reason for a rejected certificate. */
+/** This header marks the sender as a member, which is told why its certificate was rejected. */
 export const protocolHeader = header.protocol;
 
 /** Describes an error response from a peer or a proxy. */
 export function rejectionOf(response: IncomingMessage): string {
-  const reason = response.headers[rejectionHeader];
-  return `refused with ${response.statusCode}: ${typeof reason === "string" ? reason : "no reason given"}`;
+  const given = response.headers[rejectionHeader];
+  const reason = typeof given === "string" ? given : "no reason given";
+  return `refused with ${response.statusCode}: ${reason}`;
 }
 
-/** Most characters of a peer's own URLs, joined by commas; a longer text is ignored. */
+/** The maximum length of a peer's URLs, joined by commas. A longer text is ignored. */
 export const peerUrlLengthMax = 1_024;
 
 /** The connections between two members: bulk frames never delay raft messages. */
@@ -108,17 +109,17 @@ export const isRoutine = (reason: unknown): boolean =>
 export interface PeerIdentity {
   readonly clusterId: bigint;
   readonly id: MemberId;
-  /** Random number of the log that it began with; 0 or missing: unknown. */
+  /** The random ID of the log that the member began with. It is 0 or missing if unknown. */
   readonly logId?: number;
-  /** URLs at which peers reach it; missing or empty: unknown. */
+  /** The URLs at which peers reach the member. They are missing or empty if unknown. */
   readonly peerUrls?: readonly string[];
-  /** Secrets that handshakes must contain; missing: none. */
+  /** The secrets that handshakes must contain, if any. */
   readonly keys?: { readonly own: string; readonly ofPeers: ReadonlyMap<MemberId, string> };
-  /** Protocol versions; missing: those of this release. */
+  /** The supported protocol versions, by default those of this release. */
   readonly versions?: ProtocolVersions;
-  /** The feature level that its cluster uses; missing: 0. */
+  /** The feature level that the cluster uses, by default 0. */
   readonly requiredLevel?: () => number;
-  /** Missing: it makes none, like a release before 0.9.2. */
+  /** Without this function, the member makes no statement, like a release before 0.9.2. */
   readonly statementFor?: (peer: MemberId) => Statement;
 }
 
@@ -143,34 +144,37 @@ export function handshakeHeaders(
   to: MemberId,
   connectionKind: PeerConnectionKind = "main",
 ): Record<string, string> {
-  const urls = self.peerUrls?.join() ?? "";
-  return {
+  const headers: Record<string, string> = {
     [header.protocol]: versionsText(self.versions ?? ownVersions),
     [levelHeader]: `${supportedLevel}`,
     [header.cluster]: self.clusterId.toString(16),
     [header.from]: self.id.toString(16),
     [header.to]: to.toString(16),
     [instanceHeader]: ownInstance.id,
-    ...(self.keys && { [header.key]: self.keys.ofPeers.get(to) ?? "" }),
-    ...(connectionKind === "main" ? {} : { [header.connectionKind]: connectionKind }),
-    ...(self.logId === undefined ? {} : { [header.logId]: self.logId.toString(16) }),
-    ...(urls === "" ? {} : { [header.peerUrl]: urls }),
-    ...(self.statementFor && statementHeaders(self.statementFor(to))),
   };
+
+  const urls = self.peerUrls?.join() ?? "";
+  if (self.keys) headers[header.key] = self.keys.ofPeers.get(to) ?? "";
+  if (connectionKind !== "main") headers[header.connectionKind] = connectionKind;
+  if (self.logId !== undefined) headers[header.logId] = self.logId.toString(16);
+  if (urls !== "") headers[header.peerUrl] = urls;
+  if (self.statementFor) addStatement(headers, self.statementFor(to));
+  return headers;
 }
 
-const statementHeaders = (statement: Statement): Record<string, string> => ({
-  [header.standing]: statement.standing,
-  [header.knownLogId]: statement.knownLogId.toString(16),
-  [header.historyIds]: statement.historyIds.join(),
-  [header.hasLeader]: statement.hasLeader ? "1" : "0",
-  ...(statement.origin && {
-    [header.origin]: statement.origin,
-    [header.isUnused]: statement.isUnused ? "1" : "0",
-    [header.knowsEtcdLog]: statement.knowsEtcdLog ? "1" : "0",
-  }),
-  ...(statement.description && { [header.description]: formatDescription(statement.description) }),
-});
+function addStatement(headers: Record<string, string>, statement: Statement): void {
+  headers[header.standing] = statement.standing;
+  headers[header.knownLogId] = statement.knownLogId.toString(16);
+  headers[header.historyIds] = statement.historyIds.join();
+  headers[header.hasLeader] = statement.hasLeader ? "1" : "0";
+
+  if (statement.origin) {
+    headers[header.origin] = statement.origin;
+    headers[header.isUnused] = statement.isUnused ? "1" : "0";
+    headers[header.knowsEtcdLog] = statement.knowsEtcdLog ? "1" : "0";
+  }
+  if (statement.description) headers[header.description] = formatDescription(statement.description);
+}
 
 type Description = NonNullable<Statement["description"]>;
 
@@ -222,11 +226,13 @@ export function checkHandshake(
   if (headers.origin !== undefined) return rejected(403, "browsers may not join the mesh");
   const fault = checkCommonHeaders(headers, self);
   if (fault !== undefined) return fault;
+
   const from = memberIdOf(headers[header.from]);
   if (from === undefined) return rejected(400, "the sender's id is missing or malformed");
   if (from === self.id) {
     return rejected(403, "the sender is not a member: it has the ID of this one");
   }
+
   const status = peerStatus(from, { ...greetingIn(headers), peerUrls: peerUrlsIn(headers) });
   if (status === "removed") return rejected(410, "the sender was removed from the cluster");
   if (status === "logReplaced") {
@@ -234,12 +240,14 @@ export function checkHandshake(
   }
   if (status === "undecided") return rejected(503, undecided);
   if (status === "unknown") return rejected(403, "the sender is not a member");
+
   const tooOld = levelRejectionOf(headers, self);
   if (tooOld !== undefined) return rejected(412, tooOld);
   const version = versionWith(headers, self) ?? 0;
   if (version === 1 && from > self.id) return rejected(403, wrongDialler);
   const connectionKind = connectionKindIn(headers);
   if (connectionKind === undefined) return rejected(400, "unknown lane");
+
   return { kind: "accepted", from, connectionKind, version };
 }
 
@@ -258,15 +266,13 @@ function connectionKindIn(headers: IncomingHttpHeaders): PeerConnectionKind | un
   return text === "main" || text === "bulk" ? text : undefined;
 }
 
-/**
- * @returns the protocol version in common with the sender of these headers; undefined without one.
- */
+/** Returns the highest protocol version shared with the sender of these headers, if any. */
 export function versionWith(headers: IncomingHttpHeaders, self: PeerIdentity): number | undefined {
   const theirs = parseVersions(headers[header.protocol]);
   return theirs && commonVersion(self.versions ?? ownVersions, theirs);
 }
 
-/** The sender's id as it claims; "" if missing or malformed. */
+/** Returns the ID that the sender claims, or "" if it is missing or malformed. */
 export const senderIn = (headers: IncomingHttpHeaders): string =>
   memberIdOf(headers[header.from])?.toString(16) ?? "";
 
@@ -278,18 +284,17 @@ export const callerIn = (
   peerUrls: peerUrlsIn(headers),
 });
 
-/** Empty if one of the URLs is malformed. */
+/** Returns an empty list if one of the URLs is malformed. */
 function peerUrlsIn(headers: IncomingHttpHeaders): readonly string[] {
   const text = headers[header.peerUrl];
   if (typeof text !== "string" || text.length > peerUrlLengthMax) return [];
+
   const urls = text.split(",");
   const valid = /^((tunnel\+)?(https?|wss?):\/\/[^\s/,@]+(\/[\w.~/-]*)?|unixs?:\/\/[\w.-]+:\d+)$/;
   return urls.every((url) => valid.test(url)) ? urls : [];
 }
 
-/**
- * The dialler's side: passes on a rejection by which the expected member disagrees with this one.
- */
+/** The dialler's side: reports to `peerStatus` that the expected member disagrees with this one. */
 export function reportRejection(
   { statusCode, headers }: Pick<IncomingMessage, "statusCode" | "headers">,
   self: PeerIdentity,
@@ -300,6 +305,7 @@ export function reportRejection(
     headers[header.cluster] === self.clusterId.toString(16) &&
     memberIdOf(headers[header.from]) === peer;
   if (!isPeer || (statusCode !== 409 && statusCode !== 410 && statusCode !== 503)) return;
+
   const rejection = ({ 409: "logReplaced", 410: "removed", 503: undefined } as const)[statusCode];
   peerStatus(peer, { ...greetingIn(headers), rejection, peerUrls: [] });
 }
@@ -327,6 +333,7 @@ export function checkResponse(
   const fault = checkCommonHeaders(headers, self);
   if (fault !== undefined) return fault.reason;
   if (memberIdOf(headers[header.from]) !== peer) return "another member responded";
+
   const status = peerStatus(peer, { ...greetingIn(headers), peerUrls: [] });
   if (status === "logReplaced") return "the peer lost the data directory with which it joined";
   if (status === "undecided") return "the peer seems to belong to another history of this cluster";
@@ -341,6 +348,7 @@ function checkCommonHeaders(
   self: PeerIdentity,
 ): HandshakeRejection | undefined {
   if (!hasOwnKey(headers, self)) return rejected(403, "the sender belongs to another process");
+
   const { versions = ownVersions } = self;
   const theirs = parseVersions(headers[header.protocol]);
   if (theirs === undefined) return rejected(400, "unknown protocol version");
@@ -349,6 +357,7 @@ function checkCommonHeaders(
     const other = versionsText(theirs);
     return rejected(400, `unknown protocol version: ${other}, this member supports ${own}`);
   }
+
   if (headers[header.cluster] !== self.clusterId.toString(16)) {
     return rejected(412, "cluster ID mismatch");
   }
@@ -360,6 +369,7 @@ function checkCommonHeaders(
 
 function hasOwnKey(headers: IncomingHttpHeaders, { keys }: PeerIdentity): boolean {
   if (keys === undefined) return true;
+
   const given = Buffer.from(`${headers[header.key]}`);
   const own = Buffer.from(keys.own);
   return given.length === own.length && timingSafeEqual(given, own);

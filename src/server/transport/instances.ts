@@ -1,6 +1,5 @@
 // Distinguishes the running instances of a member, so that `quorlet doctor` can report two copies
-// of one data directory. The result is only reported: it never decides which connection is
-// accepted.
+// of one data directory. The result never decides which connection is accepted.
 import { randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 
@@ -26,9 +25,12 @@ export class PeerInstances {
   /** @param peer the sender's ID in hexadecimal. */
   onHandshake(peer: string, { [instanceHeader]: instance }: IncomingHttpHeaders): void {
     if (peer === "" || typeof instance !== "string" || !/^[\da-f]{16}$/.test(instance)) return;
+
     this.#seen.delete(instance);
-    const [oldest] = this.#seen.size >= instancesMax ? this.#seen.keys() : [];
-    if (oldest !== undefined) this.#seen.delete(oldest);
+    if (this.#seen.size >= instancesMax) {
+      const [oldest] = this.#seen.keys();
+      if (oldest !== undefined) this.#seen.delete(oldest);
+    }
     this.#seen.set(instance, { peer, instance, atMs: performance.now() });
   }
 

@@ -31,9 +31,10 @@ export interface LoopbackOptions extends Pick<SocketLinkOptions, "limits" | "bud
 }
 
 export class LoopbackNetwork {
-  /** Measures the routes. It relays nothing, since an injected partition must not be bypassed. */
+  /** This link only measures the routes, since relaying would bypass an injected partition. */
   readonly link: RelayLink;
   readonly faults: FaultyLink;
+
   readonly #sockets: SocketLink;
   readonly #onEvent: LoopbackOptions["onEvent"];
   readonly #key = randomBytes(16).toString("hex");
@@ -50,6 +51,7 @@ export class LoopbackNetwork {
       // Dials fail whenever a thread starts or ends, which the main thread reports.
       log: { ...log, warn: log.info },
     });
+
     this.faults = new FaultyLink(this.#sockets);
     this.link = new RelayLink(this.faults, {
       self: id,
@@ -59,6 +61,7 @@ export class LoopbackNetwork {
       logId: 0,
       accepts: () => false,
     });
+
     this.#sockets.onConnected = (peer) => onEvent({ kind: "peerConnected", peer });
     this.#sockets.onDisconnected = (peer) => {
       this.link.onDisconnected(peer);
@@ -85,6 +88,7 @@ export class LoopbackNetwork {
       this.#peerKeys.set(peer, address.key);
       this.#sockets.setPeer(peer, address.url);
     }
+
     this.link.setPeers([...this.#peerKeys.keys()]);
   }
 

@@ -16,7 +16,7 @@ export interface NameSources {
   direct(host: string): Promise<Addresses>;
 }
 
-/** Time for the system resolver before the other sources are used. */
+/** How long the system resolver may take before the other sources are used. */
 export const systemLookupMsMax = 100;
 /** For this long, a result of the system resolver takes precedence over a direct lookup. */
 const freshMs = 5_000;
@@ -24,7 +24,7 @@ const freshMs = 5_000;
  * While DNS times out for a known name, one lookup in this many still goes to the system resolver.
  */
 const timeoutsPerSystemLookup = 100;
-/** Limit of names that are being resolved, and of remembered results. */
+/** The limit on names that are being resolved, and on remembered results. */
 const namesMax = 1_024;
 
 export class NameResolver {
@@ -59,8 +59,12 @@ export class NameResolver {
         () => false,
         ({ code }: NodeJS.ErrnoException) => code === "ETIMEOUT",
       );
-      if (timedOut && ++known.timeouts % timeoutsPerSystemLookup !== 0) return known.addresses;
+      if (timedOut) {
+        known.timeouts++;
+        if (known.timeouts % timeoutsPerSystemLookup !== 0) return known.addresses;
+      }
     }
+
     return this.#race(host);
   }
 
@@ -79,6 +83,7 @@ export class NameResolver {
     if (this.#queued.size >= namesMax) {
       return Promise.reject(new Error(`cannot resolve ${host}: ${namesMax} lookups are waiting`));
     }
+
     const result = this.#queueTail
       .then(() => this.#sources.system(host))
       .then((addresses) => this.#remember(host, addresses, performance.now() + freshMs))
@@ -91,6 +96,7 @@ export class NameResolver {
   async #fallBack(host: string): Promise<Addresses> {
     const known = this.#known.get(host);
     if (known !== undefined && performance.now() < known.freshUntilMs) return known.addresses;
+
     try {
       return this.#remember(host, await this.#sources.direct(host), 0);
     } catch (error) {
@@ -109,7 +115,7 @@ export class NameResolver {
   }
 }
 
-/** Shared by all peer connections of this thread. */
+/** All peer connections of this thread share this resolver. */
 export const peerNames = new NameResolver({
   system: (host) => lookup(host, { all: true }),
   direct: lookupDirectly,

@@ -31,7 +31,7 @@ import { parseUnixUrl } from "./unixSocket.ts";
 export interface DialTarget {
   readonly self: PeerIdentity;
   readonly peer: MemberId;
-  /** At least one peer URL; tried in turn. */
+  /** One or more peer URLs, which are tried in turn. */
   readonly addresses: readonly string[];
   readonly random: Random;
   readonly log: Log;
@@ -47,7 +47,7 @@ export interface DialOptions {
   readonly isWanted: () => boolean;
   /** Takes ownership of an open connection. */
   readonly onOpen: (socket: WebSocket, response: IncomingMessage) => void;
-  /** Every address of the peer has refused the connection (ECONNREFUSED). */
+  /** Called when every address of the peer has refused the connection (ECONNREFUSED). */
   readonly onRejected: () => void;
 }
 
@@ -59,7 +59,8 @@ export interface DialLimits {
 }
 
 /**
- * The old address of a replaced container does not respond, while its name may have the new one.
+ * A dial resolves the name again at this interval, because a replaced container gets a new address
+ * and its old one does not respond.
  */
 const nameRefreshMs = 500;
 
@@ -67,6 +68,7 @@ export class PeerDialler {
   readonly #target: DialTarget;
   readonly #limits: DialLimits;
   readonly #options: DialOptions;
+
   /** The attempt in progress. */
   #attempt: AbortController | undefined;
   /** Consecutive attempts that ended with ECONNREFUSED. */
@@ -89,12 +91,15 @@ export class PeerDialler {
   dial(): void {
     if (this.#closed || this.#attempt !== undefined || !this.#options.isWanted()) return;
     clearTimeout(this.#redialTimer);
+
     const { self, peer, addresses, tls, peerStatus } = this.#target;
     const address = addresses[this.#addressIndex % addresses.length] ?? "";
     const unix = parseUnixUrl(address);
-    const url = new URL(`${(unix?.origin ?? innerUrl(address)).replace(/^http/, "ws")}${peerPath}`);
+    const baseUrl = (unix?.origin ?? innerUrl(address)).replace(/^http/, "ws");
+    const url = new URL(`${baseUrl}${peerPath}`);
     // Share the time among the addresses: one that never responds must not delay the next.
     const timeoutMs = Math.ceil(this.#limits.handshakeMsMax / addresses.length);
+
     this.#attempt = new AbortController();
     const { signal } = this.#attempt;
     const socket = new WebSocket(url, {
@@ -117,14 +122,14 @@ export class PeerDialler {
       }),
     });
     signal.addEventListener("abort", () => socket.terminate());
+
     let reason: string | undefined;
     let isExpected = false;
     let answer: IncomingMessage | undefined;
     socket.on("upgrade", (response) => {
       answer = response;
-      reason =
-        (usesTls(url) ? tls?.admitOutgoing(response.socket) : undefined) ??
-        checkResponse(response.headers, self, { peer, peerStatus });
+      const tlsFault = usesTls(url) ? tls?.admitOutgoing(response.socket) : undefined;
+      reason = tlsFault ?? checkResponse(response.headers, self, { peer, peerStatus });
       if (reason !== undefined) socket.terminate();
     });
     socket.on("unexpected-response", (_request, response) => {
@@ -134,9 +139,11 @@ export class PeerDialler {
       socket.terminate();
       reportRejection(response, self, { peer, peerStatus });
     });
+
     const onError = (error: Error): void => {
       this.#attempt = undefined;
       if (this.#closed || !this.#options.isWanted()) return;
+
       if (!isExpected) this.#onFailure(address, reason ?? error.message);
       this.#rejections = isRejected(error) ? this.#rejections + 1 : 0;
       if (this.#rejections >= addresses.length) this.#options.onRejected();
@@ -159,6 +166,7 @@ export class PeerDialler {
       peer,
       lane: connectionKind,
     });
+
     this.#failures = 0;
     this.#rejections = 0;
     this.#reasons.clear();
@@ -174,8 +182,8 @@ export class PeerDialler {
     this.#addressIndex++;
     const { log, peer, isEnrolled } = this.#target;
     const { connectionKind } = this.#options;
-    // Log each address once for each reason, not once for each attempt: a peer may be down for
-    // days.
+
+    // A peer may be down for days, so warn once per address and reason, not once per attempt.
     const level = reason === this.#reasons.get(address) ? "debug" : "warn";
     log[level]("could not connect to a peer", {
       peer,
@@ -192,9 +200,11 @@ export class PeerDialler {
   dialLater(): void {
     if (this.#closed) return;
     clearTimeout(this.#redialTimer);
+
     const { redialMsMin, redialMsMax } = this.#limits;
     const delayMs = Math.min(redialMsMax, redialMsMin * 2 ** Math.min(this.#failures, 30));
     this.#failures++;
+
     const half = Math.floor(delayMs / 2);
     const jitterMs = this.#target.random.integer(half + 1);
     this.#redialTimer = setTimeout(() => this.dial(), delayMs - jitterMs);

@@ -26,7 +26,7 @@ import type { Rejected } from "./rejectionLog.ts";
 import { reject } from "./socket.ts";
 import { acceptTunnels } from "./tunnelAcceptor.ts";
 
-/** Most connections at once, including those that have not identified themselves. */
+/** The limit on open connections, including those that have not identified themselves. */
 export const peerConnectionsMax = 256;
 /** Time from accepting a connection to the end of its headers, including the TLS handshake. */
 export const helloMsMax = 5_000;
@@ -40,14 +40,14 @@ const joiners = new WeakSet<Duplex>();
 
 export interface PeerListenerOptions {
   readonly host: string;
-  /** 0 for any free port. */
+  /** The value 0 selects any free port. */
   readonly port: number;
   /** A Unix socket to listen on instead. */
   readonly path?: string;
   /** Allow other processes to listen on the same address, if Node supports it. */
   readonly reusePort?: boolean;
   readonly tls?: PeerTls;
-  /** Shared by the addresses of a member. */
+  /** All addresses of a member share this limit. */
   readonly limit?: ConnectionLimit;
   readonly timers?: Timers;
   /** Also accept tunnels, if there is `tls`. */
@@ -59,12 +59,12 @@ export interface ClientPort {
   acceptTunnel(stream: TunnelStream, onAuthenticated: () => void): void;
 }
 
-/** Accepts upgrade requests: a SocketLink. */
+/** The receiver of upgrade requests, such as a SocketLink. */
 export interface PeerAcceptor {
   accept(request: IncomingMessage, stream: Duplex, head: Buffer): void;
   /** JSON about the members, for those that want to join; undefined while nothing is known. */
   members?(): string | undefined;
-  /** The feature level that a member needs to join; missing: 0. */
+  /** The feature level that a member needs to join, by default 0. */
   requiredLevel?(): number;
   /** Serves enrollment requests. With it, joiners may connect without a certificate. */
   enroll?(request: IncomingMessage, response: ServerResponse, isPeer: boolean): void;
@@ -89,28 +89,33 @@ export async function listenForPeers(
   const limit = options.limit ?? new ConnectionLimit(peerConnectionsMax);
   const handshakes = new HandshakeLimits(limit, options.timers ?? systemTimers);
   const ALPNProtocols = link.enroll === undefined ? ["http/1.1"] : ["http/1.1", joinProtocol];
+
   const server = serverOf(tls, ALPNProtocols, async (request, response) => {
     handshakes.onRequest(request);
     removePathPrefix(request);
+
     if (link.enroll !== undefined && request.url?.startsWith(enrollmentPath)) {
-      return link.enroll(
-        request,
-        response,
-        tls?.gate.requiresClientCert === true && !joiners.has(request.socket),
-      );
+      const isPeer = tls?.gate.requiresClientCert === true && !joiners.has(request.socket);
+      return link.enroll(request, response, isPeer);
     }
-    if (joiners.has(request.socket)) return void request.socket.destroy();
-    const why = await tcpTls?.addressFault(request.socket);
-    if (why === undefined) {
+    if (joiners.has(request.socket)) {
+      request.socket.destroy();
+      return;
+    }
+
+    const reason = await tcpTls?.addressFault(request.socket);
+    if (reason === undefined) {
       respond(link, request, response);
-    }
-    // An etcd takes the status 403 for its removal from the cluster, and stops.
-    else if (request.headers["x-etcd-cluster-id"] !== undefined) {
+    } else if (request.headers["x-etcd-cluster-id"] !== undefined) {
+      // etcd would interpret the status 403 as its removal from the cluster, and stop.
       request.socket.destroy();
     } else {
-      response.writeHead(403, { connection: "close", [rejectionHeader]: printable(why) }).end(why);
+      response
+        .writeHead(403, { connection: "close", [rejectionHeader]: printable(reason) })
+        .end(reason);
     }
   });
+
   if (tls !== undefined && tunnels !== undefined) {
     const peerTunnels = new TunnelHandshakes(server, tls.gate, { ALPNProtocols });
     acceptTunnels(server, {
@@ -121,21 +126,28 @@ export async function listenForPeers(
       isAuthenticated: (outer) => handshakes.isOver(outer),
     });
   }
+
   server.on("connection", (socket) => handshakes.onConnection(socket));
   server.on("upgrade", async (request, stream, head) => {
     stream.on("error", () => stream.destroy());
-    if (joiners.has(request.socket)) return void stream.destroy();
+    if (joiners.has(request.socket)) {
+      stream.destroy();
+      return;
+    }
+
     removePathPrefix(request);
-    const why = await tcpTls?.addressFault(request.socket);
-    if (why === undefined) link.accept(request, stream, head);
-    else reject(stream, { status: 403, reason: why });
+    const reason = await tcpTls?.addressFault(request.socket);
+    if (reason === undefined) link.accept(request, stream, head);
+    else reject(stream, { status: 403, reason });
     if (stream.writable) handshakes.onAccepted(request);
   });
   if (tls === undefined) reportTlsHandshakes(server, link);
+
   const address = path === undefined ? { host, port: wantedPort, reusePort } : { path };
   await listenOn(server, address);
   // A failed accept, as with EMFILE, must not stop the member. The caller dials again.
   server.on("error", () => {});
+
   const port = path === undefined ? (server.address() as AddressInfo).port : 0;
   return { port, close: () => closed(server) };
 }
@@ -159,6 +171,7 @@ class HandshakeLimits {
     const deadline = { cancel, hasRequest: false };
     this.#deadlines.set(socket, deadline);
     this.#pending.add(socket);
+
     socket.once("close", () => {
       deadline.cancel();
       this.#pending.delete(socket);
@@ -170,13 +183,14 @@ class HandshakeLimits {
     const socket = this.#findAccepted(request.socket);
     const deadline = this.#deadlines.get(socket);
     if (deadline === undefined || deadline.hasRequest) return;
+
     deadline.hasRequest = true;
     deadline.cancel();
     deadline.cancel = this.#timers.after(enrollmentMsMax, () => socket.destroy());
+
     // All tunnels come from one address, so anonymous requests would displace every new connection.
-    if (!(joiners.has(request.socket) && tunnelBelow(request.socket))) {
-      this.#limit.mark(socket, "busy");
-    }
+    const isAnonymousTunnel = joiners.has(request.socket) && tunnelBelow(request.socket);
+    if (!isAnonymousTunnel) this.#limit.mark(socket, "busy");
   }
 
   onAccepted(request: IncomingMessage): void {
@@ -224,9 +238,10 @@ function reportTlsHandshakes(server: Server, link: PeerAcceptor): void {
   server.on("clientError", (error: Error & { rawPacket?: Buffer }, socket: Socket) => {
     const remoteAddress = remoteHostOf(socket) ?? "unknown";
     if (error.rawPacket?.[0] === tlsHandshakeRecord) {
-      const why = "received a TLS handshake on a port without TLS";
-      link.onMisconfigured?.({ sender: remoteAddress, reason: why, remoteAddress });
+      const reason = "received a TLS handshake on a port without TLS";
+      link.onMisconfigured?.({ sender: remoteAddress, reason, remoteAddress });
     }
+
     if (socket.writable) {
       reject(socket, { status: 400, reason: "invalid or incomplete HTTP request" });
     } else {
@@ -240,10 +255,12 @@ function explainRejection(socket: Socket, reason: string): void {
   const timer = setTimeout(() => socket.destroy(), explainMsMax);
   socket.on("close", () => clearTimeout(timer));
   socket.on("error", () => socket.destroy());
+
   socket.once("data", (request: Buffer) => {
     // Other reasons may name local files.
-    const why = /^(client |failed to verify)/.test(reason) ? reason : "client certificate rejected";
-    if (request.includes(protocolHeader)) reject(socket, { status: 403, reason: why });
+    const mayDisclose = /^(client |failed to verify)/.test(reason);
+    const publicReason = mayDisclose ? reason : "client certificate rejected";
+    if (request.includes(protocolHeader)) reject(socket, { status: 403, reason: publicReason });
     else socket.destroy();
   });
 }
@@ -252,8 +269,9 @@ const printable = (text: string): string => text.replace(/[^ -~]/g, "?");
 
 function respond(link: PeerAcceptor, request: IncomingMessage, response: ServerResponse): void {
   response.setHeader("connection", "close");
+
   const isMemberList = request.method === "GET" && request.url === membersPath;
-  // Refuse pages in browsers.
+  // Requests from browsers, which have an Origin header, are rejected too.
   if (!isMemberList || request.headers.origin !== undefined) {
     const sender = senderIn(request.headers);
     const remoteAddress = remoteHostOf(request.socket);
@@ -262,6 +280,7 @@ function respond(link: PeerAcceptor, request: IncomingMessage, response: ServerR
     response.writeHead(426, { upgrade: "websocket", connection: "Upgrade, close" }).end();
     return;
   }
+
   const members = link.members?.();
   const isMember = request.headers[protocolHeader] !== undefined;
   const tooOld = levelRejection(link.requiredLevel?.() ?? 0, levelIn(request.headers));
@@ -276,6 +295,7 @@ function serverOf(
   onRequest: RequestListener,
 ): Server {
   if (tls === undefined) return createServer(onRequest);
+
   const server = createTlsServer({ ...tls.gate.serverOptions, ALPNProtocols }, onRequest);
   tls.gate.guard(server, explainRejection, admitJoiner);
   return server;

@@ -27,18 +27,20 @@ const defaultPortLinkLimits: PortLinkLimits = {
   bulkBacklogBytesMax: 8 * 1_048_576,
 };
 
-/** Added to each frame's size, so that many small frames reach the limit as well. */
+/** This is added to each frame's size, so that many small frames reach the limit as well. */
 export const frameOverheadBytes = 256;
 
 export class PortLink implements PeerLink {
   onFrame: ((from: MemberId, frame: Uint8Array) => void) | undefined;
   onExited: ((peer: MemberId) => void) | undefined;
+
   readonly #limits: PortLinkLimits;
   readonly #budgetBytes: () => number;
   readonly #ports = new Map<MemberId, PeerPort>();
   /** Peers to which frames are dropped: an injected fault. */
   #muted: ReadonlySet<MemberId> = new Set();
   #slowLinks: ReadonlyMap<bigint, LinkConditions> = new Map();
+
   #attachedCount = 0;
   #droppedFrames = 0;
   #badFrames = 0;
@@ -56,9 +58,11 @@ export class PortLink implements PeerLink {
   /** Sets the port of a peer and closes the earlier one, which then delivers nothing. */
   attach(peer: MemberId, port: MessagePort): void {
     this.detach(peer);
-    const peerPort = new PeerPort(port, { number: ++this.#attachedCount, limits: this.#limits });
+    this.#attachedCount++;
+    const peerPort = new PeerPort(port, { number: this.#attachedCount, limits: this.#limits });
     this.#ports.set(peer, peerPort);
     peerPort.slow(this.#slowLinks.get(peer));
+
     port.on("message", (message: unknown) => this.#onMessage(peer, peerPort, message));
     port.on("messageerror", () => {
       this.#badFrames++;
@@ -139,15 +143,17 @@ const costBytes = (frame: Uint8Array): number => frame.length + frameOverheadByt
 
 /** One port with its flow control. All totals count from when it was attached. */
 class PeerPort {
-  /** Counts from 1. */
+  /** Ports are numbered from 1, in the order in which they are attached. */
   readonly number: number;
-  /** Measured only while the link has an injected delay. */
+  /** The round trip is measured only while the link has an injected delay. */
   roundTripMs: number | undefined;
   #pingSentMs: number | undefined;
+
   readonly #port: MessagePort;
   readonly #limits: PortLinkLimits;
   readonly #acknowledgeEveryBytes: number;
   #slow: SlowLink | undefined;
+
   #sentBytes = 0;
   #acknowledgedBytes = 0;
   #consumedBytes = 0;
@@ -182,6 +188,7 @@ class PeerPort {
     owned = (bytes: Uint8Array): Uint8Array => bytes,
   ): boolean {
     if (this.#sentBytes - this.#acknowledgedBytes > backlogBytesMax) return false;
+
     this.#sentBytes += costBytes(frame);
     if (this.#slow === undefined) postBytes(this.#port, owned(frame));
     else this.#postLater(this.#slow, copyBytes(frame));
@@ -191,6 +198,7 @@ class PeerPort {
   /** Delayed frames count towards the backlog, which limits their memory. */
   #postLater(link: SlowLink, frame: Uint8Array): void {
     link.send(frame.length, () => postBytes(this.#port, frame));
+
     if (this.#pingSentMs !== undefined) return;
     this.#pingSentMs = performance.now();
     this.postProbe("ping");

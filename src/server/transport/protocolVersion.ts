@@ -10,23 +10,24 @@ export interface ProtocolVersions {
   readonly max: number;
 }
 
-/** Supported by this release. */
+/** The versions that this release supports. */
 export const ownVersions: ProtocolVersions = { min: 1, max: peerProtocolVersion };
 
-/** As in the header: "1-3", or "1" for a single version. */
+/** Formats the versions for the header: "1-3", or "1" for a single version. */
 export const versionsText = ({ min, max }: ProtocolVersions): string =>
   min === max ? `${min}` : `${min}-${max}`;
 
 /** @returns undefined for text that no member sends. */
 export function parseVersions(text: unknown): ProtocolVersions | undefined {
   if (typeof text !== "string") return undefined;
+
   const [, low, high = low] = /^([1-9]\d{0,3})(?:-([1-9]\d{0,3}))?$/.exec(text) ?? [];
   const min = Number(low);
   const max = Number(high);
   return low === undefined || min > max ? undefined : { min, max };
 }
 
-/** @returns the highest version that both support; undefined without one. */
+/** Returns the highest version that both support, if there is one. */
 export function commonVersion(one: ProtocolVersions, other: ProtocolVersions): number | undefined {
   const version = Math.min(one.max, other.max);
   return version < Math.max(one.min, other.min) ? undefined : version;

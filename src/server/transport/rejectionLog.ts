@@ -30,6 +30,7 @@ export class RejectionLog {
       why: reason,
       ...(remoteAddress && { "remote-addr": remoteAddress }),
     };
+
     if (expected) {
       this.#log.debug(message, fields);
     } else {
@@ -40,7 +41,7 @@ export class RejectionLog {
     }
   }
 
-  /** The sender was accepted: log its next rejection again. */
+  /** Call this when the sender is accepted, so that its next rejection is logged again. */
   forget(sender: string): void {
     this.#rateLimited.forget(`${sender} `);
   }

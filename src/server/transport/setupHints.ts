@@ -24,7 +24,7 @@ const atBothEnds: Hints = [
   [outOfDate, renewal],
 ];
 
-/** For a member of `init` or `join`, which has no flags for its membership or its CAs. */
+/** The hints for a member of `init` or `join`, which has no flags for its membership or CAs. */
 const enrolled: Hints = [
   [
     /cluster ID mismatch/,
@@ -114,7 +114,9 @@ type Hint = { readonly hint?: string };
 function find(hints: Hints, error: string, isEnrolled = false): Hint {
   // These errors state their own cause, which is neither the peer nor its certificate.
   if (error.includes(tunnelErrorText) || error.includes(proxyErrorText)) return {};
-  const all = [...(isEnrolled ? enrolled : []), ...atBothEnds, ...hints];
+
+  const all = [...atBothEnds, ...hints];
+  if (isEnrolled) all.unshift(...enrolled);
   const hint = all.find(([pattern]) => pattern.test(error))?.[1];
   return hint === undefined ? {} : { hint };
 }

@@ -1,5 +1,4 @@
-// Injects latency, jitter and a bandwidth limit into one direction of a link. Order is kept, as in
-// TCP.
+// Injects latency, jitter and a bandwidth limit into one direction of a link, which keeps order.
 import { DelayQueue } from "./delayQueue.ts";
 
 export interface LinkConditions {
@@ -7,7 +6,7 @@ export interface LinkConditions {
   readonly latencyMs?: number;
   /** Maximum additional random delay. */
   readonly jitterMs?: number;
-  /** Bandwidth limit. Default, or 0: none. */
+  /** The bandwidth limit. There is none by default, or if it is 0. */
   readonly bytesPerSecond?: number;
 }
 
@@ -23,8 +22,8 @@ export class SlowLink {
   send(bytes: number, deliver: () => void): void {
     const { latencyMs = 0, jitterMs = 0, bytesPerSecond } = this.conditions;
     const nowMs = performance.now();
-    this.#busyUntilMs =
-      Math.max(nowMs, this.#busyUntilMs) + (bytesPerSecond ? (1_000 * bytes) / bytesPerSecond : 0);
+    const transmitMs = bytesPerSecond ? (1_000 * bytes) / bytesPerSecond : 0;
+    this.#busyUntilMs = Math.max(nowMs, this.#busyUntilMs) + transmitMs;
     this.#queue.add(this.#busyUntilMs - nowMs + latencyMs + Math.random() * jitterMs, deliver);
   }
 

@@ -34,14 +34,18 @@ export interface SocketLinkLimits extends PeerLimits {
    * No frame is sent while more than this is unsent, so the backlog is at most this and one frame.
    */
   readonly backlogBytesMax: number;
-  /** The same for long frames; above what raft has in flight to one peer. */
+  /** The same limit for long frames. It exceeds what Raft has in flight to one peer. */
   readonly longBacklogBytesMax: number;
-  /** The same for bulk frames, which share a connection with the long ones. */
+  /** The same limit for bulk frames, which share a connection with the long ones. */
   readonly bulkBacklogBytesMax: number;
   /** A peer that sends a larger frame is disconnected. */
   readonly frameBytesMax: number;
+
   readonly handshakeMsMax: number;
-  /** Pause before redialling: doubles from min to max; up to half of it is subtracted at random. */
+  /**
+   * The pause before redialling doubles from the minimum to the maximum. Up to half of it is
+   * subtracted at random.
+   */
   readonly redialMsMin: number;
   readonly redialMsMax: number;
   /** An idle connection is pinged at this interval. */
@@ -66,21 +70,18 @@ export interface SocketLinkOptions {
   readonly random: Random;
   readonly log: Log;
   readonly limits?: Partial<SocketLinkLimits>;
-  /** What the memory budget allows at present for the backlog of a connection, if that is less. */
+  /** Returns the current memory budget for a connection's backlog, which may lower its limit. */
   readonly budgetBytes?: () => number;
   /**
-   * Serves the peers in this process, which `setPeer` has not set. This link takes it over and
-   * closes it.
+   * The link to the peers in this process, which are those not given to `setPeer`. The SocketLink
+   * takes it over and closes it.
    */
   readonly local?: PortLink;
-  /** For peers with https addresses. */
+  /** The TLS settings for peers with https addresses. */
   readonly tls?: PeerTls;
   /** Whether `init` or `join` has set up this member. It selects the hints in the log. */
   readonly isEnrolled?: boolean;
-  /**
-   * Decides about each request and response of a peer. Missing: the peers set with `setPeer` are
-   * members.
-   */
+  /** Decides on a peer's handshake. By default, the peers given to `setPeer` are members. */
   readonly peerStatus?: PeerStatusOf;
 }
 
@@ -93,6 +94,7 @@ export class SocketLink implements PeerLink {
   onDisconnected: ((peer: MemberId) => void) | undefined;
   /** Called when the connections have closed and the peer refuses new ones. */
   onExited: ((peer: MemberId) => void) | undefined;
+
   readonly #options: SocketLinkOptions;
   readonly #limits: SocketLinkLimits;
   readonly #peers = new Map<MemberId, SocketPeer>();
@@ -102,6 +104,7 @@ export class SocketLink implements PeerLink {
   readonly #peerStatus: PeerStatusOf;
   readonly #rejections: RejectionLog;
   readonly #errors: RateLimitedLog;
+
   #droppedFrames = 0;
   #badFrames = 0;
   #rejectedHandshakes = 0;
@@ -113,6 +116,7 @@ export class SocketLink implements PeerLink {
     this.#errors = new RateLimitedLog(options.log, steadyClock);
     this.#peerStatus = options.peerStatus ?? ((id) => (this.#peers.has(id) ? "member" : "unknown"));
     this.#limits = { ...defaultSocketLinkLimits, ...options.limits };
+
     this.#server = new WebSocketServer({
       noServer: true,
       clientTracking: false,
@@ -142,6 +146,7 @@ export class SocketLink implements PeerLink {
   setPeer(id: MemberId, ...addresses: readonly string[]): void {
     this.removePeer(id);
     this.#options.local?.detach(id);
+
     const { self, random, log, tls, isEnrolled } = this.#options;
     const target = {
       self,
@@ -153,6 +158,7 @@ export class SocketLink implements PeerLink {
       isEnrolled,
       peerStatus: this.#peerStatus,
     };
+
     const peer = new SocketPeer(target, this.#limits, {
       link: this,
       onText: () => this.#badFrames++,
@@ -164,6 +170,7 @@ export class SocketLink implements PeerLink {
       onDisconnected: () => this.onDisconnected?.(id),
       onExited: () => this.onExited?.(id),
     });
+
     this.#peers.set(id, peer);
     peer.main.dialler.dial();
   }
@@ -181,12 +188,10 @@ export class SocketLink implements PeerLink {
     this.#peers.delete(id);
   }
 
-  /**
-   * Call it regularly. Once per heartbeat interval, it pings idle connections and closes silent
-   * ones.
-   */
+  /** Pings idle connections and closes silent ones, once per heartbeat. Call it regularly. */
   tick(nowMs: number): void {
     if (nowMs < this.#heartbeatDueMs) return;
+
     const { heartbeatMs } = this.#limits;
     // Keep the rate although ticks are late, but leave time for the pong.
     this.#heartbeatDueMs = Math.max(this.#heartbeatDueMs + heartbeatMs, nowMs + 0.9 * heartbeatMs);
@@ -198,6 +203,7 @@ export class SocketLink implements PeerLink {
     const { self } = this.#options;
     const verdict = checkHandshake(request, self, this.#peerStatus);
     const peer = verdict.kind === "accepted" ? this.#peers.get(verdict.from) : undefined;
+
     if (verdict.kind === "refused") {
       this.#rejectedHandshakes++;
       const remoteAddress = remoteHostOf(request.socket) ?? "unknown";
@@ -232,10 +238,12 @@ export class SocketLink implements PeerLink {
   send(to: MemberId, frame: Uint8Array, isLong = false): boolean {
     const peer = this.#peers.get(to);
     if (peer === undefined && this.#options.local) return this.#options.local.send(to, frame);
+
     const connection = (isLong ? peer?.bulk.connection : undefined) ?? peer?.main.connection;
     const { backlogBytesMax, longBacklogBytesMax } = this.#limits;
     const budgetBytes = (connection && this.#options.budgetBytes?.()) ?? Number.POSITIVE_INFINITY;
     const bytesMax = Math.min(budgetBytes, isLong ? longBacklogBytesMax : backlogBytesMax);
+
     const isSent = canSend(connection, bytesMax);
     if (isSent) sendFrame(connection, frame, isLong);
     else this.#droppedFrames++;
@@ -289,8 +297,10 @@ export function reject(
 ): void {
   stream.on("error", () => stream.destroy());
   stream.once("finish", () => stream.destroy());
+
+  const headers = [`${rejectionHeader}: ${reason}`, ...lines].join("\r\n");
   stream.end(
     `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nConnection: close\r\nContent-Length: 0\r\n` +
-      `${[`${rejectionHeader}: ${reason}`, ...lines].join("\r\n")}\r\n\r\n`,
+      `${headers}\r\n\r\n`,
   );
 }

@@ -32,7 +32,7 @@ export interface PeerLimits extends DialLimits {
 interface PeerEvents {
   /** Receives the frames. */
   readonly link: Pick<PeerLink, "onFrame">;
-  /** The peer has sent a text message, and its connection is closed. */
+  /** Called when the peer has sent a text message, for which its connection is closed. */
   onText(): void;
   onError(error: Error): void;
   onConnected(): void;
@@ -43,7 +43,7 @@ interface PeerEvents {
 interface Connection extends FrameConnection {
   /** Its `bytesRead` shows that the peer is alive even before a long frame is complete. */
   readonly stream: Socket;
-  /** At the last heartbeat, which also clears `hasSent` and `hasReceived`. */
+  /** The stream's count at the last heartbeat, which also clears `hasSent` and `hasReceived`. */
   bytesRead: number;
   missedHeartbeats: number;
 }
@@ -68,6 +68,7 @@ export class SocketPeer {
   readonly bulk: ConnectionSlot;
   /** Protocol version of the latest connection; 0 before the first. */
   version = 0;
+
   readonly #id: MemberId;
   readonly #hasLowerId: boolean;
   readonly #limits: PeerLimits;
@@ -106,6 +107,7 @@ export class SocketPeer {
     const slot = this[name];
     const older = slot.connection;
     this.#listen(slot, connection);
+
     // The side that dialled has abandoned its older connection.
     if (older?.isOutgoing === connection.isOutgoing) {
       older.socket.terminate();
@@ -114,11 +116,14 @@ export class SocketPeer {
       this.#retire(slot, (wins ? older : connection).socket);
       if (!wins) return;
     }
+
     slot.connection = connection;
-    slot.number = ++connectionCount;
+    connectionCount++;
+    slot.number = connectionCount;
     slot.dialler.onConnected();
     this.version = version;
     this.#events.onConnected();
+
     if (slot !== this.main) return;
     this.#endSuspicion();
     if (connection.isOutgoing) this.bulk.dialler.dial();
@@ -129,16 +134,20 @@ export class SocketPeer {
   heartbeat(): void {
     for (const { connection } of [this.main, this.bulk]) {
       if (connection === undefined) continue;
+
       const { bytesRead } = connection.stream;
       if (bytesRead !== connection.bytesRead) connection.missedHeartbeats = 0;
       connection.bytesRead = bytesRead;
-      if (connection.missedHeartbeats++ >= this.#limits.missedHeartbeatsMax) {
+
+      connection.missedHeartbeats++;
+      if (connection.missedHeartbeats > this.#limits.missedHeartbeatsMax) {
         connection.socket.terminate();
-      }
-      // Part of a long frame is not enough: the peer's pings wait behind it, so this member must ping.
-      else if (!connection.hasReceived || !connection.hasSent) {
+      } else if (!connection.hasReceived || !connection.hasSent) {
+        // Part of a long frame does not count as received: the peer's pings wait behind that frame,
+        // so this member must ping.
         sendPing(connection);
       }
+
       connection.hasSent = false;
       connection.hasReceived = false;
     }
@@ -176,6 +185,7 @@ export class SocketPeer {
     const { socket } = connection;
     const openedMs = performance.now();
     const { link } = this.#events;
+
     receiveFrames(connection, { peer: this.#id, link, frameBytesMax: this.#limits.frameBytesMax });
     socket.on("message", (data: Buffer, isBinary: boolean) => {
       if (!isBinary) {
@@ -190,17 +200,21 @@ export class SocketPeer {
       connection.hasReceived = true;
       connection.hasSent = true;
     });
+
     socket.on("error", (error) => this.#events.onError(error));
     // ws does not pass on the errors of its stream.
     connection.stream.on("error", (error) => {
       if (error instanceof TunnelError) this.#events.onError(error);
     });
+
     socket.on("close", () => {
       if (slot.retired === socket) slot.retired = undefined;
       if (slot.connection !== connection) return;
+
       slot.connection = undefined;
       this.#events.onDisconnected();
       if (slot === this.main) this.#isSuspect = true;
+
       // A peer that closes every connection immediately must not cause a busy loop.
       const wasStable = performance.now() - openedMs > this.#limits.redialMsMin;
       if (slot === this.main && wasStable) slot.dialler.dial();
@@ -217,6 +231,7 @@ export class SocketPeer {
 
   #onRejected(): void {
     if (!this.#isSuspect) return;
+
     this.#exitReportTimer ??= setTimeout(() => {
       this.#exitReportTimer = undefined;
       if (this.bulk.connection !== undefined) return;

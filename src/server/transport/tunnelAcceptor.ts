@@ -52,6 +52,7 @@ export function acceptTunnels(server: Server, options: TunnelOptions): void {
     socket.once("data", (first: Buffer) => {
       socket.pause().unshift(first);
       if (first[0] === tlsHandshakeRecord) return toServer(socket);
+
       http.emit("connection", socket);
       socket.resume();
     });
@@ -73,7 +74,7 @@ function createTunnelServer(options: TunnelOptions): Server {
   return createServer(respond).on("upgrade", (request, _, head) => {
     const { socket: outer, headers } = request;
     const accept = ports.get(headers["sec-websocket-protocol"]);
-    // Refuse pages in browsers.
+    // Requests from browsers, which have an Origin header, are rejected too.
     if (accept === undefined || headers.origin !== undefined) return respond(request);
 
     options.limit?.mark(outer, "silent", parseForwardedFor(`${headers["x-forwarded-for"] ?? ""}`));
@@ -103,7 +104,10 @@ function respond(request: IncomingMessage): void {
   else socket.destroy();
 }
 
-/** A handshake whose Upgrade header a proxy has dropped is none, nor is a member without TLS. */
+/**
+ * Excludes a handshake whose Upgrade header a proxy has dropped, and the request of a member
+ * without TLS.
+ */
 function isHealthCheck({ method, url, headers }: IncomingMessage): boolean {
   const isHandshake = ["upgrade", "sec-websocket-key", "sec-websocket-protocol"].some(
     (name) => name in headers,
@@ -160,6 +164,7 @@ function limitAnonymous(
     messages++;
     check();
   };
+
   webSocket.on("message", count).on("ping", count);
   outer.on("data", check);
 }

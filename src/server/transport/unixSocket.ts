@@ -10,7 +10,7 @@ interface UnixUrl {
   readonly isTls: boolean;
   /** The name that a certificate must have: NAME for `unixs://NAME:PORT`, otherwise localhost. */
   readonly host: string;
-  /** For HTTP requests over the socket. */
+  /** The origin to use in HTTP requests over the socket. */
   readonly origin: string;
 }
 
@@ -18,21 +18,24 @@ interface UnixUrl {
 export function parseUnixUrl(url: string): UnixUrl | undefined {
   const [, scheme, path] = /^(unixs?):\/\/(.+)$/.exec(url) ?? [];
   if (path === undefined) return undefined;
+
   const name = /^([\w.-]+):\d+$/.exec(path)?.[1] ?? "";
   const host = URL.canParse(`http://${name}`) ? name : "localhost";
   const isTls = scheme === "unixs";
   return { path, isTls, host, origin: `${isTls ? "https" : "http"}://${host}` };
 }
 
-/** Leaves other files, and sockets that accept connections, in place. */
+/** Removes a stale socket file. Other files, and sockets that accept connections, stay in place. */
 export async function prepareSocketPath(path: string): Promise<void> {
   const bytes = Buffer.byteLength(path);
   if (bytes > pathBytesMax) {
     throw new Error(`a socket path must have at most ${pathBytesMax} bytes, got ${bytes}`);
   }
+
   const file = await lstat(path).catch(() => undefined);
   if (file === undefined) return;
   if (!file.isSocket()) throw new Error("the file exists and is not a socket");
+
   const probe = connect({ path });
   const isStale = await new Promise<boolean>((resolve) => {
     probe.on("connect", () => resolve(false));
