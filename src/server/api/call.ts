@@ -1,5 +1,5 @@
-// The interface of a call for the methods of api/. Sockets implement it through http2/, embedded
-// callers by themselves.
+// The interface of a call, as the methods of api/ see it. Each listener implements it, and so do
+// callers within the process.
 import { totalBytes } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
@@ -10,7 +10,7 @@ export interface CallMetadata {
    * @returns the first value of the header; undefined if it is missing.
    */
   metadata(name: string): string | undefined;
-  /** The user in the client's certificate; not for calls of the JSON gateway. */
+  /** The user in the client's certificate. Calls of the JSON gateway have none. */
   commonName?(): string | undefined;
   /** Whether the caller is the program that runs the member, which needs no user. */
   readonly isOwner?: boolean;
@@ -27,7 +27,7 @@ export const singlePartBytesMax = 131_072;
  * The end of a response that is too long to keep in memory. It is read as the client receives it.
  */
 export interface StreamedParts {
-  /** Of all parts. */
+  /** The total length of all parts, in bytes. */
   readonly length: number;
   /** The memory that reading needs. It counts as an unread response until the last part. */
   readonly memoryBytes: number;
@@ -35,20 +35,21 @@ export interface StreamedParts {
    * Whether it is the response to a write, whose failure must not promise that it had no effect.
    */
   readonly hasEffect: boolean;
+
   /** Calls one method of the receiver in a later turn. Request one part at a time. */
   request(receiver: PartReceiver): void;
   /**
    * Calls the listener once, perhaps within the call: without an error if the last part was read.
    */
   onEnd(listener: (error: EtcdError | undefined) => void): void;
-  /** Nothing more is needed, and the receiver is not called any more. */
+  /** Stops reading. The receiver is not called afterwards. */
   close(): void;
 }
 
 export interface PartReceiver {
   /** Takes ownership of the part. */
   onPart(part: Uint8Array, isLast: boolean): void;
-  /** The response cannot be completed. It can also be called while no part is requested. */
+  /** Called if the response cannot be completed, even while no part is requested. */
   onFailed(error: EtcdError): void;
 }
 
@@ -62,6 +63,7 @@ export interface UnaryCall extends CallMetadata {
    * True once the client has cancelled the call, its deadline has passed or the connection is lost.
    */
   readonly cancelled: boolean;
+
   /**
    * Call it before a read starts, and again if its response needs more memory than expected.
    * @param bytes the memory that the response needs until the client has read it.
@@ -80,6 +82,7 @@ export interface UnaryCall extends CallMetadata {
    * Only one listener is supported.
    */
   onCancel(listener: () => void): void;
+
   /**
    * Sends the only response (protobuf bytes without the gRPC prefix) and ends the call. The bytes
    * are copied or sent before it returns, so the caller may reuse its buffer. Does nothing if the
@@ -87,16 +90,13 @@ export interface UnaryCall extends CallMetadata {
    */
   respond(message: Uint8Array): void;
   /**
-   * The same for a long response in several parts, in order. The call takes ownership of them,
+   * Like `respond`, for a long response in ordered parts. The call takes ownership of them,
    * sends them as fast as the client reads, and releases each after it is sent.
    * @param later follows `parts`. The call must read it to its end or close it, even if it is
    *   cancelled.
    */
   respondInParts(parts: readonly Uint8Array[], later?: StreamedParts): void;
-  /**
-   * Whether the listener only copies parts out. A part may then be shared, and may end within a
-   * field.
-   */
+  /** Whether the listener only copies parts out, so that they may be shared and end mid-field. */
   readonly takesSharedParts?: boolean;
   fail(error: EtcdError): void;
 }
@@ -118,13 +118,14 @@ export interface StreamCall extends CallMetadata {
    */
   write(message: Uint8Array): boolean;
   /**
-   * The same without a copy, if the listener can: the parts, each of whole fields, must never
-   * change.
+   * Like `write`, but without a copy if the listener supports that. Each part consists of whole
+   * fields, and must never change.
    * @param laterBytes the rest of the message, which the next calls of this method must write. No
    *   other message may come between. If the call ends before, the client may not receive its
    *   status.
    */
   writeInParts(parts: readonly Uint8Array[], laterBytes: number): boolean;
+
   /**
    * Call it before a message that can be postponed. If memory is short, it may have to wait for
    * clients to read their responses. Then `sender.onCapacity` is called, unless the call has ended.
@@ -132,12 +133,13 @@ export interface StreamCall extends CallMetadata {
   mustPostpone?(bytes: number, sender: { onCapacity(): void }): boolean;
   /** Bytes that are queued and not passed to the socket yet. */
   readonly backlogBytes: number;
+
   /** Ends the call with status OK. */
   end(): void;
   fail(error: EtcdError): void;
 }
 
-/** Receives the events of a stream; returned by its method. */
+/** The receiver of a stream's events, which the stream's method returns. */
 export interface StreamHandler {
   /** `message` is valid only within the call. */
   onMessage(message: Uint8Array): void;
@@ -161,7 +163,7 @@ export interface MethodTable {
   readonly stream: ReadonlyMap<string, StreamMethod>;
 }
 
-/** For a stream that has already ended. */
+/** The handler for a stream that has already ended. */
 export const noopStreamHandler: StreamHandler = {
   onMessage() {},
   onHalfClose() {},
@@ -169,13 +171,12 @@ export const noopStreamHandler: StreamHandler = {
   onCancel() {},
 };
 
-/** @returns the token of a call. */
+const bearerPrefix = "Bearer ";
+
 export function tokenOf(call: CallMetadata): string | undefined {
   const token = call.metadata("token") ?? call.metadata("authorization");
-  return token?.startsWith(bearer) ? token.slice(bearer.length) : token;
+  return token?.startsWith(bearerPrefix) ? token.slice(bearerPrefix.length) : token;
 }
-
-const bearer = "Bearer ";
 
 export const hasCredentials = (call: CallMetadata): boolean =>
   call.isOwner === true || tokenOf(call) !== undefined || call.commonName?.() !== undefined;

@@ -1,5 +1,4 @@
-// Base classes of calls that pass everything on to another call, and observe or change a part of
-// it.
+// Base classes for calls that delegate to another call, and observe or change a part of it.
 
 import { type EtcdError, errCanceled } from "../../base/errors.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";

@@ -34,6 +34,7 @@ export class ClusterService {
     const request = decodeMemberListRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     if (!request.linearizable) return this.#respond(call, this.#member.members());
+
     const completion: ReadCompletion = {
       onReady: () => this.#respond(call, this.#member.members()),
       onRejected: (error: EtcdError) => call.fail(error),
@@ -46,6 +47,7 @@ export class ClusterService {
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const peerUrls = checkPeerUrls(request.peerUrls);
     if (peerUrls === undefined) return call.fail(errMemberBadUrls);
+
     const id = newMemberId(peerUrls, Math.floor(Date.now() / 1000));
     const kind = request.isLearner ? "addLearner" : "addVoter";
     this.#member.changeMembership(
@@ -92,8 +94,9 @@ export class ClusterService {
 
   #respondToAdd(call: UnaryCall, id: MemberId, members: readonly MemberInfo[]): void {
     const member = members.find((one) => one.id === id);
-    // The member was removed again in the meantime. Answer with the data from the request.
+    // If the member was removed again in the meantime, the response has only its ID.
     const added = member ?? { id, name: "", peerUrls: [], clientUrls: [], isLearner: false };
+
     const header = this.#headers.withoutRevision();
     const respond = { member: added, members: members.toSorted(byId) };
     call.respond(encodeMemberAddResponse(this.#writer, header, respond));
@@ -109,5 +112,7 @@ function newMemberId(peerUrls: readonly string[], epochSec: number): MemberId {
   return MemberId(hash.digest().readBigUInt64BE(0));
 }
 
-const byId = (a: { readonly id: bigint }, b: { readonly id: bigint }): number =>
-  a.id < b.id ? -1 : a.id > b.id ? 1 : 0;
+function byId(a: { readonly id: bigint }, b: { readonly id: bigint }): number {
+  if (a.id === b.id) return 0;
+  return a.id < b.id ? -1 : 1;
+}

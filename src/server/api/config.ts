@@ -59,13 +59,15 @@ export class ConfigService {
       const { config } = this.#member;
       const fixed = Object.keys(settingTable).filter((name) => userOfSetting(name) === undefined);
       const names = [...new Set([...fixed, ...config.replicated.settings.keys()])].sort();
-      const { flag } = settingTable["user.NAME.watchers"];
-      const file = this.#userLimitsFile === undefined ? [] : [{ flag, text: this.#userLimitsFile }];
-      const response = {
-        settings: names.map((name) => this.#statusOf(name)),
-        overrides: [...config.overrides, ...file],
-        ...config.history(),
-      };
+      const settings = names.map((name) => this.#statusOf(name));
+
+      const overrides = [...config.overrides];
+      if (this.#userLimitsFile !== undefined) {
+        const { flag } = settingTable["user.NAME.watchers"];
+        overrides.push({ flag, text: this.#userLimitsFile });
+      }
+
+      const response = { settings, overrides, ...config.history() };
       call.respond(configListResponse.encode(this.#writer, this.#headers.current(), response));
     }),
   );
@@ -90,19 +92,22 @@ export class ConfigService {
 
   readonly listQuotas = unary(listRequest, (call, { serializable }) => {
     const respond = (): void => this.#respondWithQuotas(call, readableQuotas(this.#member));
-    this.#read(call, serializable, () =>
-      serializable ? respond() : this.#member.config.whenCounted(respond),
-    );
+    this.#read(call, serializable, () => {
+      if (serializable) respond();
+      else this.#member.config.whenCounted(respond);
+    });
   });
 
   readonly setQuota = unary(quotaRequest, (call, request) => {
     checkQuota(request);
+
     const { prefix, bytesMax, keysMax } = request;
     const { config } = this.#member;
     const body = this.#encode(quotaRequest, request);
     const respond = (): void => this.#respondWithQuotas(call, this.#quotasOf(prefix), prefix);
     const propose = (): void =>
       this.#propose(call, CommandKind.quota, body, () => config.whenCounted(respond));
+
     if (Math.max(bytesMax, keysMax) > 0) this.#withFeature(call, "settings", propose);
     else if (Math.min(bytesMax, keysMax) === QuotaLimit.unchanged) call.fail(errNoLimit);
     else this.#withQuota(call, prefix, propose);
@@ -131,15 +136,19 @@ export class ConfigService {
   }
 
   #withQuota(call: UnaryCall, prefix: string, onFound: () => void): void {
-    this.#read(call, false, () =>
-      this.#quotasOf(prefix).length > 0 ? onFound() : call.fail(errNoQuota(prefix)),
-    );
+    this.#read(call, false, () => {
+      if (this.#quotasOf(prefix).length > 0) onFound();
+      else call.fail(errNoQuota(prefix));
+    });
   }
 
-  /** Without its call, the command does not wait behind the writes of clients. */
+  /** The completion omits the call, so that the command does not wait behind clients' writes. */
   #propose(call: UnaryCall, kind: CommandKind, body: Uint8Array, onDone: () => void): void {
     this.#member.propose(kind, body, {
-      onOutcome: (outcome) => (outcome.kind === "rejected" ? call.fail(outcome.error) : onDone()),
+      onOutcome: (outcome) => {
+        if (outcome.kind === "rejected") call.fail(outcome.error);
+        else onDone();
+      },
       onRejected: (error) => call.fail(error),
     });
   }
@@ -164,16 +173,19 @@ export class ConfigService {
   *#settingWarnings(name: string): Generator<string> {
     const { auth, config } = this.#member;
     const { dbQuotaBytes, dbSizeInUseBytes } = this.#member.status();
+
     const user = userOfSetting(name);
     if (user !== undefined && !auth.users.has(user)) {
       yield `the user ${JSON.stringify(user)} does not exist`;
     } else if (user !== undefined && !auth.isEnabled) {
       yield "the limits of users apply only while authentication is enabled";
     }
+
     const hasQuota = dbQuotaBytes > 0 || config.replicated.quotas().some((one) => one.bytesMax > 0);
     if (name === "retention-min" && config.replicated.values.retentionMin && !hasQuota) {
       yield "retention-min has no effect until storage-quota or the quota of a prefix is set";
     }
+
     if (name !== "storage-quota") return;
     if (dbQuotaBytes > 0 && dbSizeInUseBytes >= dbQuotaBytes) {
       yield `the store already uses ${dbSizeInUseBytes} bytes, so writes are rejected`;
@@ -183,11 +195,15 @@ export class ConfigService {
 
   /** @param changed the prefix whose quota was set. */
   #respondWithQuotas(call: UnaryCall, quotas: readonly QuotaStatus[], changed?: string): void {
-    const warnings =
-      this.#member.access.root() === undefined ? [...shortageWarnings(this.#member)] : [];
+    const isRoot = this.#member.access.root() === undefined;
+    const warnings = isRoot ? [...shortageWarnings(this.#member)] : [];
+
     for (const { prefix, usedBytes, bytesMax, keys, keysMax } of quotas) {
       if (prefix !== changed) continue;
-      if (usedBytes > (bytesMax || usedBytes) || keys > (keysMax || keys)) {
+
+      const exceedsBytes = bytesMax !== 0 && usedBytes > bytesMax;
+      const exceedsKeys = keysMax !== 0 && keys > keysMax;
+      if (exceedsBytes || exceedsKeys) {
         warnings.push(`the prefix ${prefixText(prefix)} already exceeds its quota`);
       }
       if (bytesMax === 0) {
@@ -196,6 +212,7 @@ export class ConfigService {
         );
       }
     }
+
     call.respond(quotaResponse.encode(this.#writer, this.#headers.current(), { quotas, warnings }));
   }
 }
@@ -208,6 +225,7 @@ function unary<T>(
   return (call, message) => {
     const request = type.decode(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+
     try {
       handle(call, request);
     } catch (error) {
@@ -217,13 +235,14 @@ function unary<T>(
   };
 }
 
-/** @throws {RangeError} */
+/** @throws {RangeError} if the prefix or a limit is invalid. */
 function checkQuota({ prefix: { length }, bytesMax, keysMax }: QuotaRequest): void {
   if (length === 0 || length > prefixBytesMax) {
     throw new RangeError(
       `the prefix of a quota must have 1 to ${prefixBytesMax} bytes, not ${length}`,
     );
   }
+
   const least = Math.min(bytesMax, keysMax);
   if (least < QuotaLimit.none) throw new RangeError(`a limit must be positive, not ${least}`);
 }

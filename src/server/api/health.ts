@@ -51,6 +51,7 @@ export class HealthService {
       call.fail(errMalformed(request.reason));
       return;
     }
+
     const known = request.service === overallService;
     const status = known ? ServingStatus.serving : ServingStatus.serviceUnknown;
     call.write(encodeHealthCheckResponse(this.#writer, status));

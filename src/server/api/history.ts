@@ -31,6 +31,7 @@ export class HistoryService {
   readonly identity: UnaryMethod = (call, message) => {
     const request = historyIdRequest.decode(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+
     const respond = (): void => {
       const { historyId = "", revision } = this.#member.status();
       const identity = { historyId, configVersion: this.#member.config.replicated.version };
@@ -43,6 +44,7 @@ export class HistoryService {
   readonly revisionAt: UnaryMethod = (call, message) => {
     const request = revisionAtRequest.decode(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+
     this.#whenCurrent(call, () => {
       const nowMs = Date.now();
       const lookup = this.#member.lookUpTime(request.timeMs, nowMs);
@@ -59,6 +61,7 @@ export class HistoryService {
       const reason = `a request must have at most ${timedRevisionsMax} revisions, not ${revisions.length}`;
       return call.fail(new EtcdError(StatusCode.invalidArgument, reason));
     }
+
     this.#whenCurrent(call, () => {
       const times = revisions.flatMap((revision) => {
         const timeMs = this.#member.timeOf(revision);
@@ -100,6 +103,7 @@ function errorOf(lookup: Exclude<TimeLookup, { kind: "found" }>, nowMs: number):
     case "tooEarly": {
       const { oldest, isCompacted } = lookup;
       if (oldest === undefined) return unresolved("no revision has a recorded time");
+
       const earliest = `the earliest available time is ${formatUtc(oldest.timeMs)}`;
       // The first write creates revision 2.
       const unrecorded =

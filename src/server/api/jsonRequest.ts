@@ -1,5 +1,4 @@
-// Reads the fields of a request in JSON. Each reader throws an EtcdError for a field of another
-// type.
+// Reads the fields of a JSON request. Each reader throws an EtcdError if the type is wrong.
 import { utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import {
@@ -11,9 +10,9 @@ import {
 const errInvalid = (reason: string): EtcdError =>
   new EtcdError(StatusCode.invalidArgument, `invalid request: ${reason}`);
 
-/** Node searches for a longer text in a time that grows with the product of both lengths. */
+/** With a longer pattern, Node's search time grows with the pattern's length times the text's. */
 const patternBytesMax = 250;
-/** Bytes outside of strings. Megabytes of brackets would take a second to parse. */
+/** The limit on bytes outside of strings. Megabytes of brackets would take a second to parse. */
 const syntaxBytesMax = 1_024;
 const quote = 0x22;
 const backslash = 0x5c;
@@ -25,6 +24,7 @@ export class JsonRequest {
   constructor(message: Uint8Array) {
     this.bytes = message.length;
     if (hasTooMuchSyntax(message)) throw errInvalid("the body has too many JSON elements");
+
     try {
       this.#fields = Object(JSON.parse(utf8Text(message)));
     } catch {
@@ -66,6 +66,7 @@ export class JsonRequest {
   action(): DashboardAction {
     const { kind } = this.#fields;
     if (!isActionKind(kind)) throw errInvalid("kind must name a dashboard action");
+
     const parameters = Object.entries(actionParameters[kind]).map(([name, type]) => [
       name,
       type === "text" ? this.latin1(name) : this.natural(name),
@@ -78,7 +79,9 @@ function hasTooMuchSyntax(json: Uint8Array): boolean {
   let syntaxBytes = 0;
   let isInString = false;
   for (let at = 0; at < json.length; at++) {
-    if (!isInString && ++syntaxBytes > syntaxBytesMax) return true;
+    if (!isInString) syntaxBytes++;
+    if (syntaxBytes > syntaxBytesMax) return true;
+
     if (json[at] === backslash) at++;
     else if (json[at] === quote) isInString = !isInString;
   }

@@ -42,7 +42,7 @@ import { SnapshotCall } from "./snapshot.ts";
 
 /** The only version to which a cluster of this release could be downgraded. */
 const downgradeTarget = "3.4";
-/** As in etcd, without the patch number. */
+/** As in etcd, the patch number of the cluster version is 0. */
 const clusterVersion = etcdVersion.replace(/\d+$/, "0");
 
 export class MaintenanceService {
@@ -88,6 +88,7 @@ export class MaintenanceService {
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     if (!isKnownAlarm(request)) return call.fail(errUnknownAlarm);
     if (request.action === AlarmAction.get) return this.#listAlarms(call, request.alarm);
+
     this.#member.propose(CommandKind.alarm, message, {
       onOutcome: (outcome) => {
         if (outcome.kind === "rejected") return call.fail(outcome.error);
@@ -103,6 +104,7 @@ export class MaintenanceService {
   readonly moveLeader: UnaryMethod = (call, message) => {
     const target = decodeMoveLeaderRequest(message);
     if (target instanceof Malformed) return call.fail(errMalformed(target.reason));
+
     this.#member.transferLeadership(MemberId(target), {
       onResult: () => call.respond(emptyBytes),
       onRejected: (error: EtcdError) => call.fail(error),
@@ -113,6 +115,7 @@ export class MaintenanceService {
   readonly defragment: UnaryMethod = (call, message) => {
     const fault = decodeEmptyRequest(message);
     if (fault !== undefined) return call.fail(errMalformed(fault.reason));
+
     this.#member.defragment({
       onResult: () => call.respond(emptyBytes),
       onRejected: (error: EtcdError) => call.fail(error),
@@ -126,10 +129,7 @@ export class MaintenanceService {
     this.#hash(call, Math.max(0, request.revision), (result) => result);
   };
 
-  /**
-   * Hashes all keys and their history. etcd hashes its database file, which differs between
-   * members.
-   */
+  /** Hashes all keys and their history. etcd hashes its database file, which differs by member. */
   readonly hash: UnaryMethod = (call, message) => {
     const fault = decodeEmptyRequest(message);
     if (fault !== undefined) return call.fail(errMalformed(fault.reason));
@@ -148,6 +148,7 @@ export class MaintenanceService {
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const rejection = rejectionOf(request);
     if (rejection !== undefined) return call.fail(rejection);
+
     this.#member.propose(CommandKind.downgrade, message, {
       onOutcome: (outcome) => {
         if (outcome.kind === "rejected") return call.fail(outcome.error);
@@ -166,6 +167,7 @@ export class MaintenanceService {
       if (rejection !== undefined) call.fail(rejection);
       else call.respond(encodeAlarmResponse(this.#writer, this.#headers.current(), alarms));
     };
+
     // A member with a full disk may be unable to catch up, so it responds from its own state.
     const { isDiskFull, isRepairing } = member.status();
     if (isDiskFull && !isRepairing) respond();
@@ -192,6 +194,7 @@ function rejectionOf({ action, version }: DowngradeRequest): EtcdError | undefin
   if (action !== DowngradeAction.validate && action !== DowngradeAction.enable) {
     return errDowngradeAction;
   }
+
   const [, major, minor] = versionText.exec(version) ?? [];
   if (major === undefined) return errDowngradeVersionFormat;
   const isTarget = `${Number(major)}.${Number(minor)}` === downgradeTarget;
@@ -218,8 +221,9 @@ function errorsOf({
   if (isolationReason !== undefined) errors.push(isolationReason);
   if (isOutOfMemory) errors.push(reasonIndexFull);
   if (isRepairing) {
+    const damaged = hasLostStore ? "store" : "log";
     errors.push(
-      `the ${hasLostStore ? "store" : "log"} was damaged and is being repaired; the member cannot vote or serve requests`,
+      `the ${damaged} was damaged and is being repaired; the member cannot vote or serve requests`,
     );
   }
   return errors;

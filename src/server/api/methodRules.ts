@@ -20,6 +20,7 @@ type AccessCheck = () => EtcdError | undefined;
 export function withMethodRules(member: MemberService, handlers: MethodTable): MethodTable {
   const unary = new Map<string, UnaryMethod>();
   const stream = new Map<string, StreamMethod>();
+
   for (const [path, handler] of handlers.unary) {
     unary.set(path, checkedUnary(member, propertiesOf(path), withTrueErrors(path, handler)));
   }
@@ -66,9 +67,9 @@ function accessCheckOf(
 
 function withTrueErrors(path: string, handler: UnaryMethod): UnaryMethod {
   const { effect, duration } = propertiesOf(path);
-  // A plain put is on the hot path, and nothing follows its command. The handler wraps the other
-  // puts.
+  // A plain put is on the hot path, and nothing follows its command. The handler wraps other puts.
   if (effect === "read" || effect === "probe" || path === "/etcdserverpb.KV/Put") return handler;
+
   const isWaiter = duration !== undefined;
   return (call, message) => handler(new WriteCall(call, isWaiter), message);
 }
@@ -80,12 +81,14 @@ function checkedUnary(
 ): UnaryMethod {
   const check = accessCheckOf(member, properties);
   const servesLearner = properties.servesLearner === true;
+
   return (call, message) => {
     if (call.metadata("hasleader") === "true" && member.status().leader === noMember) {
       return call.fail(errNoLeader);
     }
     if (member.isIsolated && !isDiagnostic(properties)) return call.fail(errNoLeader);
     if (!servesLearner && member.rejectsClients) return call.fail(errLearnerRejects);
+
     const rejection = check?.();
     if (rejection === undefined) handler(call, message);
     else call.fail(rejection);
@@ -99,12 +102,14 @@ function checkedStream(check: AccessCheck, method: StreamMethod): StreamMethod {
       call.fail(rejection);
       return noopStreamHandler;
     }
+
     let handler = method(call);
     return {
       // The request can arrive long after the stream was opened.
       onMessage: (message) => {
         const error = handler === noopStreamHandler ? undefined : check();
         if (error === undefined) return handler.onMessage(message);
+
         handler.onCancel();
         handler = noopStreamHandler;
         call.fail(error);

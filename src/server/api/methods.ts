@@ -38,7 +38,7 @@ import { CallObservers } from "./observers/callObservers.ts";
 import { usageStream } from "./usage.ts";
 import { WatchService } from "./watch.ts";
 
-/** How users log in. Default: simple tokens, and no passwords. */
+/** How users log in. By default, there are simple tokens and no passwords. */
 export interface AuthOptions {
   /** Receives a line for each logged call. */
   readonly accessLog?: AccessLog | undefined;
@@ -79,6 +79,7 @@ export function bindMethods(
   const auth = { passwords, tokens: tokensOf(member) };
   const nameOf = (call: CallMetadata): string => userOf(call, member, auth.tokens);
   const observers = new CallObservers(member, nameOf);
+
   const bindMore: BoundMethods["bindMore"] = (handlersOf) => {
     const methodsOf = (seen: MemberService): MethodTable => {
       const methods = withMethodRules(seen, handlersOf(seen));
@@ -90,6 +91,7 @@ export function bindMethods(
     const methods = callers.wrap(methodsOf(member));
     return accessLog ? withAccessLog(methods, accessLog, nameOf) : methods;
   };
+
   const removals = new Removals();
   const claims = new Claims(member, { log });
   const shared = {
@@ -143,6 +145,7 @@ function methodsFor(member: MemberService, shared: SharedParts): MethodTable {
   const queue = new WaitQueue(member, commands, { removals, claims });
   const lock = new LockService(queue, headers, writer);
   const election = new ElectionService(queue, headers, writer);
+
   const unary: Record<Exclude<UnaryPath, BoundElsewhere>, UnaryMethod> = {
     "/etcdserverpb.KV/Range": kv.range,
     "/etcdserverpb.KV/Put": kv.put,
@@ -200,6 +203,7 @@ function methodsFor(member: MemberService, shared: SharedParts): MethodTable {
     [revisionAtPath]: history.revisionAt,
     [revisionTimesPath]: history.times,
   };
+
   const stream: Record<Exclude<StreamPath, BoundElsewhere>, StreamMethod> = {
     "/etcdserverpb.KV/RangeStream": kv.rangeStream,
     "/etcdserverpb.Watch/Watch": watch.watch,
@@ -209,5 +213,6 @@ function methodsFor(member: MemberService, shared: SharedParts): MethodTable {
     "/v3electionpb.Election/Observe": election.observe,
     "/grpc.health.v1.Health/Watch": health.watch,
   };
+
   return { unary: new Map(Object.entries(unary)), stream: new Map(Object.entries(stream)) };
 }

@@ -3,9 +3,7 @@ import { isTunnelUrl, tunnelPrefix } from "../../protocol/net/tunnelUrl.ts";
 
 const schemes = /^(https?|wss?):$/;
 const sockets = /^unixs?:$/;
-/**
- * The address of a member in the same process, whose thread has no socket.
- */
+/** The scheme of a member in the same process, whose thread has no socket. */
 const threads = /^inproc:$/;
 
 /**
@@ -28,6 +26,7 @@ export const isPublishedTunnel = (url: string): boolean =>
 function isPeerUrl(url: string): boolean {
   const text = /^wss?:/.test(url) ? withoutPath(url) : url;
   const [, scheme = "", rest = ""] = /^([a-z][a-z0-9+.-]*:)\/\/(.*)$/i.exec(text) ?? [];
+
   if (threads.test(scheme)) return /^[\w.-]+$/.test(rest);
   if (!schemes.test(scheme) && !sockets.test(scheme)) return false;
   // etcd also accepts a user, a query and a fragment, but such a URL cannot be reached.

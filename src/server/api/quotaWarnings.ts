@@ -7,17 +7,19 @@ import { size } from "../../protocol/config/values.ts";
 export function* shortageWarnings(member: MemberService): Generator<string> {
   for (const { voter, sumBytes, fittingBytes, neededBytes } of member.config.shortages()) {
     const name = member.members().find(({ id }) => id === voter)?.name || voter?.toString(16);
-    const [limit, needed] =
+    const limit = voter === undefined ? "the storage quota" : `the memory of ${name}`;
+    const needed =
       voter === undefined
-        ? ["the storage quota", `storage-quota ${size.format(rounded(neededBytes, Math.ceil))}`]
-        : [`the memory of ${name}`, `a memory budget of ${sizeText(budgetFor(neededBytes))}`];
+        ? `storage-quota ${size.format(rounded(neededBytes, Math.ceil))}`
+        : `a memory budget of ${sizeText(budgetFor(neededBytes))}`;
     const lower =
       fittingBytes < 1 ? "" : `a sum of ${size.format(rounded(fittingBytes, Math.floor))}, or `;
+
     yield `the quotas of prefixes add up to ${sizeText(sumBytes, 1000)}, which is too much for ${limit}, so one prefix can cause NOSPACE for the others; they would fit with ${lower}${needed}`;
   }
 }
 
-/** To two digits. */
+/** Rounds to two significant digits. */
 function rounded(bytes: number, round: (value: number) => number): number {
   const unit = 10 ** Math.max(0, Math.floor(Math.log10(bytes)) - 1);
   return unit * round(bytes / unit);

@@ -32,6 +32,7 @@ export class SnapshotCall implements StreamHandler, DownloadSink {
   onMessage(message: Uint8Array): void {
     // Accept one request. grpc-go's server also ignores further ones.
     if (this.#run !== undefined) return;
+
     const fault = decodeEmptyRequest(message);
     if (fault !== undefined) this.#call.fail(errMalformed(fault.reason));
     else this.#run = this.#downloads.open(this);

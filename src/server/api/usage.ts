@@ -31,12 +31,18 @@ function* reportUsage(read: ReadDriver<StreamCall>, message: Uint8Array): ReadSt
   if (rejection !== undefined) throw rejection;
   const request = decodeRequest(message);
   if (!request.serializable && member.rejectsClients) throw errLearnerRejectsStream;
+
   read.isScan = true;
   yield request.serializable ? "queue" : "quorum";
+
   const task = scanTask(member, request);
   try {
     let report = member.state.step(task);
-    for (; report === undefined; report = member.state.step(task)) yield "step";
+    while (report === undefined) {
+      yield "step";
+      report = member.state.step(task);
+    }
+
     call.write(utf8Bytes(JSON.stringify(report)));
     call.end();
   } finally {
@@ -56,6 +62,7 @@ function decodeRequest(message: Uint8Array): UsageRequest {
     limit: json.natural("limit"),
     serializable: json.flag("serializable"),
   };
+
   const problem = usageRequestProblem(request);
   if (problem !== undefined) throw errInvalid(problem);
   return request;
@@ -67,12 +74,14 @@ function scanTask(member: MemberService, request: UsageRequest): ReadTask<UsageR
   const whole = { ...withPrefix(request.prefix), from: request.prefix || "\0" };
   const readable = clip(member.access.readable(), whole);
   if (readable.length === 0) throw errPermissionDenied;
+
   const guard = member.access.guard();
   const isPartial = guard(whole) !== undefined;
   const ranges = readable.map(({ from, to }) => ({
     from: fromLatin1(from),
     to: to === undefined ? undefined : fromLatin1(to),
   }));
+
   let checked = { revision: member.auth.revision, isEnabled: member.auth.isEnabled };
   return new ReadTask(
     function* (store) {

@@ -54,7 +54,7 @@ import type { ClientId } from "./observers/clientId.ts";
 /** Watch id for messages about the whole stream. */
 const allWatchesId = -1;
 
-/** Limit of the responses that wait behind a long revision: those to about 80,000 requests. */
+/** The limit on responses that wait behind a long revision. It holds about 80,000 of them. */
 const queuedBytesMax = 4 << 20;
 
 const cancelReasons: Readonly<Record<CreateRejection, string>> = {
@@ -104,6 +104,7 @@ export class WatchService {
 class WatchCall implements StreamHandler, WatchSink {
   readonly client: ClientId;
   readonly queueClient: Client;
+
   readonly #observers: CallObservers;
   readonly #responses: WatchResponses;
   readonly #call: StreamCall;
@@ -111,12 +112,11 @@ class WatchCall implements StreamHandler, WatchSink {
   readonly #times: ReadTimes;
   readonly #stream: WatchCalls;
   readonly #member: MemberService;
-  /**
-   * The requests from a denied one on, while a quorum round confirms the denial; see denials.ts.
-   */
+
+  /** A denied request and all later ones, while a quorum round confirms the denial (denials.ts). */
   #held: { readonly messages: Uint8Array[]; bytes: number } | undefined;
   readonly #userLimits: UserLimits | undefined;
-  /** Set between the parts and fragments of one revision: the responses that must follow it. */
+  /** The responses that must wait until all parts and fragments of one revision are sent. */
   #queued: { readonly messages: Uint8Array[]; bytes: number } | undefined;
   /** See `CapacityWaiter`. */
   readonly hasOwnLimit = true;
@@ -148,9 +148,11 @@ class WatchCall implements StreamHandler, WatchSink {
       this.#serve(message, false);
       return;
     }
+
     held.bytes += message.length;
-    const count = held.messages.push(Buffer.from(message));
-    if (count >= bufferedMessagesMax || held.bytes > bufferedBytesMax) this.#release();
+    held.messages.push(Buffer.from(message));
+    const isFull = held.messages.length >= bufferedMessagesMax || held.bytes > bufferedBytesMax;
+    if (isFull) this.#release();
   }
 
   /** @param isFinal whether a denial is sent without a quorum round. */
@@ -161,6 +163,7 @@ class WatchCall implements StreamHandler, WatchSink {
       this.#end(errMalformed(request.reason));
       return;
     }
+
     switch (request.kind) {
       case "create":
         this.#create(request.create, isFinal ? undefined : message);
@@ -188,7 +191,7 @@ class WatchCall implements StreamHandler, WatchSink {
     return true;
   }
 
-  /** Keep sending events: the client may still listen. */
+  /** Events are still sent, since the client may still listen. */
   onHalfClose(): void {}
 
   onDrain(): void {
@@ -210,11 +213,13 @@ class WatchCall implements StreamHandler, WatchSink {
 
   onEvents(watchId: WatchId, message: EventMessage): boolean {
     if (this.#isEnded) return false;
+
     this.#observers.load?.onWatchEvents(
       this.client,
       this.#stream.watchers.get(watchId)?.span.interval,
       message.bytes,
     );
+
     try {
       const hasSpace = this.#writeEvents(watchId, message);
       if (message.laterBytes === 0 && !message.fragment) return this.#writeQueued(hasSpace);
@@ -233,6 +238,7 @@ class WatchCall implements StreamHandler, WatchSink {
     const { parts, laterBytes } = message;
     const isFirstPart = !this.#isMidMessage;
     this.#isMidMessage = laterBytes > 0;
+
     if (!isFirstPart) return this.#call.writeInParts(parts, laterBytes);
     if (laterBytes === 0) return this.#call.write(this.#responses.events(watchId, message));
     return this.#call.writeInParts(this.#responses.firstParts(watchId, message), laterBytes);
@@ -242,6 +248,7 @@ class WatchCall implements StreamHandler, WatchSink {
     const queued = this.#queued;
     if (queued === undefined) return hadSpace;
     this.#queued = undefined;
+
     let hasSpace = hadSpace;
     for (const message of queued.messages) hasSpace = this.#writeTimed("control", message);
     return hasSpace;
@@ -271,6 +278,7 @@ class WatchCall implements StreamHandler, WatchSink {
   #hold(message: Uint8Array): void {
     const held = { messages: [Buffer.from(message)], bytes: message.length };
     this.#held = held;
+
     this.#member.readIndex({
       onReady: () => {
         if (this.#held === held) this.#release();
@@ -293,6 +301,7 @@ class WatchCall implements StreamHandler, WatchSink {
       this.#reject(errCompacted.message);
       return;
     }
+
     const key = create.key.length === 0 ? firstKey : create.key;
     const denied = this.#access.read({ key, rangeEnd: create.rangeEnd });
     if (denied !== undefined) {
@@ -300,13 +309,16 @@ class WatchCall implements StreamHandler, WatchSink {
       else this.#reject(statusText(denied));
       return;
     }
-    if (
-      this.#userLimits?.allowsWatcher(this.#access.userName, this.#stream.clientWatcherCount) ===
-      false
-    ) {
+
+    const isAllowed = this.#userLimits?.allowsWatcher(
+      this.#access.userName,
+      this.#stream.clientWatcherCount,
+    );
+    if (isAllowed === false) {
       this.#reject(reasonTooManyWatchers);
       return;
     }
+
     const id = this.#stream.create({
       key,
       rangeEnd: create.rangeEnd,
@@ -335,6 +347,7 @@ class WatchCall implements StreamHandler, WatchSink {
       if (!this.#writeTimed("control", message)) this.#stream.stall();
       return;
     }
+
     queued.messages.push(Buffer.from(message));
     queued.bytes += message.length;
     if (queued.bytes > queuedBytesMax) this.#endLater(errResponseBacklog);
@@ -348,7 +361,7 @@ class WatchCall implements StreamHandler, WatchSink {
     return hasSpace;
   }
 
-  /** For errors that occur while the hub is running. Nothing more is sent. */
+  /** Ends the call after an error that occurs while the hub is running. Nothing more is sent. */
   #endLater(error: EtcdError): void {
     if (!this.#isEnded) queueMicrotask(() => this.#end(error));
     this.#isEnded = true;
@@ -406,6 +419,7 @@ class WatchResponses {
   events(watchId: WatchId, message: EventMessage): Uint8Array {
     if (message !== this.#message) this.#writeEvents(message);
     this.#eventWriter.rewind(this.#encodedEventsLength);
+
     const { fragment } = message;
     const head = fragment ? { ...plainHead, watchId, fragment } : { ...plainHead, watchId };
     writeWatchHead(this.#eventWriter, this.#headers.at(message.revision), head);
@@ -424,10 +438,12 @@ class WatchResponses {
     // If this throws, the next watcher starts the message again.
     this.#message = undefined;
     this.#eventWriter.finish();
+
     for (let i = message.parts.length - 1; i >= 0; i--) {
       const part = message.parts[i];
       if (part !== undefined) this.#eventWriter.raw(part);
     }
+
     this.#encodedEventsLength = this.#eventWriter.mark();
     this.#message = message;
   }

@@ -1,6 +1,6 @@
-// Keeps the errors of a write true. Some errors promise that a request had no effect, and clients
-// then send it again. The work that follows a command, such as reading a large response or waiting
-// for a lock, can fail with those errors too.
+// Prevents a write from failing with a misleading error. Some errors promise that a request had no
+// effect, and clients then send it again. The work that follows a command, such as reading a large
+// response or waiting for a lock, can fail with those errors too.
 import {
   type EtcdError,
   errAuthOldRevision,
@@ -16,7 +16,7 @@ import {
 import type { UnaryCall } from "./call.ts";
 import { ForwardingCall } from "./callWrappers.ts";
 
-/** A call that waits for a lock has lost its key or its permission, and its key is removed. */
+/** These errors mean that a waiting call has lost its key or its permission. Its key is removed. */
 const lostPlaceMessages: ReadonlySet<string> = new Set(
   [
     errMutexExpired,
@@ -43,7 +43,7 @@ export class WriteCall extends ForwardingCall {
     this.#mayHaveEffect = true;
   }
 
-  /** The window would stay closed for as long as a waiter waits. */
+  /** A waiter withholds nothing, since the window would stay closed for as long as it waits. */
   override withholdWindow(bytes: number): void {
     if (!this.#isWaiter) super.withholdWindow(bytes);
   }

@@ -41,8 +41,9 @@ import type { Headers } from "../header.ts";
 import { isBcryptHash, type Passwords } from "./passwords.ts";
 import type { Tokens } from "./tokens.ts";
 
-/** How often a password is checked if users or roles change during the check. */
+/** The maximum number of password checks per login, if users or roles change during each check. */
 const loginsMax = 10;
+
 export interface AuthParts {
   readonly passwords: Passwords;
   readonly tokens: Tokens;
@@ -66,6 +67,7 @@ export class AuthService {
   readonly status: UnaryMethod = (call, message) => {
     const fault = decodeEmptyRequest(message);
     if (fault !== undefined) return call.fail(errMalformed(fault.reason));
+
     this.#read(call, () => {
       const { isEnabled, revision } = this.#member.auth;
       const response = { enabled: isEnabled, authRevision: revision };
@@ -83,6 +85,7 @@ export class AuthService {
   readonly userGet: UnaryMethod = (call, message) => {
     const name = decodeNameRequest(message);
     if (name instanceof Malformed) return call.fail(errMalformed(name.reason));
+
     this.#read(call, () => {
       const rejection = this.#access.user(name);
       if (rejection !== undefined) return rejection;
@@ -94,6 +97,7 @@ export class AuthService {
   readonly roleGet: UnaryMethod = (call, message) => {
     const name = decodeNameRequest(message);
     if (name instanceof Malformed) return call.fail(errMalformed(name.reason));
+
     this.#read(call, () => {
       const rejection = this.#access.role(name);
       if (rejection !== undefined) return rejection;
@@ -103,11 +107,12 @@ export class AuthService {
     });
   };
 
-  /** For requests that enter the log unchanged. */
+  /** Creates the method for a request that enters the log unchanged. */
   change(action: AuthAction): UnaryMethod {
     return (call, message) => {
       const change = readChange(action, message);
       if (change instanceof Malformed) return call.fail(errMalformed(change.reason));
+
       const body = encodeAuthChange(action, message);
       this.#ifAllowed(call, change, () => this.#propose(call, body));
     };
@@ -117,12 +122,14 @@ export class AuthService {
     const change = readChange(AuthAction.userAdd, message);
     if (change instanceof Malformed) return call.fail(errMalformed(change.reason));
     if (change.kind !== "userAdd") return;
+
     const { name, password, passwordHash: encodedHash, hasNoPassword } = change.request;
     const add = (passwordHash: string): void => {
       const request = { name, password: "", passwordHash, hasNoPassword };
       const body = encodeUserAddRequest(this.#writer, request);
       this.#propose(call, encodeAuthChange(AuthAction.userAdd, body));
     };
+
     this.#ifAllowed(call, change, () => {
       if (hasNoPassword) add("");
       else if (password === "" && encodedHash !== "") decodeHash(call, encodedHash, add);
@@ -133,16 +140,22 @@ export class AuthService {
   readonly userChangePassword: UnaryMethod = (call, message) => {
     const request = decodePasswordRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+
     const { name, password, passwordHash: encodedHash } = request;
     const store = (hash: string): void => {
       const body = encodePairRequest(this.#writer, [name, hash]);
       this.#propose(call, encodeAuthChange(AuthAction.userPassword, body));
     };
+
     this.#ifAllowed(call, { kind: "userPassword", name, passwordHash: "" }, () => {
-      if (password !== "") this.#hash(call, password, store);
-      else if (encodedHash !== "") decodeHash(call, encodedHash, store);
-      // As in etcd, an empty password stores no hash, so that no password matches.
-      else store("");
+      if (password !== "") {
+        this.#hash(call, password, store);
+      } else if (encodedHash !== "") {
+        decodeHash(call, encodedHash, store);
+      } else {
+        // As in etcd, an empty password stores no hash, so that no password matches.
+        store("");
+      }
     });
   };
 
@@ -170,6 +183,7 @@ export class AuthService {
         onToken: (token) => call.respond(this.#encodeNames([token])),
         onRejected,
       });
+
     const check = (): void => {
       const { isEnabled, users, revision } = this.#member.auth;
       const user = users.get(name);
@@ -186,6 +200,7 @@ export class AuthService {
         });
       }
     };
+
     this.#member.readIndex({ onReady: check, onRejected });
   }
 
@@ -196,7 +211,9 @@ export class AuthService {
     });
   }
 
-  /** Calls `proceed` if the change would have an effect. Otherwise answers or refuses the call. */
+  /**
+   * Calls `proceed` if the change is allowed and would have an effect. Otherwise it ends the call.
+   */
   #ifAllowed(call: UnaryCall, change: AuthChange, proceed: () => void): void {
     this.#member.readIndex({
       onReady: () => {
@@ -222,6 +239,7 @@ export class AuthService {
       if (error !== undefined) call.fail(error);
       else call.respond(this.#encodeHeader());
     };
+
     this.#proposedBytes += body.length;
     this.#member.propose(CommandKind.auth, body, {
       onOutcome: (outcome) => end(outcome.kind === "rejected" ? outcome.error : undefined),

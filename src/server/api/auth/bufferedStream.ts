@@ -23,6 +23,7 @@ export class BufferedStream implements StreamHandler {
 
   start(method: StreamMethod): void {
     if (this.#isEnded) return;
+
     const handler = method(this.#call);
     this.#handler = handler;
     for (const message of this.#messages.splice(0)) handler.onMessage(message);
@@ -35,6 +36,7 @@ export class BufferedStream implements StreamHandler {
       this.#handler.onMessage(message);
       return;
     }
+
     this.#bytes += message.length;
     if (this.#messages.length < bufferedMessagesMax && this.#bytes <= bufferedBytesMax) {
       this.#messages.push(Buffer.from(message));

@@ -28,7 +28,7 @@ import { BufferedStream } from "./bufferedStream.ts";
 import { ConfirmingCall, ConfirmingStream } from "./denials.ts";
 import type { Tokens } from "./tokens.ts";
 
-/** Most users whose methods are cached. */
+/** The maximum number of users whose methods are cached. */
 const callersMax = 1_000;
 
 const publicPaths: ReadonlySet<string> = new Set(pathsWhere(({ access }) => access === "public"));
@@ -39,6 +39,7 @@ export class Callers {
   readonly #methodsOf: (member: MemberService) => MethodTable;
   readonly #observers: CallObservers;
   readonly #requiresKnownUser: boolean;
+
   readonly #tables = new Map<string, MethodTable>();
   /** The same tables by caller, for tokens that are used repeatedly. */
   readonly #tablesByCaller = new WeakMap<Caller, MethodTable>();
@@ -59,13 +60,14 @@ export class Callers {
     this.#methodsOf = methodsOf;
   }
 
-  /** The same methods, each acting for its caller and visible to the observers. */
+  /** Returns the same methods, each acting for its caller and visible to the observers. */
   wrap({ unary, stream }: MethodTable): MethodTable {
     const wrapped = { unary: new Map(unary), stream: new Map(stream) };
     for (const [path, method] of unary) {
-      const isOpen = publicPaths.has(path);
-      wrapped.unary.set(path, isOpen ? this.#observed(path, method) : this.#unary(path, method));
+      const isPublic = publicPaths.has(path);
+      wrapped.unary.set(path, isPublic ? this.#observed(path, method) : this.#unary(path, method));
     }
+
     for (const [path, method] of stream) {
       if (publicPaths.has(path)) continue;
       const checked = this.#stream(path, method);
@@ -75,16 +77,18 @@ export class Callers {
     return wrapped;
   }
 
-  #observed(path: string, open: UnaryMethod): UnaryMethod {
-    return (call, message) => open(this.#observers.unary(path, call, message), message);
+  #observed(path: string, method: UnaryMethod): UnaryMethod {
+    return (call, message) => method(this.#observers.unary(path, call, message), message);
   }
 
   #unary(path: string, open: UnaryMethod): UnaryMethod {
     const observers = this.#observers;
     const forCaller: UnaryMethod = (call, message) => {
       if (this.#needsNoUser(call)) return open(call, message);
+
       const table = this.#tableOf(call);
       if (table !== "later") return (table?.unary.get(path) ?? open)(call, message);
+
       const kept = Buffer.from(message);
       this.#whenCurrent(call, () => {
         // The client may have sent its next request already.
@@ -92,6 +96,7 @@ export class Callers {
         else (this.#tableNow(call)?.unary.get(path) ?? open)(call, kept);
       });
     };
+
     return (received, message) => {
       const call = observers.isActive ? observers.unary(path, received, message) : received;
       if (this.#involvesNoAuth(call)) open(call, message);
@@ -101,26 +106,29 @@ export class Callers {
 
   #stream(path: string, open: StreamMethod): StreamMethod {
     const forCaller: StreamMethod = (call) => {
-      // Other streams act for their user even now, since they continue when authentication is
-      // enabled.
+      // Only a stream with an invalid token starts anonymously while authentication is disabled.
+      // The others act for their user even now, since they continue once it is enabled.
       if (!call.isOwner && tokenOf(call) !== undefined && this.#needsNoUser(call)) {
         return open(call);
       }
+
       const start = (table: MethodTable | undefined): StreamHandler =>
         this.#validateMessages(call, (table?.stream.get(path) ?? open)(call));
       const table = this.#tableOf(call);
       if (table !== "later") return start(table);
+
       const early = new BufferedStream(call, errInvalidAuthToken);
       this.#whenCurrent(call, () => early.start(() => start(this.#tableNow(call))));
       return early;
     };
+
     return (call) =>
       this.#involvesNoAuth(call)
         ? open(call)
         : new ConfirmingStream(this.#member, call, forCaller).start();
   }
 
-  /** Whether authentication is disabled here, and the caller has no identity in case it is not. */
+  /** Whether this member has authentication disabled, and the call has no credentials either. */
   #involvesNoAuth(call: CallMetadata): boolean {
     return !this.#member.auth.isEnabled && !hasCredentials(call);
   }
@@ -131,29 +139,34 @@ export class Callers {
   #validateMessages(call: StreamCall, handler: StreamHandler): StreamHandler {
     const token = tokenOf(call);
     if (call.isOwner || (token === undefined && !this.#requiresKnownUser)) return handler;
+
     const errorNow = (): EtcdError | undefined => {
       if (token === undefined) return this.#hasUnknownUser(call) ? errPermissionDenied : undefined;
       const result = this.#member.auth.isEnabled ? this.#validate(token) : undefined;
       if (result === "later") return errInvalidAuthToken;
       return result instanceof EtcdError ? result : undefined;
     };
-    // The handler then comes from a table that rejects every request.
+    // If the credentials are invalid from the start, the handler already rejects every request.
     if (errorNow() !== undefined) return handler;
-    let open: StreamHandler | undefined = handler;
+
+    let activeHandler: StreamHandler | undefined = handler;
     return {
       onMessage: (message) => {
         const error = errorNow();
         if (error === undefined) {
-          open?.onMessage(message);
-        } else if (open !== undefined && !open.onUnauthenticated?.(message, error)) {
-          open = undefined;
+          activeHandler?.onMessage(message);
+        } else if (
+          activeHandler !== undefined &&
+          !activeHandler.onUnauthenticated?.(message, error)
+        ) {
+          activeHandler = undefined;
           handler.onCancel();
           call.fail(error);
         }
       },
-      onHalfClose: () => open?.onHalfClose(),
-      onDrain: () => open?.onDrain(),
-      onCancel: () => open?.onCancel(),
+      onHalfClose: () => activeHandler?.onHalfClose(),
+      onDrain: () => activeHandler?.onDrain(),
+      onCancel: () => activeHandler?.onCancel(),
     };
   }
 
@@ -162,6 +175,7 @@ export class Callers {
     const caller = this.#tokens.callerOf(token);
     if (caller === undefined) return errInvalidAuthToken;
     if (caller === "later" || caller.authRevision === undefined) return caller;
+
     const isRevoked = caller.authRevision < this.#member.auth.passwordRevision(caller.user);
     return isRevoked ? errAuthOldRevision : caller;
   }
@@ -206,12 +220,14 @@ export class Callers {
       this.#ownerTable ??= this.#methodsOf(this.#member.as(internalCaller));
       return this.#ownerTable;
     }
+
     const token = tokenOf(call);
     if (token === undefined) {
       if (this.#hasUnknownUser(call)) return "later";
       const name = call.commonName?.();
       return name ? this.#tableByName({ user: name, authRevision: undefined }) : undefined;
     }
+
     const caller = this.#validate(token);
     if (caller instanceof EtcdError) return this.#rejecting(caller);
     // If authentication is disabled even after a quorum round, the call is allowed.
@@ -230,6 +246,7 @@ export class Callers {
   #tableFor(caller: Caller): MethodTable {
     const known = this.#tablesByCaller.get(caller);
     if (known !== undefined) return known;
+
     const passwordHash = this.#member.auth.users.get(caller.user)?.passwordHash;
     const table = this.#tableByName({ ...caller, passwordHash });
     this.#tablesByCaller.set(caller, table);
@@ -240,8 +257,12 @@ export class Callers {
     const name = `${caller.authRevision ?? ""} ${caller.passwordHash} ${caller.user}`;
     const known = this.#tables.get(name);
     if (known !== undefined) return known;
-    const [oldest] = this.#tables.size >= callersMax ? this.#tables.keys() : [];
-    if (oldest !== undefined) this.#tables.delete(oldest);
+
+    if (this.#tables.size >= callersMax) {
+      const [oldest] = this.#tables.keys();
+      if (oldest !== undefined) this.#tables.delete(oldest);
+    }
+
     const table = this.#methodsOf(this.#member.as(caller));
     this.#tables.set(name, table);
     return table;

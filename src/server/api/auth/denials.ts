@@ -28,29 +28,23 @@ import {
 import { CallWrapper, ForwardingCall } from "../callWrappers.ts";
 import { BufferedStream } from "./bufferedStream.ts";
 
-/**
- * Whether a denial needs a quorum round. Without a leader, missing credentials are reported at
- * once.
- */
+/** Whether a denial needs a quorum round. Without a leader, missing credentials need none. */
 export function needsConfirmation(
   member: MemberService,
   call: CallMetadata,
   error: EtcdError,
 ): boolean {
   if (error === errUserEmpty) return hasCredentials(call) || member.status().leader !== noMember;
+  if (error === errPermissionDenied) return true;
   // Without a token, this error means that the certificate's user is unknown.
-  return (
-    error === errPermissionDenied || (error === errInvalidAuthToken && tokenOf(call) === undefined)
-  );
+  return error === errInvalidAuthToken && tokenOf(call) === undefined;
 }
 
+/** The result changes with the users and roles, and when authentication is enabled or disabled. */
 const authVersionOf = ({ auth }: MemberService): number =>
-  2 * auth.revision + Number(auth.isEnabled);
+  2 * auth.revision + (auth.isEnabled ? 1 : 0);
 
-/**
- * Runs a request again if it was denied and the users, roles or `auth enable` have changed since it
- * began.
- */
+/** Repeats a denied request if the users, roles or `auth enable` have changed since it began. */
 export class ConfirmingCall extends ForwardingCall {
   readonly #member: MemberService;
   readonly #method: UnaryMethod;
@@ -76,32 +70,33 @@ export class ConfirmingCall extends ForwardingCall {
     const hasChanged = (): boolean => authVersionOf(this.#member) !== this.#authVersion;
     // A request that has waited was denied after its own quorum round, or at its place in the log.
     const isFinal = this.#hasWaited && !hasChanged();
+
     // The lock and election services wrap the member's errors.
     const denial = error.cause instanceof EtcdError ? error.cause : error;
-    // A command names the auth revision of this member, which may be what was old.
+    // A command carries this member's auth revision, so the old revision may be the member's own.
     const mayBeStale =
       denial === errAuthOldRevision ? hasChanged() : needsConfirmation(this.#member, call, denial);
     if (isFinal || !mayBeStale) {
       call.fail(error);
       return;
     }
+
     this.#member.readIndex({
-      onReady: () =>
-        hasChanged() && !call.cancelled ? this.#method(call, this.#message) : call.fail(error),
+      onReady: () => {
+        if (hasChanged() && !call.cancelled) this.#method(call, this.#message);
+        else call.fail(error);
+      },
       onRejected: (rejection) => call.fail(rejection),
     });
   }
 }
 
-/**
- * Starts a stream's handler again if it fails with a denial instead of responding to the last
- * request.
- */
+/** Restarts a stream's handler if it denies the last request instead of responding to it. */
 export class ConfirmingStream extends CallWrapper<StreamCall> implements StreamCall, StreamHandler {
   readonly #member: MemberService;
   readonly #method: StreamMethod;
   #handler: StreamHandler = noopStreamHandler;
-  /** Set during the quorum round. */
+  /** The buffer exists only during the quorum round. */
   #buffer: BufferedStream | undefined;
   /** The last request, until something is written. */
   #request: Uint8Array | undefined;
@@ -148,11 +143,13 @@ export class ConfirmingStream extends CallWrapper<StreamCall> implements StreamC
       call.fail(error);
       return;
     }
+
     const buffer = new BufferedStream(call, error);
     this.#buffer = buffer;
     this.#mayRestart = false;
     if (this.#request !== undefined) buffer.onMessage(this.#request);
     if (this.#isHalfClosed) buffer.onHalfClose();
+
     this.#member.readIndex({
       onReady: () =>
         buffer.start(() => {
@@ -169,6 +166,7 @@ export class ConfirmingStream extends CallWrapper<StreamCall> implements StreamC
       this.#buffer.onMessage(message);
       return;
     }
+
     this.#request = Buffer.from(message);
     this.#mayRestart = true;
     this.#handler.onMessage(message);

@@ -8,9 +8,9 @@ import type { TokenCompletion, TokenLookup, Tokens } from "./tokens.ts";
 
 export interface JwtOptions {
   readonly method: JwtMethod;
-  /** PEM, or for HS methods the secret itself. Without it, tokens are only verified. */
+  /** The key in PEM, or for HS methods the secret itself. Without it, tokens are only verified. */
   readonly privateKey?: Uint8Array | undefined;
-  /** PEM. Default: derived from the private key. */
+  /** The key in PEM. By default, it is derived from the private key. */
   readonly publicKey?: Uint8Array | undefined;
   readonly ttlSec: number;
   /** Current time since the epoch. */
@@ -20,9 +20,9 @@ export interface JwtOptions {
 /** Longer tokens are rejected. A user name has at most 500 bytes, so a valid token is shorter. */
 const tokenCharsMax = 4_096;
 
-/** Most tokens whose verified signature is cached. */
+/** The maximum number of tokens whose verified signature is cached. */
 const knownMax = 10_000;
-/** The log has six bytes for it. External issuers use a huge revision that never becomes old. */
+/** The log has six bytes for a revision. External issuers use a huge one that never becomes old. */
 const revisionMax = 2 ** 48 - 1;
 
 interface VerifiedToken {
@@ -44,6 +44,7 @@ export class JwtTokens implements Tokens {
     const { method: algorithm } = options;
     const { signing, verifying } = keysOf(options);
     this.#options = options;
+
     if (hasNonstandardCurve(algorithm, verifying)) {
       this.#sign = signing && anyCurveSigner(algorithm, signing);
       this.#verify = lenientVerifier(algorithm, verifying);
@@ -52,6 +53,7 @@ export class JwtTokens implements Tokens {
         signing && loadJwt().createSigner({ key: signing, algorithm, noTimestamp: true });
       this.#verify = verifierOf(algorithm, verifying);
     }
+
     // Detect mismatched keys now, not at the first login.
     if (this.#sign !== undefined && this.#verify(this.#sign({})) === undefined) {
       throw new Error("pub-key does not match priv-key");
@@ -67,9 +69,8 @@ export class JwtTokens implements Tokens {
   callerOf(text: string): TokenLookup {
     const token = this.#verified.get(text) ?? this.#read(text);
     const nowMs = this.#nowMs();
-    return token && token.notBeforeMs <= nowMs && nowMs < token.expiresMs
-      ? token.caller
-      : undefined;
+    const isValid = token !== undefined && token.notBeforeMs <= nowMs && nowMs < token.expiresMs;
+    return isValid ? token.caller : undefined;
   }
 
   /** Verifies the signature and caches the token if it is well formed. */
@@ -79,6 +80,7 @@ export class JwtTokens implements Tokens {
     if (typeof username !== "string" || username === "") return undefined;
     if (typeof revision !== "number" || revision < 0) return undefined;
     if (typeof nbf !== "number" || typeof exp !== "number") return undefined;
+
     const caller = { user: username, authRevision: Math.min(Math.floor(revision), revisionMax) };
     const token = { caller, notBeforeMs: nbf * 1000, expiresMs: exp * 1000 };
     if (this.#verified.size >= knownMax) this.#verified.clear();
@@ -103,14 +105,17 @@ function keysOf({ method, privateKey, publicKey }: JwtOptions): {
     if (secret.length === 0) throw new Error(`${method} requires a non-empty secret in priv-key`);
     return { signing: secret, verifying: secret };
   }
+
   const signing = privateKey && createPrivateKey(Buffer.from(privateKey));
   const source = publicKey ? Buffer.from(publicKey) : signing;
   if (source === undefined) throw new Error(`${method} requires pub-key or priv-key`);
   const verifying = createPublicKey(source);
+
   const type = { RS: "rsa", PS: "rsa", ES: "ec", Ed: "ed25519" }[method.slice(0, 2)];
   if (verifying.asymmetricKeyType !== type) {
     throw new Error(`${method} requires a key of type ${type}, got ${verifying.asymmetricKeyType}`);
   }
+
   return {
     signing: signing && Buffer.from(signing.export({ type: "pkcs8", format: "pem" })),
     verifying: Buffer.from(verifying.export({ type: "spki", format: "pem" })),
@@ -127,6 +132,7 @@ function verifierOf(method: JwtMethod, key: Buffer): (token: string) => Claims |
     ignoreNotBefore: true,
   });
   const verifyLeniently = lenientVerifier(method, key);
+
   return (token) => {
     try {
       return verifyStrictly(token);
@@ -172,6 +178,7 @@ function anyCurveSigner(method: JwtMethod, key: Buffer): (claims: Claims) => str
 function lenientVerifier(method: JwtMethod, key: Buffer): (token: string) => Claims | undefined {
   const decode = loadJwt().createDecoder({ complete: true });
   const options = { key, ...(method.startsWith("PS") ? pss : ecdsa) };
+
   return (token) => {
     try {
       const { header, input, signature, payload } = decode(token);

@@ -7,7 +7,7 @@ export type Requester = ClientCall;
 
 export interface PasswordCheck {
   readonly password: string;
-  /** undefined if the user does not exist. The check then takes as long as for an existing one. */
+  /** The hash is undefined for an unknown user. The check then takes as long as for a known one. */
   readonly hash: string | undefined;
 }
 
@@ -20,7 +20,7 @@ export interface Passwords {
   check(asked: PasswordCheck, by: Requester, done: (isRight: boolean | EtcdError) => void): void;
 }
 
-/** For a server without a thread for hashing. */
+/** The implementation for a server that has no hashing thread. */
 export const noPasswords: Passwords = {
   hash: (_password, _by, done) => done(errTooManyRequests),
   check: (_asked, _by, done) => done(errTooManyRequests),

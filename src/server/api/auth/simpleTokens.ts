@@ -1,5 +1,4 @@
-// Tokens like etcd's "simple" ones: 16 letters, and the index of the log entry that created the
-// token.
+// Tokens like etcd's "simple" ones: 16 letters and the index of the log entry that created them.
 //
 // The log contains their hashes, so that every member knows them after it has applied the entry,
 // even after a restart.
@@ -20,7 +19,7 @@ const tokenTtlSecDefault = 300;
 const lifetimeFactor = 1.1;
 const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 const secretLetters = 16;
-/** Most cached hashes, which avoid computing one for each call. */
+/** The size of the cache that avoids computing a hash for each call. */
 const hashesMax = 10_000;
 const tokenText = /^([A-Za-z]{16})\.(\d{1,16})$/;
 
@@ -50,6 +49,7 @@ export class SimpleTokens implements Tokens {
     const nowMs = this.#nowMs();
     const token = { user, hash: hashOf(text), endsMs: nowMs + this.#ttlMs * lifetimeFactor };
     const body = encodeTokenChange({ kind: "logIn", token, nowMs, authRevision });
+
     this.#member.propose(CommandKind.auth, body, {
       onOutcome: (outcome) => {
         if (outcome.kind === "rejected") return completion.onRejected(outcome.error);
@@ -64,12 +64,14 @@ export class SimpleTokens implements Tokens {
     const known = this.#hashes.get(text);
     const [, secret, index] = known === undefined ? (tokenText.exec(text) ?? []) : [];
     if (known === undefined && secret === undefined) return undefined;
+
     const hash = known ?? toLatin1(hashOf(secret ?? ""));
     const token = this.#member.auth.tokens.get(hash);
     if (token === undefined) {
       return Number(index) > this.#member.status().applied ? "later" : undefined;
     }
     if (known === undefined) this.#remember(text, hash);
+
     const leftMs = token.endsMs - this.#nowMs();
     if (leftMs <= 0) return undefined;
     if (leftMs < this.#ttlMs && !token.isRenewing) this.#renew(hash, token);
@@ -85,6 +87,7 @@ export class SimpleTokens implements Tokens {
       endsMs: nowMs + this.#ttlMs * lifetimeFactor,
     };
     const change = { kind: "renew", token: renewed, nowMs, authRevision: 0 } as const;
+
     const onRejected = (): void => {
       token.isRenewing = false;
     };

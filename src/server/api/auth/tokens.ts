@@ -5,10 +5,7 @@ import type { Caller } from "../../../state/auth/caller.ts";
 
 export interface TokenCompletion {
   onToken(token: string): void;
-  /**
-   * The error is `errAuthOldRevision` if users or roles have changed since the password was
-   * checked.
-   */
+  /** The error is `errAuthOldRevision` if users or roles have changed since the password check. */
   onRejected(error: EtcdError): void;
 }
 

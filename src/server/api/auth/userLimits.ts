@@ -15,10 +15,7 @@ import type {
 import { noopStreamHandler, responseBytesOf } from "../call.ts";
 import { StreamWrapper, UnaryWrapper } from "../callWrappers.ts";
 
-/**
- * What a user may still use. It may be overdrawn, since the size of a response is known only
- * afterwards.
- */
+/** What a user may still use. It can be overdrawn, since a response's size is known only later. */
 class Account {
   readonly limit: UserLimit;
   bytes: number;
@@ -41,6 +38,7 @@ class Account {
       this.#requests = Math.min(requests, this.#requests + requests * seconds);
       this.bytes = Math.min(bytes, this.bytes + bytes * seconds);
     }
+
     if (this.#requests <= 0 || this.bytes <= 0) return false;
     this.#requests--;
     return true;
@@ -93,16 +91,15 @@ export class UserLimits {
     isRelease: (path: string, message: Uint8Array) => boolean = () => false,
   ): MethodTable {
     if (user === "") return methods;
+
     const unary = new Map(methods.unary);
     const stream = new Map(methods.stream);
     const isLimited = (path: string): boolean => methodProperties.get(path)?.isLimited === true;
+
     for (const [path, method] of unary) {
-      if (isLimited(path)) {
-        unary.set(
-          path,
-          this.#unary(user, method, (message) => isRelease(path, message)),
-        );
-      }
+      if (!isLimited(path)) continue;
+      const limited = this.#unary(user, method, (message) => isRelease(path, message));
+      unary.set(path, limited);
     }
     for (const [path, method] of stream) {
       if (isLimited(path)) stream.set(path, this.#stream(user, method));
@@ -125,6 +122,7 @@ export class UserLimits {
       const account = this.#accountOf(user);
       if (account === undefined || isRelease(message)) return method(call, message);
       if (!this.#admits(user, account)) return call.fail(errTooManyRequests);
+
       account.bytes -= message.length;
       method(new MeteredCall(call, account), message);
     };

@@ -26,10 +26,12 @@ export function* checkedTxn(
 ): ReadSteps {
   const { member } = read;
   read.isWrite = true;
-  // The results of long compares on a member that lags would leave many changes to check.
+  // Long compares wait for a quorum round, since a lagging member's results would leave many
+  // changes to check.
   yield hasWantedRows ? "step" : "quorum";
-  // Only a read at the head of its queue gets a step in every turn, so this one keeps no partial
-  // results.
+
+  // Only a read at the head of its queue gets a step in every turn, so this first attempt keeps no
+  // partial results.
   let results = hasWantedRows ? member.state.step(longComparesOf(message, true)) : undefined;
   let compares: LongCompares | undefined;
   while (results === undefined) {
@@ -37,6 +39,7 @@ export function* checkedTxn(
     compares ??= longComparesOf(message, hasWantedRows);
     results = member.state.step(compares);
   }
+
   member.propose(CommandKind.txn, withCompareResults(message, results), completion);
 }
 
@@ -50,7 +53,6 @@ export const wantComparedRows = (state: StateReader, request: TxnRequest): boole
 
 function longComparesOf(message: Uint8Array, hasWantedRows: boolean): LongCompares {
   const request = decodeTxnRequest(message);
-  return request instanceof Malformed
-    ? unreachable("it was checked")
-    : new LongCompares(request, hasWantedRows);
+  if (request instanceof Malformed) return unreachable("it was checked");
+  return new LongCompares(request, hasWantedRows);
 }

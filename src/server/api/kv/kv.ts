@@ -49,7 +49,9 @@ import { longWriteResponse } from "./longWriteResponse.ts";
 import { rangeStream } from "./rangeStream.ts";
 import { checkDeleteRange, checkPut, checkRange, checkSize, checkTxn } from "./validate.ts";
 
-/** Shared, since it keeps its last request in memory and each user has a service. */
+/**
+ * All services share this reader, since it retains its last request and each user has a service.
+ */
 const plainPut = new PlainPut();
 
 export class KvService {
@@ -76,6 +78,7 @@ export class KvService {
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const rejection = checkRange(request);
     if (rejection !== undefined) return call.fail(rejection);
+
     const read = new RangeRead(this.#readContext, call, request);
     if (request.serializable) read.readNow();
     else if (this.#member.rejectsClients) call.fail(errLearnerRejects);
@@ -89,10 +92,12 @@ export class KvService {
     if (plainPut.read(message, 0, message.length)) {
       return this.#propose(call, CommandKind.put, message);
     }
+
     const request = decodePutRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const rejection = checkPut(request);
     if (rejection !== undefined) return call.fail(rejection);
+
     const copiedKeys = withCopiedKeys({ kind: "put", request });
     this.#propose(new WriteCall(call, false), CommandKind.put, message, copiedKeys);
   };
@@ -102,6 +107,7 @@ export class KvService {
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const rejection = checkDeleteRange(request);
     if (rejection !== undefined) return call.fail(rejection);
+
     this.#propose(call, CommandKind.deleteRange, message);
   };
 
@@ -112,6 +118,7 @@ export class KvService {
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const rejection = checkTxn(request, this.#limits.txnOpsMax);
     if (rejection !== undefined) return call.fail(rejection);
+
     if (!isReadOnly(request)) {
       this.#proposeTxn(call, request, message);
     } else if (isSerializable(request)) {
@@ -126,6 +133,7 @@ export class KvService {
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const rejection = checkSize(message, this.#limits.requestBytesMax);
     if (rejection !== undefined) return call.fail(rejection);
+
     const { revision, physical } = request;
     const completion: ProposalCompletion = {
       onOutcome: (outcome) => {
@@ -138,7 +146,7 @@ export class KvService {
         else respond();
       },
       onRejected: (error) => call.fail(error),
-      // A compaction passes the queued writes, unless they may have to create its revision.
+      // A compaction overtakes the queued writes, unless they may have to create its revision.
       ...(revision > this.#member.status().revision && { call, user: this.#responses.user }),
     };
     this.#member.propose(CommandKind.compact, message, completion);
@@ -151,11 +159,13 @@ export class KvService {
       call,
       withCopiedKeys({ kind: "txn", request }),
     );
+
     const rejection = checkSize(message, this.#limits.requestBytesMax);
     if (rejection !== undefined) {
       call.fail(rejection);
       return;
     }
+
     const isLong = mayHaveLongCompares(request) && member.state.hasLongCompares(request);
     if (isLong || wantComparedRows(member.state, request)) {
       const read = new ReadDriver(member, call);
@@ -217,6 +227,7 @@ class ResponseEncoder {
     const isWrite =
       outcome.kind === "put" || outcome.kind === "deleteRange" || outcome.kind === "txn";
     const held = heldRowsOf(outcome);
+
     if (isWrite && held !== undefined) {
       const read = new ReadDriver(this.#context.member, call);
       read.start(longWriteResponse(read, this.#context, outcome, held));
@@ -231,6 +242,7 @@ class ResponseEncoder {
         call.fail(outcome.error);
         return;
       }
+
       // The command is already executed, since the log does not know the listener's limit.
       const rowBytes = outcome.kind === "txn" ? rowBytesOf(outcome) : 0;
       if (rowBytes > 0 && rowBytes > call.responseBytesMax) {
@@ -263,7 +275,7 @@ class ResponseEncoder {
 
 /**
  * Adds the keys of the puts with `ignore_value` in all branches.
- * @returns undefined without any.
+ * @returns undefined if there are none.
  */
 function withCopiedKeys(op: RequestOp, found?: Uint8Array[]): Uint8Array[] | undefined {
   let keys = found;

@@ -1,4 +1,4 @@
-// Reads of the KV service, from the request to the encoded answer.
+// Reads of the KV service, from the request to the encoded response.
 
 import { unreachable } from "../../../base/assert.ts";
 import { totalBytes } from "../../../base/bytes.ts";
@@ -31,12 +31,14 @@ export class RangeRead extends UnaryRead {
     const { headers, writer, member } = this.readContext;
     const started = state.beginRange(this.#request, this.call.responseBytesMax);
     if ("kind" in started) return this.#encode(started);
+
     const step = (): ReadReply | undefined => {
       const result = member.state.step(started);
       if (result === undefined) return undefined;
       const parts = encodeRangeParts(writer, headers.at(result.revision), result);
       return { parts, counts: () => countText(result.rowCount) };
     };
+
     const { keysToVisit, progress } = started;
     return { step, end: () => started.end(), keysToVisit, progress };
   }
@@ -60,10 +62,12 @@ export class RangeRead extends UnaryRead {
     const { rows, revision } = outcome;
     const header = headers.at(revision);
     const counts = (): string => countText(rows.length);
+
     const areRowsLarge = totalBytes(rows) > rows.length * sharedRowBytesMin;
     if (!areRowsLarge || this.call.takesSharedParts !== true) {
       return { bytes: encodeRangeResponse(writer, header, outcome), counts };
     }
+
     const shared = { ...outcome, parts: shareRows(writer, rows) };
     return { parts: encodeRangeParts(writer, header, shared), counts };
   }
@@ -85,12 +89,14 @@ export class TxnRead extends UnaryRead {
       const bytes = encodeTxnResponse(writer, headers.at(started.revision), started);
       return { bytes, counts: () => countsText(txnCounts(started)) };
     }
+
     const step = (): ReadReply | undefined => {
       const result = member.state.step(started);
       if (result === undefined) return undefined;
       const parts = encodeTxnParts(writer, headers.at(result.revision), result);
       return { parts, counts: () => countsText(result.results.map(({ rowCount }) => rowCount)) };
     };
+
     const { keysToVisit, progress } = started;
     return { step, end: () => started.end(), keysToVisit, progress };
   }
@@ -106,9 +112,8 @@ export class TxnRead extends UnaryRead {
   override ranges(): readonly RangeRequest[] {
     const request = this.#decoded();
     const ops = [...request.success, ...request.failure];
-    return ops
-      .flatMap((op) => (op.kind === "range" ? [op.request] : []))
-      .concat(comparedRanges(request));
+    const ranges = ops.filter((op) => op.kind === "range").map((op) => op.request);
+    return ranges.concat(comparedRanges(request));
   }
 
   #decoded(): TxnRequest {

@@ -16,7 +16,7 @@ import type { ReadDriver, ReadSteps } from "../reads/readDriver.ts";
 import { memoryOfParts, respondWithParts } from "../reads/streamedResponse.ts";
 import type { ReadContext } from "../reads/unaryRead.ts";
 
-/** About a millisecond of work. */
+/** A step within these bounds takes about a millisecond. */
 const stepBounds = { keys: 128, rows: 128, bytes: 524_288 };
 
 export function* longWriteResponse(
@@ -35,6 +35,7 @@ export function* longWriteResponse(
     read.isStreamed = true;
     for (const { rows } of ops) rows.drop();
   };
+
   // The second hold expires if the client delays a compaction.
   const releases = ops.flatMap(({ held }) => [held.release, held.source.hold(read)]);
   try {
@@ -42,6 +43,7 @@ export function* longWriteResponse(
     read.keysToVisit = ops.reduce((sum, { held }) => sum + held.keysToVisit, 0);
     // A read that waits for a fetch takes its first step without waiting for large reads.
     ops[0]?.held.steps.wantRows();
+
     const size = new ResponseBytes(call.responseBytesMax);
     for (const { held, rows } of ops) {
       const bounds = { ...stepBounds, keys: held.keysPerStep ?? stepBounds.keys };
@@ -53,12 +55,14 @@ export function* longWriteResponse(
         if (size.bytes > member.limits.keptResponseBytes) dropRows();
       }
     }
+
     const memoryBytes = (): number => memoryOfParts(ops.flatMap(({ rows }) => rows.parts));
     while (call.mustWait(memoryBytes(), read)) {
       dropRows();
       call.onCancel(() => read.onCapacity());
       yield "client";
     }
+
     const partsByOp = new Map(ops.map(({ op, rows }) => [op, rows.parts]));
     const parts = encodeWriteParts(writer, headers.at(outcome.revision), outcome, partsByOp);
     requireAtMost(totalBytes(parts), call.responseBytesMax);

@@ -30,8 +30,7 @@ export function writesCollide(ops: readonly RequestOp[]): boolean {
 }
 
 /**
- * Quick check that is false for most transactions: those with at most one write, and those with
- * only deletes.
+ * A quick check that rules out most transactions: those with at most one write, or only deletes.
  */
 function mayCollide(ops: readonly RequestOp[]): boolean {
   let puts = 0;
@@ -48,6 +47,7 @@ function mayCollide(ops: readonly RequestOp[]): boolean {
 function writesOf(ops: readonly RequestOp[]): Writes | undefined {
   const deletes = new Deletes(ownDeletes(ops));
   let puts = new Set<string>();
+
   for (const op of ops) {
     if (op.kind !== "txn") continue;
     const nested = writesOfTxn(op.request);
@@ -58,19 +58,20 @@ function writesOf(ops: readonly RequestOp[]): Writes | undefined {
     puts = union(puts, nested.puts);
     deletes.add(nested.deletes);
   }
+
   for (const op of ops) {
     if (op.kind !== "put") continue;
     const key = toLatin1(op.request.key);
     if (puts.has(key) || deletes.cover(key)) return undefined;
     puts.add(key);
   }
+
   return { puts, deletes: deletes.all() };
 }
 
 /**
- * Spans of deletes, to which those of one nested transaction after the other are added. Lists of
- * similar length are merged, so each span is merged only a few times, however many transactions
- * there are.
+ * The spans of deletes, which grow with each nested transaction. Lists of similar length are
+ * merged, so each span is merged only a few times, however many transactions there are.
  */
 class Deletes {
   /** Each list is more than twice as long as the next. */
@@ -82,6 +83,7 @@ class Deletes {
 
   add(spans: readonly Span[]): void {
     if (spans.length === 0) return;
+
     let list = spans;
     for (let last = this.#lists.at(-1); last !== undefined; last = this.#lists.at(-1)) {
       if (last.length > 2 * list.length) break;
@@ -108,6 +110,7 @@ function writesOfTxn(request: TxnRequest): Writes | undefined {
   if (success === undefined) return undefined;
   const failure = writesOf(request.failure);
   if (failure === undefined) return undefined;
+
   return {
     puts: union(success.puts, failure.puts),
     deletes: merged(success.deletes, failure.deletes),
@@ -119,8 +122,13 @@ function ownDeletes(ops: readonly RequestOp[]): readonly Span[] {
   for (const op of ops) {
     if (op.kind === "deleteRange") spans.push(spanOf(op.request));
   }
-  spans.sort((a, b) => (a.from < b.from ? -1 : a.from > b.from ? 1 : 0));
+  spans.sort(byStart);
   return joined(spans);
+}
+
+function byStart(a: Span, b: Span): number {
+  if (a.from === b.from) return 0;
+  return a.from < b.from ? -1 : 1;
 }
 
 /**
@@ -141,7 +149,10 @@ function joined(spans: readonly Span[]): readonly Span[] {
   const result: Span[] = [];
   for (const span of spans) {
     const last = result.at(-1);
-    if (span.from >= span.to || (last !== undefined && span.to <= last.to)) continue;
+    const isEmpty = span.from >= span.to;
+    const isCovered = last !== undefined && span.to <= last.to;
+    if (isEmpty || isCovered) continue;
+
     if (last === undefined || span.from > last.to) result.push(span);
     else result[result.length - 1] = { from: last.from, to: span.to };
   }
@@ -151,6 +162,7 @@ function joined(spans: readonly Span[]): readonly Span[] {
 function merged(a: readonly Span[], b: readonly Span[]): readonly Span[] {
   if (a.length === 0) return b;
   if (b.length === 0) return a;
+
   const both: Span[] = [];
   let i = 0;
   let j = 0;
@@ -178,13 +190,15 @@ function covers(spans: readonly Span[], key: string): boolean {
     if ((spans[middle]?.from ?? "") <= key) low = middle + 1;
     else high = middle;
   }
+
   const span = spans[low - 1];
   return span !== undefined && key < span.to;
 }
 
 /** May change and return one of the arguments, so use neither of them afterwards. */
 function union(a: Set<string>, b: Set<string>): Set<string> {
-  const [large, small] = a.size < b.size ? [b, a] : [a, b];
+  const large = a.size < b.size ? b : a;
+  const small = large === a ? b : a;
   for (const key of small) large.add(key);
   return large;
 }

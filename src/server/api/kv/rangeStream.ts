@@ -27,9 +27,11 @@ export const rangeStream = (context: ReadContext, call: StreamCall): StreamHandl
     if (request instanceof Malformed) throw errMalformed(request.reason);
     const rejection = rejectionOfStream(request);
     if (rejection !== undefined) throw rejection;
+
     // Little is held between two parts, so each is queued as a small read of its own.
     read.keysToVisit = defaultReadBounds.step.keys;
     yield request.serializable ? "queue" : "quorum";
+
     const reader = new RangeStreamReader(request);
     for (;;) {
       const { isLast, hasSpace } = sendPart(context, call, reader);
@@ -47,6 +49,7 @@ function sendPart(
   const { times } = member;
   const sinceMs = times.nowMs();
   let isDone = false;
+
   try {
     const { rows, end } = member.state.step(reader);
     const last = end && { ...end, header: headers.at(end.revision) };
@@ -65,10 +68,12 @@ function rejectionOfStream(request: RangeRequest): EtcdError | undefined {
   const { sortOrder, sortTarget } = request;
   const rejection = checkRange(request);
   if (rejection !== undefined) return rejection;
+
   // etcd refuses an unknown order since 3.6. Range still accepts it, for clients of 3.5.
   if (sortOrder < SortOrder.none || sortOrder > SortOrder.descend) return errInvalidSortOption;
   const isByKey = sortOrder === SortOrder.ascend && sortTarget === SortTarget.key;
   if (sortOrder !== SortOrder.none && !isByKey) return errStreamOrder;
+
   const filters = [
     request.minModRevision,
     request.maxModRevision,

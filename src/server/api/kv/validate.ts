@@ -69,6 +69,7 @@ export function checkTxn(
 ): EtcdError | undefined {
   const rejection = checkTxnOps(request, opsMax);
   if (rejection !== undefined) return rejection;
+
   const collide = writesCollide(request.success) || writesCollide(request.failure);
   return collide ? errDuplicateKey : undefined;
 }
@@ -77,6 +78,7 @@ function checkTxnOps(request: TxnRequest, opsMax: number): EtcdError | undefined
   const { compare, success, failure } = request;
   const ops = Math.max(compare.length, success.length, failure.length);
   if (ops > opsMax) return errTooManyOps;
+
   for (const { key } of compare) {
     if (key.length === 0) return errEmptyKey;
   }

@@ -1,5 +1,5 @@
-// The Lease service. Grants and revocations enter the log. Renewals and questions about the
-// remaining time go to the leader, which alone counts it.
+// The Lease service. Grants and revocations enter the log. Renewals and queries of the remaining
+// time go to the leader, because only the leader tracks that time.
 
 import { unreachable } from "../../../base/assert.ts";
 import { type LeaseId, noLease, type Revision } from "../../../base/brand.ts";
@@ -54,6 +54,7 @@ export class LeaseService {
   readonly grant: UnaryMethod = (call, message) => {
     const request = decodeLeaseGrantRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+
     const { leases } = this.#member;
     // Record the chosen id and the raised TTL in the log, so that all members use the same ones.
     const id = request.id === noLease ? leases.pickId() : request.id;
@@ -71,6 +72,7 @@ export class LeaseService {
   readonly timeToLive: UnaryMethod = (call, message) => {
     const request = decodeLeaseTimeToLiveRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+
     const { id, keys } = request;
     const { access, leases } = this.#readContext.member;
     const onRejected = (error: EtcdError): void => call.fail(error);
@@ -80,6 +82,7 @@ export class LeaseService {
         new LeaseKeysRead(this.#readContext, call, { response, keys: manyKeys }).readNow();
         return;
       }
+
       // Check again: keys may have been attached or permissions revoked in the meantime.
       const rejection = keys ? access.readLease(id) : undefined;
       if (rejection !== undefined) {
@@ -90,6 +93,7 @@ export class LeaseService {
         );
       }
     };
+
     // If there are many keys, permissions are checked while they are listed.
     const denied = keys && !leases.hasManyKeys(id) ? access.readLease(id) : undefined;
     if (denied !== undefined) call.fail(denied);
@@ -100,12 +104,14 @@ export class LeaseService {
   readonly leases: UnaryMethod = (call, message) => {
     const fault = decodeEmptyRequest(message);
     if (fault !== undefined) return call.fail(errMalformed(fault.reason));
+
     const { access, leases } = this.#readContext.member;
     const many = leases.longList();
     if (many !== undefined) {
       new LeaseListRead(this.#readContext, call, many).readNow();
       return;
     }
+
     respond(call, () => {
       const ids = leases.list();
       rejectBeforeRead(access, ids);
@@ -164,8 +170,8 @@ function respond(call: UnaryCall, encode: () => Uint8Array): void {
 }
 
 /**
- * Renewals of one stream. The responses keep the order of the requests, except for leases that are
- * about to end.
+ * The renewals of one stream. The responses keep the order of the requests, except for leases that
+ * are about to expire.
  */
 class KeepAliveCall implements StreamHandler, RenewSink {
   readonly #call: StreamCall;
@@ -173,9 +179,10 @@ class KeepAliveCall implements StreamHandler, RenewSink {
   readonly #encode: EncodeRenewal;
   readonly #observers: CallObservers;
   readonly #client: ClientId;
+
   #pendingRenewals = 0;
   #isHalfClosed = false;
-  /** Ends the call after the responses to the earlier requests, which may concern other leases. */
+  /** This error ends the call once earlier requests, perhaps for other leases, have responses. */
   #denial: EtcdError | undefined;
   #isOver = false;
 
@@ -194,16 +201,19 @@ class KeepAliveCall implements StreamHandler, RenewSink {
 
   onMessage(message: Uint8Array): void {
     if (this.#isOver || this.#denial !== undefined) return;
+
     const request = decodeLeaseIdRequest(message);
     if (request instanceof Malformed) {
       this.#end(errMalformed(request.reason));
       return;
     }
+
     this.#denial = this.#member.access.anyUser() ?? this.#member.access.writeLease(request.id);
     if (this.#denial !== undefined) {
       this.#endIfDone();
       return;
     }
+
     this.#pendingRenewals++;
     this.#member.leases.renew(request.id, this);
   }
@@ -214,7 +224,7 @@ class KeepAliveCall implements StreamHandler, RenewSink {
     this.#endIfDone();
   }
 
-  /** Nothing to do: a client that does not read its responses is not read from either. */
+  /** Nothing needs to resume: a client that does not read its responses is not read from either. */
   onDrain(): void {}
 
   onCancel(): void {
@@ -224,10 +234,12 @@ class KeepAliveCall implements StreamHandler, RenewSink {
   onRenewed(id: LeaseId, renewal: { readonly ttlSec: number; readonly revision: Revision }): void {
     this.#pendingRenewals--;
     if (this.#isOver) return;
+
     const response = this.#encode(id, renewal);
     const { leaseHolders } = this.#observers;
     if (renewal.ttlSec > 0) leaseHolders.hold(id, renewal.ttlSec, this.#client, "renewal");
     this.#observers.load?.onLeaseRenewal(this.#client, response.length);
+
     this.#call.write(response);
     this.#endIfDone();
   }
@@ -239,6 +251,7 @@ class KeepAliveCall implements StreamHandler, RenewSink {
 
   #endIfDone(): void {
     if (this.#isOver || this.#pendingRenewals > 0) return;
+
     if (this.#denial !== undefined) {
       this.#end(this.#denial);
     } else if (this.#isHalfClosed) {

@@ -37,6 +37,7 @@ export class LeaseHolders {
   hold(id: LeaseId, ttlSec: number, client: ClientId, use: LeaseUse): void {
     const sinceMs = this.#member.times.nowMs();
     const untilMs = sinceMs + 1_000 * ttlSec;
+
     const isFull = (): boolean => this.#holders.size >= heldLeasesMax && !this.#holders.has(id);
     if (isFull() && sinceMs - this.#prunedMs >= pruneIntervalMs) this.#prune(sinceMs);
     if (isFull()) this.#omittedUntilMs = Math.max(this.#omittedUntilMs, untilMs);

@@ -17,7 +17,7 @@ import type { Access } from "../../../state/auth/access.ts";
 import type { UnaryCall } from "../call.ts";
 import { type LongRead, type ReadContext, type ReadReply, UnaryRead } from "../reads/unaryRead.ts";
 
-/** About a millisecond of work. */
+/** Listing this many items takes about a millisecond. */
 const listedPerStep = 1_024;
 
 /** @throws {EtcdError} if the caller may not read the keys of all these leases. */
@@ -32,14 +32,14 @@ export function rejectBeforeRead(access: Access, ids: readonly LeaseId[]): void 
 abstract class ListRead<T> extends UnaryRead {
   readonly #open: () => SortSteps<T>;
 
-  /** @param open called when it is its turn. */
+  /** @param open is called at the first step of the read. */
   constructor(readContext: ReadContext, call: UnaryCall, open: () => SortSteps<T>) {
     super(readContext, call);
     this.#open = open;
   }
 
   protected abstract head(): Uint8Array;
-  /** @throws {EtcdError} */
+  /** @throws {EtcdError} if the caller may not read one of the items. */
   protected abstract part(items: readonly T[]): Uint8Array;
 
   protected override begin(): LongRead {
@@ -48,21 +48,25 @@ abstract class ListRead<T> extends UnaryRead {
     let count = 0;
     let bytes = 0;
     const bytesMax = this.member.limits.bufferedResponseBytes;
+
     const step = (): ReadReply | undefined => {
       if (list === undefined) {
         list = this.#open();
         parts.push(copyBytes(this.head()));
       }
+
       const items = list.step(listedPerStep);
       if (items === undefined) return { parts, counts: () => `count:${count}` };
       count += items.length;
       if (items.length === 0) return undefined;
+
       const part = copyBytes(this.part(items));
       parts.push(part);
       bytes += part.length;
       if (bytes > bytesMax) throw errResponseTooLarge(bytes, bytesMax);
       return undefined;
     };
+
     const end = (): void => {
       list?.end();
       list = undefined;

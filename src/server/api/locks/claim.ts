@@ -25,8 +25,9 @@ import type { QueueReader } from "./queueReader.ts";
 export class Claim {
   readonly name: Uint8Array;
   readonly key: Uint8Array;
-  /** Identifies the commands for this claim, also those that are applied after their timeout. */
+  /** The tag identifies this claim's commands, even those that are applied after their timeout. */
   readonly tag: number;
+
   /**
    * The calls on this member that use the key, including ended ones whose command is in progress.
    */
@@ -34,10 +35,11 @@ export class Claim {
   /** Whether a command that writes the key has failed, but may still be applied. */
   isUncertain = false;
   isWithdrawing = false;
-  /** When the cleanup of a failed call last deleted the key. */
+  /** The revision at which the cleanup of a failed call last deleted the key. */
   withdrawnRevision = 0;
+
   readonly #reader: QueueReader;
-  /** Of this member's last claim. */
+  /** The revision of this member's last claim. */
   #revision = 0;
   #allowsAcquisition = false;
   #allowsDeletion = false;
@@ -50,7 +52,7 @@ export class Claim {
     this.tag = callTagMin + Number(random % BigInt(callTagMin));
   }
 
-  /** Rule 1. */
+  /** Implements rule 1. */
   mayAcquire(row: Uint8Array): boolean {
     return this.#allowsAcquisition && this.#covers(row);
   }
@@ -60,7 +62,7 @@ export class Claim {
   }
 
   /**
-   * Rule 2. Later calls must claim the key again, since the deletion can arrive at any time.
+   * Implements rule 2. The deletion can arrive at any time, so later calls must claim again.
    * @returns the key's row, if it may be deleted.
    */
   surrender(): Uint8Array | undefined {
@@ -69,7 +71,7 @@ export class Claim {
     return row && this.#covers(row) ? row : undefined;
   }
 
-  /** This member's claim has created the key. */
+  /** Called when this member's claim has created the key. */
   onCreated(revision: number): void {
     this.#allowsAcquisition = true;
     this.#allowsDeletion = true;
@@ -81,6 +83,7 @@ export class Claim {
     this.#update((row) => {
       const createRevision = rowCreateRevision(row);
       const isWaiting = (): boolean => this.#reader.hasPredecessor(this.name, createRevision);
+
       if (tag === this.tag) {
         const wasDeletable = this.#allowsDeletion && this.#covers(row);
         this.#allowsDeletion = wasDeletable || isWaiting();

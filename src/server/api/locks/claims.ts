@@ -47,7 +47,7 @@ type CleanupStep = (attempt: Attempt, attempts: number) => boolean;
 export class Claims implements TxnObserver {
   /** The calls that have not ended, or whose cleanup has not. */
   readonly calls = new Set<{ stop(): void }>();
-  /** Has no permission checks: a caller may have lost access, and its key would block the queue. */
+  /** This view skips permissions, or the key of a caller who lost access would block the queue. */
   readonly #member: MemberService;
   readonly #commands: QueueCommands;
   readonly #reader: QueueReader;
@@ -57,7 +57,7 @@ export class Claims implements TxnObserver {
   #isStopping = false;
 
   constructor(member: MemberService, options: ClaimsOptions = {}) {
-    const { log = silentLog, setTimer = (run, ms) => void setTimeout(run, ms).unref() } = options;
+    const { log = silentLog, setTimer = (run, ms) => setTimeout(run, ms).unref() } = options;
     const limits = { ...defaultRequestLimits, requestBytesMax: Number.POSITIVE_INFINITY };
     this.#member = member.as(internalCaller);
     this.#commands = new QueueCommands(this.#member, new Writer(), limits);
@@ -84,22 +84,24 @@ export class Claims implements TxnObserver {
       this.#byKey.set(toLatin1(key), claim);
       this.#member.txnObservers.add(this);
     }
+
     claim.calls++;
     return claim;
   }
 
-  /**
-   * The last call deletes the key, as far as the claim allows. `done` may be called within the
-   * call.
-   */
+  /** The last call deletes the key, if the claim allows it. `done` may be called synchronously. */
   leave(claim: Claim, done: () => void): void {
-    if (--claim.calls > 0 || claim.isWithdrawing) {
+    claim.calls--;
+    if (claim.calls > 0 || claim.isWithdrawing) {
       done();
       return;
     }
+
     claim.isWithdrawing = true;
-    const step: CleanupStep = (attempt, attempts) =>
-      claim.calls === 0 && this.#withdraw(claim, attempt, attempts);
+    const step: CleanupStep = (attempt, attempts) => {
+      if (claim.calls !== 0) return false;
+      return this.#withdraw(claim, attempt, attempts);
+    };
     this.#repeat(step, () => {
       claim.isWithdrawing = false;
       if (claim.calls === 0) this.#byKey.delete(toLatin1(claim.key));
@@ -122,6 +124,7 @@ export class Claims implements TxnObserver {
     if (op?.kind !== "put" && op?.kind !== "deleteRange") return;
     const claim = this.#byKey.get(toLatin1(op.request.key));
     if (claim === undefined || failure.some(({ kind }) => kind !== "range")) return;
+
     let tag: number | undefined;
     let isExact = false;
     let isNew = false;
@@ -131,9 +134,10 @@ export class Claims implements TxnObserver {
         isExact ||= operand?.kind === "mod";
         isNew ||= operand?.kind === "create" && operand.value === 0;
       } else if (result === CompareResult.notEqual && operand?.kind === "mod") {
-        tag = operand.value >= callTagMin ? operand.value : tag;
+        if (operand.value >= callTagMin) tag = operand.value;
       }
     }
+
     if (op.kind === "deleteRange") {
       if (tag !== undefined) claim.withdrawnRevision = revision;
     } else if (isNew && tag === claim.tag) {
@@ -151,6 +155,7 @@ export class Claims implements TxnObserver {
     const { name, key, isUncertain } = claim;
     const row = claim.surrender();
     if (row === undefined && !isUncertain) return false;
+
     // Without a row, the command changes nothing. Once it is applied, no earlier one can follow.
     let conditions = [isUnchanged(key, row ? rowModRevision(row) : 0)];
     if (row !== undefined && attempts >= exactAttemptsMax) {
@@ -158,6 +163,7 @@ export class Claims implements TxnObserver {
       const ahead = this.#reader.predecessorOf(name, createRevision);
       if (ahead !== undefined) conditions = [isCreated({ key, createRevision }), isCreated(ahead)];
     }
+
     claim.isUncertain = false;
     this.#commands.withdraw(claim, conditions, {
       onDone: attempt.onDone,
@@ -175,29 +181,36 @@ export class Claims implements TxnObserver {
   #repeat(step: CleanupStep, done: () => void): void {
     let applied = 0;
     let attempts = 0;
+
     const report = (reason: string): void => {
-      if (++attempts < quietAttemptsMax) return;
+      attempts++;
+      if (attempts < quietAttemptsMax) return;
       const message = "cannot remove the key of a failed lock or campaign call; retrying";
       this.#log.warn(reason, message, { error: reason, attempts });
     };
+
     const onDone = (): void => {
       applied++;
       if (again()) report("the key is written continuously");
     };
+
     const onRejected = (error: EtcdError, hasRead = false): void => {
       if (error === errStopped || error === errLeaseNotFound) {
         done();
         return;
       }
+
       report(error.message);
       if (isTransient(error)) again();
       else if (error === errNoLeader && !hasRead) afterRead();
       else this.#setTimer(afterRead, retryMs);
     };
+
     const afterRead = (): void => {
       const onReadRejected = (error: EtcdError): void => onRejected(error, true);
       this.#member.readIndex({ waitsForLeader: true, onReady: again, onRejected: onReadRejected });
     };
+
     const again = (): boolean => {
       try {
         if (step({ onDone, onRejected }, applied)) return true;
@@ -209,6 +222,7 @@ export class Claims implements TxnObserver {
       done();
       return false;
     };
+
     again();
   }
 }
@@ -220,5 +234,5 @@ const transientErrors: ReadonlySet<EtcdError> = new Set([
   errTimeoutLeaderFail,
 ]);
 
-/** Only errors that come after a delay, so that repeating the request cannot loop. */
+/** These errors come only after a delay, so repeating the request cannot cause a busy loop. */
 export const isTransient = (error: EtcdError): boolean => transientErrors.has(error);

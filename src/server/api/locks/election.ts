@@ -47,21 +47,18 @@ export class ElectionService {
     // Copy the request, since name and value are needed while the call waits.
     const request = decodeCampaignRequest(Buffer.from(message));
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+
     const { name } = request;
     this.#queue.enter(
       call,
       { ...request, errExpired: errElectionExpired },
       {
         // As in etcd, the header has the revision at which the caller entered the queue.
-        onFirst: ({ key, createRevision: revision, lease, enteredRevision }) =>
-          call.respond(
-            encodeCampaignResponse(this.#writer, this.#headers.at(enteredRevision), {
-              name,
-              key,
-              revision,
-              lease,
-            }),
-          ),
+        onFirst: ({ key, createRevision: revision, lease, enteredRevision }) => {
+          const header = this.#headers.at(enteredRevision);
+          const leader = { name, key, revision, lease };
+          call.respond(encodeCampaignResponse(this.#writer, header, leader));
+        },
         onRejected: (error) => call.fail(error),
       },
     );
@@ -71,9 +68,11 @@ export class ElectionService {
     // Copy the request, since a lease may have to be granted first.
     const request = decodeProclaimRequest(Buffer.from(message));
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+
     const { leader, value } = request;
     if (leader === undefined) return call.fail(errNoLeaderKey);
     if (leader.lease !== noLease) return this.#proclaim(call, leader, value);
+
     // As in etcd, a proclamation without a lease gets one that is never renewed.
     this.#queue.commands.grant({
       onDone: ({ id: lease }) => this.#proclaim(call, { ...leader, lease }, value),
@@ -84,6 +83,7 @@ export class ElectionService {
   readonly leader: UnaryMethod = (call, message) => {
     const request = decodeLeaderRequest(Buffer.from(message));
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+
     this.#member.readIndex({
       onReady: () => {
         const first = firstOf(this.#member.state, request.name);
@@ -99,6 +99,7 @@ export class ElectionService {
     const request = decodeResignRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     if (request.leader === undefined) return call.fail(errNoLeaderKey);
+
     this.#queue.commands.dequeue(generationOf(request.leader), {
       call,
       onDone: ({ revision }) => this.#responseHeader(call, revision),
@@ -112,6 +113,7 @@ export class ElectionService {
         encodeLeaderResponse(this.#writer, this.#headers.at(revision), row),
       );
     }
+
     call.fail(errLearnerRejects);
     return noopStreamHandler;
   };

@@ -32,6 +32,7 @@ export class LockService {
     // Copy the request, since the name is needed while the call waits.
     const request = decodeLockRequest(Buffer.from(message));
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+
     const { name, lease } = request;
     const spec = { name, lease, value: undefined, errExpired: errMutexExpired };
     this.#queue.enter(call, spec, {
@@ -47,6 +48,7 @@ export class LockService {
   readonly unlock: UnaryMethod = (call, message) => {
     const request = decodeUnlockRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+
     this.#queue.commands.remove(request.key, {
       call,
       onDone: ({ revision }) =>

@@ -29,13 +29,14 @@ function onlyDeletion(path: string, message: Uint8Array): DeleteRangeRequest | u
     const request = decodeDeleteRangeRequest(message);
     return request instanceof Malformed ? undefined : request;
   }
+
   const txn = path === "/etcdserverpb.KV/Txn" ? decodeTxnRequest(message) : undefined;
   if (txn === undefined || txn instanceof Malformed) return undefined;
+
   const [op, ...others] = [...txn.success, ...txn.failure];
   const comparesRange = txn.compare.some(({ rangeEnd }) => rangeEnd.length > 0);
-  return op?.kind === "deleteRange" && others.length === 0 && !comparesRange
-    ? op.request
-    : undefined;
+  if (op?.kind !== "deleteRange" || others.length > 0 || comparesRange) return undefined;
+  return op.request;
 }
 
 /**

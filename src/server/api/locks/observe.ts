@@ -1,5 +1,4 @@
-// One Observe stream: sends the proclamations of an election's leader, and then those of its
-// successors.
+// One Observe stream, which sends the proclamations of an election's leader and its successors.
 import { copyBytes, emptyBytes, toLatin1 } from "../../../base/bytes.ts";
 import { EtcdError, errMalformed, errStopped, errTooManyRequests } from "../../../base/errors.ts";
 import { queueEnd, queuePrefix } from "../../../base/queueKeys.ts";
@@ -49,6 +48,7 @@ export class ObserveCall implements StreamHandler, WatchSink {
   readonly #call: StreamCall;
   readonly #encode: EncodeLeader;
   readonly #stream: WatchCalls;
+
   #name: Uint8Array | undefined;
   #watchId: WatchId | undefined;
   /** Key of the observed leader. If undefined, the first new key becomes the leader. */
@@ -65,11 +65,13 @@ export class ObserveCall implements StreamHandler, WatchSink {
   onMessage(message: Uint8Array): void {
     // Accept one request. grpc-go's server also ignores further ones.
     if (this.#name !== undefined || this.#isOver) return;
+
     const request = decodeLeaderRequest(message);
     if (request instanceof Malformed) {
       this.#end(errMalformed(request.reason));
       return;
     }
+
     this.#name = copyBytes(request.name);
     this.#member.readIndex({
       onReady: () => this.#check(),
@@ -93,22 +95,23 @@ export class ObserveCall implements StreamHandler, WatchSink {
     for (const event of events) {
       // After a change of leader, the remaining events are read again by a new watcher.
       if (id !== this.#watchId) break;
+
       const { isDelete, row } = eventRow(event);
       if (isDelete) {
         this.#leave(() => this.#check());
       } else if (this.#leader !== undefined) {
-        isTaken = this.#write(row, revision) && isTaken;
+        if (!this.#write(row, revision)) isTaken = false;
       } else {
         const modRevision = rowModRevision(row);
         const leader = copyBytes(rowKey(row));
-        isTaken = this.#write(row, modRevision) && isTaken;
+        if (!this.#write(row, modRevision)) isTaken = false;
         this.#leave(() => this.#follow(leader, modRevision + 1));
       }
     }
     return isTaken;
   }
 
-  /** The end of the leader may be among the compacted revisions, so look for the leader again. */
+  /** Looks for the leader again, since the deletion of its key may have been compacted. */
   onCompacted(id: WatchId): boolean {
     if (id === this.#watchId) this.#leave(() => this.#check());
     return true;
@@ -118,7 +121,7 @@ export class ObserveCall implements StreamHandler, WatchSink {
     return true;
   }
 
-  /** End the call later, since the hub is still running. */
+  /** Ends the call later, since the hub is still running. */
   onDenied(_id: WatchId, error: EtcdError): void {
     queueMicrotask(() => this.#end(toClientError(error)));
   }
@@ -131,6 +134,7 @@ export class ObserveCall implements StreamHandler, WatchSink {
   #check(): void {
     const name = this.#name;
     if (this.#isOver || name === undefined) return;
+
     try {
       this.#findLeader(name);
     } catch (error) {
@@ -148,6 +152,7 @@ export class ObserveCall implements StreamHandler, WatchSink {
       this.#watch({ ...range, start: 0, wants: { ...watchAllOptions, noDelete: true } });
       return;
     }
+
     if (!this.#write(first.row, first.revision)) this.#stream.stall();
     this.#follow(copyBytes(rowKey(first.row)), first.revision + 1);
   }
@@ -160,6 +165,7 @@ export class ObserveCall implements StreamHandler, WatchSink {
       this.#end(toClientError(denied));
       return;
     }
+
     this.#leader = leader;
     this.#watch({ key: leader, rangeEnd: emptyBytes, start: from, wants: watchAllOptions });
   }

@@ -45,13 +45,13 @@ const sessionTtlSec = 60;
  * `toClientError`.
  */
 export interface CommandCompletion<Kind extends Outcome["kind"]> {
-  /** The client's call. Without it, the command passes the write queue. */
+  /** The client's call. Without it, the command bypasses the write queue. */
   readonly call?: ClientCall;
   onDone(outcome: OutcomeOf<Kind>): void;
   onRejected(error: EtcdError): void;
 }
 
-/** A key in the incarnation that this revision created. Commands have no effect on a later one. */
+/** The generation of a key that this revision created. Commands have no effect on a later one. */
 export interface KeyGeneration {
   readonly key: Uint8Array;
   readonly createRevision: number;
@@ -129,6 +129,7 @@ export class QueueCommands {
       completion.onRejected(rejection);
       return;
     }
+
     const body = encodeDeleteRangeRequest(this.#writer, request);
     this.#propose(CommandKind.deleteRange, body, expectOutcome("deleteRange", completion));
   }
@@ -216,7 +217,7 @@ export const isCreated = ({ key, createRevision }: KeyGeneration): Compare => ({
   operand: { kind: "create", value: createRevision },
 });
 
-/** A range over a single key in the current state; the user sets `key`. */
+/** A range over a single key in the current state. The caller sets `key`. */
 export const plainRange: RangeRequest = {
   key: emptyBytes,
   rangeEnd: emptyBytes,

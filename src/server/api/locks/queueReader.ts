@@ -9,12 +9,12 @@ import { rowCreateRevision, rowKey } from "../../../protocol/proto/row.ts";
 import type { RangeOutcome } from "../../../state/apply/outcome.ts";
 import { type KeyGeneration, plainRange } from "./queueCommands.ts";
 
-/** Most queues whose first key is remembered. */
+/** The maximum number of queues whose first key is remembered. */
 const frontsMax = 64;
 
 export class QueueReader {
   readonly #member: MemberService;
-  /** By name. While a key exists, it remains the first of its queue. */
+  /** The first key of each queue, by name. It remains the first for as long as it exists. */
   readonly #fronts = new Map<string, KeyGeneration>();
 
   constructor(member: MemberService) {
@@ -47,6 +47,7 @@ export class QueueReader {
       if (this.#fronts.size >= frontsMax) this.#fronts.clear();
       if (front !== undefined) this.#fronts.set(toLatin1(name), front);
     }
+
     return front !== undefined && front.createRevision < createRevision;
   }
 

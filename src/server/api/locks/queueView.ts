@@ -59,6 +59,7 @@ export class QueueView<Waiter> {
     // A key that is put again without a delete keeps its place.
     if (known?.createRevision === createRevision) return;
     if (known !== undefined) this.#unlink(known);
+
     const node = { key: text, createRevision, before: this.#last, next: undefined };
     if (this.#last !== undefined) this.#last.next = node;
     this.#last = node;
@@ -103,6 +104,7 @@ export class QueueView<Waiter> {
     if (before !== undefined) before.next = next;
     if (next === undefined) this.#last = before;
     else next.before = before;
+
     this.#notify(key);
     if (before === undefined && next !== undefined) this.#notify(next.key);
   }

@@ -14,7 +14,7 @@ import type { MethodTable, StreamedParts, UnaryCall, UnaryMethod } from "../call
 import { ForwardingCall } from "../callWrappers.ts";
 
 export class Removals {
-  /** Only connections with unfinished requests. */
+  /** A connection has an entry only while it has unfinished requests. */
   readonly #connections = new Map<ClientKey, ConnectionRemovals>();
   #count = 0;
 
@@ -36,7 +36,10 @@ export class Removals {
 
   #tracked(method: UnaryMethod): UnaryMethod {
     return (call, message) => {
-      const tracked = new RemovalCall(call, this.#connectionOf(call), ++this.#count);
+      const connection = this.#connectionOf(call);
+      this.#count++;
+      const tracked = new RemovalCall(call, connection, this.#count);
+
       try {
         method(tracked, message);
       } catch (error) {
@@ -61,7 +64,7 @@ class ConnectionRemovals {
   /** The numbers of the unfinished requests, in ascending order. */
   readonly unfinished = new Set<number>();
   failures = 0;
-  /** Created when the first call has to wait. */
+  /** The map is created when the first call has to wait. */
   waiting: Map<EarlierRemovals, () => void> | undefined;
   readonly #onIdle: () => void;
 
@@ -73,9 +76,9 @@ class ConnectionRemovals {
     if (!this.unfinished.delete(number)) return;
     if (hasFailed) this.failures++;
     if (this.unfinished.size === 0) this.#onIdle();
+
     if (this.waiting === undefined) return;
-    // Calls begin to wait in the order of their commands, so the first one nearly always ends
-    // first.
+    // Calls begin to wait in the order of their commands, so the first nearly always ends first.
     for (const [earlier, onEnded] of this.waiting) {
       if (!earlier.haveEnded) break;
       this.waiting.delete(earlier);
@@ -136,7 +139,10 @@ class RemovalCall extends ForwardingCall {
     connection.unfinished.add(number);
   }
 
-  /** Only the response is left then, and a read that waits for a closed connection never ends. */
+  /**
+   * Ends the tracking now: only the response is left, and a read that waits for a closed connection
+   * never ends.
+   */
   override mustWait(bytes: number, waiter: CapacityWaiter): boolean {
     this.end({ hasFailed: false });
     return super.mustWait(bytes, waiter);

@@ -22,7 +22,7 @@ import { type QueuePosition, QueueView } from "./queueView.ts";
 import { Removals } from "./removals.ts";
 import { type QueuePlace, type QueueSpec, Waiter, type WaiterCompletion } from "./waiter.ts";
 
-/** Most waiting calls on one member; further ones are rejected. */
+/** The limit on waiting calls of one member. Further calls are rejected. */
 const waitingCallsMax = 100_000;
 
 const changes = {
@@ -36,7 +36,7 @@ const changes = {
 export interface QueueOptions {
   /** Tracks the requests that the calls must not overtake. */
   readonly removals?: Removals;
-  /** Shared by the queues of all users. */
+  /** The queues of all users share these claims. */
   readonly claims?: Claims;
   readonly waitingMax?: number;
   /** Runs a function after the member has finished its current work. */
@@ -49,6 +49,7 @@ export class WaitQueue implements WatchSink {
   readonly reader: QueueReader;
   readonly removals: Removals;
   readonly claims: Claims;
+
   readonly #waitingMax: number;
   readonly #defer: (run: () => void) => void;
   readonly #waiters = new Set<Waiter>();
@@ -84,6 +85,7 @@ export class WaitQueue implements WatchSink {
       completion.onRejected(this.claims.isStopping ? errStopped : errTooManyRequests);
       return;
     }
+
     const waiter = new Waiter(this, call, spec, completion);
     this.#waiters.add(waiter);
     this.claims.calls.add(waiter);
@@ -106,9 +108,11 @@ export class WaitQueue implements WatchSink {
       const at = rows.findIndex((row) => isPlace(row, place));
       // The usual case: the caller does not have to wait, so it needs no view.
       if (at <= 0) return at === 0 ? "first" : "deleted";
+
       found = this.#open(waiter.name, { rows, revision });
       if (found === undefined) return undefined;
     }
+
     found.view.join(place.key, waiter);
     return found.view.positionOf(place);
   }
@@ -118,8 +122,10 @@ export class WaitQueue implements WatchSink {
     const name = toLatin1(waiter.name);
     const found = this.#views.get(name);
     if (found === undefined) return;
+
     found.view.leave(place.key, waiter);
     if (!found.view.isIdle) return;
+
     this.#views.delete(name);
     this.#viewsByWatchId.delete(found.id);
     this.#stream?.cancel(found.id);
@@ -134,6 +140,7 @@ export class WaitQueue implements WatchSink {
   onEvents(id: WatchId, { events, last, laterBytes }: EventMessage): boolean {
     const found = this.#viewsByWatchId.get(id);
     if (found === undefined) return true;
+
     for (const event of events) {
       const { isDelete, row } = eventRow(event);
       if (isDelete) {
@@ -150,6 +157,7 @@ export class WaitQueue implements WatchSink {
   onCompacted(id: WatchId): boolean {
     const found = this.#viewsByWatchId.get(id);
     if (found === undefined) return true;
+
     this.#views.delete(found.name);
     this.#viewsByWatchId.delete(id);
     this.#defer(() => this.#stream?.cancel(id));
@@ -157,7 +165,7 @@ export class WaitQueue implements WatchSink {
     return true;
   }
 
-  /** All waiting calls read the queue again, and are rejected then. */
+  /** All waiting calls read the queue again, and that read rejects them. */
   onDenied(id: WatchId): void {
     this.onCompacted(id);
   }
@@ -178,8 +186,10 @@ export class WaitQueue implements WatchSink {
     const range = { key: queuePrefix(name), rangeEnd: queueEnd(name) };
     const id = this.#stream.create({ ...range, start: revision + 1, wants: changes, id: 0 });
     if (typeof id === "string") return undefined;
+
     const view = new QueueView<Waiter>(revision, (waiter) => this.scheduleCheck(waiter));
     for (const row of rows) view.add(rowKey(row), rowCreateRevision(row));
+
     const found = { name: toLatin1(name), view, id };
     this.#views.set(found.name, found);
     this.#viewsByWatchId.set(id, found);

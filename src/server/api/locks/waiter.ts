@@ -1,6 +1,6 @@
 // One call of Lock or Campaign, from its arrival until it is the first in its queue.
 //
-//   lease ─► enqueue ─► check ─────────► a key is ahead of ours: join the view of the queue ─► check again
+//   lease ─► enqueue ─► check ─► a key is ahead of ours: join the queue's view ─► check again
 //                        ├─ none, at the first check ──────────────────────────────────► acquired
 //                        └─ none, after a wait ─► read round ─► our key still exists ──► acquired
 //
@@ -49,6 +49,7 @@ interface WaiterHost {
   readonly reader: QueueReader;
   readonly removals: Removals;
   readonly claims: Claims;
+
   scheduleCheck(waiter: Waiter): void;
   positionOf(waiter: Waiter, place: QueuePlace): QueuePosition | undefined;
   leave(waiter: Waiter, place: QueuePlace): void;
@@ -88,12 +89,14 @@ export class Waiter {
   readonly #queue: WaiterHost;
   readonly #spec: QueueSpec;
   readonly #completion: WaiterCompletion;
+
   /** Requests that the connection sent before this call, until none of them can remove its key. */
   #earlier: EarlierRemovals | undefined;
   #lease: LeaseId;
-  /** Undefined until the lease is known. */
+  /** There is no claim until the lease is known. */
   #claim: Claim | undefined;
   #place: QueuePlace | undefined;
+
   /** Whether a command is in progress. Its outcome decides what a failed call must delete. */
   #isWriting = false;
   #hasWritten = false;
@@ -133,7 +136,8 @@ export class Waiter {
 
   /** Called when the caller has cancelled. */
   cancel(): void {
-    if (this.#finish() && !this.#isWriting) this.#cleanUp();
+    if (!this.#finish()) return;
+    if (!this.#isWriting) this.#cleanUp();
   }
 
   /** Called when the member stops. */
@@ -155,8 +159,7 @@ export class Waiter {
   }
 
   /**
-   * Leaves an existing key unchanged, since this command may be applied long after the call has
-   * ended.
+   * Leaves an existing key unchanged, since the command may be applied long after the call ends.
    */
   #enqueue(claim: Claim): void {
     const condition = isCreated({ key: claim.key, createRevision: 0 });
@@ -185,15 +188,17 @@ export class Waiter {
       this.#enqueue(claim);
       return;
     }
+
     const { value } = this.#spec;
     const createRevision = rowCreateRevision(row);
     const takePlace = (): void => this.#takePlace(claim, createRevision, enteredRevision);
     if (claim.mayAcquire(row) && (value === undefined || equalBytes(value, rowValue(row)))) {
       takePlace();
     } else {
-      this.#rewrite(claim, row, value, ({ succeeded }) =>
-        succeeded ? takePlace() : this.#claimExistingKey(claim, enteredRevision),
-      );
+      this.#rewrite(claim, row, value, ({ succeeded }) => {
+        if (succeeded) takePlace();
+        else this.#claimExistingKey(claim, enteredRevision);
+      });
     }
   }
 
@@ -217,6 +222,7 @@ export class Waiter {
       this.#reject(this.#spec.errExpired);
       return;
     }
+
     this.#queue.leave(this, place);
     this.#place = undefined;
     this.#hasWaited = false;
@@ -227,6 +233,7 @@ export class Waiter {
   #confirm(claim: Claim, place: QueuePlace): void {
     if (this.#isConfirming) return;
     this.#isConfirming = true;
+
     const isCurrent = (): boolean => !this.#isOver && this.#place === place;
     this.#queue.member.readIndex({
       waitsForLeader: true,
@@ -251,7 +258,11 @@ export class Waiter {
     const row = this.#queue.reader.rowOf(claim.key);
     if (row === undefined || rowCreateRevision(row) !== place.createRevision) {
       this.#onDeleted(claim, place);
-    } else if (!claim.mayAcquire(row) || (rowLease(row) !== this.#lease && !isRewritten)) {
+      return;
+    }
+
+    const needsRewrite = !claim.mayAcquire(row) || (rowLease(row) !== this.#lease && !isRewritten);
+    if (needsRewrite) {
       this.#rewrite(claim, row, undefined, ({ succeeded }) =>
         this.#acquire(claim, place, succeeded),
       );
@@ -267,6 +278,7 @@ export class Waiter {
       this.#conflicts < exactAttemptsMax
         ? isUnchanged(claim.key, rowModRevision(row))
         : isCreated({ key: claim.key, createRevision: rowCreateRevision(row) });
+
     this.#write(claim, { value, condition }, (outcome) => {
       this.#conflicts = outcome.succeeded ? 0 : this.#conflicts + 1;
       then(outcome);
@@ -312,10 +324,12 @@ export class Waiter {
   #reject(error: EtcdError): void {
     if (!this.#finish()) return;
     if (!this.#isWriting) this.#cleanUp();
-    // A second run would not know of this effect, and its error could promise that there was none.
+    // A call that has written must not run again: the second run's error could promise that the
+    // call had no effect.
     this.#completion.onRejected(toClientError(error, { mayRunAgain: !this.#hasWritten }));
   }
 
+  /** Ends the call. Returns false if it had already ended. */
   #finish(): boolean {
     if (this.#isOver) return false;
     this.#isOver = true;

@@ -16,7 +16,7 @@ export interface LogFields {
 
 /** Longer keys are cut off. */
 export const keyBytesMax = 1_024;
-/** Most facts of one request. If there are more, the last fact is `"cut": true`. */
+/** The most values that are logged for one request. If it has more, `"cut": true` follows. */
 export const fieldValuesMax = 1_000;
 
 /** Fields with users' data or credentials, which are left out. */
@@ -28,7 +28,7 @@ interface Budget {
   left: number;
 }
 
-/** @param message of a client. If it is damaged, the facts contain the fields before the damage. */
+/** If the client's message is malformed, the result contains the fields before the error. */
 export function logFieldsOf(message: Uint8Array, type: MessageDescriptor): LogFields {
   return readLogFields(new Reader(message), type, { left: fieldValuesMax });
 }
@@ -41,10 +41,12 @@ function readLogFields(reader: Reader, type: MessageDescriptor, budget: Budget):
       reader.skip(tag, 0);
       continue;
     }
-    if (budget.left-- <= 0) {
+    if (budget.left <= 0) {
       facts.cut = true;
       break;
     }
+
+    budget.left--;
     const logField = readLogField(reader, field, budget);
     const known = facts[field.name];
     if (!field.repeated) facts[field.name] = logField;
@@ -54,7 +56,7 @@ function readLogFields(reader: Reader, type: MessageDescriptor, budget: Budget):
   return facts;
 }
 
-/** Whether a field is packed. Only the filters of a watch are, which are left out. */
+/** Only the filters of a watch are packed, and they are not logged. */
 const isPacked = ({ repeated, kind }: FieldDescriptor, tag: number): boolean =>
   repeated && kind === FieldKind.enumeration && (tag & 7) === WireType.bytes;
 
@@ -86,9 +88,9 @@ function readLogField(reader: Reader, field: FieldDescriptor, budget: Budget): L
   }
 }
 
-/** UTF-8 bytes as text, others in hexadecimal after `0x`. */
+/** Formats valid UTF-8 as text, and other bytes in hexadecimal after `0x`. */
 export function keyText(bytes: Uint8Array): string {
   const shown = bytes.subarray(0, keyBytesMax);
-  const cut = shown.length < bytes.length ? "…" : "";
-  return (isUtf8(bytes) ? utf8Text(shown) : `0x${asBuffer(shown).toString("hex")}`) + cut;
+  const text = isUtf8(bytes) ? utf8Text(shown) : `0x${asBuffer(shown).toString("hex")}`;
+  return shown.length < bytes.length ? `${text}…` : text;
 }

@@ -1,5 +1,4 @@
-// Writes a line of JSON with client, request and outcome for every change, and optionally for every
-// read.
+// Logs the client, request and outcome of every change, and optionally of every read, as JSON.
 import { utf8Text } from "../../../base/bytes.ts";
 import { type EtcdError, statusNames } from "../../../base/errors.ts";
 import { isWrite, type MethodProperties, pathsWhere } from "../../../protocol/methods.ts";
@@ -17,7 +16,7 @@ import {
 
 export interface AccessLog {
   readonly hasReads: boolean;
-  /** Must not block. */
+  /** This method must not block. */
   write(line: string): void;
 }
 
@@ -27,7 +26,7 @@ interface Line {
   /** The logged-in user, or the name in the client's certificate. */
   readonly user?: string;
   readonly remote?: string;
-  /** For example "KV/Put". */
+  /** The method's name, such as "KV/Put". */
   readonly method: string;
   readonly request?: LogFields;
   /** Revision of the store at the time of the response. */
@@ -50,6 +49,7 @@ export function withAccessLog(methods: MethodTable, log: AccessLog, nameOf: Name
   const stream = new Map(methods.stream);
   const isLogged = (method: MethodProperties): boolean =>
     method.effect === "read" ? log.hasReads : isWrite(method) && !method.isUnlogged;
+
   for (const path of pathsWhere(isLogged)) {
     const logger = new MethodLogger(path, log, nameOf);
     const unaryMethod = unary.get(path);
@@ -67,11 +67,10 @@ const loggedUnary =
 
 function loggedStream(logger: MethodLogger, path: string, method: StreamMethod): StreamMethod {
   const streamLoggerOf = path.endsWith("/Watch") ? watchLogger : plainStreamLogger;
-  return (call) =>
-    new LoggedStream(
-      call,
-      streamLoggerOf((message) => logger.begin(call, message)),
-    ).start(method);
+  return (call) => {
+    const streamLogger = streamLoggerOf((message) => logger.begin(call, message));
+    return new LoggedStream(call, streamLogger).start(method);
+  };
 }
 
 /** Writes the log lines of one method. */
@@ -105,6 +104,7 @@ class MethodLogger {
 
   logResult({ call, request, user }: RequestInfo, response: ResultFields): void {
     if (!this.#log.hasReads && isTxn.test(this.#method) && !hasChange(request)) return;
+
     // Check again: this member may not have known the token at the start of the call.
     const name = user || this.#nameOf(call);
     const line: Line = {
@@ -121,6 +121,7 @@ class MethodLogger {
   /** Reads the start of a response: its header and the first number after it. */
   read(message: Uint8Array | undefined): Omit<ResultFields, "outcome"> {
     if (message === undefined) return {};
+
     const reader = new Reader(message);
     let revision = 0;
     let tag = reader.tag();
@@ -128,6 +129,7 @@ class MethodLogger {
       revision = readRevision(reader);
       tag = reader.tag();
     }
+
     const number = tag === secondNumberTag ? reader.uint64Text() : "0";
     return { ...(revision > 0 && { revision }), ...this.#secondField(number) };
   }
@@ -186,7 +188,7 @@ const isLogFields = (logField: LogField | undefined): logField is LogFields =>
 
 class PendingRequest implements LoggedRequest {
   readonly #logger: MethodLogger;
-  /** undefined after the response. */
+  /** The request, until its result is logged. */
   #info: RequestInfo | undefined;
 
   constructor(logger: MethodLogger, info: RequestInfo) {

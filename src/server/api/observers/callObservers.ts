@@ -29,7 +29,7 @@ import { type RequestSummary, type Summarize, summarizers } from "./requestSumma
 /** A request that has ended. `client` and `summary` do work, so call them only for a sample. */
 export interface EndedRequest {
   readonly path: string;
-  /** By the observers' clock. */
+  /** Both times come from the observers' clock. */
   readonly startMs: number;
   readonly endMs: number;
   readonly requestBytes: number;
@@ -51,9 +51,9 @@ export interface LoadObserver extends RequestObserver {
 }
 
 export interface CallTrace extends RequestObserver {
-  /** A read is about to start. */
+  /** Called when a read is about to start. */
   onRead(): void;
-  /** A write has left the queue of the write window. */
+  /** Called when a write has left the queue of the write window. */
   onAdmitted(): void;
 }
 
@@ -63,9 +63,12 @@ export interface CallTracer {
 }
 
 export class CallObservers {
-  /** Fields instead of getters, since every request reads them. Change them through the methods. */
+  /**
+   * These two are fields, not getters, since every request reads them. Only the methods set them.
+   */
   isActive = false;
   load: LoadObserver | undefined = undefined;
+
   readonly clock: Clock;
   readonly leaseHolders: LeaseHolders;
   /** Returns the name of a call's user. */
@@ -117,6 +120,7 @@ export class CallObservers {
 
 function combinedTrace(a: CallTrace | undefined, b: CallTrace | undefined): CallTrace | undefined {
   if (a === undefined || b === undefined) return a ?? b;
+
   return {
     onRead: () => {
       for (const trace of [a, b]) trace.onRead();
@@ -149,6 +153,7 @@ class ObservedRequest implements EndedRequest {
   responseBytes = 0;
   error: EtcdError | undefined = undefined;
   readonly trace: CallTrace | undefined;
+
   readonly #observers: CallObservers;
   readonly #call: CallMetadata;
   readonly #summarize: Summarize | undefined;
@@ -187,6 +192,7 @@ class ObservedRequest implements EndedRequest {
     this.#isEnded = true;
     this.endMs = this.#observers.clock.nowMs();
     this.error = error;
+
     this.#observers.load?.onRequest(this);
     this.trace?.onRequest(this);
   }

@@ -3,6 +3,6 @@
 export interface ClientId {
   /** The logged-in user or the name in the client's certificate; empty if there is neither. */
   readonly user: string;
-  /** `host:port`; "local" for an embedded client or a Unix socket. */
+  /** The address as `host:port`, or "local" for an embedded client or a Unix socket. */
   readonly address: string;
 }

@@ -38,12 +38,10 @@ export class LoggedCall extends UnaryWrapper {
   }
 }
 
-/**
- * Most unanswered requests of one stream. Above this, the oldest is logged without its response.
- */
+/** Above this many pending requests on a stream, the oldest is logged without its response. */
 const pendingMax = 1_000;
 
-/** undefined if the message does not answer a request. */
+/** The status is undefined if the message is not the response to a request. */
 export type ResponseStatus = "OK" | Pick<EtcdError, "code" | "message"> | undefined;
 
 export interface StreamLogger {
@@ -52,7 +50,7 @@ export interface StreamLogger {
   statusOf(response: Uint8Array): ResponseStatus;
 }
 
-/** Only events come in parts, and they answer no request. */
+/** Messages in parts are not inspected, since they are always events and never responses. */
 export class LoggedStream extends StreamWrapper {
   readonly #streamLogger: StreamLogger;
   readonly #logged: LoggedRequest[] = [];
@@ -84,13 +82,13 @@ export class LoggedStream extends StreamWrapper {
   }
 }
 
-/** For streams whose first message answers the first request. */
+/** The logger for streams whose first message is the response to the first request. */
 export const plainStreamLogger = (begin: (message: Uint8Array) => LoggedRequest): StreamLogger => ({
   begin,
   statusOf: () => "OK",
 });
 
-/** For watches: each request to create one has its own answer, and events may come in between. */
+/** The logger for watches. Each create request has its own response, with events in between. */
 export const watchLogger = (begin: (message: Uint8Array) => LoggedRequest): StreamLogger => ({
   begin: (message) => (message[0] === createTag ? begin(message) : undefined),
   statusOf: watchStatus,

@@ -23,7 +23,9 @@ import { Malformed } from "../../../protocol/proto/reader.ts";
 
 export interface RequestSummary {
   readonly kind: "read" | "write";
-  /** Undefined if the request names no keys. Long keys are widened to a prefix; see `shortened`. */
+  /**
+   * The keys that the request names, if any. Long keys are widened to a prefix; see `shortened`.
+   */
   readonly keys: Interval | undefined;
 }
 
@@ -49,7 +51,7 @@ const keyReaders: Readonly<Record<string, KeysOf>> = {
   "/v3electionpb.Election/Resign": keyReader(decodeResignRequest, keysOfLeader),
 } satisfies Partial<Record<MethodPath, KeysOf>>;
 
-/** By path, for the methods that count as load. */
+/** The summarizer of each method that counts as load, by path. */
 export const summarizers: ReadonlyMap<string, Summarize> = new Map(
   [...methodProperties]
     .filter(([, { isLoad }]) => isLoad)
@@ -76,6 +78,7 @@ function keyReader<Request>(
 function summarizeTxn(message: Uint8Array): RequestSummary {
   const txn = decodeTxnRequest(message);
   if (txn instanceof Malformed) return keylessRead;
+
   const written = firstKeys(txn, "write");
   if (written !== undefined) return { kind: "write", keys: written };
   const [compare] = txn.compare;
@@ -87,8 +90,11 @@ function firstKeys(txn: TxnRequest, kind: RequestSummary["kind"]): Interval | un
     if (op.kind === "txn") {
       const keys = firstKeys(op.request, kind);
       if (keys !== undefined) return keys;
-    } else if (op.kind !== "none" && (op.kind === "range") === (kind === "read")) {
-      return op.kind === "put" ? keysOfKey(op.request) : keysOfSpan(op.request);
+    } else if (op.kind === "put") {
+      if (kind === "write") return keysOfKey(op.request);
+    } else if (op.kind !== "none") {
+      const opKind = op.kind === "range" ? "read" : "write";
+      if (opKind === kind) return keysOfSpan(op.request);
     }
   }
   return undefined;
@@ -115,7 +121,7 @@ function keysOfLeader(request: {
   return request.leader && keysOfKey(request.leader);
 }
 
-/** Enough bytes for `shortened` to see that a key is too long. */
+/** Keeps enough bytes for `shortened` to see that a key is too long. */
 function startOf(key: Uint8Array): string {
   return latin1Of(key, 0, Math.min(key.length, summaryKeyBytesMax + 2));
 }
@@ -125,6 +131,7 @@ export function shortened(keys: Interval): Interval {
   const { from, to } = keys;
   const isLongEnd = to !== undefined && to.length > summaryKeyBytesMax + 1;
   if (from.length <= summaryKeyBytesMax && !isLongEnd) return keys;
+
   return {
     from: from.slice(0, summaryKeyBytesMax),
     to: isLongEnd ? withPrefix(to.slice(0, summaryKeyBytesMax)).to : to,

@@ -8,9 +8,9 @@ import type { CapacityWaiter } from "../../../protocol/http2/responseQueue.ts";
 import type { HoldingResponse } from "../../../state/mvcc/revisionHolds.ts";
 
 /**
- * - "step": its next step, and any rows that it has asked for. It keeps its place in the member's
- *   queue.
- * - "queue": the same, but behind the other reads.
+ * What a read waits for:
+ * - "step": its next step, and any rows that it has asked for. It keeps its place in the queue.
+ * - "queue": the same, but behind the member's other reads.
  * - "quorum": a state that is current enough for a linearizable read.
  * - "client": a call of `onCapacity`. It is in no queue meanwhile, and continues within that call.
  *
@@ -25,6 +25,7 @@ export class ReadDriver<Call extends ClientCall & { fail(error: EtcdError): void
 {
   readonly member: MemberService;
   readonly call: Call;
+
   /**
    * The generator sets these before it waits. They select its queue and its share of the memory.
    */
@@ -33,8 +34,9 @@ export class ReadDriver<Call extends ClientCall & { fail(error: EtcdError): void
   declare isPart?: boolean;
   declare isWrite?: boolean;
   declare isStreamed?: boolean;
+
   hasMore = false;
-  /** Undefined before the start and after the end. */
+  /** The generator, from the start of the read to its end. */
   protected steps: ReadSteps | undefined;
   #state: ReadWait | "running" | "ended" = "step";
 
@@ -108,6 +110,7 @@ export class ReadDriver<Call extends ClientCall & { fail(error: EtcdError): void
     const { steps } = this;
     if (steps === undefined || this.#state === "ended") return undefined;
     assert(this.#state !== "running", "a read is not continued from within its own step");
+
     this.#state = "running";
     try {
       const next = steps.next();

@@ -16,6 +16,7 @@ export function streamRead(
 ): StreamHandler {
   const read = new ReadDriver(member, call);
   let hasRequest = false;
+
   return {
     onMessage(message) {
       // grpc-go's server also ignores further requests.

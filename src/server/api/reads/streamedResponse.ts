@@ -18,9 +18,11 @@ export const isStreamed = (parts: readonly ResponsePart[]): boolean => !parts.ev
  * The memory that the response needs until its client has read it. Later rows are read one after
  * another.
  */
-export const memoryOfParts = (parts: readonly ResponsePart[]): number =>
-  totalBytes(parts.filter(isEncoded)) +
-  maxOf([0, ...parts.map((part) => (isEncoded(part) ? 0 : part.memoryBytes))]);
+export function memoryOfParts(parts: readonly ResponsePart[]): number {
+  const encodedBytes = totalBytes(parts.filter(isEncoded));
+  const streamedBytes = parts.map((part) => (isEncoded(part) ? 0 : part.memoryBytes));
+  return encodedBytes + maxOf([0, ...streamedBytes]);
+}
 
 /**
  * Responds with the parts, whose rows must still be held.
@@ -45,6 +47,7 @@ class StreamedResponse extends ReadDriver<UnaryCall> implements StreamedParts {
   readonly length: number;
   readonly memoryBytes: number;
   readonly hasEffect: boolean;
+
   #receiver: PartReceiver | undefined;
   #isRequested = false;
   readonly #endListeners: ((error: EtcdError | undefined) => void)[] = [];
@@ -62,12 +65,14 @@ class StreamedResponse extends ReadDriver<UnaryCall> implements StreamedParts {
     this.hasEffect = hasEffect;
     this.isPart = true;
     this.keysToVisit = defaultReadBounds.step.keys;
+
     this.start(this.#send(parts.filter(({ length }) => length > 0).reverse()));
   }
 
   request(receiver: PartReceiver): void {
     this.#receiver = receiver;
     this.#isRequested = true;
+
     const error = this.#result?.error;
     if (error === undefined) {
       this.onCapacity();
@@ -98,7 +103,10 @@ class StreamedResponse extends ReadDriver<UnaryCall> implements StreamedParts {
 
   /** @param unsent in reverse order. */
   *#send(unsent: ResponsePart[]): ReadSteps {
-    const releases = unsent.flatMap((part) => (isEncoded(part) ? [] : [part.source.hold(this)]));
+    const releases = unsent
+      .filter((part) => part instanceof ResponseRows)
+      .map((rows) => rows.source.hold(this));
+
     try {
       while (unsent.length > 0) {
         if (!this.#isRequested) yield "client";
@@ -116,6 +124,7 @@ class StreamedResponse extends ReadDriver<UnaryCall> implements StreamedParts {
     const part = isEncoded(next) ? next : this.member.state.step(next);
     const { length } = part;
     if (length === 0) return 0;
+
     if (isEncoded(next) || next.isReadAgain) unsent.pop();
     this.#isRequested = false;
     if (unsent.length > 0) this.#receiver?.onPart(part, false);

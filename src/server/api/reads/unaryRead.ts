@@ -45,23 +45,21 @@ export abstract class UnaryRead extends ReadDriver<UnaryCall> {
     this.#sinceMs = readContext.member.times.nowMs();
   }
 
-  /** @throws {EtcdError} */
+  /** @throws {EtcdError} if the read is rejected. */
   protected abstract begin(state: StateReader): ReadReply | LongRead;
+
   /** The ranges that the request may read. */
   ranges(): readonly RangeRequest[] {
     return [];
   }
-  /**
-   * Description of the request, without values; undefined if slow reads of this kind are not
-   * logged.
-   */
+
+  /** Describes the request without its values. Returns undefined if it is never logged as slow. */
   protected text(): Pick<RequestDetails, "prefix" | "request"> | undefined {
     return undefined;
   }
 
   /**
-   * Adds the read to the metrics. The default does nothing, because not every kind of read has
-   * metrics.
+   * Adds the read to the metrics. The default does nothing, since some kinds of reads have none.
    * @param _readMs the part of `_tookMs` after the waiting; undefined if nothing was read.
    */
   protected count(_isDone: boolean, _tookMs: number, _readMs: number | undefined): void {}
@@ -82,6 +80,7 @@ export abstract class UnaryRead extends ReadDriver<UnaryCall> {
         this.onRejected(rejectionOf(error));
       }
     }
+
     super.onReady();
   }
 
@@ -92,10 +91,12 @@ export abstract class UnaryRead extends ReadDriver<UnaryCall> {
 
   #attempt(): Continuation {
     if (this.call.mustWait(this.#memoryBytes, this)) return "client";
+
     const { state, times } = this.member;
     this.#startedMs ??= times.nowMs();
     this.#hasWantedRows = !this.#hasWantedRows && state.wantRows?.(this) === true;
     if (this.#hasWantedRows) return "step";
+
     const started = this.begin(state);
     return "step" in started ? started : this.#respond(started);
   }
@@ -107,6 +108,7 @@ export abstract class UnaryRead extends ReadDriver<UnaryCall> {
         yield next;
         continue;
       }
+
       let wait: ReadWait | undefined;
       try {
         this.keysToVisit = this.isStreamed ? undefined : next.keysToVisit;
@@ -116,11 +118,17 @@ export abstract class UnaryRead extends ReadDriver<UnaryCall> {
           yield "client";
           yield "queue";
         }
-        for (wait = this.#step(next); wait === "step"; wait = this.#step(next)) yield wait;
+
+        wait = this.#step(next);
+        while (wait === "step") {
+          yield wait;
+          wait = this.#step(next);
+        }
       } finally {
         next.end();
         this.keysToVisit = undefined;
       }
+
       if (wait === undefined) return;
       yield wait;
     }
@@ -134,8 +142,10 @@ export abstract class UnaryRead extends ReadDriver<UnaryCall> {
   #step(read: LongRead): ReadWait | undefined {
     const reply = read.step();
     if (reply !== undefined) return this.#respond(reply);
+
     const streamedBytes = read.progress?.streamedBytes ?? 0;
     if (streamedBytes === 0 || this.isStreamed) return "step";
+
     // The response is too large to keep in memory, so it will be streamed.
     this.isStreamed = true;
     this.#memoryBytes = streamedBytes;
@@ -154,6 +164,7 @@ export abstract class UnaryRead extends ReadDriver<UnaryCall> {
       this.isStreamed = parts !== undefined && isStreamed(parts);
       if (this.call.mustWait(this.#memoryBytes, this)) return "client";
     }
+
     if (parts === undefined) this.call.respond(reply.bytes);
     else respondWithParts(this.member, this.call, parts);
     this.#finish(true, () => ({ response: `${counts()} size:${size}` }));
@@ -164,7 +175,9 @@ export abstract class UnaryRead extends ReadDriver<UnaryCall> {
     const { times } = this.member;
     const nowMs = times.nowMs();
     const tookMs = nowMs - this.#sinceMs;
-    this.count(isDone, tookMs, this.#startedMs === undefined ? undefined : nowMs - this.#startedMs);
+    const readMs = this.#startedMs === undefined ? undefined : nowMs - this.#startedMs;
+    this.count(isDone, tookMs, readMs);
+
     const text = tookMs > times.slowMsMin ? this.text() : undefined;
     if (text !== undefined) times.logSlow(tookMs, () => ({ ...text, ...more() }));
   }
@@ -179,7 +192,7 @@ export type ReadReply = { readonly counts: () => string } & (
 export interface LongRead {
   readonly progress?: ReadProgress;
   readonly keysToVisit?: number | undefined;
-  /** @throws {EtcdError} */
+  /** @throws {EtcdError} if the read cannot be completed. */
   step(): ReadReply | undefined;
   /** Releases the memory of the read. Also called if it is cancelled. */
   end(): void;
