@@ -23,7 +23,7 @@ export class Deadline {
 const tickMs = 4;
 const slotsPerLevel = 256;
 const levelCount = 4;
-/** 2^32 ticks, half a year: longer deadlines end then. */
+/** This is 2^32 ticks, or half a year. Longer deadlines are shortened to it. */
 const ticksMax = slotsPerLevel ** levelCount - 1;
 const noopTarget: Expiring = { onDeadline() {} };
 
@@ -54,9 +54,11 @@ export class DeadlineWheel {
   add(delayMs: number, target: Expiring): Deadline {
     const elapsedMs = this.#timers.nowMs() - this.#startMs;
     if (this.#count === 0) this.#now = Math.floor(elapsedMs / tickMs);
+
     const due = Math.ceil((elapsedMs + delayMs) / tickMs);
     const tick = Math.min(Math.max(due, this.#now + 1), this.#now + ticksMax);
     const deadline = new Deadline(target, tick);
+
     this.#place(deadline);
     this.#count += 1;
     this.#setAlarm(Math.min(tick, nextTurn(this.#now)));
@@ -84,6 +86,7 @@ export class DeadlineWheel {
     const ahead = deadline.tick - this.#now;
     let level = 0;
     while (level < levelCount - 1 && ahead >= ticksPerSlot(level + 1)) level += 1;
+
     const slot = this.#slot(level, deadline.tick);
     deadline.previous = slot.previous;
     deadline.next = slot;
@@ -103,6 +106,7 @@ export class DeadlineWheel {
       if (this.#alarmTick <= tick) return;
       this.#cancelAlarm();
     }
+
     this.#alarmTick = tick;
     const delayMs = this.#startMs + tick * tickMs - this.#timers.nowMs();
     this.#cancelAlarm = this.#timers.after(Math.max(1, Math.ceil(delayMs)), () => this.#onAlarm());
@@ -118,8 +122,9 @@ export class DeadlineWheel {
   #step(): void {
     this.#now += 1;
     if (this.#now % slotsPerLevel === 0) this.#refine();
+
     const slot = this.#slot(0, this.#now);
-    // One by one: a target may remove others from the same slot, or add new ones.
+    // Deadlines are taken one by one, since a target may remove others from the slot or add some.
     for (let due = slot.next; due !== slot; due = slot.next) {
       unlink(due);
       this.#count -= 1;
@@ -127,7 +132,7 @@ export class DeadlineWheel {
     }
   }
 
-  // After a full round of a level, the next coarser one passes on a slot; the coarsest goes first.
+  // After a full round of a level, a slot of the next coarser level is spread, coarsest first.
   #refine(): void {
     for (let level = levelCount - 1; level > 0; level--) {
       if (this.#now % ticksPerSlot(level) === 0) this.#spread(this.#slot(level, this.#now));

@@ -1,5 +1,4 @@
-// Rejections of the gRPC layer itself. Codes and texts are those of grpc-go, which etcd's clients
-// know.
+// Errors of the gRPC layer itself, with the codes and texts of grpc-go that etcd's clients know.
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 
 const { internal, invalidArgument, resourceExhausted, unimplemented } = StatusCode;
@@ -18,18 +17,18 @@ export const errCompressedFlag = new EtcdError(
   "grpc: compressed flag set with identity or empty encoding",
 );
 
-/** Not in grpc-go: too many unfinished request messages at once. */
+/** Too many request messages are unfinished at once. grpc-go has no such error. */
 export const errRequestBacklog = new EtcdError(
   resourceExhausted,
   "grpc: too many bytes of unfinished request messages",
 );
-/** Not in grpc-go: the connection has reached its limit of open calls. */
+/** The connection has reached its limit of open calls. grpc-go has no such error. */
 export const errTooManyStreams = new EtcdError(
   resourceExhausted,
   "grpc: too many open calls on this connection",
 );
 
-/** Not in grpc-go: a batch calls a method of the wrong type. */
+/** A batch calls a method of the wrong type. grpc-go has no such errors. */
 export const errNotUnary = new EtcdError(unimplemented, "grpc: the method is a stream");
 export const errNotStream = new EtcdError(unimplemented, "grpc: the method is not a stream");
 

@@ -11,10 +11,7 @@ import type { StatusFields } from "./status.ts";
 export interface GrpcLimits {
   /** Longest request message: etcd's 1.5 MiB, and 512 KiB for the envelope. */
   readonly messageBytesMax: number;
-  /**
-   * Backlog of a stream from which on `write` returns false; `onDrain` follows when half of it is
-   * sent.
-   */
+  /** Above this backlog, a stream's `write` returns false. `onDrain` follows at half of it. */
   readonly streamBacklogBytesMax: number;
 }
 
@@ -23,7 +20,7 @@ export const defaultGrpcLimits: GrpcLimits = {
   streamBacklogBytesMax: 1_048_576,
 };
 
-/** Shared by all calls of a server. */
+/** The parts that all calls of a server share. */
 export interface CallContext {
   readonly limits: GrpcLimits;
   readonly deadlines: DeadlineWheel;
@@ -31,11 +28,11 @@ export interface CallContext {
   /** Flag 0 and the length of a message; see `messagePrefix`. */
   readonly prefix: Buffer;
   readonly stats: GrpcStats;
-  /** For measuring the duration of calls. */
+  /** The clock that measures the duration of calls. */
   readonly clock: Clock;
   /**
-   * Receives an error that is not a rejection, thrown by a method; the call was reset before. Never
-   * swallow it.
+   * Called after a method has thrown an unexpected error and its call was reset. It must never
+   * swallow the error.
    */
   readonly onInternalError: (error: unknown) => void;
 }
@@ -44,29 +41,29 @@ export interface CallContext {
 export interface CallHead {
   readonly context: CallContext;
   readonly head: RequestHead;
-  /** Messages with flag 1 are compressed with gzip. */
+  /** Whether messages with flag 1 are compressed with gzip. */
   readonly isGzip: boolean;
   readonly stats: MethodStats;
   readonly client: ClientCount;
   readonly caller: ConnectionCaller;
-  /** Undefined: no deadline. */
+  /** The timeout is undefined if the call has no deadline. */
   readonly timeoutMs: number | undefined;
 }
 
-/** Fills the shared prefix for an uncompressed message; valid until the next call. */
+/** Fills the shared prefix for an uncompressed message. It is valid until the next call. */
 export function messagePrefix({ prefix }: CallContext, lengthBytes: number): Buffer {
   for (let i = 1; i <= 4; i++) prefix[i] = lengthBytes >>> (32 - 8 * i);
   return prefix;
 }
 
-/** First value of a header. A `-bin` header is decoded, with one character per byte. */
+/** Returns the first value of a header. A `-bin` header is decoded, with one character per byte. */
 export function metadataOf(head: RequestHead, name: string): string | undefined {
   const value = head.get(name);
   if (value === undefined || !name.endsWith("-bin")) return value;
   return Buffer.from(value, "base64").toString("latin1");
 }
 
-/** Methods should refuse by `fail`, but throwing the rejection works as well. */
+/** A method should reject its call with `fail`, but may also throw the error. */
 export function rejectionIn(thrown: unknown): EtcdError | undefined {
   return thrown instanceof EtcdError ? thrown : undefined;
 }

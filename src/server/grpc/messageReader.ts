@@ -1,5 +1,4 @@
-// gRPC message framing: a flag byte, a length of 4 bytes, and the message; DATA frames may split it
-// anywhere.
+// Reads gRPC messages (a flag byte, a 4-byte length and a body), however DATA frames split them.
 import { gunzipSync } from "node:zlib";
 import { isRangeError } from "../../base/builtins.ts";
 import { EtcdError, errMessageTooLarge } from "../../base/errors.ts";
@@ -69,8 +68,7 @@ export class MessageReader {
   }
 
   /**
-   * Takes the body bytes `bytes[from, to)`, passes complete messages to the sink and keeps the
-   * rest.
+   * Passes the complete messages in `bytes[from, to)` to the sink, and keeps the rest.
    * @returns the reason if the call must end.
    */
   push(
@@ -87,6 +85,7 @@ export class MessageReader {
         const rejection = this.#checkPrefix();
         if (rejection !== undefined) return rejection;
       }
+
       if (this.#bodyBytesRead === 0 && to - at >= this.#length) {
         const next = at + this.#length;
         this.#prefixBytesRead = 0;
@@ -96,12 +95,14 @@ export class MessageReader {
         at = next;
         continue;
       }
+
       const count = Math.min(this.#length - this.#bodyBytesRead, to - at);
       if (!this.#reserve(this.#bodyBytesRead + count, parts.stream)) return errRequestBacklog;
       bytes.copy(this.#body, this.#bodyBytesRead, at, at + count);
       this.#bodyBytesRead += count;
       at += count;
       if (this.#bodyBytesRead < this.#length) return undefined;
+
       const body = this.#takeBody();
       parts.stream.settle();
       const message = this.#plain(body);
@@ -114,6 +115,7 @@ export class MessageReader {
   // Decompression stops at the longest allowed message, which limits the cost of a zip bomb.
   #plain(message: Buffer): Buffer | EtcdError {
     if (this.#prefix[0] !== 1) return message;
+
     try {
       return gunzipSync(message, { maxOutputLength: this.#messageBytesMax });
     } catch (error) {
@@ -142,9 +144,11 @@ export class MessageReader {
   // gets its whole buffer.
   #reserve(bytes: number, stream: Http2Stream): boolean {
     if (bytes <= this.#body.length) return true;
+
     const doubled = Math.min(this.#length, Math.max(bytes, 2 * this.#body.length));
     const size = stream.hasCredit ? this.#length : doubled;
     if (!stream.countUnfinished(size - this.#body.length)) return false;
+
     const body = Buffer.allocUnsafeSlow(size);
     this.#body.copy(body, 0, 0, this.#bodyBytesRead);
     this.#body = body;

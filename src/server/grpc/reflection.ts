@@ -1,5 +1,4 @@
-// gRPC server reflection, versions 1 and 1alpha: tools such as grpcurl use it to discover the
-// services.
+// gRPC server reflection (v1 and v1alpha), by which tools such as grpcurl discover the services.
 
 import { type EtcdError, errMalformed, StatusCode } from "../../base/errors.ts";
 import { methodProperties } from "../../protocol/methods.ts";
@@ -13,7 +12,7 @@ const reflectionPaths = [...methodProperties.keys()].filter((path) =>
   path.startsWith("/grpc.reflection."),
 );
 
-/** The question in a ServerReflectionRequest. */
+/** The query in a ServerReflectionRequest. */
 type Query =
   | { readonly kind: "fileByName"; readonly text: string }
   | { readonly kind: "fileContaining"; readonly text: string }
@@ -33,6 +32,7 @@ export function withReflection(methods: MethodTable): MethodTable {
   const paths = [...methods.unary.keys(), ...methods.stream.keys()];
   const services = new Set(paths.map((path) => path.split("/")[1] ?? ""));
   const { info } = new ReflectionService(new Writer(), services);
+
   const stream = new Map(methods.stream);
   for (const path of reflectionPaths) stream.set(path, info);
   return { unary: methods.unary, stream };
@@ -40,7 +40,7 @@ export function withReflection(methods: MethodTable): MethodTable {
 
 class ReflectionService {
   readonly #writer: Writer;
-  /** Full names, sorted. */
+  /** The full names of the services, sorted. */
   readonly #services: readonly string[];
 
   /** @param services full names of the services to report. */
@@ -50,7 +50,7 @@ class ReflectionService {
   }
 
   readonly info: StreamMethod = (call) => {
-    // Questions on one stream may request the same files again: send each only once, as in grpc-go.
+    // Queries on one stream may need the same files again. As in grpc-go, each is sent only once.
     const sent = new Set<string>();
     return {
       onMessage: (message) => this.#respond(call, message, sent),
@@ -66,8 +66,9 @@ class ReflectionService {
       call.fail(errMalformed(request.reason));
       return;
     }
-    // Ignore the backlog: responses are small, and a client that reads none gets no window for more
-    // questions.
+
+    // The backlog is ignored: responses are small, and a client that reads none gets no window for
+    // more queries.
     call.write(this.#encode(request, sent));
   }
 
@@ -103,6 +104,7 @@ class ReflectionService {
 
   #files(request: Request, file: FileDescriptor | undefined, sent: Set<string>): Uint8Array {
     if (file === undefined) return this.#error(request, StatusCode.notFound, "not found");
+
     const writer = this.#writer;
     const mark = writer.mark();
     for (const { name, encoded } of withImports(file).toReversed()) {
@@ -135,6 +137,7 @@ function decodeRequest(message: Uint8Array): Request | Malformed {
   const reader = new Reader(message);
   let host = "";
   let query: Query = { kind: "none" };
+
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     switch (tag) {
       case 0x0a:
@@ -161,6 +164,7 @@ function decodeRequest(message: Uint8Array): Request | Malformed {
         reader.skip(tag, 0);
     }
   }
+
   return reader.fault ?? { host, query, original: message };
 }
 
@@ -182,6 +186,7 @@ function withImports(file: FileDescriptor): readonly FileDescriptor[] {
     }
     needed.set(one.name, one);
   };
+
   add(file);
   return [...needed.values()];
 }

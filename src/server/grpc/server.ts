@@ -34,8 +34,8 @@ export interface GrpcServerOptions {
   /** Counts the calls. */
   readonly stats?: GrpcStats;
   /**
-   * A method threw an error that is not a rejection. This callback may throw; the error is not
-   * caught here.
+   * Called when a method throws an error that is not a rejection. If this callback throws, the
+   * server does not catch that.
    */
   readonly onInternalError: (error: unknown) => void;
 }
@@ -64,16 +64,20 @@ export class GrpcServer implements RequestHandler {
   route(head: RequestHead, _isSecure: boolean, caller: ConnectionCaller): Route {
     const rejection = headRejection(head);
     if (rejection !== undefined) return this.#rejected(rejection.error, rejection.httpStatus);
+
     const timeoutText = head.get("grpc-timeout");
     const timeoutMs = timeoutText === undefined ? undefined : parseTimeoutMs(timeoutText);
+
     const unary = this.#methods.unary.get(head.path);
     if (unary !== undefined) {
       return new UnaryRoute({ ...this.#callHead(head, "unary", timeoutMs), caller }, unary);
     }
+
     const stream = this.#methods.stream.get(head.path);
     if (stream !== undefined) {
       return new StreamRoute({ ...this.#callHead(head, "stream", timeoutMs), caller }, stream);
     }
+
     return this.#rejected(this.#notServed(head.path), 200);
   }
 
@@ -162,10 +166,12 @@ function headRejection(head: RequestHead): HeadRejection | undefined {
   const contentType = head.get("content-type") ?? "";
   if (!isGrpc(contentType)) return { error: errContentType(contentType), httpStatus: 415 };
   if (head.method !== "POST") return { error: errHttpMethod(head.method), httpStatus: 405 };
+
   const timeout = head.get("grpc-timeout");
   if (timeout !== undefined && parseTimeoutMs(timeout) === undefined) {
     return { error: errMalformedTimeout(timeout), httpStatus: 400 };
   }
+
   const encoding = head.get("grpc-encoding") ?? "identity";
   if (encoding !== "identity" && encoding !== "gzip") {
     return { error: errNoDecompressor(encoding), httpStatus: 200 };

@@ -8,7 +8,7 @@ import { type MethodDescriptor, methodDescriptors } from "../../protocol/proto/d
 import type { StreamedParts } from "../api/call.ts";
 
 const statusCodes = 17;
-/** Most values of the client's version header that get their own series. */
+/** At most this many values of the client's version header get their own series. */
 const clientVersionsMax = 32;
 /** Default buckets of the Prometheus library, in seconds. */
 const handlingBounds = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
@@ -20,6 +20,7 @@ export class MethodStats {
   readonly method: string;
   readonly #path: string;
   readonly isFinite: boolean;
+
   /** Requests over gRPC that have not ended. */
   open = 0;
   started = 0;
@@ -68,7 +69,7 @@ export class GrpcStats {
     this.isTimed = options.isTimed ?? false;
   }
 
-  /** For reports. Reads the descriptors, which a member without reports never needs. */
+  /** Only reports use this getter. It loads the descriptors, which counting does not need. */
   get methods(): ReadonlyMap<string, MethodStats> {
     for (const path of methodDescriptors().keys()) {
       if (eagerPackages.test(path)) this.of(path);
@@ -84,7 +85,9 @@ export class GrpcStats {
 
   /** Tracks a request of the JSON gateway, which does not report every way in which one ends. */
   track(reply: { readonly isOver: boolean }): void {
-    if (this.#replies.push(reply) < this.#pruneThreshold) return;
+    this.#replies.push(reply);
+    if (this.#replies.length < this.#pruneThreshold) return;
+
     this.#replies = this.#replies.filter(({ isOver }) => !isOver);
     this.#pruneThreshold = 2 * this.#replies.length + 2;
   }

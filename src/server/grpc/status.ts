@@ -2,7 +2,7 @@
 import type { EtcdError } from "../../base/errors.ts";
 import { DefaultFields, literalFields } from "../../protocol/http2/responseBlocks.ts";
 
-/** Header fields of every successful answer. */
+/** The header fields of every successful response. */
 export const usualFields: DefaultFields = new DefaultFields({
   header: ["content-type", "application/grpc"],
   trailer: ["grpc-status", "0"],
@@ -18,6 +18,7 @@ export class StatusFields {
   of(error: EtcdError): Buffer {
     const known = this.#encoded.get(error);
     if (known !== undefined) return known;
+
     const fields = literalFields([
       ["grpc-status", `${error.code}`],
       ["grpc-message", percentEncode(error.message).slice(0, grpcMessageBytesMax)],
@@ -32,6 +33,7 @@ export class StatusFields {
  */
 export function percentEncode(text: string): string {
   if (/^[ -$&-~]*$/.test(text)) return text;
+
   let encoded = "";
   for (const byte of Buffer.from(text)) {
     const plain = byte >= 0x20 && byte <= 0x7e && byte !== 0x25;

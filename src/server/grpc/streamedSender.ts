@@ -31,6 +31,7 @@ export class StreamedSender implements StreamReceiver, PartReceiver {
       later.close();
       return false;
     }
+
     const sender = new StreamedSender(stream, later);
     stream.receiver = sender;
     sender.#continue();
@@ -43,10 +44,7 @@ export class StreamedSender implements StreamReceiver, PartReceiver {
     else this.#continue();
   }
 
-  /**
-   * A status cannot follow half a message. Clients report REFUSED_STREAM as UNAVAILABLE, and may
-   * retry.
-   */
+  /** No status can follow half a message. Clients see REFUSED_STREAM as a retriable UNAVAILABLE. */
   onFailed(): void {
     this.#reset(this.#later.hasEffect ? ErrorCode.internalError : ErrorCode.refusedStream);
   }

@@ -19,11 +19,12 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   readonly #call: CallHead;
   readonly #stream: Http2Stream;
   readonly #reader: MessageReader;
+
   #handler: StreamHandler | undefined;
   #deadline: Deadline | undefined;
   #backlogged = false;
   #isMidMessage = false;
-  // The response side is closed, by the method or on its behalf.
+  // Whether the response side is closed, by the method or on its behalf.
   #ended = false;
   #cancelled = false;
 
@@ -31,6 +32,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
     this.#call = call;
     this.#stream = stream;
     this.#reader = new MessageReader(call.context.limits, call.isGzip);
+
     const { timeoutMs, context, stats, client } = call;
     stats.started++;
     stats.open++;
@@ -83,6 +85,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
 
   writeInParts(parts: readonly Uint8Array[], laterBytes: number): boolean {
     if (this.#ended) return false;
+
     const length = totalBytes(parts);
     const { context } = this.#call;
     const prefix = this.#isMidMessage ? emptyBytes : messagePrefix(context, length + laterBytes);
@@ -96,11 +99,14 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
       this.#abort(errResponseBacklog);
       return false;
     }
+
     const { context, stats } = this.#call;
     if (!this.#isMidMessage) stats.sent++;
     context.stats.sentBytes += length;
+
     const limitBytes = this.#call.context.limits.streamBacklogBytesMax;
     if (this.#stream.backlogBytes <= limitBytes) return true;
+
     this.#backlogged = true;
     this.#stream.notifyBelow(limitBytes / 2);
     return false;
@@ -123,6 +129,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   onData(bytes: Buffer, from: number, to: number, ended: boolean): void {
     const rejection = this.#reader.push(bytes, from, to, { stream: this.#stream, sink: this });
     if (this.#ended) return;
+
     if (rejection !== undefined) this.#abort(rejection);
     else if (!ended) this.#admitMore();
     else if (!this.#reader.idle) this.#abort(errTruncatedMessage);
@@ -133,6 +140,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
     const { context, stats } = this.#call;
     stats.received++;
     context.stats.receivedBytes += message.length;
+
     try {
       this.#handler?.onMessage(message);
     } catch (thrown) {
@@ -154,6 +162,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   onAborted(): void {
     // If the method already ended the call, it need not know that the backlog was never read.
     if (this.#ended) return;
+
     this.#call.stats.open--;
     this.#call.stats.finish(StatusCode.canceled);
     this.#cancel();
@@ -199,8 +208,8 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   #endWith(error: EtcdError): void {
     this.#call.stats.open--;
     this.#call.stats.finish(error.code);
-    // A status cannot follow half a message. Clients report this code as UNAVAILABLE, and may
-    // retry.
+
+    // A status cannot follow half a message. Clients report the reset as UNAVAILABLE and may retry.
     if (this.#isMidMessage) this.#stream.reset(ErrorCode.refusedStream);
     else this.#stream.endWith(this.#call.context.status.of(error), 200);
   }
@@ -219,6 +228,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
       this.#abort(rejection);
       return;
     }
+
     this.#cancel();
     this.#stream.reset(ErrorCode.internalError);
     this.#call.context.onInternalError(thrown);

@@ -39,6 +39,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
   readonly #call: CallHead;
   readonly #method: UnaryMethod;
   readonly #stream: Http2Stream;
+
   #reader: MessageReader | undefined;
   // A complete message that still lacks END_STREAM.
   #waiting: Buffer | undefined;
@@ -52,6 +53,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     this.#call = call;
     this.#method = method;
     this.#stream = stream;
+
     const { timeoutMs, context, stats, client } = call;
     stats.started++;
     stats.open++;
@@ -115,6 +117,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
       later?.close();
       return;
     }
+
     const length = responseBytesOf(parts, later);
     const prefix = messagePrefix(this.#call.context, length);
     const isTaken =
@@ -140,6 +143,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
         return;
       }
     }
+
     this.#onPart(bytes, from, to, ended);
   }
 
@@ -172,6 +176,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
   onDeadline(): void {
     this.#deadline = undefined;
     if (this.#hasResponded || this.#cancelled) return;
+
     this.#cancelled = true;
     this.#endWith(errDeadlineExceeded);
     this.#onCancel?.();
@@ -181,6 +186,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     this.#reader ??= new MessageReader(this.#call.context.limits, this.#call.isGzip);
     const rejection = this.#reader.push(bytes, from, to, { stream: this.#stream, sink: this });
     if (this.#hasResponded) return;
+
     if (rejection !== undefined) {
       this.fail(rejection);
     } else if (ended) {
@@ -195,6 +201,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     const message = this.#waiting;
     this.#waiting = undefined;
     this.#stream.settle();
+
     if (!complete) this.fail(errTruncatedMessage);
     else if (message === undefined) this.fail(errNoRequestMessage);
     else this.#dispatch(message);
@@ -204,6 +211,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     const { context, stats } = this.#call;
     stats.received++;
     context.stats.receivedBytes += message.length;
+
     try {
       if (this.#stream.countCall(message.length)) this.#method(this, message);
       else this.fail(errTooManyRequests);
@@ -218,13 +226,14 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
       this.fail(rejection);
       return;
     }
+
     this.#hasResponded = true;
     this.#disarm();
     this.#stream.reset(ErrorCode.internalError);
     this.#call.context.onInternalError(thrown);
   }
 
-  // @returns false if the call has already ended by cancellation or deadline.
+  /** @returns false if the call has already ended by cancellation or deadline. */
   #claimResponse(): boolean {
     if (this.#cancelled) return false;
     assert(!this.#hasResponded, "a unary call is answered once");
@@ -239,9 +248,11 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
       this.#endWith(errResponseBacklog);
       return;
     }
+
     stats.sent++;
     context.stats.sentBytes += length;
     this.#count(StatusCode.ok, later);
+
     // Part of the response waits for the client, which gives up at the deadline.
     if (!this.#stream.closed && this.#deadline !== undefined) {
       this.#stream.readDeadlineMs = context.deadlines.dueMs(this.#deadline);
@@ -253,6 +264,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     stats.open--;
     if (later === undefined) stats.finish(code);
     else stats.finishAfter(later);
+
     if (!context.stats.isTimed) return;
     stats.handling.observe((context.clock.nowMs() - this.#startMs) / 1000);
   }
