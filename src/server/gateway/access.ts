@@ -1,5 +1,4 @@
-// Access rules of the gateway: Host names, against DNS rebinding (CVE-2018-1099), and origins of
-// web pages.
+// The gateway's rules for Host names, against DNS rebinding (CVE-2018-1099), and for page origins.
 import { isFromOtherPage } from "./clientCertificate.ts";
 import type { Fields, HttpRequest } from "./exchange.ts";
 import { isOwnOrigin } from "./ownOrigin.ts";
@@ -47,7 +46,7 @@ export class SiteAccess {
 
   /**
    * Whether a page that `--cors` excludes has sent the request. A browser sends a simple POST
-   * without asking.
+   * without a preflight request.
    */
   hasUnlistedOrigin(request: HttpRequest): boolean {
     if (allows(this.#origins, "*")) return false;

@@ -9,7 +9,7 @@ export interface ChunkedResponseParts {
   readonly reply: HttpReply;
   readonly json: JsonParts;
   readonly message: readonly Uint8Array[];
-  /** Follows `message`. */
+  /** The parts that follow `message`. */
   readonly later?: StreamedParts | undefined;
   readonly deadlines: DeadlineWheel;
   /** The response is aborted if the client reads nothing for this long. */
@@ -18,11 +18,11 @@ export interface ChunkedResponseParts {
 
 export class ChunkedResponse implements Expiring, PartReceiver {
   readonly #parts: Omit<ChunkedResponseParts, "message" | "later">;
-  /** In reverse order. */
+  /** The parts are in reverse order. */
   readonly #unsentParts: Uint8Array[];
-  /** Undefined once it has been read. */
+  /** The rest of the response, until it has been read. */
   #later: StreamedParts | undefined;
-  /** Set while sending waits for the client to read. */
+  /** There is a deadline only while sending waits for the client to read. */
   #deadline: Deadline | undefined;
   /** Backlog when the deadline was set. */
   #backlogBytes = 0;
@@ -41,6 +41,7 @@ export class ChunkedResponse implements Expiring, PartReceiver {
       onClose: () => this.#stop(),
       onIdleTimeout: () => {},
     });
+
     reply.begin(200, responseFields);
     this.#step();
   }
@@ -65,7 +66,8 @@ export class ChunkedResponse implements Expiring, PartReceiver {
 
   #stop(): void {
     this.#disarm();
-    // The account no longer counts them, and the closed connection may still refer to this object.
+    // The memory account no longer counts the parts, and the closed connection may still refer to
+    // this object.
     this.#unsentParts.length = 0;
     this.#later?.close();
   }
@@ -77,6 +79,7 @@ export class ChunkedResponse implements Expiring, PartReceiver {
       this.#stop();
       return;
     }
+
     if (part === undefined && this.#later !== undefined) {
       this.#later.request(this);
     } else if (part === undefined) {

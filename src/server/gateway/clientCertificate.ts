@@ -1,6 +1,5 @@
-// Decides which HTTP requests may use the client certificate of their connection. A browser
-// presents its certificate for the requests of any page, and a reverse proxy for those of any
-// client.
+// Decides which HTTP requests may use their connection's client certificate. A browser presents its
+// certificate for the requests of any page, and a reverse proxy for those of any client.
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
@@ -8,7 +7,7 @@ import { remoteFields } from "../tls/remoteCertificate.ts";
 
 type HeaderLookup = (name: string) => string | undefined;
 
-/** Connections with a verified certificate, and its user; "" if it identifies none. */
+/** The user of each connection with a verified certificate, or "" if the certificate names none. */
 export const certificateUsers = new WeakMap<Duplex, string>();
 
 export const hasRemoteCertificate = (socket: Duplex): boolean =>
@@ -29,10 +28,12 @@ function isCrossOrigin(header: HeaderLookup): boolean {
 export const isFromOtherPage = (header: HeaderLookup): boolean =>
   isCrossOrigin(header) && header("sec-fetch-site") !== "same-origin" && !isProxied(header);
 
-/** The user of a WebSocket without a token. Origins that `--cors` allows are no exception. */
+/**
+ * Returns the user of a WebSocket without a token. A page of another origin has none, even if
+ * `--cors` allows it.
+ */
 export function webSocketUser({ socket, headers }: IncomingMessage): string | undefined {
   const header: HeaderLookup = (name) => headers[name]?.toString();
-  return isCrossOrigin(header) || isProxied(header)
-    ? undefined
-    : certificateUsers.get(socket) || undefined;
+  if (isCrossOrigin(header) || isProxied(header)) return undefined;
+  return certificateUsers.get(socket) || undefined;
 }

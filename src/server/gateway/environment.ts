@@ -1,4 +1,4 @@
-// Shared by all calls of a gateway.
+// The limits, counters and JSON readers that all calls of a gateway share.
 import type { DeadlineWheel } from "../grpc/deadlines.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
 import type { GatewayLimits } from "./exchange.ts";
@@ -10,8 +10,8 @@ export class CallEnvironment {
   /** Counts calls over JSON together with those over gRPC. */
   readonly stats: GrpcStats;
   /**
-   * Receives an error that is not a rejection, thrown by a method. It may throw; never swallow the
-   * error.
+   * Called when a method throws an error that is not a rejection. It may throw, but must never
+   * swallow the error.
    */
   readonly onInternalError: (error: unknown) => void;
   readonly #base64Reader = new JsonReader({ utf8: false });

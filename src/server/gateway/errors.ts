@@ -26,12 +26,12 @@ const httpStatuses: Readonly<Record<StatusCode, number>> = {
 export const errContextCanceled = new EtcdError(StatusCode.canceled, "context canceled");
 export const errNotFound = new EtcdError(StatusCode.notFound, "Not Found");
 export const errMethodNotAllowed = new EtcdError(StatusCode.unimplemented, "Method Not Allowed");
-/** Not in etcd: too many incomplete bodies at once. */
+/** Too many bodies are incomplete at once. etcd has no such error. */
 export const errBodyBacklog = new EtcdError(
   StatusCode.resourceExhausted,
   "too many bytes of unfinished requests",
 );
-/** Complete answer to data that is not HTTP/1.1, or to a request that is not complete in time. */
+/** The response to data that is not HTTP/1.1, or to a request that is not complete in time. */
 export const badRequest =
   "HTTP/1.1 400 Bad Request\r\nconnection: close\r\ncontent-length: 0\r\n\r\n";
 export const errBadTimeout = (text: string): EtcdError =>
@@ -47,8 +47,8 @@ function rejectionBody({ code, message }: EtcdError): string {
 }
 
 /**
- * The last line of a stream. Official builds up to 3.5 send more fields; later ones send only
- * `code`.
+ * Formats a stream's last line. etcd up to 3.5 sends more status fields than its later releases,
+ * which send only `code`.
  */
 export function streamRejection(error: EtcdError): string {
   const { code, message } = error;
@@ -67,7 +67,7 @@ export function rejectRequest(reply: HttpReply, error: EtcdError): void {
   reply.respond(httpStatusOf(error), rejectionFields(error), rejectionBody(error));
 }
 
-/** For a stream that has not sent anything yet. */
+/** Rejects a stream that has not sent anything yet. */
 export function rejectStream(reply: HttpReply, error: EtcdError): void {
   reply.respond(httpStatusOf(error), rejectionFields(error), streamRejection(error));
 }

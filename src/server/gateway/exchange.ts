@@ -21,7 +21,7 @@ export type Fields = readonly (readonly [name: string, value: string])[];
 
 export interface ReplyEvents {
   readonly onDrain: () => void;
-  /** The client disconnected before the end. */
+  /** Called if the client disconnects before the end. */
   readonly onClose: () => void;
   /** The client sends nothing more on this connection. It may still read, or have disconnected. */
   readonly onIdleTimeout: () => void;
@@ -38,17 +38,18 @@ export interface HttpReply {
   write(part: string): boolean;
   readonly backlogBytes: number;
   end(): void;
-  /** Closes early, so that the client notices the incomplete answer. */
+  /** Closes early, so that the client notices the incomplete response. */
   abort(): void;
-  /** Replaces the events of an earlier call. */
+  /** Sets the event handlers, and replaces any earlier ones. */
   listen(events: ReplyEvents): void;
+
   /** Like `UnaryCall.withholdWindow`; present if the protocol has flow control. */
   withholdWindow?(bytes: number): void;
   /** Like `UnaryCall.mustWait`. */
   mustWait?(bytes: number, waiter: CapacityWaiter): boolean;
   /** Counts memory of the call until the response ends. @returns false if there is not enough. */
   countCall?(bytes: number): boolean;
-  /** The same for memory of the response, besides what is written. */
+  /** Like `countCall`, for the memory that the response needs besides the written bytes. */
   reserve?(bytes: number): boolean;
 }
 
@@ -61,16 +62,18 @@ export interface GatewayLimits {
   readonly idleMsMax: number;
   /** Interval for checking these three limits. */
   readonly checkEveryMs: number;
+
   readonly headerBytesMax: number;
   /** Longest body of a request. */
   readonly bodyBytesMax: number;
   /** Longest request message after conversion to protobuf, as over gRPC. */
   readonly messageBytesMax: number;
-  /** Longest answer message as protobuf. */
+  /** Longest response message as protobuf. */
   readonly responseBytesMax: number;
-  /** Longest answer whose JSON is created at once; only messages in parts may be longer. */
+  /** Longest response whose JSON is created at once. Only messages in parts may be longer. */
   readonly bufferedResponseBytesMax: number;
-  /** Time without the client reading anything of its response. */
+
+  /** Longest time for which a client may read nothing of its response. */
   readonly responseStallMsMax: number;
   /** Queued bytes of one response above which `write` returns false. */
   readonly streamBacklogBytesMax: number;

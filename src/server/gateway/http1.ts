@@ -60,6 +60,7 @@ export class Http1Server {
   readonly #server: Server;
   readonly #bodies: RequestBodies;
   readonly #memory: SocketMemories;
+
   readonly #sockets = new Set<Socket>();
   readonly #upgraded = new WeakSet<Duplex>();
   /** The last request's reply on each socket, until it is complete. */
@@ -79,6 +80,7 @@ export class Http1Server {
     this.#jsonSockets = new JsonSockets(gateway, memory);
     this.#memory = memory;
     this.#bodies = new RequestBodies(limits, memory.shared);
+
     this.#server = createServer({
       headersTimeout: limits.headersMsMax,
       // The client of a stream may send requests for as long as the stream is open.
@@ -91,6 +93,7 @@ export class Http1Server {
     });
     // A client that has sent everything may still wait for its response.
     Object.assign(this.#server, { httpAllowHalfOpen: true });
+
     this.#server.on("request", (request, response) => this.#onRequest(request, response));
     this.#server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) =>
       this.#onUpgrade(request, socket, head),
@@ -100,6 +103,7 @@ export class Http1Server {
       socket.end(tunnelRejection, () => socket.destroy());
     });
     this.#server.on("clientError", (_error, socket) => this.#onBadRequest(socket));
+
     // The server never listens itself; this event starts its checks of time limits.
     this.#server.emit("listening");
   }
@@ -126,11 +130,13 @@ export class Http1Server {
       socket.destroy();
       return;
     }
+
     this.#sockets.add(socket);
     socket.once("close", () => {
       this.#sockets.delete(socket);
       if (this.#sockets.size === 0) this.#onEmpty?.();
     });
+
     if (pagesOnly) this.#metricsOnlySockets.add(socket);
     if (isSingleUse) this.#singleUseSockets.add(socket);
     this.#passToHttpServer(socket, first);
@@ -143,13 +149,16 @@ export class Http1Server {
       this.#server.emit("connection", Duplex.from({ readable, writable: socket }));
       return;
     }
+
     if (first.length > 0) socket.unshift(first);
     // Remove the time limit between two requests.
     if (socket instanceof Socket) socket.setTimeout(0);
     this.#server.emit("connection", socket);
     // Node 20 also emits this event if the parser has paused the socket meanwhile, and would then
     // read the whole body.
-    socket.once("resume", () => socket.isPaused() && socket.emit("pause"));
+    socket.once("resume", () => {
+      if (socket.isPaused()) socket.emit("pause");
+    });
     socket.resume();
   }
 
@@ -158,12 +167,14 @@ export class Http1Server {
     const empty = new Promise<void>((resolve) => {
       this.#onEmpty = resolve;
     });
+
     this.#jsonSockets.goAway();
     this.#closeIdle();
     const closer = setInterval(() => this.#closeIdle(), closeIdleEveryMs);
     const timer = setTimeout(() => {
       for (const socket of [...this.#sockets]) socket.destroy();
     }, graceMs);
+
     if (this.#sockets.size > 0) await empty;
     clearInterval(closer);
     clearTimeout(timer);
@@ -185,7 +196,10 @@ export class Http1Server {
       this.#gateway.hasDisallowedHost(httpRequest) || this.#metricsOnlySockets.has(socket);
     const isWebSocket = request.headers.upgrade?.toLowerCase() === "websocket";
     const handler = mayNot || !isWebSocket ? undefined : this.#upgradeOf(httpRequest);
-    const destroySocket = (): void => void socket.destroy();
+
+    const destroySocket = (): void => {
+      socket.destroy();
+    };
     socket.on("error", destroySocket);
     this.#afterPendingResponses(socket, () => {
       if (handler !== undefined) {
@@ -193,6 +207,7 @@ export class Http1Server {
         handler(request, socket, head);
         return;
       }
+
       socket.off("error", destroySocket);
       this.#passToHttpServer(socket, Buffer.concat([headWithoutUpgrade(request), head]));
     });
@@ -211,6 +226,7 @@ export class Http1Server {
       run();
       return;
     }
+
     last.once("close", () => {
       if (!socket.destroyed) run();
     });
@@ -221,10 +237,12 @@ export class Http1Server {
     if (this.#onEmpty !== undefined || this.#singleUseSockets.has(socket)) {
       response.shouldKeepAlive = false;
     }
+
     this.#lastReplies.set(socket, response);
     response.once("close", () => {
       if (this.#lastReplies.get(socket) === response) this.#lastReplies.delete(socket);
     });
+
     if (response.socket === null) this.#enqueue(incoming, response);
     else this.#serve(incoming, response);
   }
@@ -237,10 +255,12 @@ export class Http1Server {
     const pauseIfFull = (): void => {
       if (waiting() > pipelinedMax) socket.pause();
     };
+
     // Node resumes the socket after each request that it parses.
     if (!this.#waiting.has(socket)) socket.on("resume", pauseIfFull);
     this.#waiting.set(socket, waiting() + 1);
     pauseIfFull();
+
     response.once("socket", () => {
       this.#waiting.set(socket, waiting() - 1);
       if (waiting() === pipelinedMax) socket.resume();
@@ -257,6 +277,7 @@ export class Http1Server {
       backlogBytesMax: this.#gateway.limits.streamBacklogBytesMax,
       memory: this.#memory.of(incoming.socket),
     });
+
     // A client port states the version even while the member waits for its data.
     const isVersion = request.path === "/version" && this.#singleUseSockets.has(incoming.socket);
     const isHidden =
@@ -266,6 +287,7 @@ export class Http1Server {
     const consumer = isHidden
       ? this.#gateway.notFound(reply)
       : this.#gateway.handle(request, reply);
+
     if (consumer.kind !== "parts") this.#limitBody(incoming);
     if (consumer.kind === "none") {
       incoming.resume();
@@ -286,12 +308,13 @@ export class Http1Server {
     incoming.once("close", () => clearTimeout(timer));
   }
 
-  // The data is no request, or an incomplete one. Reads nothing more, but lets earlier requests be
-  // answered.
+  // Handles an invalid or incomplete request. Nothing more is read, but earlier requests still get
+  // their responses.
   #onBadRequest(socket: Duplex): void {
     const last = this.#lastReplies.get(socket);
     const isUnderWay = last?.headersSent === true && !last.writableEnded;
     socket.pause();
+
     if (!socket.writable || isUnderWay) {
       socket.destroy();
     } else if (last?.req.complete === false) {
@@ -388,11 +411,13 @@ class Http1Reply extends SocketReply implements HttpReply {
 
   respond(status: number, fields: Fields, body: string | Buffer): void {
     if (this.isOver) return;
+
     const length = Buffer.byteLength(body);
     const head: string[] = [];
     for (const [name, value] of this.#commonHeaders) head.push(name, value);
     for (const [name, value] of fields) head.push(name, headerValue(value));
     head.push("Content-Length", `${length}`);
+
     this.#response.writeHead(status, head).end(forSocket(body));
     this.countOutput();
   }
@@ -439,6 +464,7 @@ class Http1Reply extends SocketReply implements HttpReply {
     const isListening = this.#events !== undefined;
     this.#events = events;
     if (isListening) return;
+
     const socket = this.#socket;
     const onEnd = (): void => this.#events?.onIdleTimeout();
     if (socket.readableEnded) queueMicrotask(onEnd);

@@ -25,9 +25,9 @@ import type { BodyConsumer, Gateway } from "./server.ts";
 type ConnectionFacts = Pick<HttpRequest, "isSecure" | "address" | "hasCertificate">;
 
 /**
- * @param origin `isSecure`: the connection uses TLS. As in etcd, the gateway then answers all
- * requests that are not gRPC; without TLS, gRPC answers those with unknown paths.
- * @returns undefined for a request that the gateway does not answer.
+ * As in etcd, the gateway serves every request over TLS that is not gRPC. Without TLS, it leaves
+ * unknown paths to the gRPC server.
+ * @returns undefined for a request that the gateway does not serve.
  */
 export function gatewayRoute(
   gateway: Gateway,
@@ -36,6 +36,7 @@ export function gatewayRoute(
 ): Route | undefined {
   const request = new Http2Request(head, origin);
   if (!origin.isSecure && !gateway.knows(request.path)) return undefined;
+
   return {
     open(stream, ended) {
       const exchange = new Http2Exchange(gateway, request, stream);
@@ -105,6 +106,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
     } else if (this.#consumer.kind === "buffered") {
       this.#take(bytes.subarray(from, to));
     }
+
     if (ended) this.#onEnd();
     else if (!this.#stream.closed) this.#stream.expect(this.#progress);
   }
@@ -134,8 +136,10 @@ class Http2Exchange implements StreamReceiver, HttpReply {
 
   respond(status: number, fields: Fields, body: string | Buffer): void {
     if (this.#isOver) return;
+
     const bytes = typeof body === "string" ? Buffer.from(body) : body;
     this.begin(status, [...fields, ["content-length", `${bytes.length}`]]);
+
     const isHead = this.#request.method === "HEAD";
     if (!isHead && bytes.length > 0 && !this.#stream.write(noBytes, bytes)) this.abort();
     else this.end();
@@ -143,6 +147,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
 
   begin(status: number, fields: Fields): void {
     if (this.#isOver) return;
+
     const all = [...this.#gateway.commonFields(this.#request), ...fields];
     this.#stream.begin(
       literalFields([
@@ -159,6 +164,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
       this.#events?.onClose();
       return false;
     }
+
     const { streamBacklogBytesMax } = this.#gateway.limits;
     this.#isFull = this.#stream.backlogBytes > streamBacklogBytesMax;
     if (this.#isFull) this.#stream.notifyBelow(streamBacklogBytesMax / 2);
@@ -199,11 +205,13 @@ class Http2Exchange implements StreamReceiver, HttpReply {
 
   get #progress(): PartialMessage {
     if (this.#consumer.kind !== "buffered") return { bufferedBytes: 0, missingBytes: 1 };
+
     const bufferedBytes = this.#bytes;
     const { initialWindowBytes } = this.#stream;
     // One more byte shows that a body is too long.
     const bytesMax = this.#gateway.limits.bodyBytesMax + 1;
     const announced = Number(this.#request.header("content-length") ?? Number.NaN);
+
     // A body of unknown length that fills the initial window may have any length.
     const assumed = bufferedBytes < initialWindowBytes ? initialWindowBytes : bytesMax;
     const length = Number.isInteger(announced) && announced >= bufferedBytes ? announced : assumed;
@@ -233,6 +241,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
     const consumer = this.#consumer;
     this.#consumer = noBody;
     this.#stream.settle();
+
     if (consumer.kind === "buffered") consumer.onBody(Buffer.concat(this.#parts.splice(0)));
     else if (consumer.kind === "parts") consumer.onPart(noBytes, true);
   }

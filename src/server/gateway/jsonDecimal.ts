@@ -2,17 +2,19 @@
 
 const plain = /^-?(0|[1-9]\d{0,14})$/;
 const parts = /^(-?)(0|[1-9]\d*)(?:\.(\d+))?(?:[eE]([+-]?\d+))?/;
-/** With a larger exponent, no digits give a 64-bit number. */
+/** A larger exponent is rejected, since it does not give a 64-bit number in practice. */
 const exponentMax = 5000;
 
-/** @returns a number if that is exact, else a bigint; undefined if the text is no integer. */
+/** @returns a number for up to 15 plain digits, otherwise a bigint; undefined for a non-integer. */
 export function integerText(text: string): number | bigint | undefined {
   if (plain.test(text)) return Number(text);
+
   const match = parts.exec(text);
   if (match === null || match[0].length !== text.length) return undefined;
   const [, sign = "", head = "", fraction = "", power = "0"] = match;
   const exponent = Number(power);
   if (Math.abs(exponent) > exponentMax) return undefined;
+
   const digits = head + fraction.replace(/0+$/, "");
   const zeros = exponent - (digits.length - head.length);
   const whole = zeros >= 0 ? digits + "0".repeat(zeros) : dropZeros(digits, -zeros);

@@ -11,7 +11,7 @@ import { scanValue, unexpectedEnd } from "./jsonSyntax.ts";
 import { JsonTokens, jsonRejection, type Scalar } from "./jsonTokens.ts";
 import { ProtoBytes } from "./protoBytes.ts";
 
-/** Most levels of nested messages; etcd's 10,000 would exceed our stack. */
+/** The maximum depth of nested messages. etcd's 10,000 would exceed our stack. */
 const messageDepthMax = 1000;
 
 export interface JsonReadOptions {
@@ -52,13 +52,13 @@ export class JsonReader {
     this.#out.clear();
     this.#depth = 0;
     this.#tokens = new JsonTokens(text, from);
+
     try {
       if (this.#tokens.peek() === 0 && this.#tokens.at >= text.length) return undefined;
       this.#message(type);
       return { bytes: this.#out.view(), end: this.#tokens.at };
     } catch (rejection) {
-      // In etcd, encoding/json checks the whole value before protojson sees it, so its error comes
-      // first.
+      // etcd's encoding/json checks the whole value before protojson sees it, so its error wins.
       const scanned = scanValue(text, from);
       if (scanned.kind === "cut") throw jsonRejection(unexpectedEnd);
       if (scanned.kind === "fault") throw jsonRejection(scanned.reason);
@@ -68,9 +68,11 @@ export class JsonReader {
 
   #message(type: MessageDescriptor): void {
     const tokens = this.#tokens;
-    if (++this.#depth > messageDepthMax) throw jsonRejection("proto: exceeded max recursion depth");
+    this.#depth++;
+    if (this.#depth > messageDepthMax) throw jsonRejection("proto: exceeded max recursion depth");
     tokens.expect(openBrace);
-    // One bit for each of the first 31 fields; a set for the few others.
+
+    // Duplicates are detected by one bit for each of the first 31 fields, and a set for the others.
     let seen = 0;
     let seenMore: Set<FieldDescriptor> | undefined;
     let seenOneofs: Set<string> | undefined;
@@ -83,6 +85,7 @@ export class JsonReader {
         this.#other(name, type);
         continue;
       }
+
       const bit = field.index < 31 ? 1 << field.index : 0;
       if (seen & bit || seenMore?.has(field)) {
         throw tokens.fault(start, `duplicate field ${tokens.raw(start)}`);
@@ -92,6 +95,7 @@ export class JsonReader {
         seenMore ??= new Set();
         seenMore.add(field);
       }
+
       if (tokens.peek() === letterN && tokens.scalar().kind === "null") continue;
       if (field.oneof !== undefined) {
         seenOneofs ??= new Set();
@@ -101,9 +105,11 @@ export class JsonReader {
         }
         seenOneofs.add(field.oneof);
       }
+
       if (field.repeated) this.#list(field);
       else this.#value(field, field.oneof !== undefined, this.#options.utf8);
     }
+
     this.#depth--;
   }
 
@@ -173,13 +179,13 @@ export class JsonReader {
   #enumeration(field: FieldDescriptor, present: boolean): void {
     const scalar = this.#tokens.scalar();
     if (scalar.kind === "string") {
-      // Some builds of etcd replace an unknown name by the first value, which would change the
-      // condition.
+      // Some builds of etcd use the first value for an unknown name, which changes the condition.
       const number = field.values?.numbers.get(scalar.text);
       if (number === undefined) throw errUnknownName(scalar.text, field);
       this.#integer(field, number, present);
       return;
     }
+
     const value = scalar.kind === "number" ? numberOf(scalar, FieldKind.int32) : undefined;
     if (value === undefined) throw this.#invalid(field, scalar.start);
     this.#integer(field, value, present);
@@ -189,6 +195,7 @@ export class JsonReader {
     const scalar = this.#tokens.scalar();
     if (scalar.kind !== "string") throw this.#invalid(field, scalar.start);
     if (scalar.text === "" && !present) return;
+
     this.#out.varint((field.number << 3) | 2);
     const start = this.#out.open();
     this.#out.utf8(scalar.text);
@@ -201,6 +208,7 @@ export class JsonReader {
     const tokenAt = tokens.at;
     const text = tokens.string(utf8);
     if (text === "" && !present) return;
+
     this.#out.varint((field.number << 3) | 2);
     const start = this.#out.open();
     if (utf8) this.#out.utf8(text);
@@ -216,9 +224,11 @@ export class JsonReader {
     let count = plain.length;
     if (padded && plain.endsWith("=")) count -= plain.endsWith("==") ? 2 : 1;
     if (count % 4 === 1) return false;
+
     const isUrl = plain.includes("-") || plain.includes("_");
     if (isUrl && (plain.includes("+") || plain.includes("/"))) return false;
     if (!padded && plain.includes("=")) return false;
+
     // Node skips invalid characters; the result is then shorter than the text's length implies.
     return this.#out.base64(plain) === Math.floor((count * 3) / 4);
   }
@@ -264,7 +274,7 @@ const bounds: ReadonlyMap<FieldKind, Bounds> = new Map([
   [FieldKind.uint32, { min: 0n, max: 2n ** 32n - 1n }],
 ]);
 
-/** @returns undefined if the value is no integer of that type. */
+/** @returns undefined if the value is not an integer of that type. */
 function numberOf({ kind, text }: Scalar, wanted: FieldKind): number | bigint | undefined {
   let token: string | undefined = text;
   if (kind === "string") {
@@ -273,6 +283,7 @@ function numberOf({ kind, text }: Scalar, wanted: FieldKind): number | bigint | 
   } else if (kind !== "number") {
     return undefined;
   }
+
   const value = token === undefined ? undefined : integerText(token);
   const range = bounds.get(wanted);
   if (value === undefined || range === undefined) return undefined;

@@ -39,6 +39,7 @@ export class JsonSockets {
       const { streamBacklogBytesMax } = this.#gateway.limits;
       const memory = this.#memory.of(request.socket);
       memory.countMessages(opened);
+
       const exchange = new SocketExchange(opened, streamBacklogBytesMax, memory);
       exchange.start(this.#gateway, asSocketRequest(httpRequest));
       if (this.#gateway.isFinite(httpRequest.path)) {
@@ -59,13 +60,17 @@ function asSocketRequest(httpRequest: HttpRequest): HttpRequest {
   const offered = httpRequest.header("sec-websocket-protocol")?.split(",") ?? [];
   const [first, token] = offered.map((protocol) => protocol.trim());
   const authorization = first === bearer && token !== undefined ? `${bearer} ${token}` : undefined;
+
   return {
     method: "POST",
     path,
     query,
     isSecure,
     address,
-    header: (name) => (name === "authorization" && authorization) || httpRequest.header(name),
+    header: (name) => {
+      if (name === "authorization" && authorization !== undefined) return authorization;
+      return httpRequest.header(name);
+    },
   };
 }
 
@@ -88,12 +93,14 @@ class SocketExchange extends SocketReply implements HttpReply {
 
   start(gateway: Gateway, request: HttpRequest): void {
     const consumer = gateway.handle(request, this);
+
     this.#socket.on("message", (message: Buffer) => {
       if (this.#isOver || consumer.kind === "none") return;
       if (consumer.kind === "parts") consumer.onPart(message, false);
       else if (!this.#hasRequest) consumer.onBody(message);
       this.#hasRequest = true;
     });
+
     this.#socket.on("close", () => {
       if (this.#isOver) return;
       this.#isOver = true;
@@ -159,7 +166,7 @@ class SocketExchange extends SocketReply implements HttpReply {
     }
   }
 
-  // After its last message a client has little time.
+  // Closing starts the timeout of ws's close handshake, so it waits until everything is sent.
   #closeAfterFlush(): void {
     if (this.backlogBytes === 0) this.#socket.close(normalClosure);
   }

@@ -4,7 +4,7 @@
 /** The end of the value, or why there is none. */
 export type Scanned =
   | { readonly kind: "value"; readonly end: number }
-  /** Only white space. */
+  /** The text has only white space. */
   | { readonly kind: "nothing" }
   /** The text ends within the value. */
   | { readonly kind: "cut" }
@@ -41,7 +41,7 @@ export function isDigit(byte: number): boolean {
   return byte >= 0x30 && byte <= 0x39;
 }
 
-// Ends a scan early; it is caught in this file.
+// This is thrown to end a scan early, and is caught in this file.
 class Stop {
   readonly result: Scanned;
 
@@ -66,6 +66,7 @@ class Scanner {
   scan(): Scanned {
     this.#space();
     if (this.#at >= this.#bytes.length) return { kind: "nothing" };
+
     try {
       this.#value();
       while (this.#open.length > 0) this.#next();
@@ -98,6 +99,7 @@ class Scanner {
     const inObject = this.#open.at(-1) === openBrace;
     const isFresh = this.#isContainerJustOpened;
     this.#isContainerJustOpened = false;
+
     this.#space();
     const byte = this.#peek();
     if (byte === (inObject ? closeBrace : closeBracket)) {
@@ -114,7 +116,8 @@ class Scanner {
   }
 
   #enter(bracket: number): void {
-    if (this.#open.push(bracket) > jsonNestingMax) this.#fault("exceeded max depth");
+    this.#open.push(bracket);
+    if (this.#open.length > jsonNestingMax) this.#fault("exceeded max depth");
     this.#at++;
     this.#isContainerJustOpened = true;
   }
@@ -122,9 +125,11 @@ class Scanner {
   #member(where: string): void {
     if (this.#peek() !== quote) this.#fault(where);
     this.#string();
+
     this.#space();
     if (this.#peek() !== colon) this.#fault("after object key");
     this.#at++;
+
     this.#space();
     this.#value();
   }
@@ -145,6 +150,7 @@ class Scanner {
       if (!'"\\/bfnrt'.includes(String.fromCharCode(kind))) this.#fault("in string escape code");
       return;
     }
+
     for (let i = 0; i < 4; i++) {
       this.#at++;
       if (!/[0-9a-fA-F]/.test(String.fromCharCode(this.#peek()))) {
@@ -157,10 +163,12 @@ class Scanner {
     if (this.#peek() === code("-")) this.#at++;
     if (this.#peek() === code("0")) this.#at++;
     else this.#digits("in numeric literal");
+
     if (this.#bytes[this.#at] === code(".")) {
       this.#at++;
       this.#digits("after decimal point in numeric literal");
     }
+
     const exponent = this.#bytes[this.#at];
     if (exponent !== code("e") && exponent !== code("E")) return;
     this.#at++;
@@ -203,6 +211,7 @@ function quoted(byte: number): string {
   if (byte === code("'")) return "'\\''";
   if (byte === quote) return "'\"'";
   if (byte === backslash) return "'\\\\'";
+
   const named = "\u0007\b\f\n\r\t\v".indexOf(String.fromCharCode(byte));
   if (named >= 0) return `'\\${"abfnrtv"[named]}'`;
   if (byte < 0x20 || byte === 0x7f) return `'\\x${byte.toString(16).padStart(2, "0")}'`;

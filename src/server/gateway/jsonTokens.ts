@@ -3,7 +3,7 @@ import { isUtf8 } from "node:buffer";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { isDigit, isSpace, scanValue, unexpectedEnd } from "./jsonSyntax.ts";
 
-/** INVALID_ARGUMENT with protojson's text. It has no stack, since it is only a response. */
+/** Creates an INVALID_ARGUMENT error. It has no stack, since it is only a response. */
 export function jsonRejection(reason: string): EtcdError {
   const limit = Error.stackTraceLimit;
   Error.stackTraceLimit = 0;
@@ -47,7 +47,10 @@ export class JsonTokens {
   peek(): number {
     const bytes = this.#bytes;
     let byte = bytes[this.at] ?? 0;
-    while (isSpace(byte)) byte = bytes[++this.at] ?? 0;
+    while (isSpace(byte)) {
+      this.at++;
+      byte = bytes[this.at] ?? 0;
+    }
     return byte;
   }
 
@@ -68,6 +71,7 @@ export class JsonTokens {
       return false;
     }
     if (first) return true;
+
     if (byte !== comma) throw this.unexpected();
     this.at++;
     if (this.peek() === closing) throw this.unexpected();
@@ -82,14 +86,17 @@ export class JsonTokens {
     return name;
   }
 
-  /** Reads a string and resolves its escapes. One character per byte unless `isText`. */
+  /** Reads a string and resolves its escapes. Unless `isText`, each byte becomes one character. */
   string(isText = true): string {
     const bytes = this.#bytes;
-    const start = ++this.at;
+    this.at++;
+    const start = this.at;
+
     let wide = false;
     let escaped = false;
     let at = start;
-    for (let byte = bytes[at]; byte !== quote; byte = bytes[++at]) {
+    for (; bytes[at] !== quote; at++) {
+      const byte = bytes[at];
       if (byte === undefined || byte < 0x20) throw jsonRejection(unexpectedEnd);
       if (byte === backslash) {
         escaped = true;
@@ -99,11 +106,12 @@ export class JsonTokens {
       }
     }
     this.at = at + 1;
+
     if (wide && !isUtf8(bytes.subarray(start, at))) {
       throw this.fault(start - 1, "invalid UTF-8 in string", "syntax error ");
     }
-    if (!escaped && !(wide && isText)) return bytes.toString("latin1", start, at);
-    return escaped ? this.#unescape(start, at) : bytes.toString("utf8", start, at);
+    if (escaped) return this.#unescape(start, at);
+    return bytes.toString(wide && isText ? "utf8" : "latin1", start, at);
   }
 
   scalar(): Scalar {
@@ -113,6 +121,7 @@ export class JsonTokens {
     if (first === 0x2d || isDigit(first)) {
       return { kind: "number", start, text: this.#rest() };
     }
+
     const text = /^[tfn]/.test(String.fromCharCode(first)) ? this.#rest() : "";
     if (text === "true" || text === "false" || text === "null") return { kind: text, start, text };
     return { kind: "other", start, text };
@@ -150,17 +159,10 @@ export class JsonTokens {
     return jsonRejection(`proto: ${kind}(line ${lines.length}:${column}): ${reason}`);
   }
 
-  // Letters, digits and signs: the rest of a number or literal.
+  // Reads a number or a literal, such as `true`.
   #rest(): string {
     const start = this.at;
-    let byte = this.#bytes[this.at] ?? 0;
-    while (
-      isDigit(byte) ||
-      ((byte | 0x20) >= 0x61 && (byte | 0x20) <= 0x7a) ||
-      "+-.".includes(String.fromCharCode(byte))
-    ) {
-      byte = this.#bytes[++this.at] ?? 0;
-    }
+    while (isWordByte(this.#bytes[this.at] ?? 0)) this.at++;
     return this.#bytes.toString("latin1", start, this.at);
   }
 
@@ -168,6 +170,7 @@ export class JsonTokens {
     const bytes = this.#bytes;
     let text = "";
     let from = start;
+
     for (let at = bytes.indexOf(backslash, start); at >= 0 && at < end; ) {
       text += bytes.toString("utf8", from, at);
       const kind = String.fromCharCode(bytes[at + 1] ?? 0);
@@ -185,6 +188,7 @@ export class JsonTokens {
       }
       at = bytes.indexOf(backslash, from);
     }
+
     return text + bytes.toString("utf8", from, end);
   }
 
@@ -194,6 +198,7 @@ export class JsonTokens {
     if (bytes.length - at < 6) throw jsonRejection(`proto: ${unexpectedEnd}`);
     const low = bytes[at] === backslash && bytes[at + 1] === 0x75 ? this.#codeUnit(at) : 0;
     if (high <= 0xdbff && low >= 0xdc00 && low <= 0xdfff) return String.fromCharCode(high, low);
+
     const shown = JSON.stringify(bytes.toString("utf8", at, at + 6));
     throw this.fault(start - 1, `invalid escape code ${shown} in string`, "syntax error ");
   }
@@ -203,6 +208,12 @@ export class JsonTokens {
     if (!/^[0-9a-fA-F]{4}$/.test(digits)) throw jsonRejection(unexpectedEnd);
     return Number.parseInt(digits, 16);
   }
+}
+
+function isWordByte(byte: number): boolean {
+  const lowerCase = byte | 0x20;
+  const isLetter = lowerCase >= 0x61 && lowerCase <= 0x7a;
+  return isDigit(byte) || isLetter || "+-.".includes(String.fromCharCode(byte));
 }
 
 function escapeOf(kind: string): string {

@@ -30,16 +30,17 @@ export function writeBufferedJson(
   { bytesMax, ...options }: JsonWriteOptions & { readonly bytesMax: number },
 ): string | EtcdError {
   if (bytes.length > bytesMax) return errResponseTooLarge(bytes.length, bytesMax);
+
   try {
     return writeJson(bytes, type, options);
   } catch (error) {
-    // Many short fields: their text exceeds the longest string.
+    // The text of many short fields can exceed V8's longest string.
     if (isRangeError(error)) return errResponseTooLarge(bytes.length, bytesMax);
     throw error;
   }
 }
 
-/** @param bytes a valid message: our own answer, or a part of a request that was checked. */
+/** @param bytes a valid message: our own response, or a part of a request that was checked. */
 export function writeJson(
   bytes: Uint8Array,
   type: MessageDescriptor,
@@ -90,12 +91,14 @@ export class JsonParts {
       this.#open.push({ type, endOffset: this.#at + length, last: -1 });
       rest = rest.subarray(from);
     }
+
     const reader = new Reader(rest);
     const members = readMembers(reader, this.#innermost.type, this.#options);
     if (reader.fault !== undefined) unreachable(`malformed response: ${reader.fault.reason}`);
     for (const [i, member] of members.entries()) {
       if (member !== undefined) text += this.#member(i, member);
     }
+
     this.#at += rest.length;
     while (this.#innermost.endOffset === this.#at) {
       text += `${this.#closing()}}`;
@@ -124,8 +127,10 @@ export class JsonParts {
   #member(index: number, member: string): string {
     const message = this.#innermost;
     assert(index >= message.last, "fields must be in order");
+
     const isSame = index === message.last;
-    const before = message.last < 0 ? "" : `${isSame ? "" : this.#closing()},`;
+    let before = "";
+    if (message.last >= 0) before = isSame ? "," : `${this.#closing()},`;
     message.last = index;
     return before + (isSame ? member.slice(member.indexOf("[") + 1) : member);
   }
@@ -138,6 +143,7 @@ export class JsonParts {
 
 function writeMessage(reader: Reader, type: MessageDescriptor, options: JsonWriteOptions): string {
   const members = readMembers(reader, type, options);
+
   let text = "{";
   for (let i = 0; i < members.length; i++) {
     const member = members[i];
@@ -148,7 +154,8 @@ function writeMessage(reader: Reader, type: MessageDescriptor, options: JsonWrit
   return `${text}}`;
 }
 
-// Members by the order of the definition, which may differ on the wire. Arrays are still open.
+// Returns the members in the order of the definition, which may differ from that on the wire.
+// Arrays are left open.
 function readMembers(
   reader: Reader,
   type: MessageDescriptor,
@@ -161,6 +168,7 @@ function readMembers(
       reader.skip(tag, 0);
       continue;
     }
+
     const { index } = field;
     if (field.repeated) members[index] = withElement(members[index], reader, field, tag, options);
     else members[index] = writeMember(reader, field, options);
@@ -172,6 +180,7 @@ function writeMember(reader: Reader, field: FieldDescriptor, options: JsonWriteO
   if (!options.utf8 || field.kind !== FieldKind.bytes) {
     return `"${field.name}":${writeValue(reader, field, options)}`;
   }
+
   const bytes = reader.bytes();
   if (bytes.length <= textBytesMax && isUtf8(bytes)) {
     return `"${field.name}":${JSON.stringify(asBuffer(bytes).toString("utf8"))}`;
@@ -190,11 +199,13 @@ function withElement(
   let text = before ?? `"${field.name}":[`;
   const isPacked = (tag & 7) === WireType.bytes && !isDelimited(field.kind);
   const outer = isPacked ? reader.enter() : 0;
+
   let separator = before === undefined ? "" : ",";
   do {
     text += separator + writeValue(reader, field, options);
     separator = ",";
   } while (isPacked && !reader.atEnd);
+
   if (isPacked) reader.leave(outer);
   return text;
 }

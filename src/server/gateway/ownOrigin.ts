@@ -6,6 +6,7 @@ export function isOwnOrigin(origin: string, header: (name: string) => string | u
   // Browsers send this only to https URLs and to localhost.
   if (header("sec-fetch-site") === "same-origin") return true;
   if (!URL.canParse(origin)) return false;
+
   const { protocol, host } = new URL(origin);
   // In a chain of proxies, the first entry is the one that the browser has asked for.
   const requested = [
@@ -13,6 +14,7 @@ export function isOwnOrigin(origin: string, header: (name: string) => string | u
     header("x-forwarded-host")?.split(",", 1)[0]?.trim(),
     /^(?:[^,]*;)?\s*host="?([^";,]+)/i.exec(header("forwarded") ?? "")?.[1],
   ];
+
   // A proxy may have ended TLS, so the scheme only determines the default port.
   return requested.some((name) => {
     const url = `${protocol}//${name}`;

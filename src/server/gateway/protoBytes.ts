@@ -10,7 +10,7 @@ export class ProtoBytes {
   #buffer: Buffer = Buffer.allocUnsafeSlow(capacityMin);
   #length = 0;
 
-  /** The message; valid until the next one is started. */
+  /** Returns the message, which is valid until the next one is started. */
   view(): Buffer {
     return this.#buffer.subarray(0, this.#length);
   }
@@ -36,6 +36,7 @@ export class ProtoBytes {
       this.varint(value);
       return;
     }
+
     this.#reserve(10);
     let rest = BigInt.asUintN(64, BigInt(value));
     for (; rest >= 0x80n; rest >>= 7n) {
@@ -47,17 +48,20 @@ export class ProtoBytes {
   /** Starts a length-delimited part; `close` ends it. */
   open(): number {
     this.#reserve(1);
-    return ++this.#length;
+    this.#length++;
+    return this.#length;
   }
 
   /** Inserts the length of everything since `open`. */
   close(start: number): void {
     const length = this.#length - start;
     if (length >= two32) throw new RangeError("a message must be smaller than 4 GiB");
+
     let extra = 0;
     for (let rest = length; rest >= 0x80; rest = Math.floor(rest / 0x80)) extra++;
     this.#reserve(extra + 10);
     if (extra > 0) this.#buffer.copyWithin(start + extra, start, this.#length);
+
     this.#length = start - 1;
     this.varint(length);
     this.#length = start + extra + length;
@@ -85,6 +89,7 @@ export class ProtoBytes {
   #reserve(count: number): void {
     const needed = this.#length + count;
     if (needed <= this.#buffer.length) return;
+
     const larger = Buffer.allocUnsafeSlow(Math.max(2 * this.#buffer.length, needed));
     this.#buffer.copy(larger, 0, 0, this.#length);
     this.#buffer = larger;

@@ -15,8 +15,8 @@ export class RequestBodies {
   readonly #limits: GatewayLimits;
   readonly #memory: ClientMemory;
   /**
-   * The beginnings of waiting bodies. As unfinished requests, they would displace the bodies that
-   * they wait for.
+   * The budget for the first bytes of waiting bodies. If they counted as unfinished requests, they
+   * would displace the bodies that they wait for.
    */
   readonly #readAhead: SharedBudget;
 
@@ -38,6 +38,7 @@ export class RequestBodies {
       this.#collect(incoming, reply, onBody);
       return;
     }
+
     const reject = (): void => {
       waiting.close();
       this.#reject(incoming, reply, errBodyBacklog);
@@ -50,6 +51,7 @@ export class RequestBodies {
       reject();
       return;
     }
+
     const returnCredit = this.#memory.credit.request(bytes, () => {
       waiting.close();
       if (!reply.isOver) this.#collect(incoming, reply, onBody);
@@ -66,6 +68,7 @@ export class RequestBodies {
     const parts: Buffer[] = [];
     let bytes = 0;
     let account: Account | undefined;
+
     const rejectBody = (error: EtcdError): void => {
       incoming.removeAllListeners("data").removeAllListeners("end");
       account?.close();
@@ -79,19 +82,20 @@ export class RequestBodies {
       });
       return account.take(more);
     };
+
     incoming.on("data", (chunk: Buffer) => {
       this.#memory.onTransfer?.();
       bytes += chunk.length;
       if (bytes > bodyBytesMax) {
         rejectBody(errMessageTooLarge(Math.max(announced, bytes), messageBytesMax));
-      }
-      // The part that completes a body is not kept for long.
-      else if (bytes === announced || hold(chunk.length)) {
+      } else if (bytes === announced || hold(chunk.length)) {
+        // The part that completes a body is not counted, since it is not kept for long.
         parts.push(chunk);
       } else {
         rejectBody(errBodyBacklog);
       }
     });
+
     incoming.on("end", () => {
       account?.close();
       // An idle connection keeps its last request object, and these listeners with it.

@@ -2,7 +2,8 @@
 
 export interface RequestTarget {
   /**
-   * Without escapes, one character per byte. `*` is the server itself; empty for an invalid target.
+   * The unescaped path, with one character per byte. It is `*` for the server itself, and empty for
+   * an invalid target.
    */
   readonly path: string;
   readonly query: URLSearchParams;
@@ -20,24 +21,27 @@ export function readTarget(text: string): RequestTarget {
   if (simplePath.test(text) && !text.startsWith(legacyPrefix)) {
     return { path: text, query: noQuery, host: undefined };
   }
+
   const [, host, rest] = absolute.exec(text) ?? [];
   const own = rest ?? text;
   const mark = own.indexOf("?");
-  const path = unescaped(mark < 0 ? own : own.slice(0, mark));
+  const path = unescaped(mark < 0 ? own : own.slice(0, mark)) ?? "";
+
   return {
-    path: path?.startsWith(legacyPrefix) ? prefix + path.slice(legacyPrefix.length) : (path ?? ""),
+    path: path.startsWith(legacyPrefix) ? prefix + path.slice(legacyPrefix.length) : path,
     query: mark < 0 ? noQuery : new URLSearchParams(own.slice(mark + 1)),
     host,
   };
 }
 
-/** The canonical form of a path: without empty steps and dots. */
+/** Returns the canonical form of a path, without empty segments and dot segments. */
 export function cleanPath(path: string): string {
   const steps: string[] = [];
   for (const step of path.split("/")) {
     if (step === "..") steps.pop();
     else if (step !== "" && step !== ".") steps.push(step);
   }
+
   const end = steps.length > 0 && /\/$/.test(path) ? "/" : "";
   return `/${steps.join("/")}${end}`;
 }

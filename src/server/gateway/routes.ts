@@ -4,7 +4,7 @@ import { methodProperties } from "../../protocol/methods.ts";
 import { findMethod, type MethodDescriptor } from "../../protocol/proto/descriptors.ts";
 import type { MethodTable, StreamMethod, UnaryMethod } from "../api/call.ts";
 
-/** From path to method. */
+/** The gRPC method for each HTTP path. */
 export const gatewayPaths: ReadonlyMap<string, string> = new Map(
   [...methodProperties].flatMap(([rpc, { http = [] }]) => http.map((path) => [path, rpc] as const)),
 );
@@ -35,6 +35,7 @@ function routeOf(rpc: string, methods: MethodTable): GatewayRoute {
   const messages = findMethod(rpc);
   const unary = methods.unary.get(rpc);
   const stream = methods.stream.get(rpc);
+
   if (messages !== undefined && unary !== undefined) {
     return { kind: "unary", method: unary, messages, rpc };
   }

@@ -34,7 +34,7 @@ export type Page = (request: HttpRequest, reply: HttpReply) => void;
 export interface GatewayParts {
   /** If undefined, only pages are served. */
   readonly methods: MethodTable | undefined;
-  /** By path. */
+  /** The pages, by path. */
   readonly pages: ReadonlyMap<string, Page>;
   readonly access: AccessRules;
   readonly limits: GatewayLimits;
@@ -63,7 +63,7 @@ const toDashboard: Fields = [
 
 export class Gateway {
   readonly limits: GatewayLimits;
-  /** Origins whose pages may call; `*`: all. */
+  /** The origins whose pages may call. `*` allows all. */
   readonly origins: readonly string[];
   readonly #methods: MethodTable | undefined;
   #knownRoutes: ReadonlyMap<string, GatewayRoute> | undefined;
@@ -81,7 +81,7 @@ export class Gateway {
     this.#environment = new CallEnvironment({ limits, deadlines, stats, onInternalError });
   }
 
-  /** Created for the first request over JSON, since it needs all descriptors. */
+  /** The routes are created for the first JSON request, since they need all descriptors. */
   get #routes(): ReadonlyMap<string, GatewayRoute> {
     this.#knownRoutes ??= this.#methods === undefined ? new Map() : gatewayRoutes(this.#methods);
     return this.#knownRoutes;
@@ -118,7 +118,7 @@ export class Gateway {
   }
 
   /**
-   * Starts to answer.
+   * Starts to serve a request.
    * @returns what to do with the body.
    */
   handle(request: HttpRequest, reply: HttpReply): BodyConsumer {
@@ -149,10 +149,12 @@ export class Gateway {
 
   #page(request: HttpRequest, reply: HttpReply): void {
     const page = this.#pages.get(request.path);
+    // As in etcd, metrics accept any method.
+    const isMethodAllowed = request.method === "GET" || request.path === "/metrics";
+
     if (opensRoot(request) && this.#pages.has("/ui/")) reply.respond(302, toDashboard, "");
     else if (page === undefined) this.#unknown(request, reply, () => this.notFound(reply));
-    // As in etcd, metrics accept any method.
-    else if (request.method === "GET" || request.path === "/metrics") page(request, reply);
+    else if (isMethodAllowed) page(request, reply);
     else reply.respond(405, getOnly, "Method Not Allowed\n");
   }
 
@@ -164,11 +166,15 @@ export class Gateway {
       rejectIt();
       return;
     }
+
     const to = escapedPath(clean) + (query.size > 0 ? `?${query}` : "");
-    const isRead = method === "GET" || method === "HEAD";
-    const shown = to.replaceAll("&", "&amp;");
-    const text = isRead ? `<a href="${shown}">Moved Permanently</a>.\n\n` : "";
-    reply.respond(301, [["Location", to], ...(isRead ? [htmlType] : [])], text);
+    const location = ["Location", to] as const;
+    if (method === "GET" || method === "HEAD") {
+      const href = to.replaceAll("&", "&amp;");
+      reply.respond(301, [location, htmlType], `<a href="${href}">Moved Permanently</a>.\n\n`);
+    } else {
+      reply.respond(301, [location], "");
+    }
   }
 
   #call(request: HttpRequest, reply: HttpReply): BodyConsumer {
@@ -176,6 +182,7 @@ export class Gateway {
       reply.respond(403, plainType, unlistedOriginText);
       return noBody;
     }
+
     const route = this.#routes.get(request.path);
     if (route === undefined) {
       this.#unknown(request, reply, () => rejectRequest(reply, errNotFound));
@@ -190,6 +197,7 @@ export class Gateway {
       rejectRequest(reply, errUnknownMethod(service, method));
       return noBody;
     }
+
     const timeoutText = request.header("grpc-timeout") || undefined;
     const timeoutMs = timeoutText === undefined ? undefined : timeoutMsOf(timeoutText);
     if (timeoutText !== undefined && timeoutMs === undefined) {
@@ -200,6 +208,7 @@ export class Gateway {
       rejectRequest(reply, errDeadlineExceeded);
       return noBody;
     }
+
     const utf8 = request.query.get("encoding") === "utf8";
     const { messages } = route;
     const environment = this.#environment;
@@ -207,6 +216,7 @@ export class Gateway {
     stats.started++;
     if (stats.isFinite) environment.stats.track(reply);
     environment.stats.client(route.kind, request.header("client-api-version")).calls++;
+
     return begin(route, { request, reply, messages, environment, stats, timeoutMs, utf8 });
   }
 }

@@ -29,11 +29,13 @@ export class SocketMemories {
   of(socket: Socket): SocketMemory {
     const known = this.#open.get(socket);
     if (known !== undefined) return known;
+
     const memory = new SocketMemory(this.shared, socket);
     if (socket.destroyed) {
       memory.close();
       return memory;
     }
+
     this.#open.set(socket, memory);
     socket.once("close", () => {
       this.#open.delete(socket);
@@ -42,6 +44,7 @@ export class SocketMemories {
       this.#cancelSweep?.();
       this.#cancelSweep = undefined;
     });
+
     this.#planSweep();
     return memory;
   }
@@ -63,10 +66,11 @@ export class SocketMemory {
   readonly #unfinished: Account;
   readonly #calls: Account;
   readonly #responses: ResponseCapacity;
-  /** The calls that wait for capacity, or did. */
+  /** The calls that are waiting for capacity, or have waited. */
   readonly #waiting = new Set<object>();
   /** TLS keeps unsent data also in encrypted form. */
   readonly #copies: number;
+
   #reservedBytes = 0;
   #streamCallCount = 0;
   #stalledMs = 0;
@@ -78,6 +82,7 @@ export class SocketMemory {
     this.shared = shared;
     this.#socket = socket;
     this.#copies = "encrypted" in socket ? 2 : 1;
+
     this.#unfinished = shared.unfinishedRequests.open({ group, reclaim: drop });
     this.#calls = shared.openCalls.open({ group, reclaim: drop });
     const bytesMax = shared.limits.queuedBytesPerConnectionMax;
@@ -89,6 +94,7 @@ export class SocketMemory {
     const unfinished = this.#unfinished;
     const onControl = ({ length }: Buffer): void =>
       unfinished.release(Math.min(unfinished.used, length + controlFrameBytes));
+
     this.#socket.prependListener("data", ({ length }: Buffer) => {
       this.shared.onTransfer?.();
       if (!this.#isClosed && !unfinished.take(length)) this.close();
@@ -97,7 +103,10 @@ export class SocketMemory {
     webSocket.prependListener("message", () => unfinished.release(unfinished.used));
   }
 
-  /** Counts the memory of a call. @returns false if the limit is reached, and nobody has more. */
+  /**
+   * Counts the memory of a call.
+   * @returns false if the limit is reached and no other client uses more.
+   */
   countCall(bytes: number): boolean {
     return !this.#isClosed && this.#calls.take(bytes);
   }
@@ -122,6 +131,7 @@ export class SocketMemory {
     if (this.#isClosed) return false;
     this.shared.onTransfer?.();
     this.#reservedBytes = reservedBytes;
+
     const change =
       this.#copies * this.#socket.writableLength + reservedBytes - this.#responses.bytes;
     if (change > 0 && !this.#responses.take(change)) this.close();
@@ -157,6 +167,7 @@ export class SocketMemory {
     this.addStreamCalls(-this.#streamCallCount);
     this.#isClosed = true;
     for (const call of this.#waiting) this.leave(call);
+
     this.#unfinished.close();
     this.#calls.close();
     this.#responses.close();

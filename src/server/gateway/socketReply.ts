@@ -1,5 +1,4 @@
-// The memory of a call that has a socket to itself: over HTTP/1.1, or over a WebSocket of the
-// gateway.
+// The memory of a call that has a socket to itself, over HTTP/1.1 or a WebSocket of the gateway.
 import { type CapacityWaiter, smallResponseBytes } from "../../protocol/http2/responseQueue.ts";
 import type { SocketMemory } from "./socketMemory.ts";
 
@@ -31,7 +30,9 @@ export class SocketReply {
   }
 
   /** Call it after a write, and when one has completed. */
-  protected readonly countOutput = (): void => void this.#memory.update();
+  protected readonly countOutput = (): void => {
+    this.#memory.update();
+  };
 
   /** Call it when the call has ended. */
   protected releaseMemory(): void {

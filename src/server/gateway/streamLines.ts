@@ -15,7 +15,7 @@ export interface LinesHost {
   readonly frame: { readonly before: string; readonly after: string };
   /** @returns false to stop until `resume`. */
   write(text: string): boolean;
-  /** Everything was written, and the client takes more. */
+  /** Called when everything has been written and the client accepts more. */
   onEmpty(): void;
 }
 
@@ -65,6 +65,7 @@ export class StreamLines {
 
   #step(): void {
     this.#scheduled = undefined;
+
     const untilBytes = this.#bytes - stepBytesMin;
     for (let part = this.#parts.shift(); part !== undefined; part = this.#parts.shift()) {
       this.#isPaused = !this.#host.write(this.#textOf(part));
@@ -74,6 +75,7 @@ export class StreamLines {
         return;
       }
     }
+
     this.#host.onEmpty();
   }
 
@@ -81,8 +83,13 @@ export class StreamLines {
     const { before, after } = this.#host.frame;
     const start = this.isMidMessage ? "" : before;
     const json = this.#json ?? this.#host.newJson();
-    this.#json = part === endOfMessage ? undefined : json;
-    if (part === endOfMessage) return start + json.end() + after;
+
+    if (part === endOfMessage) {
+      this.#json = undefined;
+      return start + json.end() + after;
+    }
+
+    this.#json = json;
     this.#bytes -= part.length;
     return start + json.next(part);
   }

@@ -51,11 +51,12 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   #deadline: Deadline | undefined;
   /** The part of the body that is not a complete message yet. */
   #incompleteMessage: Buffer = noBody;
-  /** The longest that it has been, which counts as memory of the call. */
+  /** The greatest length that `#incompleteMessage` has had. It counts as memory of the call. */
   #keptBytes = 0;
-  /** Set while a long message is sent. */
+  /** The queue of unconverted messages, which exists only while a long message is sent. */
   #lines: StreamLines | undefined;
   #endsAfterLines = false;
+
   #hasStarted = false;
   #messageCount = 0;
   #isEnded = false;
@@ -64,16 +65,19 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   constructor(parts: StreamParts) {
     super(parts.request);
     this.#parts = parts;
-    this.#usesServerSentEvents = (parts.request.header("accept") ?? "").includes(
-      "text/event-stream",
-    );
+    const accept = parts.request.header("accept") ?? "";
+    this.#usesServerSentEvents = accept.includes("text/event-stream");
+
     const { timeoutMs, environment } = parts;
     if (timeoutMs !== undefined) this.#deadline = environment.deadlines.add(timeoutMs, this);
   }
 
   start(method: StreamMethod): void {
     this.#parts.reply.listen({
-      onDrain: () => (this.#lines ? this.#lines.resume() : this.#onDrain()),
+      onDrain: () => {
+        if (this.#lines) this.#lines.resume();
+        else this.#onDrain();
+      },
       onClose: () => this.#cancel(),
       // End a watch, which would otherwise continue without a reader. Streams that end by
       // themselves may finish.
@@ -81,6 +85,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
         if (this.#parts.isEndless) this.#abort(errContextCanceled);
       },
     });
+
     this.#guard(() => {
       this.#handler = method(this);
     });
@@ -101,6 +106,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   write(message: Uint8Array): boolean {
     if (this.#isEnded) return false;
     if (this.#lines !== undefined) return this.writeInParts([copyBytes(message)], 0);
+
     const { messages, utf8, environment } = this.#parts;
     const bytesMax = environment.limits.bufferedResponseBytesMax;
     const text = writeBufferedJson(message, messages.response, { utf8, bytesMax });
@@ -108,6 +114,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
       this.#abort(text);
       return false;
     }
+
     this.#countSent(message.length, true);
     const { before, after } = this.#frame;
     return this.#writeText(before + text + after);
@@ -115,6 +122,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
 
   writeInParts(parts: readonly Uint8Array[], laterBytes: number): boolean {
     if (this.#isEnded) return false;
+
     const { messages, utf8, environment } = this.#parts;
     const { responseBytesMax } = environment.limits;
     this.#lines ??= new StreamLines({
@@ -124,6 +132,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
       onEmpty: () => this.#onDrain(),
     });
     this.#lines.add(parts, laterBytes === 0);
+
     const { bytes } = this.#lines;
     if (bytes > responseBytesMax) this.#abort(errResponseTooLarge(bytes, responseBytesMax));
     else this.#countSent(totalBytes(parts), laterBytes === 0);
@@ -149,6 +158,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     const { reply, environment } = this.#parts;
     this.#begin();
     const taken = reply.write(text);
+
     if (reply.backlogBytes > environment.limits.streamBacklogAbortBytes) {
       reply.abort();
       this.#cancel();
@@ -160,6 +170,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   end(): void {
     this.#endsAfterLines = this.#lines !== undefined;
     if (this.#endsAfterLines || !this.#finish()) return;
+
     this.#parts.stats.finish(StatusCode.ok);
     this.#begin();
     this.#parts.reply.end();
@@ -174,6 +185,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     if (!this.#finish()) return;
     const { reply, stats } = this.#parts;
     stats.finish(error.code);
+
     if (!this.#hasStarted) {
       rejectAll(reply, error);
       return;
@@ -183,6 +195,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
       reply.abort();
       return;
     }
+
     const line = streamRejection(error);
     reply.write(this.#usesServerSentEvents ? `event: error\ndata: ${line}\n` : line);
     reply.end();
@@ -193,13 +206,15 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     this.#abort(errDeadlineExceeded);
   }
 
-  /** Handles bytes of the body; `ended` with the last ones. */
+  /** Handles bytes of the body. `ended` is true for the last ones. */
   onBody(chunk: Buffer, ended: boolean): void {
     if (this.#isEnded) return;
+
     this.#incompleteMessage =
       this.#incompleteMessage.length === 0
         ? chunk
         : Buffer.concat([this.#incompleteMessage, chunk]);
+
     let at = 0;
     while (!this.#isEnded) {
       const scanned = scanValue(this.#incompleteMessage, at);
@@ -212,6 +227,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
       this.#message(at);
       at = scanned.end;
     }
+
     if (this.#isEnded) return;
     this.#incompleteMessage = Buffer.from(this.#incompleteMessage.subarray(at));
     if (ended) this.#onEnd();
@@ -236,9 +252,11 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     const { length } = this.#incompleteMessage;
     if (length > bodyBytesMax) {
       this.#abort(errMessageTooLarge(length, messageBytesMax), rejectRequest);
-    } else if (length <= this.#keptBytes) {
       return;
-    } else if (this.#parts.reply.countCall?.(length - this.#keptBytes) === false) {
+    }
+    if (length <= this.#keptBytes) return;
+
+    if (this.#parts.reply.countCall?.(length - this.#keptBytes) === false) {
       this.#abort(errBodyBacklog, rejectRequest);
     } else {
       this.#keptBytes = length;
@@ -247,13 +265,16 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
 
   #message(at: number): void {
     const { environment, messages, stats } = this.#parts;
+    this.#messageCount++;
     // Without a stream of requests, only the first message counts.
-    if (++this.#messageCount > 1 && !messages.clientStreaming) return;
+    if (this.#messageCount > 1 && !messages.clientStreaming) return;
+
     const bytes = this.#read(at);
     if (bytes instanceof EtcdError) {
       this.#abort(bytes, rejectRequest);
       return;
     }
+
     stats.received++;
     environment.stats.receivedBytes += bytes.length;
     this.#guard(() => this.#handler?.onMessage(bytes));
@@ -262,6 +283,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   #read(at: number): Buffer | EtcdError {
     const { environment, messages, utf8 } = this.#parts;
     const { messageBytesMax } = environment.limits;
+
     try {
       const read = environment.reader(utf8).read(this.#incompleteMessage, messages.request, at);
       const bytes = read?.bytes ?? noBody;

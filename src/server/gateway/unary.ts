@@ -33,7 +33,7 @@ export interface CallParts {
   readonly messages: MethodDescriptor;
   readonly environment: CallEnvironment;
   readonly stats: MethodStats;
-  /** Undefined without a timeout. */
+  /** The timeout, if the request has one. */
   readonly timeoutMs: number | undefined;
   readonly utf8: boolean;
 }
@@ -51,6 +51,7 @@ export function callUnary(method: UnaryMethod, parts: CallParts, body: Buffer): 
     rejectRequest(reply, rejection);
     return;
   }
+
   const { messageBytesMax } = environment.limits;
   if (message.length > messageBytesMax) {
     const rejection = errMessageTooLarge(message.length, messageBytesMax);
@@ -58,6 +59,7 @@ export function callUnary(method: UnaryMethod, parts: CallParts, body: Buffer): 
     rejectRequest(reply, rejection);
     return;
   }
+
   stats.received++;
   environment.stats.receivedBytes += message.length;
   new JsonUnaryCall(parts).run(method, message);
@@ -131,12 +133,14 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
   respond(message: Uint8Array): void {
     this.#disarm();
     if (this.#reply.isOver) return;
+
     const bytesMax = this.#environment.limits.bufferedResponseBytesMax;
     const text = writeBufferedJson(message, this.#response, { utf8: this.#utf8, bytesMax });
     if (text instanceof EtcdError) {
       this.#reject(text);
       return;
     }
+
     this.#countResponse(message.length);
     this.#reply.respond(200, responseFields, text);
   }
@@ -147,6 +151,7 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
       this.respond(Buffer.concat(parts));
       return;
     }
+
     this.#disarm();
     if (this.#reply.reserve?.(length + (later?.memoryBytes ?? 0)) === false) {
       this.#reject(errResponseBacklog);
@@ -155,6 +160,7 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
       later?.close();
       return;
     }
+
     this.#countResponse(length + (later?.length ?? 0), later);
     const { deadlines, limits } = this.#environment;
     const json = new JsonParts(this.#response, { utf8: this.#utf8 });

@@ -5,7 +5,7 @@ import { type ServerOptions, type WebSocket, WebSocketServer } from "ws";
 import { isOwnOrigin } from "./ownOrigin.ts";
 
 export interface WebSocketsOptions {
-  /** Origins whose pages may connect, besides the member's own; "*": all. */
+  /** The origins whose pages may connect, besides the member's own. "*" allows all. */
   readonly origins: readonly string[];
   /** A client that sends a longer message is disconnected. */
   readonly messageBytesMax: number;
@@ -14,7 +14,7 @@ export interface WebSocketsOptions {
    * not show a page why its handshake failed.
    */
   readonly explainsOriginRejection?: boolean;
-  /** Chooses one of the protocols that a client offers; missing: the first. */
+  /** Chooses one of the protocols that a client offers. By default, the first is used. */
   readonly handleProtocols?: NonNullable<ServerOptions["handleProtocols"]>;
 }
 
@@ -30,7 +30,7 @@ export class WebSockets {
   readonly #origins: ReadonlySet<string>;
   readonly #explainsOriginRejection: boolean;
   readonly #serverOptions: ServerOptions;
-  /** Created for the first client, so that a member starts without loading ws. */
+  /** The server is created for the first client, so that a member starts without loading ws. */
   #server: WebSocketServer | undefined;
   readonly #open = new Set<WebSocket>();
   #isClosed = false;
@@ -38,6 +38,7 @@ export class WebSockets {
   constructor(options: WebSocketsOptions) {
     const { origins, messageBytesMax, explainsOriginRejection = false } = options;
     const { handleProtocols } = options;
+
     this.#origins = new Set(origins);
     this.#explainsOriginRejection = explainsOriginRejection;
     this.#serverOptions = {
@@ -72,6 +73,7 @@ export class WebSockets {
         // A `close` event follows, which does everything needed.
         opened.on("error", () => {});
         opened.on("close", () => this.#open.delete(opened));
+
         if (isOriginAllowed) onOpen(opened);
         else closeWithTimeout(opened, request.headers.origin ?? "");
       });
