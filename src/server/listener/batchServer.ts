@@ -31,7 +31,9 @@ export class BatchServer {
     this.#host = {
       requestFlush: () => options.requestFlush(),
       onInternalError: (error) => options.onInternalError(error),
-      onClosed: (session) => void this.#sessions.delete(session),
+      onClosed: (session) => {
+        this.#sessions.delete(session);
+      },
       clock: options.clock ?? { nowMs: () => performance.now() },
     };
     this.#leaderChange = { leader: 0n, term: 0, self: options.self ?? 0n };
@@ -39,8 +41,8 @@ export class BatchServer {
 
   /**
    * Adds a client. Its calls wait in the port until `serve`.
-   * @param methods other methods than those of `serve`; only after it.
-   * @returns a function that sends the client a heartbeat while nothing else is sent.
+   * @param methods replaces the methods of `serve` for this client. Pass it only after `serve`.
+   * @returns an object whose `notifyLeader` serves as a heartbeat while nothing else is sent.
    */
   attach(
     port: SessionPort,
@@ -53,7 +55,7 @@ export class BatchServer {
     return { notifyLeader: () => session.notifyLeader(this.#leaderChange) };
   }
 
-  /** Starts to answer. */
+  /** Starts to serve the calls of all clients. */
   serve(methods: MethodTable): void {
     this.#methods = methods;
     for (const session of this.#sessions) session.open(methods, this.#leaderChange);

@@ -1,11 +1,9 @@
 // The WebSocket server of a member, for batches of calls from embedded clients
 // (src/docs/internals/runtime.md).
 //
-// accept(request: IncomingMessage, socket: Duplex, head: Buffer): void
-//
-// handles an HTTP/1.1 upgrade for /v1/ws, after Host and path were checked. Browsers let any page
-// open a WebSocket to any address, so pages are rejected unless their origin is the member's own or
-// allowed.
+// `accept` handles an HTTP/1.1 upgrade for /v1/ws, after Host and path were checked. Browsers let
+// any page open a WebSocket to any address, so pages are rejected unless their origin is the
+// member's own or allowed.
 
 import type { IncomingMessage } from "node:http";
 import { Socket } from "node:net";
@@ -34,7 +32,7 @@ export interface ClientSocketLimits {
    */
   readonly heartbeatMs: number;
   readonly missedHeartbeatsMax: number;
-  /** Time without the client reading any of its unsent data. */
+  /** The longest time for which a client may read none of its unsent data. */
   readonly stallMsMax: number;
   readonly session: SessionLimits;
 }
@@ -59,17 +57,17 @@ export const defaultClientSocketLimits: ClientSocketLimits = {
 export interface ClientSocketOptions {
   /**
    * Adds a client.
-   * @returns a function that sends it a heartbeat.
+   * @returns an object whose `notifyLeader` sends the client a heartbeat.
    */
   attach(
     port: SessionPort,
     limits: SessionLimits,
     request: IncomingMessage,
   ): { notifyLeader(): void };
-  /** Origins whose pages may connect, besides the member's own; "*": all. */
+  /** The origins whose pages may connect, besides the member's own. "*" allows all. */
   readonly origins?: readonly string[];
   readonly limits?: Partial<ClientSocketLimits>;
-  /** Default: memory of its own. */
+  /** By default, the server has a memory budget of its own. */
   readonly memory?: SocketMemories;
 }
 
@@ -100,7 +98,7 @@ export class ClientSocketServer {
     });
   }
 
-  /** By path, for an HTTP server that checks only the path. */
+  /** The upgrade handlers by path, for an HTTP server that checks only the path. */
   get upgrades(): ReadonlyMap<string, ClientSocketServer["accept"]> {
     return new Map([["/v1/ws", (request, socket, head) => this.accept(request, socket, head)]]);
   }
@@ -114,6 +112,7 @@ export class ClientSocketServer {
     this.#sockets.accept(request, socket, head, (opened) => {
       this.#open(opened, request);
       if (!(socket instanceof Socket)) return;
+
       // Node restarts this timer whenever the client reads a part of the data.
       socket.setTimeout(this.#limits.stallMsMax);
       socket.on("timeout", () => {
@@ -136,6 +135,7 @@ export class ClientSocketServer {
     const stream = request.socket;
     const memory = this.#memory.of(stream);
     memory.countMessages(socket);
+
     const port = overSocket(socket, this.#limits, request, memory);
     const session = this.#options.attach(port, this.#limits.session, request);
     this.#connections.set(socket, { session, stream, bytesRead: 0, missedHeartbeats: 0 });
@@ -148,6 +148,7 @@ export class ClientSocketServer {
       const { bytesRead } = connection.stream;
       if (bytesRead !== connection.bytesRead || socket.isPaused) connection.missedHeartbeats = 0;
       connection.bytesRead = bytesRead;
+
       // A ping would wait behind the unsent data of a slow client.
       if (socket.bufferedAmount > 0) {
         connection.missedHeartbeats = 0;
@@ -171,6 +172,7 @@ function overSocket(
 ): SessionPort {
   let hasSpace = (): void => {};
   let isThrottled = false;
+
   const resumeIfIdle = (): void => {
     if (socket.isPaused && !isThrottled && socket.bufferedAmount <= limits.pauseBytes / 2) {
       socket.resume();
@@ -181,6 +183,7 @@ function overSocket(
     if (socket.bufferedAmount <= postedBytesMax) hasSpace();
     resumeIfIdle();
   };
+
   return {
     memory,
     setThrottled: (value) => {
@@ -190,11 +193,14 @@ function overSocket(
     },
     address: addressOf(request.socket),
     commonName: webSocketUser(request),
-    listen: (onBatch) =>
-      void socket.on("message", (data: Buffer, isBinary: boolean) =>
+    listen: (onBatch) => {
+      socket.on("message", (data: Buffer, isBinary: boolean) =>
         onBatch(isBinary ? data : undefined),
-      ),
-    onClose: (closed) => void socket.on("close", closed),
+      );
+    },
+    onClose: (closed) => {
+      socket.on("close", closed);
+    },
     onCapacity: (listener) => {
       hasSpace = listener;
     },

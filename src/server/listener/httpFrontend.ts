@@ -16,12 +16,12 @@ export interface HttpFrontendOptions {
   readonly json?: boolean;
   readonly access?: AccessRules;
   readonly limits?: Partial<GatewayLimits>;
-  /** Default: memory of its own. */
+  /** By default, the frontend has a memory budget of its own. */
   readonly memory?: SocketMemories;
   readonly timers?: Timers;
   /** Pages besides `/version`, by path. */
   readonly pages?: ReadonlyMap<string, Page>;
-  /** Handlers by path. */
+  /** The handlers of WebSocket upgrades, by path. */
   readonly upgrades?: ReadonlyMap<string, UpgradeHandler>;
   /** Counts the calls. */
   readonly stats?: GrpcStats;
@@ -43,6 +43,7 @@ export function openHttpFrontend(options: HttpFrontendOptions): HttpFrontend {
     stats: options.stats ?? new GrpcStats(),
     onInternalError: options.onInternalError,
   });
+
   const http1 = new Http1Server({
     gateway,
     upgrades: options.upgrades ?? new Map(),

@@ -6,8 +6,8 @@ import type { EtcdError } from "../../base/errors.ts";
 import type { StreamedParts } from "../api/call.ts";
 
 /**
- * The last record: it completes a response, a message of a stream or the stream itself, or more
- * follows.
+ * The kind of the last record. It completes a response, a stream's message or the stream itself,
+ * except for "part", after which more follows.
  */
 type LastKind = "response" | "message" | "end" | "part";
 
@@ -24,15 +24,15 @@ export interface ResponsePart {
 }
 
 export interface LaterHooks {
-  /** `next` has another part. */
+  /** Called when `next` has another part. */
   onPart(): void;
-  /** `next` has returned the last part that was added for this call. */
+  /** Called when `next` has returned the last part that was added for this call. */
   onSent(id: number): void;
   onFailed(id: number, error: EtcdError): void;
 }
 
 export class LargeResponses {
-  /** By call; the next one to send is first. */
+  /** The unsent responses, by call. The first call sends next. */
   readonly #waiting = new Map<number, LargeResponse[]>();
   /** The ends of responses that are read as the client receives them. */
   readonly #later = new Map<number, StreamedParts>();
@@ -87,18 +87,23 @@ export class LargeResponses {
   }
 
   next(): ResponsePart | undefined {
-    const [[id, responses] = [0, []]] = this.#waiting;
+    const [first] = this.#waiting;
+    if (first === undefined) return undefined;
+    const [id, responses] = first;
     const [response] = responses;
     if (response === undefined) return undefined;
+
     const bytes = response.parts.pop() ?? emptyBytes;
     const isLast = response.parts.length === 0;
     this.#bytes -= bytes.length;
     if (isLast) responses.shift();
+
     // Move the call to the end of the queue.
     this.#waiting.delete(id);
     if (responses.length > 0) this.#waiting.set(id, responses);
     else if (this.#later.has(id)) this.#requestLater(id);
     else queueMicrotask(() => this.#hooks.onSent(id));
+
     return { id, bytes, kind: isLast ? response.kind : "part" };
   }
 
@@ -117,6 +122,7 @@ export class LargeResponses {
   #endLater(id: number): void {
     const later = this.#later.get(id);
     if (later === undefined) return;
+
     this.#later.delete(id);
     this.#bytes -= later.memoryBytes;
     later.close();

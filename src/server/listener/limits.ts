@@ -26,6 +26,7 @@ export function serverLimitsFor(requests: RequestLimits, memory: MemoryLimits): 
   const gateway = defaultGatewayLimits;
   const { session } = defaultClientSocketLimits;
   const streamBacklogBytesMax = memory.streamBacklogBytes;
+
   return {
     http2: { queuedBytesPerConnectionMax: atLeast(defaultHttp2Limits.queuedBytesPerConnectionMax) },
     grpc: { messageBytesMax: messageBytes, streamBacklogBytesMax },

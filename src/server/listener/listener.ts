@@ -50,7 +50,7 @@ export interface ListenerOptions {
   /** The file descriptors for clients, which the members of a process share. */
   readonly files?: { take(): boolean; give(): void } | undefined;
   readonly grpc?: Partial<GrpcLimits>;
-  /** Default: memory of its own. */
+  /** By default, the listener has a memory budget of its own. */
   readonly memory?: ClientMemory;
   /** Counts the calls. */
   readonly stats?: GrpcStats;
@@ -79,7 +79,7 @@ export interface UnixAddress {
 
 /** What one address serves. */
 export interface ListenerRules {
-  /** With it, only TLS is accepted; missing: only plain text. */
+  /** With these settings, only TLS is accepted. Without them, only plain text is. */
   readonly tls?: ServerTlsSettings | AutoTls;
   /** Accept plain text in addition to TLS. */
   readonly allowsPlain?: boolean;
@@ -115,6 +115,7 @@ export class Listener {
   readonly #metricsLimit: ConnectionLimit;
   readonly #clients: SharedBudget;
   readonly #rejections: RateLimitedLog;
+
   readonly #servers: Server[] = [];
   /** Accepted connections that wait for `serve`. */
   readonly #waiting = new Map<Socket, ConnectionSetup>();
@@ -122,7 +123,7 @@ export class Listener {
   readonly #sockets = new Set<Socket>();
   readonly #tlsSockets = new Set<Socket>();
   readonly #tunnels = new WeakMap<TunnelStream, () => void>();
-  /** That of the first address with TLS for clients. */
+  /** Tunnels use the TLS server of the first client address that has one. */
   #tunnelTls: ClientTlsServer | undefined;
   #http2: Http2Server | undefined;
   #http1: Http1Server | undefined;
@@ -155,10 +156,7 @@ export class Listener {
     return { host: bound.address, port: bound.port, close };
   }
 
-  /**
-   * The same for a unix socket. The caller must first remove a socket file that is no longer in
-   * use.
-   */
+  /** Like `listen`, for a Unix socket. The caller must first remove a stale socket file. */
   async listenUnix(address: UnixAddress, rules: ListenerRules = {}): Promise<void> {
     await this.#listen(address, rules);
   }
@@ -177,8 +175,12 @@ export class Listener {
           const tunnel = tunnelBelow(socket);
           if (tunnel !== undefined) {
             this.#tunnels.get(tunnel)?.();
-            if (!this.#track(tunnel.outer, "all")) return void socket.destroy();
+            if (!this.#track(tunnel.outer, "all")) {
+              socket.destroy();
+              return;
+            }
           }
+
           socket.allowHalfOpen = true;
           this.#tlsSockets.add(socket);
           socket.once("close", () => this.#tlsSockets.delete(socket));
@@ -190,6 +192,7 @@ export class Listener {
         },
       });
     if (serves !== "metrics") this.#tunnelTls ??= secure;
+
     // Delayed packets (Nagle's algorithm) would slow down a server that writes once per turn.
     // Half-open connections are allowed because a client that has sent everything may still wait
     // for its response.
@@ -197,6 +200,7 @@ export class Listener {
     server.on("connection", (socket) =>
       this.#onConnection(socket, { serves, secure, allowsPlain }),
     );
+
     await listenOn(server, address);
     server.on("error", (error) => this.#log.warn("accept failed", { why: `${error}` }));
     this.#servers.push(server);
@@ -211,7 +215,7 @@ export class Listener {
   }
 
   /**
-   * Starts to answer, beginning with the connections that are waiting. Called once.
+   * Starts to serve, beginning with the connections that are waiting. Call it only once.
    * @param http serves HTTP/1; without it such connections are rejected.
    */
   serve(methods: MethodTable, http?: HttpFrontend): void {
@@ -224,6 +228,7 @@ export class Listener {
       stats: this.#options.stats ?? new GrpcStats(),
       onInternalError: this.#options.onInternalError ?? throwOn,
     });
+
     this.#http2 = new Http2Server({
       handler: http === undefined ? grpc : grpcOrGateway(grpc, http.gateway),
       defaultFields: usualFields,
@@ -232,6 +237,7 @@ export class Listener {
       timers,
       requestFlush: this.#options.requestFlush ?? (() => setImmediate(() => this.flush())),
     });
+
     this.#resumeWaiting();
   }
 
@@ -273,15 +279,13 @@ export class Listener {
       if (this.#http2 === undefined) resolve();
       else this.#http2.shutdown(options.graceMs, resolve);
     });
+
     await Promise.all([drained, this.#http1?.close(options.graceMs)]);
     for (const socket of this.#sockets) socket.destroy();
     await stopped;
   }
 
-  /**
-   * A count of bytes that grows with every write, and whether a client may not have received all
-   * yet.
-   */
+  /** A byte count that grows with every write, and whether some output may still be in transit. */
   get output(): { readonly bytes: number; readonly isInTransit: boolean } {
     const sockets = [...this.#sockets, ...this.#tlsSockets];
     return {
@@ -306,20 +310,21 @@ export class Listener {
     if (serves === "metrics") this.#metricsLimit.add(socket);
     else if (!this.#admitClient(socket)) socket.destroy();
     if (socket.destroyed) return false;
+
     this.#sockets.add(socket);
     socket.on("close", () => this.#sockets.delete(socket));
-    // For errors before the protocol is known; later owners add their own listeners.
+    // This covers errors before the protocol is known. Later owners add their own listeners.
     socket.on("error", () => socket.destroy());
     socket.setKeepAlive(true, keepAliveAfterMs);
     this.#limitKernelBuffer(socket);
     return true;
   }
 
-  // The first few sockets keep the default, since they cannot fill the memory and need no native
-  // code then.
+  // The first few sockets cannot fill the memory, so they keep the default and avoid native code.
   #limitKernelBuffer(socket: Socket): void {
     const { responseBytes, streamBacklogBytes } = this.#options.memoryLimits ?? fullMemoryLimits;
     if (this.#sockets.size * kernelUnsentBytesMax <= responseBytes / 4) return;
+
     const error = limitUnsentBytes(socket, Math.ceil(streamBacklogBytes / 4));
     if (error === undefined) return;
     this.#rejections.warn(
@@ -341,6 +346,7 @@ export class Listener {
       if (hasFile) files?.give();
       hasFile = false;
     };
+
     const place = this.#clients.open({
       group: remoteHostOf(socket) ?? "",
       reclaim: () => {
@@ -349,12 +355,14 @@ export class Listener {
         release();
       },
     });
+
     const hasPlace = place.take(1);
     hasFile = hasPlace && files?.take() !== false;
     if (hasFile) {
       socket.once("close", release);
       return true;
     }
+
     release();
     const hint = hasPlace ? "raise ulimit -n" : "raise --max-client-connections";
     this.#warnOfLimit("refused a client", hint);
@@ -401,11 +409,13 @@ export class Listener {
     const cancelDeadline = this.#timers.after(this.#http2Limits.handshakeMsMax, () =>
       socket.destroy(),
     );
+
     let first = Buffer.alloc(0);
     const onData = (chunk: Buffer): void => {
       first = Buffer.concat([first, chunk]);
       const kind = kindOf(first);
       if (kind === "unknown") return;
+
       cancelDeadline();
       socket.off("data", onData).off("end", onEnd);
       if (setup.secure !== undefined && first[0] === tlsHandshakeRecord) {
@@ -418,7 +428,10 @@ export class Listener {
         this.#handOver(socket, isServed(kind, setup) ? kind : "garbage", { first, setup });
       }
     };
-    const onEnd = (): void => void socket.destroy();
+    const onEnd = (): void => {
+      socket.destroy();
+    };
+
     socket.on("data", onData);
     socket.once("end", onEnd);
     socket.once("close", cancelDeadline);
@@ -432,6 +445,7 @@ export class Listener {
   ): void {
     const user = setup.callerName ?? (hasRemoteCertificate(socket) ? "" : undefined);
     if (user !== undefined) certificateUsers.set(socket, user);
+
     if (kind === "http2") {
       this.#http2?.accept(socket, first, user);
     } else if (kind === "garbage") {
@@ -476,15 +490,17 @@ function kindOf(first: Buffer): "http2" | "http1" | "garbage" | "unknown" {
   if (known.equals(http2Mark.subarray(0, known.length))) {
     return known.length === http2Mark.length ? "http2" : "unknown";
   }
+
   const start = first.subarray(0, 21).toString("latin1");
   if (!http1Start.test(start)) return "garbage";
   return start.includes(" ") ? "http1" : "unknown";
 }
 
-// One port and one protocol for two kinds of requests, distinguished by their content type.
+// gRPC and JSON requests share a port and HTTP/2, so their content type tells them apart.
 function grpcOrGateway(grpc: GrpcServer, gateway: Gateway): RequestHandler {
   const isGrpc = (head: RequestHead): boolean =>
     head.get("content-type")?.startsWith("application/grpc") === true;
+
   return {
     route(head, isSecure, caller) {
       // Do not pass the caller's name to JSON calls: the caller may be a proxy that uses its own
@@ -493,6 +509,7 @@ function grpcOrGateway(grpc: GrpcServer, gateway: Gateway): RequestHandler {
       const json = isGrpc(head)
         ? undefined
         : gatewayRoute(gateway, head, { isSecure, address, hasCertificate: name !== undefined });
+
       // A page can send a gRPC request with fetch(), and the browser adds its certificate.
       const isFromPage = head.get("origin") !== undefined;
       return json ?? grpc.route(head, isSecure, isFromPage ? { name: undefined, address } : caller);

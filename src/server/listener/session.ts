@@ -1,5 +1,4 @@
-// One client that sends its calls in batches: its open calls and streams, and the responses of the
-// turn.
+// One client that sends its calls in batches: its open calls and streams, and the turn's responses.
 
 import { copyBytes, totalBytes } from "../../base/bytes.ts";
 import {
@@ -43,24 +42,24 @@ import { SessionMemory } from "./sessionMemory.ts";
 import { postedBytesMax, type SessionPort } from "./sessionPort.ts";
 
 export interface SessionLimits {
-  /** Open calls of one client; further ones are rejected at once. */
+  /** The limit on open calls of one client. Further ones are rejected at once. */
   readonly callsMax: number;
-  /** Open streams of one client; further ones are rejected at once. */
+  /** The limit on open streams of one client. Further ones are rejected at once. */
   readonly streamsMax: number;
-  /** Different paths that one client may use; the client is disconnected if it uses more. */
+  /** A client that uses more distinct paths is disconnected. */
   readonly methodsMax: number;
-  /** Headers of one client, and bytes of each; the client is disconnected if it sends more. */
+  /** A client that sends more headers, or a longer one, is disconnected. */
   readonly headersMax: number;
   readonly headerBytesMax: number;
-  /** Credit of a stream; the client is disconnected if it grants more. */
+  /** A client that grants a stream more credit is disconnected. */
   readonly creditBytesMax: number;
   /**
    * Bytes that a method may send without credit, in reply to requests; beyond this the stream ends.
    */
   readonly overdraftBytesMax: number;
   /**
-   * Unsent responses for one client. Above this, no read is started for it; large ones already stop
-   * at a quarter. Responses to writes may use up to twice as much, and fail beyond.
+   * The limit on unsent responses for one client. Above it, no read starts; large reads already
+   * stop at a quarter. Responses to writes may use twice as much, and fail beyond that.
    */
   readonly responseBytesMax: number;
   /** A batch of this size is sent before the turn ends. */
@@ -82,7 +81,7 @@ export const defaultSessionLimits: SessionLimits = {
 /** A turn sends parts until they reach this size. */
 const turnBytesMin = 32_768;
 
-/** Shared by all clients of a server. */
+/** The parts that all clients of a server share. */
 export interface SessionHost {
   requestFlush(): void;
   /** Receives an error that is not a rejection, thrown by a method. */
@@ -106,14 +105,19 @@ export class Session implements CallVisitor, CallOwner {
   readonly #port: SessionPort;
   readonly #host: SessionHost;
   readonly #limits: SessionLimits;
+
   readonly #responses = new BatchWriter();
   readonly #calls = new Map<number, SessionCall>();
   readonly #streams = new Map<number, SessionStream>();
   /** The calls and streams that a graceful shutdown does not wait for. */
   readonly #openEnded = new WeakSet<SessionCall | SessionStream>();
   #understandsGoAway = false;
-  /** Set by `drain`. Until then, calls that were sent before the client knew of it are accepted. */
+  /**
+   * `drain` sets this time. Until then, calls that were sent before the client knew of the drain
+   * are accepted.
+   */
   #acceptsUntilMs: number | undefined;
+
   readonly #largeResponses = new LargeResponses({
     onPart: () => this.#sendPartLater(),
     onSent: (id) => this.#streams.get(id)?.onPartsSent(),
@@ -123,8 +127,9 @@ export class Session implements CallVisitor, CallOwner {
   readonly #waitingReads: ResponseQueue<number>;
   /** Whether the next part of a long response is planned for the next turn. */
   #isSending = false;
+
   readonly #headers = new Map<string, string>();
-  /** By the client's number of the path. */
+  /** The routes, indexed by the number that the client has given each path. */
   readonly #routes: (Route | undefined)[] = [];
   #table: MethodTable | undefined;
   #nowMs = 0;
@@ -138,6 +143,7 @@ export class Session implements CallVisitor, CallOwner {
     this.#waitingReads = new ResponseQueue((bytes, waiter) =>
       fitsConnection(bytes, waiter, this.#waitingBytes, limits.responseBytesMax),
     );
+
     port.onClose(() => this.#onClose());
     port.onCapacity(() => {
       this.#wakeReads();
@@ -182,16 +188,15 @@ export class Session implements CallVisitor, CallOwner {
     else this.#headers.set(name, value);
   }
 
-  /**
-   * Asks the client to use another connection. If it cannot be asked, rejects its calls from now
-   * on.
-   */
+  /** Asks the client to use another connection. If it cannot be asked, its calls are rejected. */
   drain(): void {
     if (this.#acceptsUntilMs !== undefined) return;
     this.#acceptsUntilMs = this.#host.clock.nowMs() + (this.#understandsGoAway ? goAwayMsMax : 0);
     if (!this.#understandsGoAway) return;
+
     this.#requestFlushOnce();
     this.#responses.goAway();
+
     for (const [id, stream] of [...this.#streams]) {
       if (!this.#openEnded.has(stream)) continue;
       this.onCancel(id);
@@ -220,9 +225,8 @@ export class Session implements CallVisitor, CallOwner {
       this.onFailed(head.id, errNotUnary);
     } else if (this.#calls.size >= this.#limits.callsMax) {
       this.onFailed(head.id, errTooManyRequests);
-    }
-    // This error means that the request was not applied, and sends clients to another member.
-    else if (this.#rejectsCalls) {
+    } else if (this.#rejectsCalls) {
+      // This error means that the request was not applied, and sends clients to another member.
       this.onFailed(head.id, errNoLeader);
     } else if (this.memory?.open(head.id, message.length) === false) {
       this.onFailed(head.id, errTooManyRequests);
@@ -273,6 +277,7 @@ export class Session implements CallVisitor, CallOwner {
     this.#wakeReads();
     this.memory?.close(id);
     this.#countOutput();
+
     const stream = this.#streams.get(id);
     this.#streams.delete(id);
     stream?.cancel();
@@ -285,6 +290,7 @@ export class Session implements CallVisitor, CallOwner {
       this.onFailed(id, errResponseBacklog);
       return;
     }
+
     this.#requestFlushOnce();
     this.#responses.response(id, message);
     this.#postIfLarge();
@@ -320,6 +326,7 @@ export class Session implements CallVisitor, CallOwner {
       this.#sendInParts(id, "message", [copyBytes(message)]);
       return;
     }
+
     this.#requestFlushOnce();
     this.#responses.message(id, message);
     this.#postIfLarge();
@@ -392,6 +399,7 @@ export class Session implements CallVisitor, CallOwner {
     const call = new SessionCall(this, { id, deadlineMs: this.#nowMs + timeoutMs });
     this.#calls.set(id, call);
     if (!route.isFinite) this.#openEnded.add(call);
+
     try {
       route.method(call, message);
     } catch (error) {
@@ -422,6 +430,7 @@ export class Session implements CallVisitor, CallOwner {
   #sendPart(): void {
     this.#isSending = false;
     if (this.#closed || this.#port.backlogBytes > postedBytesMax) return;
+
     for (let sentBytes = 0; sentBytes < turnBytesMin; ) {
       const part = this.#largeResponses.next();
       if (part === undefined) break;
@@ -429,6 +438,7 @@ export class Session implements CallVisitor, CallOwner {
       this.#responses[part.kind](part.id, part.bytes);
       sentBytes += messageCostBytes(part.bytes);
     }
+
     this.#postIfLarge();
     this.#sendPartLater();
   }
@@ -461,9 +471,11 @@ export class Session implements CallVisitor, CallOwner {
     if (this.#closed) return;
     this.#closed = true;
     this.#host.onClosed(this);
+
     for (const call of this.#calls.values()) call.cancel();
     this.#calls.clear();
     this.#largeResponses.dropAll();
+
     const streams = [...this.#streams.values()];
     this.#streams.clear();
     for (const stream of streams) stream.cancel();
@@ -473,10 +485,12 @@ export class Session implements CallVisitor, CallOwner {
 function routeOf(path: string, table: MethodTable): Route {
   const unary = table.unary.get(path);
   if (unary !== undefined) return { kind: "unary", method: unary, isFinite: isFiniteMethod(path) };
+
   const stream = table.stream.get(path);
   if (stream !== undefined) {
     return { kind: "stream", method: stream, isFinite: isFiniteMethod(path) };
   }
+
   return { kind: "none", rejection: rejectionFor(path, table) };
 }
 

@@ -26,6 +26,7 @@ export interface CallOwner {
   mustWait(id: number, bytes: number, waiter: CapacityWaiter): boolean;
   nowMs(): number;
   header(name: string): string | undefined;
+
   onResponse(id: number, message: Uint8Array): void;
   onResponseInParts(id: number, parts: readonly Uint8Array[], later?: StreamedParts): void;
   onFailed(id: number, error: EtcdError): void;
@@ -137,15 +138,17 @@ export class SessionStream implements StreamCall {
   readonly #acceptsPartialMessages: boolean;
   readonly #overdraftBytesMax: number;
   readonly #creditBytesMax: number;
+
   #handler: StreamHandler | undefined;
   #creditBytes: number;
   /**
-   * Of messages in parts since there was credit. The limit of responses bounds them, not the
-   * overdraft.
+   * The bytes sent as messages in parts since the credit ran out. They count against the limit of
+   * responses, not against the overdraft.
    */
   #partialMessageBytes = 0;
-  /** Of an incomplete message: all its parts so far, and those that the session has not sent. */
+  /** The size of all parts of the incomplete message so far. */
   #incompleteBytes = 0;
+  /** The size of those parts that the session has not sent yet. */
   #unsentBytes = 0;
   /** The parts of an incomplete message, if the client takes only whole ones. */
   #collectedParts: Uint8Array[] = [];
@@ -201,11 +204,13 @@ export class SessionStream implements StreamCall {
 
   write(message: Uint8Array): boolean {
     if (this.#ended) return false;
+
     this.#creditBytes -= messageCostBytes(message);
     if (-this.#creditBytes > this.#overdraftBytesMax + this.#partialMessageBytes) {
       this.abort(errResponseBacklog);
       return false;
     }
+
     this.#owner.onStreamMessage(this.id, message);
     return this.#hasCredit();
   }
@@ -213,21 +218,24 @@ export class SessionStream implements StreamCall {
   /** A client grants credit only for whole messages, so the socket paces the parts of one. */
   writeInParts(parts: readonly Uint8Array[], laterBytes: number): boolean {
     if (this.#ended) return false;
+
     const length = this.#incompleteBytes + totalBytes(parts);
     this.#incompleteBytes = laterBytes > 0 ? length : 0;
     if (!this.#acceptsPartialMessages) return this.#collect(parts, length, laterBytes);
+
     if (!this.#owner.onStreamMessageInParts(this.id, parts, laterBytes === 0)) {
       this.abort(errResponseBacklog);
       return false;
     }
     this.#unsentBytes = laterBytes > 0 ? this.#unsentBytes + totalBytes(parts) : 0;
     if (laterBytes > 0) return this.#unsentBytes < singlePartBytesMax;
+
     this.#creditBytes -= messageCostBytes({ length });
     if (this.#creditBytes <= 0) this.#partialMessageBytes += length;
     return this.#hasCredit();
   }
 
-  /** The session has sent all parts that it was given. */
+  /** Called when the session has sent all parts that it was given. */
   onPartsSent(): void {
     const wasFull = this.#unsentBytes >= singlePartBytesMax;
     this.#unsentBytes = 0;
@@ -239,8 +247,10 @@ export class SessionStream implements StreamCall {
       this.abort(errResponseBacklog);
       return false;
     }
+
     this.#collectedParts.push(...parts);
-    return laterBytes > 0 || this.write(joinBytes(this.#collectedParts.splice(0)));
+    if (laterBytes > 0) return true;
+    return this.write(joinBytes(this.#collectedParts.splice(0)));
   }
 
   #hasCredit(): boolean {
@@ -276,6 +286,7 @@ export class SessionStream implements StreamCall {
   onCredit(bytes: number): boolean {
     this.#creditBytes += bytes;
     if (this.#creditBytes > this.#creditBytesMax) return false;
+
     if (this.#stalled && this.#creditBytes > 0) {
       this.#stalled = false;
       this.#partialMessageBytes = 0;

@@ -15,7 +15,7 @@ export class SessionMemory {
   readonly #socket: SocketMemory;
   readonly #port: SessionPort;
   readonly #calls = new Map<number, OpenCall>();
-  /** Of writes that wait for the write window. */
+  /** The size of the writes that wait for the write window. */
   #queuedBytes = 0;
 
   constructor(socket: SocketMemory, port: SessionPort) {
@@ -27,6 +27,7 @@ export class SessionMemory {
   open(id: number, bytes: number, isStream = false): boolean {
     const callBytes = bytesPerCall + bytes;
     if (!this.#socket.countCall(callBytes)) return false;
+
     this.#calls.set(id, { callBytes, isStream, queuedBytes: 0 });
     if (isStream) this.#socket.addStreamCalls(1);
     return true;
@@ -40,6 +41,7 @@ export class SessionMemory {
   close(id: number): void {
     const call = this.#calls.get(id);
     if (call === undefined) return;
+
     this.#calls.delete(id);
     this.#socket.release(call.callBytes);
     this.#socket.leave(call);

@@ -1,5 +1,4 @@
-// The member's side of a connection to one client: a MessagePort or a WebSocket. Both carry whole
-// batches.
+// The member's side of one client's MessagePort or WebSocket. Both carry whole batches.
 
 import type { MessagePort } from "node:worker_threads";
 import { isUint8Array } from "../../base/builtins.ts";
@@ -29,9 +28,9 @@ export interface SessionPort {
   onCapacity(hasSpace: () => void): void;
   /** Bytes that the other side has not read yet, as far as known. */
   readonly backlogBytes: number;
-  /** Missing for a client in the same process. */
+  /** A client in the same process has no memory account. */
   readonly memory?: SocketMemory;
-  /** While it is true, nothing more is read from the client. */
+  /** While the port is throttled, nothing more is read from the client. */
   setThrottled?(isThrottled: boolean): void;
   close(): void;
 }
@@ -44,7 +43,9 @@ export function overMessagePort(port: MessagePort, isOwner = false): SessionPort
         onBatch(isUint8Array(message) ? message : undefined),
       );
     },
-    onClose: (closed) => void port.on("close", closed),
+    onClose(closed) {
+      port.on("close", closed);
+    },
     post: (batch) => postBytes(port, batch),
     // The other end belongs to this program, so no limit is needed.
     onCapacity: () => {},
