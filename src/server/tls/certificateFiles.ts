@@ -14,9 +14,9 @@ export class CertificateFileError extends Error {
 }
 
 export interface PemBlock {
-  /** Such as "CERTIFICATE". */
+  /** The type in the BEGIN line, such as "CERTIFICATE". */
   readonly label: string;
-  /** In OpenSSL's form, without spaces around the lines. */
+  /** The block in OpenSSL's form, without spaces around the lines. */
   readonly text: string;
 }
 
@@ -38,8 +38,7 @@ export function readBytes(path: string): Buffer {
 
 /**
  * The PEM blocks of a file; text around them is ignored.
- * @throws {CertificateFileError} for a block without an end, as in a file that is still being
- * written.
+ * @throws {CertificateFileError} for a block without an end, as in a partly written file.
  */
 export function pemBlocks(path: string, bytes: Buffer): readonly PemBlock[] {
   const text = textOf(path, bytes);
@@ -85,6 +84,7 @@ export function readCertificates(path: string): readonly X509Certificate[] {
   if (blocks.length === 0 && bytes[0] !== 0x30) {
     throw new CertificateFileError(path, "the file contains no certificate");
   }
+
   try {
     const found = blocks.length === 0 ? [bytes] : blocks.map(pemBytes);
     return found.map((der) => new X509Certificate(der));
@@ -109,6 +109,7 @@ export function readPair(certFile: string, keyFile: string): CertificatePair {
       `the private key does not match any certificate in ${certFile}`,
     );
   }
+
   return {
     cert: chainFrom(own, certificates).join(""),
     key: `${key.export({ type: "pkcs8", format: "pem" })}`,
@@ -122,11 +123,16 @@ function chainFrom(
 ): readonly X509Certificate[] {
   const chain = [own];
   const rest = certificates.filter((certificate) => certificate !== own);
-  for (let last: X509Certificate | undefined = own; last !== undefined; ) {
-    const at = rest.findIndex((issuer) => last?.checkIssued(issuer));
-    [last] = at === -1 ? [] : rest.splice(at, 1);
-    if (last !== undefined) chain.push(last);
+
+  let last = own;
+  for (;;) {
+    const issuer = rest.find((candidate) => last.checkIssued(candidate));
+    if (issuer === undefined) break;
+    rest.splice(rest.indexOf(issuer), 1);
+    chain.push(issuer);
+    last = issuer;
   }
+
   return [...chain, ...rest];
 }
 
@@ -142,6 +148,7 @@ function readKey(path: string): KeyObject {
       "the private key is encrypted; only a key without a password can be used",
     );
   }
+
   try {
     return createPrivateKey(block.text);
   } catch (error) {

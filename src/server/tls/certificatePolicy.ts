@@ -9,8 +9,8 @@ import type { TlsFiles } from "./tlsFiles.ts";
 /** Rules for the certificates of callers. */
 export interface CertificatePolicy {
   /**
-   * File of trusted issuers; with it, callers must show a certificate. Missing: the system's
-   * issuers.
+   * The file of trusted issuers. With it, callers must show a certificate. Without it, the system's
+   * issuers are trusted.
    */
   readonly trustedCaFile?: string;
   /** Callers must show a certificate. */
@@ -41,18 +41,22 @@ export function certificateError(
   // `authorized` is also true for a resumed TLS 1.3 session that never had a certificate.
   const fields = remoteFields(socket);
   if (fields === undefined) return "client didn't provide a certificate";
+
   // Parsing is expensive, and most connections do not need it.
   const parsed = (): X509Certificate => new X509Certificate(fields.raw);
   if (!socket.authorized && !isAcceptedByGo(socket, parsed(), files.issuers)) {
-    return `failed to verify client certificate: ${reasonOf(socket)}${validityDetail(socket.getPeerCertificate())}`;
+    const reason = reasonOf(socket);
+    const detail = validityDetail(socket.getPeerCertificate());
+    return `failed to verify client certificate: ${reason}${detail}`;
   }
+
   const revocationFault = crlFile === undefined ? undefined : checkRevocation(socket, files);
   if (revocationFault !== undefined) return revocationFault;
-  const isAllowed =
-    (allowedCn === undefined || hasCommonName(socket, partsOf(allowedCn))) &&
-    (allowedHostname === undefined ||
-      partsOf(allowedHostname).some((host) => isFor(parsed(), host)));
-  return isAllowed ? undefined : "client certificate authentication failed";
+
+  const notAllowed = "client certificate authentication failed";
+  if (allowedCn !== undefined && !hasCommonName(socket, partsOf(allowedCn))) return notAllowed;
+  if (allowedHostname === undefined) return undefined;
+  return partsOf(allowedHostname).some((host) => isFor(parsed(), host)) ? undefined : notAllowed;
 }
 
 function checkRevocation(
@@ -63,11 +67,12 @@ function checkRevocation(
   if (!leadsToIssuer(chain, files.issuers)) {
     return "cannot check revocation: the client's certificates must form one chain to a trusted CA";
   }
+
   // A root chooses its own serial number, which may equal one that it has issued and revoked.
   return files.revocationFault(chain.filter((one, at) => at === 0 || !one.checkIssued(one)));
 }
 
-/** Otherwise another certificate with the same name could take the place of a revoked issuer. */
+/** Verifies the chain, so that a certificate with the same name cannot replace a revoked issuer. */
 function leadsToIssuer(
   chain: readonly X509Certificate[],
   issuers: readonly X509Certificate[],
@@ -76,6 +81,7 @@ function leadsToIssuer(
     if (issuers.some((ca) => ca.raw.equals(certificate.raw) || isSignedBy(certificate, ca))) {
       return true;
     }
+
     const next = chain[at + 1];
     // Without a list of our own, Node.js has appended the root from its built-in list.
     if (next === undefined) return issuers.length === 0 && certificate.checkIssued(certificate);
@@ -98,6 +104,7 @@ function isAcceptedByGo(
   if (!isValidNow(certificate) || !extendedUsages.some((id) => clientUsages.includes(id))) {
     return false;
   }
+
   const isOnlyPurpose = `${authorizationError}` === invalidPurpose;
   return issuers.some(
     (issuer) =>
@@ -127,7 +134,7 @@ function hasCommonName(socket: TLSSocket, allowed: readonly string[]): boolean {
   return name !== undefined && allowed.includes(name);
 }
 
-/** As in Go: the common name is no host name, and `*` stands for a whole label. */
+/** As in Go, the common name does not count as a host name, and `*` matches a whole label. */
 function isFor(certificate: X509Certificate, host: string): boolean {
   // Certificates have no zones, as in fe80::1%eth0; Node throws for them.
   return isIP(host) === 0 || host.includes("%")
@@ -135,7 +142,7 @@ function isFor(certificate: X509Certificate, host: string): boolean {
     : certificate.checkIP(host) !== undefined;
 }
 
-// A common name may itself contain a comma.
+// The whole text is included too, since a common name may itself contain a comma.
 const partsOf = (names: string): readonly string[] => [
   names,
   ...names.split(",").map((name) => name.trim()),

@@ -5,7 +5,7 @@ export type TlsVersion = "TLSv1.2" | "TLSv1.3";
 
 /** Limits for clients and peers alike. */
 export interface TlsLimits {
-  /** Go's names. Empty: OpenSSL's defaults. */
+  /** The suites, by Go's names. If there are none, OpenSSL's defaults apply. */
   readonly cipherSuites?: readonly string[];
   readonly minVersion?: TlsVersion;
   readonly maxVersion?: TlsVersion;
@@ -59,5 +59,7 @@ export function opensslCiphers(names: readonly string[]): string {
     }
     return openssl;
   });
-  return [...(isNewestNamed ? [] : newest), ...found].join(":");
+
+  const all = isNewestNamed ? found : [...newest, ...found];
+  return all.join(":");
 }

@@ -26,9 +26,9 @@ export class ClientTlsServer {
   /** @throws {CertificateFileError} for unusable files; OpenSSL's error for cipher suites. */
   constructor({ handshakeMsMax, onSecure, ...options }: ClientTlsServerOptions) {
     const gate = new TlsAcceptor(options);
-    // As in etcd, names count only with clientCertAuth, not if another rule requires the
-    // certificate.
+    // As in etcd, names count only with clientCertAuth, not if another rule requires a certificate.
     const namesUsers = "clientCertAuth" in options.settings && options.settings.clientCertAuth;
+
     this.#open = (ALPNProtocols) => {
       const server = createServer({
         ...gate.serverOptions,
@@ -42,6 +42,7 @@ export class ClientTlsServer {
         }
       });
     };
+
     this.#server = this.#open(protocols);
     this.#tunnels = new TunnelHandshakes(this.#server, gate, {
       ALPNProtocols: protocols,
@@ -59,6 +60,7 @@ export class ClientTlsServer {
    */
   accept(socket: Duplex, { prefersHttp1 = false } = {}): void {
     if (prefersHttp1) this.#http1Server ??= this.#open(protocols.toReversed());
-    (prefersHttp1 ? this.#http1Server : this.#server)?.emit("connection", socket);
+    const server = prefersHttp1 ? this.#http1Server : this.#server;
+    server?.emit("connection", socket);
   }
 }

@@ -33,7 +33,7 @@ export interface CertificateRequest {
   readonly hosts?: readonly string[];
   readonly purposes?: readonly ("serverAuth" | "clientAuth")[];
   readonly isCa?: boolean;
-  /** Default: the certificate is self-signed. */
+  /** Without an issuer, the certificate is self-signed. */
   readonly issuer?: CertificatePair;
   /** An existing private key to certify. Default: a new one. */
   readonly key?: string;
@@ -62,15 +62,17 @@ export function certify(
   request: CertificateRequest,
 ): string {
   const { AsnConvert, ...x509 } = loadX509();
-  // The first byte keeps the number positive and its encoding minimal.
+  // The default prefix keeps the serial number positive and its encoding minimal.
   const { issuer, serialPrefix = "40", nowMs = Date.now(), validMs } = request;
   const serial = randomBytes(16);
   serial.write(serialPrefix, "hex");
+
   const signatureAlgorithm = new x509.AlgorithmIdentifier({ algorithm: ecdsaWithSha256Oid });
   const spki = publicKey.export({ type: "spki", format: "der" });
   const subjectPublicKeyInfo = AsnConvert.parse(spki, x509.SubjectPublicKeyInfo);
   const subject = nameOf(request.commonName);
   const parent = issuer && parsedIssuer(issuer);
+
   const tbsCertificate = new x509.TBSCertificate({
     version: x509.Version.v3,
     serialNumber: Uint8Array.from(serial).buffer,
@@ -78,13 +80,14 @@ export function certify(
     issuer: parent?.subject ?? subject,
     subject,
     validity: Object.assign(new x509.Validity(), {
-      // A CA outlives any error of the clock at its creation.
+      // A CA is valid from 1970, so that a wrong clock at its creation cannot delay its validity.
       notBefore: timeOf(request.isCa ? 0 : nowMs - backdateMs),
       notAfter: timeOf(nowMs + validMs),
     }),
     subjectPublicKeyInfo,
     extensions: new x509.Extensions(extensionsFor(request, subjectPublicKeyInfo, parent)),
   });
+
   const signed = Buffer.from(AsnConvert.serialize(tbsCertificate));
   const signatureValue = Uint8Array.from(sign("sha256", signed, signingKey)).buffer;
   const certificate = new x509.Certificate({ tbsCertificate, signatureAlgorithm, signatureValue });
@@ -93,7 +96,7 @@ export function certify(
 
 const parsedIssuers = new WeakMap<CertificatePair, TBSCertificate>();
 
-/** Parsing takes as long as the rest of `certify`. */
+/** The result is cached, since parsing takes as long as the rest of `certify`. */
 function parsedIssuer(issuer: CertificatePair): TBSCertificate {
   const { AsnConvert, Certificate } = loadX509();
   const parsed =
@@ -116,8 +119,10 @@ function nameOf(commonName: string | undefined): Name {
     new x509.RelativeDistinguishedName([
       new x509.AttributeTypeAndValue({ type, value: new x509.AttributeValue({ utf8String }) }),
     ]);
-  const common = commonName === undefined ? [] : [part(commonNameOid, commonName)];
-  return new x509.Name([part(organizationOid, "quorlet"), ...common]);
+
+  const parts = [part(organizationOid, "quorlet")];
+  if (commonName !== undefined) parts.push(part(commonNameOid, commonName));
+  return new x509.Name(parts);
 }
 
 function extensionsFor(
@@ -131,16 +136,19 @@ function extensionsFor(
     const extnValue = new OctetString(AsnConvert.serialize(value));
     extensions.push(new x509.Extension({ extnID, critical, extnValue }));
   };
+
   const { digitalSignature, keyCertSign, cRLSign } = x509.KeyUsageFlags;
   const usage = digitalSignature | (isCa ? keyCertSign | cRLSign : 0);
   add(x509.id_ce_basicConstraints, new x509.BasicConstraints({ cA: isCa }), true);
   add(x509.id_ce_keyUsage, new x509.KeyUsage(usage), true);
+
   // Strict verifiers, such as Python's, require the key identifiers.
   add(x509.id_ce_subjectKeyIdentifier, new x509.SubjectKeyIdentifier(keyId(key)));
   if (parent !== undefined) {
     const keyIdentifier = new x509.KeyIdentifier(keyId(parent.subjectPublicKeyInfo));
     add(x509.id_ce_authorityKeyIdentifier, new x509.AuthorityKeyIdentifier({ keyIdentifier }));
   }
+
   const oids = purposes.map((purpose) => x509[`id_kp_${purpose}`]);
   if (oids.length > 0) add(x509.id_ce_extKeyUsage, new x509.ExtendedKeyUsage(oids));
   const names = hosts.map((host) => new x509.GeneralName(alternativeName(host)));

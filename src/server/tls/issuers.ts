@@ -15,16 +15,15 @@ const trustedForTls = Buffer.from("3016301406082b0601050507030106082b06010505070
  * OpenSSL requires a root at the end, and Node's servers have no option for that.
  */
 export function asAnchors(issuers: readonly X509Certificate[]): string {
-  return issuers
-    .map(({ raw }) => {
-      const base64 = Buffer.concat([raw, trustedForTls]).toString("base64");
-      const lines = base64.match(/.{1,64}/g) ?? [];
-      return [
-        "-----BEGIN TRUSTED CERTIFICATE-----",
-        ...lines,
-        "-----END TRUSTED CERTIFICATE-----\n",
-      ];
-    })
-    .map((lines) => lines.join("\n"))
-    .join("");
+  return issuers.map(formatAnchor).join("");
+}
+
+function formatAnchor({ raw }: X509Certificate): string {
+  const base64 = Buffer.concat([raw, trustedForTls]).toString("base64");
+  const lines = base64.match(/.{1,64}/g) ?? [];
+  return [
+    "-----BEGIN TRUSTED CERTIFICATE-----",
+    ...lines,
+    "-----END TRUSTED CERTIFICATE-----\n",
+  ].join("\n");
 }

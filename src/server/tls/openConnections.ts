@@ -11,7 +11,7 @@ const checksPerTurn = 64;
 
 export class OpenConnections {
   readonly #rule: CertificateRule;
-  /** With the time at which each certificate expires. */
+  /** The open sockets, each with the time at which its certificate expires. */
   readonly #sockets = new Map<TLSSocket, number>();
 
   constructor(rule: CertificateRule) {
@@ -24,6 +24,7 @@ export class OpenConnections {
     if (certificate === undefined) return "client didn't provide a certificate";
     const error = this.#rule(certificate);
     if (error !== undefined || socket.destroyed) return error;
+
     this.#sockets.set(socket, Date.parse(certificate.validTo));
     socket.once("close", () => this.#sockets.delete(socket));
     return undefined;
@@ -41,6 +42,7 @@ export class OpenConnections {
         socket.destroy();
         closed++;
       }
+
       // Parsing thousands of certificates at once would delay heartbeats.
       if ((at + 1) % checksPerTurn === 0) await nextTurn();
     }

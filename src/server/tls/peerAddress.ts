@@ -29,6 +29,7 @@ export async function callerAddressFault(
   const address = from.replace(/^::ffff:(?=\d+\.)|%.*$/gi, "");
   const hosts = alternatives(certificate, "DNS:");
   const addresses = alternatives(certificate, "IP Address:");
+
   if (hosts.length === 0 && addresses.length === 0) return undefined;
   if (certificate.checkIP(address) !== undefined) return undefined;
   if (hosts.length === 0) return `certificate is valid for ${addresses.join(", ")}, not ${address}`;
@@ -45,6 +46,8 @@ function isOneOf(address: string, hosts: readonly string[], names: NameService):
     ...plain.map(async (host) => (await names.addressesOf(host)).includes(address)),
     names.hostsAt(address).then((found) => found.some(isListed)),
   ];
+
+  // `Promise.any` skips only rejections, so a lookup without a match must reject.
   const matches = lookups.map(async (lookup) => (await lookup) || Promise.reject());
   return Promise.any(matches).catch(() => false);
 }

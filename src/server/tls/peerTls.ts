@@ -23,13 +23,13 @@ export interface PeerTlsSettings extends ServerTlsSettings {
 const skipFlag = "--experimental-peer-skip-client-san-verification";
 
 export class PeerTls {
-  /** For incoming connections. */
+  /** The acceptor of incoming connections. */
   readonly gate: TlsAcceptor;
   readonly #connections: OpenConnections | undefined;
   readonly #isAuto: boolean;
   readonly #skipAddressCheck: boolean;
   readonly #hasTrustedCa: boolean;
-  /** For outgoing connections. */
+  /** The certificates for outgoing connections. */
   readonly #files: TlsFiles;
 
   /** @throws {CertificateFileError} for unusable files; OpenSSL's error for cipher suites. */
@@ -49,14 +49,17 @@ export class PeerTls {
   async addressFault(socket: Socket): Promise<string | undefined> {
     const isRequired = this.gate.requiresClientCert && !this.#skipAddressCheck;
     if (!isRequired || !(socket instanceof TLSSocket)) return undefined;
+
     const { remoteAddress } = socket;
     const certificate = remoteCertificate(socket);
     if (remoteAddress === undefined || certificate === undefined) return "connection closed";
+
     // Node throws for names that it cannot parse.
     const reason = await callerAddressFault(certificate, remoteAddress).catch(
       (error) => `${error}`,
     );
     if (reason === undefined) return undefined;
+
     const fault = `${reason} (${skipFlag} disables this check)`;
     this.gate.warn(socket, fault);
     return fault;
@@ -83,7 +86,7 @@ export class PeerTls {
     this.#files.refresh();
     return {
       secureContext: this.#files.context,
-      // Explicit, so that NODE_TLS_REJECT_UNAUTHORIZED has no effect.
+      // The option is explicit, so that NODE_TLS_REJECT_UNAUTHORIZED has no effect.
       ...(this.#hasTrustedCa && { rejectUnauthorized: true }),
       ...(this.#isAuto && { rejectUnauthorized: false }),
     };

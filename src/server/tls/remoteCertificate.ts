@@ -27,8 +27,9 @@ export function remoteChain(socket: TLSSocket): readonly X509Certificate[] {
   const chain = new Set<DetailedPeerCertificate>();
   let next: DetailedPeerCertificate | undefined = socket.getPeerCertificate(true);
   // A root is its own issuer.
-  for (; next?.raw !== undefined && !chain.has(next); next = next.issuerCertificate) {
+  while (next?.raw !== undefined && !chain.has(next)) {
     chain.add(next);
+    next = next.issuerCertificate;
   }
   return [...chain].map(({ raw }) => new X509Certificate(raw));
 }

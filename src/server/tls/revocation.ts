@@ -25,6 +25,7 @@ export class RevocationLists {
   static read(path: string): RevocationLists {
     const bytes = readBytes(path);
     const blocks = pemBlocks(path, bytes).filter(({ label }) => label === "X509 CRL");
+
     try {
       const found = blocks.length === 0 ? [bytes] : blocks.map(pemBytes);
       return new RevocationLists(found.map(listOf));
@@ -51,13 +52,14 @@ export class RevocationLists {
     const serial = serialOf(certificate);
     const matches = this.#lists.filter(({ serials }) => serials.has(serial));
     if (matches.length === 0) return false;
+
     const issuer = issuerOf(certificate);
     const isOwn = (list: RevocationList): boolean => list.issuer === issuer;
     return issuer === undefined || matches.some(isOwn) || (isFirst && !this.#lists.some(isOwn));
   }
 }
 
-/** In signed lower-case hexadecimal without leading zeros, as in the lists. */
+/** Returns signed lower-case hexadecimal without leading zeros, as the lists have it. */
 const serialOf = ({ serialNumber }: X509Certificate): string =>
   serialNumber.toLowerCase().replace(/^(-?)0+(?=.)/, "$1");
 
@@ -84,6 +86,7 @@ function listOf(der: Buffer): RevocationList {
     return content;
   };
   const enter = (reader: BerReader): BerReader => new BerReader(read(reader, sequence));
+
   const list = enter(enter(new BerReader(der)));
   const skip = (tag: number): boolean => list.peek() === tag && read(list, tag).length > 0;
   const skipTime = (): boolean => skip(Ber.UTCTime) || skip(Ber.GeneralizedTime);
@@ -96,6 +99,7 @@ function listOf(der: Buffer): RevocationList {
   const issuer = nameKey(AsnConvert.parse(buffer.subarray(0, list.offset - offset), Name));
   if (!skipTime()) throw new RangeError("thisUpdate is missing");
   skipTime();
+
   const serials = new Set<string>();
   const entries = list.peek() === sequence ? enter(list) : undefined;
   while (entries !== undefined && entries.remain > 0) {
@@ -105,6 +109,6 @@ function listOf(der: Buffer): RevocationList {
   return { issuer, serials };
 }
 
-/** Equal for equal names, whichever ASN.1 string types encode them. */
+/** Equal names get equal keys, whichever ASN.1 string types encode them. */
 const nameKey = (name: Name): string =>
   JSON.stringify([...name].map((part) => [...part].map(({ type, value }) => `${type}=${value}`)));

@@ -26,14 +26,13 @@ export interface ServerTlsSettings extends CertificatePolicy, TlsLimits {
 }
 
 /**
- * A self-signed certificate, without certificates of callers: encrypts the traffic, but proves no
- * identity.
+ * TLS with a self-signed certificate and none from callers. It encrypts, but proves no identity.
  */
 export interface AutoTls extends TlsLimits {
   readonly auto: true;
-  /** Default: 1. */
+  /** The certificate's lifetime, by default one year. */
   readonly validYears?: number;
-  /** Undefined until it is generated. */
+  /** The certificate and its key, once they are generated. */
   readonly own?: CertificatePair;
 }
 
@@ -46,7 +45,7 @@ export interface TlsAcceptorOptions {
 }
 
 export class TlsAcceptor {
-  /** Undefined if callers need no certificate. */
+  /** There are no rules if callers need no certificate. */
   readonly #rules: CertificatePolicy | undefined;
   readonly #connections: OpenConnections | undefined;
   readonly #files: TlsFiles;
@@ -107,6 +106,7 @@ export class TlsAcceptor {
       server.setSecureContext(this.#files.settings);
     });
     server.on("tlsClientError", (error, socket) => this.#reject(socket, error.message));
+
     const listeners = server.listeners("secureConnection");
     server.removeAllListeners("secureConnection");
     server.on("secureConnection", (socket: TLSSocket) => {
@@ -117,12 +117,13 @@ export class TlsAcceptor {
         for (const listener of listeners) listener.call(server, socket);
         return;
       }
+
       this.warn(socket, fault);
       close(socket, fault);
     });
   }
 
-  /** Rate-limited, since any caller can cause it. */
+  /** Logs a rejected connection. The log is rate-limited, since any caller can cause one. */
   warn(socket: TLSSocket, error: string): void {
     const from = remoteAddressOf(socket);
     const { subject, issuer, serialNumber } = socket.getPeerCertificate() ?? {};

@@ -17,7 +17,7 @@ export interface TlsSource extends TlsLimits {
   readonly own?: CertificatePair | undefined;
   /** Whether the other side's certificate is checked. */
   readonly verifiesRemote: boolean;
-  /** File of trusted issuers; missing: the system's. */
+  /** The file of trusted issuers. By default, the system's issuers are trusted. */
   readonly trustedCaFile?: string | undefined;
   /** File of revocation lists. */
   readonly crlFile?: string | undefined;
@@ -47,7 +47,7 @@ export class TlsFiles {
     if (this.#revoked instanceof CertificateFileError) throw this.#revoked;
   }
 
-  /** For servers, which create a context of their own. */
+  /** The settings for servers, which create a context of their own. */
   get settings(): SecureContextOptions {
     return this.#contents.settings;
   }
@@ -68,8 +68,7 @@ export class TlsFiles {
 
   /**
    * @param shown the other side's certificate, then those of its issuers, if any.
-   * @returns why they may be revoked. While the lists are unreadable, every certificate is
-   * rejected.
+   * @returns why they may be revoked. While the lists are unreadable, all are rejected.
    */
   revocationFault(shown: readonly X509Certificate[]): string | undefined {
     if (this.#revoked instanceof CertificateFileError) return this.#revoked.message;
@@ -83,6 +82,7 @@ export class TlsFiles {
     if (stamp === this.#stamp) return;
     this.#stamp = stamp;
     this.#generation++;
+
     this.#revoked = listsOf(this.#source);
     if (this.#revoked instanceof CertificateFileError) {
       const reason = this.#revoked.message;
@@ -91,6 +91,7 @@ export class TlsFiles {
         { why: reason },
       );
     }
+
     try {
       this.#contents = read(this.#source);
       this.#log.info("reloaded TLS certificates");
@@ -117,10 +118,11 @@ function read(source: TlsSource): Contents {
   const { certFile, keyFile, own, verifiesRemote, trustedCaFile, cipherSuites = [] } = source;
   const pair = certFile !== undefined && keyFile !== undefined ? readPair(certFile, keyFile) : own;
   const issuers = verifiesRemote ? issuersOf(trustedCaFile) : [];
+
   const settings: SecureContextOptions = {
     ...pair,
-    // Node's servers ignore this option; `asAnchors` has the same effect, except for a certificate
-    // that is itself in the list.
+    // Node's servers ignore `allowPartialTrustChain`. `asAnchors` has the same effect, except for a
+    // certificate that is itself in the list.
     ...(issuers.length > 0 && { ca: asAnchors(issuers), allowPartialTrustChain: true }),
     ...(cipherSuites.length > 0 && {
       ciphers: opensslCiphers(cipherSuites),
