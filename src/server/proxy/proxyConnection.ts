@@ -20,6 +20,7 @@ export class ProxyConnection {
     this.#client = client;
     this.upstream = upstream;
     this.#directions = [new Direction(client, upstream), new Direction(upstream, client)];
+
     // A request on a connection that the client gave up must not arrive after the isolation.
     const abandon = (): void => {
       if (!this.#isIsolated) return;
@@ -55,15 +56,17 @@ class Direction {
       const costBytes = chunk.length + chunkCostBytes;
       transitBytes += costBytes;
       if (transitBytes > transitBytesMax) source.pause();
+
       const onWritten = (): void => {
         transitBytes -= costBytes;
         if (transitBytes <= transitBytesMax) source.resume();
       };
       this.#send(chunk.length, () => sink.write(chunk, onWritten));
     });
+
     source.on("end", () => this.#send(0, () => sink.end()));
     source.on("close", () => this.#send(0, () => sink.destroySoon()));
-    // "close" follows.
+    // An error needs no handling, since a "close" event follows.
     source.on("error", () => {});
   }
 
@@ -74,13 +77,18 @@ class Direction {
       for (const deliver of this.#held ?? []) deliver();
       this.#held = undefined;
     }
+
     if (JSON.stringify(delay) === JSON.stringify(this.#delay?.conditions)) return;
     this.#delay?.flush();
     this.#delay = delay && new SlowLink(delay);
   }
 
   #send(bytes: number, deliver: () => void): void {
-    const arrive = (): void => void (this.#held?.push(deliver) ?? deliver());
+    const arrive = (): void => {
+      if (this.#held === undefined) deliver();
+      else this.#held.push(deliver);
+    };
+
     if (this.#delay === undefined) arrive();
     else this.#delay.send(bytes, arrive);
   }

@@ -35,17 +35,19 @@ export function proxyMethods(methods: MethodTable, hooks: ProxyHooks): MethodTab
     const method = unary.get(path);
     unary.set(path, (call, message) => method?.(wrapCall(call), message));
   }
+
   for (const path of writePaths) {
     wrap(path, (call) => {
       if (!hooks.isLossPending()) return call;
       return new InterceptedCall(call, (response) => {
-        if (!call.cancelled && (path !== txnPath || hasWrite(decodeTxnResponse(response)))) {
-          hooks.onApplied(call.address ?? "");
-        }
+        if (call.cancelled) return response;
+        const isWrite = path !== txnPath || hasWrite(decodeTxnResponse(response));
+        if (isWrite) hooks.onApplied(call.address ?? "");
         return response;
       });
     });
   }
+
   // A client that discovers the members would otherwise leave the proxy.
   wrap(memberListPath, (call) => new InterceptedCall(call, (list) => withProxyUrls(list, hooks)));
   return { unary, stream: methods.stream };
@@ -62,10 +64,12 @@ function hasWrite(txn: TxnResponse | Malformed): boolean {
 function withProxyUrls(message: Uint8Array, hooks: ProxyHooks): Uint8Array {
   const list = decodeMemberListResponse(message);
   if (list instanceof Malformed) return message;
+
   const members = list.members.map((member) => {
     const url = hooks.urlOf(member.id);
     return { ...member, clientUrls: url === undefined ? [] : [url] };
   });
+
   const { clusterId, memberId, revision, term } = list.header;
   const header = { ids: encodeHeaderIds(clusterId, memberId), revision, raftTerm: term };
   return encodeMemberListResponse(new Writer(), header, { members });
