@@ -62,7 +62,7 @@ const table = {
 
   "/etcdserverpb.Watch/Watch": { access: "handler", effect: "read", isStream: true, duration: "untilCanceled", isForDashboard: true, http: ["/v3/watch"] },
 
-  "/etcdserverpb.Lease/LeaseGrant": { access: "handler", effect: "write", isLimited: true, isLoad: true, http: ["/v3/lease/grant"] },
+  "/etcdserverpb.Lease/LeaseGrant": { access: "handler", effect: "write", isLimited: true, isLoad: true, isForDashboard: true, http: ["/v3/lease/grant"] },
   "/etcdserverpb.Lease/LeaseRevoke": { access: "handler", effect: "write", removesKeys: true, isLoad: true, isForDashboard: true, http: ["/v3/lease/revoke", "/v3/kv/lease/revoke"] },
   "/etcdserverpb.Lease/LeaseKeepAlive": { access: "handler", effect: "write", isStream: true, duration: "unbounded", isIdempotent: true, isUnlogged: true, http: ["/v3/lease/keepalive"] },
   "/etcdserverpb.Lease/LeaseTimeToLive": { access: "user", effect: "read", isLimited: true, isLoad: true, isForDashboard: true, http: ["/v3/lease/timetolive", "/v3/kv/lease/timetolive"] },

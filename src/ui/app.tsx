@@ -5,7 +5,7 @@ import type { Credentials } from "../client/connection/channel.ts";
 import { ClusterView } from "./cluster/clusterView.tsx";
 import { KeysView } from "./keys/keysView.tsx";
 import { discardEdit, unsavedEdit } from "./keys/unsavedEdit.ts";
-import { Empty } from "./kit/parts.tsx";
+import { Empty, Problem } from "./kit/parts.tsx";
 import { useRoute, useUnloadWarning } from "./kit/route.ts";
 import { LeasesView } from "./lists/leasesView.tsx";
 import { LocksView } from "./lists/locksView.tsx";
@@ -13,6 +13,7 @@ import { UsersView } from "./lists/usersView.tsx";
 import { WatchView } from "./lists/watchView.tsx";
 import { Session, type ViewProps } from "./live/session.ts";
 import { Login } from "./login.tsx";
+import { preloadSimulator } from "./simulator/record.ts";
 import { SimulatorView } from "./simulator/simulatorView.tsx";
 import { Banners, Status } from "./status.tsx";
 import { UsageView } from "./usage/usageView.tsx";
@@ -42,6 +43,11 @@ export function App() {
   const session = useMemo(() => new Session(credentials), [credentials]);
   useEffect(() => () => session.close(), [session]);
 
+  // The user may kill the member that serves the simulator's script.
+  useEffect(() => {
+    if (session.isDevelopment) preloadSimulator();
+  }, [session.isDevelopment]);
+
   const route = useRoute(discardEdit);
   useUnloadWarning(() => unsavedEdit.peek() !== undefined);
   const view = views.find(({ name }) => name === route.view) ?? views[0];
@@ -51,6 +57,7 @@ export function App() {
 
   const phase = view.isStandalone ? "open" : session.phase.value;
   const isLive = phase === "open" && !view.isStandalone;
+  const showsSampleLoad = isLive && view.name === "cluster";
 
   function logOut(): void {
     if (discardEdit()) setCredentials(undefined);
@@ -84,6 +91,7 @@ export function App() {
       <main>
         <h1 class="unseen">{view.title}</h1>
         {isLive && <Banners session={session} />}
+        {!showsSampleLoad && <Problem text={session.sampleLoad.problem.value} />}
         {phase === "open" && <view.Body session={session} subject={route.subject} />}
         {phase === "connecting" && <Empty>Connecting… {session.connectionError}</Empty>}
         {phase === "needsLogin" && (

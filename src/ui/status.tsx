@@ -15,6 +15,7 @@ export function Status({ session }: { readonly session: Session }) {
   return (
     <>
       {!session.hello.value?.mayWrite && <span class="tag">read only</span>}
+      {session.sampleLoad.isRunning.value && <span class="tag">sample load</span>}
       <span role="status" aria-label="Cluster" class={`status ${leader ? "good" : "bad"}`}>
         {leader ? `${leader.name} is leader in term ${leaderTermOf(leader)}` : without}
       </span>

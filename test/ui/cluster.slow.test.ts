@@ -26,6 +26,7 @@ describe("the dashboard shows a live cluster", { skip }, () => {
     await tab.waitForText(/History ID: [0-9a-f]{16}/);
     await tab.page.locator(".traffic .heartbeat").first().waitFor({ state: "attached" });
     assert.equal(await tab.button("Kill").count(), 0);
+    assert.equal(await tab.button("Start sample load").count(), 0);
     assert.equal(await tab.page.evaluate("document.documentElement.scrollWidth"), 360);
 
     const files = await tab.page.evaluate<{ name: string; transferSize: number }[]>(

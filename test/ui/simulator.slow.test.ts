@@ -116,6 +116,7 @@ test("the simulator runs in the browser", { skip }, async (t) => {
     await page.route("**/simulator.js", (route) =>
       route.fulfill({ contentType: "text/javascript", body }),
     );
+    await page.reload();
     await run(1);
     await tab.waitForText(/Failed at .* throws Error: planted/);
     await tab.waitForText(/Step ([\d,]+) of \1 /);

@@ -14,6 +14,7 @@ import { clockText, numberText } from "../text/numbers.ts";
 import { FaultButtons } from "./faultButtons.tsx";
 import { LinkMatrix } from "./linkMatrix.tsx";
 import { Plots } from "./plots.tsx";
+import { SampleLoadButton } from "./sampleLoadButton.tsx";
 import { SlowedClients } from "./slowedClients.tsx";
 import { Storage } from "./storage.tsx";
 
@@ -41,7 +42,7 @@ export function ClusterView({ session }: ViewProps) {
     setPast({ scenes, position: Math.max(0, Math.min(to, scenes.length - 1)) });
   const span = { fromMs: Math.min(first.atMs, last.atMs - spanMsMin), toMs: last.atMs };
   const hasFaults = session.hello.value?.hasFaults === true;
-  const mayInjectFaults = hasFaults && session.mayWrite && session.isRoot.value;
+  const mayInjectFaults = session.isDevelopment && session.isRoot.value;
   const chosen = scene.members.find(({ id }) => id === chosenId) ?? scene.members[0];
   const upCount = scene.members.filter(({ health }) => health === "up").length;
   const transport = session.hello.value?.transport;
@@ -93,6 +94,7 @@ export function ClusterView({ session }: ViewProps) {
       </Card>
       <Logs scene={scene} />
       <Card title="Recent activity" class="activity" aside={clock}>
+        {session.isDevelopment && <SampleLoadButton load={session.sampleLoad} />}
         <Timeline
           span={span}
           leaderTerms={leaderTermsOf(scenes)}
@@ -122,7 +124,7 @@ function Changes({ changes }: { readonly changes: readonly KeyChange[] }) {
             <li key={`${revision} ${key}`}>
               <KeyLink name={key} />
               {isDeleted && <span class="tag">deleted</span>}
-              <span class="muted">{numberText(revision)}</span>
+              <span class="muted">revision {numberText(revision)}</span>
             </li>
           ))}
         </ol>

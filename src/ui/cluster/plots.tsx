@@ -9,11 +9,14 @@ interface Second {
   readonly atMs: number;
   readonly spanMs: number;
   readonly works: readonly Work[];
+  readonly sampleWritesMs: readonly number[];
 }
 
 interface Measure {
   readonly title: string;
   readonly unit: string;
+  /** Whether the plot is as wide as the timeline. */
+  readonly isWide?: boolean;
   /** Returns the value for one second, or NaN if nothing was observed. */
   readonly of: (second: Second) => number;
 }
@@ -29,6 +32,15 @@ const measures: readonly Measure[] = [
   { title: "Write latency", unit: "ms", of: (second) => mean(second, "latencyMs") },
   { title: "Log sync", unit: "ms", of: (second) => mean(second, "syncMs") },
 ];
+
+/** Only a client sees the whole wait for a write that it must repeat on another member. */
+const sampleLatency: Measure = {
+  title: "Sample load latency",
+  unit: "ms, slowest write of each second",
+  isWide: true,
+  of: ({ sampleWritesMs }) =>
+    sampleWritesMs.length > 0 ? Math.max(...sampleWritesMs) : Number.NaN,
+};
 
 /** Members before 0.5.0 report only how many commands they proposed. */
 const writesOf = (work: Work): number => work.writes ?? work.batchCommands.total;
@@ -50,7 +62,9 @@ interface PlotsProps {
 export function Plots({ scenes, span, atMs }: PlotsProps) {
   const plots = useMemo(() => {
     const seconds = secondsOf(scenes);
-    return measures.map((measure) => (
+    const hasSampleLoad = seconds.some(({ sampleWritesMs }) => sampleWritesMs.length > 0);
+    const shown = hasSampleLoad ? [...measures, sampleLatency] : measures;
+    return shown.map((measure) => (
       <Plot key={measure.title} measure={measure} seconds={seconds} span={span} atMs={atMs} />
     ));
   }, [secondOf(span.toMs), secondOf(atMs)]);
@@ -77,7 +91,7 @@ function Plot({ measure, seconds, span, atMs }: PlotProps) {
   });
 
   return (
-    <figure class="plot">
+    <figure class={measure.isWide ? "plot full-row" : "plot"}>
       <figcaption>
         <span>{measure.title}</span>
         <span>{peak > 0 && `peak ${numberText(peak)}`}</span>
@@ -96,12 +110,13 @@ function Plot({ measure, seconds, span, atMs }: PlotProps) {
 /** Omits the last second, because it is not over yet. */
 function secondsOf(scenes: readonly LiveScene[]): readonly Second[] {
   const seconds = new Map<number, Second>();
-  for (const { atMs, spanMs, works } of scenes) {
-    const initial = seconds.get(secondOf(atMs)) ?? { spanMs: 0, works: [] };
+  for (const { atMs, spanMs, works, sampleWritesMs } of scenes) {
+    const initial = seconds.get(secondOf(atMs)) ?? { spanMs: 0, works: [], sampleWritesMs: [] };
     seconds.set(secondOf(atMs), {
       atMs,
       spanMs: initial.spanMs + spanMs,
       works: [...initial.works, ...works],
+      sampleWritesMs: [...initial.sampleWritesMs, ...sampleWritesMs],
     });
   }
   return [...seconds.values()].slice(0, -1);

@@ -16,6 +16,8 @@ export interface LiveScene extends Scene {
   readonly spanMs: number;
   /** One entry for each sample within that time. */
   readonly works: readonly Work[];
+  /** The latencies of the sample load's writes within that time, including retries. */
+  readonly sampleWritesMs: readonly number[];
   /** The most recently sampled changes, newest first. */
   readonly changes: readonly KeyChange[];
 }
@@ -25,6 +27,7 @@ export class History {
   readonly scenes = signal<readonly LiveScene[]>([]);
   #samples: ActivitySample[] = [];
   #changes: readonly KeyChange[] = [];
+  #sampleWritesMs: number[] = [];
   #lastMs = nowMs();
 
   /** Whether the next scene is overdue, as in a hidden tab, whose timers hardly run. */
@@ -41,6 +44,10 @@ export class History {
     if (added.length > 0) this.#changes = [...added, ...this.#changes].slice(0, changesMax);
   }
 
+  onSampleWrite(latencyMs: number): void {
+    this.#sampleWritesMs.push(latencyMs);
+  }
+
   /** Adds a scene with the activity sampled since the last one. */
   add({ members, cuts }: Pick<Scene, "members" | "cuts">): void {
     const atMs = nowMs();
@@ -51,11 +58,13 @@ export class History {
       spanMs: atMs - this.#lastMs,
       flights: this.#samples.flatMap(({ flights }) => flights),
       works: this.#samples.map(({ work }) => work),
+      sampleWritesMs: this.#sampleWritesMs,
       changes: this.#changes,
     };
 
     this.#lastMs = atMs;
     this.#samples = [];
+    this.#sampleWritesMs = [];
     this.scenes.value = [...this.scenes.value.slice(1 - scenesMax), scene];
   }
 }

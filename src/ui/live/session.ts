@@ -31,6 +31,7 @@ import { inspect } from "./inspect.ts";
 import { Links } from "./links.ts";
 import type { MemberLink } from "./memberLink.ts";
 import { memberState } from "./memberState.ts";
+import { SampleLoad } from "./sampleLoad.ts";
 
 export interface ViewProps {
   readonly session: Session;
@@ -68,6 +69,7 @@ export class Session {
   readonly history = new History();
   readonly links: Links;
   readonly client: Client;
+  readonly sampleLoad: SampleLoad;
 
   readonly #closing = new AbortController();
   readonly #timer = setInterval(() => this.#addScene(), sampleMs);
@@ -91,6 +93,7 @@ export class Session {
       onError: (error, link) => this.#onError(errorMessage(error), link),
     });
     this.client = new Client(this.links);
+    this.sampleLoad = new SampleLoad(this.client, this.history);
 
     // The content security policy allows only the members that existed when the page was loaded.
     const onBlocked = ({ blockedURI }: SecurityPolicyViolationEvent): void => {
@@ -101,6 +104,11 @@ export class Session {
 
   get mayWrite(): boolean {
     return this.hello.value?.mayWrite === true;
+  }
+
+  /** Whether one process runs all members, as in `quorlet dev`, and the page may write. */
+  get isDevelopment(): boolean {
+    return this.mayWrite && this.hello.value?.hasFaults === true;
   }
 
   get directory(): readonly MemberDirectoryEntry[] {
@@ -125,6 +133,7 @@ export class Session {
   close(): void {
     clearInterval(this.#timer);
     this.#closing.abort();
+    this.sampleLoad.stop();
     this.client.close();
   }
 
@@ -155,6 +164,7 @@ export class Session {
     if (link !== this.links.home && this.links.home.isResponsive) return;
 
     this.phase.value = "needsLogin";
+    this.sampleLoad.stop("The sample load stopped because the cluster requires a login.");
     this.close();
   }
 
