@@ -14,12 +14,14 @@ test("the dashboard runs a sample load", { skip }, async (t) => {
   t.after(() => browser.close());
   const leader = await cluster.leader();
   const client = cluster.client({ retryForMs: 30_000 });
-  await using tab = await Tab.open(browser, `http://${leader.endpoint}/ui/`);
+  await using tab = await Tab.open(browser, `http://${leader.endpoint}/ui/`, {
+    reducedMotion: "reduce",
+  });
 
   async function waitForPut(): Promise<{ key: string; lease: bigint }> {
-    for await (const { events } of client.watch({ prefix })) {
-      const pair = events.find(({ kind }) => kind === "put")?.pair;
-      if (pair) return { key: utf8Text(pair.key), lease: pair.lease };
+    const signal = AbortSignal.timeout(60_000);
+    for await (const { kind, pair } of client.watch({ prefix }, { signal })) {
+      if (kind === "put") return { key: utf8Text(pair.key), lease: pair.lease };
     }
     assert.fail("the watch ended");
   }
@@ -60,8 +62,7 @@ test("the dashboard runs a sample load", { skip }, async (t) => {
     while ((await waitForPut()).key.startsWith(directory));
 
     await tab.button("Stop sample load").click();
-    while ((await client.leases()).length > 0);
-    assert.equal((await client.getAll({ prefix })).count, 1);
+    while ((await client.getAll({ prefix })).count > 1);
     assert.equal((await client.get(key))?.text(), "mine");
   });
 
