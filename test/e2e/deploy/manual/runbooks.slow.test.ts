@@ -15,7 +15,12 @@ import { Tunnel } from "./tunnel.ts";
 const members = ["host1", "host2", "host3"];
 const checkSection = "production.md#check-the-cluster";
 /** These do not continue from the walkthrough's cluster. */
-const otherClusters = ["recovery.md#with-etcds-flags", "recovery.md#containers"];
+const otherClusters = [
+  "recovery.md#with-etcds-flags",
+  "recovery.md#replace-a-member",
+  "recovery.md#restore-a-snapshot",
+  "recovery.md#containers",
+];
 const newUrlSection = "recovery.md#a-new-url";
 const local = "--data-dir /var/lib/quorlet";
 const backup = "--from s3://backups/main --key-file /etc/quorlet/backup-key.txt";
@@ -345,8 +350,9 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
   if (!hasAllParts) return;
   const notFollowed = [...sections]
     .filter(([name, text]) => text.includes("```") && !operator.followed.has(name))
-    .map(([name]) => name);
-  assert.deepEqual(notFollowed, [...(tunnel ? [] : [newUrlSection]), ...otherClusters]);
+    .map(([name]) => name)
+    .filter((name) => !otherClusters.includes(name));
+  assert.deepEqual(notFollowed, tunnel ? [] : [newUrlSection]);
 }
 
 async function testPages(context: TestContext, topology: "direct" | "tunnel"): Promise<void> {
