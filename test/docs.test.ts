@@ -1,15 +1,23 @@
-// The manual's links and source paths are valid, also in the npm package, and the index lists every
-// page.
+// The manual's links and source paths are valid, also in the npm package, the index lists every
+// page, and the prose is wrapped.
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, sep } from "node:path";
 import { test } from "node:test";
+import { findLongLines, wrapProse } from "./generate/wrap.ts";
 import { projectRoot } from "./support/paths.ts";
 
 const manual = readdirSync(join(projectRoot, "src/docs"), { recursive: true, encoding: "utf8" })
   .filter((name) => name.endsWith(".md"))
   .map((name) => join("src/docs", name));
 const packedPages = ["README.md", "bench/results/README.md", ...manual];
+const allPages = [
+  ...packedPages,
+  ".github/CONTRIBUTING.md",
+  ".github/SECURITY.md",
+  "test/traps.md",
+  "test/e2e/wire/released/README.md",
+];
 
 const exists = (path: string): boolean => existsSync(join(projectRoot, path));
 
@@ -41,11 +49,10 @@ function isValid(page: string, link: string): boolean {
 }
 
 test("every link leads to an existing file and heading", () => {
-  const broken = [...packedPages, ".github/CONTRIBUTING.md", ".github/SECURITY.md"].flatMap(
-    (page) =>
-      linksIn(page)
-        .filter((link) => !isValid(page, link))
-        .map((link) => `${page}: ${link}`),
+  const broken = allPages.flatMap((page) =>
+    linksIn(page)
+      .filter((link) => !isValid(page, link))
+      .map((link) => `${page}: ${link}`),
   );
   assert.deepEqual(broken, []);
 });
@@ -90,4 +97,22 @@ test("the index links to every page", () => {
     manual.filter((page) => !linked.has(page)),
     [],
   );
+});
+
+test("prose is wrapped at 100 columns", () => {
+  const tooLong = allPages.flatMap((page) => {
+    const text = readFileSync(join(projectRoot, page), "utf8");
+    return findLongLines(text).map((line) => `${page}:${line}`);
+  });
+  assert.deepEqual(tooLong, []);
+});
+
+test("tables, code and single links are exempt from wrapping", () => {
+  const full = "word ".repeat(19).trim();
+  const long = `${full} overflow`;
+  const exempt = [`| ${long} |`, "```", long, "```", `[${long}](page.md)`, ""].join("\n");
+  const page = `${exempt}\n1. ${long}\n`;
+
+  assert.deepEqual(findLongLines(page), [7]);
+  assert.equal(wrapProse(page), `${exempt}\n1. ${full}\n   overflow\n`);
 });

@@ -7,8 +7,9 @@ import { blocks, code, codeList, groupsOf, plain, table } from "./markdown.ts";
 const head = `# Benchmark commands and flags
 
 This page is generated from the definitions that \`quorlet bench COMMAND --help\` prints. The
-[benchmarking guide](../guide/benchmarking.md) shows how to use them. Flags that many commands accept are listed once, under
-[Shared flags](#shared-flags); a command's help shows which of them apply to it.
+[benchmarking guide](../guide/benchmarking.md) shows how to use them. Flags that many commands
+accept are listed once, under [Shared flags](#shared-flags); a command's help shows which of them
+apply to it.
 `;
 
 /** The commands of other groups are only listed. */

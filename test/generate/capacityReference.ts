@@ -50,8 +50,9 @@ export function capacityReference(): string {
   const table = [["Budget", ...Object.keys(budgetsMib)], ["---", "--:", "--:", "--:"], ...lines];
   return `# Capacity
 
-This page is generated from the code that divides the [memory budget](limits.md#memory-budget). A range gives the limit with a full and
-with an empty index of keys, while no other account borrows. [Sizing](performance.md#sizing) gives the memory of a key.
+This page is generated from the code that divides the [memory budget](limits.md#memory-budget). A
+range gives the limit with a full and with an empty index of keys, while no other account borrows.
+[Sizing](performance.md#sizing) gives the memory of a key.
 
 ${table.map((cells) => `| ${cells.join(" | ")} |\n`).join("")}`;
 }

@@ -18,9 +18,11 @@ import {
 
 const head = `# Commands
 
-This page is generated from the definitions that \`quorlet COMMAND --help\` prints with further examples. Commands that connect to a cluster with etcdctl's
-syntax also accept the [connection and output flags](flags.md#client-commands). The [command line reference](command-line.md)
-describes what they have in common, and \`quorlet bench\` has [a page of its own](bench-commands.md).
+This page is generated from the definitions that \`quorlet COMMAND --help\` prints with further
+examples. Commands that connect to a cluster with etcdctl's syntax also accept the
+[connection and output flags](flags.md#client-commands). The
+[command line reference](command-line.md) describes what they have in common, and \`quorlet bench\`
+has [a page of its own](bench-commands.md).
 `;
 
 const baseFlagLinks = {

@@ -24,8 +24,9 @@ import {
 
 const head = `# Flags
 
-This page is generated from the flag definitions. The sections before [quorlet dev](#quorlet-dev) list the server's flags,
-which can also be set by [environment variables or a configuration file](configuration.md).
+This page is generated from the flag definitions. The sections before [quorlet dev](#quorlet-dev)
+list the server's flags, which can also be set by
+[environment variables or a configuration file](configuration.md).
 `;
 
 const flagTable = (flags: FlagTable): string =>

@@ -5,11 +5,14 @@ import { blocks, code, codeList, plain, table } from "./markdown.ts";
 
 const head = `# Metrics
 
-This page is generated from the output of \`/metrics\`. [Operations](../guide/operations.md#monitoring) explains how to scrape it.
+This page is generated from the output of \`/metrics\`.
+[Operations](../guide/operations.md#monitoring) explains how to scrape it.
 
-A member omits a metric while it has nothing to report, such as an alarm or a snapshot transfer. \`grpc_server_handling_seconds\`
-requires \`--metrics extensive\`, and the \`process_\` and \`os_\` metrics require Linux, except for the resident memory. Sampling for
-\`quorlet_event_loop_delay_seconds\` starts with the first scrape, which reports zero, and stops five minutes after the last one.
+A member omits a metric while it has nothing to report, such as an alarm or a snapshot transfer.
+\`grpc_server_handling_seconds\` requires \`--metrics extensive\`, and the \`process_\` and \`os_\`
+metrics require Linux, except for the resident memory. Sampling for
+\`quorlet_event_loop_delay_seconds\` starts with the first scrape, which reports zero, and stops
+five minutes after the last one.
 `;
 
 /**
