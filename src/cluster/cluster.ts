@@ -154,11 +154,15 @@ export class Cluster implements AsyncDisposable {
 
   /**
    * Waits for a leader and returns it.
-   * @param options.except the name of a member to ignore, such as a leader that was partitioned.
    * @example
    * const { name } = await cluster.leader();
    */
-  async leader(options: { readonly except?: string } & WaitOptions = {}): Promise<MemberHandle> {
+  async leader(
+    options: {
+      /** The name of a member to ignore, such as a leader that was partitioned. Default: none. */
+      readonly except?: string;
+    } & WaitOptions = {},
+  ): Promise<MemberHandle> {
     warnUnknownOptions("cluster.leader", options, { except: true, ...waitOptions });
 
     const { except } = options;
@@ -179,7 +183,12 @@ export class Cluster implements AsyncDisposable {
    * @example
    * const learner = await cluster.addMember({ learner: true });
    */
-  async addMember(options: { learner?: boolean } = {}): Promise<MemberHandle> {
+  async addMember(
+    options: {
+      /** Whether to add the member as a learner, which does not vote. Default: false. */
+      learner?: boolean;
+    } = {},
+  ): Promise<MemberHandle> {
     warnUnknownOptions("cluster.addMember", options, { learner: true });
     const { learner = false } = options;
     const name = this.#group.reserveName();

@@ -21,8 +21,11 @@ export type MemberEvent =
 
 /** Times in ticks of `tickMs`. */
 export interface MemberTiming {
+  /** The length of a tick, in milliseconds. */
   readonly tickMs: number;
+  /** The number of ticks without a message from the leader before an election can begin. */
   readonly electionTicks: number;
+  /** The number of ticks between the leader's heartbeats. */
   readonly heartbeatTicks: number;
 }
 

@@ -88,6 +88,7 @@ export interface Placement {
 export interface ChangePolicy {
   /** Reject changes that could cost the cluster its quorum (etcd's strict-reconfig-check). */
   readonly strict: boolean;
+  /** The maximum number of learners in the cluster. */
   readonly learnersMax: number;
   /** Promote learners automatically when they have caught up. etcd has no such option. */
   readonly promoteLearners: boolean;
@@ -106,8 +107,17 @@ export interface QuotaSettings {
 
 /** The amount of history to keep. */
 export type AutoCompaction =
-  | { readonly mode: "periodic"; readonly periodMs: number }
-  | { readonly mode: "revision"; readonly revisions: number };
+  | {
+      /** Whether the history is kept for a period of time, or for a number of revisions. */
+      readonly mode: "periodic";
+      /** The period to keep, in milliseconds. The mode "periodic" requires it. */
+      readonly periodMs: number;
+    }
+  | {
+      readonly mode: "revision";
+      /** The number of revisions to keep. The mode "revision" requires it. */
+      readonly revisions: number;
+    };
 
 export interface CompactionBounds {
   /** Entries beyond the margin that accumulate before they are removed: etcd's --snapshot-count. */

@@ -46,7 +46,9 @@ const types: readonly [type: string, file: string, instance?: string][] = [
 const method = /(\/\*\*(?:(?!\*\/).)*\*\/)?\n {2}(?:private |static |async |\*)*(get )?(\w+)[(<]/gs;
 
 test("every public method is in the reference, and those of Client and Cluster have examples", async () => {
-  const reference = read("docs/reference/client.md") + read("docs/reference/cluster.md");
+  const reference = ["client", "cluster", "options"]
+    .map((page) => read(`docs/reference/${page}.md`))
+    .join("");
   const expected = [
     ...Object.keys(op).map((name) => `op.${name}`),
     ...Object.keys({ ...clusterOptions, ...(await import("../../src/testing.ts")) }).map(

@@ -8,6 +8,7 @@ import { commandReference } from "./commandReference.ts";
 import { describeProtos } from "./descriptors.ts";
 import { flagReference } from "./flagReference.ts";
 import { metricsReference } from "./metricsReference.ts";
+import { optionReference } from "./optionReference.ts";
 import { peerProtocolPage } from "./peerProtocolPage.ts";
 import { wrapProse } from "./wrap.ts";
 
@@ -28,6 +29,7 @@ export const generatedFiles: Readonly<Record<string, Generate>> = {
   "src/docs/reference/commands.md": wrapped(commandReference),
   "src/docs/reference/bench-commands.md": wrapped(benchReference),
   "src/docs/reference/capacity.md": wrapped(capacityReference),
+  "src/docs/reference/options.md": wrapped(optionReference),
   "src/docs/reference/metrics.md": wrapped(metricsReference),
   "src/docs/internals/peer-protocol.md": peerProtocolPage,
   ".deploy/helm/quorlet/files/alerts.yml": chartAlerts,
