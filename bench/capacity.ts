@@ -43,7 +43,7 @@ export async function runCapacity(options: CapacityOptions, onResult: OnResult):
     await searchRate(estimate.perSec / 4, steps, async (rate) => {
       const clients = sizeClients(rate, p99, options.clients);
       const result = await run({ rate, clients });
-      const step = { rate, targetMs: p99, outcome: outcomeOf(result, rate, options) };
+      const step = { rate, targetMs: p99, outcome: classifyStep(result, rate, options) };
       onResult({ ...result, row: workload?.name ?? "", section: "capacity", step });
       return step.outcome === "met";
     });
@@ -75,7 +75,7 @@ export async function searchRate(
   }
 }
 
-export function outcomeOf(
+export function classifyStep(
   result: BenchResult,
   rate: number,
   limits: Pick<CapacityOptions, "p99" | "workload">,

@@ -9,12 +9,12 @@ import { runInProcess } from "../src/cli/process.ts";
 import { addBackup } from "./backup/command.ts";
 import { type CapacityOptions, runCapacity } from "./capacity.ts";
 import { addCatchUp } from "./catchUp/command.ts";
-import { readResults, sidesOfFiles } from "./compare.ts";
+import { readResults, readSides } from "./compare.ts";
 import { benchCompletions } from "./completion.ts";
 import { addConditions } from "./conditions/command.ts";
 import { drawFiles } from "./draw.ts";
 import { addEtcdSyntax, normalizeArguments } from "./etcdSyntax.ts";
-import { experimentsOf } from "./experiment/experiment.ts";
+import { createExperimentAdder } from "./experiment/experiment.ts";
 import { prepareForProfiling } from "./explain/threadProfiler.ts";
 import { addFailover } from "./failover/command.ts";
 import { actsOn, addSharedRules, ignores, ignoresIf, warnIfGiven } from "./flagEffects.ts";
@@ -28,11 +28,11 @@ import {
   type BenchOptions,
   buildFlag,
   clusterFlags,
+  collectDefaults,
   comparisonFlags,
   conditionFlags,
   count,
   dataDirFlag,
-  defaultsOf,
   duration,
   type LayerOptions,
   type LoadKind,
@@ -52,7 +52,7 @@ import { runLayers } from "./path/layers.ts";
 import { fitDefaults } from "./plannedWrites.ts";
 import { measurePoints } from "./points.ts";
 import { warnOfRepeatedFlags } from "./repeatedFlags.ts";
-import { answerLines, answerOf } from "./report/answer.ts";
+import { answerLines, buildAnswer } from "./report/answer.ts";
 import { explanationTables } from "./report/explanationTables.ts";
 import { htmlReport } from "./report/html.ts";
 import { checkWritable, failIfViolated, reportResults, showsAnswerOnly } from "./report/output.ts";
@@ -65,7 +65,7 @@ import { addKeys } from "./scale/keys.ts";
 import { addRestart } from "./scale/restart.ts";
 import { addScale } from "./scale/scale.ts";
 import { mixedRatesWarning, mixesRateDefinitions } from "./settings.ts";
-import { peerPairsOf } from "./sides.ts";
+import { findPeerPairs } from "./sides.ts";
 import { runHeadline, runSuite, type SuiteOptions } from "./suite.ts";
 import {
   existingClusterFlags,
@@ -330,7 +330,7 @@ export function benchCommand(commandLine: string): Command {
     addKeys,
     addRestart,
   ];
-  for (const addCommands of experiments) addCommands(experimentsOf(program, commandLine));
+  for (const addCommands of experiments) addCommands(createExperimentAdder(program, commandLine));
 
   const pipeline = add(
     "pipeline",
@@ -527,7 +527,7 @@ function timedFlags(
 
 /** Adds the default values of the flags that a command omits. */
 function withDefaults<Options extends BenchOptions>(options: Options): Options {
-  return { ...defaultsOf(allFlags("put")), ...options };
+  return { ...collectDefaults(allFlags("put")), ...options };
 }
 
 function addWorkloads(program: Command): void {
@@ -543,7 +543,7 @@ function addWorkloads(program: Command): void {
     });
 }
 
-function jsonOf({ first: after, second: before, ...row }: RowComparison): string {
+function formatComparisonJson({ first: after, second: before, ...row }: RowComparison): string {
   const differences = row.differences.map(({ name }) => name);
   return JSON.stringify({ ...row, before, after, differences });
 }
@@ -557,16 +557,16 @@ function addCompare(program: Command): void {
     .description("compare two result files; each ratio is after divided by before")
     .action((first: string, second: string, options: OutputOptions & Thresholds) => {
       const { report, json, p99, minRate, lossMax } = options;
-      const results = sidesOfFiles(first, second, (text) => console.error(wrap(text).join("\n")));
+      const results = readSides(first, second, (text) => console.error(wrap(text).join("\n")));
       if (report !== undefined) checkWritable("--report", report);
 
       const details = [...explanationTables(results), ...summaryTables(results)].flatMap(textTable);
-      const answer = answerLines(answerOf(results, options));
-      const rows = peerPairsOf(results).flatMap((pair) => comparisons(...pair));
+      const answer = answerLines(buildAnswer(results, options));
+      const rows = findPeerPairs(results).flatMap((pair) => comparisons(...pair));
       const text = showsAnswerOnly(options) ? answer : [...details, "", ...answer];
 
       if (json && mixesRateDefinitions(results)) console.error(wrap(mixedRatesWarning).join("\n"));
-      console.log((json ? rows.map(jsonOf) : text).join("\n"));
+      console.log((json ? rows.map(formatComparisonJson) : text).join("\n"));
       if (report !== undefined) writeOutput(report, htmlReport(results, options));
       if (p99 || minRate || lossMax) failIfViolated(results, options);
     });

@@ -4,18 +4,18 @@ import { basename } from "node:path";
 import { namingFile } from "../src/base/fileError.ts";
 import { decodeText } from "../src/base/text/text.ts";
 import { type BenchResult, hasSizedClients } from "./result.ts";
-import { differencesOf } from "./settings.ts";
-import { type Pair, type Side, separateBySettings, serverOf, sidesOf } from "./sides.ts";
+import { findDifferences } from "./settings.ts";
+import { groupBySide, type Pair, type Side, separateBySettings, serverOf } from "./sides.ts";
 
 /**
  * The results of two files as the sides of a comparison. The first file is the baseline, by which
  * ratios are divided. A file contributes its first server, with each value of its lists, but not
  * its peers. Servers with the same name are named after their files.
  */
-export function sidesOfFiles(first: string, second: string, warn?: (text: string) => void): Side {
+export function readSides(first: string, second: string, warn?: (text: string) => void): Side {
   const contents = [first, second].map((file) => readResults(file));
   const files = contents.map((runs) =>
-    sidesOf(separateBySettings(matchRows(runs, contents.flat()))),
+    groupBySide(separateBySettings(matchRows(runs, contents.flat()))),
   );
 
   const isLayers = files.flat(2).every(({ section }) => section === "layers");
@@ -27,16 +27,18 @@ export function sidesOfFiles(first: string, second: string, warn?: (text: string
   const all = sidesAfter.flatMap((after) => sidesBefore.map((before): Pair => [after, before]));
   const same = all.filter(([after, before]) => textOf(after) === textOf(before));
   // A single cluster is compared with the value of a list that resembles it most.
-  const closest = all.toSorted((x, y) => differencesOf(...x).length - differencesOf(...y).length);
+  const closest = all.toSorted(
+    (x, y) => findDifferences(...x).length - findDifferences(...y).length,
+  );
   const pairs = same.length > 0 ? same : closest.slice(0, 1);
 
-  const rowsOf = (side: Side) => [...new Set(side.map(({ row }) => row))];
+  const listRows = (side: Side) => [...new Set(side.map(({ row }) => row))];
   const compared = pairs.flatMap(([x, y]) =>
-    [...x, ...y].filter(({ row }) => rowsOf(x).includes(row) && rowsOf(y).includes(row)),
+    [...x, ...y].filter(({ row }) => listRows(x).includes(row) && listRows(y).includes(row)),
   );
   if (compared.length === 0) {
-    const rowsBefore = rowsOf(sidesBefore.flat()).join("; ");
-    const rowsAfter = rowsOf(sidesAfter.flat()).join("; ");
+    const rowsBefore = listRows(sidesBefore.flat()).join("; ");
+    const rowsAfter = listRows(sidesAfter.flat()).join("; ");
     throw new Error(
       `the files have no row in common, because their settings differ\n${first}: ${rowsBefore}\n${second}: ${rowsAfter}`,
     );
@@ -45,7 +47,7 @@ export function sidesOfFiles(first: string, second: string, warn?: (text: string
   for (const [at, file] of [...new Set([first, second])].entries()) {
     const omitted = (files[at] ?? []).flatMap((side) => {
       const runs = side.filter((run) => !compared.includes(run));
-      return runs.length === side.length ? [side[0]?.name] : rowsOf(runs);
+      return runs.length === side.length ? [side[0]?.name] : listRows(runs);
     });
     if (omitted.length > 0) warn?.(`Left out of ${file}: ${[...new Set(omitted)].join("; ")}`);
   }
@@ -55,7 +57,7 @@ export function sidesOfFiles(first: string, second: string, warn?: (text: string
     [basename(first), basename(second)],
     [first, second],
   ];
-  const [one = "first", two = "second"] = candidates.find(([x, y]) => x !== y) ?? [];
+  const [nameBefore = "first", nameAfter = "second"] = candidates.find(([x, y]) => x !== y) ?? [];
   const named = (side: Side, name: string): Side => {
     const text = pairs.length > 1 || same.length > 0 ? textOf(side) : undefined;
     return side.map(({ varied, ...run }) => ({
@@ -66,7 +68,10 @@ export function sidesOfFiles(first: string, second: string, warn?: (text: string
         : { name }),
     }));
   };
-  return pairs.flatMap(([after, before]) => [...named(after, two), ...named(before, one)]);
+  return pairs.flatMap(([after, before]) => [
+    ...named(after, nameAfter),
+    ...named(before, nameBefore),
+  ]);
 }
 
 /**
@@ -102,7 +107,7 @@ export function readRecords<Item>(
     const looksLikeJson = /^\s*\{|"\w+":\s*[\d"[{]|[}\]]\}\s*$/.test(json);
     if (!looksLikeJson) return [];
 
-    const values = [parsed(json)].flat();
+    const values = [tryParseJson(json)].flat();
     if (values.every(isItem)) return values;
 
     const line = text.slice(0, index).split("\n").length;
@@ -115,7 +120,7 @@ export function readRecords<Item>(
 
 export const readResults = (file: string): readonly BenchResult[] => readRecords(file, isResult);
 
-function parsed(line: string): unknown {
+function tryParseJson(line: string): unknown {
   try {
     return JSON.parse(line.trim());
   } catch {

@@ -9,10 +9,10 @@ import type { Flag } from "../src/cli/flags/flag.ts";
  */
 export function benchCompletions(program: Command, words: readonly string[]): readonly string[] {
   const [first = "", ...rest] = words;
-  const named = rest.length > 0 && program.commands.find((one) => one.name() === first);
-  if (named) return benchCompletions(named, rest);
+  const subcommand = rest.length > 0 && program.commands.find((one) => one.name() === first);
+  if (subcommand) return benchCompletions(subcommand, rest);
 
-  const flags = program.options.filter(({ hidden }) => !hidden).map(flagOf);
+  const flags = program.options.filter(({ hidden }) => !hidden).map(toFlagEntry);
   const commands = program.commands.map((one) => `${one.name()}\t${one.description()}`);
   return (
     completeFlag(Object.fromEntries(flags), words) ??
@@ -20,7 +20,7 @@ export function benchCompletions(program: Command, words: readonly string[]): re
   );
 }
 
-const flagOf = (option: Option): [string, Flag] => [
+const toFlagEntry = (option: Option): [string, Flag] => [
   option.name(),
   {
     kind: option.required ? "text" : "bool",

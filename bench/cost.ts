@@ -1,7 +1,7 @@
 // The cost rows: CPU, memory and disk writes of separate processes with TLS and authentication, at
 // low load.
 import { setTimeout as delay } from "node:timers/promises";
-import { usageBetween, usageOf } from "./measure/usage.ts";
+import { readUsage, usageBetween } from "./measure/usage.ts";
 import type { BenchOptions } from "./options.ts";
 import { showProgress } from "./report/progress.ts";
 import { type OnResult, usageResult } from "./result.ts";
@@ -50,9 +50,9 @@ export async function measureCost(
   const idle = await Promise.all(
     targets.map(async ({ name, setup, pids }) => {
       await delay(idleMs);
-      const before = usageOf(pids);
+      const before = readUsage(pids);
       await delay(idleMs);
-      const usage = { ...usageBetween(before, usageOf(pids)), ms: idleMs };
+      const usage = { ...usageBetween(before, readUsage(pids)), ms: idleMs };
       return usageResult({ name, setup, row: "idle", verb: "idle", options: settings }, usage);
     }),
   );
@@ -60,11 +60,11 @@ export async function measureCost(
   for (const result of idle) report(result);
 
   const light = { ...options, ...lowRate };
-  const rowOf = (when: string): string => `put and get at ${lowRate.rate}/s, ${when}`;
+  const formatRowName = (when: string): string => `put and get at ${lowRate.rate}/s, ${when}`;
   // A disturbed run is not repeated, because the servers would no longer be cold.
   for (const target of targets) {
     const result = await session.run({ verb: "mixed", options: light, target, round: 0 });
-    report({ ...result, row: rowOf("first") });
+    report({ ...result, row: formatRowName("first") });
   }
 
   const workload = loadWorkload("kubernetes");
@@ -79,6 +79,6 @@ export async function measureCost(
     await session.run({ verb: "mixed", options: burst, target, round: 0 });
   }
   await session.alternate("mixed", { ...light, warmupTime: duration / 5 }, (result) =>
-    report({ ...result, row: rowOf("warm") }),
+    report({ ...result, row: formatRowName("warm") }),
   );
 }

@@ -1,9 +1,9 @@
-import { failedShareOf, verdictOf } from "./failures.ts";
+import { classifyFailure, computeFailedShare } from "./failures.ts";
 import { clusterSettings, type Setting, settings, variantText } from "./lists.ts";
 import type { BenchOptions, Variant } from "./options.ts";
-import { mediansOf, type RowMedians } from "./pairs.ts";
-import { type BenchResult, hasSizedClients, memoryFigureOf } from "./result.ts";
-import { groupsOf, peerPairsOf, rowsOf, type Side, serverOf, sidesOf } from "./sides.ts";
+import { computeMedians, type RowMedians } from "./pairs.ts";
+import { type BenchResult, chooseMemoryFigure, hasSizedClients } from "./result.ts";
+import { findPeerPairs, groupBy, groupByRow, groupBySide, type Side, serverOf } from "./sides.ts";
 import { isExistingCluster } from "./targets/setup.ts";
 
 /** The rounds of one cluster under one load. */
@@ -43,18 +43,20 @@ const rowParts: Partial<Record<Setting, RegExp>> = {
   members: / \d+ members/,
 };
 
-export function pointsOf(results: Side): readonly Point[] {
-  const memory = memoryFigureOf(results);
-  const peers = new Set(peerPairsOf(results).flatMap(([, peer]) => peer));
+export function collectPoints(results: Side): readonly Point[] {
+  const memory = chooseMemoryFigure(results);
+  const peers = new Set(findPeerPairs(results).flatMap(([, peer]) => peer));
 
-  return rowsOf(results)
-    .flatMap(sidesOf)
+  return groupByRow(results)
+    .flatMap(groupBySide)
     .map((runs) => ({
-      ...mediansOf(runs, memory),
+      ...computeMedians(runs, memory),
       row: runs[0]?.row ?? "",
       runs,
-      isDoubtful: runs.some((run) => run.warnings.length > 0 || run.isPartial || verdictOf(run)),
-      hasFailed: runs.some((run) => failedShareOf(run) > 0),
+      isDoubtful: runs.some(
+        (run) => run.warnings.length > 0 || run.isPartial || classifyFailure(run),
+      ),
+      hasFailed: runs.some((run) => computeFailedShare(run) > 0),
       isPeer: runs.some((run) => peers.has(run)),
       values: runs[0] ? readSettings(runs[0]) : {},
     }));
@@ -71,15 +73,15 @@ function readSettings({ options, setup }: BenchResult): Variant {
   return isExisting ? values : { rtt: 0, ...values };
 }
 
-export const textOf = ({ values }: Point, names: readonly Setting[]): string =>
+export const formatPointSettings = ({ values }: Point, names: readonly Setting[]): string =>
   variantText(Object.fromEntries(names.map((name) => [name, values[name]])));
 
 /** Returns undefined unless there is one load, and a numeric setting varies for some server. */
-export function curveOf(results: Side): Curve | undefined {
+export function buildCurve(results: Side): Curve | undefined {
   if (results.some(({ section }) => section !== undefined)) return undefined;
 
-  const points = pointsOf(results);
-  const servers = groupsOf(points, ({ runs }) => serverOf(runs));
+  const points = collectPoints(results);
+  const servers = groupBy(points, ({ runs }) => serverOf(runs));
   const chosen = settings.filter((name) => name !== "clients" || !results.some(hasSizedClients));
   const varied = chosen.filter((name) =>
     servers.some(
@@ -88,29 +90,29 @@ export function curveOf(results: Side): Curve | undefined {
   );
 
   const [axis] = varied;
-  const loadOf = ({ row }: Point): string =>
+  const formatLoad = ({ row }: Point): string =>
     varied.reduce((text, name) => text.replace(rowParts[name] ?? "", ""), row);
-  const [load, ...otherLoads] = new Set(points.map(loadOf));
+  const [load, ...otherLoads] = new Set(points.map(formatLoad));
   if (!axis || axis === "transport" || load === undefined || otherLoads.length > 0) {
     return undefined;
   }
 
-  const detailOf = (point: Point): string => {
+  const formatDetail = (point: Point): string => {
     const named = point.runs[0]?.varied?.text.split(", ") ?? [];
-    const parts = new Set([...varied.map((name) => textOf(point, [name])), ...named]);
-    parts.delete(textOf(point, [axis]));
+    const parts = new Set([...varied.map((name) => formatPointSettings(point, [name])), ...named]);
+    parts.delete(formatPointSettings(point, [axis]));
     if (varied.includes("rtt")) parts.delete("default settings");
     return [...parts].join(", ");
   };
-  const lineOf = (ofLine: readonly Point[]): Line => ({
+  const buildLine = (ofLine: readonly Point[]): Line => ({
     server: serverOf(ofLine[0]?.runs ?? []) ?? "",
-    detail: ofLine.slice(0, 1).map(detailOf).join(),
-    points: ofLine.toSorted((a, b) => positionOf(a, axis) - positionOf(b, axis)),
+    detail: ofLine.slice(0, 1).map(formatDetail).join(),
+    points: ofLine.toSorted((a, b) => positionOnAxis(a, axis) - positionOnAxis(b, axis)),
   });
-  const lines = servers.flatMap((all) => groupsOf(all, detailOf)).map(lineOf);
+  const lines = servers.flatMap((all) => groupBy(all, formatDetail)).map(buildLine);
   return { load, axis, varied, lines };
 }
 
 /** A rate of 0 has no limit, so it is the highest. */
-export const positionOf = ({ values }: Point, axis: Setting): number =>
+export const positionOnAxis = ({ values }: Point, axis: Setting): number =>
   axis === "rate" ? values.rate || Number.MAX_VALUE : Number(values[axis] ?? 0);

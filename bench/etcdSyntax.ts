@@ -97,7 +97,7 @@ export function addEtcdSyntax(command: Command): void {
   if (command.name() === "txn-mixed") {
     // etcd's tool also ignores these arguments.
     command.allowExcessArguments();
-    add(new Option("--rw-ratio <ratio>").argParser(ratio).conflicts("reads"));
+    add(new Option("--rw-ratio <ratio>").argParser(parseRatio).conflicts("reads"));
   }
   if (command.name().startsWith("watch")) {
     add(count("--watchers-per-stream <n>", "", undefined).conflicts(["watchers", "client"]));
@@ -145,7 +145,7 @@ export function addEtcdSyntax(command: Command): void {
   });
 }
 
-function ratio(text: string): number {
+function parseRatio(text: string): number {
   if (/^\d*\.?\d+$/.test(text)) return Number(text);
   throw new InvalidArgumentError("It must be a number of reads per write, such as 4 or 0.125.");
 }

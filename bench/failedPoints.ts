@@ -4,7 +4,7 @@ import { errorMessage } from "../src/base/builtins.ts";
 import { interrupted } from "./interrupt.ts";
 import type { BenchOptions } from "./options.ts";
 import { type BenchResult, usageResult } from "./result.ts";
-import { rowsOf, sidesOf } from "./sides.ts";
+import { groupByRow, groupBySide } from "./sides.ts";
 
 /** A cluster failed before a run: at the connection, the writing of its keys or the warm-up. */
 export class PreparationError extends Error {
@@ -59,7 +59,7 @@ export function markUnfinished(
   results: readonly BenchResult[],
   rounds = 1,
 ): readonly BenchResult[] {
-  const points = rowsOf(results).flatMap(sidesOf);
+  const points = groupByRow(results).flatMap(groupBySide);
   const unfinished = points.filter(
     (runs) => runs.length < rounds || runs.some((run) => run.stopped),
   );

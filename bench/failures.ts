@@ -1,5 +1,5 @@
 // What went wrong in a run. Every report shows this before the figures.
-import { periodsOf } from "./load/timeline.ts";
+import { findPeriods } from "./load/timeline.ts";
 import type { BenchResult } from "./result.ts";
 
 type Run = Omit<BenchResult, "warnings">;
@@ -16,13 +16,13 @@ export const failedCount = ({ errors }: Pick<Run, "errors">): number =>
   Object.values(errors).reduce((sum, n) => sum + n, 0);
 
 /** Counts only the operations that were sent. The others just show that the rate was too high. */
-export function failedShareOf(run: Pick<Run, "errors" | "done">): number {
+export function computeFailedShare(run: Pick<Run, "errors" | "done">): number {
   const failed = failedCount(run) - (run.errors[unsentReason] ?? 0);
   return failed / Math.max(1, failed + run.done);
 }
 
 /** The periods in which no operation completed. */
-export function stallsOf(run: Run): ReturnType<typeof periodsOf> {
+export function findStalls(run: Run): ReturnType<typeof findPeriods> {
   const { timeline, elapsedSec, latencyMs, options } = run;
   const { everyMs, counts } = timeline;
   // An experiment measures the delays that its event causes.
@@ -35,12 +35,12 @@ export function stallsOf(run: Run): ReturnType<typeof periodsOf> {
   // That of `apply` also does, because the rest of the run is the store's last write.
   const length = run.verb === "apply" ? counts.length : Math.floor((1000 * elapsedSec) / everyMs);
   const padded = Array.from({ length }, (_, i) => counts[i] ?? 0);
-  return periodsOf(everyMs, padded, (count) => count === 0).filter(
+  return findPeriods(everyMs, padded, (count) => count === 0).filter(
     ({ fromMs, toMs }) => toMs - fromMs >= Math.max(stallMsMin, stallIntervalsMin * usualMs),
   );
 }
 
-export function failuresOf(run: Run): readonly string[] {
+export function describeFailures(run: Run): readonly string[] {
   const { stopped, elapsedSec, timeline, startedAt } = run;
   if (stopped !== undefined && elapsedSec === 0) return [stopped];
 
@@ -49,7 +49,7 @@ export function failuresOf(run: Run): readonly string[] {
     startedAt ? ` (${new Date(Date.parse(startedAt) + ms).toISOString().slice(11, 19)} UTC)` : "";
 
   const failed = failedCount(run);
-  const stalls = stallsOf(run).map(({ fromMs, toMs }) => {
+  const stalls = findStalls(run).map(({ fromMs, toMs }) => {
     const resumed = timeline.counts.some((n, i) => n > 0 && i * timeline.everyMs >= toMs);
     const end = resumed ? `resumed at ${seconds(toMs)}` : "did not resume";
     return `progress stopped at ${seconds(fromMs)}${clock(fromMs)} and ${end}`;
@@ -69,8 +69,8 @@ export function failuresOf(run: Run): readonly string[] {
 }
 
 /** One word for the failures of a run; undefined if it has none. */
-export function verdictOf(run: Run): "FAILED" | "PARTIAL" | "STALLED" | undefined {
+export function classifyFailure(run: Run): "FAILED" | "PARTIAL" | "STALLED" | undefined {
   if (failedCount(run) > 0) return "FAILED";
   if (run.stopped !== undefined) return "PARTIAL";
-  return stallsOf(run).length > 0 ? "STALLED" : undefined;
+  return findStalls(run).length > 0 ? "STALLED" : undefined;
 }

@@ -1,12 +1,12 @@
 // bench merge: combines the results of generators that loaded one cluster at the same time.
 import { maxOf, minOf } from "../src/base/collections/extremes.ts";
-import { failuresOf } from "./failures.ts";
-import { coarseBuckets, latencyMs, restore, store, sumOf } from "./load/histogram.ts";
+import { describeFailures } from "./failures.ts";
+import { coarseBuckets, latencyMs, restore, store, sumLatencies } from "./load/histogram.ts";
 import { TimelineRecorder } from "./load/timeline.ts";
 import type { BenchOptions } from "./options.ts";
 import { type BenchResult, ratedSeconds } from "./result.ts";
-import { differencesOf } from "./settings.ts";
-import { operationsOf, sumOfErrors } from "./summary.ts";
+import { findDifferences } from "./settings.ts";
+import { combineOperations, sumOfErrors } from "./summary.ts";
 
 /** The generators must run together for this share of the time. */
 const overlapShareMin = 0.95;
@@ -25,11 +25,11 @@ export function mergeResults(parts: readonly Part[]): BenchResult {
   if (first === undefined) throw new Error("the files contain no result");
   rejectMismatches(parts, first);
 
-  const startOf = ({ startedAt = "" }: BenchResult) => Date.parse(startedAt);
-  const ends = results.map((result) => startOf(result) + 1000 * result.elapsedSec);
-  const startMs = minOf(results.map(startOf));
+  const parseStartMs = ({ startedAt = "" }: BenchResult) => Date.parse(startedAt);
+  const ends = results.map((result) => parseStartMs(result) + 1000 * result.elapsedSec);
+  const startMs = minOf(results.map(parseStartMs));
   const elapsedMs = maxOf(ends) - startMs;
-  const overlap = (minOf(ends) - maxOf(results.map(startOf))) / elapsedMs;
+  const overlap = (minOf(ends) - maxOf(results.map(parseStartMs))) / elapsedMs;
   if (overlap <= 0) {
     throw new Error("the runs must overlap in time; give every generator the same --start-at");
   }
@@ -41,19 +41,19 @@ export function mergeResults(parts: readonly Part[]): BenchResult {
   const conns = sum((r) => r.conns);
   const rate = total("rate");
 
-  const latencies = sumOf(
+  const latencies = sumLatencies(
     results.flatMap(({ histogram }) => (histogram ? restore(histogram) : [])),
   );
   const operations = results
     .flatMap(({ operations = [] }) => operations)
     .flatMap(({ name, histogram }) => (histogram ? [[name, restore(histogram)] as const] : []));
   const timeline = new TimelineRecorder();
-  for (const result of results) timeline.add(result.timeline, startOf(result) - startMs);
+  for (const result of results) timeline.add(result.timeline, parseStartMs(result) - startMs);
 
   const stopped = results.find((result) => result.stopped)?.stopped;
   const shares = { rate, total: total("total"), generators: total("generators") };
   const excludesFinalWait = results.every((result) => result.excludesFinalWait);
-  const ratedEnds = results.map((result) => startOf(result) + 1000 * ratedSeconds(result));
+  const ratedEnds = results.map((result) => parseStartMs(result) + 1000 * ratedSeconds(result));
   const ratedMs = excludesFinalWait ? maxOf(ratedEnds) - startMs : elapsedMs;
 
   const rateText = rate > 0 ? ` ${rate}/s` : "";
@@ -62,7 +62,7 @@ export function mergeResults(parts: readonly Part[]): BenchResult {
     // These describe the requests of one generator.
     warmUp: undefined,
     explanation: undefined,
-    row: `${loadOf(first)}${rateText} × ${clients}`,
+    row: `${loadName(first)}${rateText} × ${clients}`,
     mergedFrom: sum(({ mergedFrom = 1 }) => mergedFrom),
     startedAt: new Date(startMs).toISOString(),
     ...(stopped && { stopped }),
@@ -76,7 +76,7 @@ export function mergeResults(parts: readonly Part[]): BenchResult {
     latencyMs: latencyMs(latencies),
     histogram: store(latencies),
     buckets: coarseBuckets(latencies),
-    operations: operationsOf(operations),
+    operations: combineOperations(operations),
     timeline: timeline.end(elapsedMs),
     // Each generator attributes all of the servers' CPU time to its own operations.
     server: undefined,
@@ -96,11 +96,11 @@ export function mergeResults(parts: readonly Part[]): BenchResult {
   if (overlap < overlapShareMin) {
     warnings.push(`the generators ran together for only ${Math.floor(100 * overlap)}% of the time`);
   }
-  return { ...merged, warnings: [...failuresOf(merged), ...warnings] };
+  return { ...merged, warnings: [...describeFailures(merged), ...warnings] };
 }
 
 /** The name of the row without the rate and the number of clients. */
-const loadOf = ({ row }: BenchResult): string => row.replace(/( \d+\/s)? × \d+$/, "");
+const loadName = ({ row }: BenchResult): string => row.replace(/( \d+\/s)? × \d+$/, "");
 
 function rejectMismatches(parts: readonly Part[], first: BenchResult): void {
   const seen = new Set<string>();
@@ -114,14 +114,14 @@ function rejectMismatches(parts: readonly Part[], first: BenchResult): void {
     if (histogram === undefined || startedAt === undefined || section !== undefined) {
       reject("only results of `run` and the request commands, from release 0.4, can be merged");
     }
-    if (loadOf(result) !== loadOf(first) || isOpenLoop(result) !== isOpenLoop(first)) {
+    if (loadName(result) !== loadName(first) || isOpenLoop(result) !== isOpenLoop(first)) {
       reject(`the load must be that of the first result, ${first.row}; received ${result.row}`);
     }
     if (setup?.clusterId === undefined || setup.clusterId !== first.setup?.clusterId) {
       reject("every result must come from the same existing cluster (--endpoints)");
     }
 
-    const other = differencesOf([first], [result]).find(({ name }) => !ownSettings.test(name));
+    const other = findDifferences([first], [result]).find(({ name }) => !ownSettings.test(name));
     if (other) reject(`${other.name} must be ${other.first}; received ${other.second}`);
 
     const identity = JSON.stringify([startedAt, histogram]);

@@ -211,7 +211,7 @@ export function loadFlags(kind: LoadKind): readonly Option[] {
       .default("node"),
     new Option("--go-client <path>", "binary for --client go").env("QUORLET_GO_CLIENT"),
     new Option("--start-at <time>", "start measuring at this ISO 8601 or Unix time")
-      .argParser(futureTime)
+      .argParser(parseFutureTime)
       .conflicts(["peer", "against", "rounds", "profile"]),
     explainFlag("show the limit, the latency by stage and the CPU time by function"),
     new Option("--profile", "profile the servers with Linux perf").conflicts([
@@ -262,7 +262,9 @@ export function conditionFlags(): readonly Option[] {
   return inGroup("Conditions of a new cluster (each implies --transport ws):", [
     duration("--rtt <time>", "round-trip time between members", 0),
     duration("--sync-delay <time>", "time added to each disk sync, such as 10ms", 0),
-    new Option("--cpu-limit <cores>", "CPU limit of each member, such as 0.25").argParser(cores),
+    new Option("--cpu-limit <cores>", "CPU limit of each member, such as 0.25").argParser(
+      parseCores,
+    ),
     count(
       "--memory-limit <MiB>",
       "memory of each member, including its page cache",
@@ -349,11 +351,12 @@ export const buildFlag = (): Option =>
 export const etcdFlag = (text = "also measure etcd"): Option =>
   new Option("--peer <etcd[=path]>", text);
 
-export const defaultsOf = (flags: readonly Option[] = [...loadFlags("put"), ...requestFlags()]) =>
-  Object.fromEntries(flags.map((flag) => [flag.attributeName(), flag.defaultValue]));
+export const collectDefaults = (
+  flags: readonly Option[] = [...loadFlags("put"), ...requestFlags()],
+) => Object.fromEntries(flags.map((flag) => [flag.attributeName(), flag.defaultValue]));
 
 /** The flag of an option: `--key-size` for `keySize`. */
-export function flagOf(name: string): string {
+export function toFlagName(name: string): string {
   const dashed = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
   return `--${dashed}`;
 }
@@ -372,7 +375,9 @@ export function count(
   min = 1,
   max = Infinity,
 ): Option {
-  return new Option(flags, text).default(preset).argParser((value) => integer(value, min, max));
+  return new Option(flags, text)
+    .default(preset)
+    .argParser((value) => parseInteger(value, min, max));
 }
 
 /** Creates a flag whose value is parsed to milliseconds. */
@@ -388,14 +393,14 @@ export function duration(flags: string, text: string, minMs = 0.001): Option {
 
 export function pidList(flags: string, text: string): Option {
   return new Option(flags, text).argParser((value) =>
-    value.split(",").map((pid) => integer(pid, 1, Infinity)),
+    value.split(",").map((pid) => parseInteger(pid, 1, Infinity)),
   );
 }
 
 export const dataDirFlag = (): Option =>
   new Option("--data-dir <path>", "keep the data in a temporary subdirectory of this one");
 
-function cores(text: string): number {
+function parseCores(text: string): number {
   // The kernel's smallest quota is 1 ms in 100 ms.
   if (/^\d*\.?\d+$/.test(text) && Number(text) >= 0.01 && Number(text) <= 1024) return Number(text);
   throw new InvalidArgumentError("It must be a number of cores from 0.01 to 1024, such as 0.25.");
@@ -406,7 +411,7 @@ const explainFlag = (text: string): Option => new Option("--explain", text);
 const toggle = (flags: string, text: string): Option =>
   new Option(flags, text).default(false, "off");
 
-function futureTime(text: string): number {
+function parseFutureTime(text: string): number {
   const hasZone = /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:?\d\d)$/.test(text);
   const ms = hasZone ? Date.parse(text) : 1000 * Number(text);
   if (ms > Date.now() && ms <= Date.now() + durationMsMax) return ms;
@@ -415,7 +420,7 @@ function futureTime(text: string): number {
   );
 }
 
-function integer(text: string, min: number, max: number): number {
+function parseInteger(text: string, min: number, max: number): number {
   const value = text.trim() === "" ? Number.NaN : Number(text.replaceAll("_", ""));
   if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
 

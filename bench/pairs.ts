@@ -1,15 +1,15 @@
 // Compares two sides: the medians and the ratios of each row that both have.
-import { verdictOf } from "./failures.ts";
-import { pairedRatio, pairedRoundsMin, type Ratio, spreadOf, unpairedRatio } from "./ratio.ts";
-import { type BenchResult, type MemoryFigure, memoryFigureOf, ranAtOnce } from "./result.ts";
-import { type Difference, differencesOf } from "./settings.ts";
+import { classifyFailure } from "./failures.ts";
+import { computeSpread, pairedRatio, pairedRoundsMin, type Ratio, unpairedRatio } from "./ratio.ts";
+import { type BenchResult, chooseMemoryFigure, type MemoryFigure, ranAtOnce } from "./result.ts";
+import { type Difference, findDifferences } from "./settings.ts";
 import { isExistingCluster } from "./targets/setup.ts";
 
 export interface RowComparison {
   readonly row: string;
   readonly pairs: number;
   /** The verdict of the first run, of either side, that has one. */
-  readonly verdict: ReturnType<typeof verdictOf>;
+  readonly verdict: ReturnType<typeof classifyFailure>;
   readonly hasWarnings: boolean;
   /** Whether all rounds of a side ran on one cluster that the benchmark started. */
   readonly hasOneCluster: boolean;
@@ -61,7 +61,7 @@ export function comparisons(
   second: readonly BenchResult[],
 ): readonly RowComparison[] {
   const rows = [...new Set(first.map(({ row }) => row))];
-  const memory = memoryFigureOf([...first, ...second]);
+  const memory = chooseMemoryFigure([...first, ...second]);
   return rows.flatMap((row) => {
     const ours = first.filter((result) => result.row === row);
     const theirs = second.filter((result) => result.row === row);
@@ -76,21 +76,21 @@ function comparison(
   memory: MemoryFigure,
 ): RowComparison {
   const pairs = Math.min(first.length, second.length);
-  const ratio = (figure: Figure): Ratio | undefined => ratioOf(first, second, figure);
+  const ratio = (figure: Figure): Ratio | undefined => computeRatio(first, second, figure);
   return {
     row,
     pairs,
     verdict: [...first, ...second]
-      .map((run) => verdictOf(run) ?? (run.isPartial ? "PARTIAL" : undefined))
+      .map((run) => classifyFailure(run) ?? (run.isPartial ? "PARTIAL" : undefined))
       .find(Boolean),
     hasWarnings: [...first, ...second].some(({ warnings }) => warnings.length > 0),
     hasOneCluster: sharesCluster(first) || sharesCluster(second),
     // This takes longer than all the rest, and thresholds do not need it.
     get differences() {
-      return differencesOf(first, second);
+      return findDifferences(first, second);
     },
-    first: mediansOf(first, memory),
-    second: mediansOf(second, memory),
+    first: computeMedians(first, memory),
+    second: computeMedians(second, memory),
     perSec: ratio(figures.perSec),
     p50: ratio(figures.p50),
     p99: ratio(figures.p99),
@@ -109,7 +109,7 @@ function sharesCluster(runs: readonly BenchResult[]): boolean {
 }
 
 /** Returns undefined if a run lacks the figure. */
-export function ratioOf(
+export function computeRatio(
   first: readonly BenchResult[],
   second: readonly BenchResult[],
   figure: Figure,
@@ -140,16 +140,17 @@ export function ratioOf(
   );
 }
 
-export function mediansOf(
+export function computeMedians(
   results: readonly BenchResult[],
-  memory = memoryFigureOf(results),
+  memory = chooseMemoryFigure(results),
 ): RowMedians {
   const median = (figure: Figure): number | undefined => {
     const known = results.map(figure).filter((value) => value !== undefined);
-    return known.length < results.length ? undefined : spreadOf(known)?.median;
+    return known.length < results.length ? undefined : computeSpread(known)?.median;
   };
   const names = new Set(results.flatMap((run) => Object.keys(run.figures ?? {})));
-  const ownMedian = (name: string) => spreadOf(results.flatMap((run) => run.figures?.[name] ?? []));
+  const ownMedian = (name: string) =>
+    computeSpread(results.flatMap((run) => run.figures?.[name] ?? []));
 
   return {
     name: results[0]?.name ?? "",

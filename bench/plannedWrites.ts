@@ -1,7 +1,7 @@
 // What a run has to write before it starts, and how much it writes in all.
 
 import { maxOf, minOf } from "../src/base/collections/extremes.ts";
-import { spentOf } from "../src/cli/commands/check/allowance.ts";
+import { readSpent } from "../src/cli/commands/check/allowance.ts";
 import {
   type Footprint,
   leaseFootprint,
@@ -35,7 +35,7 @@ const workloadKeyBytes = 64;
 const readsKeys = (verb: LoadKind): boolean => ["range", "mixed", "txn-mixed"].includes(verb);
 
 /** The count includes the warm-up. It is infinite for a closed loop with a duration. */
-function operationsOf({ total, duration, warmup, warmupTime, rate }: BenchOptions): number {
+function countOperations({ total, duration, warmup, warmupTime, rate }: BenchOptions): number {
   const count = (operations: number, ms: number | undefined): number => {
     if (ms === undefined) return operations;
     return ms === 0 ? 0 : Math.ceil(((rate || Infinity) * ms) / 1000);
@@ -49,7 +49,7 @@ function operationsOf({ total, duration, warmup, warmupTime, rate }: BenchOption
  */
 export const needsKeys = (verb: LoadKind, options: BenchOptions): boolean =>
   (readsKeys(verb) && !options.givenRange) ||
-  (verb === "stm" && operationsOf(options) * options.txnOps >= options.keySpace);
+  (verb === "stm" && countOperations(options) * options.txnOps >= options.keySpace);
 
 /** Reduces the default warm-up and key space to what a short run can use. */
 export function fitDefaults(
@@ -59,7 +59,7 @@ export function fitDefaults(
 ): BenchOptions {
   const { total, prefix, limit, txnOps, keySpace } = options;
   const warmup = isDefault("warmup") ? Math.min(options.warmup, total) : options.warmup;
-  const used = operationsOf({ ...options, warmup }) * Math.max(prefix ? limit : 1, txnOps);
+  const used = countOperations({ ...options, warmup }) * Math.max(prefix ? limit : 1, txnOps);
   const fits = readsKeys(verb) && isDefault("keySpace");
   return { ...options, warmup, keySpace: fits ? Math.min(keySpace, used) : keySpace };
 }
@@ -71,11 +71,11 @@ export function plannedWrites(
   options: BenchOptions,
   cluster: Keys & { readonly isFilled: boolean; readonly mayCompact: boolean },
 ): PlannedWrites {
-  const { fill, each, creating, creatingMax } = footprintsOf(verb, options, cluster);
+  const { fill, each, creating, creatingMax } = estimateFootprints(verb, options, cluster);
   const compacts = cluster.mayCompact && (options.workload?.compactEvery ?? 0) > 0;
-  const isOpenEnded = (each.storeBytes > 0 && operationsOf(options) === Infinity) || compacts;
+  const isOpenEnded = (each.storeBytes > 0 && countOperations(options) === Infinity) || compacts;
 
-  const count = isOpenEnded ? 0 : operationsOf(options);
+  const count = isOpenEnded ? 0 : countOperations(options);
   const created = Math.min(count, creatingMax);
   const parts = [
     cluster.isFilled ? noFootprint : fill,
@@ -94,7 +94,7 @@ export function writesOfRuns(
 ): PlannedWrites {
   const plans = runs.map((options, at) => {
     const isNeeded = options.workload !== undefined || needsKeys(verb, options);
-    const isFilled = !isNeeded || keysOf(runs[at - 1]) === keysOf(options);
+    const isFilled = !isNeeded || identifyKeys(runs[at - 1]) === identifyKeys(options);
     return plannedWrites(verb, options, { ...scope, isFilled });
   });
 
@@ -107,7 +107,7 @@ export function writesOfRuns(
 }
 
 /** Identifies the keys that a run needs. */
-export const keysOf = (options: BenchOptions | undefined): string =>
+export const identifyKeys = (options: BenchOptions | undefined): string =>
   options?.workload?.name ?? `${options?.keySize} ${options?.valSize} ${options?.keySpace}`;
 
 /**
@@ -119,7 +119,7 @@ export function warmUpWrites(
   options: BenchOptions,
   cluster: Keys & { readonly free: readonly Footprint[] },
 ): { readonly operations: number; readonly bytes: number } {
-  const { each, creating, creatingMax } = footprintsOf(verb, options, cluster);
+  const { each, creating, creatingMax } = estimateFootprints(verb, options, cluster);
   if (each.storeBytes === 0) return { operations: Infinity, bytes: 0 };
 
   const { newBytes, existingBytes, freeShare } = warmUpWritesMax;
@@ -168,7 +168,11 @@ interface Footprints {
   readonly creatingMax: number;
 }
 
-function footprintsOf(verb: LoadKind, options: BenchOptions, { prefix, meter }: Keys): Footprints {
+function estimateFootprints(
+  verb: LoadKind,
+  options: BenchOptions,
+  { prefix, meter }: Keys,
+): Footprints {
   const { workload, keySize, valSize, keySpace, txnOps, reads } = options;
   if (workload) return workloadFootprints(workload);
 
@@ -180,7 +184,7 @@ function footprintsOf(verb: LoadKind, options: BenchOptions, { prefix, meter }: 
   const puts = revisions * (verb.startsWith("txn") || verb === "stm" ? txnOps : 1);
 
   // Earlier rounds have written some of the keys.
-  const missing = Math.max(0, keySpace - (meter ? spentOf(meter.allowance).keys : 0));
+  const missing = Math.max(0, keySpace - (meter ? readSpent(meter.allowance).keys : 0));
   const createsKeys = !isReadOnly && !verb.startsWith("watch") && !needsKeys(verb, options);
   return {
     fill: plus(times(missing, put(true)), times(keySpace - missing, put(false))),

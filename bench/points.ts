@@ -28,7 +28,7 @@ export async function measurePoints(
 
   const steps = groups.map((group, at) => {
     const [options = given] = group;
-    const runsMs = group.reduce((sum, load) => sum + load.rounds * runMsOf(load), 0);
+    const runsMs = group.reduce((sum, load) => sum + load.rounds * estimateRunMs(load), 0);
     const warmUpMs = options.autoWarmup ? typical.warmUpMs : (options.warmupTime ?? 0);
     const measure = async (first: number, report: OnResult): Promise<void> => {
       await using session = new Session(options, first);
@@ -45,7 +45,7 @@ export async function measurePoints(
   await runPoints(loads.length * variants.length, steps);
 }
 
-function runMsOf({ duration, total, rate, clients, rtt = 0 }: BenchOptions): number {
+function estimateRunMs({ duration, total, rate, clients, rtt = 0 }: BenchOptions): number {
   const perSec = Math.min(rate || typical.perSec, (1000 * clients) / (typical.latencyMs + rtt));
   return typical.betweenRunsMs + (duration ?? (1000 * total) / perSec);
 }

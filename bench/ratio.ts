@@ -26,16 +26,17 @@ export function unpairedRatio(
   dividends: readonly number[],
   divisors: readonly number[],
 ): Ratio | undefined {
-  const dividend = spreadOf(dividends);
-  const divisor = spreadOf(divisors);
+  const dividend = computeSpread(dividends);
+  const divisor = computeSpread(divisors);
   if (!dividend || !divisor || divisor.min === 0) return undefined;
 
   const m = dividends.length;
   const n = divisors.length;
-  const squares = squaresOf(dividends.map(Math.log)) + squaresOf(divisors.map(Math.log));
+  const squares =
+    sumSquaredDeviations(dividends.map(Math.log)) + sumSquaredDeviations(divisors.map(Math.log));
   const factor = Math.max(m, n) > 2 ? medianErrorFactor : 1;
   const error = factor * Math.sqrt((squares / (m + n - 2)) * (1 / m + 1 / n));
-  return ratioWithin(dividend.median / divisor.median, quantileOf(m + n - 2) * error);
+  return ratioWithin(dividend.median / divisor.median, studentQuantile(m + n - 2) * error);
 }
 
 /**
@@ -51,11 +52,11 @@ export function pairedRatio(groups: readonly (readonly number[])[]): Ratio {
   const trimmed = Math.floor(trimmedShare * sorted.length);
 
   // A few groups can agree by chance, although their rounds do not.
-  const [ofGroups = 0, ofRounds = 0] = [logs.map(meanOf), sorted].map(
-    (values) => quantileOf(values.length - 1) * standardErrorOf(values),
+  const [groupMargin = 0, roundMargin = 0] = [logs.map(computeMean), sorted].map(
+    (values) => studentQuantile(values.length - 1) * computeStandardError(values),
   );
-  const estimate = Math.exp(meanOf(sorted.slice(trimmed, sorted.length - trimmed)));
-  return ratioWithin(estimate, Math.max(ofGroups, ofRounds));
+  const estimate = Math.exp(computeMean(sorted.slice(trimmed, sorted.length - trimmed)));
+  return ratioWithin(estimate, Math.max(groupMargin, roundMargin));
 }
 
 /** Whether the interval lies on one side of the limit, even if it is widened by this factor. */
@@ -65,7 +66,7 @@ export function decides({ estimate, interval }: Ratio, limit: number, widening =
 }
 
 /** The 97.5% quantile of Student's t distribution. The series is exact within 0.2%. */
-const quantileOf = (degrees: number): number =>
+const studentQuantile = (degrees: number): number =>
   [12.706, 4.303, 3.182, 2.776, 2.571][degrees - 1] ?? 1.96 + (2.4 + 3 / degrees) / degrees;
 
 function ratioWithin(estimate: number, logMargin: number): Ratio {
@@ -78,19 +79,19 @@ function ratioWithin(estimate: number, logMargin: number): Ratio {
 }
 
 /** Returns the standard error of the mean, or NaN for fewer than two values. */
-export const standardErrorOf = (values: readonly number[]): number =>
-  Math.sqrt(squaresOf(values) / (values.length - 1) / values.length);
+export const computeStandardError = (values: readonly number[]): number =>
+  Math.sqrt(sumSquaredDeviations(values) / (values.length - 1) / values.length);
 
-const meanOf = (values: readonly number[]): number =>
+const computeMean = (values: readonly number[]): number =>
   values.reduce((sum, value) => sum + value, 0) / values.length;
 
-function squaresOf(values: readonly number[]): number {
-  const mean = meanOf(values);
+function sumSquaredDeviations(values: readonly number[]): number {
+  const mean = computeMean(values);
   return values.reduce((sum, value) => sum + (value - mean) ** 2, 0);
 }
 
 /** Returns undefined for no values. An even count has the mean of the middle two as its median. */
-export function spreadOf(values: readonly number[]): Spread | undefined {
+export function computeSpread(values: readonly number[]): Spread | undefined {
   const sorted = values.toSorted((a, b) => a - b);
   const min = sorted[0];
   const max = sorted.at(-1);

@@ -189,7 +189,7 @@ export const capacityResolution = 1.05;
 export const achievedShareMin = 0.98;
 
 /** The highest rate of a capacity search that met the target; 0 if none did. */
-export const capacityOf = (steps: readonly BenchResult[]): number =>
+export const findCapacity = (steps: readonly BenchResult[]): number =>
   maxOf([0, ...steps.map(({ step }) => (step?.outcome === "met" ? step.rate : 0))]);
 
 export function rowName(verb: LoadKind, options: BenchOptions): string {
@@ -246,5 +246,5 @@ export function usageResult(
 export type MemoryFigure = "anonMiB" | "rssMiB";
 
 /** Chooses a figure that all results have. Files from before 0.9.0 lack the anonymous memory. */
-export const memoryFigureOf = (results: readonly BenchResult[]): MemoryFigure =>
+export const chooseMemoryFigure = (results: readonly BenchResult[]): MemoryFigure =>
   results.every(({ server }) => !server || server.anonMiB) ? "anonMiB" : "rssMiB";

@@ -1,10 +1,10 @@
 // Adds rounds to a comparison until the confidence interval of its CPU time decides --loss-max.
-import { verdictOf } from "./failures.ts";
+import { classifyFailure } from "./failures.ts";
 import { type BenchOptions, conditionFlags } from "./options.ts";
 import { comparisons } from "./pairs.ts";
 import { decides } from "./ratio.ts";
 import type { BenchResult, OnResult } from "./result.ts";
-import { peerPairsOf } from "./sides.ts";
+import { findPeerPairs } from "./sides.ts";
 import { isBuild } from "./targets/openTarget.ts";
 
 /** Measures `rounds` rounds, numbered from `first`, on new processes. */
@@ -64,12 +64,12 @@ export async function measureUntilDecided(
       onResult(result);
     });
 
-    const rows = peerPairsOf(results).flatMap((pair) => comparisons(...pair));
+    const rows = findPeerPairs(results).flatMap((pair) => comparisons(...pair));
     const isOpen = rows.some(
       ({ cpu }) => cpu && (sets < setsMin || !decides(cpu, 1 + lossMax / 100, earlyWidening)),
     );
     const hasTime = (nowMs() - startMs) * (1 + setTimeFactor / sets) <= timeLimit;
-    if (results.some((run) => verdictOf(run) === "FAILED")) return;
+    if (results.some((run) => classifyFailure(run) === "FAILED")) return;
 
     // More rounds would not make such runs trustworthy.
     const isTooShort = results.every(

@@ -10,7 +10,7 @@ import type { LoadResult, LoadTask } from "./load/loadTask.ts";
 import { range, verificationFailed } from "./load/requests.ts";
 import { closeScope } from "./load/scope.ts";
 import { endRun, newStartGate, openGate, type StartGate, waitingAt } from "./load/startGate.ts";
-import { countersOf } from "./measure/counters.ts";
+import { fetchCounters } from "./measure/counters.ts";
 import { kernelThreads } from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
 import { showProgress } from "./report/progress.ts";
@@ -87,7 +87,7 @@ export async function runBench(plan: RunPlan): Promise<BenchResult> {
     await warmUp(plan, { access, ratePerSec, ...limit(warmup, warmupTime) });
   }
 
-  const before = await countersOf(target.endpoints, access);
+  const before = await fetchCounters(target.endpoints, access);
   const eviction = await target.evict?.();
   const results = await runObserved(plan, "measuring", {
     verb,
@@ -105,7 +105,7 @@ export async function runBench(plan: RunPlan): Promise<BenchResult> {
   if (results.every(({ latencies }) => latencies.count === 0)) interrupted.throwIfAborted();
 
   const hasStopped = results.some(({ stopped }) => stopped !== undefined);
-  const after = hasStopped ? undefined : await countersOf(target.endpoints, access);
+  const after = hasStopped ? undefined : await fetchCounters(target.endpoints, access);
   const result = summarize(plan, results, { before, after });
   const noted = { ...result, warnings: [...result.warnings, ...notes] };
   return plan.observation?.explain(noted, results) ?? noted;
@@ -117,7 +117,7 @@ export async function runDuring<Outcome>(
   event: (completed: () => number) => Promise<Outcome>,
 ): Promise<{ readonly results: readonly LoadResult[]; readonly outcome: Outcome }> {
   const { verb, options, target } = plan;
-  const generators = generatorsOf(plan);
+  const generators = countGenerators(plan);
   const gate = newStartGate();
   const progress = newProgress(generators);
   const phase = {
@@ -201,7 +201,7 @@ async function runObserved(
   const gate = newStartGate();
   const running = runPhase(plan, title, { ...phase, gate, recording: observation.marks });
   try {
-    await untilReady(gate, generatorsOf(plan), phase, running);
+    await untilReady(gate, countGenerators(plan), phase, running);
     if (!interrupted.aborted) await observation.start();
     openGate(gate);
     return await running;
@@ -229,7 +229,7 @@ async function untilReady(
   if (failure !== undefined) throw failure.error;
 }
 
-const generatorsOf = ({ pool, options }: RunPlan): number =>
+const countGenerators = ({ pool, options }: RunPlan): number =>
   pool ? Math.min(options.generators, options.clients) : 1;
 
 /** A read of a missing key is cheaper than a real one. */
@@ -251,7 +251,7 @@ async function runPhase(
   const { clients, conns, client = "node", keySpace } = options;
   const { endpoints, scope, pids } = target;
   const { total, seed, ratePerSec, access } = phase;
-  const generators = generatorsOf(plan);
+  const generators = countGenerators(plan);
   const { progress = newProgress(generators) } = phase;
 
   // Commands with the same --start-at do not know of each other, so each takes a random phase.

@@ -5,13 +5,13 @@ import { plus, times } from "../src/cli/commands/check/footprint.ts";
 import { loadedLatencyMsMin, sizeClients } from "./clients.ts";
 import { Observation } from "./explain/observation.ts";
 import { attributeTo, buildFailedResult, PreparationError } from "./failedPoints.ts";
-import { verdictOf } from "./failures.ts";
+import { classifyFailure } from "./failures.ts";
 import { runGoClient } from "./load/goClient.ts";
 import { profiled } from "./measure/profile.ts";
-import { cpuMsOf, usageOf } from "./measure/usage.ts";
+import { cpuMsOf, readUsage } from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
 import {
-  keysOf,
+  identifyKeys,
   needsKeys,
   type PlannedWrites,
   plannedWrites,
@@ -20,9 +20,9 @@ import {
 } from "./plannedWrites.ts";
 import { type BenchResult, type OnResult, rowName, type WarmUp } from "./result.ts";
 import { type LoadPool, loadPool, type RunPlan, runBench, runWarmUpInterval } from "./run.ts";
-import { type OpenTarget, targetsOf, usesExisting } from "./targets/openTarget.ts";
+import { type OpenTarget, selectTargets, usesExisting } from "./targets/openTarget.ts";
 import { leaderOnly, type Target } from "./targets/target.ts";
-import { alternating, ofOneTurn, turnsOf } from "./turns.ts";
+import { alternating, markSimultaneous, planTurns } from "./turns.ts";
 import { type RunInterval, warmUpEqually, warmUpIntervalMs, warmUpMsMax } from "./warmUp.ts";
 import { wasDisturbed } from "./warnings.ts";
 
@@ -61,7 +61,7 @@ export class Session implements AsyncDisposable {
     this.#firstRound = firstRound;
     this.#isReversed = (firstRound / options.rounds) % 2 === 1;
     this.#repeatsLeft = options.isSimultaneous ? 0 : (options.repeatsMax ?? 0);
-    this.openers = targetsOf(options);
+    this.openers = selectTargets(options);
     if (options.workload?.compactEvery && usesExisting(options) && !options.compact) {
       console.error("Compaction is disabled on an existing cluster; --compact enables it.");
     }
@@ -102,7 +102,7 @@ export class Session implements AsyncDisposable {
 
     const sides = loads.flatMap((options) => targets.map((target) => ({ options, target })));
     let lastTarget: Target | undefined;
-    for (const planned of turnsOf(sides, loads[0] ?? { rounds: 0 })) {
+    for (const planned of planTurns(sides, loads[0] ?? { rounds: 0 })) {
       const turn = planned.filter(([, { target }]) => !this.#failed.has(target));
       const running = turn.map(async ([round, { options, target }]) => {
         // A side that runs twice in a row would otherwise be charged for the end of its last run.
@@ -119,7 +119,7 @@ export class Session implements AsyncDisposable {
           return this.#abandon(request, error);
         }
       });
-      for (const result of ofOneTurn(await Promise.all(running))) onResult(result);
+      for (const result of markSimultaneous(await Promise.all(running))) onResult(result);
     }
   }
 
@@ -224,7 +224,7 @@ export class Session implements AsyncDisposable {
 
   /** Decides whether to repeat a run that other work disturbed. A failure is never discarded. */
   repeats(result: BenchResult): boolean {
-    if (!wasDisturbed(result) || verdictOf(result) || this.#repeatsLeft <= 0) return false;
+    if (!wasDisturbed(result) || classifyFailure(result) || this.#repeatsLeft <= 0) return false;
 
     this.#repeatsLeft--;
     console.error(`${result.name}: ${result.row}: repeating the run, because the machine was busy`);
@@ -304,7 +304,7 @@ export class Session implements AsyncDisposable {
   async #admit(request: RunRequest, warmUpBytes = 0): Promise<RunPlan> {
     const { verb, options, target } = request;
     const { workload } = options;
-    const keys = keysOf(options);
+    const keys = identifyKeys(options);
     const isNeeded = workload !== undefined || needsKeys(verb, options);
     const isFilled = request.isFilled ?? (!isNeeded || this.#filled.get(target) === keys);
 
@@ -393,8 +393,8 @@ function runInterval(plan: RunPlan, lastPerSec: number | undefined): Promise<Ben
 /** Waits for background work, such as compaction, that would slow the other server's run. */
 export async function untilIdle(pids: readonly number[]): Promise<void> {
   for (let i = 0; pids.length > 0 && i < idleCheck.attemptsMax; i++) {
-    const before = cpuMsOf(usageOf(pids));
+    const before = cpuMsOf(readUsage(pids));
     await delay(idleCheck.ms);
-    if (cpuMsOf(usageOf(pids)) - before < idleCheck.cpuMs) return;
+    if (cpuMsOf(readUsage(pids)) - before < idleCheck.cpuMs) return;
   }
 }

@@ -1,6 +1,6 @@
 // Finds the settings in which the two sides of a comparison differ.
 import { createHash } from "node:crypto";
-import { type BenchOptions, flagOf } from "./options.ts";
+import { type BenchOptions, toFlagName } from "./options.ts";
 import { type BenchResult, hasSizedClients, ranAtOnce } from "./result.ts";
 
 export interface Difference {
@@ -12,16 +12,16 @@ export interface Difference {
 type Recorded = Partial<BenchOptions> & { readonly batch?: number; readonly store?: string };
 
 /** Ignores the settings that one side did not record, and those that both sides' names give. */
-export function differencesOf(
+export function findDifferences(
   first: readonly BenchResult[],
   second: readonly BenchResult[],
 ): readonly Difference[] {
   const hasSetups = [...first, ...second].every(({ setup }) => setup !== undefined);
   const [ours = [], theirs = []] = [first, second].map((side) =>
-    side.map((result) => settingsOf(result, hasSetups)),
+    side.map((result) => collectSettings(result, hasSetups)),
   );
 
-  const valuesOf = (side: typeof ours, name: string): string =>
+  const formatValues = (side: typeof ours, name: string): string =>
     [...new Set(side.map((settings) => `${settings[name] ?? ""}`))].sort().join(" and ");
   const isVaried = (name: string): boolean =>
     first[0]?.varied?.text !== second[0]?.varied?.text &&
@@ -30,15 +30,18 @@ export function differencesOf(
 
   return Object.keys(ours[0] ?? {})
     .filter((name) => !isVaried(name) && !(areSized && name === "--clients"))
-    .map((name) => ({ name, first: valuesOf(ours, name), second: valuesOf(theirs, name) }))
+    .map((name) => ({ name, first: formatValues(ours, name), second: formatValues(theirs, name) }))
     .filter(({ first, second }) => first !== second && first !== "" && second !== "");
 }
 
 /** The recorded values that all rounds of one side share. */
-export function identityOf(result: BenchResult, hasSetups: boolean): ReadonlyMap<string, string> {
+export function buildIdentity(
+  result: BenchResult,
+  hasSetups: boolean,
+): ReadonlyMap<string, string> {
   const { setup, machine, step } = result;
   const identity = {
-    ...settingsOf(result, hasSetups),
+    ...collectSettings(result, hasSetups),
     // The rate and the clients of a capacity search are its result.
     ...(step && { "--rate": undefined, "--clients": undefined, "--p99": `${step.targetMs}ms` }),
     ...(hasSizedClients(result) && { "--clients": "as needed" }),
@@ -57,7 +60,7 @@ export function identityOf(result: BenchResult, hasSetups: boolean): ReadonlyMap
 }
 
 /** Before 0.10.0, these commands had another setup, and recorded no latency over time. */
-function harnessOf({ verb, timeline }: BenchResult): string | undefined {
+function describeHarness({ verb, timeline }: BenchResult): string | undefined {
   if (verb !== "apply" && verb !== "pipeline") return undefined;
   if (timeline.latency !== undefined) return "a member's setup";
   return verb === "apply"
@@ -65,7 +68,10 @@ function harnessOf({ verb, timeline }: BenchResult): string | undefined {
     : "before 0.10: only MessagePorts, no memory limits";
 }
 
-function settingsOf(result: BenchResult, hasSetups: boolean): Readonly<Record<string, unknown>> {
+function collectSettings(
+  result: BenchResult,
+  hasSetups: boolean,
+): Readonly<Record<string, unknown>> {
   const { setup, machine, verb } = result;
   // Such a pipeline recorded the transport and the endpoints that it had ignored.
   const ignored = verb === "pipeline" && !setup && { transport: "port" as const, endpoints: [] };
@@ -74,7 +80,7 @@ function settingsOf(result: BenchResult, hasSetups: boolean): Readonly<Record<st
   const isZipfian = workload?.keys.some(({ distribution }) => distribution === "zipfian");
   const flags = (names: string, fallback?: unknown) =>
     Object.fromEntries(
-      names.split(" ").map((name) => [flagOf(name), Reflect.get(options, name) ?? fallback]),
+      names.split(" ").map((name) => [toFlagName(name), Reflect.get(options, name) ?? fallback]),
     );
 
   const isExisting = (options.endpoints?.length ?? 0) > 0;
@@ -99,7 +105,7 @@ function settingsOf(result: BenchResult, hasSetups: boolean): Readonly<Record<st
 
   return {
     ...cluster,
-    harness: harnessOf(result),
+    harness: describeHarness(result),
     "both builds at once": ranAtOnce(result),
     machine: `${machine.cores} × ${machine.cpu}, Node ${machine.node}`,
     "--duration": duration === undefined ? "none" : `${duration / 1000}s`,

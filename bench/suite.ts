@@ -103,7 +103,7 @@ export async function runSuite(options: SuiteOptions, onResult: OnResult): Promi
   ]);
 }
 
-const clustersOf = ({ peer, against }: SuiteOptions): number => (peer || against ? 2 : 1);
+const countClusters = ({ peer, against }: SuiteOptions): number => (peer || against ? 2 : 1);
 
 const durationOf = ({ duration = defaultDurationMs, scale = 1 }: SuiteOptions): number =>
   duration * scale;
@@ -122,9 +122,9 @@ async function runRows(
 
   const duration = durationOf(options);
   const warmUp = quick ? warmUps.quick : warmUps.full;
-  const titleOf = (one: Row): string => rowName(one.verb, { ...options, ...one });
+  const formatTitle = (one: Row): string => rowName(one.verb, { ...options, ...one });
   const selected = rows.filter(
-    (one) => titleOf(one).includes(only) && !(client === "go" && one.verb === "run"),
+    (one) => formatTitle(one).includes(only) && !(client === "go" && one.verb === "run"),
   );
 
   await using session = new Session(options);
@@ -134,9 +134,9 @@ async function runRows(
     const length = client === "go" ? { total: own.total * scale } : { duration, warmupTime };
     const preparationMs = warmupTime + (at === 0 ? typicalMs.clusterStart : 0);
     return {
-      title: titleOf(one),
+      title: formatTitle(one),
       plannedMs:
-        clustersOf(options) * (preparationMs + rounds * (duration + typicalMs.betweenRuns)),
+        countClusters(options) * (preparationMs + rounds * (duration + typicalMs.betweenRuns)),
       run: async () => {
         await session.alternate(verb, { ...options, ...own, ...length }, onResult);
         if (at === selected.length - 1) await session.closeTargets();
@@ -153,7 +153,7 @@ function costSteps(options: SuiteOptions, onResult: OnResult): readonly Step[] {
   if (!canStart || !"cost".includes(only)) return [];
 
   const duration = durationOf(options);
-  const clusters = clustersOf(options);
+  const clusters = countClusters(options);
   const plannedMs = timedCostMs(duration, clusters) + 4 * clusters * typicalMs.clusterStart;
   const run = (): Promise<void> => measureCost({ ...options, duration }, onResult);
   return [{ title: "cost at low load", plannedMs, run }];
@@ -164,7 +164,8 @@ function restartSteps(options: SuiteOptions, onResult: OnResult): readonly Step[
   const canRestart = !usesExisting(options) && !memory && (peer?.startsWith("etcd") ?? true);
   if (!canRestart || keys === 0 || !"start".includes(only)) return [];
 
-  const plannedMs = clustersOf(options) * (typicalMs.clusterStart + keys * typicalMs.restartPerKey);
+  const plannedMs =
+    countClusters(options) * (typicalMs.clusterStart + keys * typicalMs.restartPerKey);
   const run = async (): Promise<void> => {
     for await (const result of startResults({ keys, peer, dataDir })) onResult(result);
   };
@@ -180,7 +181,7 @@ function coldStartSteps(
   if (usesExisting(options) || !when.includes(options.only ?? "")) return [];
 
   const eachMs = typicalMs.clusterStart + idleMs + verbs.length * typicalMs.coldRun;
-  const plannedMs = clustersOf(options) * options.rounds * eachMs;
+  const plannedMs = countClusters(options) * options.rounds * eachMs;
   return [{ title: when, plannedMs, run: () => measureColdStart(options, coldStart, onResult) }];
 }
 

@@ -1,7 +1,7 @@
 // Combines the generators' measurements into the result of a run.
 
 import { maxOf, minOf } from "../src/base/collections/extremes.ts";
-import { coarseBuckets, type Latencies, latencyMs, store, sumOf } from "./load/histogram.ts";
+import { coarseBuckets, type Latencies, latencyMs, store, sumLatencies } from "./load/histogram.ts";
 import type { LoadResult } from "./load/loadTask.ts";
 import { TimelineRecorder } from "./load/timeline.ts";
 import type { Counters } from "./measure/counters.ts";
@@ -9,9 +9,9 @@ import { machineFacts } from "./measure/machine.ts";
 import {
   cpuMsOf,
   lostCores,
+  readUsage,
   type UsageSample,
   type UsageWindow,
-  usageOf,
 } from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
 import {
@@ -23,7 +23,7 @@ import {
   type ServerFigures,
 } from "./result.ts";
 import type { Target } from "./targets/target.ts";
-import { warningsOf } from "./warnings.ts";
+import { findWarnings } from "./warnings.ts";
 
 interface CounterWindow {
   readonly before: Counters | undefined;
@@ -40,8 +40,8 @@ export function summarize(
   const max = (of: (result: LoadResult) => number) => maxOf(results.map(of));
   const sum = (of: (result: LoadResult) => number) => results.reduce((n, one) => n + of(one), 0);
 
-  const latencies = sumOf(results.map((result) => result.latencies));
-  const sendDelay = latencyMs(sumOf(results.map((result) => result.sendDelays)));
+  const latencies = sumLatencies(results.map((result) => result.latencies));
+  const sendDelay = latencyMs(sumLatencies(results.map((result) => result.sendDelays)));
   const done = latencies.count;
   const elapsedSec = max(({ elapsedMs }) => elapsedMs) / 1000;
   const loadCpuMs = sum(({ usage }) => usage.cpuMs);
@@ -50,7 +50,8 @@ export function summarize(
   const change = (of: (sample: UsageSample) => number) => of(after) - of(before);
   const server = target.sharesProcess ? "own" : "server";
   // The CPU time of a process that has exited is lost.
-  const isKnown = after[server].rssMiB > 0 && target.pids.every((pid) => usageOf([pid]).rssMiB > 0);
+  const isKnown =
+    after[server].rssMiB > 0 && target.pids.every((pid) => readUsage([pid]).rssMiB > 0);
   const ownMs = change(({ own }) => cpuMsOf(own));
   const serverMs = target.sharesProcess
     ? ownMs - loadCpuMs
@@ -81,7 +82,7 @@ export function summarize(
     perSec: combineRates(results, offeredRate(plan)),
     excludesFinalWait: true,
     latencyMs: latencyMs(latencies),
-    operations: operationsOf(results.flatMap(({ operations }) => [...operations])),
+    operations: combineOperations(results.flatMap(({ operations }) => [...operations])),
     histogram: store(latencies),
     buckets: coarseBuckets(latencies),
     timeline: timeline.end(1000 * elapsedSec),
@@ -114,7 +115,7 @@ export function summarize(
     options,
     machine: machineFacts(),
   };
-  return { ...result, warnings: warningsOf(result, options) };
+  return { ...result, warnings: findWarnings(result, options) };
 }
 
 /**
@@ -142,11 +143,13 @@ const union = (a: UsageWindow, b: UsageWindow): UsageWindow => ({
 });
 
 /** Combines the latencies of the operations with the same name. */
-export function operationsOf(
+export function combineOperations(
   parts: readonly (readonly [name: string, Latencies])[],
 ): readonly OperationResult[] {
   return [...new Set(parts.map(([name]) => name))].sort().map((name) => {
-    const sum = sumOf(parts.flatMap(([other, latencies]) => (other === name ? latencies : [])));
+    const sum = sumLatencies(
+      parts.flatMap(([other, latencies]) => (other === name ? latencies : [])),
+    );
     return { name, done: sum.count, latencyMs: latencyMs(sum), histogram: store(sum) };
   });
 }

@@ -4,8 +4,8 @@ import type { ScenarioOptions, Thresholds } from "./options.ts";
 import { comparisons } from "./pairs.ts";
 import { decides } from "./ratio.ts";
 import { digits } from "./report/table.ts";
-import { type BenchResult, capacityOf } from "./result.ts";
-import { peerPairsOf, variantsOf } from "./sides.ts";
+import { type BenchResult, findCapacity } from "./result.ts";
+import { findPeerPairs, groupByVariant } from "./sides.ts";
 import { counted } from "./targets/setup.ts";
 
 export type Limits = Thresholds & Pick<ScenarioOptions, "workload">;
@@ -31,10 +31,10 @@ export function violations(results: readonly BenchResult[], limits: Limits): rea
     }
   };
 
-  for (const [own = []] of variantsOf(loads)) {
+  for (const [own = []] of groupByVariant(loads)) {
     const side = own[0]?.varied ? `${own[0].name}: ` : "";
     if (own[0]?.step) {
-      const capacity = capacityOf(own);
+      const capacity = findCapacity(own);
       if (capacity === 0) found.push(`${side}no rate met the latency target`);
       else checkRate(`${side}capacity`, capacity);
     } else {
@@ -45,7 +45,7 @@ export function violations(results: readonly BenchResult[], limits: Limits): rea
     }
   }
 
-  const losses = lossesOf(results, limits);
+  const losses = compareCpuTimes(results, limits);
   if (lossMax > 0 && losses.length === 0) {
     found.push("--loss-max has nothing to compare with: add --peer");
   }
@@ -57,7 +57,9 @@ export const inconclusivePasses = (
   results: readonly BenchResult[],
   limits: Limits,
 ): readonly string[] =>
-  lossesOf(results, limits).flatMap(({ fails, isOpen, text }) => (isOpen && !fails ? text : []));
+  compareCpuTimes(results, limits).flatMap(({ fails, isOpen, text }) =>
+    isOpen && !fails ? text : [],
+  );
 
 interface Loss {
   readonly fails: boolean;
@@ -67,10 +69,13 @@ interface Loss {
 }
 
 /** Compares the CPU time of each row with --loss-max. */
-function lossesOf(results: readonly BenchResult[], { lossMax = 0 }: Limits): readonly Loss[] {
+function compareCpuTimes(
+  results: readonly BenchResult[],
+  { lossMax = 0 }: Limits,
+): readonly Loss[] {
   const limit = 1 + lossMax / 100;
   const percent = (ratio: number): string => (100 * (ratio - 1)).toFixed(1);
-  const pairs = peerPairsOf(results.filter(({ section }) => lossMax > 0 && section !== "cost"));
+  const pairs = findPeerPairs(results.filter(({ section }) => lossMax > 0 && section !== "cost"));
 
   return pairs
     .flatMap((pair) => comparisons(...pair))

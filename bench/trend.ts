@@ -1,12 +1,12 @@
 // Describes how the rate of each line of a curve changes with the load.
 import { minOf } from "../src/base/collections/extremes.ts";
 import { loadedLatencyMsMin, sizeClients } from "./clients.ts";
-import { type Curve, type Point, positionOf, textOf } from "./curve.ts";
+import { type Curve, formatPointSettings, type Point, positionOnAxis } from "./curve.ts";
 import { listFlags, type Setting } from "./lists.ts";
-import { figures, ratioOf } from "./pairs.ts";
+import { computeRatio, figures } from "./pairs.ts";
 import { percentText } from "./report/table.ts";
 import { type BenchResult, generatorBusyMax, offeredRate, reachedFixedRate } from "./result.ts";
-import { groupsOf } from "./sides.ts";
+import { groupBy } from "./sides.ts";
 import { isExistingCluster } from "./targets/setup.ts";
 
 type Change = "rose" | "level" | "fell" | "unclear";
@@ -33,8 +33,8 @@ export function describeTrends({ axis, lines }: Curve): string {
     examineLine(points, axis).map((finding) => ({ ...finding, line: detail || server })),
   );
 
-  const sentences = groupsOf(findings, ({ kind }) => kind).map((ofKind) => {
-    const details = groupsOf(ofKind, ({ detail }) => detail).map((group) => {
+  const sentences = groupBy(findings, ({ kind }) => kind).map((ofKind) => {
+    const details = groupBy(ofKind, ({ detail }) => detail).map((group) => {
       const names = group.map(({ line }) => line).join("; ");
       const scope = group.length < own.length ? ` (${names})` : "";
       return `${group[0]?.detail}${scope}`;
@@ -76,7 +76,7 @@ function examineLine(points: readonly Point[], axis: Setting): readonly Finding[
   if (failed.length === 0) return trend ? [trend] : [];
 
   // The other sentences would also make a claim about the failed points.
-  const detail = failed.map((point) => textOf(point, [axis])).join(", ");
+  const detail = failed.map((point) => formatPointSettings(point, [axis])).join(", ");
   const failure: Finding = { kind: "failed", detail };
   return trend?.kind === "fell" ? [trend, failure] : [failure];
 }
@@ -87,7 +87,7 @@ function findTrend(points: readonly Point[], axis: Setting): Finding | undefined
   const [peak] = points.slice(0, -1).sort((a, b) => (b.perSec ?? 0) - (a.perSec ?? 0));
   if (last === undefined || peak === undefined) return undefined;
 
-  const name = (point: Point): string => textOf(point, [axis]);
+  const name = (point: Point): string => formatPointSettings(point, [axis]);
   const keptUp = last.runs.every(reachedFixedRate);
   const change = keptUp && axis === "rate" ? "rose" : classifyChange(peak, last, axis);
   // With a fixed rate, more clients are not more load.
@@ -116,19 +116,19 @@ function findTrend(points: readonly Point[], axis: Setting): Finding | undefined
     );
   if (knee === undefined) return { kind: "unclear", detail: name(peak) };
 
-  const latency = ratioOf(last.runs, knee.runs, figures.p50);
+  const latency = computeRatio(last.runs, knee.runs, figures.p50);
   const isSlower = latency !== undefined && !latency.isNoise && latency.estimate > 1;
   return { kind: isSlower ? "saturated" : "level", detail: name(knee) };
 }
 
 function classifyChange(from: Point, to: Point, axis: Setting): Change {
-  const ratio = ratioOf(to.runs, from.runs, figures.perSec);
+  const ratio = computeRatio(to.runs, from.runs, figures.perSec);
   if (ratio === undefined) return "unclear";
 
   const { estimate, interval } = ratio;
   const [low, high] = interval ?? [estimate / singleRunFactor, estimate * singleRunFactor];
   // Between two similar loads, a small gain can be all that was offered.
-  const loadFactor = positionOf(to, axis) / positionOf(from, axis);
+  const loadFactor = positionOnAxis(to, axis) / positionOnAxis(from, axis);
   const hasRisen = estimate > Math.min(levelFactorMax.estimate, Math.sqrt(loadFactor));
   if (hasRisen) return low > 1 ? "rose" : "unclear";
   if (estimate < 1 / levelFactorMax.estimate) return high < 1 ? "fell" : "unclear";

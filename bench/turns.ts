@@ -1,7 +1,7 @@
 // The order in which the sides of a comparison run: one after the other, or at the same time.
 import type { BenchOptions } from "./options.ts";
 import type { BenchResult } from "./result.ts";
-import { disturbancesOf } from "./warnings.ts";
+import { describeDisturbances } from "./warnings.ts";
 
 /** Each side runs `rounds` times, in the order AB, BA, AB. */
 export function* alternating<Side>(
@@ -14,7 +14,7 @@ export function* alternating<Side>(
 }
 
 /** The runs that start together, each with its round. */
-export function turnsOf<Side>(
+export function planTurns<Side>(
   sides: readonly Side[],
   { rounds, isSimultaneous }: Pick<BenchOptions, "rounds" | "isSimultaneous">,
 ): readonly (readonly [number, Side])[][] {
@@ -24,13 +24,13 @@ export function turnsOf<Side>(
 }
 
 /** Marks the results of sides that ran at once, and removes figures that include the other side. */
-export function ofOneTurn(results: readonly BenchResult[]): readonly BenchResult[] {
+export function markSimultaneous(results: readonly BenchResult[]): readonly BenchResult[] {
   if (results.length === 1) return results;
   return results.map((run) => ({
     ...run,
     options: { ...run.options, isSimultaneous: true },
     server: run.server && { ...run.server, writtenBytes: undefined },
     foreignCores: undefined,
-    warnings: run.warnings.filter((text) => !disturbancesOf(run).includes(text)),
+    warnings: run.warnings.filter((text) => !describeDisturbances(run).includes(text)),
   }));
 }

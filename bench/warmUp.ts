@@ -55,16 +55,16 @@ export async function warmUpEqually(
 }
 
 function isSteady(speeds: readonly number[]): boolean {
-  const factor = changeOf(speeds);
+  const factor = computeChange(speeds);
   return factor <= steadiness.factorMax && factor >= 1 / steadiness.factorMax;
 }
 
 /** If a disk or network limits the speed, only this shows that the servers are still compiling. */
 const isCpuFalling = (intervals: readonly WarmUpInterval[]): boolean =>
-  changeOf(intervals.flatMap(({ cpuUs }) => cpuUs ?? [])) < 1 / steadiness.factorMax;
+  computeChange(intervals.flatMap(({ cpuUs }) => cpuUs ?? [])) < 1 / steadiness.factorMax;
 
 /** The last values divided by those before them; NaN if there are too few. */
-function changeOf(values: readonly number[]): number {
+function computeChange(values: readonly number[]): number {
   const { intervals } = steadiness;
   if (values.length < 2 * intervals) return Number.NaN;
   return sum(values.slice(-intervals)) / sum(values.slice(-2 * intervals, -intervals));

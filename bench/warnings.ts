@@ -2,7 +2,7 @@
 
 import { cpus } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
-import { failuresOf } from "./failures.ts";
+import { describeFailures } from "./failures.ts";
 import { cpuMsOf, sampleUsage } from "./measure/usage.ts";
 import type { BenchOptions } from "./options.ts";
 import { wrap } from "./report/table.ts";
@@ -21,7 +21,7 @@ const startLateMsMax = 250;
 const idleCheck = { ms: 250, attempts: 3 };
 
 /** The warnings about CPU time that other processes or the hypervisor took from the run. */
-export function disturbancesOf(result: Omit<BenchResult, "warnings">): readonly string[] {
+export function describeDisturbances(result: Omit<BenchResult, "warnings">): readonly string[] {
   const { foreignCores = 0, stealCores = 0, machine } = result;
   const warnings: string[] = [];
   if (foreignCores > foreignShareMax * machine.cores) {
@@ -33,7 +33,8 @@ export function disturbancesOf(result: Omit<BenchResult, "warnings">): readonly 
   return warnings;
 }
 
-export const wasDisturbed = (result: BenchResult): boolean => disturbancesOf(result).length > 0;
+export const wasDisturbed = (result: BenchResult): boolean =>
+  describeDisturbances(result).length > 0;
 
 /**
  * Warns before a long command whose runs would all be disturbed.
@@ -61,10 +62,10 @@ export function groupWarnings(
   warnings: readonly { readonly run: string; readonly text: string }[],
 ): readonly { readonly runs: readonly string[]; readonly text: string }[] {
   const number = /\d+(?:\.\d+)?/g;
-  const patternOf = ({ text }: { readonly text: string }): string => text.replace(number, "0");
+  const maskNumbers = ({ text }: { readonly text: string }): string => text.replace(number, "0");
 
-  return [...new Set(warnings.map(patternOf))].map((pattern) => {
-    const group = warnings.filter((warning) => patternOf(warning) === pattern);
+  return [...new Set(warnings.map(maskNumbers))].map((pattern) => {
+    const group = warnings.filter((warning) => maskNumbers(warning) === pattern);
     const numbers = group.map(({ text }) => [...(text.match(number) ?? [])]);
     const text = pattern.replace(number, () => {
       const sorted = numbers.map((list) => list.shift()).sort((a, b) => Number(a) - Number(b));
@@ -75,7 +76,7 @@ export function groupWarnings(
 }
 
 /** The reasons to distrust a run. */
-export function warningsOf(
+export function findWarnings(
   result: Omit<BenchResult, "warnings">,
   requested: Pick<BenchOptions, "total" | "rate" | "isColdStart" | "startAt">,
 ): readonly string[] {
@@ -89,7 +90,7 @@ export function warningsOf(
   // An experiment has no flags for its generators, and its event determines the length of the run.
   const isAdjustable = result.section !== "experiment";
 
-  const warnings = [...failuresOf(result)];
+  const warnings = [...describeFailures(result)];
   if (lateMs > startLateMsMax) {
     warnings.push(`the run began ${(lateMs / 1000).toFixed(1)} s after --start-at`);
   }
@@ -99,7 +100,7 @@ export function warningsOf(
   if (isAdjustable && rate === 0 && done < operationsPerClientMin * result.clients) {
     warnings.push(`fewer than ${operationsPerClientMin} operations per client`);
   }
-  warnings.push(...disturbancesOf(result));
+  warnings.push(...describeDisturbances(result));
 
   if (load.busy > generatorBusyMax) {
     const advice = isAdjustable ? "; increase --generators" : "";

@@ -6,16 +6,16 @@ import { setTimeout as delay } from "node:timers/promises";
 import { Option } from "commander";
 import {
   type AddExperiment,
+  buildUsageResult,
   bulkPuts,
   type Experiment,
   type ExperimentOptions,
-  resultOf,
 } from "../experiment/experiment.ts";
 import { failedCount } from "../failures.ts";
 import { ignoresIf } from "../flagEffects.ts";
-import { type Program, programsOf } from "../harness/programs.ts";
+import { type Program, resolvePrograms } from "../harness/programs.ts";
 import { removeDir, tempDir } from "../harness/tempDir.ts";
-import { cpuMsOf, usageOf } from "../measure/usage.ts";
+import { cpuMsOf, readUsage } from "../measure/usage.ts";
 import { count, etcdFlag } from "../options.ts";
 import type { BenchResult } from "../result.ts";
 import { startTarget } from "../targets/started.ts";
@@ -44,7 +44,7 @@ export function addBackup(add: AddExperiment): void {
       const sizes = only === "cost" ? [] : [Math.round(keys / 10), keys];
       const sizeRounds = command.getOptionValueSource("rounds") === "cli" && only ? rounds : 1;
 
-      for (const program of programsOf(peer)) {
+      for (const program of resolvePrograms(peer)) {
         if (only !== "scale") await measureCost(experiment, program, options);
         for (let round = 0; round < sizeRounds; round++) {
           for (const size of sizes) await measureScale(experiment, program, size);
@@ -75,16 +75,16 @@ async function measureCost(experiment: Experiment, program: Program, options: Op
     const both = { ...target, pids: [...target.pids, backup.pid] };
     await experiment.during(both, load, () => delay(ms / 4));
     const { run, outcome: backupMs } = await experiment.during(both, load, async () => {
-      const before = cpuMsOf(usageOf([backup.pid]));
+      const before = cpuMsOf(readUsage([backup.pid]));
       await delay(ms);
-      return cpuMsOf(usageOf([backup.pid])) - before;
+      return cpuMsOf(readUsage([backup.pid])) - before;
     });
 
     await backup.caughtUp(directory);
     return { run, backupUs: (1000 * backupMs) / run.done };
   };
 
-  const figuresOf = ({ perSec, server }: BenchResult, backupUs = 0) => ({
+  const buildFigures = ({ perSec, server }: BenchResult, backupUs = 0) => ({
     "puts per second": perSec,
     "members' CPU time per put, µs": server && server.cpuUs - backupUs,
   });
@@ -96,9 +96,9 @@ async function measureCost(experiment: Experiment, program: Program, options: Op
     const { run, backupUs } = await measureWithBackup();
     const without = first ?? (await experiment.steady(target, load, ms));
 
-    experiment.report("without a backup", without, figuresOf(without));
+    experiment.report("without a backup", without, buildFigures(without));
     const figures = {
-      ...figuresOf(run, backupUs),
+      ...buildFigures(run, backupUs),
       "backup's CPU time per put, µs": backupUs,
       "throughput lost, %": 100 * (1 - run.perSec / without.perSec),
     };
@@ -118,7 +118,7 @@ async function measureScale(experiment: Experiment, program: Program, keys: numb
   const out = join(folder, "state.db");
 
   const report = (row: string, { ms, peakMiB }: Usage, figures = {}): void => {
-    const run = resultOf(target, { ...usageOf([]), ms }, keys);
+    const run = buildUsageResult(target, { ...readUsage([]), ms }, keys);
     const memory = { "peak resident memory, MiB": peakMiB || undefined };
     experiment.report(row, run, { ...memory, ...figures }, { "duration, s": ms / 1000 });
   };

@@ -6,9 +6,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import { Option } from "commander";
 import type { AddExperiment, Experiment, ExperimentOptions } from "../experiment/experiment.ts";
 import { retry, until } from "../experiment/waiting.ts";
-import { type Program, programsOf } from "../harness/programs.ts";
+import { type Program, resolvePrograms } from "../harness/programs.ts";
 import { callMethod, inParallel, paths } from "../load/requests.ts";
-import { cpuMsOf, usageOf } from "../measure/usage.ts";
+import { cpuMsOf, readUsage } from "../measure/usage.ts";
 import { count, etcdFlag } from "../options.ts";
 import { startTarget } from "../targets/started.ts";
 import { connectTo, type Target } from "../targets/target.ts";
@@ -49,7 +49,7 @@ export function addCatchUp(add: AddExperiment): void {
     ],
     run: async (experiment, options) => {
       const { by, peer, rounds } = options;
-      for (const [, program] of alternating(programsOf(peer), rounds)) {
+      for (const [, program] of alternating(resolvePrograms(peer), rounds)) {
         for (const method of by === "both" ? (["log", "snapshot"] as const) : [by]) {
           await measure(experiment, program, method, options);
         }
@@ -64,30 +64,30 @@ async function measure(experiment: Experiment, program: Program, method: Method,
   await using target = await startTarget(program, { members: 3, transport: "ws", serverFlags });
   const { cluster } = target;
   const members = target.endpoints.map((endpoint) => cluster.endpoints.indexOf(endpoint));
-  const [leads = 0, follows = 0, behind = 0] = members;
+  const [leaderIndex = 0, followerIndex = 0, restartedIndex = 0] = members;
 
   // This blocks the thread, so it must precede the observers.
   const diskMibPerSec = sequentialMibPerSec(cluster.folder);
-  using leader = new Observer(cluster, leads);
-  using follower = new Observer(cluster, follows);
+  using leader = new Observer(cluster, leaderIndex);
+  using follower = new Observer(cluster, followerIndex);
 
   if (warmup > 0) await experiment.send(target, { total: warmup, clients: 256 });
-  await cluster.stop(behind);
+  await cluster.stop(restartedIndex);
   await fill(target, options);
 
-  const cpuMs = () => members.map((at) => cpuMsOf(usageOf([cluster.pid(at)])));
+  const cpuMs = () => members.map((at) => cpuMsOf(readUsage([cluster.pid(at)])));
   const { run, outcome } = await experiment.during(target, { clients }, async (time) => {
     await delay(ms / 4);
     const before = await time(() => delay(ms));
 
     const goal = leader.applied ?? 0;
     const cpuBefore = cpuMs();
-    using late = new Observer(cluster, behind);
-    const hasCaughtUp = (): boolean => (late.applied ?? 0) >= goal;
+    using restarted = new Observer(cluster, restartedIndex);
+    const hasCaughtUp = (): boolean => (restarted.applied ?? 0) >= goal;
     let respondingSec: number | undefined;
     const during = await time(async () => {
-      cluster.spawn(behind);
-      await until("the follower to respond", () => late.applied !== undefined);
+      cluster.spawn(restartedIndex);
+      await until("the follower to respond", () => restarted.applied !== undefined);
       if (!hasCaughtUp()) {
         const catchUp = await time(() => until("the follower to catch up", hasCaughtUp));
         respondingSec = catchUp.seconds;
@@ -95,7 +95,7 @@ async function measure(experiment: Experiment, program: Program, method: Method,
     });
 
     const cpu = cpuMs().map((after, i) => after - (cpuBefore[i] ?? 0));
-    return { before, during, respondingSec, cpu, observers: [leader, follower, late] };
+    return { before, during, respondingSec, cpu, observers: [leader, follower, restarted] };
   });
 
   const { before, during, respondingSec, cpu, observers } = outcome;

@@ -2,10 +2,10 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { ProcessCluster } from "../harness/processCluster.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
-import { positionOf } from "../measure/position.ts";
+import { fetchPosition } from "../measure/position.ts";
 import { anonMiB } from "../measure/usage.ts";
 
-const everyMs = 20;
+const pollIntervalMs = 20;
 
 /** Sends one status request at a time, and reconnects after a failure. */
 export class Observer implements Disposable {
@@ -27,14 +27,14 @@ export class Observer implements Disposable {
 
   async #run(cluster: ProcessCluster, at: number): Promise<void> {
     let connection: GrpcConnection | undefined;
-    for (; !this.#isOver; await delay(everyMs)) {
+    for (; !this.#isOver; await delay(pollIntervalMs)) {
       this.peakAnonMiB = Math.max(this.peakAnonMiB, anonMiB(cluster.pid(at)));
 
       const sentMs = performance.now();
       if (connection === undefined || connection.isGone) {
         connection = await GrpcConnection.open(cluster.member(at).endpoint).catch(() => undefined);
       }
-      const position = connection && (await positionOf(connection).catch(() => undefined));
+      const position = connection && (await fetchPosition(connection).catch(() => undefined));
       if (position === undefined) continue;
 
       if (this.applied !== undefined) {

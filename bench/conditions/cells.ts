@@ -1,7 +1,7 @@
 // A cell is one load under one condition. This file compares its rounds with those of each peer.
 import { minOf } from "../../src/base/collections/extremes.ts";
-import { failedCount, verdictOf } from "../failures.ts";
-import { type Ratio, spreadOf, standardErrorOf, unpairedRatio } from "../ratio.ts";
+import { classifyFailure, failedCount } from "../failures.ts";
+import { computeSpread, computeStandardError, type Ratio, unpairedRatio } from "../ratio.ts";
 import { type BenchResult, generatorBusyMax } from "../result.ts";
 import { wasDisturbed } from "../warnings.ts";
 
@@ -44,23 +44,24 @@ const ownStealShareMax = 0.12;
 export const hasFailed = ({ error, runs }: Side): boolean =>
   error !== undefined || runs.some((run) => failedCount(run) > 0);
 
-const figuresOf = ({ isFixedRate }: Cell, { runs }: Side): readonly number[] =>
+const listFigures = ({ isFixedRate }: Cell, { runs }: Side): readonly number[] =>
   runs.filter(({ done }) => done > 0).map((run) => (isFixedRate ? run.latencyMs.mean : run.perSec));
 
 const peaksOf = ({ runs }: Side): readonly number[] =>
   runs.flatMap(({ peakMemoryMiB }) => peakMemoryMiB ?? []);
 
-export const medianOf = (cell: Cell, side: Side): number | undefined =>
-  spreadOf(figuresOf(cell, side))?.median;
+export const computeMedianFigure = (cell: Cell, side: Side): number | undefined =>
+  computeSpread(listFigures(cell, side))?.median;
 
-export const peakMemoryOf = (side: Side): number | undefined => spreadOf(peaksOf(side))?.median;
+export const computePeakMemory = (side: Side): number | undefined =>
+  computeSpread(peaksOf(side))?.median;
 
 /** Quorlet's speed divided by the peer's. Undefined if either side failed. */
-export const ratioOf = (cell: Cell, peer: Side): Ratio | undefined =>
+export const computeSpeedRatio = (cell: Cell, peer: Side): Ratio | undefined =>
   unpairedRatio(...speedOperands(cell, peer));
 
 /** Quorlet's peak memory divided by the peer's. Undefined if either side failed. */
-export const memoryRatioOf = (cell: Cell, peer: Side): Ratio | undefined =>
+export const computeMemoryRatio = (cell: Cell, peer: Side): Ratio | undefined =>
   unpairedRatio(...memoryOperands(cell, peer));
 
 type Operands = readonly [dividends: readonly number[], divisors: readonly number[]];
@@ -78,14 +79,14 @@ function operands(cell: Cell, peer: Side, select: (side: Side) => readonly numbe
 export const memoryOperands = (cell: Cell, peer: Side): Operands => operands(cell, peer, peaksOf);
 
 export function speedOperands(cell: Cell, peer: Side): Operands {
-  const [own, other] = operands(cell, peer, (side) => figuresOf(cell, side));
+  const [own, other] = operands(cell, peer, (side) => listFigures(cell, side));
   return cell.isFixedRate ? [other, own] : [own, other];
 }
 
 /** Unlike the range of the rounds, the standard error falls when further rounds agree. */
 function disagrees(cell: Cell, peer: Side): boolean {
   const logs = pairedRatios(...speedOperands(cell, peer)).map(Math.log);
-  return standardErrorOf(logs) > standardErrorMax;
+  return computeStandardError(logs) > standardErrorMax;
 }
 
 /** Up to a limit, steal time that occurs in all rounds is attributed to the server's own I/O. */
@@ -100,7 +101,7 @@ function disturbedRounds({ runs }: Side): readonly number[] {
 /** Returns the first disturbed round, whatever its figures, that neither failed nor stalled. */
 export function roundToReplace({ sides }: Cell): number | undefined {
   const hasFailedOrStalled = (round: number): boolean =>
-    sides.some(({ runs }) => runs[round] && verdictOf(runs[round]));
+    sides.some(({ runs }) => runs[round] && classifyFailure(runs[round]));
   return sides.flatMap(disturbedRounds).find((round) => !hasFailedOrStalled(round));
 }
 
@@ -112,35 +113,38 @@ export const marks = {
   s: "a run stalled for a second or more",
 } as const;
 
-export function marksOf(cell: Cell, peer: Side): readonly (keyof typeof marks)[] {
+export function findMarks(cell: Cell, peer: Side): readonly (keyof typeof marks)[] {
   const sides = [...cell.sides.slice(0, 1), peer];
   const runs = sides.flatMap((side) => side.runs);
   const applies = {
     "~": disagrees(cell, peer),
     "!": sides.flatMap(disturbedRounds).length > 0,
     g: runs.some(({ load }) => load.busy > generatorBusyMax),
-    s: runs.some((run) => verdictOf(run) === "STALLED"),
+    s: runs.some((run) => classifyFailure(run) === "STALLED"),
   };
   return (Object.keys(marks) as (keyof typeof marks)[]).filter((mark) => applies[mark]);
 }
 
 /** Sorts Quorlet's failures first, then by the lowest ratio, and cells without a ratio last. */
 export function worstFirst(cells: readonly Cell[]): readonly Cell[] {
-  const rankOf = (cell: Cell): number => {
+  const computeRank = (cell: Cell): number => {
     const [own, ...peers] = cell.sides;
     if (own && hasFailed(own)) return -1;
-    const ratios = peers.flatMap((peer) => ratioOf(cell, peer)?.estimate ?? []);
-    return spreadOf(ratios)?.min ?? Number.MAX_VALUE;
+    const ratios = peers.flatMap((peer) => computeSpeedRatio(cell, peer)?.estimate ?? []);
+    return computeSpread(ratios)?.min ?? Number.MAX_VALUE;
   };
-  return cells.toSorted((a, b) => rankOf(a) - rankOf(b));
+  return cells.toSorted((a, b) => computeRank(a) - computeRank(b));
 }
 
 /** A loss counts only if every round has it, because one slow round among many is expected. */
-export function lossesOf(cell: Cell, { lossMax, memoryGrowthMax }: Tolerances): readonly string[] {
+export function describeLosses(
+  cell: Cell,
+  { lossMax, memoryGrowthMax }: Tolerances,
+): readonly string[] {
   const losses: string[] = [];
   for (const peer of cell.sides.filter(({ isBaseline }) => isBaseline)) {
-    const speed = ratioOf(cell, peer);
-    const memory = memoryRatioOf(cell, peer);
+    const speed = computeSpeedRatio(cell, peer);
+    const memory = computeMemoryRatio(cell, peer);
     const speeds = pairedRatios(...speedOperands(cell, peer));
     const peaks = pairedRatios(...memoryOperands(cell, peer));
 
@@ -156,23 +160,26 @@ export function lossesOf(cell: Cell, { lossMax, memoryGrowthMax }: Tolerances): 
 
 /** Whether another round could change the conclusion. */
 export const isInDoubt = (cell: Cell, tolerances: Tolerances): boolean =>
-  lossesOf(cell, tolerances).length > 0 ||
+  describeLosses(cell, tolerances).length > 0 ||
   cell.sides.slice(1).some((peer) => disagrees(cell, peer));
 
 export const failureOf = ({ error, runs }: Side): string | undefined =>
   error ?? runs.flatMap(({ errors }) => Object.keys(errors))[0];
 
 /** Lists the reasons for exit code 1. A peer may fail, since it can have a defect now fixed. */
-export function violationsOf(cells: readonly Cell[], tolerances: Tolerances): readonly string[] {
+export function findCellViolations(
+  cells: readonly Cell[],
+  tolerances: Tolerances,
+): readonly string[] {
   const found = worstFirst(cells).flatMap((cell) => {
     const [own] = cell.sides;
-    const reasons = own && hasFailed(own) ? [failureOf(own)] : lossesOf(cell, tolerances);
+    const reasons = own && hasFailed(own) ? [failureOf(own)] : describeLosses(cell, tolerances);
     return reasons.map((reason) => `${cell.load}, ${cell.condition}: ${reason}`);
   });
   if (found.length > 0) return found;
 
   const isRelevant = (peer: Side): boolean => peer.isBaseline || !hasTolerance(tolerances);
   const isCompared = (cell: Cell): boolean =>
-    cell.sides.slice(1).some((peer) => isRelevant(peer) && ratioOf(cell, peer));
+    cell.sides.slice(1).some((peer) => isRelevant(peer) && computeSpeedRatio(cell, peer));
   return cells.some(isCompared) ? [] : ["no cell could be compared"];
 }

@@ -8,9 +8,9 @@ import { onInterruptedExit } from "../interrupt.ts";
 import {
   type BenchOptions,
   clusterFlags,
+  collectDefaults,
   count,
   dataDirFlag,
-  defaultsOf,
   duration,
   loadFlags,
   only,
@@ -21,11 +21,11 @@ import { Output } from "../report/output.ts";
 import { runSteps } from "../report/progress.ts";
 import { htmlTable, wrap } from "../report/table.ts";
 import type { BenchResult } from "../result.ts";
-import { programOf } from "../targets/openTarget.ts";
+import { resolveProgram } from "../targets/openTarget.ts";
 import { startTarget } from "../targets/started.ts";
 import { warnIfBusy } from "../warnings.ts";
-import { type Cell, hasTolerance, type Tolerances, violationsOf } from "./cells.ts";
-import { conclusionOfCells } from "./conclusion.ts";
+import { type Cell, findCellViolations, hasTolerance, type Tolerances } from "./cells.ts";
+import { concludeFromCells } from "./conclusion.ts";
 import { heatMaps, heatMapsHtml } from "./heatMap.ts";
 import { measureCondition, type Server } from "./measure.ts";
 import { type Condition, conditions, type Load, loads } from "./plan.ts";
@@ -96,8 +96,8 @@ async function run(given: Options, commandLine: string): Promise<void> {
       memoryGrowthMax ?? (lossMax === undefined ? undefined : defaultMemoryGrowthMax),
   };
 
-  const options = { ...defaultsOf(), ...flags, transport: "ws" as const };
-  const servers = serversOf(peers, options);
+  const options = { ...collectDefaults(), ...flags, transport: "ws" as const };
+  const servers = resolveServers(peers, options);
   if (hasTolerance(tolerances) && !servers.some(({ isBaseline }) => isBaseline)) {
     const flag = lossMax === undefined ? "--memory-growth-max" : "--loss-max";
     throw new Error(`${flag} requires --peer commit=REVISION or --peer build=DIR`);
@@ -117,7 +117,7 @@ async function run(given: Options, commandLine: string): Promise<void> {
 
     const tables = conditionTables(cells, isPartial);
     const maps = heatMaps(cells, isPartial);
-    const conclusions = conclusionOfCells(cells, isPartial);
+    const conclusions = concludeFromCells(cells, isPartial);
     const html = htmlPage({
       title: servers.map(({ name }) => name).join(" compared with "),
       machine: output.machine,
@@ -179,13 +179,13 @@ async function run(given: Options, commandLine: string): Promise<void> {
     finish(true);
   }
 
-  for (const violation of violationsOf(cells, tolerances)) {
+  for (const violation of findCellViolations(cells, tolerances)) {
     console.error(wrap(`FAIL: ${violation}`).join("\n"));
     process.exitCode = 1;
   }
 }
 
-function serversOf(peers: readonly string[], options: BenchOptions): readonly Server[] {
+function resolveServers(peers: readonly string[], options: BenchOptions): readonly Server[] {
   const programs = [quorlet, ...peers.map(peerProgram)];
   return programs.map((program, at) => {
     const isRepeated = programs.findIndex(({ name }) => name === program.name) < at;
@@ -199,7 +199,7 @@ function serversOf(peers: readonly string[], options: BenchOptions): readonly Se
 }
 
 function peerProgram(peer: string): Program {
-  const program = programOf(peer);
+  const program = resolveProgram(peer);
   if (program !== undefined) return program;
   throw new Error(`--peer must be etcd, commit or build; received "${peer}"`);
 }

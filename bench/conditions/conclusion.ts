@@ -1,9 +1,9 @@
 // The verdict of `bench conditions` against each peer.
-import { type CaseRatio, conclusionOf, singleRunsDoubt } from "../report/conclusion.ts";
-import { type Cell, hasFailed, marksOf, memoryRatioOf, ratioOf } from "./cells.ts";
+import { type CaseRatio, formatConclusion, singleRunsDoubt } from "../report/conclusion.ts";
+import { type Cell, computeMemoryRatio, computeSpeedRatio, findMarks, hasFailed } from "./cells.ts";
 import { type Figure, findDifference, hasUnconfirmedDifference } from "./confirmation.ts";
 
-export function conclusionOfCells(cells: readonly Cell[], isPartial: boolean): readonly string[] {
+export function concludeFromCells(cells: readonly Cell[], isPartial: boolean): readonly string[] {
   const [first = "", ...peers] = cells[0]?.sides.map(({ name }) => name) ?? [];
   return peers.map((second, at) => {
     const pairs = cells.flatMap((cell) => {
@@ -14,11 +14,12 @@ export function conclusionOfCells(cells: readonly Cell[], isPartial: boolean): r
 
     const ratios = (figure: Figure): readonly CaseRatio[] =>
       pairs.flatMap(({ cell, peer, name }) => {
-        const ratio = figure === "speed" ? ratioOf(cell, peer) : memoryRatioOf(cell, peer);
+        const ratio =
+          figure === "speed" ? computeSpeedRatio(cell, peer) : computeMemoryRatio(cell, peer);
         if (ratio === undefined) return [];
 
         const finding = findDifference(cell, peer, figure);
-        const isMarked = figure === "speed" && marksOf(cell, peer).length > 0;
+        const isMarked = figure === "speed" && findMarks(cell, peer).length > 0;
         return {
           name,
           ratio: ratio.estimate,
@@ -28,14 +29,14 @@ export function conclusionOfCells(cells: readonly Cell[], isPartial: boolean): r
       });
 
     const isUnconfirmed = pairs.some(({ cell, peer }) => hasUnconfirmedDifference(cell, [peer]));
-    const marked = pairs.filter(({ cell, peer }) => marksOf(cell, peer).length > 0).length;
+    const marked = pairs.filter(({ cell, peer }) => findMarks(cell, peer).length > 0).length;
     const missing = new Set(
       pairs.flatMap(({ cell, own, peer }) =>
         own.unavailable || peer.unavailable ? cell.condition : [],
       ),
     );
 
-    return conclusionOf({
+    return formatConclusion({
       first,
       second,
       measures: [

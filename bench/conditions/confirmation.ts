@@ -1,7 +1,7 @@
 // Decides whether a difference in a cell is clear. Equal clusters differ in speed and memory for as
 // long as they run, so more rounds on the same clusters cannot show that.
 import { unpairedRatio } from "../ratio.ts";
-import { groupsOf } from "../sides.ts";
+import { groupBy } from "../sides.ts";
 import { type Cell, memoryOperands, type Side, speedOperands } from "./cells.ts";
 
 export type Figure = "speed" | "memory";
@@ -17,7 +17,7 @@ const factorMin: Readonly<Record<Figure, number>> = { speed: 1.05, memory: 1.1 }
 /** The indexes of the rounds, grouped by the clusters that served them. */
 export function groupRoundsBySet({ sides }: Cell): readonly (readonly number[])[] {
   const runs = sides[0]?.runs ?? [];
-  return groupsOf([...runs.keys()], (round) => runs[round]?.set);
+  return groupBy([...runs.keys()], (round) => runs[round]?.set);
 }
 
 export function findDifference(cell: Cell, peer: Side, figure: Figure): Finding {

@@ -38,8 +38,8 @@ export interface KernelFiles {
   rmdir(path: string): void;
 }
 
-const limitOf = { cpu: "cores", memory: "memoryBytes", io: "disk" } as const;
-type Controller = keyof typeof limitOf;
+const limitByController = { cpu: "cores", memory: "memoryBytes", io: "disk" } as const;
+type Controller = keyof typeof limitByController;
 
 interface Hierarchy {
   readonly version: 1 | 2;
@@ -80,8 +80,8 @@ export class ControlGroups implements Disposable {
     const name = `${this.#name}-${this.#created}`;
     const directories = new Set<string>();
     const change = (controller: Controller, changed: Limits): void => {
-      const { version, parent } = this.#hierarchyOf(controller);
-      for (const [file, text] of settingsOf(controller, version, changed)) {
+      const { version, parent } = this.#findHierarchy(controller);
+      for (const [file, text] of buildSettings(controller, version, changed)) {
         this.#set(join(parent, name, file), text);
       }
     };
@@ -105,9 +105,9 @@ export class ControlGroups implements Disposable {
 
     try {
       for (const controller of ["cpu", "memory", "io"] as const) {
-        if (limits[limitOf[controller]] === undefined) continue;
+        if (limits[limitByController[controller]] === undefined) continue;
 
-        const { version, parent } = this.#hierarchyOf(controller);
+        const { version, parent } = this.#findHierarchy(controller);
         if (version === 2) this.#enable(controller, parent);
         const path = join(parent, name);
         if (!directories.has(path)) this.#files.mkdir(path);
@@ -129,7 +129,7 @@ export class ControlGroups implements Disposable {
 
   /** The version of the groups that limit memory. @throws {Unavailable} */
   get memoryVersion(): 1 | 2 {
-    return this.#hierarchyOf("memory").version;
+    return this.#findHierarchy("memory").version;
   }
 
   /** Removes all groups. Their processes must have been killed. */
@@ -155,7 +155,7 @@ export class ControlGroups implements Disposable {
     }
   }
 
-  #hierarchyOf(controller: Controller): Hierarchy {
+  #findHierarchy(controller: Controller): Hierarchy {
     this.#membership ??= this.#files.read("/proc/self/cgroup");
     const name = controller === "io" ? "blkio" : controller;
     const groups = [...this.#membership.matchAll(/^\d+:([^:]*):(.*)$/gm)];
@@ -232,7 +232,7 @@ export function ownControlGroups(): ControlGroups {
   return groups;
 }
 
-function settingsOf(
+function buildSettings(
   controller: Controller,
   version: 1 | 2,
   { cores, memoryBytes, disk }: Limits,

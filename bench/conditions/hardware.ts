@@ -7,7 +7,7 @@ import { buildSlowDisk, SlowDisks } from "../failover/slowDisk.ts";
 import { PeerNetwork } from "../harness/peerNetwork.ts";
 import type { ProcessCluster, ProcessClusterOptions } from "../harness/processCluster.ts";
 import type { Program } from "../harness/programs.ts";
-import { blockDeviceOf } from "../measure/disk.ts";
+import { findBlockDevice } from "../measure/disk.ts";
 import type { ClusterOptions } from "../options.ts";
 import { type ControlGroup, ownControlGroups } from "./controlGroups.ts";
 import { keepEvicting } from "./pageCache.ts";
@@ -38,7 +38,7 @@ export class Hardware implements AsyncDisposable {
 
     const disk = limitsDisk
       ? {
-          device: diskOf(volume),
+          device: findDisk(volume),
           readsPerSec: readIops,
           readBytesPerSec: readMbps && readMbps * 1e6,
           writeBytesPerSec: writeMbps && writeMbps * 1e6,
@@ -108,8 +108,8 @@ const notOnDisk = (path: string): Unavailable =>
   new Unavailable(`${path} is not directly on a block device; select a disk with --data-dir`);
 
 /** MAJOR:MINOR of the disk that holds a path. The kernel does not limit single partitions. */
-function diskOf(path: string): string {
-  const device = blockDeviceOf(path);
+function findDisk(path: string): string {
+  const device = findBlockDevice(path);
   if (device === undefined) throw notOnDisk(path);
   const disk = existsSync(join(device, "partition")) ? dirname(device) : device;
   return readFileSync(join(disk, "dev"), "utf8").trim();

@@ -1,7 +1,7 @@
 // The speed and memory ratios of `bench conditions`, as matrices of loads and conditions.
 import { digits, styledHtmlTable, type Table } from "../report/table.ts";
-import { type Cell, hasFailed, memoryRatioOf, ratioOf, type Side } from "./cells.ts";
-import { legendOf, ratioText } from "./table.ts";
+import { type Cell, computeMemoryRatio, computeSpeedRatio, hasFailed, type Side } from "./cells.ts";
+import { explainMarks, ratioText } from "./table.ts";
 
 interface HeatMap extends Table {
   /** The factor by which Quorlet is better, indexed by row and condition. */
@@ -31,12 +31,12 @@ export function heatMaps(cells: readonly Cell[], isPartial = false): readonly He
     return [
       {
         title: title("Speed"),
-        ...matrixOf(pairs, speedEntry),
-        note: ["Higher is better.", symbol, ...legendOf(pairs)].join(" "),
+        ...buildMatrix(pairs, speedEntry),
+        note: ["Higher is better.", symbol, ...explainMarks(pairs)].join(" "),
       },
       {
         title: title("Peak memory"),
-        ...matrixOf(pairs, memoryEntry),
+        ...buildMatrix(pairs, memoryEntry),
         note: `Lower is better. ${symbol}`,
       },
     ];
@@ -45,19 +45,19 @@ export function heatMaps(cells: readonly Cell[], isPartial = false): readonly He
 
 const speedEntry = (cell: Cell, peer: Side): Entry => ({
   text: ratioText(cell, peer),
-  advantage: ratioOf(cell, peer)?.estimate,
+  advantage: computeSpeedRatio(cell, peer)?.estimate,
 });
 
 function memoryEntry(cell: Cell, peer: Side): Entry {
-  const ratio = memoryRatioOf(cell, peer)?.estimate;
+  const ratio = computeMemoryRatio(cell, peer)?.estimate;
   return { text: digits(ratio), advantage: ratio && 1 / ratio };
 }
 
 const isWorse = (advantage = 1): boolean => advantage < 1 / evenFactorMax;
 
-function matrixOf(
+function buildMatrix(
   cells: readonly Cell[],
-  entryOf: (cell: Cell, peer: Side) => Entry,
+  buildEntry: (cell: Cell, peer: Side) => Entry,
 ): Omit<HeatMap, "title"> {
   const loads = [...new Set(cells.map(({ load }) => load))];
   const conditions = [...new Set(cells.map(({ condition }) => condition))];
@@ -66,7 +66,7 @@ function matrixOf(
       const cell = cells.find((one) => one.load === load && one.condition === condition);
       const [own, peer] = cell?.sides ?? [];
       if (!cell || !own || !peer) return { text: "-" };
-      return hasFailed(own) ? { text: "FAILED", advantage: 0 } : entryOf(cell, peer);
+      return hasFailed(own) ? { text: "FAILED", advantage: 0 } : buildEntry(cell, peer);
     }),
   );
 
@@ -82,13 +82,13 @@ function matrixOf(
 
 export function heatMapsHtml(maps: readonly HeatMap[]): string {
   const tables = maps.map((map) =>
-    styledHtmlTable(map, (row, column) => styleOf(map.advantages[row]?.[column - 1])),
+    styledHtmlTable(map, (row, column) => chooseStyle(map.advantages[row]?.[column - 1])),
   );
   return `<div class="heat">${tables.join("\n")}</div>`;
 }
 
 /** Most colour-blind readers can tell blue from orange. Losses are also bold and have a symbol. */
-function styleOf(advantage = 1): string {
+function chooseStyle(advantage = 1): string {
   if (!isWorse(advantage) && advantage <= evenFactorMax) return "";
 
   const strength = Math.min(1, Math.abs(Math.log(advantage)) / Math.log(fullColourFactor));

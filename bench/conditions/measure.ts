@@ -10,7 +10,7 @@ import { Session, untilIdle } from "../session.ts";
 import type { Target } from "../targets/target.ts";
 import { type Cell, hasFailed, type Side, type Tolerances } from "./cells.ts";
 import { confirmingSets } from "./confirmation.ts";
-import { type Condition, type Load, optionsOf } from "./plan.ts";
+import { type Condition, combineOptions, type Load } from "./plan.ts";
 import {
   type MeasuredCell,
   measureRounds,
@@ -133,13 +133,13 @@ class Runner implements AsyncDisposable {
   /** Does the slow steps for all servers first, so that none is long idle between its rounds. */
   async prepare(cell: Cell, load: Load): Promise<void> {
     await this.#startClusters(cell);
-    const options = this.#optionsOf(load);
+    const options = this.#buildOptions(load);
     // Large values need little compilation, and would leave a backlog to the limited members.
     const compiles = options.cpuLimit !== undefined && options.valSize <= unbatchedWarmUp.valSize;
     if (!compiles && !needsKeys(load.verb, options)) return;
 
     const duration = this.#measurement.options.duration * (compiles ? 1 : loadWarmUpShare);
-    await this.#forEach(cell, false, async (server) => {
+    await this.#forEachServer(cell, false, async (server) => {
       const target = this.#targetOf(server);
       const plan = { verb: load.verb, options: { ...options, duration }, target, round: 0 };
       await withoutCpuLimit(target, () => this.#session.run(plan));
@@ -153,7 +153,7 @@ class Runner implements AsyncDisposable {
    */
   async round(cell: Cell, load: Load, round: number): Promise<void> {
     const swaps = this.#set === 0 && round % 2 === 1 && cell.sides.length === 2;
-    await this.#forEach(cell, swaps, async (server, side) => {
+    await this.#forEachServer(cell, swaps, async (server, side) => {
       const set = load.needsNewCluster ? round : this.#set;
       const isFirst = side.runs.every((run) => run.set !== set);
       const result = await this.#run(server, load, round, isFirst);
@@ -169,7 +169,7 @@ class Runner implements AsyncDisposable {
   }
 
   /** Records a failed step in its side, which later steps then skip. */
-  async #forEach(
+  async #forEachServer(
     cell: Cell,
     isReversed: boolean,
     step: (server: Server, side: Side) => Promise<unknown>,
@@ -214,7 +214,7 @@ class Runner implements AsyncDisposable {
   async #run(server: Server, load: Load, round: number, isFirst: boolean): Promise<BenchResult> {
     const { verb, needsNewCluster } = load;
     const base = this.#measurement.options;
-    const options = this.#optionsOf(load);
+    const options = this.#buildOptions(load);
     if (needsNewCluster) {
       await using target = await server.open(this.#condition);
       return await withPeakMemory(target, this.#session.run({ verb, options, target, round }));
@@ -228,8 +228,8 @@ class Runner implements AsyncDisposable {
     return await withPeakMemory(target, this.#session.run(plan));
   }
 
-  #optionsOf(load: Load): BenchOptions {
-    return { ...this.#measurement.options, ...optionsOf(load, this.#condition), warmup: 0 };
+  #buildOptions(load: Load): BenchOptions {
+    return { ...this.#measurement.options, ...combineOptions(load, this.#condition), warmup: 0 };
   }
 
   #targetOf(server: Server): Target {
@@ -243,7 +243,7 @@ class Runner implements AsyncDisposable {
   async #startClusters(cell: Cell): Promise<void> {
     const running = new Set(this.#targets.keys());
     const forEachNew = (step: (server: Server) => Promise<unknown>): Promise<void> =>
-      this.#forEach(cell, false, async (server) => {
+      this.#forEachServer(cell, false, async (server) => {
         if (!running.has(server)) await step(server);
       });
 

@@ -99,7 +99,7 @@ export const conditions: readonly Condition[] = [
 /** These values are too many to read between two evictions, and too large for the row cache. */
 const uncachedValues = { keySpace: 20_000, valSize: 4_096 };
 
-export const optionsOf = (load: Load, condition: Condition): Partial<BenchOptions> => ({
+export const combineOptions = (load: Load, condition: Condition): Partial<BenchOptions> => ({
   ...condition.options,
   ...load.options,
   ...(condition.options.uncached && load.verb === "range" && uncachedValues),

@@ -1,9 +1,9 @@
 // Decides which rounds of a cell are measured, within the time limit of the whole command.
 import {
   type Cell,
+  describeLosses,
   hasFailed,
   isInDoubt,
-  lossesOf,
   roundToReplace,
   type Tolerances,
 } from "./cells.ts";
@@ -26,14 +26,14 @@ export class Schedule {
     conditions: readonly Condition[],
   ) {
     this.#loads = loads;
-    const shares = conditions.flatMap((one) => loads.map((load) => this.#sharesOf(one, load)));
+    const shares = conditions.flatMap((one) => loads.map((load) => this.#countShares(one, load)));
     this.#shareMs = limitMs / shares.reduce((sum, share) => sum + share);
     this.#deadlineMs = startMs;
   }
 
   /** @returns the time by which the next cell should end. */
   next(condition: Condition, load: Load): number {
-    this.#deadlineMs += this.#sharesOf(condition, load) * this.#shareMs;
+    this.#deadlineMs += this.#countShares(condition, load) * this.#shareMs;
     return this.#deadlineMs;
   }
 
@@ -47,7 +47,7 @@ export class Schedule {
   }
 
   /** Preparing clusters takes longer than the runs, especially with little CPU or no cache. */
-  #sharesOf({ options }: Condition, load: Load): number {
+  #countShares({ options }: Condition, load: Load): number {
     const firstWarm = this.#loads.find(({ needsNewCluster }) => !needsNewCluster);
     const conditionFactor = options.cpuLimit || options.uncached ? 1.3 : 1;
 
@@ -111,7 +111,9 @@ export function selectForConfirmation(
 ): readonly MeasuredCell[] {
   const needsRound = ({ cell }: MeasuredCell): boolean => {
     if (groupRoundsBySet(cell).length >= confirmingSets) return false;
-    return lossesOf(cell, tolerances).length > 0 || (hasTime && hasUnconfirmedDifference(cell));
+    return (
+      describeLosses(cell, tolerances).length > 0 || (hasTime && hasUnconfirmedDifference(cell))
+    );
   };
 
   // The memory of a shared cluster includes what the earlier loads left, so they run again too.

@@ -2,14 +2,14 @@
 import { digits, integerText, type Table } from "../report/table.ts";
 import {
   type Cell,
+  computeMedianFigure,
+  computeMemoryRatio,
+  computePeakMemory,
+  computeSpeedRatio,
   failureOf,
+  findMarks,
   hasFailed,
   marks,
-  marksOf,
-  medianOf,
-  memoryRatioOf,
-  peakMemoryOf,
-  ratioOf,
   type Side,
   worstFirst,
 } from "./cells.ts";
@@ -46,7 +46,7 @@ export function conditionTables(cells: readonly Cell[], isPartial = false): read
     `Above 1, ${own?.name} is faster. Each figure is the median of the rounds, and each ratio that of two figures. The steady loads compare the mean latency, and the others the throughput.`,
   ];
   if (replaced > 0) notes.push(`Disturbed rounds that were replaced: ${replaced}.`);
-  notes.push(...legendOf(cells));
+  notes.push(...explainMarks(cells));
 
   const ratios: Table = {
     title: `${isPartial ? "PARTIAL: " : ""}Speed under each condition, worst first`,
@@ -68,10 +68,12 @@ export function conditionTables(cells: readonly Cell[], isPartial = false): read
 }
 
 /** A sentence that explains the marks in these cells, if they have any. */
-export function legendOf(cells: readonly Cell[]): readonly string[] {
+export function explainMarks(cells: readonly Cell[]): readonly string[] {
   const used = new Set<string>(
     cells.flatMap((cell) =>
-      cell.sides.slice(1).flatMap((peer) => (ratioOf(cell, peer) ? marksOf(cell, peer) : [])),
+      cell.sides
+        .slice(1)
+        .flatMap((peer) => (computeSpeedRatio(cell, peer) ? findMarks(cell, peer) : [])),
     ),
   );
   const legend = Object.entries(marks).flatMap(([mark, text]) =>
@@ -81,19 +83,19 @@ export function legendOf(cells: readonly Cell[]): readonly string[] {
 }
 
 function memoryTable(cells: readonly Cell[], head: Table["head"]): Table {
-  const ratiosOf = (cell: Cell): readonly (number | undefined)[] =>
-    cell.sides.slice(1).map((peer) => memoryRatioOf(cell, peer)?.estimate);
-  const highestOf = (cell: Cell): number =>
-    Math.max(0, ...ratiosOf(cell).map((ratio) => ratio ?? 0));
+  const computeRatios = (cell: Cell): readonly (number | undefined)[] =>
+    cell.sides.slice(1).map((peer) => computeMemoryRatio(cell, peer)?.estimate);
+  const findHighestRatio = (cell: Cell): number =>
+    Math.max(0, ...computeRatios(cell).map((ratio) => ratio ?? 0));
 
   const rows = cells
-    .filter(({ sides }) => sides.some((side) => peakMemoryOf(side) !== undefined))
-    .toSorted((a, b) => highestOf(b) - highestOf(a))
+    .filter(({ sides }) => sides.some((side) => computePeakMemory(side) !== undefined))
+    .toSorted((a, b) => findHighestRatio(b) - findHighestRatio(a))
     .map((cell) => [
       cell.condition,
       cell.load,
       ...cell.sides.slice(0, cell.sides.length === 2 ? 2 : 1).map(memoryText),
-      ...ratiosOf(cell).map((ratio) => (ratio === undefined ? "-" : digits(ratio))),
+      ...computeRatios(cell).map((ratio) => (ratio === undefined ? "-" : digits(ratio))),
     ]);
 
   return {
@@ -106,7 +108,7 @@ function memoryTable(cells: readonly Cell[], head: Table["head"]): Table {
 }
 
 function memoryText(side: Side): string {
-  const peak = peakMemoryOf(side);
+  const peak = computePeakMemory(side);
   return peak === undefined ? "-" : `${integerText(peak)} MiB`;
 }
 
@@ -116,7 +118,7 @@ export function cellText(cell: Cell): string {
   const texts = sides.map((side) => {
     if (side.unavailable) return `not measured (${side.unavailable})`;
     if (hasFailed(side)) return `FAILED (${failureOf(side)})`;
-    const memory = peakMemoryOf(side) === undefined ? "" : ` in ${memoryText(side)}`;
+    const memory = computePeakMemory(side) === undefined ? "" : ` in ${memoryText(side)}`;
     return figureText(cell, side) + memory;
   });
   return `${cell.load}, ${cell.condition}: ${texts.join(" against ")}`;
@@ -124,14 +126,14 @@ export function cellText(cell: Cell): string {
 
 function figureText(cell: Cell, side: Side): string {
   if (hasFailed(side)) return "FAILED";
-  const median = medianOf(cell, side);
+  const median = computeMedianFigure(cell, side);
   if (median === undefined) return "-";
   return `${digits(median)}${cell.isFixedRate ? " ms" : "/s"}`;
 }
 
 export function ratioText(cell: Cell, peer: Side): string {
-  const ratio = ratioOf(cell, peer);
-  if (ratio !== undefined) return [digits(ratio.estimate), ...marksOf(cell, peer)].join(" ");
+  const ratio = computeSpeedRatio(cell, peer);
+  if (ratio !== undefined) return [digits(ratio.estimate), ...findMarks(cell, peer)].join(" ");
   if (hasFailed(peer)) return "peer failed";
   return cell.sides[0] && hasFailed(cell.sides[0]) ? "-" : "not measured";
 }

@@ -5,15 +5,21 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { Command, Option } from "commander";
 import { interrupted } from "../interrupt.ts";
 import { putsPerTxn } from "../load/manyKeys.ts";
-import { countersOf } from "../measure/counters.ts";
-import { type ServerUsage, usageBetween, usageOf } from "../measure/usage.ts";
-import { type BenchOptions, defaultsOf, type LoadKind, only, outputFlags } from "../options.ts";
+import { fetchCounters } from "../measure/counters.ts";
+import { readUsage, type ServerUsage, usageBetween } from "../measure/usage.ts";
+import {
+  type BenchOptions,
+  collectDefaults,
+  type LoadKind,
+  only,
+  outputFlags,
+} from "../options.ts";
 import { reportResults } from "../report/output.ts";
 import { type BenchResult, type OnResult, usageResult } from "../result.ts";
 import { type LoadPool, loadPool, type RunPlan, runBench, runDuring } from "../run.ts";
 import { summarize } from "../summary.ts";
 import type { Target } from "../targets/target.ts";
-import { warningsOf } from "../warnings.ts";
+import { findWarnings } from "../warnings.ts";
 
 /** The differences from `bench put --conns 1 --warmup 0`, including the members to connect to. */
 export type Load = Partial<BenchOptions> & { readonly verb?: LoadKind };
@@ -48,7 +54,7 @@ interface Definition<Options> {
 
 export type AddExperiment = <Options extends object>(definition: Definition<Options>) => Command;
 
-export const experimentsOf =
+export const createExperimentAdder =
   (program: Command, commandLine: string): AddExperiment =>
   <Options extends object>({ name, description, flags, run }: Definition<Options>) => {
     const command = program.command(name).description(description);
@@ -116,7 +122,7 @@ export class Experiment implements AsyncDisposable {
     const access = await target.access();
 
     // Servers report their delays since the previous scrape.
-    const before = await countersOf(target.endpoints, access);
+    const before = await fetchCounters(target.endpoints, access);
     const { results, outcome } = await runDuring(plan, (completed) =>
       event(async (part) => {
         const done = completed();
@@ -126,7 +132,7 @@ export class Experiment implements AsyncDisposable {
         return { seconds, perSec: (completed() - done) / seconds };
       }),
     );
-    const after = await countersOf(target.endpoints, access);
+    const after = await fetchCounters(target.endpoints, access);
 
     const run = summarize(plan, results, { before, after });
     if (run.stopped !== undefined) throw new Error(`${target.name}: ${run.stopped}`);
@@ -164,7 +170,7 @@ export class Experiment implements AsyncDisposable {
       costs: Object.keys(costs),
       options: { ...run.options, ...this.#options },
     };
-    this.#onResult({ ...result, warnings: warningsOf(result, { total: run.done, rate: 0 }) });
+    this.#onResult({ ...result, warnings: findWarnings(result, { total: run.done, rate: 0 }) });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -172,7 +178,7 @@ export class Experiment implements AsyncDisposable {
   }
 
   #plan(target: Target, { verb = "put", endpoints = target.endpoints, ...load }: Load): RunPlan {
-    const options = { ...defaultsOf(), conns: 1, warmup: 0, ...load } as BenchOptions;
+    const options = { ...collectDefaults(), conns: 1, warmup: 0, ...load } as BenchOptions;
     const pool = this.#pools.get(options.generators) ?? loadPool(options.generators);
     this.#pools.set(options.generators, pool);
 
@@ -182,7 +188,7 @@ export class Experiment implements AsyncDisposable {
 }
 
 /** The result of `done` operations that the load generator did not send. */
-export const resultOf = (
+export const buildUsageResult = (
   { name, setup }: Target,
   usage: ServerUsage & { readonly ms: number },
   done = 1,
@@ -194,9 +200,9 @@ export async function timed(
   done: number,
   work: () => Promise<unknown>,
 ): Promise<BenchResult> {
-  const before = usageOf(target.pids);
+  const before = readUsage(target.pids);
   const startMs = performance.now();
   await work();
   const ms = performance.now() - startMs;
-  return resultOf(target, { ...usageBetween(before, usageOf(target.pids)), ms }, done);
+  return buildUsageResult(target, { ...usageBetween(before, readUsage(target.pids)), ms }, done);
 }

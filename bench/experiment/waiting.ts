@@ -1,6 +1,6 @@
 // Waits until a cluster has reached a state.
 import { setTimeout as delay } from "node:timers/promises";
-import { usageOf } from "../measure/usage.ts";
+import { readUsage } from "../measure/usage.ts";
 import type { Target } from "../targets/target.ts";
 
 const waitMsMax = 600_000;
@@ -40,7 +40,7 @@ export async function restingMiB({ pids }: Target): Promise<number> {
   let least = Infinity;
   let sinceMs = performance.now();
   while (performance.now() - sinceMs < restMs) {
-    const { rssMiB } = usageOf(pids);
+    const { rssMiB } = readUsage(pids);
     if (rssMiB < least - 1) {
       least = rssMiB;
       sinceMs = performance.now();

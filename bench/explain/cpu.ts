@@ -34,12 +34,12 @@ export function cpuBreakdown(
   let samples = 0;
 
   for (const thread of threads) {
-    const stacks = stacksOf(thread, sources);
+    const stacks = collectStacks(thread, sources);
     const cpuUs = thread.kernel && cpuTimesUs(stacks, thread.kernel);
     for (const [i, stack] of stacks.entries()) {
       const us = (cpuUs?.[i] ?? stack.elapsedUs) / operations;
-      const { name, file } = ownerOf(stack.frames);
-      const module = file === "" ? name : moduleOf(file);
+      const { name, file } = findOwner(stack.frames);
+      const module = file === "" ? name : findModule(file);
 
       modules.set(module, (modules.get(module) ?? 0) + us);
       addCost(functions, [name, file, us]);
@@ -74,7 +74,7 @@ const largest = (costs: Costs, usMin: number): readonly FunctionCost[] =>
     .map(([name, file, us]) => [name, file, rounded(us)]);
 
 /** Returns a name such as "state/mvcc", "ws" or "Node.js". */
-export function moduleOf(file: string): string {
+export function findModule(file: string): string {
   if (file.startsWith("node:")) return "Node.js";
 
   const [, dependency] = /^node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(file) ?? [];
@@ -84,7 +84,7 @@ export function moduleOf(file: string): string {
   return folders.slice(0, 2).join("/") || file;
 }
 
-function stacksOf(
+function collectStacks(
   { profile }: ThreadProfile,
   sources: Pick<SourceFiles, "fileAt">,
 ): readonly Stack[] {
@@ -120,7 +120,7 @@ function stacksOf(
  * The function that a sample counts for. Time in Node or in native code counts for the innermost
  * caller outside of them, under a name such as "flush > writev".
  */
-function ownerOf(frames: readonly Frame[]): Frame {
+function findOwner(frames: readonly Frame[]): Frame {
   // Observers decode a request a second time, which must not count for the request path's decoder.
   const observer = frames.find(({ file }) => file === "server/api/observers/requestSummary.ts");
   if (observer !== undefined) return observer;

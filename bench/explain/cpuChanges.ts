@@ -1,6 +1,6 @@
 // Finds the modules and functions whose cost per operation differs most between two builds.
-import { spreadOf } from "../ratio.ts";
-import { moduleOf } from "./cpu.ts";
+import { computeSpread } from "../ratio.ts";
+import { findModule } from "./cpu.ts";
 import type { CpuBreakdown, FunctionCost } from "./explanation.ts";
 
 export interface CpuChange {
@@ -20,26 +20,26 @@ type Side = readonly Pick<CpuBreakdown, "sampleUs" | "modules" | "functions">[];
 const recordingFiles = /^server\/(tracing\/|api\/(observers\/)?(callObservers|requestSummary)\.ts)/;
 
 export function functionChanges(first: Side, second: Side): readonly CpuChange[] {
-  return changesOf(first, second, ({ functions }) =>
+  return findChanges(first, second, ({ functions }) =>
     functions.filter(([, file]) => !recordingFiles.test(file)),
   );
 }
 
 export function moduleChanges(first: Side, second: Side): readonly CpuChange[] {
-  return changesOf(first, second, ({ modules, functions }) => [
+  return findChanges(first, second, ({ modules, functions }) => [
     ...modules.map(([name, us]): FunctionCost => [name, "", us]),
     ...functions
       .filter(([, file]) => recordingFiles.test(file))
-      .map(([, file, us]): FunctionCost => [moduleOf(file), "", -us]),
+      .map(([, file, us]): FunctionCost => [findModule(file), "", -us]),
   ]);
 }
 
 /** Files move between folders, and the bundler numbers equal names differently in each build. */
-const keyOf = ([name, file]: FunctionCost): string =>
+const toStableKey = ([name, file]: FunctionCost): string =>
   file === "" ? name : `${name.replace(/(?<=[a-z])\d(?= |$)/g, "")} ${file.split("/").at(-1)}`;
 
 /** @returns the largest change first. */
-function changesOf(
+function findChanges(
   first: Side,
   second: Side,
   costsOf: (run: Side[number]) => readonly FunctionCost[],
@@ -49,16 +49,16 @@ function changesOf(
     side.map((run) => {
       const costs = new Map<string, number>();
       for (const cost of costsOf(run)) {
-        costs.set(keyOf(cost), (costs.get(keyOf(cost)) ?? 0) + cost[2]);
-        labels.set(keyOf(cost), cost);
+        costs.set(toStableKey(cost), (costs.get(toStableKey(cost)) ?? 0) + cost[2]);
+        labels.set(toStableKey(cost), cost);
       }
       return { costs, sampleUs: run.sampleUs };
     }),
   );
 
-  const figuresOf = (runs: typeof ours, key: string) => {
+  const summarizeCost = (runs: typeof ours, key: string) => {
     const costsUs = runs.map(({ costs }) => costs.get(key) ?? 0);
-    const { median = 0, min = 0, max = 0 } = spreadOf(costsUs) ?? {};
+    const { median = 0, min = 0, max = 0 } = computeSpread(costsUs) ?? {};
     // The number of samples has a Poisson distribution, whose variance is its mean.
     const variance = (Math.max(0, median) * (runs[0]?.sampleUs ?? 0)) / runs.length;
     return { median, range: max - min, variance };
@@ -66,8 +66,8 @@ function changesOf(
 
   return [...labels]
     .map(([key, [name, file]]) => {
-      const a = figuresOf(ours, key);
-      const b = figuresOf(theirs, key);
+      const a = summarizeCost(ours, key);
+      const b = summarizeCost(theirs, key);
       const noise = Math.max(a.range, b.range, 3 * Math.sqrt(a.variance + b.variance));
       const isNoise = Math.abs(a.median - b.median) <= noise;
       return { name, file, firstUs: a.median, secondUs: b.median, isNoise };

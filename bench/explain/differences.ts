@@ -1,7 +1,7 @@
 // Finds the member that differs from the others, and the events that disrupted a run.
 import { minOf } from "../../src/base/collections/extremes.ts";
 import { digits, percentText } from "../report/table.ts";
-import { type Evidence, most } from "./evidence.ts";
+import { type Evidence, maxBy } from "./evidence.ts";
 import type { MemberEvidence } from "./explanation.ts";
 import { certainlySlowMsMin } from "./rules.ts";
 
@@ -44,11 +44,11 @@ const compared: readonly (readonly [name: string, figure: Figure])[] = [
 ];
 
 /** The first figure in which exactly one member differs, by enough to affect the latency. */
-export function differenceOf({ members, medianMs }: Evidence): string | undefined {
+export function describeOutlier({ members, medianMs }: Evidence): string | undefined {
   for (const [name, figure] of compared) {
-    const member = most(members, figure);
+    const member = maxBy(members, figure);
     const others = members.filter((one) => one !== member);
-    const next = most(others, figure);
+    const next = maxBy(others, figure);
     if (!member || !next) continue;
 
     if (differs(member, [next], figure) && (figure(member) ?? 0) >= medianMs / 3) {
@@ -59,7 +59,7 @@ export function differenceOf({ members, medianMs }: Evidence): string | undefine
 }
 
 /** Finds an event after which the means of the run do not describe one state of the cluster. */
-export function disruptionOf({ members, medianMs }: Evidence): Finding | undefined {
+export function findDisruption({ members, medianMs }: Evidence): Finding | undefined {
   // A throttled member also responds late, but has a cause.
   const isPaused = ({ throttledShare, responseMsMax = 0 }: MemberEvidence): boolean =>
     !throttledShare && responseMsMax >= Math.max(pauseMsMin, 10 * medianMs);
@@ -78,20 +78,20 @@ export function disruptionOf({ members, medianMs }: Evidence): Finding | undefin
   if (paused) return finding(paused, `did not respond for ${digits(paused.responseMsMax)} ms`);
 
   // A peer that is not an endpoint has no clients, and may have been down all the time.
-  const peersOf = ({ disconnectedFrom = [] }: MemberEvidence): readonly string[] =>
+  const listLostPeers = ({ disconnectedFrom = [] }: MemberEvidence): readonly string[] =>
     disconnectedFrom.filter((peer) => members.some(({ name }) => name === peer));
-  const isolated = most(members, (member) => peersOf(member).length);
-  if (isolated === undefined || peersOf(isolated).length === 0) return undefined;
-  return finding(isolated, `was disconnected from ${peersOf(isolated).join(" and ")}`);
+  const isolated = maxBy(members, (member) => listLostPeers(member).length);
+  if (isolated === undefined || listLostPeers(isolated).length === 0) return undefined;
+  return finding(isolated, `was disconnected from ${listLostPeers(isolated).join(" and ")}`);
 }
 
-export function leaderChangeOf({ members }: Evidence): Finding | undefined {
+export function findLeaderChange({ members }: Evidence): Finding | undefined {
   const former = members.find(({ hasLostLeadership }) => hasLostLeadership);
   return former && finding(former, "lost the leadership");
 }
 
 /** Even a few failures count, because each may have held a client until its timeout. */
-export function failureOf({ failedShare, hasStalled }: Evidence): string | undefined {
+export function describeFailure({ failedShare, hasStalled }: Evidence): string | undefined {
   if (failedShare === 0) return hasStalled ? "the run stalled" : undefined;
   return `${failedShare < 0.01 ? "some" : percentText(failedShare)} of the operations failed`;
 }

@@ -1,5 +1,5 @@
 // What is known about a run when its limit is chosen.
-import { spreadOf } from "../ratio.ts";
+import { computeSpread } from "../ratio.ts";
 import type { CpuBreakdown, MemberEvidence, StageBreakdown } from "./explanation.ts";
 
 export interface Evidence {
@@ -59,16 +59,16 @@ export function measuresDisk(member: MemberEvidence): boolean {
   );
 }
 
-export function most<Item>(
+export function maxBy<Item>(
   items: readonly Item[],
   measure: (item: Item) => number | undefined,
 ): Item | undefined {
   return items.toSorted((a, b) => (measure(b) ?? 0) - (measure(a) ?? 0))[0];
 }
 
-export function medianOf(
+export function medianBy(
   members: readonly MemberEvidence[],
   figure: (member: MemberEvidence) => number | undefined,
 ): number {
-  return spreadOf(members.flatMap((member) => figure(member) ?? []))?.median ?? 0;
+  return computeSpread(members.flatMap((member) => figure(member) ?? []))?.median ?? 0;
 }

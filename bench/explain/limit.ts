@@ -2,18 +2,18 @@
 // slower than the others, the slowest if only they missed a latency target, or else the median.
 import { digits, integerText } from "../report/table.ts";
 import {
-  differenceOf,
+  describeFailure,
+  describeOutlier,
   differs,
-  disruptionOf,
   type Finding,
-  failureOf,
+  findDisruption,
+  findLeaderChange,
   latencyOf,
-  leaderChangeOf,
 } from "./differences.ts";
-import { demandOf, type Evidence, measuresDisk, most } from "./evidence.ts";
+import { demandOf, type Evidence, maxBy, measuresDisk } from "./evidence.ts";
 import type { Limit, MemberEvidence } from "./explanation.ts";
 import {
-  bottleneckOf,
+  findBottleneck,
   hasReachedRate,
   type Question,
   slowestSubject,
@@ -27,20 +27,20 @@ const sharedCauseFactorMax = 10;
 /** A shared cause does not delay a member whose thread has work for a smaller share of the time. */
 const sharedCauseDemandMin = 0.5;
 
-export function limitOf(evidence: Evidence): Limit {
+export function findLimit(evidence: Evidence): Limit {
   const missed = evidence.targets?.find(({ ms, targetMs }) => ms > targetMs);
-  const failure = failureOf(evidence);
-  const leaderChange = leaderChangeOf(evidence);
+  const failure = describeFailure(evidence);
+  const leaderChange = findLeaderChange(evidence);
 
   // Above the capacity, any latency target is missed because of what limits the rate.
   const cause = evidence.isAboveCapacity ? asClosedLoop(evidence) : evidence;
   const targetMs = evidence.isAboveCapacity ? undefined : missed?.targetMs;
   const limit =
-    disrupted(failure, disruptionOf(evidence) ?? (failure ? leaderChange : undefined)) ??
+    explainDisruption(failure, findDisruption(evidence) ?? (failure ? leaderChange : undefined)) ??
     // A leader with a slow disk or network transfers the leadership, but still delays its clients.
-    ofOneMember(cause, targetMs) ??
-    disrupted(undefined, leaderChange) ??
-    ofCluster(cause, targetMs);
+    findMemberLimit(cause, targetMs) ??
+    explainDisruption(undefined, leaderChange) ??
+    findClusterLimit(cause, targetMs);
 
   const sentences = [
     missed &&
@@ -48,7 +48,7 @@ export function limitOf(evidence: Evidence): Limit {
     evidence.isAboveCapacity &&
       `Only ${integerText(evidence.perSec)} of ${integerText(evidence.rate)} operations per second were reached.`,
     limit.sentence,
-    limit.member === undefined && differenceOf(evidence),
+    limit.member === undefined && describeOutlier(evidence),
   ];
   return { ...limit, sentence: sentences.filter(Boolean).join(" ") };
 }
@@ -60,7 +60,7 @@ const asClosedLoop = (evidence: Evidence): Evidence => ({
   medianMs: evidence.stages?.median.latencyMs ?? evidence.medianMs,
 });
 
-function disrupted(
+function explainDisruption(
   failure: string | undefined,
   disruption: Finding | undefined,
 ): Limit | undefined {
@@ -74,19 +74,19 @@ function disrupted(
 }
 
 /** @param targetMs the latency target that was missed, if any. */
-function ofCluster(evidence: Evidence, targetMs: number | undefined): Limit {
+function findClusterLimit(evidence: Evidence, targetMs: number | undefined): Limit {
   const { stages, medianMs } = evidence;
-  const question = { ...evidence, ...bandOf(stages, medianMs, targetMs) };
+  const question = { ...evidence, ...chooseBand(stages, medianMs, targetMs) };
   const hasMetTargets = targetMs === undefined && (evidence.targets?.length ?? 0) > 0;
   if (hasMetTargets && hasReachedRate(evidence)) return spareCapacity(question);
 
-  const bottleneck = bottleneckOf(question);
+  const bottleneck = findBottleneck(question);
   if (bottleneck !== undefined) return bottleneck;
   return targetMs === undefined ? spareCapacity(question) : unexplained(question);
 }
 
 /** If even the median misses the target, its cause is enough, and has far more samples. */
-const bandOf = (
+const chooseBand = (
   stages: Evidence["stages"],
   medianMs: number,
   targetMs = 0,
@@ -95,9 +95,9 @@ const bandOf = (
     ? { band: stages?.slowest, subject: slowestSubject }
     : { band: stages?.median, subject: "the median request" };
 
-function ofOneMember(evidence: Evidence, targetMs = 0): Limit | undefined {
+function findMemberLimit(evidence: Evidence, targetMs = 0): Limit | undefined {
   const { members } = evidence;
-  const slowest = most(members, latencyOf);
+  const slowest = maxBy(members, latencyOf);
   if (slowest === undefined || members.length < 2) return undefined;
 
   const isSlower = differs(slowest, members, latencyOf);
@@ -108,7 +108,7 @@ function ofOneMember(evidence: Evidence, targetMs = 0): Limit | undefined {
     const question = questionAbout(member, evidence, targetMs);
     if ((question.band?.latencyMs ?? 0) <= targetMs) continue;
 
-    const limit = bottleneckOf({
+    const limit = findBottleneck({
       ...question,
       members: [ownFigures(member, members, isSlower && member === slowest)],
     });
@@ -127,7 +127,7 @@ function ofOneMember(evidence: Evidence, targetMs = 0): Limit | undefined {
 
 function questionAbout(member: MemberEvidence, evidence: Evidence, targetMs: number): Question {
   const { name, stages } = member;
-  const { band, subject } = bandOf(stages, latencyOf(member) ?? 0, targetMs);
+  const { band, subject } = chooseBand(stages, latencyOf(member) ?? 0, targetMs);
   return {
     ...evidence,
     stages,

@@ -111,7 +111,7 @@ export class MemberRecording {
     return {
       id: last.id,
       evidence: {
-        ...evidenceOf(first, last),
+        ...computeEvidence(first, last),
         roundTripMs: this.#peerRoundTripMs,
         clientRoundTripMs: roundTripMs,
         syncMsMin: this.#syncMsMin,
@@ -177,7 +177,7 @@ export class MemberRecording {
 
   /** Keeps what the totals of the whole run would not show. */
   #addInterval(previous: StagesReport, report: StagesReport): void {
-    const { syncMs } = evidenceOf(previous, report);
+    const { syncMs } = computeEvidence(previous, report);
     if (syncMs !== undefined) this.#syncMsMin = Math.min(this.#syncMsMin ?? Infinity, syncMs);
     this.#hasLostLeadership ||= previous.isLeader && !report.isLeader;
     this.#writeObstacle ??= report.writeObstacle;
@@ -225,7 +225,7 @@ export class MemberRecording {
   }
 }
 
-function evidenceOf(first: StagesReport, last: StagesReport): MemberEvidence {
+function computeEvidence(first: StagesReport, last: StagesReport): MemberEvidence {
   const change = (name: keyof StagesReport["thread"]): number | undefined => {
     const from = first.thread[name];
     const to = last.thread[name];

@@ -4,7 +4,7 @@
 import { randomBytes } from "node:crypto";
 import { errorMessage } from "../../src/base/builtins.ts";
 import { maxOf, minOf } from "../../src/base/collections/extremes.ts";
-import { failedShareOf, stallsOf } from "../failures.ts";
+import { computeFailedShare, findStalls } from "../failures.ts";
 import { meanAbove, restore } from "../load/histogram.ts";
 import type { LoadResult } from "../load/loadTask.ts";
 import type { SampledOperation } from "../load/operationSampler.ts";
@@ -14,7 +14,7 @@ import type { Target } from "../targets/target.ts";
 import { monotonicMs } from "./clock.ts";
 import type { Evidence } from "./evidence.ts";
 import type { MemberActivity, MemberEvidence, StageBreakdown } from "./explanation.ts";
-import { limitOf } from "./limit.ts";
+import { findLimit } from "./limit.ts";
 import { MemberRecording, type RecordedMember } from "./memberRecording.ts";
 import { samplingIntervalUs, saveProfiles } from "./profiles.ts";
 import { hasReachedRate } from "./rules.ts";
@@ -110,9 +110,9 @@ export class Observation {
     const run = runEvidence(result, loads, this.#options);
 
     const sampled = loads.flatMap((load) => load.sampled ?? []);
-    const started = missesRate(run) ? withoutBacklog(sampled) : undefined;
-    if (started) this.#notes.add("The stages leave out the wait for a free client.");
-    const operations = this.#operations(started ?? sampled);
+    const fromStart = missesRate(run) ? withoutBacklog(sampled) : undefined;
+    if (fromStart) this.#notes.add("The stages leave out the wait for a free client.");
+    const operations = this.#operations(fromStart ?? sampled);
     const leader = this.#members.find(({ evidence }) => evidence.isLeader)?.evidence.name;
     const surroundings = { startMs: this.#startMs, activities: this.#activities(), leader };
 
@@ -137,7 +137,13 @@ export class Observation {
     );
 
     const stages = this.#forClient(breakDown(operations, surroundings), result);
-    const limit = limitOf({ ...run, isAboveCapacity: started !== undefined, members, stages, cpu });
+    const limit = findLimit({
+      ...run,
+      isAboveCapacity: fromStart !== undefined,
+      members,
+      stages,
+      cpu,
+    });
 
     const { activitiesMs, latencyMs = 0 } = stages?.median ?? {};
     if ((activitiesMs?.compilation ?? 0) > compilingShareMax * latencyMs) {
@@ -265,13 +271,13 @@ function runEvidence(
     targets: targets.flatMap(({ targetMs, ...figure }) =>
       targetMs ? { ...figure, targetMs } : [],
     ),
-    hasStalled: stallsOf(result).length > 0,
+    hasStalled: findStalls(result).length > 0,
     // The result of a watch counts events, and the rate counts puts.
     perSec: result.verb.startsWith("watch") ? perSec / watchers : perSec,
     clients,
     rate,
     medianMs: result.latencyMs.p50,
-    failedShare: failedShareOf(result),
+    failedShare: computeFailedShare(result),
     generator: { cpuShare: load.busy, runQueueShare: maxOf([0, ...runQueueShares]) },
     machine: server && {
       cores: result.machine.cores,

@@ -38,11 +38,12 @@ export function saveProfiles(
     .slice(0, 100);
 
   let run = 1;
-  const fileOf = ({ name }: ThreadProfile) => join(folder, `${stem}-run${run}-${name}.cpuprofile`);
-  while (threads.map(fileOf).some(existsSync)) run++;
+  const buildPath = ({ name }: ThreadProfile) =>
+    join(folder, `${stem}-run${run}-${name}.cpuprofile`);
+  while (threads.map(buildPath).some(existsSync)) run++;
 
   const files = threads.map((thread) => {
-    const file = fileOf(thread);
+    const file = buildPath(thread);
     writeOutput(file, JSON.stringify(thread.profile));
     return file;
   });

@@ -8,9 +8,9 @@ import {
   demandOf,
   type Evidence,
   type MachineEvidence,
+  maxBy,
   measuresDisk,
-  medianOf,
-  most,
+  medianBy,
   type Thread,
 } from "./evidence.ts";
 import {
@@ -70,7 +70,7 @@ const rules: readonly Rule[] = [
 ];
 
 /** @returns undefined if no resource accounts for the latency. */
-export function bottleneckOf(question: Question): Limit | undefined {
+export function findBottleneck(question: Question): Limit | undefined {
   for (const rule of rules) {
     const limit = rule(question);
     if (limit !== undefined) return limit;
@@ -105,7 +105,7 @@ function cpuQuota(evidence: Evidence): Limit | undefined {
     evidence.members,
     ({ throttledShare = 0 }) => throttledShare >= throttledShareMin,
   );
-  const member = most(throttled, ({ throttledShare }) => throttledShare);
+  const member = maxBy(throttled, ({ throttledShare }) => throttledShare);
   if (member === undefined) return undefined;
 
   return limit(
@@ -141,7 +141,7 @@ function busyThread(evidence: Evidence): Limit | undefined {
     cpuShare: member.cpuShare ?? Math.max(0, (member.activeShare ?? 0) - (member.logShare ?? 0)),
   }));
   // All members apply the same entries. If about equally busy, the others wait for the leader.
-  const member = most(
+  const member = maxBy(
     affected(members, isSaturated),
     ({ cpuShare, isLeader }) => cpuShare + (isLeader ? 0.1 : 0),
   );
@@ -176,27 +176,27 @@ function busyThread(evidence: Evidence): Limit | undefined {
 
 /** The store is mapped into memory, so a thread reads it from the disk through page faults. */
 function storeReads({ members }: Evidence): Limit | undefined {
-  const blockedShareOf = (member: MemberEvidence): number => {
+  const computeBlockedShare = (member: MemberEvidence): number => {
     const { activeShare = 0, cpuShare = 1, runQueueShare = 0, majorFaultsPerSec = 0 } = member;
     return majorFaultsPerSec >= 10 ? activeShare - cpuShare - runQueueShare : 0;
   };
-  const member = most(
-    affected(members, (one) => blockedShareOf(one) >= 0.5),
-    blockedShareOf,
+  const member = maxBy(
+    affected(members, (one) => computeBlockedShare(one) >= 0.5),
+    computeBlockedShare,
   );
   if (member === undefined) return undefined;
 
   return limit(
     "disk",
     "the disk",
-    `the thread of ${member.name} was blocked for ${percentText(blockedShareOf(member))} of the time, while it read ${integerText(member.majorFaultsPerSec)} pages per second that were not in memory`,
+    `the thread of ${member.name} was blocked for ${percentText(computeBlockedShare(member))} of the time, while it read ${integerText(member.majorFaultsPerSec)} pages per second that were not in memory`,
     readAdvice,
   );
 }
 
 /** Once a member has noticed such faults, other threads fetch the rows, and only the reads wait. */
 function storeFetches({ members, stages, perSec }: Evidence): Limit | undefined {
-  const member = most(members, ({ diskReadBytesPerSec }) => diskReadBytesPerSec);
+  const member = maxBy(members, ({ diskReadBytesPerSec }) => diskReadBytesPerSec);
   const bytesPerSec = member?.diskReadBytesPerSec ?? 0;
   if (member === undefined || stages === undefined) return undefined;
   if (bytesPerSec < fetchedBytesPerOperationMin * perSec) return undefined;
@@ -243,7 +243,7 @@ function busyMachine(evidence: Question): Limit | undefined {
   }
 
   const waiting = affected(members, ({ runQueueShare = 0 }) => runQueueShare >= runQueueShareMin);
-  const member = most(waiting, ({ runQueueShare }) => runQueueShare);
+  const member = maxBy(waiting, ({ runQueueShare }) => runQueueShare);
   if (member === undefined) return undefined;
   return limit("CPU limit", "the members' CPU", `${member.name} ${threadText(member)}`, advice);
 }
@@ -256,7 +256,7 @@ function alwaysSlowDiskOrNetwork(question: Question): Limit | undefined {
   if (!isCertain(stages?.commitMsMin ?? stages?.replicationMsMin)) return undefined;
 
   const found = slowDiskOrNetwork(question);
-  const syncMs = medianOf(members, (one) =>
+  const syncMs = medianBy(members, (one) =>
     measuresDisk(one) ? (one.syncMsMin ?? one.syncMs) : 0,
   );
   return found?.cause === "disk" && syncMs < certainlySlowMsMin ? undefined : found;
@@ -265,7 +265,7 @@ function alwaysSlowDiskOrNetwork(question: Question): Limit | undefined {
 function slowDiskOrNetworkWithFreeCores(question: Question): Limit | undefined {
   const { members, machine, only } = question;
   const isContended =
-    medianOf(members, ({ runQueueShare }) => runQueueShare) >= contendedShareMin ||
+    medianBy(members, ({ runQueueShare }) => runQueueShare) >= contendedShareMin ||
     (machine !== undefined && busyShareOf(machine) >= saturatedShare);
   // The figures of a single member have already been compared with those of the others.
   return isContended && !only ? undefined : slowDiskOrNetwork(question);
@@ -280,15 +280,15 @@ function slowDiskOrNetwork({ members, stages, band, subject, only }: Question): 
   const waitShare = sumOfStages(stagesMs, waits) / latencyMs;
 
   // A commit needs a majority, so one slow disk of three does not delay it.
-  const meanSyncMs = medianOf(members, (member) => member.syncMs);
+  const meanSyncMs = medianBy(members, (member) => member.syncMs);
   // On a member whose log lags behind the others, linearizable reads wait for it too.
   const waitsForLog = only ? 4 * latencyMs >= meanSyncMs : stagesMs["log sync"] !== undefined;
   const syncMs = waitsForLog ? meanSyncMs : 0;
-  const logShare = waitsForLog ? medianOf(members, (member) => member.logShare) : 0;
+  const logShare = waitsForLog ? medianBy(members, (member) => member.logShare) : 0;
 
   const roundTripMs = Math.min(
     members.find(({ isLeader }) => isLeader)?.roundTripMs ??
-      medianOf(members, (member) => member.roundTripMs),
+      medianBy(members, (member) => member.roundTripMs),
     stages.replicationMsMin ?? 0,
   );
 
@@ -322,7 +322,7 @@ function slowDiskOrNetwork({ members, stages, band, subject, only }: Question): 
 }
 
 function distantClient({ members, band, subject, only }: Question): Limit | undefined {
-  const roundTripMs = medianOf(members, ({ clientRoundTripMs }) => clientRoundTripMs);
+  const roundTripMs = medianBy(members, ({ clientRoundTripMs }) => clientRoundTripMs);
   const { latencyMs = Infinity } = band ?? {};
   if (roundTripMs < slowMsMin || roundTripMs < latencyMs / 2) return undefined;
 
@@ -405,7 +405,7 @@ export const slowestSubject = "the slowest 1%";
 /** Says where the time went, without a cause. */
 export function unexplained(question: Question): Limit {
   const { band, subject } = question;
-  const stage = most(stageNames, (name) => band?.stagesMs[name]) ?? "unexplained";
+  const stage = maxBy(stageNames, (name) => band?.stagesMs[name]) ?? "unexplained";
   const reason = band
     ? `${subject} took ${digits(band.latencyMs)} ms, ${digits(band.stagesMs[stage])} of them in the stage "${stage}", and no measured resource accounts for that`
     : "no measured resource accounts for the latency";

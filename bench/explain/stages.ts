@@ -97,19 +97,19 @@ export function breakDown(
 
   const sorted = operations.toSorted((a, b) => a.latencyMs - b.latencyMs);
   const band = (from: number, to: number): Band =>
-    bandOf(
+    buildBand(
       sorted.slice(Math.floor(from * sorted.length), Math.ceil(to * sorted.length)),
       surroundings,
     );
 
-  const replicated = operations.map(({ stagesMs }) => stagesMs).filter(replicationMsOf);
+  const replicated = operations.map(({ stagesMs }) => stagesMs).filter(sumReplicationMs);
   const writes = replicated.filter((stagesMs) => stagesMs["log sync"] !== undefined);
   return {
     sampled: sorted.length,
     median: band(0.45, 0.55),
     slowest: band(0.99, 1),
-    ...(replicated.length > 0 && { replicationMsMin: minOf(replicated.map(replicationMsOf)) }),
-    ...(writes.length > 0 && { commitMsMin: minOf(writes.map(replicationMsOf)) }),
+    ...(replicated.length > 0 && { replicationMsMin: minOf(replicated.map(sumReplicationMs)) }),
+    ...(writes.length > 0 && { commitMsMin: minOf(writes.map(sumReplicationMs)) }),
   };
 }
 
@@ -123,7 +123,7 @@ export function withLatency(band: Band, latencyMs: number): Band {
 export const sumOfStages = (stagesMs: Readonly<StagesMs>, names: readonly Stage[]): number =>
   names.reduce((sum, name) => sum + (stagesMs[name] ?? 0), 0);
 
-const replicationMsOf = (stagesMs: Readonly<StagesMs>): number =>
+const sumReplicationMs = (stagesMs: Readonly<StagesMs>): number =>
   sumOfStages(stagesMs, ["forwarding", "log sync", "quorum"]);
 
 function addStages(sums: StagesMs, stagesMs: Readonly<StagesMs>, factor = 1): void {
@@ -133,7 +133,7 @@ function addStages(sums: StagesMs, stagesMs: Readonly<StagesMs>, factor = 1): vo
   }
 }
 
-function bandOf(operations: readonly DividedOperation[], surroundings: Surroundings): Band {
+function buildBand(operations: readonly DividedOperation[], surroundings: Surroundings): Band {
   const weight = 1 / operations.length;
   const stagesMs: StagesMs = {};
   let latencyMs = 0;

@@ -1,7 +1,7 @@
 // Divides the sampled time of a thread into CPU time and waiting. V8 samples elapsed time, also
 // while the thread is blocked or has no processor. The kernel's totals say how much of it was
 // waiting, but not where, so the division between the calls is an estimate within those totals.
-import { groupsOf } from "../sides.ts";
+import { groupBy } from "../sides.ts";
 import type { KernelTimes } from "./threadProfiler.ts";
 
 export interface Frame {
@@ -43,7 +43,7 @@ export function cpuTimesUs(
 ): readonly number[] {
   const cpuUs = 1000 * cpuMs;
   const systemUs = 1000 * Math.min(systemShareMax * cpuMs, systemMs);
-  const parts = stacks.map(partOf);
+  const parts = stacks.map(classifyStack);
   const ofKind = (...kinds: Part["kind"][]) => parts.filter(({ kind }) => kinds.includes(kind));
   const calls = ofKind("system call", "native call");
   const blocking = calls.filter(({ name }) => alwaysBlocking.test(name));
@@ -63,7 +63,7 @@ export function cpuTimesUs(
   return parts.map(({ us }) => us);
 }
 
-function partOf({ frames, elapsedUs: us }: SampledStack): Part {
+function classifyStack({ frames, elapsedUs: us }: SampledStack): Part {
   const { name = "", file = "" } = frames.at(-1) ?? {};
   const innermostFile = frames.findLast((frame) => frame.file !== "")?.file ?? "";
   if (ioModules.test(innermostFile)) return { name, us, kind: "system call" };
@@ -81,7 +81,7 @@ function scaleTo(parts: readonly Part[], totalUs: number): void {
 
 /** Takes the excess from the functions with the most time, since waiting makes a call long. */
 function shortenLongest(parts: readonly Part[], totalUsMax: number): void {
-  const functions = groupsOf(parts, ({ name }) => name).toSorted((a, b) => sumUs(a) - sumUs(b));
+  const functions = groupBy(parts, ({ name }) => name).toSorted((a, b) => sumUs(a) - sumUs(b));
   let leftUs = totalUsMax;
   for (const [i, ofFunction] of functions.entries()) {
     scaleTo(ofFunction, Math.min(sumUs(ofFunction), leftUs / (functions.length - i)));

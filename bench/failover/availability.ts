@@ -17,7 +17,7 @@ export interface Availability {
 
 export const normalLatencyMsMax = 150;
 
-export function availabilityOf(
+export function computeAvailability(
   probes: readonly Probe[],
   endMs: number,
   { stableMs, expectsErrors }: { readonly stableMs: number; readonly expectsErrors?: true },
@@ -27,7 +27,7 @@ export function availabilityOf(
       succeeded ? { atMs: respondedMs, latencyMs: respondedMs - sentMs } : [],
     )
     .sort((a, b) => a.atMs - b.atMs);
-  const gap = acknowledged.reduce(
+  const longestGapMs = acknowledged.reduce(
     (max, { atMs }, i) => Math.max(max, atMs - (acknowledged[i - 1]?.atMs ?? 0)),
     0,
   );
@@ -41,7 +41,8 @@ export function availabilityOf(
   const recoveryMs = probes[lastBad + 1]?.respondedMs ?? endMs;
 
   return {
-    outageMs: recent.length === 0 ? null : Math.max(gap, endMs - (recent.at(-1)?.atMs ?? 0)),
+    outageMs:
+      recent.length === 0 ? null : Math.max(longestGapMs, endMs - (recent.at(-1)?.atMs ?? 0)),
     recoveryMs: endMs - recoveryMs >= stableMs ? recoveryMs : null,
     finalLatencyMs:
       recent.length === 0

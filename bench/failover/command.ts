@@ -1,7 +1,7 @@
 // bench failover: how long a client is without service after a fault.
 
 import { Argument, type Command } from "commander";
-import { type Program, programsOf } from "../harness/programs.ts";
+import { type Program, resolvePrograms } from "../harness/programs.ts";
 import { interrupted, onInterruptedExit } from "../interrupt.ts";
 import { ownVersion } from "../measure/machine.ts";
 import { count, duration, type OutputOptions, only, outputFlags } from "../options.ts";
@@ -13,7 +13,7 @@ import { type Setup, startedSetup } from "../targets/setup.ts";
 import { warnIfBusy } from "../warnings.ts";
 import { Experiment } from "./experiment.ts";
 import { type Fault, faults } from "./faults.ts";
-import { buildFailoverReport, seconds, type Trial } from "./report.ts";
+import { buildFailoverReport, formatTrialTimes, type Trial } from "./report.ts";
 import { buildSlowDisk } from "./slowDisk.ts";
 
 interface Options extends OutputOptions {
@@ -41,7 +41,7 @@ export function addFailover(program: Command, commandLine: string): void {
 }
 
 async function run(names: readonly string[], options: Options, commandLine: string): Promise<void> {
-  const programs = programsOf(options.peer);
+  const programs = resolvePrograms(options.peer);
   const selected = [...faults].filter(([name]) => names.length === 0 || names.includes(name));
   const library = selected.some(([, { needs }]) => needs === "disks") ? buildSlowDisk() : undefined;
   const output = new Output({ name: "failover", commandLine }, options);
@@ -54,7 +54,7 @@ async function run(names: readonly string[], options: Options, commandLine: stri
     const report = buildFailoverReport(trials, {
       servers,
       faultNames: selected.map(([name]) => name),
-      clusters: [clustersTable(programs.map((program) => [program.name, setupOf(program)]))],
+      clusters: [clustersTable(programs.map((program) => [program.name, describeSetup(program)]))],
       failures,
       wasBusy,
       machine: output.machine,
@@ -91,8 +91,8 @@ async function run(names: readonly string[], options: Options, commandLine: stri
           const record = { ...trial, command: commandLine, machine: output.machine };
           trials.push(record);
 
-          const outage = seconds([trial], "outageMs");
-          const recovery = seconds([trial], "recoveryMs");
+          const outage = formatTrialTimes([trial], "outageMs");
+          const recovery = formatTrialTimes([trial], "recoveryMs");
           const text = `${trial.name}: ${fault}: outage ${outage}, recovery ${recovery}, ${trial.lostWrites} writes lost`;
           output.print(record, wrap(text));
         }
@@ -143,7 +143,7 @@ async function runTrial(
   );
 }
 
-function setupOf({ kind, name }: Program): Setup {
+function describeSetup({ kind, name }: Program): Setup {
   const version = kind === "etcd" ? name : `Quorlet ${ownVersion()}`;
   return startedSetup(version, { members: 3 }, "processes");
 }

@@ -10,10 +10,10 @@ import { ProcessCluster } from "../harness/processCluster.ts";
 import type { Program } from "../harness/programs.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
 import { callOnce, keysUnder, paths, putRequest, range, writer } from "../load/requests.ts";
-import { positionOf } from "../measure/position.ts";
+import { fetchPosition } from "../measure/position.ts";
 import {
   type Availability,
-  availabilityOf,
+  computeAvailability,
   normalLatencyMsMax,
   type Probe,
 } from "./availability.ts";
@@ -89,12 +89,12 @@ export class Experiment implements AsyncDisposable {
       await delay(probeEveryMs);
 
       const observedMs = elapsedMs();
-      const found = availabilityOf(probes, observedMs, fault);
+      const found = computeAvailability(probes, observedMs, fault);
       // A fault that has had no effect yet may still have one, unless the leader is dead.
       const isOver =
         found.recoveryMs !== null && (found.recoveryMs > normalLatencyMsMax || !fault.needs);
       // A recovery that began within the window gets the time to prove stable.
-      const normalSinceMs = availabilityOf(probes, observedMs, {
+      const normalSinceMs = computeAvailability(probes, observedMs, {
         ...fault,
         stableMs: 0,
       }).recoveryMs;
@@ -148,7 +148,7 @@ export class Experiment implements AsyncDisposable {
     const members = await Promise.all(
       this.#cluster.endpoints.map(async (endpoint, at) => {
         using connection = await GrpcConnection.open(endpoint, { timeoutMs: 1_000 });
-        return { at, ...(await positionOf(connection)) };
+        return { at, ...(await fetchPosition(connection)) };
       }),
     );
 

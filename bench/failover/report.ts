@@ -1,12 +1,12 @@
 import { maxOf } from "../../src/base/collections/extremes.ts";
 import { quorlet } from "../harness/programs.ts";
 import type { MachineFacts } from "../measure/machine.ts";
-import { spreadOf, unpairedRatio } from "../ratio.ts";
-import { type CaseRatio, conclusionOf } from "../report/conclusion.ts";
+import { computeSpread, unpairedRatio } from "../ratio.ts";
+import { type CaseRatio, formatConclusion } from "../report/conclusion.ts";
 import { chartsHtml, htmlPage } from "../report/html.ts";
 import { barChart, type Chart } from "../report/svg.ts";
 import { digits, htmlTable, integerText, type Table } from "../report/table.ts";
-import { groupsOf, unique } from "../sides.ts";
+import { groupBy, unique } from "../sides.ts";
 import { type Availability, normalLatencyMsMax } from "./availability.ts";
 import { probeEveryMs } from "./experiment.ts";
 import { faults } from "./faults.ts";
@@ -92,9 +92,9 @@ export function buildFailoverReport(trials: readonly Trial[], context: Context):
     context.failures.length > 0 && "some trials did not complete",
     context.wasBusy && "the machine was busy",
   ];
-  const conclusions = peers.flatMap((peer) => conclusionOfTrials(trials, [own, peer], doubts));
+  const conclusions = peers.flatMap((peer) => concludeFromTrials(trials, [own, peer], doubts));
 
-  const [outage, recovery] = tablesOf(trials, servers, faultNames);
+  const [outage, recovery] = buildTables(trials, servers, faultNames);
   const charts = [
     drawTimes("Outage", trials, servers, "outageMs"),
     drawTimes("Recovery", trials, servers, "recoveryMs"),
@@ -119,13 +119,13 @@ function drawTimes(
   servers: readonly string[],
   figure: "outageMs" | "recoveryMs",
 ): Chart {
-  const bars = groupsOf(trials, ({ fault }) => fault).flatMap((ofFault) =>
+  const bars = groupBy(trials, ({ fault }) => fault).flatMap((ofFault) =>
     servers.flatMap((server, colour) => {
       const side = ofFault.filter(({ name }) => name === server);
-      const spread = spreadOf(side.map((trial) => trial[figure] ?? trial.observedMs));
+      const spread = computeSpread(side.map((trial) => trial[figure] ?? trial.observedMs));
       if (spread === undefined) return [];
 
-      const [median = ""] = seconds(side, figure).split(" / ");
+      const [median = ""] = formatTrialTimes(side, figure).split(" / ");
       return {
         label: `${side[0]?.fault}: ${server}`,
         value: spread.median,
@@ -138,7 +138,7 @@ function drawTimes(
   return barChart(`${title}: median and range of the trials (grey: unfinished)`, bars);
 }
 
-export function conclusionOfTrials(
+export function concludeFromTrials(
   trials: readonly Trial[],
   [first = "", second]: readonly string[],
   doubts: readonly (string | false)[],
@@ -156,7 +156,9 @@ export function conclusionOfTrials(
       const ratio = unpairedRatio(own, other);
       if (ratio === undefined) return [];
 
-      const text = sides.map((side) => seconds(side, figure).split(" / ")[0]).join(" against ");
+      const text = sides
+        .map((side) => formatTrialTimes(side, figure).split(" / ")[0])
+        .join(" against ");
       // Single trials have no interval, and can be off by one probe. An unfinished one cannot win.
       const isNoise = ratio.interval
         ? ratio.isNoise
@@ -173,10 +175,10 @@ export function conclusionOfTrials(
   const failures = trials.flatMap(({ name, fault, lostWrites }) =>
     lostWrites > 0 ? { side: name, name: `${fault} by losing writes` } : [],
   );
-  return [conclusionOf({ first, second, measures, failures, doubts })];
+  return [formatConclusion({ first, second, measures, failures, doubts })];
 }
 
-function tablesOf(
+function buildTables(
   trials: readonly Trial[],
   servers: readonly string[],
   faultNames: readonly string[],
@@ -200,7 +202,7 @@ function tablesOf(
 
   const recovery = (side: readonly Trial[]): string => {
     const { recoveryMs, finalLatencyMs = null } = side.at(-1) ?? {};
-    const text = seconds(side, "recoveryMs");
+    const text = formatTrialTimes(side, "recoveryMs");
     if (finalLatencyMs === null) return recoveryMs === null ? text : `${text} (fails fast)`;
     return recoveryMs === null ? `${text} (${integerText(finalLatencyMs)} ms)` : text;
   };
@@ -209,7 +211,7 @@ function tablesOf(
     table(
       "Outage, median / worst",
       `The longest time without an acknowledged put. A client sends one to a follower every ${probeEveryMs} ms.`,
-      (side) => seconds(side, "outageMs"),
+      (side) => formatTrialTimes(side, "outageMs"),
     ),
     table(
       "Recovery, median / worst",
@@ -219,10 +221,14 @@ function tablesOf(
   ];
 }
 
-export function seconds(trials: readonly Trial[], figure: "outageMs" | "recoveryMs"): string {
+export function formatTrialTimes(
+  trials: readonly Trial[],
+  figure: "outageMs" | "recoveryMs",
+): string {
   const windowSec = Math.round(maxOf(trials.map(({ observedMs }) => observedMs)) / 1000);
   const unfinished = figure === "outageMs" ? `ongoing at ${windowSec} s` : `none in ${windowSec} s`;
-  const { median = 0, max = 0 } = spreadOf(trials.map((trial) => trial[figure] ?? Infinity)) ?? {};
+  const { median = 0, max = 0 } =
+    computeSpread(trials.map((trial) => trial[figure] ?? Infinity)) ?? {};
   return (trials.length > 1 ? [median, max] : [max])
     .map((ms) => (ms < Infinity ? `${digits(ms / 1000)} s` : unfinished))
     .join(" / ");

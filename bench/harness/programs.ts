@@ -55,7 +55,7 @@ Use --peer etcd=PATH for another location, or omit --peer to measure only Quorle
 }
 
 /** Quorlet, followed by the program that `--peer etcd[=PATH]` selects. */
-export function programsOf(peer: string | undefined): readonly Program[] {
+export function resolvePrograms(peer: string | undefined): readonly Program[] {
   if (peer === undefined) return [quorlet];
 
   const match = /^etcd(?:=(.+))?$/.exec(peer);

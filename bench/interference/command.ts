@@ -5,9 +5,9 @@ import { Option } from "commander";
 import { errorMessage } from "../../src/base/builtins.ts";
 import { type AddExperiment, type Experiment, periodicPuts } from "../experiment/experiment.ts";
 import { ignoresIf } from "../flagEffects.ts";
-import { programsOf } from "../harness/programs.ts";
+import { resolvePrograms } from "../harness/programs.ts";
 import { paths } from "../load/requests.ts";
-import { positionOf } from "../measure/position.ts";
+import { fetchPosition } from "../measure/position.ts";
 import { type BenchOptions, count, etcdFlag } from "../options.ts";
 import { existingClusterFlags } from "../targets/connectionFlags.ts";
 import { openTarget } from "../targets/openTarget.ts";
@@ -110,20 +110,20 @@ export function addInterference(add: AddExperiment): void {
 async function run(experiment: Experiment, names: readonly string[], options: Options) {
   const { endpoints, peer, peerOnly, members, processes, users: auth = false } = options;
   const settings = { members, auth, transport: processes || peer ? "ws" : "port" } as const;
-  const programs = programsOf(peer).slice(peerOnly ? 1 : 0);
+  const programs = resolvePrograms(peer).slice(peerOnly ? 1 : 0);
 
   for (const [, program] of alternating(programs, options.rounds)) {
     await using target = await (endpoints.length > 0
       ? openTarget(options)
       : startTarget(program, settings));
-    await measure(experiment, target, requestsOf(names, target, options), options);
+    await measure(experiment, target, listRequests(names, target, options), options);
   }
 }
 
 type Requests = readonly (readonly [name: string, HeavyRequest])[];
 
 /** Lists each request as often as --times says, except those that the cluster does not allow. */
-function requestsOf(names: readonly string[], { scope }: Target, options: Options): Requests {
+function listRequests(names: readonly string[], { scope }: Target, options: Options): Requests {
   const requests = heavyRequests(scope.prefix);
   return names.flatMap((name) => {
     const heavy = requests[name];
@@ -143,17 +143,17 @@ async function measure(
   requests: Requests,
   options: Options,
 ) {
-  const endpoint = await memberAt(target, options.at);
+  const endpoint = await findEndpoint(target, options.at);
   using callers = await connectTo({ ...target, endpoints: [endpoint] }, connections);
   const preparation = new Preparation(callers, options, target.scope);
-  const footprint = preparation.footprintOf(requests.map(([, heavy]) => heavy));
+  const footprint = preparation.estimateFootprint(requests.map(([, heavy]) => heavy));
   await target.admit?.({ footprint, isOpenEnded: false });
 
   for (const [name, heavy] of requests) {
     if (await preparation.make(heavy.needs)) await delay(options.settle);
     const state = await preparation.state();
     const at = { endpoint, access: await target.access(), floodMs: options.floodMs };
-    const { term } = await positionOf(callers[0]);
+    const { term } = await fetchPosition(callers[0]);
 
     const load = periodicPuts(endpoint, options.every);
     const { run, outcome, delays } = await experiment.during(target, load, async () => {
@@ -173,17 +173,17 @@ async function measure(
       "p99 put, ms": run.latencyMs.p99,
       "data, MB": result && result.responseBytes / 1e6,
       ...delays,
-      "new terms": (await positionOf(callers[0])).term - term,
+      "new terms": (await fetchPosition(callers[0])).term - term,
       ...result?.counts,
     };
     experiment.report(name, { ...run, errors }, figures, costs);
   }
 }
 
-async function memberAt(target: Target, at: Options["at"]): Promise<string> {
+async function findEndpoint(target: Target, at: Options["at"]): Promise<string> {
   const { endpoints } = target;
   using callers = await connectTo(target, endpoints.length);
-  const positions = await Promise.all(callers.map(positionOf));
+  const positions = await Promise.all(callers.map(fetchPosition));
   const endpoint = endpoints.find(
     (_, i) => positions[i]?.leads === (at === "leader") || endpoints.length === 1,
   );

@@ -41,7 +41,7 @@ export async function makeHeavyCall(
 ): Promise<HeavyResult> {
   const { protocol, body, floodWidth } = heavy;
   const { endpoint, access = {}, floodMs } = at;
-  const callOf = (path: string, fields: Fields | Uint8Array): Call => {
+  const encodeCall = (path: string, fields: Fields | Uint8Array): Call => {
     if (isUint8Array(fields)) return { path, message: fields };
     if (protocol === "json") {
       return { path, message: Buffer.from(JSON.stringify(fields, base64Bytes)) };
@@ -49,10 +49,10 @@ export async function makeHeavyCall(
     return { path, message: encodeRequest(path, fields) };
   };
 
-  const call = callOf(heavy.path, typeof body === "function" ? body(state) : body);
+  const call = encodeCall(heavy.path, typeof body === "function" ? body(state) : body);
   const create_request = { ...heavy.watch, filters: [WatchFilter.noPut] };
   const watch =
-    heavy.watch && callOf(protocol === "json" ? "/v3/watch" : paths.watch, { create_request });
+    heavy.watch && encodeCall(protocol === "json" ? "/v3/watch" : paths.watch, { create_request });
   if (protocol === "json") {
     return await timed(() => (watch ? postWatched(at, call, watch) : post(at, call)));
   }
@@ -64,7 +64,7 @@ export async function makeHeavyCall(
   using _ = { [Symbol.dispose]: () => caller.close() };
   if (floodWidth && floodMs) return await flood(caller, call, floodWidth, floodMs);
   return await timed(() =>
-    watch ? callWatched(caller, call, watch) : responseBytesOf(caller, call),
+    watch ? callWatched(caller, call, watch) : fetchResponseSize(caller, call),
   );
 }
 
@@ -108,7 +108,7 @@ async function flood(caller: Caller, { path, message }: Call, width: number, ms:
 }
 
 /** Sends one request, without copying its response. */
-export function responseBytesOf(caller: Caller, { path, message }: Call): Promise<number> {
+export function fetchResponseSize(caller: Caller, { path, message }: Call): Promise<number> {
   return new Promise((resolve, reject) => {
     caller.call(path, message, (reply, reason) => {
       if (reply === undefined) reject(new Error(`${path}: ${reason}`));
@@ -123,7 +123,7 @@ function callWatched(caller: Caller, request: Call, watch: Call): Promise<number
     let call: Promise<unknown> | undefined;
     const stream = caller.stream(watch.path, {
       onMessage: ({ length }) => {
-        if (call === undefined) call = responseBytesOf(caller, request).catch(reject);
+        if (call === undefined) call = fetchResponseSize(caller, request).catch(reject);
         else resolve(call.then(() => length));
       },
       onEnd: (reason) => reject(new Error(`the watch ended: ${reason}`)),
@@ -138,7 +138,7 @@ function callWatched(caller: Caller, request: Call, watch: Call): Promise<number
 async function postWatched(at: Destination, request: Call, watch: Call): Promise<number> {
   let call: Promise<unknown> | undefined;
   let bytes = 0;
-  const stream = await responseOf(at, watch);
+  const stream = await fetchResponse(at, watch);
 
   for await (const chunk of stream) {
     bytes += chunk.length;
@@ -152,11 +152,11 @@ async function postWatched(at: Destination, request: Call, watch: Call): Promise
 
 async function post(at: Destination, call: Call): Promise<number> {
   let bytes = 0;
-  for await (const chunk of await responseOf(at, call)) bytes += chunk.length;
+  for await (const chunk of await fetchResponse(at, call)) bytes += chunk.length;
   return bytes;
 }
 
-async function responseOf({ endpoint, access = {} }: Destination, { path, message }: Call) {
+async function fetchResponse({ endpoint, access = {} }: Destination, { path, message }: Call) {
   const request = httpRequest(endpoint, access, { path, method: "POST" }).end(message);
   const [response] = (await once(request, "response")) as [IncomingMessage];
   if (response.statusCode === 200) return response;

@@ -9,13 +9,13 @@ import {
   SortTarget,
 } from "../../src/protocol/proto/kv.ts";
 import { usagePath } from "../../src/protocol/usage/report.ts";
-import { putOf } from "../load/manyKeys.ts";
+import { buildNumberedPut } from "../load/manyKeys.ts";
 import { keysUnder, paths } from "../load/requests.ts";
 
 /** The data that a request needs. */
 export type Needs = "keys" | "leasedKeys" | "leases" | "largeValues";
 
-export const largeKeyOf = (i: number, prefix: string): string => `${prefix}large/${i}`;
+export const formatLargeKey = (i: number, prefix: string): string => `${prefix}large/${i}`;
 
 export interface State {
   /** The revision before a tenth of the keys was written again. */
@@ -83,7 +83,7 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
   const keysOnly = { ...all, keys_only: true };
   const withPrevious = { ...all, prev_kv: true };
 
-  const { key, value } = putOf(0, prefix);
+  const { key, value } = buildNumberedPut(0, prefix);
   const putOp = { request_put: { key, value } };
   const reads = (fields: Fields, ...others: Fields[]) => ({
     success: [{ request_range: fields }, ...others],
@@ -96,11 +96,15 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
 
   /** Each slice has too few keys to be expensive on its own. */
   const slices = Array.from({ length: txnOpsMax - 1 }, (_, i) => ({
-    key: putOf(2_000 * i, prefix).key,
-    range_end: putOf(2_000 * (i + 1), prefix).key,
+    key: buildNumberedPut(2_000 * i, prefix).key,
+    range_end: buildNumberedPut(2_000 * (i + 1), prefix).key,
   }));
   const largePuts = Array.from({ length: txnOpsMax }, (_, i) => ({
-    request_put: { key: largeKeyOf(i, prefix), value: putOf(i).value, prev_kv: true },
+    request_put: {
+      key: formatLargeKey(i, prefix),
+      value: buildNumberedPut(i).value,
+      prev_kv: true,
+    },
   }));
 
   const usage = (text: string, separator: string) =>
@@ -162,7 +166,7 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
     leases: lease("Leases")("LeaseLeases", {}, { needs: "leases" }),
     "lease-put": put(
       "a put with a lease that has many keys",
-      ({ lease }) => ({ key: putOf(0, prefix, lease).key, value, lease }),
+      ({ lease }) => ({ key: buildNumberedPut(0, prefix, lease).key, value, lease }),
       { needs: "leasedKeys" },
     ),
     revoke: lease("Revoke")("revoke a lease with many keys", (state) => ({ ID: state.lease }), {

@@ -15,7 +15,7 @@ import { footprintOfPuts } from "../load/manyKeys.ts";
 import { callMethod, inParallel, paths } from "../load/requests.ts";
 import type { Scope } from "../load/scope.ts";
 import { fillKeys } from "../scale/fill.ts";
-import { type HeavyRequest, largeKeyOf, type Needs, type State } from "./heavyRequests.ts";
+import { formatLargeKey, type HeavyRequest, type Needs, type State } from "./heavyRequests.ts";
 
 /** One in this many keys has more than one revision. */
 const rewrittenShare = 10;
@@ -45,13 +45,13 @@ export class Preparation {
   }
 
   /** Estimates the data that must be written if these requests run in this order. */
-  footprintOf(requests: readonly HeavyRequest[]): Footprint {
+  estimateFootprint(requests: readonly HeavyRequest[]): Footprint {
     const { keys, leased, large } = this.#amounts;
     const { prefix } = this.#scope;
     const footprints = {
       keys: footprintOfPuts(keys + keys / rewrittenShare, keys, prefix),
       leasedKeys: footprintOfPuts(leased, leased, prefix),
-      largeValues: times(large, putFootprint(largeKeyOf(0, prefix).length, 1 << 20, true)),
+      largeValues: times(large, putFootprint(formatLargeKey(0, prefix).length, 1 << 20, true)),
       leases: times(leased, leaseFootprint),
     };
 
@@ -85,7 +85,7 @@ export class Preparation {
     } else if (needs === "largeValues") {
       const value = Buffer.alloc(1 << 20, 7);
       for (let i = 0; i < large; i++) {
-        await callMethod(caller, paths.put, { key: largeKeyOf(i, prefix), value });
+        await callMethod(caller, paths.put, { key: formatLargeKey(i, prefix), value });
       }
     } else {
       await inParallel(leased, 500, () => grantLease(caller, this.#scope));

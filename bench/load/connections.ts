@@ -5,7 +5,7 @@ import { SocketChannel } from "../../src/client/connection/socketChannel.ts";
 import { logIn } from "../targets/auth.ts";
 import type { Caller } from "./caller.ts";
 import { EmbeddedCaller } from "./embedded.ts";
-import { type Access, addressOf, GrpcConnection } from "./grpcConnection.ts";
+import { type Access, GrpcConnection, resolveAddress } from "./grpcConnection.ts";
 import { type Connect, ReconnectingCaller } from "./reconnectingCaller.ts";
 
 /** A member that hangs must not delay the change to another one for long. */
@@ -52,7 +52,7 @@ async function checkMember(endpoint: string, access: Access): Promise<Access> {
 /** A WebSocket client that knows all members and calls the leader, as `connect` does. */
 export function openSockets(endpoints: readonly string[], access: Access): Caller {
   const urls = endpoints.map((endpoint) => {
-    const { url, socketPath, tunnel } = addressOf(endpoint, access);
+    const { url, socketPath, tunnel } = resolveAddress(endpoint, access);
     if (socketPath) throw new Error(`WebSockets require a TCP endpoint; received "${endpoint}"`);
     if (tunnel?.isFallback === false) return endpoint;
     return webSocketUrl(url.origin.replace("http", "ws"));

@@ -1,6 +1,6 @@
 // Follows the certificate files of an existing cluster, which may be renewed during a benchmark.
 import { Certificates } from "../../src/cli/connection/certificates.ts";
-import { type TlsFlags, tlsOf } from "../../src/cli/connection/endpoints.ts";
+import { readTlsFiles, type TlsFlags } from "../../src/cli/connection/endpoints.ts";
 import type { TlsOptions } from "../../src/client/connection/tlsOptions.ts";
 
 export interface FollowedTls {
@@ -17,7 +17,7 @@ export async function currentTls({ tls = {}, tlsFiles }: FollowedTls): Promise<T
 
   const certificates =
     followed.get(tlsFiles.cert) ??
-    new Certificates(tls, async () => ({ ...tls, ...(await tlsOf(tlsFiles)) }));
+    new Certificates(tls, async () => ({ ...tls, ...(await readTlsFiles(tlsFiles)) }));
   followed.set(tlsFiles.cert, certificates);
   return await certificates.current();
 }

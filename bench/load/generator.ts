@@ -61,7 +61,7 @@ export function runLoad(
   return new Generator(task, callers, clock).run();
 }
 
-export function scenarioOf(parts: ScenarioParts): Scenario {
+export function createScenario(parts: ScenarioParts): Scenario {
   const { verb, scenario } = parts.task;
   if (scenario.workload !== undefined) return new WorkloadScenario(scenario.workload, parts);
   if (verb === "stm") return stmScenario(parts);
@@ -125,7 +125,7 @@ class Generator implements Recorder {
 
     const random = seed === undefined ? {} : { random: new Prng(seed) };
     const keys = new KeyPicker({ keySpace: scenario.keySpace, first: task.firstKey, ...random });
-    this.#scenario = scenarioOf({ task, keys, recorder: this });
+    this.#scenario = createScenario({ task, keys, recorder: this });
 
     this.#activeCount = task.clients;
     // The first operation is due at the start, and the last at the end.
@@ -136,7 +136,7 @@ class Generator implements Recorder {
     const [first] = callers;
     if (first === undefined) throw new Error("the generator needs a connection");
     this.#clients = Array.from({ length: task.clients }, (_, i) =>
-      this.#client(i, callers[i % callers.length] ?? first),
+      this.#createClient(i, callers[i % callers.length] ?? first),
     );
   }
 
@@ -229,7 +229,7 @@ class Generator implements Recorder {
     this.#errors.set(kind, (this.#errors.get(kind) ?? 0) + count);
   }
 
-  #client(number: number, caller: Caller): Client {
+  #createClient(number: number, caller: Caller): Client {
     const onReply: OnReply = (reply, reason) => {
       const nowMs = this.#clock.now();
       if (reply === undefined) {

@@ -5,12 +5,12 @@ import { promisify } from "node:util";
 import { spend } from "../../src/cli/commands/check/allowance.ts";
 import { interrupted } from "../interrupt.ts";
 import { machineFacts } from "../measure/machine.ts";
-import { usageOf } from "../measure/usage.ts";
+import { readUsage } from "../measure/usage.ts";
 import type { BenchOptions, LoadKind } from "../options.ts";
 import { plannedWrites } from "../plannedWrites.ts";
 import { type BenchResult, rowName } from "../result.ts";
 import type { RunPlan } from "../run.ts";
-import { warningsOf } from "../warnings.ts";
+import { findWarnings } from "../warnings.ts";
 import { reserveLeases } from "./scope.ts";
 
 const run = promisify(execFile);
@@ -19,7 +19,7 @@ const runMsMax = 600_000;
 export async function runGoClient(plan: RunPlan): Promise<BenchResult> {
   const { verb, options, target, round } = plan;
   const { clients, conns } = options;
-  const [goClient = options.goClient, ...first] = target.generator ?? [];
+  const [goClient = options.goClient, ...generatorArgs] = target.generator ?? [];
   if (goClient === undefined) {
     throw new Error(
       "--client go requires --go-client PATH; build it from bench/load/etcdload in Quorlet's repository",
@@ -39,26 +39,31 @@ export async function runGoClient(plan: RunPlan): Promise<BenchResult> {
   if (rejection !== undefined) throw new Error(`${target.name}: ${rejection}`);
 
   const limits = { timeout: runMsMax, signal: interrupted };
-  const where = [...first, "-endpoints", target.endpoints.join(","), "-json"];
+  const commonFlags = [...generatorArgs, "-endpoints", target.endpoints.join(","), "-json"];
   if (scope.prefix !== "") {
-    where.push("-prefix", scope.prefix, "-first-lease", `${reserveLeases(scope, clients)}`);
+    commonFlags.push("-prefix", scope.prefix, "-first-lease", `${reserveLeases(scope, clients)}`);
   }
   if (!plan.isFilled) {
     const fill = ["-mode", "range", "-prefill", "-clients", "1", "-total", "10"];
-    await run(goClient, [...where, ...shapeOf(options), ...fill], limits);
+    await run(goClient, [...commonFlags, ...buildDataFlags(options), ...fill], limits);
   }
 
   const pids = target.pids.length > 0 ? ["-pids", target.pids.join(",")] : [];
-  const flags = [...where, ...pids, ...shapeOf(options), ...loadOf(verb, options)];
+  const flags = [
+    ...commonFlags,
+    ...pids,
+    ...buildDataFlags(options),
+    ...buildLoadFlags(verb, options),
+  ];
   const { stdout } = await run(goClient, flags, limits);
 
-  const figures = figuresOf(stdout);
-  const of = (name: string): number => figures[name] ?? 0;
-  const done = of("ops") - (verb.startsWith("watch") ? 0 : of("errors"));
+  const figures = parseFigures(stdout);
+  const figure = (name: string): number => figures[name] ?? 0;
+  const done = figure("ops") - (verb.startsWith("watch") ? 0 : figure("errors"));
   const load = {
-    cpuUs: of("client_cpu_per_100k") * 10,
+    cpuUs: figure("client_cpu_per_100k") * 10,
     // The share covers all threads of the generator, which has one for each core.
-    busy: (of("client_cpu_per_100k") * of("qps")) / 1e5 / machineFacts().cores,
+    busy: (figure("client_cpu_per_100k") * figure("qps")) / 1e5 / machineFacts().cores,
   };
 
   const result = {
@@ -71,16 +76,16 @@ export async function runGoClient(plan: RunPlan): Promise<BenchResult> {
     conns,
     done,
     load,
-    errors: of("errors") > 0 ? { failed: of("errors") } : {},
-    elapsedSec: of("secs"),
-    perSec: of("qps"),
+    errors: figure("errors") > 0 ? { failed: figure("errors") } : {},
+    elapsedSec: figure("secs"),
+    perSec: figure("qps"),
     latencyMs: {
-      p50: of("p50_ms"),
-      p90: of("p90_ms"),
-      p99: of("p99_ms"),
-      p999: of("p999_ms"),
-      max: of("max_ms"),
-      mean: of("avg_ms"),
+      p50: figure("p50_ms"),
+      p90: figure("p90_ms"),
+      p99: figure("p99_ms"),
+      p999: figure("p999_ms"),
+      max: figure("max_ms"),
+      mean: figure("avg_ms"),
       stddev: 0,
     },
     buckets: [],
@@ -89,20 +94,20 @@ export async function runGoClient(plan: RunPlan): Promise<BenchResult> {
       target.pids.length === 0
         ? undefined
         : {
-            cpuUs: of("server_cpu_per_100k") * 10,
-            systemUs: of("server_sys_per_100k") * 10,
-            rssMiB: of("server_rss_mb"),
-            anonMiB: usageOf(target.pids).anonMiB,
+            cpuUs: figure("server_cpu_per_100k") * 10,
+            systemUs: figure("server_sys_per_100k") * 10,
+            rssMiB: figure("server_rss_mb"),
+            anonMiB: readUsage(target.pids).anonMiB,
           },
     foreignCores:
       target.pids.length === 0 || !("other_cores" in figures)
         ? undefined
-        : Math.max(0, of("other_cores")),
+        : Math.max(0, figure("other_cores")),
     stealCores: figures.steal_cores,
     options: { ...options, connection: undefined },
     machine: machineFacts(),
   };
-  return { ...result, warnings: warningsOf(result, options) };
+  return { ...result, warnings: findWarnings(result, options) };
 }
 
 const modes: Readonly<Partial<Record<LoadKind, string>>> = {
@@ -115,7 +120,7 @@ const modes: Readonly<Partial<Record<LoadKind, string>>> = {
   "lease-keepalive": "lease",
 };
 
-function loadOf(verb: LoadKind, options: BenchOptions): readonly string[] {
+function buildLoadFlags(verb: LoadKind, options: BenchOptions): readonly string[] {
   let mode = modes[verb];
   if (mode === undefined) throw new Error(`the Go client does not support ${verb}`);
   if (options.givenRange) throw new Error("the Go client reads only its own keys");
@@ -126,7 +131,7 @@ function loadOf(verb: LoadKind, options: BenchOptions): readonly string[] {
 
   const { clients, conns, total, rate, warmup, txnOps } = options;
   const values = { mode, clients, conns, total, rate, warmup, watchers, rw: reads };
-  const flags = flagsOf({
+  const flags = toFlags({
     ...values,
     "txn-ops": txnOps,
     "watch-streams": streams > 1 ? streams : 0,
@@ -137,13 +142,13 @@ function loadOf(verb: LoadKind, options: BenchOptions): readonly string[] {
   return flags;
 }
 
-const shapeOf = ({ keySize, valSize, keySpace }: BenchOptions): readonly string[] =>
-  flagsOf({ "key-size": keySize, "val-size": valSize, "key-space": keySpace });
+const buildDataFlags = ({ keySize, valSize, keySpace }: BenchOptions): readonly string[] =>
+  toFlags({ "key-size": keySize, "val-size": valSize, "key-space": keySpace });
 
-const flagsOf = (values: object): string[] =>
+const toFlags = (values: object): string[] =>
   Object.entries(values).flatMap(([name, value]) => [`-${name}`, `${value}`]);
 
-const figuresOf = (stdout: string): Readonly<Record<string, number>> =>
+const parseFigures = (stdout: string): Readonly<Record<string, number>> =>
   JSON.parse(stdout, (name, value) =>
     name === "" || typeof value === "number" ? value : undefined,
   );

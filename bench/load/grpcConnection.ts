@@ -130,14 +130,14 @@ export class GrpcConnection implements Caller {
     settings.writeUInt16BE(Setting.headerTableSize, 0);
     settings.writeUInt16BE(Setting.initialWindowSize, 6);
     settings.writeUInt32BE(receiveWindowBytes, 8);
-    this.#frame(FrameType.settings, 0, 0, settings);
-    this.#grant(0, receiveWindowBytes);
+    this.#queueFrame(FrameType.settings, 0, 0, settings);
+    this.#grantWindow(0, receiveWindowBytes);
     this.flush();
   }
 
   /** Resolves on the server's settings. `endpoint` may have any form that the CLI accepts. */
   static async open(endpoint: string, access: Access = {}): Promise<GrpcConnection> {
-    const { url, ...route } = addressOf(endpoint, access);
+    const { url, ...route } = resolveAddress(endpoint, access);
     const tls = { ALPNProtocols: ["h2"], ...(await currentTls(access)) };
     const timeoutMs = access.dialTimeoutMs || defaultDialTimeoutMs;
     const socket = await dial(url, { ...route, tls, timeoutMs }).catch((cause: Error) => {
@@ -187,7 +187,7 @@ export class GrpcConnection implements Caller {
       cancel: () => {
         if (stream && this.#waiting.has(stream)) this.#end(stream, "cancelled");
         if (stream === undefined || !this.#streams.has(stream.id)) return;
-        this.#frame(FrameType.rstStream, 0, stream.id, cancelCode);
+        this.#queueFrame(FrameType.rstStream, 0, stream.id, cancelCode);
         this.#end(stream, "cancelled");
       },
     };
@@ -225,7 +225,7 @@ export class GrpcConnection implements Caller {
         break;
       case FrameType.headers:
         if (stream && flags & Flag.endStream) {
-          this.#end(stream, stream.parts.length > 0 ? undefined : this.#errorIn(frame));
+          this.#end(stream, stream.parts.length > 0 ? undefined : this.#decodeError(frame));
         }
         break;
       case FrameType.rstStream:
@@ -235,7 +235,8 @@ export class GrpcConnection implements Caller {
         if (!(flags & Flag.ack)) this.#applySettings(bytes.subarray(from, to));
         break;
       case FrameType.ping:
-        if (!(flags & Flag.ack)) this.#frame(FrameType.ping, Flag.ack, 0, bytes.subarray(from, to));
+        if (!(flags & Flag.ack))
+          this.#queueFrame(FrameType.ping, Flag.ack, 0, bytes.subarray(from, to));
         break;
       case FrameType.goaway:
         this.#onGoaway(bytes.readUInt32BE(from), bytes.readUInt32BE(from + 4));
@@ -294,7 +295,7 @@ export class GrpcConnection implements Caller {
 
     const { path, mark, request } = stream;
     const headers = mark === undefined ? this.#headers.of(path) : this.#headers.marked(path, mark);
-    this.#frame(FrameType.headers, Flag.endHeaders, stream.id, headers);
+    this.#queueFrame(FrameType.headers, Flag.endHeaders, stream.id, headers);
     if (request !== undefined) this.#sendData(stream, request);
   }
 
@@ -344,12 +345,17 @@ export class GrpcConnection implements Caller {
       this.#sendWindowBytes -= bytes;
       stream.creditBytes -= bytes;
       if (bytes === rest.length) {
-        this.#frame(FrameType.data, stream.hasOneRequest ? Flag.endStream : 0, stream.id, rest);
+        this.#queueFrame(
+          FrameType.data,
+          stream.hasOneRequest ? Flag.endStream : 0,
+          stream.id,
+          rest,
+        );
         this.#blocked.delete(stream);
         return;
       }
 
-      this.#frame(FrameType.data, 0, stream.id, rest.subarray(0, bytes));
+      this.#queueFrame(FrameType.data, 0, stream.id, rest.subarray(0, bytes));
       rest = rest.subarray(bytes);
     }
   }
@@ -361,7 +367,7 @@ export class GrpcConnection implements Caller {
     }
   }
 
-  #frame(type: number, flags: number, id: number, payload: Uint8Array): void {
+  #queueFrame(type: number, flags: number, id: number, payload: Uint8Array): void {
     const at = this.#outBytes;
     this.#outBytes += frameHeaderBytes + payload.length;
     if (this.#outBytes > this.#out.length) {
@@ -374,23 +380,23 @@ export class GrpcConnection implements Caller {
     this.#out.set(payload, at + frameHeaderBytes);
   }
 
-  #grant(id: number, bytes: number): void {
+  #grantWindow(id: number, bytes: number): void {
     const payload = Buffer.allocUnsafe(4);
     payload.writeUInt32BE(bytes);
-    this.#frame(FrameType.windowUpdate, 0, id, payload);
+    this.#queueFrame(FrameType.windowUpdate, 0, id, payload);
   }
 
   #onData(frame: Frame, stream: Stream | undefined): void {
     this.#receivedBytes += frame.to - frame.from;
     if (this.#receivedBytes >= receiveWindowBytes / 2) {
-      this.#grant(0, this.#receivedBytes);
+      this.#grantWindow(0, this.#receivedBytes);
       this.#receivedBytes = 0;
     }
     if (stream === undefined) return;
 
     stream.receivedBytes += frame.to - frame.from;
     if (stream.receivedBytes >= receiveWindowBytes / 2) {
-      this.#grant(stream.id, stream.receivedBytes);
+      this.#grantWindow(stream.id, stream.receivedBytes);
       stream.receivedBytes = 0;
     }
 
@@ -402,7 +408,7 @@ export class GrpcConnection implements Caller {
     if (frame.flags & Flag.endStream) this.#end(stream, "the response is not gRPC");
   }
 
-  #errorIn(frame: Frame): string {
+  #decodeError(frame: Frame): string {
     const decoder = new HpackDecoder({ listBytesMax: 4 * framePayloadBytesMax });
     stripPadding(frame, this.#content, true);
     decoder.decode(frame.bytes, this.#content.from, this.#content.to);
@@ -439,7 +445,7 @@ export class GrpcConnection implements Caller {
         this.#returnUnprocessed(stream);
       } else if (stream.onData) {
         // Streams never complete, and would delay the shutdown.
-        this.#frame(FrameType.rstStream, 0, stream.id, cancelCode);
+        this.#queueFrame(FrameType.rstStream, 0, stream.id, cancelCode);
         this.#end(stream, gracefulCloseReason);
       }
     }
@@ -466,7 +472,7 @@ export class GrpcConnection implements Caller {
       if (name === Setting.initialWindowSize) this.#streamWindowBytes = value;
     }
 
-    this.#frame(FrameType.settings, Flag.ack, 0, Buffer.alloc(0));
+    this.#queueFrame(FrameType.settings, Flag.ack, 0, Buffer.alloc(0));
     this.#onSettings?.();
   }
 
@@ -500,7 +506,7 @@ export class GrpcConnection implements Caller {
 }
 
 /** @throws if the endpoint is invalid. */
-export function addressOf(
+export function resolveAddress(
   endpoint: string,
   { isSecure = false, proxy }: Access,
 ): { url: URL } & Pick<DialOptions, "socketPath" | "tunnel" | "proxy"> {

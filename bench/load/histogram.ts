@@ -47,7 +47,7 @@ export function newLatencies(): Latencies {
 /** @returns the bucket. */
 export function recordMs(latencies: Latencies, elapsedMs: number): number {
   const units = Math.min(unitsMax, Math.max(0, Math.round(elapsedMs * unitsPerMs)));
-  const at = bucketOf(units);
+  const at = findBucket(units);
   latencies.counts[at] = (latencies.counts[at] ?? 0) + 1;
   latencies.count++;
   latencies.sumMs += elapsedMs;
@@ -55,7 +55,7 @@ export function recordMs(latencies: Latencies, elapsedMs: number): number {
   return at;
 }
 
-export function sumOf(parts: readonly Latencies[]): Latencies {
+export function sumLatencies(parts: readonly Latencies[]): Latencies {
   const sum = newLatencies();
   for (const part of parts) {
     part.counts.forEach((count, at) => {
@@ -76,11 +76,11 @@ export function latencyMs(latencies: Latencies): LatencyMs {
     p99: at(0.99),
     p999: at(0.999),
     max: latencies.maxMs,
-    ...momentsOf(latencies),
+    ...computeMoments(latencies),
   };
 }
 
-function momentsOf({ counts, count, sumMs }: Latencies): Pick<LatencyMs, "mean" | "stddev"> {
+function computeMoments({ counts, count, sumMs }: Latencies): Pick<LatencyMs, "mean" | "stddev"> {
   if (count === 0) return { mean: 0, stddev: 0 };
 
   const mean = sumMs / count;
@@ -119,7 +119,7 @@ export function coarseBuckets({ counts }: Latencies): readonly (readonly [number
   const pairs: [number, number][] = [];
   for (let from = 0; from < counts.length; from += coarseWidth) {
     const count = counts.subarray(from, from + coarseWidth).reduce((sum, n) => sum + n, 0);
-    if (count > 0) pairs.push([lowestOf(from) / unitsPerMs, count]);
+    if (count > 0) pairs.push([lowerBoundUnits(from) / unitsPerMs, count]);
   }
   return pairs;
 }
@@ -155,13 +155,13 @@ export function restore(stored: StoredLatencies, width = storedWidth): Latencies
   return { counts, count, sumMs: stored.sumMs, maxMs: stored.maxMs };
 }
 
-function bucketOf(units: number): number {
+function findBucket(units: number): number {
   if (units < perDoubling) return units;
   const exponent = 31 - Math.clz32(units);
   return (exponent - bits + 1) * perDoubling + ((units >>> (exponent - bits)) & (perDoubling - 1));
 }
 
-function lowestOf(bucket: number): number {
+function lowerBoundUnits(bucket: number): number {
   if (bucket < perDoubling) return bucket;
   const shift = Math.floor(bucket / perDoubling) - 1;
   return (perDoubling + (bucket % perDoubling)) * 2 ** shift;
@@ -169,5 +169,5 @@ function lowestOf(bucket: number): number {
 
 function middleMs(bucket: number): number {
   const width = bucket < perDoubling ? 1 : 2 ** (Math.floor(bucket / perDoubling) - 1);
-  return (lowestOf(bucket) + (width - 1) / 2) / unitsPerMs;
+  return (lowerBoundUnits(bucket) + (width - 1) / 2) / unitsPerMs;
 }

@@ -15,7 +15,7 @@ const valueBytes = 256;
 const stride = 2_654_435_761;
 
 /** A put of key `i`. Keys with a lease are not part of `allKeys`. */
-export function putOf(i: number, prefix = "", lease: LeaseId = noLease): PutRequest {
+export function buildNumberedPut(i: number, prefix = "", lease: LeaseId = noLease): PutRequest {
   const directory = lease === noLease ? "scale" : "tied";
   const key = Buffer.from(`${prefix}${directory}/${String(i).padStart(8, "0")}`);
   const value = Buffer.allocUnsafe(valueBytes).fill(7);
@@ -28,7 +28,7 @@ export const putsPerTxn = 100;
 /** Estimates the footprint of `puts` such puts to `keys` distinct keys, sent in transactions. */
 export function footprintOfPuts(puts: number, keys: number, prefix: string): Footprint {
   const put = (isNew: boolean): Footprint =>
-    putFootprint(putOf(0, prefix).key.length, valueBytes, isNew);
+    putFootprint(buildNumberedPut(0, prefix).key.length, valueBytes, isNew);
   return {
     ...plus(times(keys, put(true)), times(puts - keys, put(false))),
     revisions: Math.ceil(puts / putsPerTxn),

@@ -160,7 +160,7 @@ export class ReconnectingCaller implements Caller {
     for (const endpoint of endpoints) {
       try {
         const connection = await this.#use(endpoint, isFirst);
-        if (endpoint !== this.#endpoints[0]) void this.#return();
+        if (endpoint !== this.#endpoints[0]) void this.#returnToOwnMember();
         return connection;
       } catch (error) {
         reason ||= errorMessage(error);
@@ -193,7 +193,7 @@ export class ReconnectingCaller implements Caller {
     return connection;
   }
 
-  async #return(): Promise<void> {
+  async #returnToOwnMember(): Promise<void> {
     if (this.#isReturning) return;
     this.#isReturning = true;
 

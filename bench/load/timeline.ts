@@ -84,7 +84,7 @@ function increase(counts: number[], at: number, count: number): void {
 }
 
 /** The periods, in milliseconds since the start, in which every interval satisfies `applies`. */
-export function periodsOf(
+export function findPeriods(
   everyMs: number,
   counts: readonly number[],
   applies: (count: number) => boolean,

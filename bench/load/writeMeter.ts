@@ -72,7 +72,7 @@ function chargePuts(
   const newHashes: number[] = [];
   let sum: Footprint | undefined;
   for (const { key, value } of puts) {
-    const hash = hashOf(key);
+    const hash = hashKey(key);
     const isNew = (Atomics.load(knownKeys, hash >>> 5) & bitOf(hash)) === 0;
     if (isNew) newHashes.push(hash);
     const put = putFootprint(key.length, value.length, isNew);
@@ -92,7 +92,7 @@ export function chargeDeletion(
   key: Uint8Array,
   revisions = 1,
 ): undefined {
-  const hash = hashOf(key);
+  const hash = hashKey(key);
   const existed = (Atomics.and(knownKeys, hash >>> 5, ~bitOf(hash)) & bitOf(hash)) !== 0;
   if (existed) record(allowance, { ...deletionFootprint(key.length), revisions });
 }
@@ -100,7 +100,7 @@ export function chargeDeletion(
 const bitOf = (hash: number): number => 1 << (hash & 31);
 
 /** Returns the top bits of the key's FNV-1a hash. */
-function hashOf(key: Uint8Array): number {
+function hashKey(key: Uint8Array): number {
   let hash = 0x811c9dc5;
   for (const byte of key) hash = Math.imul(hash ^ byte, 0x01000193);
   return hash >>> (32 - hashBits);

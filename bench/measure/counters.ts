@@ -19,7 +19,7 @@ export const pageMsMax = 10_000;
 const pageBytesMax = 4 << 20;
 
 /** @returns undefined if no server has a metrics page. */
-export async function countersOf(
+export async function fetchCounters(
   endpoints: readonly string[],
   access: Access,
 ): Promise<Counters | undefined> {
@@ -27,7 +27,7 @@ export async function countersOf(
   const known = pages.filter((page) => page !== undefined).map((page) => metricValues(page));
   if (known.length === 0) return undefined;
 
-  const sum = (name: string) => sumOf(known.map((page) => page.get(name)));
+  const sum = (name: string) => sumKnown(known.map((page) => page.get(name)));
   const loopDelayMs = (quantile: string) => {
     const sample = `quorlet_event_loop_delay_seconds{quantile="${quantile}"}`;
     const delays = known.map((page) => page.get(sample)).filter((sec) => sec !== undefined);
@@ -44,7 +44,7 @@ export async function countersOf(
   };
 }
 
-function sumOf(figures: readonly (number | undefined)[]): number | undefined {
+function sumKnown(figures: readonly (number | undefined)[]): number | undefined {
   const known = figures.filter((value) => value !== undefined);
   return known.length === 0 ? undefined : known.reduce((sum, value) => sum + value, 0);
 }

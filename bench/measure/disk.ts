@@ -8,7 +8,7 @@ const sectorBytes = 512;
 const writtenSectorsField = 6;
 
 /** The directory in /sys of the disk or partition that holds a path; undefined if there is none. */
-export function blockDeviceOf(path: string): string | undefined {
+export function findBlockDevice(path: string): string | undefined {
   const { dev } = statSync(path, { bigint: true });
   const major = (dev >> 8n) & 0xfffn;
   const minor = (dev & 0xffn) | ((dev >> 12n) & 0xfff00n);

@@ -9,7 +9,7 @@ export interface Position {
   readonly applied: number;
 }
 
-export async function positionOf(caller: Caller): Promise<Position> {
+export async function fetchPosition(caller: Caller): Promise<Position> {
   const status = await callMethod(caller, paths.status);
   const id = status.part("header")?.id("member_id") ?? 0n;
   return {

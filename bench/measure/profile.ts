@@ -25,7 +25,7 @@ export type Shares = Readonly<Record<string, number>>;
 const reportBytesMax = 64 << 20;
 
 /** @param report lines with a number of samples, a file and a symbol. */
-export function sharesOf(report: string): Shares {
+export function parseShares(report: string): Shares {
   const counts = new Map<string, number>(parts.map(([name]) => [name, 0]));
   let all = 0;
   for (const [, samples, place = ""] of report.matchAll(/^ *(\d+) +(.+)$/gm)) {
@@ -62,7 +62,7 @@ export async function profiled<Result>(
     const result = await work().finally(stop);
     const args = ["report", "--stdio", "--quiet", "--input", file, "--fields", "sample,dso,sym"];
     const { stdout } = await promisify(execFile)("perf", args, { maxBuffer: reportBytesMax });
-    return { ...result, shares: sharesOf(stdout) };
+    return { ...result, shares: parseShares(stdout) };
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }

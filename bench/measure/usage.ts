@@ -63,21 +63,21 @@ export function sampleUsage(
   const atMs = performance.timeOrigin + performance.now();
   return {
     atMs,
-    server: usageOf(pids),
+    server: readUsage(pids),
     own: ownUsage(),
     machine: machineUsage(),
     writtenBytes: device === undefined ? 0 : bytesWrittenTo(device),
-    supportMs: cpuMsOf(statOf(related?.support ?? [])),
-    waitingMs: cpuMsOf(statOf(related?.waiting ?? [])),
+    supportMs: cpuMsOf(readStat(related?.support ?? [])),
+    waitingMs: cpuMsOf(readStat(related?.waiting ?? [])),
   };
 }
 
 export const cpuMsOf = ({ userMs, systemMs }: ServerUsage): number => userMs + systemMs;
 
 /** Sums the usage of all threads of these processes. */
-export function usageOf(pids: readonly number[]): ServerUsage {
+export function readUsage(pids: readonly number[]): ServerUsage {
   const anonymous = pids.reduce((sum, pid) => sum + anonMiB(pid), 0);
-  return { ...statOf(pids), anonMiB: anonymous || undefined };
+  return { ...readStat(pids), anonMiB: anonymous || undefined };
 }
 
 /** The CPU time between two readings, and the memory at the second. */
@@ -87,7 +87,7 @@ export const usageBetween = (before: ServerUsage, after: ServerUsage): ServerUsa
   systemMs: after.systemMs - before.systemMs,
 });
 
-function statOf(pids: readonly number[]): ServerUsage {
+function readStat(pids: readonly number[]): ServerUsage {
   let userMs = 0;
   let systemMs = 0;
   let rssMiB = 0;
@@ -107,7 +107,7 @@ function statOf(pids: readonly number[]): ServerUsage {
 function ownUsage(): ServerUsage {
   const { user, system } = process.cpuUsage();
   const rssMiB = process.memoryUsage.rss() / mebibyte;
-  return { ...usageOf([process.pid]), userMs: user / 1000, systemMs: system / 1000, rssMiB };
+  return { ...readUsage([process.pid]), userMs: user / 1000, systemMs: system / 1000, rssMiB };
 }
 
 /** The memory of a process, excluding mapped files; 0 if there is no such process. */

@@ -9,7 +9,7 @@ import type { BenchResult } from "../result.ts";
 import type { Setup } from "../targets/setup.ts";
 import { ApplyPath } from "./applyPath.ts";
 import { putEntries } from "./entries.ts";
-import { lengthOf, type Measurement, measure } from "./measurement.ts";
+import { type Measurement, measure, toRunLength } from "./measurement.ts";
 import { WorkloadEntries } from "./workloadEntries.ts";
 
 /** The profile is present with --explain. */
@@ -20,15 +20,22 @@ export async function runApply(options: ApplyOptions, round: number): Promise<Ap
   const entries = workload ? new WorkloadEntries(workload, seed) : putEntries(options);
   await using path = new ApplyPath(options);
 
-  if (entries.initialKeys > 0) await path.run(entries, lengthOf(entries.initialKeys, undefined));
+  if (entries.initialKeys > 0) await path.run(entries, toRunLength(entries.initialKeys, undefined));
   for (const watched of entries.watched) path.watch(watched);
-  if (warmupTime) await path.run(entries, lengthOf(0, warmupTime));
+  if (warmupTime) await path.run(entries, toRunLength(0, warmupTime));
   globalThis.gc?.();
 
   const run = (): Promise<BenchResult> =>
     measure(
-      { row: rowOf(options), verb: "apply", round, clients: 0, setup: setupOf(options), options },
-      () => withGcTime(() => path.run(entries, lengthOf(total, duration))),
+      {
+        row: formatRowName(options),
+        verb: "apply",
+        round,
+        clients: 0,
+        setup: describeSetup(options),
+        options,
+      },
+      () => withGcTime(() => path.run(entries, toRunLength(total, duration))),
     );
   return options.explain
     ? await profileOwnThread("m1", samplingIntervalUs(duration), run)
@@ -46,12 +53,19 @@ async function withGcTime(run: () => Promise<Measurement>): Promise<Measurement>
   return { ...measurement, gcMs };
 }
 
-function rowOf({ workload, newKeys, keySpace, valSize, store, wanted }: ApplyOptions): string {
+function formatRowName({
+  workload,
+  newKeys,
+  keySpace,
+  valSize,
+  store,
+  wanted,
+}: ApplyOptions): string {
   const load = workload?.name ?? `${newKeys ? "new" : keySpace} keys, ${valSize} B`;
   return `apply ${load}, store ${store}${wanted ? ", answered" : ""}`;
 }
 
-const setupOf = ({ store }: ApplyOptions): Setup => ({
+const describeSetup = ({ store }: ApplyOptions): Setup => ({
   version: `Quorlet ${ownVersion()}`,
   topology: "the state machine of 1 member, without log or network",
   settings: { none: "no store", memory: "in memory", lmdb: "on disk with fsync" }[store],

@@ -12,7 +12,7 @@ import { EntryKind } from "../../src/raft/types.ts";
 import { flushState } from "../../src/restore/writeRows.ts";
 import { EventLoop } from "../../src/server/host/eventLoop.ts";
 import { GarbageLimit } from "../../src/server/host/memory/garbageLimit.ts";
-import { memoryBudgetOf } from "../../src/server/host/memory/memoryLimit.ts";
+import { computeMemoryBudget } from "../../src/server/host/memory/memoryLimit.ts";
 import { openStore } from "../../src/server/host/openStore.ts";
 import { WatchHub } from "../../src/state/watch/hub.ts";
 import type { WatchSink } from "../../src/state/watch/stream.ts";
@@ -24,7 +24,7 @@ import { newLatencies, recordMs } from "../load/histogram.ts";
 import { keysUnder, verificationFailed } from "../load/requests.ts";
 import { TimelineRecorder } from "../load/timeline.ts";
 import type { ApplyOptions } from "../options.ts";
-import { type Entries, origin, stamp, type WatchedKeys } from "./entries.ts";
+import { type Entries, origin, setSequence, type WatchedKeys } from "./entries.ts";
 import type { Measurement, RunLength } from "./measurement.ts";
 
 const { member } = origin;
@@ -44,7 +44,7 @@ export class ApplyPath implements AsyncDisposable {
     // Without a store, the state machine is that of a member on disk.
     if (options.store === "none") useNativeCrc();
     this.#directory = options.store === "lmdb" ? tempDir(options.dataDir) : undefined;
-    const budget = memoryBudgetOf(1);
+    const budget = computeMemoryBudget(1);
     this.#backend = openStore({
       directory: this.#directory,
       raftLog: new MemoryLog({ membership: { voters: [member], outgoing: [], learners: [] } }),
@@ -186,7 +186,7 @@ export class ApplyPath implements AsyncDisposable {
   #apply(data: Uint8Array): void {
     const applier = this.#parts.state.current;
     const index = LogIndex(applier.applied + 1);
-    stamp(data, index);
+    setSequence(data, index);
     applier.apply({ term: Term(1), index, kind: EntryKind.normal, data }, this.#options.wanted);
     this.#hub.deliver();
   }

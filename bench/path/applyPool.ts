@@ -1,7 +1,7 @@
 // The apply benchmark in a thread of its own, with the heap that a member's thread has.
 import { Piscina } from "piscina";
 import { threadLimits } from "../../src/cluster/memberThread.ts";
-import { memoryBudgetOf } from "../../src/server/host/memory/memoryLimit.ts";
+import { computeMemoryBudget } from "../../src/server/host/memory/memoryLimit.ts";
 import { withProfiles } from "../explain/profiles.ts";
 import type { ApplyOptions } from "../options.ts";
 import { showProgress } from "../report/progress.ts";
@@ -21,7 +21,7 @@ export async function applyInThread(options: ApplyOptions, round: number): Promi
     atomics: "disabled",
     minThreads: 1,
     maxThreads: 1,
-    resourceLimits: threadLimits(memoryBudgetOf(1)),
+    resourceLimits: threadLimits(computeMemoryBudget(1)),
   });
 
   try {

@@ -7,12 +7,12 @@ import type { ApplyOptions, PipelineOptions, Variant } from "../options.ts";
 import { runPoints } from "../report/progress.ts";
 import type { BenchResult, OnResult } from "../result.ts";
 import { measureUntilDecided } from "../rounds.ts";
-import { labelOf } from "../sides.ts";
-import { isBuild, programOf } from "../targets/openTarget.ts";
-import { ofOneTurn, turnsOf } from "../turns.ts";
+import { buildLabel } from "../sides.ts";
+import { isBuild, resolveProgram } from "../targets/openTarget.ts";
+import { markSimultaneous, planTurns } from "../turns.ts";
 import { readOnlyTypes } from "../workloads/workload.ts";
 import { applyInThread } from "./applyPool.ts";
-import { type Flags, ownCore, resultsOfProcess } from "./otherProcess.ts";
+import { type Flags, ownCore, runInOtherProcess } from "./otherProcess.ts";
 import { pipelineRow, runPipeline } from "./pipeline.ts";
 
 /** The time for a process's start and for a default run, used to estimate the total time. */
@@ -51,11 +51,11 @@ export async function pipelineCommand(options: PipelineOptions, onResult: OnResu
   };
 
   // The sides of a list share a row.
-  const shared = (run: BenchResult) => ({
+  const withSharedRow = (run: BenchResult) => ({
     ...run,
     row: pipelineRow({ clients: run.clients, memory }),
   });
-  await compare("pipeline", options, flags, (run) => onResult(variants ? shared(run) : run));
+  await compare("pipeline", options, flags, (run) => onResult(variants ? withSharedRow(run) : run));
 }
 
 /** Every run has its own process, so that the sides start equally. */
@@ -79,7 +79,10 @@ async function compare(
     ...ownFlags,
   };
 
-  const programs = [{ ...quorlet, name: options.label ?? quorlet.name }, ...peersOf(options.peer)];
+  const programs = [
+    { ...quorlet, name: options.label ?? quorlet.name },
+    ...resolvePeers(options.peer),
+  ];
   const variants: readonly Variant[] = ("variants" in options && options.variants) || [{}];
   const sides = variants.flatMap((variant) => programs.map((program) => ({ program, variant })));
 
@@ -90,18 +93,18 @@ async function compare(
     const { [settingInRow]: _, ...named } = load;
 
     const measure = async (first: number, report: OnResult): Promise<void> => {
-      for (const turn of turnsOf(sides, options)) {
+      for (const turn of planTurns(sides, options)) {
         // Two cores of a virtual machine differ in speed, and the state machine needs only one.
         const core = options.isSimultaneous && command === "apply" ? ownCore() : undefined;
         const running = turn.map(async ([round, { program, variant }]) => {
-          const label = labelOf(program.name, { ...named, ...variant });
+          const label = buildLabel(program.name, { ...named, ...variant });
           const all = { ...flags, ...load, ...variant };
-          const results = await resultsOfProcess(program, command, all, core);
+          const results = await runInOtherProcess(program, command, all, core);
           return results.map((result) => ({ ...result, round: first + round, ...label }));
         });
 
         const resultsBySide = await Promise.all(running);
-        for (const result of ofOneTurn(resultsBySide.flat())) report(result);
+        for (const result of markSimultaneous(resultsBySide.flat())) report(result);
       }
     };
 
@@ -116,9 +119,9 @@ async function compare(
   await runPoints(steps.length * variants.length, steps);
 }
 
-function peersOf(peer: string | undefined): readonly Program[] {
+function resolvePeers(peer: string | undefined): readonly Program[] {
   if (peer === undefined) return [];
-  const program = isBuild(peer) ? programOf(peer) : undefined;
+  const program = isBuild(peer) ? resolveProgram(peer) : undefined;
   if (program !== undefined) return [program];
   throw new Error(`--peer must be commit[=REVISION] or build=DIR; received "${peer}"`);
 }

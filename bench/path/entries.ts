@@ -67,7 +67,7 @@ export function putEntries(options: ApplyOptions): Entries {
 function scattered(count: number, seed: number): Pick<KeyPicker, "next"> {
   // The step must have no divisor in common with `count`, or it would miss some numbers.
   let step = Math.floor(count * 0.618) + seed;
-  while (divisor(step, count) !== 1) step++;
+  while (greatestCommonDivisor(step, count) !== 1) step++;
 
   let key = 0;
   return {
@@ -79,10 +79,10 @@ function scattered(count: number, seed: number): Pick<KeyPicker, "next"> {
 }
 
 /** Overwrites the sequence number of an entry, so that the same entry can be applied again. */
-export function stamp(entry: Uint8Array, sequence: number): void {
+export function setSequence(entry: Uint8Array, sequence: number): void {
   Buffer.from(entry.buffer, entry.byteOffset).writeUIntLE(sequence, sequenceAt, 6);
 }
 
-function divisor(a: number, b: number): number {
-  return b === 0 ? a : divisor(b, a % b);
+function greatestCommonDivisor(a: number, b: number): number {
+  return b === 0 ? a : greatestCommonDivisor(b, a % b);
 }

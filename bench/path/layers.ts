@@ -4,7 +4,7 @@ import { quorlet } from "../harness/programs.ts";
 import type { LayerOptions } from "../options.ts";
 import { runSteps } from "../report/progress.ts";
 import type { OnResult } from "../result.ts";
-import { resultsOfProcess } from "./otherProcess.ts";
+import { runInOtherProcess } from "./otherProcess.ts";
 
 /** The typical time for starting and ending a process. */
 const startMs = 1_000;
@@ -32,7 +32,7 @@ export async function runLayers(options: LayerOptions, onResult: OnResult): Prom
       plannedMs: startMs + (rounds + warmUp) * duration,
       run: async () => {
         const all = { ...load, ...flags, warmupTime: `${warmUp * duration}ms` };
-        for (const result of await resultsOfProcess(quorlet, command, all)) {
+        for (const result of await runInOtherProcess(quorlet, command, all)) {
           onResult({ ...result, name, row, section: "layers" });
         }
       },

@@ -6,7 +6,7 @@ import { machineFacts } from "../measure/machine.ts";
 import { cpuMsOf, kernelThreads, lostCores, sampleUsage, usageBetween } from "../measure/usage.ts";
 import type { BenchOptions } from "../options.ts";
 import type { BenchResult, ServerFigures } from "../result.ts";
-import { warningsOf } from "../warnings.ts";
+import { findWarnings } from "../warnings.ts";
 
 /** One of the limits is infinite. */
 export interface RunLength {
@@ -14,7 +14,7 @@ export interface RunLength {
   readonly durationMs: number;
 }
 
-export const lengthOf = (total: number, durationMs: number | undefined): RunLength =>
+export const toRunLength = (total: number, durationMs: number | undefined): RunLength =>
   durationMs === undefined ? { total, durationMs: Infinity } : { total: Infinity, durationMs };
 
 export interface Measurement extends Pick<ServerFigures, "opsPerEntry" | "events" | "gcMs"> {
@@ -62,5 +62,5 @@ export async function measure(
     ...lostCores({ before, after }),
     machine: machineFacts(),
   };
-  return { ...result, warnings: warningsOf(result, { total: done, rate: 0 }) };
+  return { ...result, warnings: findWarnings(result, { total: done, rate: 0 }) };
 }

@@ -5,7 +5,7 @@ import { execFile, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import type { Program } from "../harness/programs.ts";
 import { onInterruptedExit } from "../interrupt.ts";
-import { flagOf } from "../options.ts";
+import { toFlagName } from "../options.ts";
 import { showProgress } from "../report/progress.ts";
 import type { BenchResult } from "../result.ts";
 
@@ -23,7 +23,7 @@ export function ownCore(): string | undefined {
   return fieldsAfterName?.[36];
 }
 
-export async function resultsOfProcess(
+export async function runInOtherProcess(
   program: Program,
   command: string,
   flags: Flags,
@@ -31,7 +31,7 @@ export async function resultsOfProcess(
 ): Promise<readonly BenchResult[]> {
   const args = Object.entries(flags).flatMap(([name, value]) => {
     if (value === undefined || value === false) return [];
-    return value === true ? flagOf(name) : `${flagOf(name)}=${value}`;
+    return value === true ? toFlagName(name) : `${toFlagName(name)}=${value}`;
   });
   const prefix = core ? ["-c", core, process.execPath] : [];
 

@@ -4,7 +4,7 @@
 import { join } from "node:path";
 import { MessageChannel, Worker } from "node:worker_threads";
 import { threadLimits } from "../../src/cluster/memberThread.ts";
-import { memoryBudgetOf } from "../../src/server/host/memory/memoryLimit.ts";
+import { computeMemoryBudget } from "../../src/server/host/memory/memoryLimit.ts";
 import { samplingIntervalUs, withProfiles } from "../explain/profiles.ts";
 import { MemberThreadProfiler } from "../explain/threadProfiler.ts";
 import { freePorts } from "../harness/ports.ts";
@@ -14,7 +14,7 @@ import type { PipelineOptions } from "../options.ts";
 import { showProgress } from "../report/progress.ts";
 import type { OnResult } from "../result.ts";
 import { startedSetup } from "../targets/setup.ts";
-import { lengthOf, type Measurement, measure, type RunLength } from "./measurement.ts";
+import { type Measurement, measure, type RunLength, toRunLength } from "./measurement.ts";
 import type { FromPipelineThread, PipelineThreadData, ToPipelineThread } from "./pipelineThread.ts";
 
 export async function runPipeline(options: PipelineOptions, onResult: OnResult): Promise<void> {
@@ -29,7 +29,7 @@ export async function runPipeline(options: PipelineOptions, onResult: OnResult):
       leader.post({ kind: "load", load: { ...options, ...length } });
       return (await leader.received("done")).measurement;
     };
-    if ((warmupTime ?? warmup) > 0) await load(lengthOf(warmup, warmupTime));
+    if ((warmupTime ?? warmup) > 0) await load(toRunLength(warmup, warmupTime));
 
     const form = transport === "ws" ? "pipeline over WebSockets" : "pipeline over MessagePorts";
     const setup = startedSetup(`Quorlet ${ownVersion()}`, options, form);
@@ -38,7 +38,7 @@ export async function runPipeline(options: PipelineOptions, onResult: OnResult):
       await profiler?.start(samplingIntervalUs(duration));
       const result = await measure(
         { row: pipelineRow(options), verb: "pipeline", round, clients, setup, options },
-        () => load(lengthOf(total, duration)),
+        () => load(toRunLength(total, duration)),
       );
       const [profiles] = (await profiler?.stop()) ?? [];
       onResult(profiles === undefined ? result : withProfiles(result, profiles.threads, options));
@@ -61,7 +61,7 @@ interface RowSettings {
   readonly clients: number;
 }
 
-class MemberOfPipeline {
+class PipelineMember {
   readonly id: bigint;
   readonly #worker: Worker;
   readonly #received: FromPipelineThread[] = [];
@@ -129,22 +129,22 @@ class MemberOfPipeline {
 async function startMembers(
   { members: count, transport }: PipelineOptions,
   folder: string | undefined,
-): Promise<readonly MemberOfPipeline[]> {
+): Promise<readonly PipelineMember[]> {
   const ids = Array.from({ length: count }, (_, i) => BigInt(i + 1));
   const ports = transport === "ws" ? await freePorts(count) : undefined;
-  const memory = memoryBudgetOf(count);
+  const memory = computeMemoryBudget(count);
   return ids.map(
     (id) =>
-      new MemberOfPipeline({ id, ids, ports, memory, folder: folder && join(folder, `m${id}`) }),
+      new PipelineMember({ id, ids, ports, memory, folder: folder && join(folder, `m${id}`) }),
   );
 }
 
 /** The others do not campaign before they have seen a leader, so the first member wins. */
 async function electLeader(
-  members: readonly MemberOfPipeline[],
+  members: readonly PipelineMember[],
   { transport }: PipelineOptions,
-): Promise<MemberOfPipeline> {
-  if (transport !== "ws") joinAll(members);
+): Promise<PipelineMember> {
+  if (transport !== "ws") connectAll(members);
   await Promise.all(members.map((member) => member.received("connected")));
 
   const [leader] = members;
@@ -155,7 +155,7 @@ async function electLeader(
 }
 
 /** Creates a message channel between every two members. */
-function joinAll(members: readonly MemberOfPipeline[]): void {
+function connectAll(members: readonly PipelineMember[]): void {
   for (const [i, one] of members.entries()) {
     for (const two of members.slice(i + 1)) {
       const { port1, port2 } = new MessageChannel();

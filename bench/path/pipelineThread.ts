@@ -238,10 +238,10 @@ class Callers {
 
   start(): void {
     this.#startedMs = performance.now();
-    for (let i = 0; i < this.#load.clients; i++) this.#call(this.#caller());
+    for (let i = 0; i < this.#load.clients; i++) this.#call(this.#createCaller());
   }
 
-  #caller(): Caller {
+  #createCaller(): Caller {
     const caller: Caller = {
       startedMs: 0,
       onOutcome: () => {

@@ -50,7 +50,7 @@ export class WorkloadEntries implements Entries {
 
     this.initialKeys = keys.reduce((sum, { count }) => sum + count, 0);
     this.watched = keys.map((spec) => ({ ...spec, directory: directoryOf(spec.name) }));
-    this.#missingKeys = keysOf(this.#sets.values());
+    this.#missingKeys = iterateKeys(this.#sets.values());
 
     const writes = operations.filter(({ type }) => !readOnlyTypes.includes(type));
     this.#choose = weightedChoice(writes, random);
@@ -141,7 +141,7 @@ export class WorkloadEntries implements Entries {
   }
 }
 
-function* keysOf(sets: Iterable<KeySet>): Generator<readonly [KeySet, number], undefined> {
+function* iterateKeys(sets: Iterable<KeySet>): Generator<readonly [KeySet, number], undefined> {
   for (const set of sets) {
     for (let n = 0; n < set.count; n++) yield [set, n];
   }

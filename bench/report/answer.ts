@@ -1,6 +1,6 @@
 import { ranAtOnce } from "../result.ts";
 import { mixedRatesWarning, mixesRateDefinitions } from "../settings.ts";
-import { groupsOf, pairsOf, type Side, unique } from "../sides.ts";
+import { findPairs, groupBy, type Side, unique } from "../sides.ts";
 import { counted } from "../targets/setup.ts";
 import { inconclusivePasses, type Limits } from "../thresholds.ts";
 import { buildSentences } from "./answerSentences.ts";
@@ -20,20 +20,20 @@ export interface Answer {
 const linesMax = 18;
 const warningLinesMin = 2;
 
-export function answerOf(results: Side, limits: Limits = {}): Answer {
+export function buildAnswer(results: Side, limits: Limits = {}): Answer {
   const question = buildQuestion(results, limits);
   return {
     tables: buildTables(results, question),
     sentences: buildSentences(results, question),
-    warnings: warningsOf(results, limits),
+    warnings: buildWarnings(results, limits),
   };
 }
 
-function warningsOf(results: Side, limits: Limits): readonly string[] {
+function buildWarnings(results: Side, limits: Limits): readonly string[] {
   const warnings: string[] = [];
 
   const failures = failureTables(results)[0]?.rows ?? [];
-  for (const ofKind of groupsOf(failures, ([, text]) => text?.split(":")[0])) {
+  for (const ofKind of groupBy(failures, ([, text]) => text?.split(":")[0])) {
     warnings.push(describeFailures(ofKind));
   }
 
@@ -44,7 +44,7 @@ function warningsOf(results: Side, limits: Limits): readonly string[] {
   if (mixesRateDefinitions(results)) warnings.push(mixedRatesWarning);
 
   const loads = results.filter(({ section }) => section === undefined);
-  const differences = pairsOf(loads).flatMap(differencesOfPair);
+  const differences = findPairs(loads).flatMap(differencesOfPair);
   if (differences.length > 0) {
     const names = unique(differences.map(({ name }) => name));
     warnings.push(`Warning: the settings differ: ${names.join(", ")}`);

@@ -1,16 +1,16 @@
 // The sentences of an answer: the best point, the trend, and the verdict against each peer.
 import type { Point } from "../curve.ts";
 import { offeredRate, reachedFixedRate } from "../result.ts";
-import { groupsOf, type Side, serverOf, unique } from "../sides.ts";
+import { groupBy, type Side, serverOf, unique } from "../sides.ts";
 import { describeTrends } from "../trend.ts";
 import { experimentConclusions } from "./figures.ts";
 import type { Entry, Question } from "./question.ts";
-import { conclusionOfPair, conclusionOfRuns } from "./runConclusion.ts";
+import { concludeFromPair, concludeFromRuns } from "./runConclusion.ts";
 import { digits, integerText } from "./table.ts";
 
 export function buildSentences(results: Side, question: Question): readonly string[] {
   const { loads, entries, pairs, curve } = question;
-  const verdicts = [...conclusionOfRuns(results), ...experimentConclusions(results)];
+  const verdicts = [...concludeFromRuns(results), ...experimentConclusions(results)];
   const hasOverview = curve !== undefined || (loads.length > 0 && verdicts.length !== 1);
   if (!hasOverview) return verdicts.map((text) => `Verdict: ${text}`);
 
@@ -59,10 +59,10 @@ function compareWithPeers({ entries, pairs, figure }: Question): string {
       return { ...run, name: serverOf(side) ?? "", row: entry?.label ?? "" };
     });
 
-  const verdicts = groupsOf(pairs, (pair) => pair.map(serverOf).join("\n")).map((group) => {
+  const verdicts = groupBy(pairs, (pair) => pair.map(serverOf).join("\n")).map((group) => {
     const own = group.flatMap(([side]) => asRows(side));
     const peer = group.flatMap(([, side]) => asRows(side));
-    return conclusionOfPair(own, peer, figure);
+    return concludeFromPair(own, peer, figure);
   });
   return verdicts.join(" ");
 }

@@ -1,9 +1,9 @@
 import { comparisons, type RowComparison, type RowMedians } from "../pairs.ts";
-import { capacityOf } from "../result.ts";
-import { type Side, serverOf, sidesOf, unique } from "../sides.ts";
+import { findCapacity } from "../result.ts";
+import { groupBySide, type Side, serverOf, unique } from "../sides.ts";
 import { counted, setupText } from "../targets/setup.ts";
 import { experimentTables } from "./figures.ts";
-import { doubtOf, spreadText } from "./overview.ts";
+import { formatDoubt, spreadText } from "./overview.ts";
 import type { Question } from "./question.ts";
 import { isRelevant } from "./runConclusion.ts";
 import {
@@ -37,7 +37,7 @@ export function buildTables(results: Side, question: Question): readonly Table[]
   for (const table of experimentTables(section("experiment"))) tables.push(table);
 
   const steps = section("capacity");
-  tables.push(sidesOf(steps).length === 1 ? capacityTable(steps) : capacitiesTable(steps));
+  tables.push(groupBySide(steps).length === 1 ? capacityTable(steps) : capacitiesTable(steps));
 
   const [costs] = costTables(section("cost"));
   if (costs !== undefined) tables.push(costs);
@@ -91,7 +91,7 @@ function pointsTable(question: Question): Table {
     if (ratio) cells.push(ratioText(ratio));
     else if (hasRatios) cells.push(isFirst && !point.hasFailed ? "1" : "-");
     if (hasSpread) cells.push(spreadText(point));
-    return [label + doubtOf(point), ...cells];
+    return [label + formatDoubt(point), ...cells];
   });
   return {
     title: nameLoad(question) + describeCluster(runs),
@@ -115,7 +115,7 @@ function peerTable(question: Question): Table {
     const ofPoint = ofRow.filter(({ first }) => first.name === point.name);
     if (ofPoint.length === 0) {
       const name = point.isPeer ? `${point.name}: ${point.row}` : label;
-      return [[name + doubtOf(point), ...cells(point), "-", "-", "-"]];
+      return [[name + formatDoubt(point), ...cells(point), "-", "-", "-"]];
     }
 
     return ofPoint.map((row) => {
@@ -173,10 +173,12 @@ function pairTable(row: RowComparison, runs: Side): Table {
 const capacitiesTable = (steps: Side): Table => ({
   title: `Capacity for ${steps[0]?.row} at p99 ≤ ${steps[0]?.step?.targetMs} ms`,
   head: ["", "capacity", "p50 ms", "p99 ms"],
-  rows: sidesOf(steps).map((side) => {
+  rows: groupBySide(steps).map((side) => {
     const { p50, p99 } =
-      side.findLast(({ step }) => step?.rate === capacityOf(side))?.latencyMs ?? {};
+      side.findLast(({ step }) => step?.rate === findCapacity(side))?.latencyMs ?? {};
     return [side[0]?.name ?? "", capacityText(side), digits(p50), digits(p99)];
   }),
-  note: [...new Set(sidesOf(steps).flatMap((side) => capacityLimit(side).note ?? []))].join(" "),
+  note: [...new Set(groupBySide(steps).flatMap((side) => capacityLimit(side).note ?? []))].join(
+    " ",
+  ),
 });

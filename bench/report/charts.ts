@@ -1,27 +1,27 @@
 // Selects what the charts of a report show.
 
-import { type Curve, curveOf, type Point, pointsOf, positionOf } from "../curve.ts";
-import { stallsOf, verdictOf } from "../failures.ts";
+import { buildCurve, type Curve, collectPoints, type Point, positionOnAxis } from "../curve.ts";
+import { classifyFailure, findStalls } from "../failures.ts";
 import { listFlags } from "../lists.ts";
 import { coarseWidth, latencyMs, restore } from "../load/histogram.ts";
-import { periodsOf } from "../load/timeline.ts";
+import { findPeriods } from "../load/timeline.ts";
 import { comparisons } from "../pairs.ts";
-import { spreadOf } from "../ratio.ts";
+import { computeSpread } from "../ratio.ts";
 import { type BenchResult, offeredRate } from "../result.ts";
-import { onlyPairOf, rowsOf, type Side, serverOf, sidesOf } from "../sides.ts";
+import { findOnlyPair, groupByRow, groupBySide, type Side, serverOf } from "../sides.ts";
 import { needsOverview } from "./overview.ts";
 import { byRate, caveatOf } from "./summaryTables.ts";
 import {
   type Axis,
   barChart,
   type Chart,
+  collectValues,
   type LegendEntry,
   linearAxis,
   lineChart,
   type Mark,
   type Series,
   shortNumber,
-  valuesOf,
 } from "./svg.ts";
 import { digits } from "./table.ts";
 
@@ -37,13 +37,13 @@ export function summaryCharts(results: Side): readonly Chart[] {
   if (results.every(({ figures }) => figures)) return [];
 
   const steps = results.filter(({ step, stopped }) => step !== undefined && !stopped);
-  if (steps.length > 0) return [capacityChart(sidesOf(steps))];
+  if (steps.length > 0) return [capacityChart(groupBySide(steps))];
 
-  const curve = curveOf(results);
+  const curve = buildCurve(results);
   if (curve) return curveCharts(curve);
 
   const loads = results.filter(({ section }) => section === undefined || section === "layers");
-  const isOneRow = onlyPairOf(results) !== undefined && rowsOf(results).length === 1;
+  const isOneRow = findOnlyPair(results) !== undefined && groupByRow(results).length === 1;
   return needsOverview(loads) || isOneRow ? overviewCharts(loads) : ratioCharts(results);
 }
 
@@ -62,8 +62,8 @@ const latencyName = (results: Side): string =>
   results.every(({ verb }) => verb === "apply") ? "latency per entry" : "latency";
 
 /** The median of the rounds, and their range. */
-function markOf(x: number, { runs }: Point, figure: (run: BenchResult) => number): Mark {
-  const { median = 0, min = 0, max = 0 } = spreadOf(runs.map(figure)) ?? {};
+function buildMark(x: number, { runs }: Point, figure: (run: BenchResult) => number): Mark {
+  const { median = 0, min = 0, max = 0 } = computeSpread(runs.map(figure)) ?? {};
   return [x, median, min, max];
 }
 
@@ -86,7 +86,9 @@ function curveCharts({ load, axis, lines }: Curve): readonly Chart[] {
 
   // The values are evenly spaced, which suits both 1, 3, 5 and 1, 10, 100.
   const all = lines.flatMap(({ points }) => points);
-  const values = [...new Set(all.map((point) => positionOf(point, axis)))].sort((a, b) => a - b);
+  const values = [...new Set(all.map((point) => positionOnAxis(point, axis)))].sort(
+    (a, b) => a - b,
+  );
   const x: Axis = {
     position: (value) => (values.indexOf(value) + 0.2) / (values.length - 0.8),
     ticks: values
@@ -95,9 +97,9 @@ function curveCharts({ load, axis, lines }: Curve): readonly Chart[] {
   };
 
   const rates = buildSeries((point) => [
-    markOf(positionOf(point, axis), point, ({ perSec }) => perSec),
+    buildMark(positionOnAxis(point, axis), point, ({ perSec }) => perSec),
   ]);
-  const rateAxis = linearAxis(valuesOf(rates, "y"));
+  const rateAxis = linearAxis(collectValues(rates, "y"));
   const title = `${load}: operations per second by ${listFlags[axis].title}, ${note(rates)}`;
   const charts = [lineChart({ title, legend, series: rates, x, y: rateAxis, hasMarkers: true })];
 
@@ -108,8 +110,8 @@ function curveCharts({ load, axis, lines }: Curve): readonly Chart[] {
   for (const percentile of ["p50", "p99"] as const) {
     const series = buildSeries((point) => {
       if (point[percentile] === undefined) return [];
-      const position = isByRate ? (point.perSec ?? 0) : positionOf(point, axis);
-      return [markOf(position, point, (run) => run.latencyMs[percentile])];
+      const position = isByRate ? (point.perSec ?? 0) : positionOnAxis(point, axis);
+      return [buildMark(position, point, (run) => run.latencyMs[percentile])];
     });
     const title = `${percentile} ${latencyName(runs)} by ${xTitle}, ${note(series)}`;
     charts.push(lineChart({ title, legend, series, x: isByRate ? rateAxis : x, hasMarkers: true }));
@@ -125,13 +127,13 @@ function overviewCharts(results: Side): readonly Chart[] {
     [`p99 ${latencyName(results)}, ms`, (run) => run.latencyMs.p99],
     ["CPU per operation, µs", ({ server }) => server?.cpuUs ?? 0],
   ];
-  const points = pointsOf(results);
-  const hasRows = rowsOf(results).length > 1;
+  const points = collectPoints(results);
+  const hasRows = groupByRow(results).length > 1;
   const doubt = points.some(({ isDoubtful }) => isDoubtful) ? " (grey: warning)" : "";
 
   return figures.map(([title, figure]) => {
     const bars = points.map((point) => {
-      const [, value, low = value, high = value] = markOf(0, point, figure);
+      const [, value, low = value, high = value] = buildMark(0, point, figure);
       const label = hasRows ? `${point.name}: ${point.row}` : point.name;
       const colour = point.isDoubtful ? undefined : blue;
       const text = digits(value || undefined) + (point.hasFailed ? " (failed)" : "");
@@ -148,7 +150,7 @@ function ratioCharts(results: Side): readonly Chart[] {
     ["Memory with TLS and authentication", "cost", "memory"],
   ] as const;
   return groups.flatMap(([heading, section, figure]) => {
-    const pair = onlyPairOf(results.filter((one) => one.section === section));
+    const pair = findOnlyPair(results.filter((one) => one.section === section));
     if (pair === undefined) return [];
 
     const bars = comparisons(...pair).flatMap((row) => {
@@ -176,7 +178,7 @@ function ratioCharts(results: Side): readonly Chart[] {
 export function detailCharts(sides: readonly Side[]): readonly Chart[] {
   const typical = sides.map((runs) => {
     const median = runs.toSorted((a, b) => a.perSec - b.perSec)[runs.length >> 1];
-    const run = runs.find(verdictOf) ?? median;
+    const run = runs.find(classifyFailure) ?? median;
     return run === undefined ? [] : [run];
   });
   const legend = buildLegend(sides).map((entry, at) => {
@@ -212,10 +214,12 @@ function latencyChart(sides: readonly Side[]): Chart {
 }
 
 function rateChart(sides: readonly Side[], legend: readonly LegendEntry[]): Chart {
-  const series = sides.flatMap((runs, side) => runs.map((run) => ({ side, points: ratesOf(run) })));
+  const series = sides.flatMap((runs, side) =>
+    runs.map((run) => ({ side, points: computeRates(run) })),
+  );
   const axis = timeAxis(sides);
   const title = `Throughput over time${axis.bands.length > 0 ? " (red: errors or no progress)" : ""}`;
-  const y = linearAxis(valuesOf(series, "y"), "/s");
+  const y = linearAxis(collectValues(series, "y"), "/s");
   return lineChart({ title, legend, series, ...axis, y });
 }
 
@@ -229,7 +233,7 @@ function latencyOverTimeChart(
       const { everyMs = 0, histograms = [] } = latency ?? {};
       const sizes = histograms.map(({ counts }) => counts.length);
       // The lines have a gap where no operation completed.
-      return periodsOf(1, sizes, Boolean).flatMap(({ fromMs: from, toMs: to }) => {
+      return findPeriods(1, sizes, Boolean).flatMap(({ fromMs: from, toMs: to }) => {
         const intervals = histograms.slice(from, to).map((packed, i) => ({
           atSec: Math.min(elapsedSec, ((from + i + 0.5) * everyMs) / 1000),
           ...latencyMs(restore({ ...packed, sumMs: 0, maxMs: max }, coarseWidth)),
@@ -253,7 +257,7 @@ function timeAxis(sides: readonly Side[]): { x: Axis; bands: readonly Mark[] } {
   const bands = runs
     .flatMap((run) => {
       const { everyMs, errors = [] } = run.timeline;
-      return [...stallsOf(run), ...periodsOf(everyMs, errors, Boolean)];
+      return [...findStalls(run), ...findPeriods(everyMs, errors, Boolean)];
     })
     .map(({ fromMs, toMs }): Mark => [fromMs / 1000, toMs / 1000]);
 
@@ -270,7 +274,7 @@ function capacityChart(sides: readonly Side[]): Chart {
       points: byRate(steps).map(({ perSec, latencyMs }): Mark => [perSec, latencyMs[percentile]]),
     })),
   );
-  const x = linearAxis(valuesOf(series, "x"), "/s");
+  const x = linearAxis(collectValues(series, "x"), "/s");
   const targetMs = sides[0]?.[0]?.step?.targetMs ?? 0;
   series.push({ points: x.ticks.map(([rate]) => [rate, targetMs]) });
 
@@ -279,7 +283,7 @@ function capacityChart(sides: readonly Side[]): Chart {
 }
 
 /** Omits the last interval, which is incomplete. */
-function ratesOf({ timeline: { everyMs, counts } }: BenchResult): readonly Mark[] {
+function computeRates({ timeline: { everyMs, counts } }: BenchResult): readonly Mark[] {
   const merged = Math.max(1, Math.ceil(counts.length / timelinePointsMax));
   const seconds = (merged * everyMs) / 1000;
   return Array.from({ length: Math.floor((counts.length - 1) / merged) }, (_, i) => {

@@ -45,7 +45,13 @@ const namedCasesMax = 2;
 const listed = (parts: readonly string[]): string => new Intl.ListFormat("en-GB").format(parts);
 
 /** The wins and the losses, followed by any inconclusive differences, failures and doubts. */
-export function conclusionOf({ first, second, measures, failures, doubts }: Comparison): string {
+export function formatConclusion({
+  first,
+  second,
+  measures,
+  failures,
+  doubts,
+}: Comparison): string {
   const wins = listed(measures.flatMap((measure) => describeCases(measure, "win")));
   const losses = listed(measures.flatMap(describeLosses));
   const open = listed(measures.flatMap((measure) => describeCases(measure, "open")));
@@ -85,7 +91,7 @@ export const conclusionLines = (conclusions: readonly string[]): readonly string
 
 type Outcome = "win" | "loss" | "open" | "equal";
 
-function outcomeOf({ better }: Measure, one: CaseRatio): Outcome {
+function classifyCase({ better }: Measure, one: CaseRatio): Outcome {
   const { ratio, interval, isNoise, isInconclusive } = one;
   if (isNoise || (!interval && Math.max(ratio, 1 / ratio) < factorMin)) return "equal";
   if (isInconclusive) return "open";
@@ -96,7 +102,7 @@ function outcomeOf({ better }: Measure, one: CaseRatio): Outcome {
 
 /** @returns the cases with one outcome, the lowest ratio first. */
 function selectCases(measure: Measure, outcome: Outcome): readonly CaseRatio[] {
-  const cases = measure.ratios.filter((one) => outcomeOf(measure, one) === outcome);
+  const cases = measure.ratios.filter((one) => classifyCase(measure, one) === outcome);
   return cases.sort((a, b) => a.ratio - b.ratio);
 }
 

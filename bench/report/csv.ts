@@ -1,19 +1,19 @@
 // The results as CSV, with one row for each point.
-import { pointsOf } from "../curve.ts";
+import { collectPoints } from "../curve.ts";
 import { failedCount } from "../failures.ts";
 import { settings } from "../lists.ts";
 import { comparisons } from "../pairs.ts";
-import { spreadOf } from "../ratio.ts";
-import { groupsOf, peerPairsOf, type Side, serverOf } from "../sides.ts";
+import { computeSpread } from "../ratio.ts";
+import { findPeerPairs, groupBy, type Side, serverOf } from "../sides.ts";
 
-export function csvOf(results: Side): string {
-  const compared = peerPairsOf(results).flatMap((pair) => comparisons(...pair));
+export function formatCsv(results: Side): string {
+  const compared = findPeerPairs(results).flatMap((pair) => comparisons(...pair));
   // Each rate of a capacity search is a point.
-  const points = groupsOf(results, ({ step }) => step?.rate).flatMap(pointsOf);
+  const points = groupBy(results, ({ step }) => step?.rate).flatMap(collectPoints);
   const names = [...new Set(results.flatMap(({ figures = {} }) => Object.keys(figures)))];
 
   const records = points.map(({ name, row, runs, values, ...medians }) => {
-    const rates = spreadOf(runs.map(({ perSec }) => perSec));
+    const rates = computeSpread(runs.map(({ perSec }) => perSec));
     const peer = compared.find(
       (one) => one.row === row && one.first.name === name && !runs[0]?.step,
     );
@@ -44,8 +44,8 @@ export function csvOf(results: Side): string {
   });
 
   const lines = [
-    Object.keys(records[0] ?? {}).map((name) => (names.includes(name) ? cellOf(name) : name)),
-    ...records.map((one) => Object.values(one).map(cellOf)),
+    Object.keys(records[0] ?? {}).map((name) => (names.includes(name) ? formatCell(name) : name)),
+    ...records.map((one) => Object.values(one).map(formatCell)),
   ];
   const text = lines.map((cells) => `${cells.join()}\r\n`).join("");
   // Excel reads UTF-8 only after a byte order mark.
@@ -56,7 +56,7 @@ export function csvOf(results: Side): string {
  * Without the apostrophe, a spreadsheet would read `=1+1` as a formula, `1.10` as a number and
  * `3-5` as a date.
  */
-function cellOf(value: string | number | undefined): string {
+function formatCell(value: string | number | undefined): string {
   if (typeof value === "number") return `${Number(value.toFixed(4))}`;
   if (!value) return "";
 

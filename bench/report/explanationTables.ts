@@ -9,7 +9,7 @@ import {
   stageNames,
 } from "../explain/explanation.ts";
 import type { BenchResult } from "../result.ts";
-import { type Pair, pairsOf, rowsOf, sidesOf } from "../sides.ts";
+import { findPairs, groupByRow, groupBySide, type Pair } from "../sides.ts";
 import { digits, percentText, type Table } from "./table.ts";
 
 export type ExplainedResult = BenchResult & { readonly explanation: Explanation };
@@ -25,8 +25,8 @@ const isExplained = (result: BenchResult): result is ExplainedResult =>
  * selects the lowest rate that failed.
  */
 export function typicalRuns(results: readonly BenchResult[]): readonly ExplainedResult[] {
-  return rowsOf(results)
-    .flatMap(sidesOf)
+  return groupByRow(results)
+    .flatMap(groupBySide)
     .flatMap((side) => {
       const rateOf = ({ step, perSec }: BenchResult): number => step?.rate ?? perSec;
       const runs = side.filter(isExplained).sort((a, b) => rateOf(a) - rateOf(b));
@@ -43,7 +43,7 @@ export const runTitle = ({ name, row, step }: BenchResult): string =>
 /** In a comparison, the changes in CPU time replace each side's own tables of it. */
 export function explanationTables(results: readonly BenchResult[]): readonly Table[] {
   const runs = typicalRuns(results);
-  return rowsOf(results).flatMap((ofRow) => {
+  return groupByRow(results).flatMap((ofRow) => {
     const changes = changeTables(ofRow);
     const tables = runs
       .filter((run) => ofRow.includes(run))
@@ -192,7 +192,7 @@ export function cpuTables({ explanation: { cpu }, server }: ExplainedResult): re
 
 /** The results must all belong to one row. */
 export const changeTables = (results: readonly BenchResult[]): readonly Table[] =>
-  pairsOf(results.filter(({ step }) => step === undefined)).flatMap(changesOfPair);
+  findPairs(results.filter(({ step }) => step === undefined)).flatMap(changesOfPair);
 
 function changesOfPair([first, second]: Pair): readonly Table[] {
   const [ours = [], theirs = []] = [first, second].map((side) =>
@@ -201,7 +201,7 @@ function changesOfPair([first, second]: Pair): readonly Table[] {
   if (ours.length === 0 || theirs.length === 0) return [];
 
   const head = ["", first[0]?.name ?? "", second[0]?.name ?? "", "change"];
-  const cellsOf = (changes: readonly CpuChange[]) =>
+  const formatRows = (changes: readonly CpuChange[]) =>
     changes
       .slice(0, rowsMax)
       .map(({ name, file, firstUs, secondUs, isNoise }) => [
@@ -214,11 +214,11 @@ function changesOfPair([first, second]: Pair): readonly Table[] {
     `${what} that changed most, in µs per operation (${first[0]?.row})`;
 
   return [
-    { title: title("Modules"), head, rows: cellsOf(moduleChanges(ours, theirs)) },
+    { title: title("Modules"), head, rows: formatRows(moduleChanges(ours, theirs)) },
     {
       title: title("Functions"),
       head,
-      rows: cellsOf(functionChanges(ours, theirs)),
+      rows: formatRows(functionChanges(ours, theirs)),
       note: "Medians of the rounds. ~ marks a change within the noise. A renamed function appears as one that was removed and one that was added.",
     },
   ];

@@ -1,16 +1,17 @@
 // The tables and the verdict of the specialized commands, whose results have their own figures.
 import { failedCount } from "../failures.ts";
-import { spreadOf, unpairedRatio } from "../ratio.ts";
+import { computeSpread, unpairedRatio } from "../ratio.ts";
 import type { BenchResult } from "../result.ts";
-import { pairsOf, rowsOf, type Side, sidesOf, unique } from "../sides.ts";
+import { findPairs, groupByRow, groupBySide, type Side, unique } from "../sides.ts";
 import { wasDisturbed } from "../warnings.ts";
-import { conclusionOf, type Measure, singleRunsDoubt } from "./conclusion.ts";
+import { formatConclusion, type Measure, singleRunsDoubt } from "./conclusion.ts";
 import { digits, type Table } from "./table.ts";
 
 /** More cases than this become the lines of their table. */
 const caseColumnsMax = 4;
 
-const namesOf = (runs: Side) => unique(runs.flatMap(({ figures = {} }) => Object.keys(figures)));
+const listFigureNames = (runs: Side) =>
+  unique(runs.flatMap(({ figures = {} }) => Object.keys(figures)));
 
 const valuesIn = (runs: Side, name: string) => runs.flatMap(({ figures }) => figures?.[name] ?? []);
 
@@ -30,10 +31,10 @@ export const figuresText = ({ figures = {} }: BenchResult): string =>
 /** Rows share a table if one has all figures of the other. */
 export function experimentTables(results: Side): readonly Table[] {
   const hasAll = (runs: Side, others: Side) =>
-    namesOf(others).every((name) => valuesIn(runs, name).length > 0);
+    listFigureNames(others).every((name) => valuesIn(runs, name).length > 0);
 
   const groups: BenchResult[][] = [];
-  for (const runs of rowsOf(results.filter(({ figures }) => figures))) {
+  for (const runs of groupByRow(results.filter(({ figures }) => figures))) {
     const group = groups.find((one) => hasAll(one, runs) || hasAll(runs, one));
     if (group) {
       for (const run of runs) group.push(run);
@@ -44,42 +45,42 @@ export function experimentTables(results: Side): readonly Table[] {
 
   // With a line for each case, the names of the clusters would not fit.
   return groups.flatMap((runs) =>
-    casesOf(runs).length <= caseColumnsMax
-      ? tableOf(runs, true)
-      : sidesOf(runs).map((side) => tableOf(side, false)),
+    groupByCase(runs).length <= caseColumnsMax
+      ? buildTable(runs, true)
+      : groupBySide(runs).map((side) => buildTable(side, false)),
   );
 }
 
-const casesOf = (runs: Side): readonly Side[] => rowsOf(runs).flatMap(sidesOf);
+const groupByCase = (runs: Side): readonly Side[] => groupByRow(runs).flatMap(groupBySide);
 
-function tableOf(runs: Side, isTall: boolean): Table {
-  const cases = casesOf(runs);
-  const names = namesOf(runs);
+function buildTable(runs: Side, isTall: boolean): Table {
+  const cases = groupByCase(runs);
+  const names = listFigureNames(runs);
   const sides = unique(runs.map(({ name }) => name));
-  const labelOf = ([run]: Side): string =>
+  const formatLabel = ([run]: Side): string =>
     sides.length > 1 ? `${run?.name}: ${run?.row}` : `${run?.row}`;
   const cell = (one: Side, name: string): string => {
-    const spread = spreadOf(valuesIn(one, name));
+    const spread = computeSpread(valuesIn(one, name));
     if (spread === undefined) return "-";
     const [median, min, max] = [spread.median, spread.min, spread.max].map(numberText);
     return isTall && min !== max ? `${median}\n(${min} to ${max})` : `${median}`;
   };
 
   const rounds = cases.reduce((most, { length }) => Math.max(most, length), 0);
-  const columns = isTall ? cases.map(labelOf) : names;
+  const columns = isTall ? cases.map(formatLabel) : names;
   return {
     title: sides.join(" and ") + (rounds > 1 ? `, medians of ${rounds} runs` : ""),
     head: ["", ...columns],
     rows: isTall
       ? names.map((name) => [name, ...cases.map((one) => cell(one, name))])
-      : cases.map((one) => [labelOf(one), ...names.map((name) => cell(one, name))]),
+      : cases.map((one) => [formatLabel(one), ...names.map((name) => cell(one, name))]),
   };
 }
 
 export function experimentConclusions(results: Side): readonly string[] {
-  return pairsOf(results.filter(({ figures }) => figures)).map(([first, second]) => {
+  return findPairs(results.filter(({ figures }) => figures)).map(([first, second]) => {
     const runs = [...first, ...second];
-    return conclusionOf({
+    return formatConclusion({
       first: first[0]?.name ?? "",
       second: second[0]?.name ?? "",
       measures: costMeasures(first, second),
@@ -94,7 +95,7 @@ export function experimentConclusions(results: Side): readonly string[] {
 
 /** A row in which an operation failed has no ratio. */
 function costMeasures(first: Side, second: Side): readonly Measure[] {
-  const rows = rowsOf([...first, ...second]).filter((runs) => !runs.some(failedCount));
+  const rows = groupByRow([...first, ...second]).filter((runs) => !runs.some(failedCount));
   return unique(first.flatMap(({ costs = [] }) => costs)).map((cost) => ({
     name: cost.replace(/, .+$/, ""),
     better: "lower",

@@ -1,13 +1,13 @@
 // A self-contained HTML report: the answer and its charts, and then the details.
 
-import { curveOf } from "../curve.ts";
+import { buildCurve } from "../curve.ts";
 import type { MachineFacts } from "../measure/machine.ts";
 import type { BenchOptions } from "../options.ts";
 import type { BenchResult } from "../result.ts";
-import { rowsOf, serverOf, sidesOf, unique } from "../sides.ts";
+import { groupByRow, groupBySide, serverOf, unique } from "../sides.ts";
 import { counted } from "../targets/setup.ts";
 import { inconclusivePasses, type Limits, violations } from "../thresholds.ts";
-import { answerOf } from "./answer.ts";
+import { buildAnswer } from "./answer.ts";
 import { detailCharts, summaryCharts } from "./charts.ts";
 import { explanationSections } from "./explanationHtml.ts";
 import {
@@ -36,11 +36,11 @@ export function htmlReport(results: readonly BenchResult[], limits: Limits = {})
   const runs = results.filter(({ buckets, step }) => buckets.length > 0 && step === undefined);
   const rows = unique(results.map(({ row }) => row));
   const sides = unique(results.map(({ name }) => name));
-  const servers = unique(sidesOf(results).flatMap((side) => serverOf(side) ?? []));
+  const servers = unique(groupBySide(results).flatMap((side) => serverOf(side) ?? []));
   const isLayers = results.every(({ section }) => section === "layers");
   const names = isLayers ? "Layers" : servers.join(servers.length > 2 ? "; " : " compared with ");
-  const { tables, sentences } = answerOf(results, limits);
-  const load = curveOf(results)?.load ?? (rows.length === 1 ? rows[0] : undefined);
+  const { tables, sentences } = buildAnswer(results, limits);
+  const load = buildCurve(results)?.load ?? (rows.length === 1 ? rows[0] : undefined);
 
   return htmlPage({
     title: load ? `${names}: ${load}` : names,
@@ -58,7 +58,7 @@ export function htmlReport(results: readonly BenchResult[], limits: Limits = {})
       ...setupTables(results).map(htmlTable),
       ...figureTables(results).map(htmlTable),
       ...explanationSections(results),
-      ...rowsOf(runs).map((ofRow) => rowSection(ofRow, sides)),
+      ...groupByRow(runs).map((ofRow) => rowSection(ofRow, sides)),
     ],
   });
 }
@@ -117,7 +117,7 @@ ${body.join("\n")}
 
 /** @param names lists all sides of the report. Their order selects the colours. */
 function rowSection(runs: readonly BenchResult[], names: readonly string[]): string {
-  const sides = sidesOf(runs.toSorted((a, b) => names.indexOf(a.name) - names.indexOf(b.name)));
+  const sides = groupBySide(runs.toSorted((a, b) => names.indexOf(a.name) - names.indexOf(b.name)));
 
   // The summary has the medians of a comparison, and every run otherwise.
   const hasMedians = sides.length > 1 && runs.length > 2;

@@ -18,10 +18,10 @@ import type { BenchOptions, OutputOptions } from "../options.ts";
 import type { BenchResult, OnResult } from "../result.ts";
 import { usesExisting } from "../targets/openTarget.ts";
 import { inconclusivePasses, type Limits, violations } from "../thresholds.ts";
-import { type Answer, answerLines, answerOf } from "./answer.ts";
+import { type Answer, answerLines, buildAnswer } from "./answer.ts";
 import { summaryCharts } from "./charts.ts";
 import { conclusionLines } from "./conclusion.ts";
-import { csvOf } from "./csv.ts";
+import { formatCsv } from "./csv.ts";
 import { explanationTables } from "./explanationTables.ts";
 import { experimentTables } from "./figures.ts";
 import { htmlReport } from "./html.ts";
@@ -189,10 +189,10 @@ export async function reportResults(
       records,
       tables: [...tables, ...experimentTables(records)],
       conclusions: [],
-      answer: answerOf(records, options),
+      answer: buildAnswer(records, options),
       html: htmlReport(records, options),
       charts: summaryCharts(records),
-      csv: csvOf(records),
+      csv: formatCsv(records),
     };
 
     // The details of a single run are already on the screen.

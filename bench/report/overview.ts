@@ -1,32 +1,32 @@
 // The medians of any number of sides, such as the layers of a put or the values of a list.
-import { type Point, pointsOf } from "../curve.ts";
-import { spreadOf } from "../ratio.ts";
-import { memoryFigureOf } from "../result.ts";
-import { groupsOf, onlyPairOf, pairsOf, type Side } from "../sides.ts";
+import { collectPoints, type Point } from "../curve.ts";
+import { computeSpread } from "../ratio.ts";
+import { chooseMemoryFigure } from "../result.ts";
+import { findOnlyPair, findPairs, groupBy, type Side } from "../sides.ts";
 import { counted } from "../targets/setup.ts";
 import { digits, integerText, percentText, type Table } from "./table.ts";
 
 /** Whether the results are more than the runs of one cluster, or of one cluster and its peer. */
 export const needsOverview = (results: Side): boolean =>
   results.some(({ varied, section }) => varied || section === "layers") ||
-  (pairsOf(results).length > 0 && onlyPairOf(results) === undefined);
+  (findPairs(results).length > 0 && findOnlyPair(results) === undefined);
 
-export function doubtOf({ hasFailed, isDoubtful }: Point): string {
+export function formatDoubt({ hasFailed, isDoubtful }: Point): string {
   if (hasFailed) return " FAILED";
   return isDoubtful ? " !" : "";
 }
 
 export function spreadText({ runs }: Point): string {
-  const { min = 0, median = 0, max = 0 } = spreadOf(runs.map(({ perSec }) => perSec)) ?? {};
+  const { min = 0, median = 0, max = 0 } = computeSpread(runs.map(({ perSec }) => perSec)) ?? {};
   return runs.length > 1 && median > 0 ? percentText((max - min) / median) : "-";
 }
 
 /** Builds one table for each row. */
 export function overviewTables(results: Side): readonly Table[] {
-  const memory = memoryFigureOf(results) === "anonMiB" ? "anon. MiB" : "RSS MiB";
-  return groupsOf(pointsOf(results), ({ row }) => row).map((sides) => {
+  const memory = chooseMemoryFigure(results) === "anonMiB" ? "anon. MiB" : "RSS MiB";
+  return groupBy(collectPoints(results), ({ row }) => row).map((sides) => {
     const isLayers = sides[0]?.runs[0]?.section === "layers";
-    const runs = spreadOf(sides.map(({ runs }) => runs.length));
+    const runs = computeSpread(sides.map(({ runs }) => runs.length));
     const hasRounds = (runs?.max ?? 0) > 1;
     const notes = [
       hasRounds
@@ -43,7 +43,7 @@ export function overviewTables(results: Side): readonly Table[] {
 
     const rows = sides.map((side) => {
       const cells = [
-        side.name + doubtOf(side),
+        side.name + formatDoubt(side),
         integerText(side.perSec),
         spreadText(side),
         ...[side.p50, side.p99, side.cpuUs].map(digits),

@@ -1,5 +1,5 @@
 // Shows on standard error what a command is doing, and how long it will still take.
-import { remainingMsOf, roughText } from "../../src/base/time/remainingTime.ts";
+import { estimateRemainingMs, roughText } from "../../src/base/time/remainingTime.ts";
 import { interrupted } from "../interrupt.ts";
 import { wrap } from "./table.ts";
 
@@ -71,7 +71,7 @@ export function showProgress(activity: string, load?: Load): Disposable {
     const { total = 0, durationMs = Infinity } = load ?? {};
     const leftMs = Math.min(
       durationMs - elapsedMs,
-      remainingMsOf({ done, total }, elapsedMs) ?? Infinity,
+      estimateRemainingMs({ done, total }, elapsedMs) ?? Infinity,
     );
     const left = leftMs > 0 && leftMs < Infinity ? `, ${roughText(leftMs)} left` : "";
     const status = liveLine.step || `${Math.round(elapsedMs / 1000)} s${left}`;

@@ -1,9 +1,15 @@
 // Derives from the results of a command what its answer must compare.
-import { type Curve, curveOf, type Point, pointsOf, textOf } from "../curve.ts";
-import { figures, ratioOf } from "../pairs.ts";
+import {
+  buildCurve,
+  type Curve,
+  collectPoints,
+  formatPointSettings,
+  type Point,
+} from "../curve.ts";
+import { computeRatio, figures } from "../pairs.ts";
 import type { Ratio } from "../ratio.ts";
 import { offeredRate } from "../result.ts";
-import { groupsOf, type Pair, peerPairsOf, type Side, serverOf } from "../sides.ts";
+import { findPeerPairs, groupBy, type Pair, type Side, serverOf } from "../sides.ts";
 import type { Limits } from "../thresholds.ts";
 
 export interface Question {
@@ -28,8 +34,8 @@ export interface Entry {
 export function buildQuestion(results: Side, { lossMax }: Limits): Question {
   const loads = results.filter(({ section }) => section === undefined);
   const layers = results.filter(({ section }) => section === "layers");
-  const curve = curveOf(results);
-  const pairs = peerPairsOf(loads);
+  const curve = buildCurve(results);
+  const pairs = findPeerPairs(loads);
 
   const hasFixedRates = loads.length > 0 && loads.every((run) => offeredRate(run) > 0);
   const speed = hasFixedRates ? "p99" : "perSec";
@@ -43,23 +49,23 @@ function buildEntries(
   figure: "perSec" | "p99",
 ): readonly Entry[] {
   const lines =
-    curve?.lines.map(({ points }) => points) ?? groupsOf(pointsOf(results), ({ row }) => row);
+    curve?.lines.map(({ points }) => points) ?? groupBy(collectPoints(results), ({ row }) => row);
   const own = lines.flat().filter(({ isPeer }) => !isPeer);
-  const hasServers = groupsOf(own, ({ runs }) => serverOf(runs)).length > 1;
-  const hasRows = groupsOf(own, ({ row }) => row).length > 1;
+  const hasServers = groupBy(own, ({ runs }) => serverOf(runs)).length > 1;
+  const hasRows = groupBy(own, ({ row }) => row).length > 1;
 
   return lines.flatMap((points, at) =>
     points.map((point) => {
       const { runs, name, row } = point;
       const parts = curve
-        ? [textOf(point, [curve.axis]), curve.lines[at]?.detail]
+        ? [formatPointSettings(point, [curve.axis]), curve.lines[at]?.detail]
         : [runs[0]?.varied?.text, hasRows && row];
       const label = [hasServers && serverOf(runs), ...parts].filter(Boolean).join(", ") || name;
 
       const [first = point] = points;
       const isFirst = point === first;
       const hasRatio = !isFirst && !runs[0]?.section && !point.hasFailed && !first.hasFailed;
-      const ratio = hasRatio ? ratioOf(runs, first.runs, figures[figure]) : undefined;
+      const ratio = hasRatio ? computeRatio(runs, first.runs, figures[figure]) : undefined;
       return { point, label, ratio, isFirst };
     }),
   );

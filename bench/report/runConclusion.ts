@@ -3,18 +3,18 @@ import { failedCount } from "../failures.ts";
 import { comparisons, type RowComparison } from "../pairs.ts";
 import {
   type BenchResult,
-  capacityOf,
+  findCapacity,
   hasFinalWait,
   offeredRate,
   reachedFixedRate,
 } from "../result.ts";
 import { mixesRateDefinitions } from "../settings.ts";
-import { pairsOf, type Side } from "../sides.ts";
+import { findPairs, type Side } from "../sides.ts";
 import { wasDisturbed } from "../warnings.ts";
 import {
   type CaseRatio,
   type Comparison,
-  conclusionOf,
+  formatConclusion,
   type Measure,
   singleRunsDoubt,
 } from "./conclusion.ts";
@@ -32,23 +32,23 @@ const figures = [
 ] as const;
 
 /** Layers do not compete, so they have no verdict. */
-export function conclusionOfRuns(results: Side): readonly string[] {
+export function concludeFromRuns(results: Side): readonly string[] {
   // Rows with their own clusters can have other names for them, but keep the order of the sides.
   const kindOf = ({ section, verb }: BenchResult): string | undefined =>
     section ?? (verb === "start" ? verb : undefined);
-  const pairsIn = (kind?: string) => pairsOf(results.filter((result) => kindOf(result) === kind));
+  const pairsIn = (kind?: string) => findPairs(results.filter((result) => kindOf(result) === kind));
   const groups = [undefined, "cost", "start"].map(pairsIn).filter(({ length }) => length > 0);
 
   const hasOnePairEach = groups.length > 0 && groups.every(({ length }) => length === 1);
   const mergeSide = (at: 0 | 1): Side => groups.flatMap(([pair]) => pair?.[at] ?? []);
   const merged = hasOnePairEach ? [[mergeSide(0), mergeSide(1)]] : groups.flat();
   return [...merged, ...pairsIn("capacity")].map(([first = [], second = []]) =>
-    conclusionOfPair(first, second),
+    concludeFromPair(first, second),
   );
 }
 
 /** @param main the figure that the question is about. Default: all. */
-export function conclusionOfPair(first: Side, second: Side, main?: RatioName): string {
+export function concludeFromPair(first: Side, second: Side, main?: RatioName): string {
   const all = [...first, ...second];
   const { doubts, ...outcome } = first[0]?.step
     ? compareCapacities(first, second)
@@ -56,7 +56,7 @@ export function conclusionOfPair(first: Side, second: Side, main?: RatioName): s
 
   const busy = all.filter(wasDisturbed).length;
   const differences = differencesOfPair([first, second]);
-  return conclusionOf({
+  return formatConclusion({
     ...outcome,
     first: first[0]?.name ?? "",
     second: second[0]?.name ?? "",
@@ -129,8 +129,8 @@ function buildCase(row: RowComparison, figure: RatioName, runs: Side): readonly 
 }
 
 function compareCapacities(first: Side, second: Side): Outcome {
-  const own = capacityOf(first);
-  const other = capacityOf(second);
+  const own = findCapacity(first);
+  const other = findCapacity(second);
   const ratio = {
     name: "",
     ratio: own / other,
@@ -146,7 +146,7 @@ function compareCapacities(first: Side, second: Side): Outcome {
     failures: [],
     doubts: [first, second].map((steps) => {
       const name = steps[0]?.name;
-      if (capacityOf(steps) === 0) return `${name} met the target at no rate`;
+      if (findCapacity(steps) === 0) return `${name} met the target at no rate`;
       return capacityLimit(steps).isLowerBound && `the capacity of ${name} is only a lower bound`;
     }),
   };

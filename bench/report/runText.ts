@@ -2,7 +2,7 @@
 
 import { maxOf } from "../../src/base/collections/extremes.ts";
 import { sizeText } from "../../src/base/text/sizeText.ts";
-import { failuresOf, verdictOf } from "../failures.ts";
+import { classifyFailure, describeFailures } from "../failures.ts";
 import { sharesText } from "../measure/profile.ts";
 import { type BenchResult, hasFinalWait, hasSizedClients } from "../result.ts";
 import { counted } from "../targets/setup.ts";
@@ -25,10 +25,10 @@ const indented = (lines: readonly string[], indent = "  "): readonly string[] =>
   lines.flatMap((text) => wrap(text, columnsMax - indent.length)).map((line) => indent + line);
 
 function failureLines(result: BenchResult): readonly string[] {
-  const verdict = verdictOf(result);
+  const verdict = classifyFailure(result);
   if (verdict === undefined) return [];
   return [
-    ...indented([`${verdict}: ${failuresOf(result).join("; ")}`]),
+    ...indented([`${verdict}: ${describeFailures(result).join("; ")}`]),
     ...indented(errorLines(result), "    "),
   ];
 }
@@ -86,7 +86,7 @@ export function detailLines(result: BenchResult): readonly string[] {
   const lines = [...wrap(`${name}: ${row}${clients}${connections}`), ...failureLines(result)];
   if (elapsedSec === 0) return lines;
 
-  if (verdictOf(result)) lines.push(...timeAxis(result));
+  if (classifyFailure(result)) lines.push(...timeAxis(result));
 
   const finalWait = hasFinalWait(result) ? ", which includes the final wait" : "";
   const figures = [

@@ -1,21 +1,21 @@
 // The tables that summarize results. The terminal, Markdown and HTML show the same ones.
 
 import { sizeText } from "../../src/base/text/sizeText.ts";
-import { failuresOf, verdictOf } from "../failures.ts";
+import { classifyFailure, describeFailures } from "../failures.ts";
 import { comparisons, figures, type RowComparison, type RowMedians } from "../pairs.ts";
 import {
   type BenchResult,
-  capacityOf,
   capacityResolution,
+  chooseMemoryFigure,
+  findCapacity,
   type MemoryFigure,
-  memoryFigureOf,
   ratedSeconds,
 } from "../result.ts";
-import { type Difference, differencesOf } from "../settings.ts";
-import { onlyPairOf, type Pair, pairsOf, rowsOf, sidesOf } from "../sides.ts";
+import { type Difference, findDifferences } from "../settings.ts";
+import { findOnlyPair, findPairs, groupByRow, groupBySide, type Pair } from "../sides.ts";
 import { type Setup, setupText } from "../targets/setup.ts";
 import { warmUpText } from "../warmUp.ts";
-import { disturbancesOf, groupWarnings } from "../warnings.ts";
+import { describeDisturbances, groupWarnings } from "../warnings.ts";
 import { needsOverview, overviewTables } from "./overview.ts";
 import { digits, integerText, ratioText, type Table } from "./table.ts";
 
@@ -45,8 +45,8 @@ function runName({ name, row, round, step }: BenchResult, all: readonly BenchRes
 
 export function failureTables(results: readonly BenchResult[]): readonly Table[] {
   const rows = reportedRuns(results).flatMap((result) => {
-    const verdict = verdictOf(result);
-    const text = [failuresOf(result).join("; "), ...errorLines(result)].join("\n");
+    const verdict = classifyFailure(result);
+    const text = [describeFailures(result).join("; "), ...errorLines(result)].join("\n");
     return verdict ? [[runName(result, results), `${verdict}: ${text}`]] : [];
   });
 
@@ -68,13 +68,15 @@ export const errorLines = ({ errors, elapsedSec }: BenchResult): readonly string
 export function setupTables(results: readonly BenchResult[]): readonly Table[] {
   const others = results.filter(({ section }) => section !== "cost");
   const shown = others.length > 0 ? others : results;
-  const clusters = results.some(({ setup }) => setup) ? sidesOf(shown).flatMap(clustersOf) : [];
-  const pairs = pairsOf(shown.filter(({ section }) => section !== "layers"));
+  const clusters = results.some(({ setup }) => setup)
+    ? groupBySide(shown).flatMap(listClusters)
+    : [];
+  const pairs = findPairs(shown.filter(({ section }) => section !== "layers"));
   return withRows([clustersTable(clusters), ...pairs.map(differencesTable)]);
 }
 
 /** If the rows of a side ran on different clusters, each is named by its rows. */
-function clustersOf(side: readonly BenchResult[]): readonly (readonly [string, Setup])[] {
+function listClusters(side: readonly BenchResult[]): readonly (readonly [string, Setup])[] {
   const known = side.flatMap(({ setup }) => (setup ? [[setupText(setup), setup] as const] : []));
   const setups = [...new Map(known)];
   const { name = "", mergedFrom } = side[0] ?? {};
@@ -83,7 +85,7 @@ function clustersOf(side: readonly BenchResult[]): readonly (readonly [string, S
   const load = mergedFrom ? `\nload from ${mergedFrom} generators` : "";
   return setups.map(([text, setup]) => {
     const runs = side.filter((run) => run.setup && setupText(run.setup) === text);
-    const rows = setups.length > 1 ? rowsOf(runs).map(([run]) => run?.row) : [];
+    const rows = setups.length > 1 ? groupByRow(runs).map(([run]) => run?.row) : [];
     return [[name, ...rows].join("\n"), { ...setup, settings: setup.settings + load }];
   });
 }
@@ -91,7 +93,7 @@ function clustersOf(side: readonly BenchResult[]): readonly (readonly [string, S
 export function differencesOfPair([first, second]: Pair): readonly Difference[] {
   // The rate and the clients of a capacity search are its result.
   const differences = first[0]?.step
-    ? differencesOf(first, second).filter(({ name }) => !/^--(rate|clients)$/.test(name))
+    ? findDifferences(first, second).filter(({ name }) => !/^--(rate|clients)$/.test(name))
     : comparisons(first, second).flatMap((row) => row.differences);
   return [...new Map(differences.map((one) => [JSON.stringify(one), one])).values()];
 }
@@ -127,13 +129,13 @@ export function figureTables(results: readonly BenchResult[]): readonly Table[] 
   return withRows([
     ...loadTables,
     ...costTables(section("cost")),
-    ...sidesOf(section("capacity")).map(capacityTable),
+    ...groupBySide(section("capacity")).map(capacityTable),
     warmUpTable(results),
   ]);
 }
 
 function pairTables(results: readonly BenchResult[]): readonly Table[] {
-  const [first, second] = onlyPairOf(results) ?? [[], []];
+  const [first, second] = findOnlyPair(results) ?? [[], []];
   const compared = comparisons(first, second);
   const isCompared = (run: BenchResult): boolean =>
     [first, second].some((side) => side.includes(run)) &&
@@ -141,8 +143,8 @@ function pairTables(results: readonly BenchResult[]): readonly Table[] {
   const single = runsTable(results.filter((run) => !isCompared(run)));
 
   return [
-    ...comparisonTables(compared, memoryFigureOf([...first, ...second]), latencyName(results)),
-    { ...single, ...(sidesOf(results).length > 1 && { title: "Runs without a counterpart" }) },
+    ...comparisonTables(compared, chooseMemoryFigure([...first, ...second]), latencyName(results)),
+    { ...single, ...(groupBySide(results).length > 1 && { title: "Runs without a counterpart" }) },
   ];
 }
 
@@ -181,7 +183,7 @@ export function collectWarnings(results: readonly BenchResult[]): ReturnType<typ
   const reported = new Set(reportedRuns(results));
   // A disturbance can be the reason why a step of a capacity search failed.
   const warningsFor = (result: BenchResult): readonly string[] =>
-    reported.has(result) ? otherWarnings(result) : disturbancesOf(result);
+    reported.has(result) ? otherWarnings(result) : describeDisturbances(result);
   const warnings = results.flatMap((result) =>
     warningsFor(result).map((text) => ({ run: runName(result, results), text })),
   );
@@ -198,7 +200,7 @@ export function warningTables(results: readonly BenchResult[]): readonly Table[]
 }
 
 export function otherWarnings(result: BenchResult): readonly string[] {
-  const failures = failuresOf(result);
+  const failures = describeFailures(result);
   return result.warnings.filter((text) => !failures.includes(text));
 }
 
@@ -283,7 +285,7 @@ function comparisonTables(
 }
 
 export function runsTable(results: readonly BenchResult[]): Table {
-  const memory = memoryFigureOf(results);
+  const memory = chooseMemoryFigure(results);
   return {
     title: "Runs",
     head: [
@@ -333,7 +335,7 @@ const writtenText = ({ server, perSec }: BenchResult): string =>
 
 export function costTables(results: readonly BenchResult[]): readonly Table[] {
   const names = [...new Set(results.map(({ name }) => name))];
-  const memory = memoryFigureOf(results);
+  const memory = chooseMemoryFigure(results);
   const buildRows = (...columns: readonly ((result: BenchResult) => string)[]): Table["rows"] =>
     [...new Set(results.map(({ row }) => row))].map((row) => {
       const sides = names.map((name) =>
@@ -369,7 +371,7 @@ export function capacityLimit(results: readonly BenchResult[]): {
     return { isLowerBound: true, note: "The search is incomplete." };
   }
 
-  const capacity = capacityOf(results);
+  const capacity = findCapacity(results);
   const limit = byRate(results).find((one) => (one.step?.rate ?? 0) > capacity)?.step;
   if (limit === undefined) {
     return { isLowerBound: true, note: "Every rate met the target. Increase --steps." };
@@ -392,7 +394,7 @@ export function capacityLimit(results: readonly BenchResult[]): {
 }
 
 export function capacityText(steps: readonly BenchResult[]): string {
-  const capacity = capacityOf(steps);
+  const capacity = findCapacity(steps);
   if (capacity === 0) return "no rate found";
   return `${capacityLimit(steps).isLowerBound ? "at least " : ""}${capacity} operations per second`;
 }

@@ -1,7 +1,7 @@
 // Draws line and bar charts. Each is as narrow as a phone's screen, and wider screens show several
 // in a row.
 import { maxOf, minOf } from "../../src/base/collections/extremes.ts";
-import { groupsOf } from "../sides.ts";
+import { groupBy } from "../sides.ts";
 import { escapeHtml, wrap } from "./table.ts";
 
 export interface Chart {
@@ -161,7 +161,7 @@ function drawFailures(
   const crosses = series.flatMap(({ side = 0, failures = [] }) =>
     failures.map(([a, b]) => ({ left: x(a) - 4, top: y(b) - 4, colour: strokes[side]?.colour })),
   );
-  const paths = groupsOf(crosses, ({ left, top }) => `${left} ${top}`).flatMap((group) =>
+  const paths = groupBy(crosses, ({ left, top }) => `${left} ${top}`).flatMap((group) =>
     group.map(({ left, top, colour }, at) => {
       const shift = 12 * (at - (group.length - 1) / 2);
       const path = `M${left + shift} ${top}l8 8m0 -8l-8 8`;
@@ -220,7 +220,7 @@ export function barChart(title: string, bars: readonly Bar[], reference = 0): Ch
   return { height: yOf(bars.length), body: parts.join("\n") };
 }
 
-export const valuesOf = (series: readonly Series[], axis: "x" | "y"): readonly number[] =>
+export const collectValues = (series: readonly Series[], axis: "x" | "y"): readonly number[] =>
   series.flatMap(({ points, failures = [] }) =>
     [...points, ...failures].flatMap(([x, y, low = y, high = y]) =>
       axis === "x" ? x : [y, low, high],
@@ -246,7 +246,7 @@ export function linearAxis(numbers: readonly number[], unit = ""): Axis {
 
 function latencyAxis(series: readonly Series[]): Axis {
   const log = (ms: number) => Math.log10(Math.max(ms, 0.001));
-  const values = valuesOf(series, "y");
+  const values = collectValues(series, "y");
   const logs = (values.length > 0 ? values : [1]).map(log);
   const low = Math.floor(minOf(logs));
   const decades = Math.max(1, Math.ceil(maxOf(logs)) - low);

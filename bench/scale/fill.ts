@@ -4,7 +4,7 @@ import type { LeaseId } from "../../src/base/brand.ts";
 import { encodeTxnRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import type { RequestOp } from "../../src/protocol/proto/kv.ts";
 import type { Caller } from "../load/caller.ts";
-import { putOf, putsPerTxn } from "../load/manyKeys.ts";
+import { buildNumberedPut, putsPerTxn } from "../load/manyKeys.ts";
 import { callOnce, onCallers, paths, writer } from "../load/requests.ts";
 
 /** The stride is a prime, so that every key has its turn. */
@@ -27,7 +27,7 @@ export async function fillKeys(callers: readonly Caller[], fill: Fill): Promise<
   const stride = fill.shuffled ? shuffleStride : 1;
   const put = (i: number): RequestOp => ({
     kind: "put",
-    request: { ...putOf((i * stride) % keys, prefix, lease), ...(value && { value }) },
+    request: { ...buildNumberedPut((i * stride) % keys, prefix, lease), ...(value && { value }) },
   });
 
   const width = value === undefined ? openTxnsMax : openLargeTxnsMax;

@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { retry } from "../experiment/waiting.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
-import { putOf } from "../load/manyKeys.ts";
+import { buildNumberedPut } from "../load/manyKeys.ts";
 import { range } from "../load/requests.ts";
 import { connectTo, type Target } from "../targets/target.ts";
 import { fillKeys } from "./fill.ts";
@@ -26,7 +26,7 @@ export async function fill(target: Target, options: StoreOptions): Promise<void>
 export async function untilServing(endpoint: string, keys: number): Promise<void> {
   const read = async () => {
     using connection = await GrpcConnection.open(endpoint);
-    return await range(connection, { key: putOf(keys - 1).key });
+    return await range(connection, { key: buildNumberedPut(keys - 1).key });
   };
   const { kvs } = await retry(read, { everyMs: 5 });
   if (kvs.length === 0) throw new Error(`${endpoint}: the last key is missing`);

@@ -111,7 +111,7 @@ async function readSnapshot(endpoint: string): Promise<void> {
 /** Counts the allocated blocks, since the files may be sparse. */
 function diskMiB(directory: string): number {
   const names = readdirSync(directory, { recursive: true, encoding: "utf8" });
-  const blocksOf = (name: string): number =>
+  const countBlocks = (name: string): number =>
     statSync(join(directory, name), { throwIfNoEntry: false })?.blocks ?? 0;
-  return (512 * names.reduce((sum, name) => sum + blocksOf(name), 0)) / 2 ** 20;
+  return (512 * names.reduce((sum, name) => sum + countBlocks(name), 0)) / 2 ** 20;
 }

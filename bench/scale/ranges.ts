@@ -2,7 +2,7 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import { encodeRangeRequest } from "../../src/protocol/proto/encodeRequests.ts";
-import { responseBytesOf } from "../interference/heavyCall.ts";
+import { fetchResponseSize } from "../interference/heavyCall.ts";
 import { allKeys, footprintOfPuts } from "../load/manyKeys.ts";
 import { inParallel, paths, writer } from "../load/requests.ts";
 import { fillKeys } from "./fill.ts";
@@ -19,7 +19,7 @@ export const longRanges: Measure = async ({ experiment, target, callers }, { cou
   await fillKeys(callers, { keys: count, prefix });
 
   const message = Buffer.from(encodeRangeRequest(writer, allKeys(prefix)));
-  const read = () => responseBytesOf(callers[0], { path: paths.range, message });
+  const read = () => fetchResponseSize(callers[0], { path: paths.range, message });
   // The first range compiles the code that the others run.
   const megabytes = (await read()) / 1e6;
 

@@ -2,9 +2,9 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import { Option } from "commander";
-import { type AddExperiment, type Experiment, resultOf } from "../experiment/experiment.ts";
-import { type Program, programsOf } from "../harness/programs.ts";
-import { usageOf } from "../measure/usage.ts";
+import { type AddExperiment, buildUsageResult, type Experiment } from "../experiment/experiment.ts";
+import { type Program, resolvePrograms } from "../harness/programs.ts";
+import { readUsage } from "../measure/usage.ts";
 import { type BenchOptions, count, etcdFlag } from "../options.ts";
 import { type BenchResult, usageResult } from "../result.ts";
 import { type StartedTarget, startTarget } from "../targets/started.ts";
@@ -43,7 +43,7 @@ export function addRestart(add: AddExperiment): void {
     run: async (experiment, options) => {
       const { maintenance, rounds, peer } = options;
       const measure = maintenance ? measureMaintenance : measureRestarts;
-      for (const [, program] of alternating(programsOf(peer), maintenance ? rounds : 1)) {
+      for (const [, program] of alternating(resolvePrograms(peer), maintenance ? rounds : 1)) {
         await measure(experiment, program, options);
       }
     },
@@ -57,10 +57,10 @@ async function measureRestarts(experiment: Experiment, program: Program, options
 
   for (let round = 0; round < rounds; round++) {
     await delay(settle);
-    const before = usageOf(target.cluster.pids);
+    const before = readUsage(target.cluster.pids);
     const { ready, readyMs } = await restart(target, keys, orderly ? "SIGTERM" : "SIGKILL");
     await delay(settle);
-    const idle = usageOf(target.cluster.pids);
+    const idle = readUsage(target.cluster.pids);
 
     const costs = {
       "restart time, s": ready.ms / 1000,
@@ -77,7 +77,7 @@ async function measureRestarts(experiment: Experiment, program: Program, options
       "system CPU time, s": ready.systemMs / 1000,
       ...(members > 1 && Object.fromEntries(ofMembers)),
     };
-    experiment.report(`${keys} keys`, resultOf(target, ready, keys), figures, costs);
+    experiment.report(`${keys} keys`, buildUsageResult(target, ready, keys), figures, costs);
   }
 }
 
@@ -88,7 +88,7 @@ export async function* startResults(options: {
   readonly dataDir?: string | undefined;
 }): AsyncGenerator<BenchResult> {
   const { keys, peer, dataDir } = options;
-  for (const program of programsOf(peer)) {
+  for (const program of resolvePrograms(peer)) {
     const settings = { members: 1, transport: "ws", ...(dataDir && { dataDir }) } as const;
     await using target = await startTarget(program, settings);
     await fill(target, { keys });
@@ -112,5 +112,5 @@ async function restart({ cluster }: StartedTarget, keys: number, signal: NodeJS.
   const readyMs = await Promise.all(
     cluster.endpoints.map((at) => untilServing(at, keys).then(() => performance.now() - startMs)),
   );
-  return { readyMs, ready: { ms: Math.max(...readyMs), ...usageOf(cluster.pids) } };
+  return { readyMs, ready: { ms: Math.max(...readyMs), ...readUsage(cluster.pids) } };
 }

@@ -54,7 +54,7 @@ export const idleWatchers: Measure = async ({ experiment, target, callers }, opt
 export async function watch(
   callers: readonly Caller[],
   count: number,
-  requestOf: (i: number) => Partial<WatchCreateRequest>,
+  buildRequest: (i: number) => Partial<WatchCreateRequest>,
 ): Promise<() => number> {
   const counts = { created: 0, events: 0 };
   let failure: string | undefined;
@@ -68,15 +68,15 @@ export async function watch(
   const onEnd = (reason: string): void => {
     failure ??= reason;
   };
-  const countOf = (name: keyof typeof counts): number => {
+  const readCount = (name: keyof typeof counts): number => {
     if (failure !== undefined) throw new Error(`the watch ended: ${failure}`);
     return counts[name];
   };
 
   const streams = callers.map((caller) => caller.stream(paths.watch, { onMessage, onEnd }));
-  for (let i = 0; i < count; i++) streams[i % streams.length]?.send(encodeWatch(requestOf(i)));
+  for (let i = 0; i < count; i++) streams[i % streams.length]?.send(encodeWatch(buildRequest(i)));
   for (const caller of callers) caller.flush();
 
-  await until("the watchers", () => countOf("created") === count, 1);
-  return () => countOf("events");
+  await until("the watchers", () => readCount("created") === count, 1);
+  return () => readCount("events");
 }

@@ -5,13 +5,13 @@ import { join } from "node:path";
 import { errorCode } from "../../src/base/builtins.ts";
 import type { Program } from "../harness/programs.ts";
 
-const output = (command: string, args: readonly string[], cwd = "."): string =>
+const runCommand = (command: string, args: readonly string[], cwd = "."): string =>
   execFileSync(command, args, { cwd, encoding: "utf8", stdio: "pipe" }).trim();
 
 /** Returns the output of git, or undefined if it fails. */
-function attempt(args: readonly string[]): string | undefined {
+function tryGit(args: readonly string[]): string | undefined {
   try {
-    return output("git", args);
+    return runCommand("git", args);
   } catch (error) {
     if (errorCode(error) === "ENOENT") throw new Error("--peer commit requires git");
     return undefined;
@@ -20,15 +20,15 @@ function attempt(args: readonly string[]): string | undefined {
 
 /** Builds the commit once, under `.build/commits` of the present checkout. */
 export function buildCommit(revision: string): Program {
-  const root = attempt(["rev-parse", "--show-toplevel"]);
+  const root = tryGit(["rev-parse", "--show-toplevel"]);
   // Another project's build scripts must not run.
-  if (!root || !/^ {2}"name": "quorlet"/m.test(attempt(["show", "HEAD:package.json"]) ?? "")) {
+  if (!root || !/^ {2}"name": "quorlet"/m.test(tryGit(["show", "HEAD:package.json"]) ?? "")) {
     throw new Error(
       `--peer commit must run in a clone of Quorlet, and ${process.cwd()} is not in one; use --peer build=DIR for a build elsewhere`,
     );
   }
 
-  const name = attempt(["rev-parse", "--short", "--verify", `${revision}^{commit}`]);
+  const name = tryGit(["rev-parse", "--short", "--verify", `${revision}^{commit}`]);
   if (!name) throw new Error(`--peer commit must name a commit of ${root}; received "${revision}"`);
 
   const folder = join(root, ".build", "commits", name);
@@ -37,11 +37,11 @@ export function buildCommit(revision: string): Program {
     console.error(`building ${name}`);
     rmSync(folder, { recursive: true, force: true });
     mkdirSync(folder, { recursive: true });
-    output("git", ["archive", "--output", join(folder, "tree.tar"), name], root);
-    output("tar", ["-xf", "tree.tar"], folder);
+    runCommand("git", ["archive", "--output", join(folder, "tree.tar"), name], root);
+    runCommand("tar", ["-xf", "tree.tar"], folder);
 
     // Version lines can be ignored: a changed dependency also has another checksum, unlike Quorlet.
-    const lockChanges = output(
+    const lockChanges = runCommand(
       "git",
       ["diff", '-I^ *"version": ', name, "--", "package-lock.json"],
       root,
@@ -49,10 +49,10 @@ export function buildCommit(revision: string): Program {
     if (lockChanges === "") {
       symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
     } else {
-      output("npm", ["ci", "--silent"], folder);
+      runCommand("npm", ["ci", "--silent"], folder);
     }
 
-    output("npm", ["run", "build"], folder);
+    runCommand("npm", ["run", "build"], folder);
     writeFileSync(mark, "");
   }
 

@@ -2,10 +2,15 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type Command, Option } from "commander";
-import { settingsOf } from "../../src/cli/connection/clusterSettings.ts";
+import { loadClusterSettings } from "../../src/cli/connection/clusterSettings.ts";
 import { withCredentials } from "../../src/cli/connection/target.ts";
-import { valueErrorOf } from "../../src/cli/flags/clientSyntax.ts";
-import { credentialsFlag, globalFlags, globalsOf, variableOf } from "../../src/cli/globals.ts";
+import { findValueError } from "../../src/cli/flags/clientSyntax.ts";
+import {
+  credentialsFlag,
+  globalFlags,
+  parseGlobals,
+  toEtcdctlVariable,
+} from "../../src/cli/globals.ts";
 import { StandardOutput } from "../../src/cli/output/standardOutput.ts";
 import { processIo } from "../../src/cli/processIo.ts";
 import { withoutLogin } from "../../src/protocol/net/proxyRules.ts";
@@ -62,7 +67,7 @@ export async function resolveConnection(command: Command): Promise<void> {
     const value: unknown = command.getOptionValue(key);
     if (value === undefined) continue;
 
-    const problem = valueErrorOf(flag, `${value}`);
+    const problem = findValueError(flag, `${value}`);
     if (problem !== undefined) {
       throw new Error(`invalid value "${value}" for --${name}: ${problem}`);
     }
@@ -76,7 +81,8 @@ export async function resolveConnection(command: Command): Promise<void> {
 
   const given = withCredentials(typed);
   command.setOptionValue("endpoints", []);
-  const isSet = (name: string): boolean => given.has(name) || !!process.env[variableOf(name)];
+  const isSet = (name: string): boolean =>
+    given.has(name) || !!process.env[toEtcdctlVariable(name)];
   const startsCluster = startOptions.some((key) => command.getOptionValueSource(key) === "cli");
   const hasEndpoints =
     memberDir !== undefined ||
@@ -87,8 +93,8 @@ export async function resolveConnection(command: Command): Promise<void> {
     return;
   }
 
-  const globals = globalsOf(given, process.env, { isStrict: false });
-  const settings = await settingsOf(globals, {
+  const globals = parseGlobals(given, process.env, { isStrict: false });
+  const settings = await loadClusterSettings(globals, {
     tool: "quorlet",
     io: processIo(new StandardOutput()),
     local: memberDir === undefined ? undefined : { dataDir: memberDir, given },

@@ -6,7 +6,7 @@ import { basename, resolve } from "node:path";
 import { type Program, quorlet, requireEtcd } from "../harness/programs.ts";
 import { newScope, type Scope } from "../load/scope.ts";
 import { conditionFlags, type TargetOptions } from "../options.ts";
-import { labelOf } from "../sides.ts";
+import { buildLabel } from "../sides.ts";
 import { buildCommit } from "./commit.ts";
 import { embeddedTarget } from "./embedded.ts";
 import { existingTarget } from "./existing.ts";
@@ -26,7 +26,7 @@ export async function openTarget(options: TargetOptions): Promise<Target> {
   const { endpoints = [], pids = [], label, embedded, transport, connection } = options;
   if (endpoints.length > 0) {
     const name = label ?? endpoints.join();
-    return await existingTarget({ name, endpoints, pids, scope: scopeOf(options) }, connection);
+    return await existingTarget({ name, endpoints, pids, scope: createScope(options) }, connection);
   }
   if (embedded) return await embeddedTarget(options);
 
@@ -35,14 +35,14 @@ export async function openTarget(options: TargetOptions): Promise<Target> {
 }
 
 /** For each variant, the target followed by the one to compare it with, if any. */
-export function targetsOf(options: TargetOptions): readonly OpenTarget[] {
+export function selectTargets(options: TargetOptions): readonly OpenTarget[] {
   const { variants, label = quorlet.name } = options;
   if (variants === undefined) return targetAndPeer(options);
 
   return variants.flatMap((variant) =>
     targetAndPeer({ ...options, ...variant, label }).map((open) => async () => {
       const target = await open();
-      return { ...target, ...labelOf(target.name, variant), variant };
+      return { ...target, ...buildLabel(target.name, variant), variant };
     }),
   );
 }
@@ -52,15 +52,15 @@ function targetAndPeer(options: TargetOptions): readonly OpenTarget[] {
 
   const { peer, against = [], againstPids = [], againstLabel = "", connection } = options;
   const first = () => openTarget(options);
-  if (peer !== undefined) return [first, peerOf(peer, options)];
+  if (peer !== undefined) return [first, selectPeer(peer, options)];
   if (against.length === 0) return [first];
 
   const other = { name: againstLabel, endpoints: against, pids: againstPids };
-  return [first, () => existingTarget({ ...other, scope: scopeOf(options) }, connection)];
+  return [first, () => existingTarget({ ...other, scope: createScope(options) }, connection)];
 }
 
 /** If either target is an existing cluster, both get keys of the same length. */
-function scopeOf(options: TargetOptions): Scope {
+function createScope(options: TargetOptions): Scope {
   // The peer with users cannot compact, so neither side does.
   if (!usesExisting(options)) return newScope("", options.peer !== "users");
   return newScope(
@@ -70,7 +70,7 @@ function scopeOf(options: TargetOptions): Scope {
 }
 
 const start = (program: Program, options: TargetOptions): Promise<Target> =>
-  startTarget(program, options, scopeOf(options));
+  startTarget(program, options, createScope(options));
 
 const peerSyntax = /^(\w+)(?:=(.+))?$/;
 
@@ -78,7 +78,7 @@ const peerSyntax = /^(\w+)(?:=(.+))?$/;
 export const isBuild = (peer: string): boolean => /^(commit|build)(=|$)/.test(peer);
 
 /** The program that a value of --peer selects; undefined if it selects something else. */
-export function programOf(peer: string): Program | undefined {
+export function resolveProgram(peer: string): Program | undefined {
   const [, kind, path] = peerSyntax.exec(peer) ?? [];
   if (kind === "etcd") return requireEtcd(path);
   if (kind === "commit") return buildCommit(path ?? "HEAD");
@@ -92,8 +92,8 @@ export function programOf(peer: string): Program | undefined {
   return { kind: "quorlet", name: `build ${basename(directory)}`, path: entry };
 }
 
-function peerOf(peer: string, options: TargetOptions): OpenTarget {
-  const program = programOf(peer);
+function selectPeer(peer: string, options: TargetOptions): OpenTarget {
+  const program = resolveProgram(peer);
   if (program !== undefined) return () => start(program, options);
 
   const [, kind, path] = peerSyntax.exec(peer) ?? [];

@@ -1,5 +1,5 @@
 // What a result says about the cluster that it measured.
-import { type Access, addressOf, type GrpcConnection } from "../load/grpcConnection.ts";
+import { type Access, type GrpcConnection, resolveAddress } from "../load/grpcConnection.ts";
 import { callMethod, paths } from "../load/requests.ts";
 import { metricsPage } from "../measure/counters.ts";
 import type { ClusterOptions } from "../options.ts";
@@ -41,7 +41,7 @@ export function startedSetup(
 
   const settings = [
     memory ? "in memory" : "on disk with fsync",
-    ...securityOf(tls, auth ? "authentication" : undefined),
+    ...describeSecurity(tls, auth ? "authentication" : undefined),
   ];
   if (rtt) settings.push(`${rtt} ms between members`);
   if (syncDelay) settings.push(`${syncDelay} ms added to each sync`);
@@ -72,26 +72,29 @@ export async function existingSetup(
 
   const members = list ? counted(list.parts("members").length, "member") : "unknown members";
   const [first = ""] = endpoints;
-  const usesTls = addressOf(first, access).url.protocol === "https:";
+  const usesTls = resolveAddress(first, access).url.protocol === "https:";
   const fallback = status ? `etcd API ${status.text("version")}` : "unknown";
   const clusterId = (status ?? list)?.part("header")?.id("cluster_id").toString(16);
   const page = (await metricsPage(first, access)) ?? "";
 
   return {
-    version: versionIn(page) ?? fallback,
+    version: parseVersion(page) ?? fallback,
     topology: `existing cluster of ${members}, ${counted(endpoints.length, "endpoint")}`,
-    settings: securityOf(usesTls, await authenticationOf(connection, access)).join(", "),
+    settings: describeSecurity(usesTls, await detectAuthentication(connection, access)).join(", "),
     ...(clusterId && { clusterId }),
     ...(/^quorlet_in_memory_info /m.test(page) && { isInMemory: true }),
   };
 }
 
 /** Quorlet's status has the version of etcd's API, so only the metrics identify the server. */
-export async function versionAt(endpoint: string, access: Access): Promise<string | undefined> {
-  return versionIn((await metricsPage(endpoint, access)) ?? "");
+export async function fetchServerVersion(
+  endpoint: string,
+  access: Access,
+): Promise<string | undefined> {
+  return parseVersion((await metricsPage(endpoint, access)) ?? "");
 }
 
-function versionIn(page: string): string | undefined {
+function parseVersion(page: string): string | undefined {
   const [, quorlet] = /^quorlet_build_info\{version="([^"]+)"/m.exec(page) ?? [];
   if (/^quorlet_/m.test(page)) return `Quorlet ${quorlet ?? "(unknown version)"}`;
   const [, etcd] = /^etcd_server_version\{server_version="([^"]+)"/m.exec(page) ?? [];
@@ -99,7 +102,7 @@ function versionIn(page: string): string | undefined {
 }
 
 /** A client certificate names a user only while the cluster has authentication enabled. */
-async function authenticationOf(
+async function detectAuthentication(
   connection: GrpcConnection,
   { token, tls }: Access,
 ): Promise<string | undefined> {
@@ -113,7 +116,7 @@ async function authenticationOf(
   return hasUsers ? "authentication by certificate" : "client certificate";
 }
 
-const securityOf = (tls = false, authentication = "no authentication"): readonly string[] => [
+const describeSecurity = (tls = false, authentication = "no authentication"): readonly string[] => [
   tls ? "TLS" : "no TLS",
   authentication,
 ];

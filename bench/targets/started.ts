@@ -11,12 +11,12 @@ import type { Program } from "../harness/programs.ts";
 import { tempDir } from "../harness/tempDir.ts";
 import { type Access, GrpcConnection } from "../load/grpcConnection.ts";
 import { newScope, type Scope } from "../load/scope.ts";
-import { blockDeviceOf } from "../measure/disk.ts";
-import { positionOf } from "../measure/position.ts";
-import { usageOf } from "../measure/usage.ts";
+import { findBlockDevice } from "../measure/disk.ts";
+import { fetchPosition } from "../measure/position.ts";
+import { readUsage } from "../measure/usage.ts";
 import type { ClusterOptions } from "../options.ts";
 import { enableAuth, logIn } from "./auth.ts";
-import { startedSetup, versionAt } from "./setup.ts";
+import { fetchServerVersion, startedSetup } from "./setup.ts";
 import type { Target } from "./target.ts";
 
 /** Quorlet has no quota by default. This keeps etcd's from ending a run. */
@@ -56,11 +56,12 @@ export async function startTarget(
       ...hardware.clusterOptions,
     });
     const { name, endpoint, pids, folder } = cluster;
-    const startup = { ms: performance.now() - startMs, ...usageOf(pids) };
+    const startup = { ms: performance.now() - startMs, ...readUsage(pids) };
 
     const endpoints = await leaderFirst(cluster.endpoints, access);
     const isEtcd = program.kind === "etcd";
-    const version = (isEtcd ? undefined : await versionAt(endpoint, access)) ?? program.name;
+    const version =
+      (isEtcd ? undefined : await fetchServerVersion(endpoint, access)) ?? program.name;
     const credentials = options.auth ? await enableAuth(endpoint, access) : undefined;
     await hardware.onReady(cluster);
 
@@ -70,7 +71,7 @@ export async function startTarget(
       endpoints,
       pids,
       startup,
-      device: memory ? undefined : blockDeviceOf(folder),
+      device: memory ? undefined : findBlockDevice(folder),
       setup: startedSetup(version, options, isEtcd || transport === "ws" ? "processes" : "threads"),
       // Compaction requires the root role.
       scope: { ...scope, mayCompact: scope.mayCompact && !options.auth },
@@ -94,7 +95,7 @@ export async function leaderFirst(
 ): Promise<readonly string[]> {
   for (const [at, endpoint] of endpoints.entries()) {
     using connection = await GrpcConnection.open(endpoint, access);
-    if ((await positionOf(connection)).leads) return [endpoint, ...endpoints.toSpliced(at, 1)];
+    if ((await fetchPosition(connection)).leads) return [endpoint, ...endpoints.toSpliced(at, 1)];
   }
   return endpoints;
 }

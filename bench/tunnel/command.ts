@@ -12,7 +12,7 @@ import { GrpcConnection } from "../load/grpcConnection.ts";
 import { inParallel } from "../load/requests.ts";
 import { newScope } from "../load/scope.ts";
 import { ownVersion } from "../measure/machine.ts";
-import { usageOf } from "../measure/usage.ts";
+import { readUsage } from "../measure/usage.ts";
 import { count } from "../options.ts";
 import type { BenchResult } from "../result.ts";
 import { startedSetup } from "../targets/setup.ts";
@@ -124,7 +124,7 @@ async function measureIdleGateway(
     }
 
     experiment.report(`${name}, ${total} idle connections`, run, {
-      "gateway's resident memory, MiB": usageOf([gateway.child.pid]).rssMiB || undefined,
+      "gateway's resident memory, MiB": readUsage([gateway.child.pid]).rssMiB || undefined,
     });
   } finally {
     for (const connection of connections) connection.close();

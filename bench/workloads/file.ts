@@ -78,12 +78,12 @@ export function parseWorkload(text: string, file: string): Workload {
 
   const root = new Field({ file, document, lines }, [], document.toJS());
   root.allow(["description", "keys", "operations", "compactEvery"]);
-  const keys = root.get("keys").entries().map(keySetOf);
+  const keys = root.get("keys").entries().map(parseKeySet);
   const names = keys.map(({ name }) => name);
   const operations = root
     .get("operations")
     .entries()
-    .map((field) => operationOf(field, names));
+    .map((field) => parseOperation(field, names));
   if (operations.every(({ weight }) => weight === 0)) {
     root.get("operations").reject("must include a weight above 0");
   }
@@ -97,7 +97,7 @@ export function parseWorkload(text: string, file: string): Workload {
   };
 }
 
-function keySetOf(field: Field): KeySetSpec {
+function parseKeySet(field: Field): KeySetSpec {
   field.allow(["count", "valueSize", "distribution", "watchers", "prevKv"]);
   const size = field.get("valueSize", 256);
   const isRange = Array.isArray(size.value) && size.value.length === 2;
@@ -113,7 +113,7 @@ function keySetOf(field: Field): KeySetSpec {
   };
 }
 
-function operationOf(field: Field, keySets: readonly string[]): OperationSpec {
+function parseOperation(field: Field, keySets: readonly string[]): OperationSpec {
   const common = ["type", "keys", "weight", "p99"];
   // This reports a misspelled "type", or an operation that is not a mapping, as what it is.
   if (field.get("type").value === undefined) {

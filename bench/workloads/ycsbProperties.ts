@@ -19,7 +19,7 @@ export function parseYcsbProperties(
   text: string,
   file: string,
 ): { workload: Omit<Workload, "name">; ignored: readonly string[] } {
-  const unused = propertiesOf(text);
+  const unused = parseProperties(text);
   const take = <T>(name: string, expected: string, parse: (value?: string) => T | undefined): T => {
     const { value, line = 1 } = unused.get(name) ?? {};
     unused.delete(name);
@@ -72,7 +72,7 @@ export function parseYcsbProperties(
 }
 
 /** As in Java, a space, "=" or ":" ends the name, and the last occurrence of a name counts. */
-function propertiesOf(text: string): Map<string, { value: string; line: number }> {
+function parseProperties(text: string): Map<string, { value: string; line: number }> {
   const properties = new Map<string, { value: string; line: number }>();
   for (const [i, line] of text.split(/\r\n?|\n/).entries()) {
     const [, name, value = ""] = /^([^#!\s=:][^\s=:]*)\s*[=:]?\s*(.*)$/.exec(line.trim()) ?? [];

@@ -12,7 +12,7 @@ export type Distribution = (uniform: number, count: number) => number;
 
 /** Hashes the items into the keys, so that the popular keys are not adjacent. */
 export const scrambledZipfian: Distribution = (uniform, count) =>
-  hash(rankOf(uniform, items, itemsZeta)) % count;
+  hash(drawRank(uniform, items, itemsZeta)) % count;
 
 /** Ranks the keys from the newest to the oldest. Their number may grow between calls. */
 export function latest(): Distribution {
@@ -23,12 +23,12 @@ export function latest(): Distribution {
       summed++;
       zeta += summed ** -theta;
     }
-    return count - 1 - rankOf(uniform, count, zeta);
+    return count - 1 - drawRank(uniform, count, zeta);
   };
 }
 
 /** @returns a rank below `count`; 0 is the most frequent. */
-function rankOf(uniform: number, count: number, zeta: number): number {
+function drawRank(uniform: number, count: number, zeta: number): number {
   if (uniform * zeta < zeta2) return uniform * zeta < 1 ? 0 : 1;
   const eta = (1 - (2 / count) ** (1 - theta)) / (1 - zeta2 / zeta);
   return Math.floor(count * (eta * uniform - eta + 1) ** (1 / (1 - theta)));

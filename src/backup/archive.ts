@@ -175,7 +175,7 @@ export const withLastPeriod = (manifest: Manifest, period: Period): Manifest => 
 });
 
 /** The files that a restore can need, starting with the snapshot at `snapshotIndex`. */
-export function* filesOf(period: Period, snapshotIndex = 0): Generator<string, void> {
+export function* listPeriodFiles(period: Period, snapshotIndex = 0): Generator<string, void> {
   const snapshots = period.snapshots.slice(snapshotIndex);
   for (const { name } of snapshots) yield name;
 
@@ -186,7 +186,10 @@ export function* filesOf(period: Period, snapshotIndex = 0): Generator<string, v
 }
 
 /** Lists the damage that was found when the backup was opened. */
-export const damageOf = ({ damagedManifests, damagedSegment }: Archive): BackupFileError[] => {
+export const listArchiveDamage = ({
+  damagedManifests,
+  damagedSegment,
+}: Archive): BackupFileError[] => {
   const damage = [...damagedManifests];
   if (damagedSegment) damage.push(damagedSegment);
   return damage;

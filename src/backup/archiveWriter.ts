@@ -35,7 +35,7 @@ export class Superseded extends Error {
 }
 
 /** A file that exists but cannot be read was not written by this process. */
-function asSuperseded(error: unknown): never {
+function rethrowAsSuperseded(error: unknown): never {
   throw error instanceof BackupFileError ? new Superseded() : error;
 }
 
@@ -149,7 +149,7 @@ export class ArchiveWriter {
     if (newest === undefined) {
       await this.#checkWithoutManifests();
     } else if (newest !== this.#number || this.#lastWriterId !== undefined) {
-      const stored = await readManifest(destination, newest).catch(asSuperseded);
+      const stored = await readManifest(destination, newest).catch(rethrowAsSuperseded);
       const isExpected = newest === this.#number && stored.writerId === this.#lastWriterId;
       // An earlier attempt of this process may have succeeded without a response.
       if (!isExpected && stored.writerId !== writerId) throw new Superseded();
@@ -159,7 +159,7 @@ export class ArchiveWriter {
     // A volume can be mounted between the last check and the manifest that followed it.
     const unknown = numbers.find((one) => one !== newest && this.#numbers?.includes(one) === false);
     if (this.hasCommitted && newest !== undefined && unknown !== undefined) {
-      const stored = await readManifest(destination, unknown).catch(asSuperseded);
+      const stored = await readManifest(destination, unknown).catch(rethrowAsSuperseded);
       if (stored.backupId !== backupId) {
         await destination.remove(manifestName(newest));
         throw new Superseded();
@@ -188,7 +188,7 @@ export class ArchiveWriter {
 
     const isStored =
       (await destination.create(name, chunks)) ||
-      Buffer.concat(chunks).equals(await readObject(destination, name).catch(asSuperseded));
+      Buffer.concat(chunks).equals(await readObject(destination, name).catch(rethrowAsSuperseded));
     if (!isStored) throw new Superseded();
     this.#manifest = withLastPeriod(this.#manifest, { ...period, end: content.end });
   }
@@ -197,12 +197,12 @@ export class ArchiveWriter {
     const { destination } = this;
     const numbers = this.#numbers ?? [];
     for (let number = this.#number + 1; ; number++) {
-      const manifest = this.#manifestOf(periods, number);
+      const manifest = this.#buildManifest(periods, number);
       const isCreated = await destination.create(manifestName(number), encodeManifest(manifest));
       // A request that was repeated after a lost response finds its own file.
       const stored = isCreated
         ? manifest
-        : await readManifest(destination, number).catch(asSuperseded);
+        : await readManifest(destination, number).catch(rethrowAsSuperseded);
       if (stored.writerId !== manifest.writerId) throw new Superseded();
 
       numbers.unshift(number);
@@ -215,7 +215,7 @@ export class ArchiveWriter {
     }
   }
 
-  #manifestOf(periods: readonly Period[], number: number): Manifest {
+  #buildManifest(periods: readonly Period[], number: number): Manifest {
     const { timeline, idleIntervalMs } = this.#options;
     const previous = this.#manifest;
     const timeMs = timeline.nowMs();
@@ -227,7 +227,7 @@ export class ArchiveWriter {
     const isCheckpoint =
       checkpoints.length === 0 ||
       timeline.spans.at(-1) !== previous.clock?.at(-1) ||
-      outlineOf(periods) !== outlineOf(previous.periods);
+      summarizePeriods(periods) !== summarizePeriods(previous.periods);
     if (isCheckpoint) checkpoints.push(number);
 
     return {
@@ -264,7 +264,7 @@ export class ArchiveWriter {
 }
 
 /** Summarizes the parts of a manifest that a reader cannot learn from later segments. */
-const outlineOf = (periods: readonly Period[]): string =>
+const summarizePeriods = (periods: readonly Period[]): string =>
   periods
     .map((one) => [one.number, one.heldRevision, one.bundles, one.snapshots.map((s) => s.name)])
     .join();

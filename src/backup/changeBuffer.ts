@@ -2,7 +2,7 @@
 // complete, so a segment never has part of a transaction.
 import { type LeaseId, noLease } from "../base/brand.ts";
 import { useNativeCrc } from "../storage/wal/nativeCrc.ts";
-import { type Change, changesOf, eventLengthBytes, extendDigest } from "./events.ts";
+import { type Change, decodeEventChanges, eventLengthBytes, extendDigest } from "./events.ts";
 import type { Position, RevisionDigest } from "./format.ts";
 import { LeaseTtls } from "./leaseTtls.ts";
 import type { Segment, TimeMark } from "./segment.ts";
@@ -108,7 +108,7 @@ export class ChangeBuffer {
   digests(): readonly RevisionDigest[] {
     const digests = [...this.#taken.digests];
     const from = this.#revisionEnds.at(-digestCount - 1) ?? 0;
-    for (const change of changesOf(this.#bytes.subarray(from, this.#completeBytes))) {
+    for (const change of decodeEventChanges(this.#bytes.subarray(from, this.#completeBytes))) {
       const last = digests.at(-1)?.[0] === change.revision ? digests.pop() : undefined;
       digests.push(extendDigest(last, change));
     }

@@ -23,7 +23,7 @@ export interface Change {
  * @param event an encoded mvccpb.Event. The result has views of it.
  * @throws {EtcdError} if it is invalid.
  */
-export function changeOf(event: Uint8Array): Change {
+export function decodeEventChange(event: Uint8Array): Change {
   let isDelete = false;
   let keyValue = emptyBytes;
   const outer = new Reader(event);
@@ -50,11 +50,11 @@ export function changeOf(event: Uint8Array): Change {
 }
 
 /** @param events encoded events, each preceded by its length. */
-export function* changesOf(events: Buffer): Generator<Change, void> {
+export function* decodeEventChanges(events: Buffer): Generator<Change, void> {
   for (let at = 0; at < events.length; ) {
     const from = at + eventLengthBytes;
     at = from + events.readUInt32BE(at);
-    yield changeOf(events.subarray(from, at));
+    yield decodeEventChange(events.subarray(from, at));
   }
 }
 

@@ -9,18 +9,18 @@
 import { EtcdError, errMalformed, StatusCode } from "../base/errors.ts";
 import { callAborted, isTooLarge } from "../client/callError.ts";
 import { Backoff, errStreamEnded } from "../client/connection/retry.ts";
-import { messagesOf } from "../client/messages.ts";
+import { readServerStream } from "../client/messages.ts";
 import { backupWatchId } from "../protocol/backupWatch.ts";
 import { Malformed } from "../protocol/proto/reader.ts";
 import {
   decodeWatchHead,
-  encodedEventsOf,
   encodeWatchRequest,
+  readEncodedEvents,
 } from "../protocol/proto/watchCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import { ChangeBuffer, digestCount } from "./changeBuffer.ts";
 import type { Runtime } from "./clocks.ts";
-import { changeOf, extendDigest } from "./events.ts";
+import { decodeEventChange, extendDigest } from "./events.ts";
 import type { Period, RevisionDigest } from "./format.ts";
 import type { Head, Source } from "./source.ts";
 
@@ -204,9 +204,9 @@ export class Follower {
       if (hasWorked && isCurrent) this.#wantsFragments = false;
 
       if (stream.signal.reason === errStalled) failure = errStalled;
-      const isAvoided = failure !== undefined && this.#avoid(failure);
+      const isAdapted = failure !== undefined && this.#adaptRequest(failure);
       this.#isVerified = false;
-      if (failure && !isAvoided && !hasWorked) this.#options.onError(failure);
+      if (failure && !isAdapted && !hasWorked) this.#options.onError(failure);
       await this.#runtime.pause(backoff.failed(), signal);
     }
   }
@@ -216,7 +216,7 @@ export class Follower {
    * @returns false if the same request will be repeated.
    * @throws {HistoryGap} if a revision that the backup needs cannot be received.
    */
-  #avoid(error: EtcdError): boolean {
+  #adaptRequest(error: EtcdError): boolean {
     const isLarge = isTooLarge(error);
     const mayBeLarge = error === errStalled || error.code === StatusCode.resourceExhausted;
     if (!this.#wantsFragments && (isLarge || mayBeLarge)) {
@@ -378,8 +378,8 @@ export class Follower {
         }
         if (response.hasEvents) this.#replayDueMs = Infinity;
 
-        for (const event of encodedEventsOf(message)) {
-          const change = changeOf(event);
+        for (const event of readEncodedEvents(message)) {
+          const change = decodeEventChange(event);
           if (change.revision !== current) {
             endRevision(nowMs);
             // A message from etcd can contain 1,000 revisions of any size.
@@ -428,7 +428,7 @@ export class Follower {
     const create = { ...allKeys, ...fixed, startRevision, fragment: this.#wantsFragments };
 
     this.#lastMessageMs = this.#runtime.uptimeMs();
-    return messagesOf(this.#options.source.channel, {
+    return readServerStream(this.#options.source.channel, {
       path: "/etcdserverpb.Watch/Watch",
       request: encodeWatchRequest(new Writer(), { kind: "create", create }),
       options: { signal, followsLeader: true, windowBytes: watchWindowBytes },

@@ -26,7 +26,7 @@ export const recoveredClusterId = (backup: Backup, origin: Origin = "recovery"):
  * @param clusterId in hexadecimal.
  * @returns undefined if the cluster was not created from this backup with `--from-backup`.
  */
-export function originOf(backup: Backup, clusterId: string): Origin | undefined {
+export function detectClusterOrigin(backup: Backup, clusterId: string): Origin | undefined {
   const id = Buffer.from(clusterId.padStart(4 * halfBytes, "0"), "hex");
   return (["recovery", "drill"] as const).find(
     (origin) => withChecksum(id.subarray(0, halfBytes), backup, origin) === id.readBigUInt64BE(),

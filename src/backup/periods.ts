@@ -3,7 +3,7 @@
 import type { HistoryGap } from "./follower.ts";
 import { BackupError, isHeld, type Manifest, type Period } from "./format.ts";
 import { reclaimed } from "./holds.ts";
-import { originOf } from "./lineage.ts";
+import { detectClusterOrigin } from "./lineage.ts";
 import type { Head } from "./source.ts";
 
 export type Identity = Pick<Period, "clusterId" | "historyId">;
@@ -27,7 +27,7 @@ export function checkCluster(
   const last = manifest.periods.at(-1);
   if (!last || manifest.periods.some((period) => period.clusterId === clusterId)) return;
 
-  const origin = originOf(manifest, clusterId);
+  const origin = detectClusterOrigin(manifest, clusterId);
   if (origin === "drill") {
     throw new BackupError(
       `cluster ${clusterId} was restored from ${location} with --drill, so it must not be backed up there. Use another destination.`,
@@ -67,7 +67,7 @@ export function withNewPeriod(periods: readonly Period[], start: PeriodStart): P
       number: (periods.at(-1)?.number ?? 0) + 1,
       clusterId,
       historyId,
-      gapReason: gapReasonOf(periods, start),
+      gapReason: describeGap(periods, start),
       snapshots: [],
       end: { segment: 0, revision, receivedMs, confirmedMs, eventBytes: 0, digests: [] },
       ...(reclaim && { reclaimedFrom: reclaim.writerId }),
@@ -75,7 +75,7 @@ export function withNewPeriod(periods: readonly Period[], start: PeriodStart): P
   ];
 }
 
-function gapReasonOf(periods: readonly Period[], { head, gap, reclaim }: PeriodStart): string {
+function describeGap(periods: readonly Period[], { head, gap, reclaim }: PeriodStart): string {
   if (reclaim) return "another cluster had taken over the backup";
 
   const last = periods.at(-1);
@@ -90,16 +90,21 @@ function gapReasonOf(periods: readonly Period[], { head, gap, reclaim }: PeriodS
  * @returns the last period of such a cluster, if a user could mean it instead of this period. Once
  * it is released, the operator has decided, and only the surrounded periods remain in doubt.
  */
-export function rivalOf(periods: readonly Period[], period: Period): Period | undefined {
+export function findRivalPeriod(periods: readonly Period[], period: Period): Period | undefined {
   return periods.findLast((other) => {
     if (isSameHistory(other, period) || other.snapshots.length === 0) return false;
 
     // A period without a history ID can match both, and then proves nothing.
-    const clear = periods.filter((one) => isSameHistory(one, other) !== isSameHistory(one, period));
-    const has = (identity: Identity, from: number, to: number): boolean =>
-      clear.some((one) => one.number > from && one.number < to && isSameHistory(one, identity));
-    const isSurrounded = has(other, 0, period.number) && has(other, period.number, Infinity);
-    const isReplaced = other.number < period.number && has(period, 0, other.number);
+    const unambiguous = periods.filter(
+      (one) => isSameHistory(one, other) !== isSameHistory(one, period),
+    );
+    const hasPeriodBetween = (identity: Identity, from: number, to: number): boolean =>
+      unambiguous.some(
+        (one) => one.number > from && one.number < to && isSameHistory(one, identity),
+      );
+    const isSurrounded =
+      hasPeriodBetween(other, 0, period.number) && hasPeriodBetween(other, period.number, Infinity);
+    const isReplaced = other.number < period.number && hasPeriodBetween(period, 0, other.number);
     return isSurrounded || (isReplaced && isHeld(other));
   });
 }

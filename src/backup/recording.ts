@@ -2,7 +2,7 @@
 import { once, setMaxListeners } from "node:events";
 import { EtcdError } from "../base/errors.ts";
 import { Backoff } from "../client/connection/retry.ts";
-import { filesOf } from "./archive.ts";
+import { listPeriodFiles } from "./archive.ts";
 import type { ArchiveWriter, PeriodsChange } from "./archiveWriter.ts";
 import { type BundleSource, BundleWriter } from "./bundles.ts";
 import { ChangeBuffer, type SegmentContent } from "./changeBuffer.ts";
@@ -208,11 +208,11 @@ export class Recording {
     if (change || this.#needsManifest(end)) {
       const { idleIntervalMs, flushIntervalMs } = this.#options.settings;
       const { historyId } = this.#follower;
-      const identified = changingLast(() => ({ historyId }));
+      const withHistoryId = changingLast(() => ({ historyId }));
       const startMs = this.#runtime.uptimeMs();
 
       this.#unstored = content;
-      await writer.append(content, (periods) => (change ?? unchanged)(identified(periods)));
+      await writer.append(content, (periods) => (change ?? unchanged)(withHistoryId(periods)));
       const ends = this.#endsDuringSnapshot;
       if (ends?.at(-1)?.segment !== end.segment) ends?.push(end);
       this.#manifestDueMs = startMs + idleIntervalMs - flushIntervalMs / 2;
@@ -286,8 +286,8 @@ export class Recording {
   #retainedPeriods(): readonly Period[] {
     const { settings, timeline } = this.#options;
     const rules = { ...settings, graceMs: Math.min(graceMsMax, settings.snapshotIntervalMs) };
-    const ageMsOf = (timeMs: number): number => timeline.measuredAgeMs(timeMs);
-    return retainedPeriods(this.#writer.manifest.periods, rules, ageMsOf);
+    const measureAgeMs = (timeMs: number): number => timeline.measuredAgeMs(timeMs);
+    return retainedPeriods(this.#writer.manifest.periods, rules, measureAgeMs);
   }
 
   /** @returns whether an operator has released a period. */
@@ -389,7 +389,7 @@ export class Recording {
     writer.hasLostFiles = false;
     const names = (await destination.list()).map(({ name }) => name);
     const stored = new Set(names);
-    this.#hasMissingFiles = [...filesOf(period, -1)].some((name) => !stored.has(name));
+    this.#hasMissingFiles = [...listPeriodFiles(period, -1)].some((name) => !stored.has(name));
     if (this.#hasMissingFiles) return;
 
     // A commit after the listing proves that no other process can still record a listed snapshot.

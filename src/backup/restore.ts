@@ -2,8 +2,8 @@
 import type { FileHandle } from "node:fs/promises";
 import { SnapshotFile } from "../restore/snapshotFile.ts";
 import { BoltFile } from "../storage/bolt/fileReader.ts";
-import { type Archive, damageOf, readSegment, reopenAfterRetention } from "./archive.ts";
-import { type Change, changesOf } from "./events.ts";
+import { type Archive, listArchiveDamage, readSegment, reopenAfterRetention } from "./archive.ts";
+import { type Change, decodeEventChanges } from "./events.ts";
 import {
   BackupFileError,
   damagedFile,
@@ -15,7 +15,7 @@ import {
   type SnapshotRecord,
   segmentName,
 } from "./format.ts";
-import { isSameHistory, rivalOf } from "./periods.ts";
+import { findRivalPeriod, isSameHistory } from "./periods.ts";
 import { RestoredFile, unknownLeaseTtlSec } from "./restoredFile.ts";
 import {
   lastMomentText,
@@ -88,7 +88,7 @@ async function restoreOnce(
   const target = { ...requested, timeMs };
 
   for (const message of warnings) options.onWarning(message);
-  for (const { message } of damageOf(archive)) {
+  for (const { message } of listArchiveDamage(archive)) {
     options.onWarning(`${message}; the end of the backup may be missing`);
   }
   for (const doubt of collectDoubts(manifest, period, target)) {
@@ -173,7 +173,7 @@ function laterWritesWarning(periods: readonly Period[], period: Period): string 
 
 /** Returns a warning if another cluster used the backup while this period's cluster existed. */
 export function rivalWarning(periods: readonly Period[], period: Period): string | undefined {
-  const rival = rivalOf(periods, period);
+  const rival = findRivalPeriod(periods, period);
   if (rival === undefined) return undefined;
   return `two clusters that existed at the same time have written to this backup: period ${period.number} has cluster ${period.clusterId}, and --period ${rival.number} selects the other one, ${rival.clusterId}`;
 }
@@ -298,7 +298,7 @@ async function replay(
 }
 
 function* changesBetween(events: Buffer, after: number, last: number): Generator<Change, void> {
-  for (const change of changesOf(events)) {
+  for (const change of decodeEventChanges(events)) {
     if (change.revision > last) return;
     if (change.revision > after) yield change;
   }

@@ -73,7 +73,9 @@ export function findRestorePoint(
   if (all.length === 0) throw new BackupError("the backup has no complete snapshot yet");
   const allowed = all.filter(({ period }) => period.number === (target.period ?? period.number));
   if (allowed.length === 0) {
-    throw new BackupError(`--period must be one of ${numbersOf(all)}, but is ${target.period}`);
+    throw new BackupError(
+      `--period must be one of ${formatPeriodNumbers(all)}, but is ${target.period}`,
+    );
   }
 
   const { timeMs, revision } = target;
@@ -85,7 +87,7 @@ export function findRestorePoint(
   );
   if (revision !== undefined && matches.length > 1) {
     throw new BackupError(
-      `revision ${revision} occurs in periods ${numbersOf(matches)}, whose contents may differ; select one with --period`,
+      `revision ${revision} occurs in periods ${formatPeriodNumbers(matches)}, whose contents may differ; select one with --period`,
     );
   }
 
@@ -162,7 +164,7 @@ function unconfirmedAfter(manifest: Manifest, timeMs: number): number | undefine
   return timeMs > endMs && timeMs <= lastMs ? endMs : undefined;
 }
 
-const numbersOf = (list: readonly RecoverablePeriod[]): string =>
+const formatPeriodNumbers = (list: readonly RecoverablePeriod[]): string =>
   list.map(({ period }) => period.number).join(", ");
 
 /** Returns the sentence that ends the error about a missing or damaged file. */

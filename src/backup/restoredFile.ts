@@ -105,7 +105,7 @@ export class RestoredFile {
 
       // A client may have granted the same ID again, with another TTL.
       const ttlSec = this.#leases.get(id) ?? 0;
-      yield ttlSec === 0 || ttlSec === grantedTtlOf(row.value) ? row : this.#leaseRow(id);
+      yield ttlSec === 0 || ttlSec === decodeGrantedTtl(row.value) ? row : this.#leaseRow(id);
     }
     for (const id of added.subarray(at)) yield this.#leaseRow(id);
   }
@@ -172,7 +172,7 @@ export class RestoredFile {
   }
 }
 
-function grantedTtlOf(lease: Uint8Array): number {
+function decodeGrantedTtl(lease: Uint8Array): number {
   const reader = new Reader(lease);
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x10) return reader.int64();

@@ -161,7 +161,7 @@ export class BackupRunner {
     let standby: Standby | undefined;
     while (!signal.aborted) {
       try {
-        standby ??= this.#newStandby();
+        standby ??= this.#createStandby();
         const takeover = await standby.wait(signal);
         standby = undefined;
         if (takeover !== undefined) await this.#record(takeover, signal);
@@ -175,7 +175,7 @@ export class BackupRunner {
     }
   }
 
-  #newStandby(): Standby {
+  #createStandby(): Standby {
     return new Standby({
       source: this.#source,
       findGap: (period, signal) => findGap(this.#source, period, signal),

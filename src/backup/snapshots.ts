@@ -6,7 +6,7 @@ import { constants, createGunzip, createGzip } from "node:zlib";
 import { emptyBytes } from "../base/bytes.ts";
 import type { Channel } from "../client/connection/channel.ts";
 import { parsed } from "../client/kv/results.ts";
-import { messagesOf } from "../client/messages.ts";
+import { readServerStream } from "../client/messages.ts";
 import { decodeSnapshotResponse } from "../protocol/proto/maintenanceCodec.ts";
 import { SnapshotFile } from "../restore/snapshotFile.ts";
 import { EtcdDatabase } from "../state/etcdFormat/etcdDatabase.ts";
@@ -60,7 +60,7 @@ export async function downloadSnapshot(
   { file, signal, onTransfer }: Transfer,
   nowMs: () => number,
 ): Promise<DownloadedSnapshot> {
-  const messages = messagesOf(channel, {
+  const messages = readServerStream(channel, {
     path: "/etcdserverpb.Maintenance/Snapshot",
     request: emptyBytes,
     options: { windowBytes, ...(signal && { signal }) },

@@ -185,10 +185,10 @@ const greater = (a: Change, b: Change): Change => (changeRanks[a] > changeRanks[
 const gapOf = (standing: Standing): HistoryGap | undefined =>
   "gap" in standing ? standing.gap : undefined;
 
-const backupOf = ({ backup }: TakeoverState): NonNullable<TakeoverState["backup"]> =>
+const requireBackup = ({ backup }: TakeoverState): NonNullable<TakeoverState["backup"]> =>
   backup ?? unreachable("the backup is read first");
 
-const lastPeriodOf = ({ manifest }: StoredBackup): Period =>
+const requireLastPeriod = ({ manifest }: StoredBackup): Period =>
   manifest.periods.at(-1) ?? unreachable("a backup without periods is taken over at once");
 
 /** Unless a decision is near, the destination is read only once per idle interval. */
@@ -214,7 +214,9 @@ function withBackup(
   const { manifest, manifestNumber } = read;
   const ageMs = previous || self.written ? 0 : read.ageMs;
   const absentMs = previous?.readMs ?? Number.NEGATIVE_INFINITY;
-  const change = previous ? changeBetween(lastPeriodOf(previous), lastPeriodOf(read)) : "manifest";
+  const change = previous
+    ? changeBetween(requireLastPeriod(previous), requireLastPeriod(read))
+    : "manifest";
   return {
     ...state,
     change: greater(state.change, change),
@@ -229,8 +231,8 @@ function changeBetween(before: Period, after: Period): Change {
 }
 
 function readCluster(state: TakeoverState, { mustCompare = false } = {}): Transition {
-  const backup = backupOf(state);
-  const period = lastPeriodOf(backup);
+  const backup = requireBackup(state);
+  const period = requireLastPeriod(backup);
   const { written } = state.self;
   const own = state.writer === "successor" ? written?.periods.at(-1) : undefined;
   // A cluster with another ID was recovered on purpose, and a reclaim is never reclaimed.
@@ -243,7 +245,7 @@ function readCluster(state: TakeoverState, { mustCompare = false } = {}): Transi
 }
 
 function onCluster(before: TakeoverState, seen: ClusterObservation, nowMs: number): Transition {
-  const period = lastPeriodOf(backupOf(before));
+  const period = requireLastPeriod(requireBackup(before));
   const { head, comparison } = seen;
   if (!comparison && !gapOf(before.standing) && gapInHead(period, head)) {
     return readCluster(before, { mustCompare: true });
@@ -262,7 +264,7 @@ function onCluster(before: TakeoverState, seen: ClusterObservation, nowMs: numbe
 function standingAfter(state: TakeoverState, seen: ClusterObservation, nowMs: number): Standing {
   const { standing, change } = state;
   const { head, authVersion, comparison } = seen;
-  const { end, snapshots } = lastPeriodOf(backupOf(state));
+  const { end, snapshots } = requireLastPeriod(requireBackup(state));
 
   const gap = comparison ? comparison.gap : gapOf(standing);
   if (gap) {
@@ -293,8 +295,8 @@ function standingAfter(state: TakeoverState, seen: ClusterObservation, nowMs: nu
  * response.
  */
 function confirmationMs(state: TakeoverState): number {
-  const backup = backupOf(state);
-  const { confirmedMs } = lastPeriodOf(backup).end;
+  const backup = requireBackup(state);
+  const { confirmedMs } = requireLastPeriod(backup).end;
   const writtenMs = writerOf(backup.manifest)?.timeMs ?? confirmedMs;
   return backup.absentMs - uploadMs - (writtenMs - confirmedMs);
 }
@@ -314,7 +316,7 @@ function relationAfter(
 
 function isWriterGone(state: TakeoverState, seen: ClusterObservation, nowMs: number): boolean {
   const { standing, self } = state;
-  const { manifest, seenMs, ageMs } = backupOf(state);
+  const { manifest, seenMs, ageMs } = requireBackup(state);
   const writer = writerOf(manifest);
   const isOwn = manifest.writerId === self.written?.writerId;
   if (isOwn || writer?.isStopped || seen.hasWriterExited) return true;
@@ -340,8 +342,8 @@ function isWriterGone(state: TakeoverState, seen: ClusterObservation, nowMs: num
 }
 
 function onFinalBackup(before: TakeoverState, state: TakeoverState): Transition {
-  const compared = backupOf(before);
-  const current = backupOf(state);
+  const compared = requireBackup(before);
+  const current = requireBackup(state);
   const gap = gapOf(state.standing);
   const isReclaim = state.writer === "successor";
 
@@ -364,8 +366,8 @@ function onFinalBackup(before: TakeoverState, state: TakeoverState): Transition 
 /** @param head set if the cluster was just compared with the backup. */
 function pause(state: TakeoverState, head?: Head): Transition {
   const { standing, self } = state;
-  const backup = backupOf(state);
-  const period = lastPeriodOf(backup);
+  const backup = requireBackup(state);
+  const period = requireLastPeriod(backup);
   const isOtherHistory = standing.name === "diverged" || standing.name === "conflict";
   const hasAllKeysMs = head?.revision === period.end.revision ? head.sentMs : 0;
 
@@ -382,7 +384,7 @@ function pause(state: TakeoverState, head?: Head): Transition {
 /** This process cannot know which of the two clusters matters, so the text favors neither. */
 function conflictText(backup: StoredBackup, gap: HistoryGap | undefined, head?: Head): string {
   const writer = writerOf(backup.manifest);
-  const { clusterId } = lastPeriodOf(backup);
+  const { clusterId } = requireLastPeriod(backup);
   const other = writer ? `process ${writer.pid} on ${writer.host}` : "another process";
   const reason =
     head && head.clusterId !== clusterId

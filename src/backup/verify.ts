@@ -5,8 +5,8 @@ import { EtcdDatabase } from "../state/etcdFormat/etcdDatabase.ts";
 import { EtcdRows } from "../state/etcdFormat/etcdRows.ts";
 import {
   type Archive,
-  damageOf,
-  filesOf,
+  listArchiveDamage,
+  listPeriodFiles,
   openArchive,
   readSegment,
   reopenAfterRetention,
@@ -46,7 +46,7 @@ export async function verifyBackup(archive: Archive, options: VerifyOptions): Pr
     if (!(error instanceof BackupFileError)) throw error;
     check.problems.push(error.message);
   });
-  for (const error of damageOf(archive)) check.report(error);
+  for (const error of listArchiveDamage(archive)) check.report(error);
 
   const { problems, snapshots, segments } = check;
   if (problems.length > 0) {
@@ -90,7 +90,9 @@ class FileCheck {
 
     const archive = await reopenAfterRetention(this.#current.archive);
     if (archive !== undefined) {
-      const files = new Set(archive.manifest.periods.flatMap((period) => [...filesOf(period)]));
+      const files = new Set(
+        archive.manifest.periods.flatMap((period) => [...listPeriodFiles(period)]),
+      );
       this.#current = { archive, files };
     }
     if (this.#current.files?.has(name) !== false) this.report(error);

@@ -99,7 +99,7 @@ function browserSlices(): Slices {
       return text;
     },
     base64Slice(from, to) {
-      return btoa(latin1Of(this, from, to));
+      return btoa(sliceToLatin1(this, from, to));
     },
   };
 }
@@ -110,12 +110,12 @@ export function toLatin1(bytes: Uint8Array): string {
 }
 
 /** Like `toLatin1`, for bytes [from, to), without creating a view. */
-export function latin1Of(bytes: Uint8Array, from: number, to: number): string {
+export function sliceToLatin1(bytes: Uint8Array, from: number, to: number): string {
   return latin1Slice.call(bytes, from, to);
 }
 
 /** Bytes [from, to) in padded base64, without creating a view. */
-export function base64Of(bytes: Uint8Array, from: number, to: number): string {
+export function sliceToBase64(bytes: Uint8Array, from: number, to: number): string {
   return base64Slice.call(bytes, from, to);
 }
 
@@ -135,7 +135,7 @@ export function copyBytes(bytes: Uint8Array): Uint8Array {
 }
 
 /** Copies a part of an array. */
-export function copyOf({ bytes, from, to }: ByteSpan): Uint8Array {
+export function copySpan({ bytes, from, to }: ByteSpan): Uint8Array {
   return copyBytes(bytes.subarray(from, to));
 }
 

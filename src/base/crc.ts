@@ -73,9 +73,9 @@ export function joinedCrc32c(first: number, second: number, secondBytes: number)
 
 // Element n is x^(8 * 2^n) modulo the polynomial: the effect on a checksum of appending 2^n zero
 // bytes.
-const bytePowers = powersOf(0x0080_0000, 48);
+const bytePowers = squareRepeatedly(0x0080_0000, 48);
 
-function powersOf(first: number, count: number): readonly number[] {
+function squareRepeatedly(first: number, count: number): readonly number[] {
   const powers = [first];
   for (let i = 1; i < count; i++) powers.push(product(powers[i - 1] ?? 0, powers[i - 1] ?? 0));
   return powers;

@@ -35,7 +35,7 @@ export function lineAttempts<To extends Output>(
   output: To,
   waitMsMax: number,
 ): (line: string) => Attempts<To, boolean> {
-  let isRead = true;
+  let hasReader = true;
   /** Whether the end of the last line is missing. */
   let isTorn = false;
 
@@ -46,12 +46,12 @@ export function lineAttempts<To extends Output>(
       try {
         const writtenBytes = yield { output, bytes, delayMs };
         bytes = bytes.subarray(writtenBytes);
-        isRead = true;
+        hasReader = true;
         delayMs = 0;
       } catch (error) {
         // Node's pipes return EAGAIN instead of blocking.
-        isRead = isRead && waitedMs < waitMsMax && errorCode(error) === "EAGAIN";
-        if (!isRead) {
+        hasReader = hasReader && waitedMs < waitMsMax && errorCode(error) === "EAGAIN";
+        if (!hasReader) {
           isTorn ||= bytes.length < whole.length;
           return false;
         }

@@ -23,7 +23,7 @@ export const defaultRequestLimits: RequestLimits = {
 export const requestBytesCeiling = 128 << 20;
 
 /** @throws {RangeError} for values that cannot be configured. */
-export function requestLimitsOf(wanted: Partial<RequestLimits>): RequestLimits {
+export function resolveRequestLimits(wanted: Partial<RequestLimits>): RequestLimits {
   const { txnOpsMax, requestBytesMax } = { ...defaultRequestLimits, ...wanted };
   if (!isCount(txnOpsMax)) {
     throw new RangeError(`txnOpsMax must be a non-negative integer; received ${txnOpsMax}`);

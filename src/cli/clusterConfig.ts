@@ -102,7 +102,7 @@ export async function surveyConfig(cluster: ClusterConnection): Promise<readonly
 export type MemberOverride = SettingOverride & { readonly member: string };
 
 /** The flags that replace a setting on some members. */
-export const overridesOf = (
+export const findOverrides = (
   setting: string,
   members: readonly MemberConfig[],
 ): readonly MemberOverride[] =>

@@ -7,7 +7,7 @@ import {
   type FlagTable,
   type FlagValues,
   type ParsedLine,
-  valuesOf,
+  parseFlagValues,
 } from "./flags/clientSyntax.ts";
 import type { ServerFlagTable } from "./flags/serverFlag.ts";
 import type { Globals } from "./globals.ts";
@@ -116,5 +116,5 @@ export function command<Table extends FlagTable>(
   flags: Table,
   run: (call: Call<Table>) => Promise<void>,
 ): Command {
-  return { flags, run: (call) => run({ ...call, flags: valuesOf(flags, call.line.given) }) };
+  return { flags, run: (call) => run({ ...call, flags: parseFlagValues(flags, call.line.given) }) };
 }

@@ -2,7 +2,7 @@
 
 import spawn from "cross-spawn";
 import { Failure } from "./failure.ts";
-import { bytesOf, isUtf8 } from "./input/byteStrings.ts";
+import { isUtf8, stringToBytes } from "./input/byteStrings.ts";
 import { quoted } from "./output/goText.ts";
 
 const signalTexts: Readonly<Record<string, string>> = {
@@ -44,7 +44,7 @@ function withExactBytes(
 
 function shellWord(word: string): string {
   const escaped = word.replaceAll("'", "'\\''").replace(/[\udc80-\udcff]+/gu, (run) => {
-    const octal = Array.from(bytesOf(run), (byte) => `\\${byte.toString(8)}`).join("");
+    const octal = Array.from(stringToBytes(run), (byte) => `\\${byte.toString(8)}`).join("");
     return `'"$(printf '${octal}')"'`;
   });
   return `'${escaped}'`;

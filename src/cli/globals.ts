@@ -2,7 +2,12 @@
 import { errorMessage } from "../base/builtins.ts";
 import { type ProxyRules, parseProxyOption } from "../protocol/net/proxyRules.ts";
 import { badArguments, Failure } from "./failure.ts";
-import { type FlagTable, type FlagValues, valueErrorOf, valuesOf } from "./flags/clientSyntax.ts";
+import {
+  type FlagTable,
+  type FlagValues,
+  findValueError,
+  parseFlagValues,
+} from "./flags/clientSyntax.ts";
 import { quoted } from "./output/goText.ts";
 import { formats } from "./output/report.ts";
 
@@ -51,7 +56,7 @@ const dataDirFlag = {
 } as const satisfies FlagTable;
 
 /** Adds the flags that etcdctl lacks. A command's own --data-dir has priority. */
-export function clientFlagsOf(tool: string, own: FlagTable): FlagTable {
+export function addClientFlags(tool: string, own: FlagTable): FlagTable {
   if (tool !== "quorlet") return own;
   if ("data-dir" in own) return { ...own, ...credentialsFlag };
   return { ...own, ...credentialsFlag, ...dataDirFlag };
@@ -60,7 +65,7 @@ export function clientFlagsOf(tool: string, own: FlagTable): FlagTable {
 export type Globals = FlagValues<typeof globalFlags>;
 
 /** For example, --write-out has the variable ETCDCTL_WRITE_OUT. */
-export const variableOf = (flag: string): string =>
+export const toEtcdctlVariable = (flag: string): string =>
   `ETCDCTL_${flag.toUpperCase().replaceAll("-", "_")}`;
 
 /**
@@ -68,14 +73,14 @@ export const variableOf = (flag: string): string =>
  * the flag has priority.
  * @throws {Failure}
  */
-export function globalsOf(
+export function parseGlobals(
   given: ReadonlyMap<string, string>,
   environment: Readonly<Record<string, string | undefined>>,
   { isStrict }: { readonly isStrict: boolean },
 ): Globals {
   const all = new Map(given);
   for (const [name, flag] of Object.entries(globalFlags)) {
-    const variable = variableOf(name);
+    const variable = toEtcdctlVariable(name);
     const text = environment[variable];
     if (!text) continue;
 
@@ -86,7 +91,7 @@ export function globalsOf(
       );
     }
 
-    const problem = valueErrorOf(flag, text);
+    const problem = findValueError(flag, text);
     if (problem === undefined) {
       all.set(name, text);
     } else if (!isStrict) {
@@ -95,11 +100,11 @@ export function globalsOf(
     }
   }
 
-  return valuesOf(globalFlags, all);
+  return parseFlagValues(globalFlags, all);
 }
 
 /** @throws {Failure} */
-export function proxyOfFlag(
+export function parseProxyFlag(
   text: string,
   environment: Readonly<Record<string, string | undefined>>,
 ): ProxyRules | undefined {

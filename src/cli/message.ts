@@ -35,7 +35,7 @@ export class Message {
    */
   static decode(name: string, bytes: Uint8Array): Message {
     const type = findMessage(name);
-    const values = codecOf(type).decode(bytes);
+    const values = getCodec(type).decode(bytes);
     if (values instanceof Malformed) throw errMalformed(values.reason);
     return new Message(type, values);
   }
@@ -91,22 +91,22 @@ export interface Fields {
 /** @param name full name, such as "etcdserverpb.MemberAddRequest". */
 export function encode(name: string, fields: Fields): Uint8Array {
   const type = findMessage(name);
-  return codecOf(type).encode(new Writer(), checked(type, fields));
+  return getCodec(type).encode(new Writer(), checkFieldNames(type, fields));
 }
 
-function checked(type: MessageDescriptor, fields: Fields): Fields {
+function checkFieldNames(type: MessageDescriptor, fields: Fields): Fields {
   const unknown = Object.keys(fields).find((name) => !type.byName.has(name));
   return unknown === undefined ? fields : unreachable(`${type.name} has no field ${unknown}`);
 }
 
 const codecs = new Map<MessageDescriptor, schema.MessageType<Values>>();
 
-function codecOf(type: MessageDescriptor): schema.MessageType<Values> {
+function getCodec(type: MessageDescriptor): schema.MessageType<Values> {
   const known = codecs.get(type);
   if (known !== undefined) return known;
 
   const codec = schema.message<Values>(
-    Object.fromEntries(type.fields.map((field) => [field.name, listOf(field)])),
+    Object.fromEntries(type.fields.map((field) => [field.name, buildListField(field)])),
     new Map(type.fields.map(({ number, name }) => [number, name])),
   );
   codecs.set(type, codec);
@@ -114,8 +114,8 @@ function codecOf(type: MessageDescriptor): schema.MessageType<Values> {
 }
 
 /** Every field is decoded as a list, which distinguishes an absent field from a zero. */
-function listOf(field: FieldDescriptor): schema.Field<unknown> {
-  const list = schema.repeated(itemOf(field));
+function buildListField(field: FieldDescriptor): schema.Field<unknown> {
+  const list = schema.repeated(buildItemField(field));
   return {
     wireType: list.wireType,
     zero: undefined,
@@ -124,14 +124,14 @@ function listOf(field: FieldDescriptor): schema.Field<unknown> {
   };
 }
 
-function itemOf({ kind, repeated, message: type }: FieldDescriptor): schema.Field<unknown> {
+function buildItemField({ kind, repeated, message: type }: FieldDescriptor): schema.Field<unknown> {
   if (type !== undefined) {
     // The codec is looked up at use, because transactions are recursive.
     return {
       ...schema.bytes,
-      read: (reader) => new Message(type, codecOf(type).read(reader, {})),
+      read: (reader) => new Message(type, getCodec(type).read(reader, {})),
       write: (writer, tag, fields: Fields) =>
-        codecOf(type).write(writer, tag, checked(type, fields)),
+        getCodec(type).write(writer, tag, checkFieldNames(type, fields)),
     };
   }
 

@@ -7,7 +7,7 @@ import { resolveCommand } from "./catalog/findCommand.ts";
 import type { ClientLine } from "./clientLine.ts";
 import type { Call, Tool } from "./command.ts";
 import { ClusterConnection } from "./connection/clusterConnection.ts";
-import { type LocalFlags, settingsOf } from "./connection/clusterSettings.ts";
+import { type LocalFlags, loadClusterSettings } from "./connection/clusterSettings.ts";
 import {
   findHostMember,
   hostMemberNotice,
@@ -19,15 +19,15 @@ import type { CommandIo } from "./environment.ts";
 import { badFeature, ExitCode, Failure } from "./failure.ts";
 import { type ParsedLine, parseLine, UsageError, warnOfRepeated } from "./flags/clientSyntax.ts";
 import {
-  clientFlagsOf,
+  addClientFlags,
   type Globals,
   globalFlags,
-  globalsOf,
   helpFlag,
-  variableOf,
+  parseGlobals,
+  toEtcdctlVariable,
 } from "./globals.ts";
 import { requireUtf8 } from "./input/words.ts";
-import { commandTextOf } from "./output/printedCommand.ts";
+import { createCommandFormatter } from "./output/printedCommand.ts";
 import { type Printer, printerFor, unsupported } from "./output/printer.ts";
 import { type Format, formats } from "./output/report.ts";
 
@@ -54,7 +54,7 @@ export async function run(
   }
 
   const { flags: own, run: runCommand } = await found.row.load();
-  const flags = clientFlagsOf(tool, own);
+  const flags = addClientFlags(tool, own);
   const open: Open[] = [];
   const failures = new Map<string, string>();
   try {
@@ -72,7 +72,7 @@ export async function run(
       // `check`, which `bench` also runs, must not put load on a production cluster by accident.
       const findsMember = tool === "quorlet" && !found.name.startsWith("check ");
       const context = { tool, io, open, isLinked, dataDir, findsMember, failures };
-      await runCommand(callOf({ ...line, given: withCredentials(line.given) }, context));
+      await runCommand(createCall({ ...line, given: withCredentials(line.given) }, context));
     }
     return ExitCode.success;
   } catch (error) {
@@ -113,7 +113,7 @@ function validateEncoding(
 }
 
 function readGlobals({ given }: ParsedLine, tool: Tool, io: CommandIo): Globals {
-  const globals = globalsOf(given, io.environment, { isStrict: tool !== "quorlet" });
+  const globals = parseGlobals(given, io.environment, { isStrict: tool !== "quorlet" });
   for (const [name, value] of Object.entries(globals)) requireUtf8(`--${name}`, `${value}`);
   // ETCDCTL_DISCOVERY_SRV must not redirect a command that names its endpoints.
   const isNamed = tool === "quorlet" && given.has("endpoints") && !given.has("discovery-srv");
@@ -143,16 +143,16 @@ async function findAndAnnounce({ given }: ParsedLine, io: CommandIo): Promise<st
   return dataDir;
 }
 
-function callOf(line: ParsedLine, context: Context): Omit<Call, "flags"> {
+function createCall(line: ParsedLine, context: Context): Omit<Call, "flags"> {
   const { tool, io, open, isLinked, failures } = context;
   let hostMember: Promise<string | undefined> | undefined;
-  let typed: Globals | undefined;
+  let parsedGlobals: Globals | undefined;
   let cluster: Promise<ClusterConnection> | undefined;
   let printer: Promise<Printer> | undefined;
 
   const settings = (): Globals => {
-    typed ??= readGlobals(line, tool, io);
-    return typed;
+    parsedGlobals ??= readGlobals(line, tool, io);
+    return parsedGlobals;
   };
 
   const format = (): Format => {
@@ -162,17 +162,21 @@ function callOf(line: ParsedLine, context: Context): Omit<Call, "flags"> {
     return found;
   };
 
-  const explicit = (name: "command-timeout" | "dial-timeout"): number | undefined => {
-    const isGiven = line.given.has(name) || io.environment[variableOf(name)];
+  const explicitTimeout = (name: "command-timeout" | "dial-timeout"): number | undefined => {
+    const isGiven = line.given.has(name) || io.environment[toEtcdctlVariable(name)];
     return isGiven && settings()[name] > 0 ? settings()[name] : undefined;
   };
 
   const openCluster = async (globals: Globals, local?: LocalFlags): Promise<ClusterConnection> => {
     // An unknown output format must fail before anything is sent.
     format();
-    const timeouts = { commandMs: explicit("command-timeout"), dialMs: explicit("dial-timeout") };
-    const chosen = await settingsOf(globals, { tool, io, local });
-    const mayLackKeys = tool === "quorlet" && globals === typed && !local && globals.cert === "";
+    const timeouts = {
+      commandMs: explicitTimeout("command-timeout"),
+      dialMs: explicitTimeout("dial-timeout"),
+    };
+    const chosen = await loadClusterSettings(globals, { tool, io, local });
+    const mayLackKeys =
+      tool === "quorlet" && globals === parsedGlobals && !local && globals.cert === "";
     const opened = new ClusterConnection({ ...chosen, ...(mayLackKeys && { failures }) }, timeouts);
     open.push(opened);
     return opened;
@@ -209,7 +213,8 @@ function callOf(line: ParsedLine, context: Context): Omit<Call, "flags"> {
       open.push(client);
       return client;
     },
-    commandText: (...words) => commandTextOf(commandsOf("quorlet"), line, io.environment)(...words),
+    commandText: (...words) =>
+      createCommandFormatter(commandsOf("quorlet"), line, io.environment)(...words),
     print: async (report) => {
       printer ??= printerFor(format(), { isAscii: isLinked, hasGoNames: tool === "quorlet" });
       const output = (await printer)(report);

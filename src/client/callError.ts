@@ -99,7 +99,7 @@ export const isTooLarge = (error: unknown): boolean =>
  * @param operation description of the call.
  * @param isWrite whether the call may have changed something.
  */
-export function explained(
+export function explainCallError(
   error: unknown,
   { operation, isWrite }: { readonly operation: string; readonly isWrite: boolean },
 ): unknown {
@@ -107,7 +107,7 @@ export function explained(
 
   const isOwn = error instanceof CallError;
   const detailed = new CallError(error.code, error.message, {
-    reason: isOwn ? error.reason : reasonOf(error),
+    reason: isOwn ? error.reason : classifyFailure(error),
     maybeApplied:
       isWrite && (isOwn ? error.maybeApplied : isOutcomeUnknown(error) || mayHaveForwarded(error)),
     operation,
@@ -120,7 +120,7 @@ export function explained(
   return detailed;
 }
 
-function reasonOf({ code, message }: EtcdError): FailureReason {
+function classifyFailure({ code, message }: EtcdError): FailureReason {
   if (code === StatusCode.unavailable || message === errTooManyRequests.message) {
     return "unavailable";
   }

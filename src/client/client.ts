@@ -61,7 +61,7 @@ export class Client extends CoordinationClient implements Disposable {
    * @param parts shared with the client from which this one was created.
    * @internal
    */
-  constructor(channel: Channel, parts: ClientParts = partsOf(channel)) {
+  constructor(channel: Channel, parts: ClientParts = createParts(channel)) {
     super(channel, parts);
     this.#channel = channel;
     this.#parts = parts;
@@ -189,7 +189,7 @@ export class Client extends CoordinationClient implements Disposable {
   }
 }
 
-const partsOf = (channel: Channel): ClientParts => ({
+const createParts = (channel: Channel): ClientParts => ({
   watches: new WatchPool(channel),
   leases: new LeaseKeeper(channel),
   cleanupTimeout: new CleanupTimeout(),

@@ -1,6 +1,6 @@
 // Calls for the settings and quotas that a cluster replicates. etcd and releases before 0.7.0 lack
 // them.
-import { base64Of, fromLatin1, toLatin1, utf8Bytes, utf8Text } from "../base/bytes.ts";
+import { fromLatin1, sliceToBase64, toLatin1, utf8Bytes, utf8Text } from "../base/bytes.ts";
 import { requireSetting, type SettingName } from "../protocol/config/settings.ts";
 import { count, off, parseValue, size, type ValueType } from "../protocol/config/values.ts";
 import {
@@ -68,7 +68,8 @@ export type Quota = {
   readonly isCounting: boolean;
 };
 
-const linearizable = (): Uint8Array => listRequest.encode(new Writer(), { serializable: false });
+const encodeLinearizableList = (): Uint8Array =>
+  listRequest.encode(new Writer(), { serializable: false });
 
 type Send<Action> = (
   action: Action,
@@ -77,7 +78,7 @@ type Send<Action> = (
 ) => Promise<Uint8Array>;
 
 /** @param group the property of the client that has the methods, for messages. */
-function senderOf<Action extends string>(
+function createSender<Action extends string>(
   channel: Channel,
   group: string,
   paths: Readonly<Record<Action, string>>,
@@ -97,12 +98,12 @@ export class Config {
 
   /** @internal */
   constructor(channel: Channel) {
-    this.#send = senderOf(channel, "config", configPaths);
+    this.#send = createSender(channel, "config", configPaths);
   }
 
   /** Lists all settings. The limits of a user are included only if they are set. */
   async list(options?: CallOptions): Promise<readonly Setting[]> {
-    const response = await this.#send("list", linearizable(), options);
+    const response = await this.#send("list", encodeLinearizableList(), options);
     return parsed(configListResponse.decode(response)).settings.map(toSetting);
   }
 
@@ -151,13 +152,13 @@ export class Quotas {
 
   /** @internal */
   constructor(channel: Channel, scope: KeyScope) {
-    this.#send = senderOf(channel, "quotas", quotaPaths);
+    this.#send = createSender(channel, "quotas", quotaPaths);
     this.#namespace = toLatin1(scope.key(new Uint8Array()));
   }
 
   /** Lists the quotas of the prefixes that the user may read. */
   async list(options?: CallOptions): Promise<readonly Quota[]> {
-    const response = await this.#send("list", linearizable(), options);
+    const response = await this.#send("list", encodeLinearizableList(), options);
     return parsed(quotaResponse.decode(response))
       .quotas.filter(({ prefix }) => prefix.startsWith(this.#namespace))
       .map((quota) => toQuota(quota, this.#namespace.length));
@@ -169,15 +170,23 @@ export class Quotas {
    * await client.quotas.set("/team-a/", { bytes: "500MB", keys: 100_000 });
    */
   async set(prefix: Bytes, limits: QuotaLimits, options?: CallOptions): Promise<ConfigWarnings> {
-    return await this.#change("set", { prefix: this.#whole(prefix), ...limitsOf(limits) }, options);
+    return await this.#change(
+      "set",
+      { prefix: this.#withNamespace(prefix), ...parseQuotaLimits(limits) },
+      options,
+    );
   }
 
   /** Rejects if the prefix has no quota. */
   async remove(prefix: Bytes, options?: CallOptions): Promise<void> {
-    await this.#change("remove", { ...quotaRequest.zero, prefix: this.#whole(prefix) }, options);
+    await this.#change(
+      "remove",
+      { ...quotaRequest.zero, prefix: this.#withNamespace(prefix) },
+      options,
+    );
   }
 
-  #whole(prefix: Bytes): string {
+  #withNamespace(prefix: Bytes): string {
     return this.#namespace + toLatin1(toBytes(prefix, "prefix"));
   }
 
@@ -193,17 +202,17 @@ export class Quotas {
 }
 
 /** @throws {RangeError | TypeError} @internal */
-export function limitsOf(limits: QuotaLimits): Omit<QuotaRequest, "prefix"> {
+export function parseQuotaLimits(limits: QuotaLimits): Omit<QuotaRequest, "prefix"> {
   checkWriteOptions("quotas.set", limits, { bytes: true, keys: true });
   if (limits?.bytes === undefined && limits?.keys === undefined) {
     throw new RangeError(`bytes or keys must be given, as a limit or as "${off}"`);
   }
 
-  const limitOf = (name: keyof QuotaLimits, type: ValueType<number>): number => {
+  const parseLimit = (name: keyof QuotaLimits, type: ValueType<number>): number => {
     if (limits[name] === undefined) return QuotaLimit.unchanged;
     return parseValue(name, type, `${limits[name]}`) ?? QuotaLimit.none;
   };
-  return { bytesMax: limitOf("bytes", size), keysMax: limitOf("keys", count) };
+  return { bytesMax: parseLimit("bytes", size), keysMax: parseLimit("keys", count) };
 }
 
 /** @internal */
@@ -224,7 +233,7 @@ export function toQuota(
 
   return {
     prefix,
-    ...(!isText && { prefixBase64: base64Of(bytes, 0, bytes.length) }),
+    ...(!isText && { prefixBase64: sliceToBase64(bytes, 0, bytes.length) }),
     ...(bytesMax > 0 && { bytesMax }),
     ...(keysMax > 0 && { keysMax }),
     ...use,

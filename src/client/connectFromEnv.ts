@@ -19,21 +19,21 @@ type Variables = Readonly<Record<string, string | undefined>>;
 export function connectFromEnv(options: ConnectOptions = {}, env: Variables = process.env): Client {
   if (!env.ETCDCTL_ENDPOINTS) throw new TypeError("ETCDCTL_ENDPOINTS must be set");
 
-  const tls = { ...tlsOf(env), ...options.tls };
+  const tls = { ...readTlsVariables(env), ...options.tls };
   return connect(env.ETCDCTL_ENDPOINTS, {
-    ...(options.user === undefined && credentialsOf(env, options.password)),
+    ...(options.user === undefined && parseCredentials(env, options.password)),
     ...(env.ETCDCTL_HTTP_PROXY && { httpProxy: env.ETCDCTL_HTTP_PROXY }),
     ...options,
     ...(Object.keys(tls).length > 0 && { tls }),
   });
 }
 
-function tlsOf(env: Variables): TlsFileOptions {
+function readTlsVariables(env: Variables): TlsFileOptions {
   if (!env.ETCDCTL_CERT !== !env.ETCDCTL_KEY) {
     throw new TypeError("ETCDCTL_CERT and ETCDCTL_KEY must be set together");
   }
 
-  const pathIn = (name: string): string => {
+  const requireReadablePath = (name: string): string => {
     const { accessSync, constants, statSync } = process.getBuiltinModule("node:fs");
     const path = env[name] ?? "";
     try {
@@ -46,18 +46,21 @@ function tlsOf(env: Variables): TlsFileOptions {
   };
 
   return {
-    ...(env.ETCDCTL_CACERT && { caFile: pathIn("ETCDCTL_CACERT") }),
-    ...(env.ETCDCTL_CERT && { certFile: pathIn("ETCDCTL_CERT"), keyFile: pathIn("ETCDCTL_KEY") }),
+    ...(env.ETCDCTL_CACERT && { caFile: requireReadablePath("ETCDCTL_CACERT") }),
+    ...(env.ETCDCTL_CERT && {
+      certFile: requireReadablePath("ETCDCTL_CERT"),
+      keyFile: requireReadablePath("ETCDCTL_KEY"),
+    }),
   };
 }
 
-function credentialsOf(env: Variables, given: string | undefined): Credentials | undefined {
+function parseCredentials(env: Variables, given: string | undefined): Credentials | undefined {
   const { ETCDCTL_USER: user, ETCDCTL_PASSWORD: password } = env;
   if (!user) return undefined;
   if (password) return { user, password };
 
-  const at = user.indexOf(":");
-  if (at !== -1) return { user: user.slice(0, at), password: user.slice(at + 1) };
+  const colon = user.indexOf(":");
+  if (colon !== -1) return { user: user.slice(0, colon), password: user.slice(colon + 1) };
   if (given !== undefined) return { user, password: given };
   throw new TypeError("ETCDCTL_USER must be NAME:PASSWORD unless ETCDCTL_PASSWORD is set");
 }

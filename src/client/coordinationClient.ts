@@ -26,7 +26,7 @@ import { LiveView, type ViewOptions } from "./helpers/liveView.ts";
 import { type RegisterOptions, Registration } from "./helpers/registration.ts";
 import { type ClientParts, KeyClient } from "./keyClient.ts";
 import type { KeyScope } from "./kv/keyScope.ts";
-import { type Bytes, leaseIdOf } from "./kv/requests.ts";
+import { type Bytes, checkLeaseId } from "./kv/requests.ts";
 import { callOptions, timeToLiveOptions, waitOptions } from "./options.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 import type { WatchPool } from "./watch/watchPool.ts";
@@ -66,7 +66,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    */
   async keepLease(id: bigint, options: CallOptions = {}): Promise<Lease> {
     warnUnknownOptions("client.keepLease", options, callOptions);
-    return this.#leases.adopt(leaseIdOf(id), options);
+    return this.#leases.adopt(checkLeaseId(id), options);
   }
 
   /**
@@ -77,7 +77,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    */
   async renewLease(id: bigint, options: WaitOptions = {}): Promise<number> {
     warnUnknownOptions("client.renewLease", options, waitOptions);
-    return withTimeout(options, ({ signal }) => this.#leases.renewOnce(leaseIdOf(id), signal));
+    return withTimeout(options, ({ signal }) => this.#leases.renewOnce(checkLeaseId(id), signal));
   }
 
   /**
@@ -88,7 +88,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    */
   async revokeLease(id: bigint, options: CallOptions = {}): Promise<void> {
     checkWriteOptions("client.revokeLease", options, callOptions);
-    return this.#leases.revokeId(leaseIdOf(id), options);
+    return this.#leases.revokeId(checkLeaseId(id), options);
   }
 
   /**
@@ -114,7 +114,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
     } & CallOptions = {},
   ): Promise<TimeToLive> {
     warnUnknownOptions("client.timeToLive", options, timeToLiveOptions);
-    return this.#leases.timeToLive(leaseIdOf(id), { ...options, keys: options.keys ?? false });
+    return this.#leases.timeToLive(checkLeaseId(id), { ...options, keys: options.keys ?? false });
   }
 
   /**

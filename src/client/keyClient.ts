@@ -10,7 +10,7 @@ import type { CleanupTimeout } from "./helpers/cleanupTimeout.ts";
 import { type HistoryEvent, type HistoryOptions, readHistory } from "./kv/history.ts";
 import type { KeyScope } from "./kv/keyScope.ts";
 import { KvCalls } from "./kv/kvCalls.ts";
-import { type PageOptions, pageOptions, pageSizeDefault, pagesOf } from "./kv/pages.ts";
+import { type PageOptions, pageOptions, pageSizeDefault, readRangePages } from "./kv/pages.ts";
 import {
   type Bytes,
   type DeleteOptions,
@@ -221,7 +221,7 @@ export abstract class KeyClient {
     warnUnknownOptions("client.pages", options, pageOptions);
     const store = { getAll: this.#getAll.bind(this) };
     return this.#times.iterate(options, (resolved) =>
-      pagesOf(store, range, resolved, pageSizeDefault),
+      readRangePages(store, range, resolved, pageSizeDefault),
     );
   }
 

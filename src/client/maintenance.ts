@@ -23,8 +23,8 @@ import type { ClusterMember } from "./clusterResponses.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
 import { type IterationOptions, withItemTimeout } from "./connection/retry.ts";
 import { parsed, serializable } from "./kv/results.ts";
-import { messagesOf } from "./messages.ts";
-import { integerOf } from "./numbers.ts";
+import { readServerStream } from "./messages.ts";
+import { checkOptionalInteger } from "./numbers.ts";
 import { addMemberOptions, callOptions, onlyCallOptions, waitOptions } from "./options.ts";
 import { unaryCall } from "./unaryCall.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
@@ -106,7 +106,7 @@ export class Maintenance {
   /** Hashes the keys up to a revision, by default the current one, for comparing members. */
   async hash(revision = 0, options?: CallOptions): Promise<HashResult> {
     const request = encodeHashKvRequest(this.#writer, {
-      revision: integerOf("revision", revision),
+      revision: checkOptionalInteger("revision", revision),
     });
     const response = await this.#call("HashKV", request, options);
     const { hash, compactRevision } = parsed(decodeHashKvResponse(response));
@@ -135,7 +135,7 @@ export class Maintenance {
 
     const path = "/etcdserverpb.Maintenance/Snapshot";
     const messages = withItemTimeout(options, (wait) =>
-      messagesOf(this.#channel, {
+      readServerStream(this.#channel, {
         path,
         request: emptyBytes,
         options: { windowBytes: snapshotWindowBytes, ...wait },

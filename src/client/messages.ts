@@ -12,7 +12,7 @@ interface StreamCall {
 }
 
 /** Yields messages that own their memory. Throws the error that ends the stream. */
-export async function* messagesOf(
+export async function* readServerStream(
   channel: Channel,
   { path, request, options, onOpen }: StreamCall,
 ): AsyncGenerator<Uint8Array, void> {

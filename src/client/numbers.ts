@@ -8,7 +8,7 @@ export const timerMsMax = 0x7fff_ffff;
  * longest delay.
  * @throws {RangeError}
  */
-export function timeoutMsOf(value: number, name = "timeoutMs"): number {
+export function clampTimeoutMs(value: number, name = "timeoutMs"): number {
   if (typeof value !== "number" || Number.isNaN(value)) {
     throw new RangeError(`${name} must be a number of milliseconds; received ${describe(value)}`);
   }
@@ -19,7 +19,7 @@ export function timeoutMsOf(value: number, name = "timeoutMs"): number {
  * Checks that a bound is `least` or more. Infinity means no bound.
  * @throws {RangeError}
  */
-export function boundOf(name: string, value: number, least = 1): number {
+export function checkBound(name: string, value: number, least = 1): number {
   if (typeof value === "number" && value >= least) return value;
   throw new RangeError(
     `${name} must be a number of at least ${least}; received ${describe(value)}`,
@@ -30,7 +30,7 @@ export function boundOf(name: string, value: number, least = 1): number {
  * Checks that a number is a safe integer. undefined and null become 0.
  * @throws {RangeError}
  */
-export function integerOf(name: string, value: number | undefined): number {
+export function checkOptionalInteger(name: string, value: number | undefined): number {
   if (value === undefined || value === null) return 0;
   if (Number.isSafeInteger(value)) return value;
   throw new RangeError(`${name} must be an integer; received ${describe(value)}`);
@@ -40,7 +40,7 @@ export function integerOf(name: string, value: number | undefined): number {
  * Rounds a TTL up to whole seconds.
  * @throws {RangeError}
  */
-export function ttlSecOf(ttl: number): number {
+export function roundUpTtl(ttl: number): number {
   const seconds = Math.ceil(ttl);
   if (typeof ttl === "number" && Number.isSafeInteger(seconds) && seconds >= 0) return seconds;
   throw new RangeError(`ttl must be a non-negative number of seconds; received ${describe(ttl)}`);
@@ -50,7 +50,7 @@ export function ttlSecOf(ttl: number): number {
  * Looks a name up in a table, in any letter case.
  * @throws {RangeError} if the name is unknown.
  */
-export function oneOf<T>(name: string, table: Readonly<Record<string, T>>, key: string): T {
+export function lookUpChoice<T>(name: string, table: Readonly<Record<string, T>>, key: string): T {
   const found = Object.hasOwn(table, key) ? table[key] : undefined;
   if (found !== undefined) return found;
 
@@ -64,7 +64,7 @@ export function oneOf<T>(name: string, table: Readonly<Record<string, T>>, key: 
 
 /** Checks an integer that has no default, such as the operand of a condition. */
 export function requiredInteger(name: string, value: number | undefined): number {
-  if (value !== undefined && value !== null) return integerOf(name, value);
+  if (value !== undefined && value !== null) return checkOptionalInteger(name, value);
   throw new TypeError(`${name} must be an integer; received ${value}`);
 }
 

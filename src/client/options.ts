@@ -7,8 +7,8 @@ import {
   type DeleteOptions,
   type KeyRange,
   type PutOptions,
+  parseKeyRange,
   type RangeOptions,
-  rangeOf,
 } from "./kv/requests.ts";
 import {
   checkWriteOptions,
@@ -87,7 +87,7 @@ export function checkDeleteOptions(
   options: unknown,
   table: OptionTable,
 ): void {
-  if (typeof range !== "string" && rangeOf(range).rangeEnd.length > 0) {
+  if (typeof range !== "string" && parseKeyRange(range).rangeEnd.length > 0) {
     rejectOptions(method, options, selections, "this method deletes the whole range");
   }
   checkWriteOptions(method, options, table);

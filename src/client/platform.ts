@@ -25,7 +25,7 @@ export const realTime = {
 
 /** Runs a function after all pending events, so that the callers they resume can join the turn. */
 export const afterTurn: (run: () => void) => void =
-  typeof setImmediate === "function" ? (run) => void setImmediate(run) : macrotasks();
+  typeof setImmediate === "function" ? (run) => void setImmediate(run) : createMacrotaskQueue();
 
 /** A timer that keeps the process alive. */
 export function timer(run: () => void, delayMs: number): { stop(): void } {
@@ -42,7 +42,7 @@ export function quietTimer(run: () => void, delayMs: number): { stop(): void } {
 }
 
 // A timer would wait four milliseconds. A microtask would run before resumed callers.
-function macrotasks(): (run: () => void) => void {
+function createMacrotaskQueue(): (run: () => void) => void {
   const { port1, port2 } = new MessageChannel();
   const waiting: (() => void)[] = [];
   Object.assign(port1, { onmessage: () => waiting.shift()?.() });

@@ -88,8 +88,8 @@ export class Cluster implements AsyncDisposable {
     }
 
     const cluster = new Cluster(options, seed);
-    const giveUp = (): void => void cluster.close();
-    options.signal?.addEventListener("abort", giveUp, { once: true });
+    const cancelStart = (): void => void cluster.close();
+    options.signal?.addEventListener("abort", cancelStart, { once: true });
 
     try {
       options.signal?.throwIfAborted();
@@ -101,7 +101,7 @@ export class Cluster implements AsyncDisposable {
       await cluster.close();
       throw options.signal?.aborted === true ? options.signal.reason : error;
     } finally {
-      options.signal?.removeEventListener("abort", giveUp);
+      options.signal?.removeEventListener("abort", cancelStart);
     }
     return cluster;
   }

@@ -42,7 +42,7 @@ export class ClusterClock {
    * @throws {RangeError} if `span` is negative or not a duration.
    */
   async advance(span: number | string): Promise<void> {
-    const ms = msOf(span);
+    const ms = parseSpanMs(span);
     await whileHeld(() => this.#advance(ms));
   }
 
@@ -77,7 +77,7 @@ export class ClusterClock {
   }
 }
 
-function msOf(span: number | string): number {
+function parseSpanMs(span: number | string): number {
   const ms = typeof span === "string" ? parseDuration(span) : span;
   if (ms !== undefined && Number.isFinite(ms) && ms >= 0) return ms;
   throw new RangeError(

@@ -2,11 +2,11 @@
 
 import { configuredBytesMin } from "../base/memory/memoryBudget.ts";
 import type { RequestLimits } from "../base/requestLimits.ts";
-import { requestLimitsOf } from "../base/requestLimits.ts";
+import { resolveRequestLimits } from "../base/requestLimits.ts";
 import type { LogFormat, LogLevel } from "../base/system.ts";
 import { type Transport, transports } from "../base/transport.ts";
 import { type UiMode, uiModes } from "../base/uiMode.ts";
-import { limitsOf, type QuotaLimits, type SettingName } from "../client/config.ts";
+import { parseQuotaLimits, type QuotaLimits, type SettingName } from "../client/config.ts";
 import { describe } from "../client/numbers.ts";
 import { type OptionsOf, warnUnknownOptions } from "../client/unknownOptions.ts";
 import type { MemberTiming } from "../member/events.ts";
@@ -14,7 +14,7 @@ import type { AutoCompaction, ChangePolicy, QuotaSettings } from "../member/sett
 import { normalizeSetting } from "../protocol/config/settings.ts";
 import type { AuthSettings } from "../server/host/settings.ts";
 import { type ServerSettings, serverSettings } from "../server/host/settings.ts";
-import { type StoreEngine, storeEngineOf, storeEngines } from "../storage/engineNames.ts";
+import { findStoreEngine, type StoreEngine, storeEngines } from "../storage/engineNames.ts";
 import type { ClusterTls } from "./clusterTls.ts";
 import type { MemberState } from "./memberState.ts";
 
@@ -287,7 +287,7 @@ export function checkOptions(options: ClusterOptions): void {
     );
   }
 
-  if (storeEngineOf(storeEngine) === undefined) {
+  if (findStoreEngine(storeEngine) === undefined) {
     throw new RangeError(
       `storeEngine must be one of ${storeEngines.join(", ")}; received ${describe(storeEngine)}`,
     );
@@ -321,7 +321,7 @@ export function checkOptions(options: ClusterOptions): void {
   for (const [name, value] of Object.entries(options.config ?? {})) {
     if (value !== undefined) normalizeSetting(name, `${value}`);
   }
-  for (const limits of Object.values(options.prefixQuotas ?? {})) limitsOf(limits);
+  for (const limits of Object.values(options.prefixQuotas ?? {})) parseQuotaLimits(limits);
 
   if (options.walDir !== undefined && options.dataDir === undefined) {
     throw new RangeError("walDir requires dataDir");
@@ -332,7 +332,10 @@ export function checkOptions(options: ClusterOptions): void {
  * Each option sets the server setting of the same name.
  * @internal
  */
-export function settingsOf(options: ClusterOptions, { arbiter = false } = {}): ServerSettings {
+export function toServerSettings(
+  options: ClusterOptions,
+  { arbiter = false } = {},
+): ServerSettings {
   const { snapshotEntries, catchUpEntries } = options;
   // An unknown option has no effect, even if a server setting has its name.
   const known = Object.keys(clusterOptions).map((name) => [name, Reflect.get(options, name)]);
@@ -340,7 +343,7 @@ export function settingsOf(options: ClusterOptions, { arbiter = false } = {}): S
     ...Object.fromEntries(known),
     watchProgressMs: options.watchProgressMs || undefined,
     autoCompaction: options.autoCompaction || undefined,
-    requests: requestLimitsOf(options.requests ?? {}),
+    requests: resolveRequestLimits(options.requests ?? {}),
     compaction: { snapshotEntries, catchUpEntries },
     placement: { arbiter },
   });

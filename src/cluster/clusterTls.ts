@@ -26,7 +26,7 @@ export interface ClusterTls {
  * @param host the address on which the members listen.
  * @internal
  */
-export function clientTlsOf(
+export function createClusterTls(
   wanted: "self-signed" | ClusterTls,
   host: string,
 ): NonNullable<ClientListeners["tls"]> {

@@ -15,9 +15,9 @@ import type { EngineName, StoreEngine } from "../storage/engineNames.ts";
 import {
   type EngineChoice,
   type EngineRequest,
-  engineChoiceOf,
+  tryChooseEngine,
 } from "../storage/lmdb/engineChoice.ts";
-import { type ClusterSeed, type MemberSeed, seedCluster, seedOf } from "./identity.ts";
+import { type ClusterSeed, type MemberSeed, seedCluster, seedFromMarker } from "./identity.ts";
 import { isSecured } from "./securedDirectory.ts";
 
 /** The parameters of one start of a member. */
@@ -70,7 +70,7 @@ export async function planCluster(
   }
 
   const state = dataDir === undefined ? undefined : await inspectDataDir(dataDir);
-  if (state?.kind === "ours") return seedOf(state.marker);
+  if (state?.kind === "ours") return seedFromMarker(state.marker);
   // The random token distinguishes clusters whose members have the same names.
   return seedCluster(memberCount, randomBytes(16).toString("hex"));
 }
@@ -96,7 +96,7 @@ export async function openDataLocation(
   if (dataDir === undefined) return new MemoryLocation();
 
   engine ??= await chooseEngine(dataDir);
-  const format = formatOf[engine];
+  const format = formatByEngine[engine];
   const directory = await claimDataDir(dataDir, { ...marker, format }, options);
 
   try {
@@ -114,7 +114,7 @@ export async function openDataLocation(
 }
 
 /** The directory format that each engine writes. Each engine can also read the other format. */
-const formatOf: { readonly [E in EngineName]: DataFormat } = { "node-lmdb": 1, lmdb: 2 };
+const formatByEngine: { readonly [E in EngineName]: DataFormat } = { "node-lmdb": 1, lmdb: 2 };
 
 interface EngineChooser {
   chooseEngine(request: EngineRequest): EngineChoice | Promise<EngineChoice>;
@@ -129,7 +129,7 @@ interface EngineChooser {
 export async function chooseEngine(
   dataDir: string,
   wanted: StoreEngine = "auto",
-  thread: EngineChooser = { chooseEngine: engineChoiceOf },
+  thread: EngineChooser = { chooseEngine: tryChooseEngine },
 ): Promise<EngineName> {
   const state = await inspectDataDir(dataDir);
   const found = state.kind === "ours" ? (state.marker.format ?? 1) : undefined;
@@ -139,7 +139,7 @@ export async function chooseEngine(
   // the last thread that uses it ends. If the system keeps the library in memory, no later thread
   // could load it.
   if ("name" in choice && choice.name === "node-lmdb") {
-    choice = engineChoiceOf({ wanted: choice.name, found });
+    choice = tryChooseEngine({ wanted: choice.name, found });
   }
 
   if ("error" in choice) throw new StartError(choice.error);
@@ -205,9 +205,9 @@ class DiskLocation implements DataLocation {
     this.#opened.add(member);
 
     const { marker } = this.#directory;
-    const format = formatOf[this.#engine];
-    const isOpened = marker.members.every(({ id, removed }) => removed || this.#opened.has(id));
-    if (isOpened && format < (marker.format ?? 1)) await this.#directory.setFormat(format);
+    const format = formatByEngine[this.#engine];
+    const areAllOpened = marker.members.every(({ id, removed }) => removed || this.#opened.has(id));
+    if (areAllOpened && format < (marker.format ?? 1)) await this.#directory.setFormat(format);
   }
 }
 

@@ -5,7 +5,7 @@ import type { MemberId } from "../base/brand.ts";
 import { BatchChannel } from "../client/connection/batchChannel.ts";
 import type { ClientOptions } from "../client/connection/channel.ts";
 import type { ClientKind } from "../server/host/control.ts";
-import { portOfEmbedded } from "./embeddedPort.ts";
+import { embeddedTransport } from "./embeddedPort.ts";
 import type { Supervisor } from "./supervisor.ts";
 
 export class EmbeddedClients {
@@ -47,7 +47,7 @@ export class EmbeddedClients {
   #join(client: BatchChannel, clientKind: ClientKind, supervisor: Supervisor): void {
     if (supervisor.isArbiter && clientKind === "guest") return;
     const { port1, port2 } = new MessageChannel();
-    client.attach(`${supervisor.id}`, portOfEmbedded(port1), { member: supervisor.id });
+    client.attach(`${supervisor.id}`, embeddedTransport(port1), { member: supervisor.id });
     supervisor.post({ kind: "client", port: port2, clientKind });
   }
 }

@@ -7,7 +7,7 @@ import {
 } from "../client/connection/transport.ts";
 import { postBytes } from "../protocol/batch/postBytes.ts";
 
-export const portOfEmbedded =
+export const embeddedTransport =
   (port: MessagePort) =>
   (listener: TransportListener): void => {
     port.on("message", (batch) => listener.onBatch(batch));

@@ -52,7 +52,7 @@ export const tokenFor = (token: string, begunWith: string | undefined): string =
   begunWith === undefined ? token : `${token}/${begunWith}`;
 
 /** Rebuilds the seed of a cluster in one process from the marker of its data directory. */
-export function seedOf(marker: {
+export function seedFromMarker(marker: {
   readonly clusterId: bigint;
   readonly members: readonly Omit<MemberSeed, "peerUrls">[];
 }): ClusterSeed {

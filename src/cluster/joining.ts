@@ -39,14 +39,14 @@ export interface PlannedMember {
  */
 export async function planMember(wanted: WantedMember): Promise<PlannedMember> {
   const found = await inspectDataDir(wanted.dataDir);
-  if (found.kind === "ours") return returning(wanted, found.marker);
-  return wanted.initialState === "existing" ? joining(wanted) : bootstrapping(wanted);
+  if (found.kind === "ours") return planRestart(wanted, found.marker);
+  return wanted.initialState === "existing" ? planJoin(wanted) : planBootstrap(wanted);
 }
 
 /**
  * Plans a restart. The member's store knows the others, unless it has never reached a leader.
  */
-function returning(wanted: WantedMember, marker: DataMarker): PlannedMember {
+function planRestart(wanted: WantedMember, marker: DataMarker): PlannedMember {
   const { clusterId, members, peers, begunWith } = marker;
   const { name, dataDir, peerUrls } = wanted;
   const [own, another] = members.filter(({ removed }) => removed !== true);
@@ -75,7 +75,7 @@ function returning(wanted: WantedMember, marker: DataMarker): PlannedMember {
 }
 
 /** Plans the first start of one of the initial members. */
-function bootstrapping({ name, members, token }: WantedMember): PlannedMember {
+function planBootstrap({ name, members, token }: WantedMember): PlannedMember {
   const seed = seedMembers(members, token);
   const self = seed.members.find((member) => member.name === name);
   if (self === undefined) throw new StartError(`--initial-cluster must include the member ${name}`);
@@ -83,7 +83,7 @@ function bootstrapping({ name, members, token }: WantedMember): PlannedMember {
 }
 
 /** Plans the first start of a member that was added to a running cluster. */
-async function joining(wanted: WantedMember): Promise<PlannedMember> {
+async function planJoin(wanted: WantedMember): Promise<PlannedMember> {
   const { name, peerUrls: urls } = wanted;
   const own = urls.map(linkUrl);
   const others = wanted.members.filter((member) => member.name !== name);
@@ -144,7 +144,7 @@ async function queryPeers(
 
 /** @returns undefined if `json` is not a valid response of a member. */
 export function parseMembers(json: unknown): ClusterSeed | undefined {
-  const clusterId = idOf(fieldsOf(json).clusterId);
+  const clusterId = parseHexId(fieldsOf(json).clusterId);
   const members = listOf(fieldsOf(json).members).map(parseMember);
   if (clusterId === undefined || members.length === 0) return undefined;
   const known = members.filter((member) => member !== undefined);
@@ -153,13 +153,13 @@ export function parseMembers(json: unknown): ClusterSeed | undefined {
 
 function parseMember(json: unknown): MemberSeed | undefined {
   const { id: hexId, name, peerUrls } = fieldsOf(json);
-  const id = idOf(hexId);
+  const id = parseHexId(hexId);
   if (id === undefined || typeof name !== "string" || !Array.isArray(peerUrls)) return undefined;
   const urls = peerUrls.filter((url): url is string => typeof url === "string");
   return urls.length === peerUrls.length ? { id: MemberId(id), name, peerUrls: urls } : undefined;
 }
 
-function idOf(value: unknown): bigint | undefined {
+function parseHexId(value: unknown): bigint | undefined {
   return typeof value === "string" && /^[0-9a-f]{1,16}$/.test(value)
     ? BigInt(`0x${value}`)
     : undefined;

@@ -6,8 +6,8 @@ import { StartError } from "../base/startError.ts";
 import { systemLog } from "../base/system.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
 import type { ClientListeners } from "../server/host/control.ts";
-import { type ClusterOptions, type MemberNotice, settingsOf } from "./clusterOptions.ts";
-import { clientTlsOf } from "./clusterTls.ts";
+import { type ClusterOptions, type MemberNotice, toServerSettings } from "./clusterOptions.ts";
+import { createClusterTls } from "./clusterTls.ts";
 import type { DataLocation } from "./dataLocation.ts";
 import { EmbeddedClients } from "./embeddedClients.ts";
 import type { ClientProxy } from "./faults/clientProxy.ts";
@@ -71,7 +71,7 @@ export class MemberGroup {
       ...(clientConnectionsMax && { connectionsMax: clientConnectionsMax }),
       ...(cors && { cors }),
       ...(options.hostWhitelist && { hostWhitelist: options.hostWhitelist }),
-      ...(tls && { tls: clientTlsOf(tls, host) }),
+      ...(tls && { tls: createClusterTls(tls, host) }),
     };
 
     this.seed = seed;
@@ -135,7 +135,7 @@ export class MemberGroup {
     this.#location = location;
     // If the cluster was closed meanwhile, nothing else would release the directory.
     if (this.#closing !== undefined) await location.release();
-    this.#throwIfRemoved([]);
+    this.#throwIfClosedOrRemoved([]);
 
     for (const supervisor of this.supervisors) await this.#boot(supervisor);
     this.#mesh.connect(this.supervisors.map((supervisor) => supervisor.id));
@@ -196,7 +196,7 @@ export class MemberGroup {
    */
   untilAny(matches: (supervisor: Supervisor) => boolean): Promise<void> {
     return this.#waiters.until(() => {
-      this.#throwIfRemoved([]);
+      this.#throwIfClosedOrRemoved([]);
       return this.supervisors.some(matches);
     });
   }
@@ -241,7 +241,7 @@ export class MemberGroup {
       clusterId: this.seed.clusterId,
       listen: { host, port },
       listeners: this.#listeners,
-      settings: settingsOf(this.#options, { arbiter }),
+      settings: toServerSettings(this.#options, { arbiter }),
       localMembers: this.seed.members.length,
       usesLoopback: this.#options.transport === "ws",
       reusesThread: this.#options.reuseThreads === true,
@@ -285,7 +285,7 @@ export class MemberGroup {
 
   /** @throws {StartError} also if the cluster removes the member meanwhile. */
   async restart(supervisor: Supervisor): Promise<void> {
-    this.#throwIfRemoved([supervisor]);
+    this.#throwIfClosedOrRemoved([supervisor]);
     this.#failures.delete(supervisor.id);
     if (supervisor.state === "down" || supervisor.state === "failed") supervisor.spawn();
     await this.until(() => supervisor.state === "serving", [supervisor]);
@@ -380,7 +380,7 @@ export class MemberGroup {
   }
 
   /** @throws {StartError} if the cluster was closed or a needed member removed. */
-  #throwIfRemoved(needed: readonly Supervisor[]): void {
+  #throwIfClosedOrRemoved(needed: readonly Supervisor[]): void {
     const removed = needed.find((supervisor) => !this.supervisors.includes(supervisor));
     if (removed !== undefined) throw new StartError(`${removed.name} was removed from the cluster`);
     if (this.#closing !== undefined) throw new StartError("the cluster was closed");
@@ -397,16 +397,16 @@ export class MemberGroup {
         if (reached()) return true;
         const failure = needed.map(({ id }) => this.#failures.get(id)).find((reason) => reason);
         if (failure !== undefined) throw new StartError(failure);
-        this.#throwIfRemoved(needed);
+        this.#throwIfClosedOrRemoved(needed);
         return false;
       },
-      () => startupStatusOf(awaited),
+      () => describeStartup(awaited),
     );
   }
 }
 
 /** Describes what the members that do not serve yet are doing. */
-function startupStatusOf(members: readonly Supervisor[]): string {
+function describeStartup(members: readonly Supervisor[]): string {
   const late = members.filter(({ state }) => state === "binding" || state === "bound");
   if (late.length === 0) return "waiting for a leader";
   return late.map(({ name, startupStatus }) => `${name} ${startupStatus}`).join(", ");

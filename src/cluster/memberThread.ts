@@ -7,7 +7,7 @@ import { supportedMemoryBytes } from "../base/memory/memoryLimits.ts";
 import { ThreadGate } from "../base/threadGate.ts";
 import { realTime } from "../client/platform.ts";
 import type { FromMember, MemberThreadData, ToMember } from "../server/host/control.ts";
-import { memoryBudgetOf } from "../server/host/memory/memoryLimit.ts";
+import { computeMemoryBudget } from "../server/host/memory/memoryLimit.ts";
 import { releaseFiles, reserveFiles } from "../server/host/openFiles.ts";
 import { openGate } from "../server/host/pauseGate.ts";
 import { drainMsMax, endWaitersMsMax, handOverMsMax } from "../server/host/shutdownLimits.ts";
@@ -16,7 +16,7 @@ import { threadFile } from "./threadFile.ts";
 import { PooledThread } from "./threadPool.ts";
 
 /** A thread that has not ended after this time is terminated. */
-const leaveMsMax = 3_000;
+const exitMsMax = 3_000;
 /** A thread that is writing a batch gets more time, since the disk or the machine may be slow. */
 const batchMsMax = 60_000;
 const terminateRetryMs = 50;
@@ -49,8 +49,8 @@ export class MemberThread {
     // not yet all of this one. A configured budget belongs to this cluster alone.
     const { localMembers = 1 } = data;
     const { memoryBudgetBytes } = data.settings;
-    const others = memoryBudgetBytes > 0 ? 0 : Atomics.load(files.members, 0);
-    const memory = memoryBudgetOf(Math.max(localMembers, others), memoryBudgetBytes);
+    const runningThreads = memoryBudgetBytes > 0 ? 0 : Atomics.load(files.members, 0);
+    const memory = computeMemoryBudget(Math.max(localMembers, runningThreads), memoryBudgetBytes);
     const settings = { ...data.settings, memory };
 
     const Thread = data.reusesThread ? PooledThread : Worker;
@@ -132,25 +132,25 @@ export class MemberThread {
   async stop({ handOver }: { readonly handOver: boolean }): Promise<void> {
     this.post({ kind: "stop", handOver });
     // After a drain, clients may still be reading their responses.
-    await this.#leave(handOver || this.#onDrained !== undefined ? this.#drainMs : 0);
+    await this.#awaitExit(handOver || this.#onDrained !== undefined ? this.#drainMs : 0);
   }
 
   /** Crashes the member: nothing more is written. Resolves when the thread has ended. */
   async kill(): Promise<void> {
     this.post({ kind: "crash" });
-    await this.#leave();
+    await this.#awaitExit();
   }
 
-  async #leave(extraMs = 0): Promise<void> {
+  async #awaitExit(extraMs = 0): Promise<void> {
     const dueMs = realTime.nowMs() + extraMs;
     // Terminating a thread during a batch of its store would end the whole process.
     const retryTerminate = (): void => {
       const lateMs = realTime.nowMs() - dueMs - this.#stopDelayMs;
-      const isDue = lateMs >= leaveMsMax && (this.#gate.close() || lateMs > batchMsMax);
+      const isDue = lateMs >= exitMsMax && (this.#gate.close() || lateMs > batchMsMax);
       if (isDue) void this.#worker.terminate();
       else timer = realTime.start(retryTerminate, terminateRetryMs);
     };
-    let timer = realTime.start(retryTerminate, extraMs + leaveMsMax);
+    let timer = realTime.start(retryTerminate, extraMs + exitMsMax);
 
     await this.#exited;
     realTime.stop(timer);

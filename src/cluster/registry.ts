@@ -48,7 +48,7 @@ export async function membersByRegistry(
 ): Promise<readonly FoundMember[]> {
   const registry = connect(address.endpoints, {
     ...address.credentials,
-    ...(address.tls && { tls: tlsOf(address.tls) }),
+    ...(address.tls && { tls: loadTls(address.tls) }),
   });
   try {
     return await register(registry, { ...query, token: address.token });
@@ -65,7 +65,7 @@ async function register(
   const folder = `/_etcd/registry/${token}`;
   const members = { prefix: `${folder}/members/` };
   const ownKey = `${folder}/members/${memberId(self.peerUrls, token).toString(16)}`;
-  const size = await sizeOf(registry, `${folder}/_config/size`, signal);
+  const size = await fetchClusterSize(registry, `${folder}/_config/size`, signal);
   const read = () => retryTransient(() => registry.getAll(members, { signal }), signal);
 
   const before = await read();
@@ -77,7 +77,7 @@ async function register(
   for (;;) {
     const { pairs, header } = await read();
     if (isFullWithout(ownKey, { pairs, size })) throw rejection("cluster is full");
-    if (pairs.length >= size) return inOrder(pairs).slice(0, size).map(memberOf);
+    if (pairs.length >= size) return inRegistrationOrder(pairs).slice(0, size).map(parseMember);
 
     query.onWaiting(`${pairs.length} of ${size} members are in the registry`);
     const watch = registry.watch(members, { from: header.revision + 1, signal });
@@ -93,7 +93,7 @@ async function register(
 }
 
 /** @throws {StartError} if a file cannot be read. */
-function tlsOf({ caFile, certFile, keyFile, isVerified }: RegistryTls): TlsOptions {
+function loadTls({ caFile, certFile, keyFile, isVerified }: RegistryTls): TlsOptions {
   const read = (path: string): Buffer => {
     try {
       return readFileSync(path);
@@ -113,7 +113,11 @@ function tlsOf({ caFile, certFile, keyFile, isVerified }: RegistryTls): TlsOptio
   };
 }
 
-async function sizeOf(registry: Client, key: string, signal: AbortSignal): Promise<number> {
+async function fetchClusterSize(
+  registry: Client,
+  key: string,
+  signal: AbortSignal,
+): Promise<number> {
   const pair = await retryTransient(() => registry.get(key, { signal }), signal);
   if (pair === undefined) throw rejection("size key not found");
 
@@ -128,18 +132,18 @@ function isFullWithout(
   ownKey: string,
   { pairs, size }: { readonly pairs: readonly Pair[]; readonly size: number },
 ): boolean {
-  const places = inOrder(pairs).slice(0, size);
+  const places = inRegistrationOrder(pairs).slice(0, size);
   return places.length === size && !places.some((place) => place.keyText() === ownKey);
 }
 
-const inOrder = (pairs: readonly Pair[]): Pair[] =>
+const inRegistrationOrder = (pairs: readonly Pair[]): Pair[] =>
   pairs.toSorted((a, b) => a.createRevision - b.createRevision);
 
 /**
  * Parses `NAME=URL` or `NAME=URL1,NAME=URL2`. The repeated name may be missing, since other
  * implementations omit it.
  */
-function memberOf(pair: Pair): FoundMember {
+function parseMember(pair: Pair): FoundMember {
   const [first = "", ...rest] = pair.text().split(",");
   const [name = "", ...url] = first.split("=");
   const peerUrls = [url.join("="), ...rest.map((text) => text.replace(`${name}=`, ""))];

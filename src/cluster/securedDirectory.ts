@@ -12,13 +12,13 @@ import { isInUse, nestedName, pkiName, stateDirectory } from "../storage/directo
 import { readJson, writeFileDurably } from "../storage/jsonFile.ts";
 
 /** The marker is beside the data, so that a copy of the data without the keys is recognized too. */
-const markerOf = (dataDir: string): string => path.join(stateDirectory(dataDir), "requires-tls");
+const markerPath = (dataDir: string): string => path.join(stateDirectory(dataDir), "requires-tls");
 
 /** Whether a member has started on this data with its keys. A restore does not write the marker. */
-export const isMarkedSecured = (dataDir: string): boolean => existsSync(markerOf(dataDir));
+export const isMarkedSecured = (dataDir: string): boolean => existsSync(markerPath(dataDir));
 
 export async function markSecured(dataDir: string): Promise<void> {
-  const file = markerOf(dataDir);
+  const file = markerPath(dataDir);
   if (existsSync(file)) return;
   await writeFileDurably(file, `Serve this data only with the keys in ${pkiName}.\n`);
 }
@@ -34,7 +34,7 @@ export async function isSecured(dataDir: string): Promise<boolean> {
     }
   }
 
-  if ((await hasKeys(dataDir)) || existsSync(markerOf(dataDir))) return true;
+  if ((await hasKeys(dataDir)) || existsSync(markerPath(dataDir))) return true;
   // An `init` or `join` that failed early leaves the folder, even beside the data of other members.
   return existsSync(path.join(dataDir, pkiName)) && !isInUse(dataDir);
 }

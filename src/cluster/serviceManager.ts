@@ -54,7 +54,7 @@ export function findServiceManager(
 export class ServiceManager {
   readonly #onWarning: (line: string) => void;
   readonly #run: RunProgram;
-  readonly #endStart: () => void;
+  readonly #stopExtending: () => void;
   /** Unsent values by name; newer ones replace older ones. */
   readonly #unsent = new Map<string, string | number>();
   #secondsSinceLastMessage = 0;
@@ -66,7 +66,7 @@ export class ServiceManager {
     const { onWarning, run = runProgram, eachSecond = systemSeconds } = parts;
     this.#onWarning = onWarning;
     this.#run = run;
-    this.#endStart = eachSecond(() => {
+    this.#stopExtending = eachSecond(() => {
       this.#secondsSinceLastMessage++;
       if (this.#secondsSinceLastMessage >= extendEverySec) this.#extend();
     });
@@ -79,7 +79,7 @@ export class ServiceManager {
 
   /** Tells systemd that the process is ready. Later calls only change the status. */
   ready(status: string): void {
-    this.#endStart();
+    this.#stopExtending();
     this.#notify({ READY: 1, STATUS: status });
   }
 
@@ -87,7 +87,7 @@ export class ServiceManager {
    * Resolves when the message was sent, or after `finalMessageMsMax`, so that the process can end.
    */
   async stopping(): Promise<void> {
-    this.#endStart();
+    this.#stopExtending();
     this.#notify({ STOPPING: 1, STATUS: "stops" });
 
     let timer: NodeJS.Timeout | undefined;

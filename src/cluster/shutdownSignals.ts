@@ -33,7 +33,7 @@ export class GracefulShutdown {
     for (const signal of signals) {
       const onSignal = (): void => {
         setTimeout(() => process.off(signal, onSignal), duplicateSignalMs).unref();
-        if (!this.signal.aborted) void this.#leave();
+        if (!this.signal.aborted) void this.#shutDown();
       };
       process.on(signal, onSignal);
     }
@@ -55,7 +55,7 @@ export class GracefulShutdown {
     return process.exit(code ?? process.exitCode);
   }
 
-  async #leave(): Promise<void> {
+  async #shutDown(): Promise<void> {
     this.#controller.abort();
     await Promise.all([this.#manager?.stopping(), this.#close()]);
     await this.exit(0);

@@ -63,7 +63,7 @@ export interface SoloOptions {
 }
 
 /** Builds the data that the member's thread receives at its start. */
-function threadDataOf(
+function buildThreadData(
   options: SoloOptions,
 ): Omit<MemberThreadData, "sharedFiles" | "gate" | "logFeed"> {
   const { seed, self, listenPeers, peerTls, listenClient } = options;
@@ -105,7 +105,7 @@ export class SoloMember {
   #failure: string | undefined;
   #closing: Promise<void> | undefined;
   /** `close` aborts it, to end the wait for the data directory. */
-  readonly #leaving = new AbortController();
+  readonly #closeController = new AbortController();
 
   constructor(options: SoloOptions) {
     const { settings, newLogFeed } = options;
@@ -119,7 +119,7 @@ export class SoloMember {
     this.#waiters = new Waiters({ log: this.#log, ...(onWaiting && { onWaiting }) });
 
     const parts = { log: this.#log, hooks: this.#hooks(), newLogFeed };
-    this.#supervisor = new Supervisor(threadDataOf(options), parts);
+    this.#supervisor = new Supervisor(buildThreadData(options), parts);
   }
 
   get state(): MemberState {
@@ -209,7 +209,7 @@ export class SoloMember {
   }
 
   async #close(): Promise<void> {
-    this.#leaving.abort();
+    this.#closeController.abort();
     await this.#supervisor.stop({ handOver: true });
     this.#waiters.wake();
     const location = await this.#location?.catch(() => undefined);
@@ -225,7 +225,7 @@ export class SoloMember {
       engine,
       ...(walDir && { logDirectoryOf: () => walDir }),
       layout: "nested",
-      lockTimeout: { ms: directoryWaitMsMax, signal: this.#leaving.signal },
+      lockTimeout: { ms: directoryWaitMsMax, signal: this.#closeController.signal },
       log: this.#log,
     });
     await this.#location;

@@ -42,7 +42,7 @@ export async function discoverMembers(
   for (const { service, scheme } of services) {
     const name = `_${service}${suffix}._tcp.${domain}`;
     try {
-      for (const record of await resolver.resolveSrv(name)) urls.push(urlOf(scheme, record));
+      for (const record of await resolver.resolveSrv(name)) urls.push(formatUrl(scheme, record));
     } catch (error) {
       failures.push(errorMessage(error));
     }
@@ -51,7 +51,7 @@ export async function discoverMembers(
     throw new StartError(`no members found in DNS SRV records: ${failures.join("; ")}`);
   }
 
-  const own = await ownPlaces(self.peerUrls, resolver);
+  const own = await resolveOwnAddresses(self.peerUrls, resolver);
   const members: Omit<MemberSeed, "id">[] = [];
   let found = false;
   for (const url of new Set(urls)) {
@@ -66,27 +66,27 @@ export async function discoverMembers(
   return members;
 }
 
-const urlOf = (scheme: string, { name, port }: SrvRecord): string =>
+const formatUrl = (scheme: string, { name, port }: SrvRecord): string =>
   `${scheme}://${addressText({ host: name.replace(/\.$/, ""), port })}`;
 
-async function ownPlaces(
+async function resolveOwnAddresses(
   urls: readonly string[],
   resolver: SrvResolver,
 ): Promise<ReadonlySet<string>> {
-  const places = await Promise.all(urls.map((url) => placesOf(url, resolver)));
-  return new Set(places.flat());
+  const endpoints = await Promise.all(urls.map((url) => resolveUrl(url, resolver)));
+  return new Set(endpoints.flat());
 }
 
 async function isAmong(
-  places: ReadonlySet<string>,
+  endpoints: ReadonlySet<string>,
   url: string,
   resolver: SrvResolver,
 ): Promise<boolean> {
-  return (await placesOf(url, resolver)).some((place) => places.has(place));
+  return (await resolveUrl(url, resolver)).some((endpoint) => endpoints.has(endpoint));
 }
 
 /** Returns the scheme, IP address and port for each address of the URL's host, if it has any. */
-async function placesOf(url: string, resolver: SrvResolver): Promise<readonly string[]> {
+async function resolveUrl(url: string, resolver: SrvResolver): Promise<readonly string[]> {
   const { protocol, hostname, port } = new URL(url);
   const addresses = await resolver.addresses(hostname.replace(/^\[|\]$/g, "")).catch(() => []);
   return addresses.map((address) => `${protocol}${address} ${port}`);

@@ -369,7 +369,7 @@ export class Supervisor {
     for (const resolve of this.#proxyCallbacks.values()) resolve({ error: `${this.name} is down` });
     this.#proxyCallbacks.clear();
 
-    const lived = this.#state === "serving" ? systemClock.nowMs() - this.#servingSinceMs : 0;
+    const uptimeMs = this.#state === "serving" ? systemClock.nowMs() - this.#servingSinceMs : 0;
     this.role = "follower";
     this.leader = 0n;
     this.acceptsClients = false;
@@ -390,7 +390,7 @@ export class Supervisor {
       this.#hooks.onFailed(this, reason);
     } else {
       this.#hooks.onDown(this, reason);
-      this.#scheduleRestart(lived);
+      this.#scheduleRestart(uptimeMs);
     }
   }
 

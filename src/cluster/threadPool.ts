@@ -57,7 +57,7 @@ export class PooledThread extends EventEmitter {
   constructor(file: URL, { workerData, transferList, resourceLimits, execArgv }: ThreadOptions) {
     super();
     const options = { resourceLimits, execArgv };
-    this.#pool = poolOf(file);
+    this.#pool = getSharedPool(file);
     // A thread copies the environment at its creation, and its compiled code depends on V8's flags.
     this.#conditions = JSON.stringify([options, process.env, cachedDataVersionTag()]);
 
@@ -139,7 +139,7 @@ const evicted = "evicted";
  * Jest loads this module again for each test file. The copies share the pool through Node's own
  * class, so that the limit applies to all of them together.
  */
-function poolOf(file: URL): Pool {
+function getSharedPool(file: URL): Pool {
   const name = Symbol.for(`idle threads of ${file.href}`);
   if (!Object.hasOwn(Worker, name)) {
     Object.defineProperty(Worker, name, { value: runInThisContext("new Map()") });

@@ -70,25 +70,25 @@ export class Waiters {
   async untilStarted(reached: () => boolean, awaited: () => string): Promise<void> {
     // Count only the seconds in which this thread ran, so that blocking it cannot fail a startup.
     let seconds = 0;
-    let still = { text: awaited(), seconds: 0 };
-    const end = this.#eachSecond(() => {
+    let unchanged = { text: awaited(), seconds: 0 };
+    const stopCounting = this.#eachSecond(() => {
       seconds++;
       const text = awaited();
-      still = { text, seconds: text === still.text ? still.seconds + 1 : 0 };
-      if (still.seconds >= standstillSec) this.wake();
+      unchanged = { text, seconds: text === unchanged.text ? unchanged.seconds + 1 : 0 };
+      if (unchanged.seconds >= standstillSec) this.wake();
       else if (seconds % waitingLineSec === 0) this.#report(text, seconds);
     });
 
     try {
       await this.until(() => {
         if (reached()) return true;
-        if (still.seconds < standstillSec) return false;
+        if (unchanged.seconds < standstillSec) return false;
         throw new StartError(
-          `startup failed after ${standstillSec} s without progress: ${still.text}`,
+          `startup failed after ${standstillSec} s without progress: ${unchanged.text}`,
         );
       });
     } finally {
-      end();
+      stopCounting();
     }
   }
 

@@ -186,16 +186,16 @@ function reconcileLogAndStore(id: MemberId, log: RaftLog, applier: Applier): voi
   const lastIndex = log.lastIndex();
   const firstIndex = log.firstIndex();
 
-  const othersVote = membership.voters.some((voter) => voter !== id);
+  const hasOtherVoters = membership.voters.some((voter) => voter !== id);
   // A member that joined knows no voters until it has applied entries.
-  const isSoleVoter = !othersVote && membership.voters.length > 0;
+  const isSoleVoter = !hasOtherVoters && membership.voters.length > 0;
   if (repair !== undefined && isSoleVoter) throw new LogFault({ kind: "alone", lastIndex, repair });
 
   const isBehind = index < firstIndex - 1;
   const isWithin = !isBehind && index <= lastIndex;
   // A damaged log may end in entries that were replaced in its lost part.
   if (isWithin && (repair === undefined || log.term(index) === term)) return;
-  if (!othersVote || (repair === undefined && !isBehind)) {
+  if (!hasOtherVoters || (repair === undefined && !isBehind)) {
     throw new LogFault({ kind: "unlikeStore", firstIndex, lastIndex, applied: index });
   }
 

@@ -3,7 +3,7 @@
 import type { Components } from "./components.ts";
 import type { ConfigView } from "./service.ts";
 
-export const configViewOf = ({
+export const createConfigView = ({
   ports,
   state,
   effective,

@@ -11,7 +11,7 @@ import type { Components } from "./components.ts";
 import type { InitialCatchUp } from "./initialCatchUp.ts";
 import type { Leases } from "./leases/leases.ts";
 import type { MemberDirectory } from "./membership/memberDirectory.ts";
-import { type MemberNumbers, numbersOf } from "./numbers.ts";
+import { collectMemberNumbers, type MemberNumbers } from "./numbers.ts";
 import { combinedObserver, type MemberObserver } from "./observer.ts";
 import type { MemberService } from "./service.ts";
 import type { SlowedClients } from "./slowedClients.ts";
@@ -58,7 +58,7 @@ export class MemberInternals {
 
   /** The highest feature level that a member supports; undefined if that is unknown. */
   levelOf(id: MemberId): number | undefined {
-    return this.#components.membership.features.supportOf(id)?.level;
+    return this.#components.membership.features.findSupport(id)?.level;
   }
 
   /** See raft/deferral.ts. */
@@ -122,6 +122,6 @@ export class MemberInternals {
   }
 
   numbers(): MemberNumbers {
-    return numbersOf(this.#components, this.#service.status());
+    return collectMemberNumbers(this.#components, this.#service.status());
   }
 }

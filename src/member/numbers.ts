@@ -91,7 +91,7 @@ export interface MemberNumbers {
   };
 }
 
-export function numbersOf(components: Components, status: MemberStatus): MemberNumbers {
+export function collectMemberNumbers(components: Components, status: MemberStatus): MemberNumbers {
   const { ports, counters, state, watches, pending, reads, store, leases, maintenance } =
     components;
   const { hub } = watches;

@@ -12,7 +12,7 @@ import { Access, anonymous } from "../state/auth/access.ts";
 import type { AuthState } from "../state/auth/authState.ts";
 import type { Caller } from "../state/auth/caller.ts";
 import type { Components } from "./components.ts";
-import { configViewOf } from "./configView.ts";
+import { createConfigView } from "./configView.ts";
 import type { LeaseRequests } from "./leases/leaseRequests.ts";
 import type { ChangeRequest } from "./membership/changeRequest.ts";
 import type { MemberInfo } from "./membership/memberInfo.ts";
@@ -59,7 +59,7 @@ export class RequestService implements MemberService {
     this.times = times;
     this.leases = leases;
     this.txnObservers = state.txnObservers;
-    this.config = configViewOf(components);
+    this.config = createConfigView(components);
     this.downloads = store.downloads;
 
     this.access = new Access(

@@ -30,10 +30,10 @@ export interface Requester {
 export const ownRequests: ClientKey = {};
 const ownClient: Client = { group: ownRequests, connection: ownRequests };
 
-export const userKeyOf = (user: string): string => `user ${user}`;
+export const formatUserKey = (user: string): string => `user ${user}`;
 
 export function clientOf({ call, user }: Requester): Client {
   if (call === undefined) return ownClient;
   const connection = call.address || (call.connection ?? "local");
-  return { group: user ? userKeyOf(user) : connection, connection };
+  return { group: user ? formatUserKey(user) : connection, connection };
 }

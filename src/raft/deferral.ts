@@ -18,7 +18,7 @@ export type Due = "everything" | "entries" | "nothing";
 /** A peer that must replace a stalled one first needs the deferred entries, so they are limited. */
 export const deferredBytesMax = 256 << 10;
 
-export function dueTo(core: Core, leadership: LeaderState, peer: Progress): Due {
+export function decideDue(core: Core, leadership: LeaderState, peer: Progress): Due {
   if (!mayDefer(core, leadership) || peer.state !== "replicate" || hasClients(core, peer)) {
     return "everything";
   }

@@ -74,7 +74,7 @@ function beginPreVote(core: Core): void {
   core.votes.set(core.id, true);
 
   requestVotes(core, { pre: true, transfer: false });
-  decide(core);
+  countVotes(core);
 }
 
 function beginVote(core: Core, { transfer }: { transfer: boolean }): void {
@@ -110,10 +110,10 @@ export function countOwnVote(core: Core): void {
   if (core.role !== "candidate" || core.votes.has(core.id)) return;
   if (core.durability.term !== core.term || core.durability.vote !== core.id) return;
   core.votes.set(core.id, true);
-  decide(core);
+  countVotes(core);
 }
 
-function decide(core: Core): void {
+function countVotes(core: Core): void {
   const result = jointVote(core.votes, core.membership);
   if (result === "pending") return;
   if (result === "lost") core.becomeFollower(core.term, noMember);
@@ -135,9 +135,9 @@ export function holdsLease(core: Core): boolean {
 /** Handles a vote request. Its term is at least ours; for a real vote it equals ours. */
 export function onVote(core: Core, message: VoteMessage): void {
   const { from, pre, lastIndex, lastTerm } = message;
-  const free = core.vote === noMember && core.leader === noMember;
+  const hasNoVoteOrLeader = core.vote === noMember && core.leader === noMember;
   // Do not check that the candidate is a voter: its log may hold a newer membership than ours.
-  const mayVote = core.vote === from || free || (pre && message.term > core.term);
+  const mayVote = core.vote === from || hasNoVoteOrLeader || (pre && message.term > core.term);
   // A log that lost its end cannot determine whether the candidate's log is newer.
   const hasCompleteLog = core.repair === undefined;
   const granted = hasCompleteLog && mayVote && core.log.isUpToDate({ lastIndex, lastTerm });
@@ -177,5 +177,5 @@ export function onVoteReply(core: Core, message: VoteReplyMessage): void {
   if (message.term !== expectedTerm) return;
 
   core.votes.set(message.from, message.granted);
-  decide(core);
+  countVotes(core);
 }

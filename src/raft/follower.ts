@@ -20,7 +20,7 @@ function followLeader(core: Core, leader: MemberId): boolean {
 }
 
 export function onAppend(core: Core, message: AppendMessage): void {
-  if (!wellFormed(message) || !followLeader(core, message.from)) return;
+  if (!isWellFormed(message) || !followLeader(core, message.from)) return;
 
   const { log } = core;
   // Committed entries agree with every future leader, so compare only the rest.
@@ -46,7 +46,7 @@ export function onAppend(core: Core, message: AppendMessage): void {
 }
 
 /** Entries are contiguous, and their terms neither fall nor exceed the message's term. */
-function wellFormed({ entries, prevIndex, prevTerm, term }: AppendMessage): boolean {
+function isWellFormed({ entries, prevIndex, prevTerm, term }: AppendMessage): boolean {
   if (prevTerm > term) return false;
 
   let before = prevTerm;

@@ -3,7 +3,7 @@
 import { LogIndex, type MemberId, noMember } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
 import type { Core, LeaderState } from "./core.ts";
-import { type Due, deferredBytesMax, dueTo, releaseDeferred } from "./deferral.ts";
+import { type Due, decideDue, deferredBytesMax, releaseDeferred } from "./deferral.ts";
 import { dataBytes, noEntries } from "./log.ts";
 import { everyMember, isVoter } from "./membership.ts";
 import type { AppendReplyMessage, HeartbeatReplyMessage } from "./message.ts";
@@ -239,7 +239,7 @@ export function flushLeader(core: Core, leadership: LeaderState): void {
   if (!leadership.appendsDue) return;
   leadership.appendsDue = false;
   for (const peer of leadership.peers.values()) {
-    replicate(core, peer, dueTo(core, leadership, peer));
+    replicate(core, peer, decideDue(core, leadership, peer));
   }
 }
 
@@ -378,11 +378,11 @@ export function onHeartbeatReply(
   const peer = leadership.peers.get(from);
   if (peer === undefined) return;
 
-  const repeat = peer.onHeartbeatReply(core.now);
+  const shouldRetry = peer.onHeartbeatReply(core.now);
   confirmReads(core, leadership, { from, readId });
 
   // Appends may have been lost, and with them the replies that would trigger the next ones.
-  if (!repeat || peer.match >= core.log.last || peer.state === "snapshot") return;
+  if (!shouldRetry || peer.match >= core.log.last || peer.state === "snapshot") return;
   if (peer.next > core.log.last || !peer.mayAppend) sendEmpty(core, peer);
   leadership.appendsDue = true;
 }

@@ -135,7 +135,7 @@ export class EntryLog {
 
   /** Replaces the log from the first of `entries` on. They must be contiguous and not empty. */
   replaceFrom(entries: readonly Entry[]): void {
-    const first = entries[0]?.index ?? assertNever();
+    const first = entries[0]?.index ?? failWithoutEntries();
     assert(first > this.commit, "a committed entry never changes");
     assert(first <= this.last + 1, "the log has no gaps");
 
@@ -234,6 +234,6 @@ export function dataBytes(entries: readonly Entry[]): number {
   return bytes;
 }
 
-function assertNever(): never {
+function failWithoutEntries(): never {
   assert(false, "no entries to put into the log");
 }

@@ -47,23 +47,23 @@ function apply(before: Membership, change: MembershipChange): Membership | strin
 
   switch (change.kind) {
     case "addVoter":
-      return added(before, change.id, "voter");
+      return addMember(before, change.id, "voter");
     case "addLearner":
-      return added(before, change.id, "learner");
+      return addMember(before, change.id, "learner");
     case "promote":
-      return promoted(before, change.id);
+      return promoteLearner(before, change.id);
     case "remove":
-      return removed(before, change.id);
+      return removeMember(before, change.id);
     case "update":
       return everyMember(before).includes(change.id) ? before : `${change.id} is not a member`;
     case "initial":
-      return initialized(before, change);
+      return initialize(before, change);
     case "joint":
-      return enteredJoint(before, change);
+      return enterJoint(before, change);
   }
 }
 
-function added(before: Membership, id: MemberId, as: "voter" | "learner"): Membership | string {
+function addMember(before: Membership, id: MemberId, as: "voter" | "learner"): Membership | string {
   if (id === noMember) return "a member ID must not be 0";
   if (before.voters.includes(id) || before.learners.includes(id)) return `${id} is a member`;
   return as === "voter"
@@ -71,7 +71,7 @@ function added(before: Membership, id: MemberId, as: "voter" | "learner"): Membe
     : { ...before, learners: [...before.learners, id] };
 }
 
-function promoted(before: Membership, id: MemberId): Membership | string {
+function promoteLearner(before: Membership, id: MemberId): Membership | string {
   if (!before.learners.includes(id)) return `${id} is not a learner`;
   return {
     ...before,
@@ -80,7 +80,7 @@ function promoted(before: Membership, id: MemberId): Membership | string {
   };
 }
 
-function removed(before: Membership, id: MemberId): Membership | string {
+function removeMember(before: Membership, id: MemberId): Membership | string {
   if (!before.voters.includes(id) && !before.learners.includes(id)) return `${id} is not a member`;
   return {
     ...before,
@@ -90,7 +90,7 @@ function removed(before: Membership, id: MemberId): Membership | string {
 }
 
 /** An initial configuration may fill an empty membership, but not contradict a known one. */
-function initialized(
+function initialize(
   before: Membership,
   { voters, learners }: Pick<Membership, "voters" | "learners">,
 ): Membership | string {
@@ -104,7 +104,7 @@ function sameIds(a: readonly MemberId[], b: readonly MemberId[]): boolean {
   return a.length === b.length && a.every((id) => b.includes(id));
 }
 
-function enteredJoint(
+function enterJoint(
   before: Membership,
   { voters, learners }: { voters: readonly MemberId[]; learners: readonly MemberId[] },
 ): Membership | string {
@@ -153,7 +153,7 @@ const ops = [
 
 /** @param context the caller's own bytes (names, addresses); `decodeChange` returns them. */
 export function encodeChange(change: MembershipChange, context: Uint8Array): Uint8Array {
-  const { voters, learners } = idsOf(change);
+  const { voters, learners } = listChangedIds(change);
   const bytes = new Uint8Array(4 + 8 * (voters.length + learners.length) + context.length);
   const view = new DataView(bytes.buffer);
 
@@ -172,7 +172,7 @@ export function encodeChange(change: MembershipChange, context: Uint8Array): Uin
   return bytes;
 }
 
-function idsOf(change: MembershipChange): Pick<Membership, "voters" | "learners"> {
+function listChangedIds(change: MembershipChange): Pick<Membership, "voters" | "learners"> {
   if (change.kind === "joint" || change.kind === "initial") return change;
   return { voters: change.kind === "leave" ? [] : [change.id], learners: [] };
 }
@@ -186,7 +186,7 @@ export function decodeChange(
   const learners = voters && decodeIds(bytes, voters.end);
   if (kind === undefined || voters === undefined || learners === undefined) return undefined;
 
-  const change = changeOf(kind, voters.ids, learners.ids);
+  const change = buildChange(kind, voters.ids, learners.ids);
   return change && { change, context: bytes.subarray(learners.end) };
 }
 
@@ -203,7 +203,7 @@ function decodeIds(
   return { ids, end: offset + 1 + 8 * count };
 }
 
-function changeOf(
+function buildChange(
   kind: (typeof ops)[number],
   voters: readonly MemberId[],
   learners: readonly MemberId[],

@@ -112,7 +112,7 @@ export class RaftNode {
   }
 
   /** The configuration that the entry at `index` created; undefined if it changed nothing. */
-  configurationOf(index: LogIndex): ChangedConfiguration | undefined {
+  configurationCreatedBy(index: LogIndex): ChangedConfiguration | undefined {
     return this.#core.configurations.createdBy(index);
   }
 
@@ -373,8 +373,8 @@ export class RaftNode {
     const repair = takeUnsavedFloor(core);
     const repaired = repair === undefined && endRepair(core);
     const movesFloor = repaired || repair !== undefined;
-    const mustVote = core.term !== this.#saved.term || core.vote !== this.#saved.vote;
-    const mustSync = mustVote || movesFloor || entries.length > 0 || snapshot !== undefined;
+    const hasNewTermOrVote = core.term !== this.#saved.term || core.vote !== this.#saved.vote;
+    const mustSync = hasNewTermOrVote || movesFloor || entries.length > 0 || snapshot !== undefined;
     const hardState = this.#takeHardState(mustSync);
     const persist = this.#beginWrite(mustSync);
 

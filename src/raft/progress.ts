@@ -130,8 +130,8 @@ export class Progress {
     const hasLost = index === this.match && hint < this.match;
     if (hasLost) this.match = LogIndex(0);
 
-    const isKnown = this.state === "replicate" && !hasLost;
-    const next = isKnown ? this.match + 1 : Math.min(index, hint + 1);
+    const isMatchKnown = this.state === "replicate" && !hasLost;
+    const next = isMatchKnown ? this.match + 1 : Math.min(index, hint + 1);
 
     // The search for the index at which the logs agree has advanced.
     if (this.state === "probe" && Math.max(next, this.match + 1) < this.next) this.backoff.reset();
@@ -158,10 +158,10 @@ export class Progress {
    */
   onHeartbeatReply(now: number): boolean {
     this.markActive(now);
-    const repeat = this.#mayRetry;
+    const shouldRetry = this.#mayRetry;
     this.#mayRetry = false;
-    if (repeat && this.#probeBytes < largeProbeBytes) this.#probeSent = false;
-    return repeat;
+    if (shouldRetry && this.#probeBytes < largeProbeBytes) this.#probeSent = false;
+    return shouldRetry;
   }
 
   /** Sending failed and streamed appends may be lost: resume after the last confirmed index. */

@@ -25,7 +25,7 @@ export function openReadRound(core: Core, leadership: LeaderState): boolean {
   }
 
   rounds.open({ index: log.commit, tick: timeOf(core) });
-  settle(core, leadership);
+  respondToConfirmedRounds(core, leadership);
   return rounds.waiting;
 }
 
@@ -66,10 +66,10 @@ export function confirmReads(
   if (readId <= before || readId > core.rounds.lastId) return;
 
   leadership.ackedReadRounds.set(from, readId);
-  if (core.rounds.waiting) settle(core, leadership);
+  if (core.rounds.waiting) respondToConfirmedRounds(core, leadership);
 }
 
-function settle(core: Core, leadership: LeaderState): void {
+function respondToConfirmedRounds(core: Core, leadership: LeaderState): void {
   leadership.ackedReadRounds.set(core.id, core.rounds.lastId);
   const confirmed = jointNumber(leadership.ackedReadRounds, core.membership);
   for (const round of core.rounds.confirm(confirmed)) {

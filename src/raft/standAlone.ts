@@ -16,18 +16,18 @@ export function changesToStandAlone(
   if (!everyMember(membership).includes(self)) return "this member is not in the cluster";
 
   const changes: MembershipChange[] = [];
-  let now = membership;
-  const make = (change: MembershipChange): void => {
-    const after = applyChange(now, change);
+  let current = membership;
+  const addChange = (change: MembershipChange): void => {
+    const after = applyChange(current, change);
     if (typeof after === "string") throw new RangeError(after);
-    now = after;
+    current = after;
     changes.push(change);
   };
 
-  if (now.outgoing.length > 0) make({ kind: "leave" });
-  if (now.learners.includes(self)) make({ kind: "promote", id: self });
-  for (const id of everyMember(now)) {
-    if (id !== self) make({ kind: "remove", id });
+  if (current.outgoing.length > 0) addChange({ kind: "leave" });
+  if (current.learners.includes(self)) addChange({ kind: "promote", id: self });
+  for (const id of everyMember(current)) {
+    if (id !== self) addChange({ kind: "remove", id });
   }
   return changes;
 }

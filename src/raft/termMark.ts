@@ -23,7 +23,7 @@ export function drawTermMark(random: Random): Uint8Array {
   return data;
 }
 
-export const termMarkOf = ({ kind, data }: Entry): number =>
+export const decodeTermMark = ({ kind, data }: Entry): number =>
   kind === EntryKind.barrier && data.length === markBytes
     ? asBuffer(data).readUIntBE(0, markBytes)
     : noMark;

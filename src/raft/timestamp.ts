@@ -26,7 +26,7 @@ export function encodeTimestamp(timeMs: number): Uint8Array {
 }
 
 /** @returns undefined if the entry is not a timestamp. */
-export function timestampOf({ kind, data }: Entry): number | undefined {
+export function decodeEntryTimestamp({ kind, data }: Entry): number | undefined {
   if (kind !== EntryKind.barrier || data.length !== timestampBytes) return undefined;
   const timeMs = new DataView(data.buffer, data.byteOffset).getFloat64(0);
   return Number.isSafeInteger(timeMs) && timeMs > 0 ? timeMs : undefined;

@@ -12,7 +12,7 @@ import { CommandKind, forEachCommand } from "../state/apply/command.ts";
 import { EtcdDatabase } from "../state/etcdFormat/etcdDatabase.ts";
 import { etcdDatabaseIn, nestedName } from "../storage/directory/dataDir.ts";
 import { publicationIn } from "./etcdAttributes.ts";
-import { entryOf } from "./etcdCommands.ts";
+import { translateEtcdEntry } from "./etcdCommands.ts";
 import { EtcdLog } from "./etcdLog.ts";
 import {
   EtcdMembers,
@@ -33,12 +33,12 @@ import { SnapshotFile, SnapshotFileError } from "./snapshotFile.ts";
  */
 const termGap = 1_000_000;
 
-const rejoin =
+const rejoinAdvice =
   "remove this member from the cluster, move its data directory aside to keep a copy, and add it again";
 
 const unknownOutcome = (what: string): SnapshotFileError =>
   new SnapshotFileError(
-    `its database lacks the outcome of ${what}: start etcd on it again, write or delete any key, stop it with SIGTERM, and repeat the conversion. If the other members are converted already, ${rejoin}`,
+    `its database lacks the outcome of ${what}: start etcd on it again, write or delete any key, stop it with SIGTERM, and repeat the conversion. If the other members are converted already, ${rejoinAdvice}`,
   );
 
 export interface Conversion extends InPlaceOptions {
@@ -103,12 +103,13 @@ async function build(database: EtcdDatabase, target: Target): Promise<void> {
   const self = present.find((member) => member.id === id);
   if (self === undefined) {
     throw new SnapshotFileError(
-      `the member ${id.toString(16)} was removed from the cluster, or has not finished joining it: ${rejoin}`,
+      `the member ${id.toString(16)} was removed from the cluster, or has not finished joining it: ${rejoinAdvice}`,
     );
   }
 
   function* entries(from: number, to: number): Generator<Entry, void> {
-    for (const entry of log.entries(from, to)) yield entryOf(entry, { stored, leaseTtlSecMin });
+    for (const entry of log.entries(from, to))
+      yield translateEtcdEntry(entry, { stored, leaseTtlSecMin });
   }
   const uncommitted = [...entries(commit, log.lastIndex)];
 
@@ -173,7 +174,9 @@ function readHistory(
   const after = start.index;
   const damaged = files.filter(({ index }) => index > after);
   const damage = damaged.map(({ file }) => `${file} is damaged`).join(", ");
-  const remedy = damage ? `${damage}, so ${rejoin}` : `run etcd on it once more, or ${rejoin}`;
+  const remedy = damage
+    ? `${damage}, so ${rejoinAdvice}`
+    : `run etcd on it once more, or ${rejoinAdvice}`;
 
   const log = new EtcdLog(walDir, after, remedy);
   log.require(stored);

@@ -10,7 +10,7 @@ import { dataName } from "../storage/lmdb/lmdbBoot.ts";
 import { checkLmdbFile } from "../storage/lmdb/lmdbCheck.ts";
 import { clearConverted, convertStore } from "../storage/lmdb/lmdbConvert.ts";
 import type { StoreOwner } from "../storage/lmdb/lmdbOwner.ts";
-import { dataVersionOf } from "../storage/lmdb/lmdbPages.ts";
+import { readDataVersion } from "../storage/lmdb/lmdbPages.ts";
 
 export interface DefragmentedStore {
   /** The name of the store's member. */
@@ -54,7 +54,7 @@ function rewrite(file: string, owner: StoreOwner, onConvert: OnProgress): void {
   const directory = path.dirname(file);
   if (checkLmdbFile(file) !== undefined) throw new DataDirError({ kind: "damaged", file });
 
-  const found = dataVersionOf(file);
+  const found = readDataVersion(file);
   const addon = chooseAddon("auto", found);
   if (addon.dataVersion !== found) {
     const reason =

@@ -19,10 +19,10 @@ interface StoreNode {
 
 const attributesPath = /^\/0\/members\/([0-9a-f]+)\/attributes$/;
 
-export const memberIdOf = (hex: string): MemberId => MemberId(BigInt(`0x${hex}`));
+export const parseEtcdMemberId = (hex: string): MemberId => MemberId(BigInt(`0x${hex}`));
 
 /** The ID in the JSON is not used, because a JavaScript number would round it. */
-export function etcdMemberOf(id: MemberId, json: Uint8Array | string): MemberAttributes {
+export function parseEtcdMember(id: MemberId, json: Uint8Array | string): MemberAttributes {
   const text = typeof json === "string" ? json : utf8Text(json);
   const { name, peerURLs, clientURLs } = JSON.parse(text);
   return { id, logId: 0, name: name ?? "", peerUrls: peerURLs ?? [], clientUrls: clientURLs ?? [] };
@@ -33,10 +33,10 @@ export function membersInStore(store: Uint8Array): readonly MemberAttributes[] {
   const root: StoreNode | undefined = JSON.parse(utf8Text(store) || "{}").Root;
   const members = root?.Children?.["0"]?.Children?.members?.Children ?? {};
   return Object.entries(members).flatMap(([hex, { Children: parts }]) => {
-    const id = memberIdOf(hex);
-    const { peerUrls } = etcdMemberOf(id, parts?.raftAttributes?.Value || "{}");
+    const id = parseEtcdMemberId(hex);
+    const { peerUrls } = parseEtcdMember(id, parts?.raftAttributes?.Value || "{}");
     if (peerUrls.length === 0) return [];
-    return { ...etcdMemberOf(id, parts?.attributes?.Value || "{}"), peerUrls };
+    return { ...parseEtcdMember(id, parts?.attributes?.Value || "{}"), peerUrls };
   });
 }
 
@@ -54,5 +54,7 @@ export function publicationIn(request: Uint8Array): Publication | undefined {
 
   if (utf8Text(bytesIn(request, 2)) !== "PUT") return undefined;
   const [, hex] = attributesPath.exec(utf8Text(bytesIn(request, 3))) ?? [];
-  return hex === undefined ? undefined : etcdMemberOf(memberIdOf(hex), bytesIn(request, 4));
+  return hex === undefined
+    ? undefined
+    : parseEtcdMember(parseEtcdMemberId(hex), bytesIn(request, 4));
 }

@@ -86,11 +86,11 @@ interface Translation {
  *
  * @throws {SnapshotFileError}
  */
-export function entryOf(
+export function translateEtcdEntry(
   { index, term, request }: EtcdEntry,
   { stored = 0, leaseTtlSecMin }: Translation = {},
 ): Entry {
-  const command = index > stored ? etcdCommandOf(request, leaseTtlSecMin) : undefined;
+  const command = index > stored ? translateEtcdRequest(request, leaseTtlSecMin) : undefined;
   const batch = new BatchBuilder(64);
   if (command !== undefined) {
     const writer = new AuthenticatedCommandWriter(command.caller);
@@ -105,7 +105,7 @@ export function entryOf(
  * @returns undefined if the request changes nothing that a new cluster takes over.
  * @throws {SnapshotFileError} for a request that is unknown: it may be a write.
  */
-export function etcdCommandOf(
+export function translateEtcdRequest(
   request: Uint8Array,
   leaseTtlSecMin = defaultLeaseTtlSecMin,
 ): EtcdCommand | undefined {
@@ -132,18 +132,18 @@ export function etcdCommandOf(
   const action = actionByField.get(field);
   if (action !== undefined) {
     const body = encodeAuthChange(action, withPasswordHash(action, message, header));
-    return { kind: CommandKind.auth, body, caller: callerOf(header) };
+    return { kind: CommandKind.auth, body, caller: decodeCaller(header) };
   }
 
   const kind = kindByField.get(field);
   if (kind === undefined) {
     throw new SnapshotFileError(`its log has a request of unknown kind ${field}: use a snapshot`);
   }
-  const body = kind === CommandKind.leaseGrant ? withLeastTtl(message, leaseTtlSecMin) : message;
-  return { kind, body, caller: uncheckedKinds.has(kind) ? internalCaller : callerOf(header) };
+  const body = kind === CommandKind.leaseGrant ? withMinimumTtl(message, leaseTtlSecMin) : message;
+  return { kind, body, caller: uncheckedKinds.has(kind) ? internalCaller : decodeCaller(header) };
 }
 
-function callerOf(header: Uint8Array): Caller {
+function decodeCaller(header: Uint8Array): Caller {
   const reader = new Reader(header);
   let user = "";
   let authRevision = 0;
@@ -155,7 +155,7 @@ function callerOf(header: Uint8Array): Caller {
   return wellFormed(reader.fault ?? { user, authRevision });
 }
 
-function withLeastTtl(message: Uint8Array, leaseTtlSecMin: number): Uint8Array {
+function withMinimumTtl(message: Uint8Array, leaseTtlSecMin: number): Uint8Array {
   const { id, ttlSec } = wellFormed(decodeLeaseGrantRequest(message));
   return encodeLeaseGrantRequest(new Writer(), { id, ttlSec: Math.max(ttlSec, leaseTtlSecMin) });
 }
@@ -163,20 +163,20 @@ function withLeastTtl(message: Uint8Array, leaseTtlSecMin: number): Uint8Array {
 function withPasswordHash(action: AuthAction, message: Uint8Array, header: Uint8Array): Uint8Array {
   if (action === AuthAction.userAdd) {
     const user = wellFormed(decodeUserAddRequest(message));
-    const passwordHash = user.hasNoPassword ? "" : hashOf(user, header);
+    const passwordHash = user.hasNoPassword ? "" : derivePasswordHash(user, header);
     return encodeUserAddRequest(new Writer(), { ...user, password: "", passwordHash });
   }
 
   if (action !== AuthAction.userPassword) return message;
   const change = wellFormed(decodePasswordRequest(message));
-  return encodePairRequest(new Writer(), [change.name, hashOf(change, header)]);
+  return encodePairRequest(new Writer(), [change.name, derivePasswordHash(change, header)]);
 }
 
 /**
  * etcd 3.4 logs the password itself; later releases log its hash in base64.
  * @param header provides the salt, since it has the unique ID of the request.
  */
-function hashOf(
+function derivePasswordHash(
   logged: { readonly password: string; readonly passwordHash: string },
   header: Uint8Array,
 ): string {

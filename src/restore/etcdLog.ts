@@ -64,8 +64,8 @@ export class EtcdLog {
     const names = readdirSync(folder)
       .filter((name) => fileName.test(name))
       .sort();
-    const first = names.findLastIndex((name) => firstIndexOf(name) <= after + 1);
-    if (first < 0) throw this.#gap();
+    const first = names.findLastIndex((name) => parseFirstIndex(name) <= after + 1);
+    if (first < 0) throw this.#missingEntryError();
 
     for (const name of names.slice(first)) {
       this.#read(path.join(folder, name), name === names.at(-1));
@@ -84,7 +84,7 @@ export class EtcdLog {
 
   /** @throws {SnapshotFileError} if the log ends before this index. */
   require(index: number): void {
-    if (index > this.lastIndex) throw this.#gap();
+    if (index > this.lastIndex) throw this.#missingEntryError();
   }
 
   /** Yields the entries after one index, up to and including another. */
@@ -106,7 +106,7 @@ export class EtcdLog {
         continue;
       }
 
-      const { numbers, data } = fieldsOf(record.data);
+      const { numbers, data } = decodeRecordFields(record.data);
       if (record.type === EtcdRecordType.entry) {
         const [type, term, index] = numbers;
         const memberChange = type === normalEntry ? undefined : copyBytes(data);
@@ -132,14 +132,15 @@ export class EtcdLog {
     if (index > this.#after) this.#places.push(place);
   }
 
-  #gap(): SnapshotFileError {
+  #missingEntryError(): SnapshotFileError {
     return new SnapshotFileError(
       `entry ${this.lastIndex + 1} is neither in its database nor in its log: ${this.#remedy}`,
     );
   }
 }
 
-const firstIndexOf = (name: string): number => Number.parseInt(fileName.exec(name)?.[1] ?? "", 16);
+const parseFirstIndex = (name: string): number =>
+  Number.parseInt(fileName.exec(name)?.[1] ?? "", 16);
 
 interface RecordFields {
   /** Fields 1 to 3. */
@@ -148,7 +149,7 @@ interface RecordFields {
   readonly data: Uint8Array;
 }
 
-export function fieldsOf(message: Uint8Array): RecordFields {
+export function decodeRecordFields(message: Uint8Array): RecordFields {
   const reader = new Reader(message);
   const numbers: [number, number, number] = [0, 0, 0];
   let data = emptyBytes;

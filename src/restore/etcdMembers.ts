@@ -14,7 +14,12 @@ import { crc32c } from "../base/crc.ts";
 import type { MemberAttributes } from "../state/apply/memberRecord.ts";
 import type { EtcdDatabase } from "../state/etcdFormat/etcdDatabase.ts";
 import type { Applied } from "../state/mvcc/savedState.ts";
-import { etcdMemberOf, memberIdOf, membersInStore, type Publication } from "./etcdAttributes.ts";
+import {
+  membersInStore,
+  type Publication,
+  parseEtcdMember,
+  parseEtcdMemberId,
+} from "./etcdAttributes.ts";
 import { bytesIn, integersIn } from "./etcdRecords.ts";
 import { SnapshotFileError } from "./snapshotFile.ts";
 
@@ -87,15 +92,15 @@ export class EtcdMembers {
     for (const member of members) this.#attributes.set(member.id, member);
 
     for (const { key } of database.rows("members_removed")) {
-      this.#removed.add(memberIdOf(utf8Text(key)));
-      this.#added.add(memberIdOf(utf8Text(key)));
+      this.#removed.add(parseEtcdMemberId(utf8Text(key)));
+      this.#added.add(parseEtcdMemberId(utf8Text(key)));
     }
 
     for (const { key, value } of database.rows("members")) {
-      const id = memberIdOf(utf8Text(key));
+      const id = parseEtcdMemberId(utf8Text(key));
       this.#added.add(id);
       if (!this.#ids.has(id) || this.#attributes.has(id)) continue;
-      this.#attributes.set(id, etcdMemberOf(id, value));
+      this.#attributes.set(id, parseEtcdMember(id, value));
       this.#fromDatabase.add(id);
     }
   }
@@ -132,7 +137,7 @@ export class EtcdMembers {
       return true;
     }
 
-    const member = etcdMemberOf(id, bytesIn(change, 4));
+    const member = parseEtcdMember(id, bytesIn(change, 4));
     if (type === ChangeType.update) {
       const known = this.#attributes.get(id);
       const isApplied = isStored && this.#fromDatabase.has(id);

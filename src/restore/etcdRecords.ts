@@ -45,7 +45,7 @@ export function* etcdRecords(
 
     const from = at + frameHeadBytes;
     const to = from + length;
-    const record = to > bytes.length ? undefined : recordOf(bytes.subarray(from, to));
+    const record = to > bytes.length ? undefined : decodeRecord(bytes.subarray(from, to));
     if (record?.type === EtcdRecordType.checksum) sum = record.checksum;
     else if (record !== undefined) sum = crc32c(record.data, 0, record.data.length, sum);
     if (record?.checksum !== sum) {
@@ -79,7 +79,7 @@ function valuesIn<T>(message: Uint8Array, wanted: number, read: (reader: Reader)
   return values;
 }
 
-function recordOf(bytes: Uint8Array): EtcdRecord | undefined {
+function decodeRecord(bytes: Uint8Array): EtcdRecord | undefined {
   const reader = new Reader(bytes);
   let type = 0;
   let checksum = 0;

@@ -7,8 +7,8 @@ import { errorMessage } from "../base/builtins.ts";
 import { StartError } from "../base/startError.ts";
 import { clusterId, type MemberSeed } from "../cluster/identity.ts";
 import { etcdDatabaseIn, nestedName } from "../storage/directory/dataDir.ts";
-import { etcdMemberOf } from "./etcdAttributes.ts";
-import { fieldsOf } from "./etcdLog.ts";
+import { parseEtcdMember } from "./etcdAttributes.ts";
+import { decodeRecordFields } from "./etcdLog.ts";
 import { EtcdRecordType, etcdRecords, integersIn } from "./etcdRecords.ts";
 import { type InPlaceOptions, isStaged, replaceInPlace } from "./inPlace.ts";
 import type { RestoreOptions } from "./restore.ts";
@@ -72,11 +72,11 @@ async function restoredIdentity(member: string): Promise<Identity | undefined> {
     if (record.type === EtcdRecordType.metadata) [selfId] = integersIn(record.data, 1);
     if (record.type !== EtcdRecordType.entry) continue;
 
-    const { numbers, data: change } = fieldsOf(record.data);
+    const { numbers, data: change } = decodeRecordFields(record.data);
     const [type, term] = numbers;
     if (type !== confChangeEntry || term !== 1) return undefined;
     const id = MemberId(integersIn(change, 3)[0] ?? 0n);
-    members.push(etcdMemberOf(id, fieldsOf(change).data));
+    members.push(parseEtcdMember(id, decodeRecordFields(change).data));
   }
 
   const self = members.find(({ id }) => id === selfId);

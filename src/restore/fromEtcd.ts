@@ -38,8 +38,8 @@ export interface EtcdImport extends InPlaceOptions {
  * @returns the revision with which the cluster begins.
  * @throws {StartError | DataDirError}
  */
-export async function importEtcd(wanted: EtcdImport): Promise<number> {
-  const { source, dataDir } = wanted;
+export async function importEtcd(options: EtcdImport): Promise<number> {
+  const { source, dataDir } = options;
   // Refuse a foreign directory before anything is written into it; it may be the source itself.
   if (!existsSync(path.join(dataDir, restoringName))) await inspectDataDir(dataDir);
 
@@ -52,19 +52,19 @@ export async function importEtcd(wanted: EtcdImport): Promise<number> {
     }
 
     try {
-      warnOfFewerMembers(file, wanted);
-      if (isDirectory) return await beginWithDirectory(file, wanted);
-      return await beginWithFile(file, wanted);
+      warnOfFewerMembers(file, options);
+      if (isDirectory) return await beginWithDirectory(file, options);
+      return await beginWithFile(file, options);
     } finally {
       await lock.release();
     }
   } catch (error) {
-    const isOfFile =
+    const isFileError =
       error instanceof BoltFileError ||
       error instanceof SnapshotFileError ||
       error instanceof EngineFault ||
       (isError(error) && "syscall" in error);
-    if (!isOfFile) throw error;
+    if (!isFileError) throw error;
     throw new StartError(`--from-etcd ${source}: ${error.message}`, { cause: error });
   }
 }
@@ -83,8 +83,8 @@ function warnOfFewerMembers(file: string, { source, members, onWarning }: EtcdIm
   }
 }
 
-async function beginWithDirectory(file: string, wanted: EtcdImport): Promise<number> {
-  const { source, dataDir, storeEngine = "auto", onProgress, onStatus } = wanted;
+async function beginWithDirectory(file: string, options: EtcdImport): Promise<number> {
+  const { source, dataDir, storeEngine = "auto", onProgress, onStatus } = options;
   const opened = new SnapshotFile(file);
   const folder = path.join(dataDir, replayingName);
   try {
@@ -100,7 +100,7 @@ async function beginWithDirectory(file: string, wanted: EtcdImport): Promise<num
         `${logFolder} is missing: if etcd crashed, its most recent writes are not imported`,
       );
     }
-    if (count === 0 && swept === compacted) return await beginWithFile(file, wanted);
+    if (count === 0 && swept === compacted) return await beginWithFile(file, options);
 
     if (count > 0) {
       onStatus?.(`replaying entries ${lastEntry + 1} to ${lastEntry + count} of ${logFolder}`);
@@ -111,7 +111,7 @@ async function beginWithDirectory(file: string, wanted: EtcdImport): Promise<num
     const entries = log?.entries() ?? [];
     return await withScratch(folder, async () => {
       const replay = { database, entries, folder, storeEngine, onProgress, onStatus };
-      return beginWithFile(await replayEtcd(replay), wanted);
+      return beginWithFile(await replayEtcd(replay), options);
     });
   } finally {
     opened.close();
@@ -133,11 +133,11 @@ async function withScratch<T>(folder: string, work: () => Promise<T>): Promise<T
   }
 }
 
-async function beginWithFile(file: string, wanted: EtcdImport): Promise<number> {
-  const { name, members, token } = wanted;
-  const { begunWith, hasSum } = await stateOf(file, wanted.onProgress);
-  if (!hasSum && file === wanted.source) {
-    wanted.onStatus?.(`${file} has no checksum, so its contents cannot be verified`);
+async function beginWithFile(file: string, options: EtcdImport): Promise<number> {
+  const { name, members, token } = options;
+  const { begunWith, hasSum } = await fingerprintSource(file, options.onProgress);
+  if (!hasSum && file === options.source) {
+    options.onStatus?.(`${file} has no checksum, so its contents cannot be verified`);
   }
 
   const seed = seedMembers(members, tokenFor(token, begunWith));
@@ -145,7 +145,7 @@ async function beginWithFile(file: string, wanted: EtcdImport): Promise<number> 
   if (self === undefined) throw new StartError(`--initial-cluster must include the member ${name}`);
 
   return restoreSnapshot({
-    ...wanted,
+    ...options,
     file,
     seed,
     self,
@@ -162,7 +162,10 @@ interface SourceState {
 }
 
 /** Reads the whole file first, as the member IDs depend on it and a store needs its member's ID. */
-async function stateOf(path: string, onProgress: EtcdImport["onProgress"]): Promise<SourceState> {
+async function fingerprintSource(
+  path: string,
+  onProgress: EtcdImport["onProgress"],
+): Promise<SourceState> {
   const file = new SnapshotFile(path);
   try {
     const database = new EtcdDatabase(file);

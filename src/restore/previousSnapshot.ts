@@ -37,7 +37,7 @@ function reasonToKeep(path: string, nextPath: string): string | undefined {
     for (const each of [path, nextPath]) files.push(new SnapshotFile(each));
     const [previous, next] = files;
     if (!previous?.length || next === undefined) return undefined;
-    return differenceOf(new EtcdDatabase(previous), new EtcdDatabase(next));
+    return findDivergence(new EtcdDatabase(previous), new EtcdDatabase(next));
   } catch (error) {
     const isUnreadable = error instanceof BoltFileError || files.length === 0;
     if (isUnreadable) return `${path} was not a readable snapshot`;
@@ -48,7 +48,7 @@ function reasonToKeep(path: string, nextPath: string): string | undefined {
 }
 
 /** Snapshot files have no history ID, so their contents are compared. */
-function differenceOf(previous: EtcdDatabase, next: EtcdDatabase): string | undefined {
+function findDivergence(previous: EtcdDatabase, next: EtcdDatabase): string | undefined {
   if (next.revision < previous.revision) {
     return `the revision went back from ${previous.revision} to ${next.revision}`;
   }
@@ -57,8 +57,8 @@ function differenceOf(previous: EtcdDatabase, next: EtcdDatabase): string | unde
   const last = previous.lastChange();
   if (last === undefined) return undefined;
   if (last.revision <= next.meta.compacted) {
-    const ids = new Set(memberIdsOf(previous));
-    const isRelated = memberIdsOf(next).some((id) => ids.has(id));
+    const ids = new Set(readMemberIds(previous));
+    const isRelated = readMemberIds(next).some((id) => ids.has(id));
     return isRelated ? undefined : "the cluster has none of the previous members";
   }
 
@@ -69,5 +69,5 @@ function differenceOf(previous: EtcdDatabase, next: EtcdDatabase): string | unde
   return `the cluster has another history at revision ${last.revision}`;
 }
 
-const memberIdsOf = (database: EtcdDatabase): readonly string[] =>
+const readMemberIds = (database: EtcdDatabase): readonly string[] =>
   [...database.rows("members")].map(({ key }) => key.toString("latin1"));

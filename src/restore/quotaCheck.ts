@@ -24,8 +24,8 @@ export interface QuotaShortage {
   readonly isNew: boolean;
 }
 
-export function quotaShortageOf(restored: RestoredSize): QuotaShortage | undefined {
-  const { usedBytes, etcdBytes, config, quotaBytes = storedQuotaOf(config) } = restored;
+export function findQuotaShortage(restored: RestoredSize): QuotaShortage | undefined {
+  const { usedBytes, etcdBytes, config, quotaBytes = readStoredQuota(config) } = restored;
   if (usedBytes < fullShare * quotaBytes) return undefined;
 
   const neededBytes = Math.ceil(usedBytes / suggestedShare / mebibyte) * mebibyte;
@@ -36,7 +36,7 @@ export function quotaShortageOf(restored: RestoredSize): QuotaShortage | undefin
 }
 
 /** A database that came from Quorlet still has the cluster's settings. */
-function storedQuotaOf(config: readonly ConfigRow[]): number {
+function readStoredQuota(config: readonly ConfigRow[]): number {
   const name = "storage-quota";
   const [text = ""] = config.flatMap((row) =>
     row.kind === "setting" && row.name === name ? row.text : [],

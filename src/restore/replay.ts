@@ -26,9 +26,9 @@ import type { Engine } from "../storage/engine.ts";
 import type { StoreEngine } from "../storage/engineNames.ts";
 import { chooseAddon } from "../storage/lmdb/engineChoice.ts";
 import { defaultMapBytes, LmdbEngine } from "../storage/lmdb/lmdbEngine.ts";
-import { entryOf } from "./etcdCommands.ts";
+import { translateEtcdEntry } from "./etcdCommands.ts";
 import type { EtcdEntry } from "./etcdLog.ts";
-import { outcomeCheckOf } from "./uncertainReplays.ts";
+import { createOutcomeCheck } from "./uncertainReplays.ts";
 import { flushState, unflushedBytesMax, writeRows } from "./writeRows.ts";
 
 /** Steps are limited, so that a signal can end the process between two of them. */
@@ -94,7 +94,7 @@ function* renumbered(entries: Iterable<EtcdEntry>): Generator<Entry, void> {
   let index = 0;
   for (const { request } of entries) {
     index++;
-    yield entryOf({ index, term: 1, request });
+    yield translateEtcdEntry({ index, term: 1, request });
   }
 }
 
@@ -118,7 +118,7 @@ export async function applyEtcdEntries(
 ): Promise<Applied> {
   const applier = Applier.open(engine);
   const apply = (entry: Entry): void => {
-    const check = outcomeCheckOf(applier, entry);
+    const check = createOutcomeCheck(applier, entry);
     // The log also has the requests that etcd refused; they are refused again.
     for (const outcome of applier.apply(entry, true) ?? []) {
       if (outcome.kind === "rejected" && denials.has(outcome.error)) onDenied(entry, outcome.error);

@@ -55,7 +55,7 @@ import {
 import { FsLogDisk } from "../storage/wal/diskFs.ts";
 import { firstSegmentBytes } from "../storage/wal/logFile.ts";
 import { openRaftLog } from "../storage/wal/raftLog.ts";
-import { quotaShortageOf } from "./quotaCheck.ts";
+import { findQuotaShortage } from "./quotaCheck.ts";
 import { SnapshotFile, SnapshotFileError } from "./snapshotFile.ts";
 import { writeRows } from "./writeRows.ts";
 
@@ -129,7 +129,7 @@ export async function restoreSnapshot(restoration: RestoreOptions): Promise<numb
     const database = new EtcdDatabase(file);
 
     const directories = walDir === undefined ? [dataDir] : [dataDir, walDir];
-    const made = directories.filter((directory) => !existsSync(directory));
+    const newDirectories = directories.filter((directory) => !existsSync(directory));
     await makeDirectoryDurably(dataDir);
     const lock = await lockDirectory(dataDir);
     try {
@@ -139,7 +139,7 @@ export async function restoreSnapshot(restoration: RestoreOptions): Promise<numb
       // Another process may have filled the directory before this one got the lock.
       const isTaken = error instanceof DataDirError && error.failure.kind === "foreign";
       if (!isTaken) {
-        for (const directory of made) await remove(directory);
+        for (const directory of newDirectories) await remove(directory);
       }
       throw error;
     } finally {
@@ -200,7 +200,7 @@ async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promis
       ...restoration,
     });
 
-    const shortage = quotaShortageOf({
+    const shortage = findQuotaShortage({
       usedBytes,
       etcdBytes: database.file.bytes,
       quotaBytes: restoration.quotaBytes,

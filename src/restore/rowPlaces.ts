@@ -7,11 +7,11 @@ export interface RowPlace {
 }
 
 /** Each row has three fields: the end of its key, its offset, and its size (0 for a deletion). */
-const fields = 3;
+const fieldsPerRow = 3;
 
 export class RowPlaces {
   #keys = new Uint8Array(1 << 16);
-  #rows = new Float64Array(fields << 10);
+  #rows = new Float64Array(fieldsPerRow << 10);
   #count = 0;
 
   /** Rows must be added in the order of their revisions. A deletion has no `place`. */
@@ -24,7 +24,7 @@ export class RowPlaces {
       this.#keys = larger;
     }
 
-    const slot = fields * this.#count;
+    const slot = fieldsPerRow * this.#count;
     this.#count++;
     if (slot === this.#rows.length) {
       const larger = new Float64Array(2 * slot);
@@ -45,20 +45,20 @@ export class RowPlaces {
     const kept = order.filter((row, index) => {
       const next = order[index + 1];
       const isLast = next === undefined || this.#compareKeys(row, next) !== 0;
-      return isLast && rows[fields * row + 2] !== 0;
+      return isLast && rows[fieldsPerRow * row + 2] !== 0;
     });
 
     return {
       *[Symbol.iterator]() {
         for (const row of kept) {
-          yield { at: rows[fields * row + 1] ?? 0, bytes: rows[fields * row + 2] ?? 0 };
+          yield { at: rows[fieldsPerRow * row + 1] ?? 0, bytes: rows[fieldsPerRow * row + 2] ?? 0 };
         }
       },
     };
   }
 
   #keyEnd(row: number): number {
-    return row < 0 ? 0 : (this.#rows[fields * row] ?? 0);
+    return row < 0 ? 0 : (this.#rows[fieldsPerRow * row] ?? 0);
   }
 
   #compareKeys(a: number, b: number): number {

@@ -23,14 +23,14 @@ export interface SnapshotChange {
 /** Returns false for an unreadable file, and for a pipe, whose contents a read would consume. */
 export function isSnapshot(path: string): boolean {
   try {
-    return statSync(path).isFile() && startsLikeBoltFile(headOf(path));
+    return statSync(path).isFile() && startsLikeBoltFile(readFileHead(path));
   } catch {
     return false;
   }
 }
 
 /** The first bytes of a regular file, which identify its format. */
-export function headOf(path: string): Uint8Array {
+export function readFileHead(path: string): Uint8Array {
   const file = new SnapshotFile(path);
   try {
     return file.read(0, headBytes);

@@ -16,7 +16,7 @@ import { decodeAuthChange } from "../state/auth/changes.ts";
 type OutcomeCheck = (outcome: Outcome) => string | undefined;
 
 /** This must be called before the entry is applied. An entry of etcd has at most one command. */
-export function outcomeCheckOf({ alarms, auth }: Applier, { data }: Entry): OutcomeCheck {
+export function createOutcomeCheck({ alarms, auth }: Applier, { data }: Entry): OutcomeCheck {
   let check: OutcomeCheck = () => undefined;
   forEachCommand(data, (_kind, start, to) => {
     const { kind, from } = readAuthenticated(data, start);

@@ -21,7 +21,7 @@ export async function writeRows(
 ): Promise<void> {
   let writing = Promise.resolve();
   let doneBytes = 0;
-  for (const puts of batchesOf(rows)) {
+  for (const puts of splitIntoBatches(rows)) {
     await writing;
     writing = writeBatch(engine, { puts, deletes: [] });
     // The write is awaited in the next round, but another error may end the loop before that.
@@ -48,7 +48,7 @@ export async function flushState(applier: Applier, engine: Engine): Promise<void
   }
 }
 
-function* batchesOf(rows: Iterable<TableRow>): Generator<readonly TableRow[], void> {
+function* splitIntoBatches(rows: Iterable<TableRow>): Generator<readonly TableRow[], void> {
   let batch: TableRow[] = [];
   let bytes = 0;
   for (const row of rows) {

@@ -2,7 +2,7 @@
 // that clients keep their credentials after a recovery (docs/internals/enrollment.md).
 import type { BundleSource } from "../backup/bundles.ts";
 import { StartError } from "../base/startError.ts";
-import { fingerprintOf, type PkiDirectory } from "../server/enrollment/pkiDirectory.ts";
+import { computeFingerprint, type PkiDirectory } from "../server/enrollment/pkiDirectory.ts";
 import { fieldsOf, type Json, parseFields, textField } from "../server/enrollment/protocol.ts";
 import {
   type AuthorityName,
@@ -30,7 +30,7 @@ type BundleOrigin =
  * The result keeps the revocations of the stored bundle, because the member may have missed some.
  */
 export function bundleSource(origin: BundleOrigin): BundleSource {
-  const read = readerOf(origin);
+  const read = createReader(origin);
   return async (stored) => {
     const json = await read();
     const current = checkBundle(json);
@@ -41,7 +41,7 @@ export function bundleSource(origin: BundleOrigin): BundleSource {
   };
 }
 
-function readerOf(origin: BundleOrigin): () => Promise<Json> {
+function createReader(origin: BundleOrigin): () => Promise<Json> {
   if ("dataDir" in origin) return () => exportBundle(new LocalMember(origin.dataDir));
 
   const address = parseAddress(origin.address);
@@ -110,9 +110,9 @@ function merge(bundle: Bundle, other: Bundle): Bundle {
 
 /** A rotation keeps the fingerprints of all earlier CAs, so the first CA identifies a cluster. */
 function isSameCluster(a: Bundle, b: Bundle): boolean {
-  const firstOf = ({ authorities, trust }: Bundle): string =>
-    trust.rotation?.formerFingerprints[0] ?? fingerprintOf(authorities["peer-ca"].cert);
-  return firstOf(a) === firstOf(b);
+  const firstFingerprint = ({ authorities, trust }: Bundle): string =>
+    trust.rotation?.formerFingerprints[0] ?? computeFingerprint(authorities["peer-ca"].cert);
+  return firstFingerprint(a) === firstFingerprint(b);
 }
 
 const decode = (bytes: Uint8Array): Bundle =>
@@ -120,12 +120,15 @@ const decode = (bytes: Uint8Array): Bundle =>
 
 function checkBundle({ format, authorities, trust }: Json): Bundle {
   const error = new StartError("the CAs of the backup are damaged or have a newer format");
-  const pairOf = (name: AuthorityName): CertificatePair => {
+  const requirePair = (name: AuthorityName): CertificatePair => {
     const { cert, key } = fieldsOf(fieldsOf(authorities)[name]);
     if (typeof cert === "string" && typeof key === "string") return { cert, key };
     throw error;
   };
 
   if (format !== 1 || !isTrustState(trust)) throw error;
-  return { authorities: { "peer-ca": pairOf("peer-ca"), "client-ca": pairOf("client-ca") }, trust };
+  return {
+    authorities: { "peer-ca": requirePair("peer-ca"), "client-ca": requirePair("client-ca") },
+    trust,
+  };
 }

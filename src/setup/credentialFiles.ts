@@ -236,11 +236,11 @@ export class CredentialFiles {
     const current = path.join(this.path, currentName);
     // A copy that followed the links has made it a directory.
     if (lstatSync(current, { throwIfNoEntry: false })?.isDirectory()) {
-      await this.#moveOutOf(await this.#copyOf(this.path));
+      await this.#moveOutOf(await this.#copyToNewVersion(this.path));
       await fs.rm(current, { recursive: true });
     }
 
-    await this.#link(currentName, path.basename(await this.#copyOf(this.path)));
+    await this.#link(currentName, path.basename(await this.#copyToNewVersion(this.path)));
     for (const part of parts) await this.#link(names[part], path.join(currentName, names[part]));
     return true;
   }
@@ -248,13 +248,13 @@ export class CredentialFiles {
   /** Turns the links back into files with the same contents. Returns the current version. */
   async #convertToFiles(): Promise<string> {
     const version = await this.#currentVersion();
-    await this.#moveOutOf(await this.#copyOf(path.join(this.path, version)));
+    await this.#moveOutOf(await this.#copyToNewVersion(path.join(this.path, version)));
     // Another process has renewed the files meanwhile, so they may be from both versions.
     return version === (await this.#currentVersion()) ? version : this.#convertToFiles();
   }
 
   /** @returns a new version with the contents of the files in the directory. */
-  async #copyOf(directory: string): Promise<string> {
+  async #copyToNewVersion(directory: string): Promise<string> {
     const version = await this.#writeVersion(new CredentialFiles(directory).read());
     return version ?? unreachable("a version has just been written");
   }

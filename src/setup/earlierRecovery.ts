@@ -5,7 +5,7 @@ import { createServer } from "node:https";
 import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Manifest } from "../backup/format.ts";
-import { originOf } from "../backup/lineage.ts";
+import { detectClusterOrigin } from "../backup/lineage.ts";
 import { StartError } from "../base/startError.ts";
 import { listenOn } from "../protocol/net/listen.ts";
 import { isTunnelUrl } from "../protocol/net/tunnelUrl.ts";
@@ -46,7 +46,7 @@ export async function checkNotRecovered(
     server.on("connection", (socket) => sockets.push(socket));
     server.on("upgrade", ({ headers }, socket) => {
       const { clusterId, peerUrls: urls } = callerIn(headers);
-      if (originOf(manifest, clusterId) !== undefined) {
+      if (detectClusterOrigin(manifest, clusterId) !== undefined) {
         for (const url of urls) callers.add(url);
       }
       socket.destroy();

@@ -20,15 +20,15 @@ import { StartError } from "../base/startError.ts";
 import { parseMembers } from "../cluster/joining.ts";
 import { isLoginRejection } from "../protocol/net/proxyRules.ts";
 import { isTunnelUrl, tunnelPrefix } from "../protocol/net/tunnelUrl.ts";
-import { fingerprintOf } from "../server/enrollment/pkiDirectory.ts";
+import { computeFingerprint } from "../server/enrollment/pkiDirectory.ts";
 import {
   EnrollmentError,
+  errorReason,
   fieldsOf,
   invalidPeerUrls,
   type Json,
   joinProtocol,
   listOf,
-  reasonOf,
   Status,
   textField,
 } from "../server/enrollment/protocol.ts";
@@ -81,12 +81,12 @@ export async function enroll(local: LocalMember, options: JoinOptions): Promise<
         continue;
       }
 
-      const errors = isAggregateError(error) ? relevant(candidates, error.errors) : [error];
-      reason = errors.map(reasonOf).join("; ");
+      const errors = isAggregateError(error) ? relevantErrors(candidates, error.errors) : [error];
+      reason = errors.map(errorReason).join("; ");
       if (isFinal(error) && error.status === Status.idUsed) {
         // The record describes an earlier join, so the name to replace may now mean another member.
         await local.update({ joinId: newId(), replaces: undefined });
-      } else if (errors.every((one) => isFinal(one) || isLoginRejection(reasonOf(one)))) {
+      } else if (errors.every((one) => isFinal(one) || isLoginRejection(errorReason(one)))) {
         throw new StartError(`cannot join: ${reason}`);
       } else {
         if (isAggregateError(error)) reason += lostMembersHint;
@@ -103,7 +103,7 @@ export async function enroll(local: LocalMember, options: JoinOptions): Promise<
  * A URL of --server is tried as a peer port and as a tunnel. If one leads to a member, only its
  * error counts.
  */
-function relevant(urls: readonly string[], errors: readonly unknown[]): readonly unknown[] {
+function relevantErrors(urls: readonly string[], errors: readonly unknown[]): readonly unknown[] {
   const servers = urls.map((url) => url.replace(tunnelPrefix, ""));
   const members = servers.filter((_, at) => isFinal(errors[at]));
   return errors.filter((error, at) => isFinal(error) || !members.includes(servers[at] ?? ""));
@@ -125,13 +125,13 @@ export async function verifyMember(
     found = json.clusterId;
   } catch (cause) {
     // OpenSSL surrounds its reason with codes and a source location.
-    const reason = reasonOf(cause).replace(/^.*:SSL routines:\w*:([^:]+):.*$/s, "$1");
+    const reason = errorReason(cause).replace(/^.*:SSL routines:\w*:([^:]+):.*$/s, "$1");
     const { hint } = joinHint(reason);
     const suffix = hint ? ` (${hint})` : "";
     throw new Error(`${url}: ${reason}${suffix}`, { cause });
   }
 
-  if (fingerprintOf(ca) !== fingerprint) {
+  if (computeFingerprint(ca) !== fingerprint) {
     const message = `the CA of ${url} does not match the token's fingerprint, so the token is for another cluster or predates a CA rotation`;
     throw new EnrollmentError(Status.denied, message);
   }
@@ -167,7 +167,7 @@ async function joinThrough(
     level: supportedLevel,
   };
   const response = await send(target, "join", request).catch((error) => {
-    if (reasonOf(error) !== invalidPeerUrls || !peerUrls.some(isTunnelUrl)) throw error;
+    if (errorReason(error) !== invalidPeerUrls || !peerUrls.some(isTunnelUrl)) throw error;
     throw new EnrollmentError(Status.conflict, tunnelsNeedUpgrade(`the member at ${target.url}`));
   });
   const seed = parseMembers(response);
@@ -201,8 +201,8 @@ async function keepOtherAuthorities(
   const { pki } = local;
   if (!pki.hasAuthorities) return;
 
-  const own = fingerprintOf(pki.read("peer-ca").cert);
-  const current = fingerprintOf(textField(fieldsOf(fieldsOf(authorities)["peer-ca"]), "cert"));
+  const own = computeFingerprint(pki.read("peer-ca").cert);
+  const current = computeFingerprint(textField(fieldsOf(fieldsOf(authorities)["peer-ca"]), "cert"));
   const former = listOf(fieldsOf(fieldsOf(trust).rotation).formerFingerprints);
   if ([current, ...former].includes(own)) return;
 

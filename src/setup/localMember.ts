@@ -9,16 +9,16 @@ import { shellWord } from "../base/text/shellWord.ts";
 import { isMarkedSecured } from "../cluster/securedDirectory.ts";
 import { directoryWaitMsMax } from "../cluster/solo.ts";
 import { alwaysDirect } from "../protocol/net/proxyRules.ts";
-import { fingerprintOf, PkiDirectory } from "../server/enrollment/pkiDirectory.ts";
+import { computeFingerprint, PkiDirectory } from "../server/enrollment/pkiDirectory.ts";
 import {
   EnrollmentError,
+  errorReason,
   fieldsOf,
   type Json,
   listOf,
   type Operation,
-  reasonOf,
 } from "../server/enrollment/protocol.ts";
-import { hashOf } from "../server/enrollment/tokenStore.ts";
+import { hashSecret } from "../server/enrollment/tokenStore.ts";
 import {
   type DataDirState,
   inspectDataDir,
@@ -33,7 +33,7 @@ import { makeDirectoryDurably } from "../storage/syncDirectory.ts";
 import { type Action, actionFor, notSetUp, type SetupCommand } from "./actions.ts";
 import { idsIn } from "./clusterIds.ts";
 import { formatToken, isHttpsUrl, newSecret } from "./joinToken.ts";
-import { type Phase, phaseOf } from "./phase.ts";
+import { classifyDirectory, type Phase } from "./phase.ts";
 import { send, type Target } from "./request.ts";
 import { isConfig, type SetupRecord } from "./setupRecord.ts";
 
@@ -143,7 +143,7 @@ export class LocalMember {
     const record = await this.record();
     // A command that needs the data reports why it cannot be read.
     const found = await inspectDataDir(this.dataDir).catch(() => undefined);
-    return phaseOf({
+    return classifyDirectory({
       record: this.hasRecord ? record : undefined,
       hasAuthorities: this.pki.hasAuthorities,
       hasData: isInUse(this.dataDir),
@@ -184,18 +184,18 @@ export class LocalMember {
     return send(target, operation, { ...body, forMember, forCluster }).catch((cause) => {
       if (cause instanceof EnrollmentError) throw cause;
       const message = `the member in ${this.dataDir} must be running, but ${url} does not respond`;
-      throw new StartError(`${message}: ${reasonOf(cause)}`, { cause });
+      throw new StartError(`${message}: ${errorReason(cause)}`, { cause });
     });
   }
 
   async createToken(ttlMs: number): Promise<string> {
     const secret = newSecret();
-    const record = { hash: hashOf(secret), expiresMs: Math.ceil(Date.now() + ttlMs) };
+    const record = { hash: hashSecret(secret), expiresMs: Math.ceil(Date.now() + ttlMs) };
     const listed = await this.request("token-create", record);
 
     const voters = voterUrls(listed, "peerUrls");
     const urls = voters.length > 0 ? voters : ((await this.record()).peerUrls ?? []);
-    const fingerprint = fingerprintOf(this.pki.read("peer-ca").cert);
+    const fingerprint = computeFingerprint(this.pki.read("peer-ca").cert);
     return formatToken({ urls, fingerprint, secret, cluster: idsIn(listed) });
   }
 

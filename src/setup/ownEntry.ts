@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { StartError } from "../base/startError.ts";
 import type { MemberSeed } from "../cluster/identity.ts";
 import { parseMembers } from "../cluster/joining.ts";
-import { type Json, reasonOf } from "../server/enrollment/protocol.ts";
+import { errorReason, type Json } from "../server/enrollment/protocol.ts";
 import { inspectDataDir } from "../storage/directory/dataDir.ts";
 import type { LocalMember } from "./localMember.ts";
 import { RepeatedWarning } from "./repeatedWarning.ts";
@@ -39,7 +39,9 @@ export function probe(local: LocalMember, url: string): Promise<Json | undefined
   return query().catch(() => undefined);
 }
 
-async function entriesOf(local: LocalMember): Promise<{ own?: MemberSeed; others: MemberSeed[] }> {
+async function fetchEntries(
+  local: LocalMember,
+): Promise<{ own?: MemberSeed; others: MemberSeed[] }> {
   const response = await local.request("members");
   const members = parseMembers(response)?.members ?? [];
   const own = members.find(({ id }) => id.toString(16) === response.memberId);
@@ -53,14 +55,14 @@ async function entriesOf(local: LocalMember): Promise<{ own?: MemberSeed; others
  */
 export async function publishPeerUrls(local: LocalMember, reporter: Reporter): Promise<void> {
   const { isMoving, peerUrls = [] } = await local.record();
-  const { own } = await entriesOf(local).catch(() => ({ own: undefined }));
+  const { own } = await fetchEntries(local).catch(() => ({ own: undefined }));
   const isPlain = (url: string): boolean => /^(http|ws|unix):/.test(url);
   if (!isMoving && !own?.peerUrls.some(isPlain)) return;
 
   const warning = new RepeatedWarning((message) => reporter.warn(message));
   const attempt = async (): Promise<"moved" | "reachable" | "blocked"> => {
     const obstacle = await move(local, peerUrls).catch(
-      (error): Obstacle => ({ reason: reasonOf(error), isReachable: false }),
+      (error): Obstacle => ({ reason: errorReason(error), isReachable: false }),
     );
     if (obstacle === undefined) {
       reporter.info(`The member's peer URL is now ${peerUrls.join()}.`);
@@ -100,7 +102,7 @@ interface Obstacle {
  * @returns undefined if the move has finished.
  */
 async function move(local: LocalMember, urls: readonly string[]): Promise<Obstacle | undefined> {
-  const { own, others } = await entriesOf(local);
+  const { own, others } = await fetchEntries(local);
   const isWanted = (url: string): boolean => urls.includes(url);
   const holder = others.find(({ peerUrls }) => peerUrls.some(isWanted));
   if (own === undefined || holder === undefined) {
@@ -138,7 +140,7 @@ export async function hasDuplicateName(
   onError: (error: unknown) => undefined,
 ): Promise<boolean> {
   for (let deadlineMs: number | undefined; ; await sleep(pollMs)) {
-    const entries = await entriesOf(local).catch(onError);
+    const entries = await fetchEntries(local).catch(onError);
     const own = entries?.own;
     if (!own?.name) continue;
 

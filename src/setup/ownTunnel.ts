@@ -2,7 +2,7 @@
 // even if that URL is wrong, so the mistake would otherwise appear only when a client needs it.
 
 import { isTunnelUrl, tunnelPrefix } from "../protocol/net/tunnelUrl.ts";
-import { reasonOf } from "../server/enrollment/protocol.ts";
+import { errorReason } from "../server/enrollment/protocol.ts";
 import type { LocalMember } from "./localMember.ts";
 import type { Reporter } from "./reporter.ts";
 import { send } from "./request.ts";
@@ -15,7 +15,7 @@ export async function checkOwnTunnels(local: LocalMember, reporter: Reporter): P
   for (const url of peerUrls.filter(isTunnelUrl)) {
     await confirmTunnel(local, url).catch((error) => {
       reporter.warn(
-        `--tunnel ${url.slice(tunnelPrefix.length)} does not lead to this member from here: ${reasonOf(error)}\nCheck the URL and the proxy. If only this host cannot reach that URL, ignore this warning.`,
+        `--tunnel ${url.slice(tunnelPrefix.length)} does not lead to this member from here: ${errorReason(error)}\nCheck the URL and the proxy. If only this host cannot reach that URL, ignore this warning.`,
       );
     });
   }

@@ -32,7 +32,7 @@ export const phaseDescriptions = {
 
 export type Phase = keyof typeof phaseDescriptions;
 
-export function phaseOf(facts: DirectoryFacts): Phase {
+export function classifyDirectory(facts: DirectoryFacts): Phase {
   if (facts.record?.removed) return "removed";
   return facts.hasData ? phaseWithData(facts) : phaseWithoutData(facts);
 }

@@ -28,10 +28,10 @@ import { StartError } from "../base/startError.ts";
 import { seedMembers } from "../cluster/identity.ts";
 import { restoreSnapshot } from "../restore/restore.ts";
 import { SnapshotFileError } from "../restore/snapshotFile.ts";
-import { reasonOf } from "../server/enrollment/protocol.ts";
+import { errorReason } from "../server/enrollment/protocol.ts";
 import { BoltFileError } from "../storage/bolt/fileReader.ts";
 import { isInUse } from "../storage/directory/dataDir.ts";
-import { discardLogOf, logsIn } from "../storage/directory/logPlace.ts";
+import { discardMemberLog, logsIn } from "../storage/directory/logPlace.ts";
 import { EngineFault } from "../storage/engineFault.ts";
 import { prepareInstallation } from "./authorityBundle.ts";
 import { checkNotRecovered } from "./earlierRecovery.ts";
@@ -57,7 +57,7 @@ export async function restoreFromBackup(
     if (!isSystemError(cause) && !types.some((type) => cause instanceof type)) throw cause;
 
     const reason =
-      isSystemError(cause) && !("path" in cause) ? fileErrorReason(cause) : reasonOf(cause);
+      isSystemError(cause) && !("path" in cause) ? fileErrorReason(cause) : errorReason(cause);
     const message = `cannot restore ${recovery.request.location} to ${local.dataDir}: ${reason}`;
     throw new StartError(message, { cause });
   } finally {
@@ -117,7 +117,7 @@ async function restore(
     revisionFloor: Math.max(...archive.manifest.periods.map(({ end }) => end.revision)),
   }).catch(async (error) => {
     // The restore removes only the directories that it has created.
-    if (walDir !== undefined && !isInUse(local.dataDir)) await discardLogOf(self.id, walDir);
+    if (walDir !== undefined && !isInUse(local.dataDir)) await discardMemberLog(self.id, walDir);
     throw error;
   });
 

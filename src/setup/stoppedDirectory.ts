@@ -123,10 +123,10 @@ async function readMember(
     try {
       return read();
     } catch (error) {
-      const isOfFiles = [LogFault, EngineFault, IncompleteError].some(
+      const isStorageFault = [LogFault, EngineFault, IncompleteError].some(
         (type) => error instanceof type,
       );
-      if (!isOfFiles && !isSystemError(error)) throw error;
+      if (!isStorageFault && !isSystemError(error)) throw error;
       faults.push({ part, reason: errorMessage(error) });
       return undefined;
     }
@@ -138,7 +138,7 @@ async function readMember(
   try {
     const state = engine && attempt("store", () => Applier.open(engine, { hasDigest: false }));
     const storeRevision = state?.revision;
-    const lastEntry = log && attempt("log", () => lastEntryOf(log, state));
+    const lastEntry = log && attempt("log", () => readLastEntry(log, state));
     const revision = lastEntry && state && attempt("store", () => applyRest(log, state));
     // The marker has the name with which the directory was created.
     const current = { name: state?.members.get(id)?.name || name, historyId: state?.historyId };
@@ -169,7 +169,7 @@ export function openStore(
 }
 
 /** @throws if the log lacks entries that this member has acknowledged. */
-export function lastEntryOf(
+export function readLastEntry(
   log: ReadOnlyLog,
   state: Applier | undefined,
 ): NonNullable<StoppedMember["lastEntry"]> {

@@ -25,7 +25,7 @@ import { defaultMapBytes, LmdbEngine } from "../storage/lmdb/lmdbEngine.ts";
 import type { StoreOwner } from "../storage/lmdb/lmdbOwner.ts";
 import { LogFault } from "../storage/wal/log.ts";
 import { openReadOnlyLog, type ReadOnlyLog } from "../storage/wal/readOnlyLog.ts";
-import { lastEntryOf, openStore } from "./stoppedDirectory.ts";
+import { openStore, readLastEntry } from "./stoppedDirectory.ts";
 
 /** The most that is read from the store or the log at once. */
 const readBytesMax = 4 << 20;
@@ -74,7 +74,7 @@ interface Source {
  *   usable.
  */
 export async function writeStoppedSnapshot(request: SnapshotRequest): Promise<SnapshotContents> {
-  const sources = await sourcesOf(request);
+  const sources = await findSources(request);
   const before = fileVersions(sources);
   const requireUnused = async (): Promise<void> => {
     // The files are compared too, because not every system shows a lock to other containers.
@@ -84,14 +84,18 @@ export async function writeStoppedSnapshot(request: SnapshotRequest): Promise<Sn
   };
 
   try {
-    return await writeSnapshot(newestOf(sources), request);
+    return await writeSnapshot(pickNewest(sources), request);
   } finally {
     await requireUnused();
   }
 }
 
 /** A directory of `dev` has several members. Removed ones are used only if there is no other. */
-async function sourcesOf({ dataDir, marker, walDir }: SnapshotRequest): Promise<readonly Source[]> {
+async function findSources({
+  dataDir,
+  marker,
+  walDir,
+}: SnapshotRequest): Promise<readonly Source[]> {
   const root = stateDirectory(dataDir);
   const present = marker.members.filter(({ removed }) => !removed);
   const sources: Source[] = [];
@@ -125,19 +129,19 @@ function fileVersions(sources: readonly Source[]): string {
 /**
  * Of all logs of a cluster, the most up-to-date one has every committed entry (Raft thesis 3.6.1).
  */
-function newestOf(sources: readonly Source[]): Source {
-  const endOf = ({ logDirectory, owner }: Source): SnapshotContents["lastEntry"] => {
+function pickNewest(sources: readonly Source[]): Source {
+  const readLogEnd = ({ logDirectory, owner }: Source): SnapshotContents["lastEntry"] => {
     const log = openReadOnlyLog(logDirectory, owner);
     try {
-      return lastEntryOf(log, undefined);
+      return readLastEntry(log, undefined);
     } finally {
       log.close();
     }
   };
 
   return sources.reduce((newest, source) => {
-    const a = endOf(newest);
-    const b = endOf(source);
+    const a = readLogEnd(newest);
+    const b = readLogEnd(source);
     return (b.term - a.term || b.index - a.index) > 0 ? source : newest;
   });
 }
@@ -150,10 +154,10 @@ async function writeSnapshot(source: Source, request: SnapshotRequest): Promise<
     copy = new LmdbEngine({ directory: request.scratch, mapBytes: defaultMapBytes, noSync: true });
     const store = openStore(storeIn(source.directory), owner, log);
     const progress = { fileBytes: store.size().inUseBytes, onProgress: request.onProgress };
-    await writeRows(copy, rowsOf(store), progress).finally(() => store.close());
+    await writeRows(copy, scanRows(store), progress).finally(() => store.close());
 
     const state = Applier.open(copy, { hasDigest: false });
-    const lastEntry = lastEntryOf(log, state);
+    const lastEntry = readLastEntry(log, state);
     const committed = Math.max(state.applied, log.initialState().hardState.commit);
     await applyRest(log, { state, copy, onProgress: request.onProgress });
 
@@ -167,7 +171,7 @@ async function writeSnapshot(source: Source, request: SnapshotRequest): Promise<
   }
 }
 
-function* rowsOf(engine: Engine): Generator<TableRow, void> {
+function* scanRows(engine: Engine): Generator<TableRow, void> {
   for (const table of Object.values(Table)) {
     for (let from: Uint8Array | undefined = Buffer.of(0); from !== undefined; ) {
       const rows: TableRow[] = [];

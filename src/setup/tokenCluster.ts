@@ -6,7 +6,7 @@
 // joins only the cluster with the token's cluster ID.
 import { StartError } from "../base/startError.ts";
 import { fieldsOf, type Json, listOf } from "../server/enrollment/protocol.ts";
-import { hashOf, parseRecords, TokenStore } from "../server/enrollment/tokenStore.ts";
+import { hashSecret, parseRecords, TokenStore } from "../server/enrollment/tokenStore.ts";
 import { type ClusterIds, idsIn, idsText } from "./clusterIds.ts";
 import type { JoinToken } from "./joinToken.ts";
 import type { LocalMember } from "./localMember.ts";
@@ -35,7 +35,7 @@ interface Report {
  */
 export async function checkTokenCluster(local: LocalMember, token: JoinToken): Promise<void> {
   if (!local.pki.hasHadAuthority(token.fingerprint)) throw mismatch(local, "their CAs differ");
-  const owner = await ownerOf(local);
+  const owner = await readOwner(local);
   if (owner === undefined) return;
 
   const { cluster } = token;
@@ -44,7 +44,7 @@ export async function checkTokenCluster(local: LocalMember, token: JoinToken): P
   const isIdentified = cluster?.historyId !== undefined && owner.historyIds.length > 0;
   if (!isOther && (isKnown || isIdentified)) return;
 
-  const asked = token.urls.map((url) => reportOf(url, { local, token, owner }).catch(() => []));
+  const asked = token.urls.map((url) => fetchReport(url, { local, token, owner }).catch(() => []));
   const reports = (await Promise.all(asked)).flat();
   if (reports.some(({ listsOwner }) => listsOwner)) return;
 
@@ -59,7 +59,7 @@ const mismatch = ({ dataDir }: LocalMember, reason: string): StartError =>
     `${dataDir} belongs to a different cluster than the token: ${reason}. To join the token's cluster, stop this member, empty the directory by moving all of its contents elsewhere, and repeat the command. If the token is obsolete, restart this member without it`,
   );
 
-async function ownerOf(local: LocalMember): Promise<Owner | undefined> {
+async function readOwner(local: LocalMember): Promise<Owner | undefined> {
   const found = await local.inspect();
   if (found.kind !== "ours") return undefined;
   const { clusterId, members } = found.marker;
@@ -72,7 +72,7 @@ const mayBelongTo = (owner: Owner, { clusterId, historyId }: ClusterIds): boolea
   clusterId === owner.clusterId &&
   (!historyId || owner.historyIds.length === 0 || owner.historyIds.includes(historyId));
 
-async function reportOf(
+async function fetchReport(
   url: string,
   { local, token, owner }: { local: LocalMember; token: JoinToken; owner: Owner },
 ): Promise<Report> {
@@ -86,7 +86,7 @@ async function reportOf(
   if (!listsOwner(listed)) {
     // This needs a quorum, so the member list that follows it is current.
     const records = parseRecords((await send(target, "token-list")).tokens) ?? [];
-    hasToken = records.some(({ hash }) => hash === hashOf(token.secret));
+    hasToken = records.some(({ hash }) => hash === hashSecret(token.secret));
     listed = await send(target, "members");
   }
   return { ids: idsIn(listed), listsOwner: listsOwner(listed), hasToken };

@@ -4,7 +4,7 @@ import { rm } from "node:fs/promises";
 import path from "node:path";
 import { memberDirectory, nestedName, restoringName } from "../storage/directory/dataDir.ts";
 import { DataDirError } from "../storage/directory/dataDirError.ts";
-import { discardLogOf, logsIn } from "../storage/directory/logPlace.ts";
+import { discardMemberLog, logsIn } from "../storage/directory/logPlace.ts";
 import { markerName, readMarker } from "../storage/directory/markerFile.ts";
 import { syncDirectoryAsync } from "../storage/syncDirectory.ts";
 
@@ -23,7 +23,7 @@ export async function discardUnfinishedRestore(
   try {
     const isStaged = existsSync(path.join(staging, markerName));
     for (const { id } of isStaged ? (await readMarker(staging)).marker.members : []) {
-      if (walDir !== undefined) await discardLogOf(id, walDir);
+      if (walDir !== undefined) await discardMemberLog(id, walDir);
       // If `member` existed before, as a mount point does, the files are moved there one by one.
       await remove(memberDirectory(target, id));
     }

@@ -103,7 +103,7 @@ export class SimCluster {
         config: config.network,
         onSend: (from, to, bytes) => this.checkers.onSend(from, to, bytes),
         forgottenTerm: (id) => durables.get(id)?.forgotten?.term,
-        deliver: (from, to, bytes) => this.#memberOf(to).receive(from, bytes),
+        deliver: (from, to, bytes) => this.#requireMember(to).receive(from, bytes),
       },
       ids,
     );
@@ -116,7 +116,7 @@ export class SimCluster {
         return [id, this.#newMember(world, id, { durable, membership: initialMembers })];
       }),
     );
-    this.members = voters.map((id) => this.#memberOf(id));
+    this.members = voters.map((id) => this.#requireMember(id));
 
     this.workload = new Workload(world, this.checkers, this.members);
     const { members, workload, checkers } = this;
@@ -149,7 +149,7 @@ export class SimCluster {
       members,
       membership: () => checkers.membership,
       spares: () => ids.filter((id) => !this.#known.has(id)),
-      removed: () => [...this.#known].filter((id) => !members.includes(this.#memberOf(id))),
+      removed: () => [...this.#known].filter((id) => !members.includes(this.#requireMember(id))),
     });
   }
 
@@ -270,7 +270,7 @@ export class SimCluster {
     }
 
     for (const id of ids) {
-      const member = this.#memberOf(id);
+      const member = this.#requireMember(id);
       if (this.members.includes(member)) continue;
       check(!this.#known.has(id), "membership", () => `m${id} was removed and is a member again`);
       this.#known.add(id);
@@ -288,7 +288,7 @@ export class SimCluster {
   #startListed(id: MemberId): void {
     if (this.#known.has(id)) return;
     const { queue, random } = this.world;
-    queue.after(random.integer(operatorDelayUsMax), () => this.#memberOf(id).start());
+    queue.after(random.integer(operatorDelayUsMax), () => this.#requireMember(id).start());
   }
 
   /** Only a minority may be damaged at a time, since a damaged member does not vote. */
@@ -298,7 +298,7 @@ export class SimCluster {
     return this.members.length - damaged >= majorityOf(this.members.length);
   }
 
-  #memberOf(id: MemberId): SimMember {
+  #requireMember(id: MemberId): SimMember {
     const member = this.#all.get(id);
     if (member === undefined) throw new RangeError(`no member ${id}`);
     return member;

@@ -20,7 +20,7 @@ export const activities = [
 ];
 const snapshotBit = 1 << activities.indexOf("snapshot");
 
-export const pairsOf = (names: readonly string[]): readonly string[] =>
+export const listActivityPairs = (names: readonly string[]): readonly string[] =>
   names.flatMap((first, i) => names.slice(i + 1).map((second) => `${first}+${second}`));
 
 /** Observes one incarnation of a member. */
@@ -79,7 +79,7 @@ export class Coverage {
 
     if (this.#seen.has(active)) return;
     this.#seen.add(active);
-    for (const pair of pairsOf(activities.filter((_, bit) => active & (1 << bit)))) {
+    for (const pair of listActivityPairs(activities.filter((_, bit) => active & (1 << bit)))) {
       this.#world.sites.count(pair);
     }
   }

@@ -4,9 +4,9 @@
 import type { MemberId } from "../base/brand.ts";
 import { unlimitedMemory } from "../base/memory/memoryBudget.ts";
 import {
+  computeMemoryLimits,
   fullMemoryLimits,
   type MemoryLimits,
-  memoryLimitsOf,
 } from "../base/memory/memoryLimits.ts";
 import type { Prng } from "../base/prng.ts";
 import type { Overrides } from "../base/withDefaults.ts";
@@ -104,12 +104,12 @@ const choices = {
 
 export type Features = Readonly<Record<keyof typeof choices, number>>;
 
-const featuresOf = (pick: (values: readonly number[]) => number): Features =>
+const buildFeatures = (pick: (values: readonly number[]) => number): Features =>
   Object.fromEntries(
     Object.entries(choices).map(([name, values]) => [name, pick(values)]),
   ) as Features;
 
-export const noFeatures = featuresOf(() => 0);
+export const noFeatures = buildFeatures(() => 0);
 
 export const isArbiterIn = ({ arbiter, preferredLeader }: Features, id: MemberId): boolean =>
   Number(id) === arbiter && arbiter !== preferredLeader;
@@ -117,7 +117,7 @@ export const isArbiterIn = ({ arbiter, preferredLeader }: Features, id: MemberId
 /** Some seeds have few features, since one can mask the defects of another. Others have most. */
 export function drawFeatures(random: Prng): Features {
   const percent = 10 + random.integer(90);
-  return featuresOf((values) =>
+  return buildFeatures((values) =>
     random.integer(100) < percent ? (values[random.integer(values.length)] ?? 0) : 0,
   );
 }
@@ -126,7 +126,7 @@ export const mayRunOutOfSpace = ({ quotaBytes, indexBytes }: Features): boolean 
   quotaBytes > 0 || indexBytes > 0;
 
 /** @param hasFaults the quota is raised when the faults end, so that the final checks can write. */
-export function quotaOf(
+export function buildQuotaSettings(
   { quotaBytes, configUs, indexBytes }: Features,
   hasFaults: () => boolean,
 ): QuotaSettings {
@@ -146,20 +146,21 @@ const copiesBacklogBytes = 8 << 10;
 /** With less, the claim of a lock would not be a small write, as it is in all supported budgets. */
 const slowBacklogBytesMin = 39 << 10;
 
-const limitsOf = (bytes: number): MemoryLimits => memoryLimitsOf({ bytes, heapBytes: bytes });
+const limitsForBudget = (bytes: number): MemoryLimits =>
+  computeMemoryLimits({ bytes, heapBytes: bytes });
 
 /**
  * The memory for the events of one revision. A seed without a budget counts as having the smallest.
  */
-export const revisionBytesOf = ({ memoryBytes }: Features): number =>
-  limitsOf(memoryBytes || 256 << 10).bufferedResponseBytes;
+export const computeRevisionBytes = ({ memoryBytes }: Features): number =>
+  limitsForBudget(memoryBytes || 256 << 10).bufferedResponseBytes;
 
 /**
  * Like the quota, the limits of the index and the backlog are raised when the faults end. The
  * backlog of a slow store then has its usual share. Other stores would reach that only because the
  * writer collects more for one batch than these budgets have.
  */
-export function memoryOf(
+export function buildMemorySettings(
   features: Features,
   id: number,
   hasFaults: () => boolean,
@@ -168,11 +169,11 @@ export function memoryOf(
   const { memoryBytes, indexBytes, largeDeletion, copyUs } = features;
   const unlimited = Number.POSITIVE_INFINITY;
   const { storeBacklogBytes, bufferedResponseBytes } = fullMemoryLimits;
-  const { watcherBytes } = limitsOf(memoryBytes || unlimited);
+  const { watcherBytes } = limitsForBudget(memoryBytes || unlimited);
 
   // A real backlog holds the tombstones of a deletion that is too short to be written in parts.
-  const tombstoneBytes = largeDeletion > 0 ? 4 * revisionBytesOf(features) : 0;
-  const usualBytes = limitsOf(memoryBytes || unlimited).storeBacklogBytes;
+  const tombstoneBytes = largeDeletion > 0 ? 4 * computeRevisionBytes(features) : 0;
+  const usualBytes = limitsForBudget(memoryBytes || unlimited).storeBacklogBytes;
   const slowBacklogBytes = Math.max(slowBacklogBytesMin, usualBytes + tombstoneBytes);
 
   return {
@@ -203,7 +204,7 @@ export function memoryOf(
   };
 }
 
-export function maintenanceOf(features: Features): Overrides<MemberSettings> {
+export function buildMaintenanceSettings(features: Features): Overrides<MemberSettings> {
   const { historyMs, corruptionCheckMs: everyMs } = features;
   return {
     dataChecks: { atStart: everyMs > 0, everyMs, compactedEveryMs: everyMs },
@@ -214,7 +215,7 @@ export function maintenanceOf(features: Features): Overrides<MemberSettings> {
 /** Reads have small steps, between which others write. */
 export const readStep = { keys: 2, rows: 1, bytes: 1_000 };
 
-export function thresholdsOf(features: Features): Thresholds {
+export function buildThresholds(features: Features): Thresholds {
   const { stepRows, changedKeys, chunkKeys, watchRows, watchBytes } = features;
   return {
     downloadPages: 2,

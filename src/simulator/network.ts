@@ -7,7 +7,7 @@ import type { Prng } from "../base/prng.ts";
 import { decodeFrame, isRaftFrame } from "../member/peer/frame.ts";
 import { fromLegacy, LegacyLink, legacyVersionMax } from "../member/peer/legacy/legacyLink.ts";
 import { type PeerLink, peerProtocolVersion } from "../member/peer/link.ts";
-import { frameKind, messageIn } from "../member/peer/messageFrame.ts";
+import { decodeIfKind, frameKind } from "../member/peer/messageFrame.ts";
 import { describeMessage } from "../raft/describe.ts";
 import { check } from "./checkers/violation.ts";
 import type { EventQueue } from "./eventQueue.ts";
@@ -82,7 +82,7 @@ export class Network {
   }
 
   /** The link of one incarnation of a member, which may be an upgrade or a rollback. */
-  linkOf(from: MemberId): PeerLink {
+  createLink(from: MemberId): PeerLink {
     // The generator is forked, so that a seed has the same faults with any mix of versions.
     const isLegacy = this.#parts.random.fork().oneIn(legacyOneIn);
     this.#versions.set(from, isLegacy ? legacyVersionMax : peerProtocolVersion);
@@ -105,7 +105,7 @@ export class Network {
         const link = this.#links.get(from)?.get(to);
         return link !== undefined && !link.isPartitioned && !link.isClosed;
       },
-      versionWith: (to) => this.#versionOf(from, to),
+      versionWith: (to) => this.#commonVersion(from, to),
       close: () => {},
     });
   }
@@ -165,7 +165,7 @@ export class Network {
     return this.#links.get(from)?.get(to) ?? unreachable(`no link from m${from} to m${to}`);
   }
 
-  #versionOf(...members: readonly MemberId[]): number {
+  #commonVersion(...members: readonly MemberId[]): number {
     return Math.min(...members.map((id) => this.#versions.get(id) ?? peerProtocolVersion));
   }
 
@@ -174,7 +174,7 @@ export class Network {
     if (isRaftFrame(bytes)) return bytes;
 
     const frame = fromLegacy(bytes);
-    const isLegacy = this.#versionOf(from, to) <= legacyVersionMax;
+    const isLegacy = this.#commonVersion(from, to) <= legacyVersionMax;
     const isValid = isLegacy === (frame !== bytes) && frameKind(frame) !== "bad";
     check(isValid, "encoding", () => `m${from} sends m${to} a frame of kind ${bytes[1]}`);
 
@@ -185,7 +185,7 @@ export class Network {
   #send(from: MemberId, to: MemberId, bytes: Uint8Array): void {
     const { sites, random, trace, onSend } = this.#parts;
     const frame = this.#checkEncoding(from, to, bytes);
-    const relayed = messageIn(frame, envelopeKinds);
+    const relayed = decodeIfKind(frame, envelopeKinds);
     if (relayed?.kind !== "relayDeliver") this.sentBytes += bytes.length;
     if (relayed?.kind === "relayForward") onSend(from, relayed.member, relayed.payload);
     else if (relayed?.kind === "relayDeliver") sites.count("network.relayed");

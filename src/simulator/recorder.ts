@@ -1,7 +1,7 @@
 // Records a run for the dashboard, one step per trace event, without affecting the run.
 
 import type { Member } from "../member/member.ts";
-import { Probe, raftViewOf } from "../server/inspect/probe.ts";
+import { buildRaftView, Probe } from "../server/inspect/probe.ts";
 import type { Link, Recording, SceneMember, Step } from "../server/inspect/scene.ts";
 import type { SimCluster } from "./cluster.ts";
 import { runSeed, type SeedOptions } from "./runSeed.ts";
@@ -55,7 +55,7 @@ export class Recorder {
     if (cluster === undefined || this.#lines.length === 0) return;
 
     const before = this.steps.at(-1);
-    const members = cluster.members.map((member) => sceneMemberOf(member, before));
+    const members = cluster.members.map((member) => captureMember(member, before));
     if (this.steps.length >= this.#stepsMax) {
       this.droppedSteps += this.steps.splice(0, this.#stepsMax / 2).length;
     }
@@ -63,7 +63,7 @@ export class Recorder {
     this.steps.push({
       atMs: cluster.queue.nowUs / 1000,
       members,
-      cuts: shared(before?.cuts, cutsOf(cluster)),
+      cuts: reuseIfEqual(before?.cuts, listPartitionedLinks(cluster)),
       flights: [...this.#probes.values()].flatMap(({ probe }) => probe.takeFlights()),
       lines: this.#lines,
     });
@@ -84,18 +84,24 @@ export class Recorder {
   }
 }
 
-function sceneMemberOf(
+function captureMember(
   { id: number, member, isPaused }: SimMember,
   before: Step | undefined,
 ): SceneMember {
   const id = number.toString(16);
   const name = `m${number}`;
   const known = before?.members.find((each) => each.id === id);
-  if (member === undefined) return shared(known, { id, name, health: "down", raft: known?.raft });
-  return shared(known, { id, name, health: isPaused ? "paused" : "up", raft: raftViewOf(member) });
+  if (member === undefined)
+    return reuseIfEqual(known, { id, name, health: "down", raft: known?.raft });
+  return reuseIfEqual(known, {
+    id,
+    name,
+    health: isPaused ? "paused" : "up",
+    raft: buildRaftView(member),
+  });
 }
 
-function cutsOf({ members, network }: SimCluster): readonly Link[] {
+function listPartitionedLinks({ members, network }: SimCluster): readonly Link[] {
   return members.flatMap(({ id: from }) =>
     members
       .filter(({ id }) => network.isPartitioned(from, id))
@@ -104,6 +110,6 @@ function cutsOf({ members, network }: SimCluster): readonly Link[] {
 }
 
 /** Most steps change little, and share the rest with the one before. */
-function shared<T>(known: T | undefined, now: T): T {
+function reuseIfEqual<T>(known: T | undefined, now: T): T {
   return known !== undefined && JSON.stringify(known) === JSON.stringify(now) ? known : now;
 }

@@ -54,7 +54,7 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedResult {
   const cluster = new SimCluster({ random, config, doubles, traceSink });
   options.onCluster?.(cluster);
 
-  const violation = failureOf(cluster, () => {
+  const violation = catchFailure(cluster, () => {
     cluster.begin();
     cluster.run(config.faultsUs);
     cluster.heal();
@@ -86,7 +86,7 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedResult {
   };
 }
 
-function failureOf(cluster: SimCluster, run: () => void): Failure | undefined {
+function catchFailure(cluster: SimCluster, run: () => void): Failure | undefined {
   try {
     run();
     return undefined;

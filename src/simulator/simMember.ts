@@ -24,7 +24,13 @@ import { check, Violation } from "./checkers/violation.ts";
 import { Coverage } from "./coverage.ts";
 import type { EventOwner } from "./eventQueue.ts";
 import { CrashSignal } from "./faults/sites.ts";
-import { isArbiterIn, maintenanceOf, memoryOf, quotaOf, thresholdsOf } from "./features.ts";
+import {
+  buildMaintenanceSettings,
+  buildMemorySettings,
+  buildQuotaSettings,
+  buildThresholds,
+  isArbiterIn,
+} from "./features.ts";
 import type { Network } from "./network.ts";
 import type { SeedConfig } from "./seedConfig.ts";
 import { SimClock } from "./simClock.ts";
@@ -151,7 +157,7 @@ export class SimMember implements EventOwner {
       log.initialState().hardState.commit,
     );
 
-    const direct = network.linkOf(this.id);
+    const direct = network.createLink(this.id);
     this.#relay = config.relay > 0 ? this.#newRelay(direct) : undefined;
     const link = this.#relay ?? direct;
 
@@ -285,7 +291,7 @@ export class SimMember implements EventOwner {
   #settings(): MemberSettings {
     const { config, queue } = this.#world;
     const { features, operator, compactEntries } = config;
-    const { memory, thresholds } = memoryOf(
+    const { memory, thresholds } = buildMemorySettings(
       features,
       Number(this.id),
       () => queue.nowUs < config.faultsUs,
@@ -294,8 +300,8 @@ export class SimMember implements EventOwner {
 
     return memberSettings({
       memory,
-      quota: quotaOf(features, () => queue.nowUs < config.faultsUs),
-      ...maintenanceOf(features),
+      quota: buildQuotaSettings(features, () => queue.nowUs < config.faultsUs),
+      ...buildMaintenanceSettings(features),
       preVote: queue.nowUs >= config.preVoteFromUs,
       leaseReads: config.leaseReads > 0,
       watchProgressMs,
@@ -320,11 +326,11 @@ export class SimMember implements EventOwner {
         },
       }),
       thresholds: {
-        ...thresholdsOf(features),
+        ...buildThresholds(features),
         ...thresholds,
         recentBytesMax: config.recentBytesMax,
         appendBytesMax: config.appendBytesMax,
-        longDeletes: longDeletesOf(config),
+        longDeletes: chooseLongDeleteBounds(config),
       },
     });
   }
@@ -552,7 +558,7 @@ export class SimMember implements EventOwner {
 }
 
 /** Small steps give many crash points, but a slow store must still finish. */
-function longDeletesOf({ longDeleteKeysMin, disk }: SeedConfig): LongDeleteBounds {
+function chooseLongDeleteBounds({ longDeleteKeysMin, disk }: SeedConfig): LongDeleteBounds {
   const batchRowsMax = Math.max(8, disk.storeUsMax / 10_000);
   return { keysMin: longDeleteKeysMin, keysPerStep: 1, batchRowsMax };
 }

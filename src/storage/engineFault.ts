@@ -58,9 +58,9 @@ function describeFailure(failure: EngineFailure): string {
     case "missing":
       return `the store ${failure.file} is missing; ${describeSaved(failure)}`;
     case "foreignCluster":
-      return `the store belongs to cluster ${hexOf(failure.found)}, not to ${hexOf(failure.expected)}`;
+      return `the store belongs to cluster ${formatHexId(failure.found)}, not to ${formatHexId(failure.expected)}`;
     case "foreignMember":
-      return `the store belongs to member ${hexOf(failure.found)}, not to ${hexOf(failure.expected)}`;
+      return `the store belongs to member ${formatHexId(failure.found)}, not to ${formatHexId(failure.expected)}`;
     case "noEngine":
       return describeNoEngine(failure.reason);
     case "noSpace":
@@ -89,7 +89,7 @@ function describeNoEngine(reason: string): string {
   ].join("\n");
 }
 
-const hexOf = (id: bigint): string => id.toString(16).padStart(16, "0");
+const formatHexId = (id: bigint): string => id.toString(16).padStart(16, "0");
 
 function describeSaved({ saved: { from, to } }: LostStore): string {
   return to < from

@@ -12,5 +12,5 @@ export const storeEngines = ["auto", ...engineNames] as const;
 export type StoreEngine = (typeof storeEngines)[number];
 
 /** @returns undefined for an unknown name. */
-export const storeEngineOf = (name: string): StoreEngine | undefined =>
+export const findStoreEngine = (name: string): StoreEngine | undefined =>
   storeEngines.find((known) => known === name);

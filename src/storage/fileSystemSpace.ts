@@ -11,16 +11,16 @@ const statMsMax = 1_000;
 /** Caches fragment sizes by a file system's type and transfer size, so that `stat` runs once. */
 const fragmentSizes = new Map<string, number>();
 
-export function spaceOf(
+export function computeFileSystemSpace(
   directory: string,
   counts: Counts,
 ): { readonly sizeBytes: number; readonly availableBytes: number } {
-  const unitBytes = counts.frsize || fragmentBytesOf(directory, counts);
+  const unitBytes = counts.frsize || queryFragmentBytes(directory, counts);
   return { sizeBytes: counts.blocks * unitBytes, availableBytes: counts.bavail * unitBytes };
 }
 
 /** Node 20 omits `frsize`. A large `bsize` can also be the real unit, as with NFS and ZFS. */
-function fragmentBytesOf(directory: string, { type, bsize }: Counts): number {
+function queryFragmentBytes(directory: string, { type, bsize }: Counts): number {
   if (process.platform !== "linux" || bsize <= usualBlockBytes) return bsize;
 
   const id = `${type} ${bsize}`;

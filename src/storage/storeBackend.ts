@@ -78,6 +78,6 @@ export function incomingOutcome(
   finished: StorePosition | undefined,
   logBase: StorePosition,
 ): IncomingOutcome {
-  const isOurs = finished?.index === logBase.index && finished.term === logBase.term;
-  return isOurs && logBase.index > 0 ? "take" : "remove";
+  const matchesLog = finished?.index === logBase.index && finished.term === logBase.term;
+  return matchesLog && logBase.index > 0 ? "take" : "remove";
 }

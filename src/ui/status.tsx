@@ -1,23 +1,23 @@
 // The state of the cluster in a few words, above every view.
 import { runbookText } from "../protocol/agreementText.ts";
 import { conflictRemedy } from "../protocol/historyConflict.ts";
-import { leaderOf, leaderTermOf, obstacleOf } from "./drawing/story.ts";
+import { describeWriteObstacle, findSceneLeader, leaderTermOf } from "./drawing/story.ts";
 import { Problem } from "./kit/parts.tsx";
 import type { Session } from "./live/session.ts";
 import { NoSpaceAdvice } from "./usage/noSpace.tsx";
 
 export function Status({ session }: { readonly session: Session }) {
   const scene = session.history.scenes.value.at(-1);
-  const leader = scene && leaderOf(scene);
+  const leader = scene && findSceneLeader(scene);
   const isResponsive = scene?.members.some(({ health }) => health === "up");
-  const without = isResponsive ? "No leader" : "Cluster unreachable";
+  const noLeaderText = isResponsive ? "No leader" : "Cluster unreachable";
 
   return (
     <>
       {!session.hello.value?.mayWrite && <span class="tag">read only</span>}
       {session.sampleLoad.isRunning.value && <span class="tag">sample load</span>}
       <span role="status" aria-label="Cluster" class={`status ${leader ? "good" : "bad"}`}>
-        {leader ? `${leader.name} is leader in term ${leaderTermOf(leader)}` : without}
+        {leader ? `${leader.name} is leader in term ${leaderTermOf(leader)}` : noLeaderText}
       </span>
     </>
   );
@@ -29,7 +29,9 @@ export function Banners({ session }: { readonly session: Session }) {
   const address = session.reopenAt.value;
   const members = session.history.scenes.value.at(-1)?.members ?? [];
   const conflict = session.conflict.value;
-  const obstacles = members.filter(obstacleOf).map((one) => `${one.name} ${obstacleOf(one)}.`);
+  const obstacles = members
+    .filter(describeWriteObstacle)
+    .map((one) => `${one.name} ${describeWriteObstacle(one)}.`);
   const isUnreachable = members.length > 0 && members.every(({ health }) => health !== "up");
 
   return (

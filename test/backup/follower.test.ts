@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { ChangeBuffer } from "../../src/backup/changeBuffer.ts";
-import { changesOf } from "../../src/backup/events.ts";
+import { decodeEventChanges } from "../../src/backup/events.ts";
 import { Follower, findGap, HistoryGap } from "../../src/backup/follower.ts";
 import type { Period } from "../../src/backup/format.ts";
 import { Source } from "../../src/backup/source.ts";
@@ -144,7 +144,9 @@ for (const isInterrupted of [false, true]) {
   test(`a revision counts only after its last fragment${isInterrupted ? ", also on a new stream" : ""}`, async (t) => {
     const { cluster, buffer, pass } = await follow(t);
     const take = async (): Promise<string> =>
-      Array.from(changesOf((await buffer.take()).events), ({ key }) => Buffer.from(key)).join();
+      Array.from(decodeEventChanges((await buffer.take()).events), ({ key }) =>
+        Buffer.from(key),
+      ).join();
     cluster.write("b=1");
     cluster.history.push("c=1 d=1");
     cluster.send({ fragment: true, events: [eventOf(4, "c=1")] });

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { HistoryGap } from "../../src/backup/follower.ts";
 import type { Period } from "../../src/backup/format.ts";
 import { withInferredHolds, withoutHolds } from "../../src/backup/holds.ts";
-import { checkCluster, rivalOf, withNewPeriod } from "../../src/backup/periods.ts";
+import { checkCluster, findRivalPeriod, withNewPeriod } from "../../src/backup/periods.ts";
 
 const file = { name: "", bytes: 0, sha256: "", nextSegment: 1, authVersion: "" };
 const snapshots = [{ ...file, revision: 1, timeMs: 0, eventBytes: 0 }];
@@ -33,7 +33,10 @@ const table: Readonly<Record<string, readonly [rivals: string, hasReturned: bool
 for (const [clusters, [rivals, hasReturned]] of Object.entries(table)) {
   test(`the periods of the clusters ${clusters} have the rivals ${rivals}`, () => {
     const periods = periodsOf(clusters);
-    assert.equal(periods.map((one) => rivalOf(periods, one)?.number ?? 0).join(" "), rivals);
+    assert.equal(
+      periods.map((one) => findRivalPeriod(periods, one)?.number ?? 0).join(" "),
+      rivals,
+    );
     assert.match(periods.at(-1)?.gapReason ?? "", hasReturned ? /returned/ : /^reset$/);
   });
 }
@@ -50,7 +53,7 @@ test("a released period, or one without a snapshot, is no rival of its successor
   const periods = periodsOf("a1 b2 a1");
   const empty = periods.map((one) => (one.number === 2 ? { ...one, snapshots: [] } : one));
   for (const list of [withoutHolds(periods, [2]), empty]) {
-    assert.equal(rivalOf(list, list[2] ?? assert.fail()), undefined);
+    assert.equal(findRivalPeriod(list, list[2] ?? assert.fail()), undefined);
   }
 });
 

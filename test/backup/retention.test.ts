@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { test } from "node:test";
 import fc from "fast-check";
-import { filesOf } from "../../src/backup/archive.ts";
+import { listPeriodFiles } from "../../src/backup/archive.ts";
 import {
   bundleName,
   manifestName,
@@ -43,7 +43,7 @@ const timesOf = (periods: readonly Period[]): number[][] =>
   periods.map(({ snapshots }) => snapshots.map(({ timeMs }) => timeMs));
 
 const allFiles = (periods: readonly Period[]): string[] =>
-  periods.flatMap((one) => [...filesOf(one)]);
+  periods.flatMap((one) => [...listPeriodFiles(one)]);
 
 test("retention keeps every moment of the given age, the newest snapshots, and exactly their files", () => {
   const counts = fc.array(fc.integer({ min: 1, max: 5 }), { minLength: 1, maxLength: 4 });

@@ -5,7 +5,7 @@ import fs from "node:fs/promises";
 import { test } from "node:test";
 import { type Destination, DestinationError } from "../../src/backup/destination/destination.ts";
 import { withMethods } from "../../src/backup/destination/plain.ts";
-import { changeOf } from "../../src/backup/events.ts";
+import { decodeEventChange } from "../../src/backup/events.ts";
 import { type EtcdError, errNoLeader, errResponseTooLarge } from "../../src/base/errors.ts";
 import type { Channel, StreamReader } from "../../src/client/connection/channel.ts";
 import { Reader } from "../../src/protocol/proto/reader.ts";
@@ -109,7 +109,8 @@ const failingAtDeletion = (error: () => EtcdError | undefined) =>
   withWatchReader((reader) => ({
     ...reader,
     onMessage: (message) => {
-      const isLong = eventsOf(message).filter((event) => changeOf(event).isDelete).length > 1;
+      const isLong =
+        eventsOf(message).filter((event) => decodeEventChange(event).isDelete).length > 1;
       const failure = isLong ? error() : undefined;
       if (failure === undefined) reader.onMessage(message);
       else reader.onEnd(failure);

@@ -1,16 +1,16 @@
 // The capacity search, thresholds, availability figures and table layout, on constructed data.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { outcomeOf, searchRate } from "../../bench/capacity.ts";
-import { availabilityOf } from "../../bench/failover/availability.ts";
-import { failuresOf } from "../../bench/failures.ts";
+import { classifyStep, searchRate } from "../../bench/capacity.ts";
+import { computeAvailability } from "../../bench/failover/availability.ts";
+import { describeFailures } from "../../bench/failures.ts";
 import { newLatencies, recordMs, store } from "../../bench/load/histogram.ts";
 import { TimelineRecorder } from "../../bench/load/timeline.ts";
 import { mergeResults } from "../../bench/merge.ts";
 import { detailLines } from "../../bench/report/runText.ts";
 import { summaryTables } from "../../bench/report/summaryTables.ts";
 import { markdownTable, textTable } from "../../bench/report/table.ts";
-import { targetsOf } from "../../bench/targets/openTarget.ts";
+import { selectTargets } from "../../bench/targets/openTarget.ts";
 import { violations } from "../../bench/thresholds.ts";
 import { parseWorkload } from "../../bench/workloads/file.ts";
 import { resultOf } from "./support.ts";
@@ -39,7 +39,7 @@ test("one pause at a low rate does not limit the search", async () => {
 
 test("prompt errors are not attributed to the generator", () => {
   const result = resultOf({ errors: { x: 1 }, load: { cpuUs: 1, busy: 0.1, lateP99Ms: 3 } });
-  assert.equal(outcomeOf(result, 50_000, { p99: 10 }), "errors");
+  assert.equal(classifyStep(result, 50_000, { p99: 10 }), "errors");
 });
 
 test("the threshold of an operation applies only to the rates at which it occurred", () => {
@@ -48,13 +48,13 @@ test("the threshold of an operation applies only to the rates at which it occurr
     "w",
   );
   const operations = [{ name: "o", done: 1, latencyMs: resultOf().latencyMs }];
-  assert.equal(outcomeOf(resultOf(), 50_000, { p99: 10, workload }), "met");
-  assert.equal(outcomeOf(resultOf({ operations }), 50_000, { p99: 10, workload }), "too slow");
+  assert.equal(classifyStep(resultOf(), 50_000, { p99: 10, workload }), "met");
+  assert.equal(classifyStep(resultOf({ operations }), 50_000, { p99: 10, workload }), "too slow");
 });
 
 test("a rate that the server missed is not met, however generous the latency target", () => {
-  assert.equal(outcomeOf(resultOf(), 52_000, { p99: 5_000 }), "too slow");
-  assert.equal(outcomeOf(resultOf(), 51_000, { p99: 5_000 }), "met");
+  assert.equal(classifyStep(resultOf(), 52_000, { p99: 5_000 }), "too slow");
+  assert.equal(classifyStep(resultOf(), 51_000, { p99: 5_000 }), "met");
 });
 
 test("a capacity search warns about a busy machine also in the steps that failed", () => {
@@ -71,7 +71,7 @@ test("a capacity is only a lower bound if the generator was the limit or the ste
     const result = resultOf({ section: "capacity", perSec: 52_000, load: { cpuUs: 1, busy } });
     return {
       ...result,
-      step: { rate, targetMs: 10, outcome: outcomeOf(result, rate, { p99: 10 }) },
+      step: { rate, targetMs: 10, outcome: classifyStep(result, rate, { p99: 10 }) },
     };
   };
   const title = (rate: number, busy: number) =>
@@ -98,7 +98,7 @@ test("settings that only one server would get are rejected", () => {
     { peer: "zookeeper", rtt: 5 },
   ]) {
     assert.throws(
-      () => targetsOf({ members: 1, connection: { access: {} }, ...options }),
+      () => selectTargets({ members: 1, connection: { access: {} }, ...options }),
       /cannot be used with/,
     );
   }
@@ -110,7 +110,7 @@ test("availability distinguishes an outage, slow service, a hang and prompt erro
       const respondedMs = responseAt(10 * i) <= 3_000 ? responseAt(10 * i) : undefined;
       return { sentMs: 10 * i, respondedMs, succeeded: succeeds && respondedMs !== undefined };
     });
-    return Object.values(availabilityOf(probes, 3_000, { stableMs: 500, ...more }));
+    return Object.values(computeAvailability(probes, 3_000, { stableMs: 500, ...more }));
   };
   assert.deepEqual(
     observe((ms) => Math.max(1_200, ms + 5)),
@@ -141,10 +141,13 @@ test("a run that hangs is reported with the time at which progress stopped, befo
     /^ FAILED: 100 operations failed; progress stopped at 2.0 s \(10:00:02 UTC\) and did not resume .* per second/,
   );
   const timeline = { everyMs: 1_000, counts: [1, 0, 0, 1] };
-  assert.deepEqual(failuresOf(resultOf({ elapsedSec: 4, timeline })), [
+  assert.deepEqual(describeFailures(resultOf({ elapsedSec: 4, timeline })), [
     "progress stopped at 1.0 s and resumed at 3.0 s",
   ]);
-  assert.deepEqual(failuresOf(resultOf({ elapsedSec: 4, timeline, options: { rate: 1 } })), []);
+  assert.deepEqual(
+    describeFailures(resultOf({ elapsedSec: 4, timeline, options: { rate: 1 } })),
+    [],
+  );
 });
 
 test("merged percentiles come from the histograms, and the timelines are aligned", () => {

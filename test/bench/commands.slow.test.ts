@@ -10,7 +10,7 @@ import { promisify } from "node:util";
 import { readResults } from "../../bench/compare.ts";
 import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
-import { type BenchOptions, flagOf } from "../../bench/options.ts";
+import { type BenchOptions, toFlagName } from "../../bench/options.ts";
 import { type BenchResult, ranAtOnce } from "../../bench/result.ts";
 import { findCaddyVersion } from "../../bench/tunnel/caddy.ts";
 import { noProc } from "../support/needs.ts";
@@ -382,7 +382,7 @@ test("each build of a comparison records the options of the command", async () =
   };
   for (const [command, given] of Object.entries(commands)) {
     const flags = Object.entries(given).map(([name, value]) =>
-      value === true ? flagOf(name) : `${flagOf(name)}=${value}`,
+      value === true ? toFlagName(name) : `${toFlagName(name)}=${value}`,
     );
     const peer = `--peer=build=${projectRoot}`;
     const sides = (await bench(command, ...flags, peer, "--rounds=1", "--json")).trim().split("\n");

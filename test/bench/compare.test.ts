@@ -3,14 +3,14 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { readResults, sidesOfFiles } from "../../bench/compare.ts";
+import { readResults, readSides } from "../../bench/compare.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import {
   coarseBuckets,
   latencyMs,
   newLatencies,
   recordMs,
-  sumOf,
+  sumLatencies,
 } from "../../bench/load/histogram.ts";
 import { comparisons } from "../../bench/pairs.ts";
 import { htmlReport } from "../../bench/report/html.ts";
@@ -20,15 +20,15 @@ import { detailLines } from "../../bench/report/runText.ts";
 import { summaryTables } from "../../bench/report/summaryTables.ts";
 import { textTable } from "../../bench/report/table.ts";
 import type { BenchResult } from "../../bench/result.ts";
-import { sidesOf } from "../../bench/sides.ts";
-import { warningsOf } from "../../bench/warnings.ts";
+import { groupBySide } from "../../bench/sides.ts";
+import { findWarnings } from "../../bench/warnings.ts";
 import { perfLines } from "../../src/cli/commands/check/perfVerdict.ts";
 import { metricValues } from "../../src/cli/metrics/metricValues.ts";
 import { projectRoot } from "../support/paths.ts";
 import { resultOf } from "./support.ts";
 
 const compareFiles = (first: string, second: string): readonly string[] =>
-  summaryTables(sidesOfFiles(first, second)).flatMap(textTable);
+  summaryTables(readSides(first, second)).flatMap(textTable);
 
 function compare(...sides: (readonly Partial<BenchResult>[])[]): string {
   const folder = tempDir();
@@ -76,8 +76,8 @@ test("the published results can be compared and drawn", () => {
 
 test("the first requests of a cold cluster have every warning except that the run was short", () => {
   const cold = { total: 5_000, rate: 0, isColdStart: true };
-  assert.deepEqual(warningsOf(resultOf({ elapsedSec: 0.5 }), cold), []);
-  assert.deepEqual(warningsOf(resultOf({ elapsedSec: 0.5, foreignCores: 1 }), cold), [
+  assert.deepEqual(findWarnings(resultOf({ elapsedSec: 0.5 }), cold), []);
+  assert.deepEqual(findWarnings(resultOf({ elapsedSec: 0.5, foreignCores: 1 }), cold), [
     "1.00 cores were busy elsewhere",
   ]);
 });
@@ -92,7 +92,7 @@ test("a ratio is that of the medians, and unknown where a figure is missing", ()
   assert.equal(row?.cpu, undefined, "one run does not know its servers");
   assert.equal(row?.first.perSec, 30);
   assert.deepEqual(
-    sidesOf([...first, ...second]).map((side) => side.length),
+    groupBySide([...first, ...second]).map((side) => side.length),
     [3, 3],
   );
 });
@@ -103,7 +103,7 @@ test("latency histograms of several generators merge into percentiles in millise
     for (let ms = 1; ms <= 500; ms++) recordMs(latencies, ms + part * 500);
     return latencies;
   });
-  const sum = sumOf(parts);
+  const sum = sumLatencies(parts);
   const { p50, p99, max, mean, stddev } = latencyMs(sum);
   const rows = [
     { got: p50, want: 500 },
@@ -133,7 +133,7 @@ test("an unreliable result carries warnings that give the reason", () => {
     { change: { server: { cpuUs: 1, systemUs: 0, rssMiB: 1 } }, reason: /only 100 ms of server/ },
   ];
   for (const { change, rate = 0, reason } of rows) {
-    const warnings = warningsOf(resultOf(change), { total: 1, rate });
+    const warnings = findWarnings(resultOf(change), { total: 1, rate });
     if (reason === undefined) assert.deepEqual(warnings, []);
     else assert.match(warnings.join(), reason);
   }

@@ -2,10 +2,10 @@
 // writes.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { conclusionOfCells } from "../../bench/conditions/conclusion.ts";
+import { concludeFromCells } from "../../bench/conditions/conclusion.ts";
 import { htmlReport } from "../../bench/report/html.ts";
 import { runSteps } from "../../bench/report/progress.ts";
-import { conclusionOfRuns } from "../../bench/report/runConclusion.ts";
+import { concludeFromRuns } from "../../bench/report/runConclusion.ts";
 import { detailLines } from "../../bench/report/runText.ts";
 import { figureTables, warningTables } from "../../bench/report/summaryTables.ts";
 import type { BenchResult } from "../../bench/result.ts";
@@ -23,15 +23,15 @@ test("the verdict names the losses, ignores noise, and begins the HTML report", 
     ...runs("one", [80, 80], [100, 100]),
     ...runs("noisy", [40, 120], [100, 100]),
   ];
-  assert.deepEqual(conclusionOfRuns(results), [
+  assert.deepEqual(concludeFromRuns(results), [
     "Against b, a won in throughput (1 of 3 cases, 2.00×). It lost in throughput (0.80× for one).",
   ]);
   assert.match(htmlReport(results), /<\/h1>\n<p class="verdict">Verdict: Against b/);
-  assert.deepEqual(conclusionOfRuns(runs("one", [80, 80], [])), []);
+  assert.deepEqual(concludeFromRuns(runs("one", [80, 80], [])), []);
 });
 
 test("a failed run is not a win", () => {
-  const [text = ""] = conclusionOfRuns([
+  const [text = ""] = concludeFromRuns([
     resultOf({ perSec: 1e6, errors: { timeout: 1 } }),
     resultOf({ name: "b" }),
   ]);
@@ -46,7 +46,7 @@ test("the verdict names a condition that could not be applied", () => {
     unavailable: "no root",
   }));
   const cell = { condition: "disk-40mbps", load: "burst", isFixedRate: false, sides };
-  assert.match(conclusionOfCells([cell], false).join(), /disk-40mbps could not be applied/);
+  assert.match(concludeFromCells([cell], false).join(), /disk-40mbps could not be applied/);
 });
 
 test("warnings that differ only in their numbers share a row", () => {
@@ -82,7 +82,7 @@ test("anonymous memory is shown separately, and is never compared with resident 
     /300 MiB anonymous, and 1700 MiB of mapped/,
   );
   assert.match(
-    conclusionOfRuns([resultOf({ server }), resultOf({ name: "old" })]).join(),
+    concludeFromRuns([resultOf({ server }), resultOf({ name: "old" })]).join(),
     /lost in memory \(25.0×\)/,
   );
 });

@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   type Cell,
+  computeSpeedRatio,
+  findCellViolations,
+  findMarks,
   isInDoubt,
-  marksOf,
-  ratioOf,
   type Side,
-  violationsOf,
 } from "../../bench/conditions/cells.ts";
-import { conclusionOfCells } from "../../bench/conditions/conclusion.ts";
+import { concludeFromCells } from "../../bench/conditions/conclusion.ts";
 import { heatMaps, heatMapsHtml } from "../../bench/conditions/heatMap.ts";
 import { conditions, loads } from "../../bench/conditions/plan.ts";
 import { measureRounds, Schedule, selectForConfirmation } from "../../bench/conditions/rounds.ts";
@@ -17,7 +17,7 @@ import { briefTables, conditionTables } from "../../bench/conditions/table.ts";
 import { comparisons } from "../../bench/pairs.ts";
 import { textTable } from "../../bench/report/table.ts";
 import type { BenchResult } from "../../bench/result.ts";
-import { targetsOf } from "../../bench/targets/openTarget.ts";
+import { selectTargets } from "../../bench/targets/openTarget.ts";
 import { resultOf } from "./support.ts";
 
 const side = (name: string, rates: readonly number[], more: Partial<BenchResult> = {}): Side => ({
@@ -38,20 +38,20 @@ const against = (rates: readonly number[], more = {}): Cell =>
   cell("gets", side("quorlet", rates, more), old);
 
 test("a ratio above 1 means faster, for throughput and for latency at a fixed rate", () => {
-  assert.equal(ratioOf(against([200, 200]), old)?.estimate, 2);
+  assert.equal(computeSpeedRatio(against([200, 200]), old)?.estimate, 2);
   const latencyMs = { ...resultOf().latencyMs, mean: 8 };
   const slower = { ...against([100, 100], { latencyMs }), isFixedRate: true };
-  assert.equal(ratioOf(slower, old)?.estimate, 0.25);
+  assert.equal(computeSpeedRatio(slower, old)?.estimate, 0.25);
 });
 
 test("a cell is marked if its rounds disagree or its runs were disturbed", () => {
-  assert.deepEqual(marksOf(against([100, 120]), old), []);
-  assert.deepEqual(marksOf(against([100, 130]), old), ["~"]);
-  assert.deepEqual(marksOf(against([100, 100], { stealCores: 0.5 }), old), ["!"]);
-  assert.deepEqual(marksOf(against([100, 100], { stealCores: 0.2 }), old), []);
-  assert.deepEqual(marksOf(against([100], { stealCores: 0.2 }), old), ["!"]);
-  assert.deepEqual(marksOf(against([100, 100], { foreignCores: 0.3 }), old), ["!"]);
-  assert.deepEqual(marksOf(against([100, 100], { load: { cpuUs: 5, busy: 1 } }), old), ["g"]);
+  assert.deepEqual(findMarks(against([100, 120]), old), []);
+  assert.deepEqual(findMarks(against([100, 130]), old), ["~"]);
+  assert.deepEqual(findMarks(against([100, 100], { stealCores: 0.5 }), old), ["!"]);
+  assert.deepEqual(findMarks(against([100, 100], { stealCores: 0.2 }), old), []);
+  assert.deepEqual(findMarks(against([100], { stealCores: 0.2 }), old), ["!"]);
+  assert.deepEqual(findMarks(against([100, 100], { foreignCores: 0.3 }), old), ["!"]);
+  assert.deepEqual(findMarks(against([100, 100], { load: { cpuUs: 5, busy: 1 } }), old), ["g"]);
   assert.equal(isInDoubt(against([100, 130]), {}), true);
   assert.equal(isInDoubt(against([70, 70]), {}), false);
   assert.equal(isInDoubt(against([70, 70]), { lossMax: 20 }), true);
@@ -111,13 +111,13 @@ test("the heat maps mark a loss of speed or memory with a symbol as well as a co
 });
 
 test("--loss-max fails a loss in every round against another build, but not against etcd", () => {
-  assert.deepEqual(violationsOf([against([60, 70])], { lossMax: 20 }), [
+  assert.deepEqual(findCellViolations([against([60, 70])], { lossMax: 20 }), [
     "gets, quarter-core: 35% slower than old",
   ]);
-  assert.deepEqual(violationsOf([against([60, 90])], { lossMax: 20 }), []);
-  assert.deepEqual(violationsOf([against([60, 70])], {}), []);
+  assert.deepEqual(findCellViolations([against([60, 90])], { lossMax: 20 }), []);
+  assert.deepEqual(findCellViolations([against([60, 70])], {}), []);
   const both = cell("gets", side("quorlet", [100, 100]), old, side("etcd", [900, 900]));
-  assert.deepEqual(violationsOf([both], { lossMax: 20 }), []);
+  assert.deepEqual(findCellViolations([both], { lossMax: 20 }), []);
 });
 
 const withPeaks = (name: string, peaks: readonly number[]): Side => ({
@@ -128,7 +128,7 @@ const withPeaks = (name: string, peaks: readonly number[]): Side => ({
 test("more memory in every round fails against another build, but not against etcd", () => {
   const violations = (peaks: readonly number[], peer: string): readonly string[] => {
     const sides = [withPeaks("quorlet", peaks), withPeaks(peer, [100, 100]), old];
-    return violationsOf([cell("burst", ...sides)], { memoryGrowthMax: 15 });
+    return findCellViolations([cell("burst", ...sides)], { memoryGrowthMax: 15 });
   };
   assert.deepEqual(violations([116, 124], "old"), [
     "burst, quarter-core: 20% more memory than old",
@@ -156,12 +156,12 @@ test("a second table has the peak memory of every cell, also of a failed one", (
 
 test("Quorlet's failed requests and an empty comparison fail the command, and a peer's do not", () => {
   const rejected = { errors: { "too many requests": 1 } };
-  assert.deepEqual(violationsOf([against([500, 500], rejected)], {}), [
+  assert.deepEqual(findCellViolations([against([500, 500], rejected)], {}), [
     "gets, quarter-core: too many requests",
   ]);
   const fixed = cell("lock", side("quorlet", [1, 1]), side("old", [1], rejected));
-  assert.deepEqual(violationsOf([fixed, against([100, 100])], { lossMax: 20 }), []);
-  assert.deepEqual(violationsOf([fixed], { lossMax: 20 }), ["no cell could be compared"]);
+  assert.deepEqual(findCellViolations([fixed, against([100, 100])], { lossMax: 20 }), []);
+  assert.deepEqual(findCellViolations([fixed], { lossMax: 20 }), ["no cell could be compared"]);
 });
 
 test("the table starts with the worst cells, explains the missing ones and fits 80 columns", () => {
@@ -211,7 +211,7 @@ test("a condition is rejected where it would have no effect on one side", () => 
       { peer: "zookeeper" },
     ]) {
       assert.throws(
-        () => targetsOf({ members: 1, connection: { access: {} }, [name]: value, ...other }),
+        () => selectTargets({ members: 1, connection: { access: {} }, [name]: value, ...other }),
         /^Error: --(sync|cpu|memory|uncached|read)\S* cannot be used with/,
       );
     }
@@ -236,7 +236,7 @@ function onClusters(...peaks: readonly number[]): Cell {
 
 test("a difference is clear only after new clusters have confirmed it", () => {
   const verdict = (...peaks: readonly number[]): string =>
-    conclusionOfCells([onClusters(...peaks)], false).join();
+    concludeFromCells([onClusters(...peaks)], false).join();
 
   assert.match(verdict(200), /inconclusive.*confirm differences on new clusters/);
   assert.match(verdict(120, 120), /inconclusive/);

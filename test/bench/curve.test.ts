@@ -4,16 +4,16 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Command } from "commander";
-import { sidesOfFiles } from "../../bench/compare.ts";
+import { readSides } from "../../bench/compare.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { takeLists, withLists } from "../../bench/lists.ts";
 import { clusterFlags, conditionFlags, loadFlags } from "../../bench/options.ts";
-import { answerLines, answerOf } from "../../bench/report/answer.ts";
-import { csvOf } from "../../bench/report/csv.ts";
+import { answerLines, buildAnswer } from "../../bench/report/answer.ts";
+import { formatCsv } from "../../bench/report/csv.ts";
 import { htmlReport } from "../../bench/report/html.ts";
 import { ratioPicture } from "../../bench/report/picture.ts";
 import type { BenchResult } from "../../bench/result.ts";
-import { labelOf, separateBySettings } from "../../bench/sides.ts";
+import { buildLabel, separateBySettings } from "../../bench/sides.ts";
 import { startedSetup } from "../../bench/targets/setup.ts";
 import { violations } from "../../bench/thresholds.ts";
 import { resultOf } from "./support.ts";
@@ -33,7 +33,7 @@ const curve = (name: string, factor: number, changes = {}): readonly BenchResult
   );
 
 const textOf = (results: readonly BenchResult[]): string =>
-  answerLines(answerOf(results)).join(" ").replace(/ +/g, " ");
+  answerLines(buildAnswer(results)).join(" ").replace(/ +/g, " ");
 
 test("lists are divided into the variants of the cluster and those of the load", () => {
   const parse = (line: string): Record<string, unknown> => {
@@ -87,14 +87,14 @@ test("compare names the loads that only one file has", () => {
     return file;
   });
   const warnings: string[] = [];
-  sidesOfFiles(before, after, (text) => warnings.push(text));
+  readSides(before, after, (text) => warnings.push(text));
   assert.deepEqual(warnings, [`Left out of ${before}: put × 10`, `Left out of ${after}: put × 20`]);
 });
 
 test("the answer for eight points fits a terminal, however many warnings there are", () => {
   const warnings = ["one", "two", "three", "four", "five"].map((word) => `${word} `.repeat(12));
   const lines = answerLines(
-    answerOf([...curve("quorlet", 10, { warnings }), ...curve("etcd 3.5.30", 15)]),
+    buildAnswer([...curve("quorlet", 10, { warnings }), ...curve("etcd 3.5.30", 15)]),
   );
   assert.ok(lines.length <= 19 && lines.every(({ length }) => length <= 80), lines.join("\n"));
   assert.match(lines.join(" "), /lost in throughput .* more warnings.$/);
@@ -110,7 +110,7 @@ test("a long answer omits its empty line to make room for the warnings", () => {
 test("the answer does not describe an existing cluster, whose notices need the lines", () => {
   const setup = startedSetup("Quorlet 1.0.0", { members: 3 }, "processes");
   const titleOf = (changes: object) =>
-    answerOf(curve("a", 1, { setup: { ...setup, ...changes } })).tables[0]?.title ?? "";
+    buildAnswer(curve("a", 1, { setup: { ...setup, ...changes } })).tables[0]?.title ?? "";
   assert.match(titleOf({}), /^put on Quorlet 1.0.0/);
   assert.equal(titleOf({ clusterId: "1" }), "put");
 });
@@ -122,7 +122,9 @@ test("the files of a loop give the chart of a list", () => {
   ];
   for (const variants of settings) {
     const loop = variants.flatMap((options) => rounds(100, { options }));
-    const list = variants.flatMap((options) => rounds(100, { options, ...labelOf("a", options) }));
+    const list = variants.flatMap((options) =>
+      rounds(100, { options, ...buildLabel("a", options) }),
+    );
     assert.equal(ratioPicture(separateBySettings(loop)), ratioPicture(list));
     assert.equal(ratioPicture(list).match(/<polyline/g)?.length, 3);
   }
@@ -143,7 +145,7 @@ test("the report begins with the answer and its charts, and shows one round over
 });
 
 test("the CSV file has a row for each point, and labels stay text", () => {
-  const lines = csvOf([...curve("a", 1), ...curve("b", 0.5)]).split("\r\n");
+  const lines = formatCsv([...curve("a", 1), ...curve("b", 0.5)]).split("\r\n");
   assert.equal(lines.length, 1 + 16 + 1);
   assert.match(
     lines[1] ?? "",
@@ -156,9 +158,9 @@ test("the CSV file has a row for each point, and labels stay text", () => {
     "a,\nb": `"a,\nb"`,
   };
   for (const [name, cell] of Object.entries(labels)) {
-    assert.ok(csvOf([resultOf({ name })]).includes(`\r\n${cell},`), name);
+    assert.ok(formatCsv([resultOf({ name })]).includes(`\r\n${cell},`), name);
   }
-  assert.match(csvOf([resultOf({ name: "größer" })]), /^\uFEFFcluster,/);
+  assert.match(formatCsv([resultOf({ name: "größer" })]), /^\uFEFFcluster,/);
 });
 
 test("compare pairs the values of two lists, and names what it leaves out", () => {
@@ -171,14 +173,14 @@ test("compare pairs the values of two lists, and names what it leaves out", () =
         return rounds(perSec, {
           options,
           machine,
-          ...labelOf("a", all.length > 1 ? options : undefined),
+          ...buildLabel("a", all.length > 1 ? options : undefined),
         });
       });
       writeFileSync(file, runs.map((run) => JSON.stringify(run)).join("\n"));
       return file;
     });
     const warnings: string[] = [];
-    return { results: sidesOfFiles(before, after, (text) => warnings.push(text)), warnings };
+    return { results: readSides(before, after, (text) => warnings.push(text)), warnings };
   };
   const { results, warnings } = compare({ 1: 800, 3: 400, 5: 300 }, { 1: 800, 3: 100 });
   assert.match(textOf(results), /Against before, after lost in throughput \(0.25× for 3 members\)/);

@@ -2,17 +2,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { verdictOf } from "../../bench/failures.ts";
+import { classifyFailure } from "../../bench/failures.ts";
 import type { Caller } from "../../bench/load/caller.ts";
 import { runLoad } from "../../bench/load/generator.ts";
 import type { LoadTask } from "../../bench/load/loadTask.ts";
 import { newScope } from "../../bench/load/scope.ts";
 import { endRun, newStartGate, openGate } from "../../bench/load/startGate.ts";
 import { comparisons } from "../../bench/pairs.ts";
-import { csvOf } from "../../bench/report/csv.ts";
+import { formatCsv } from "../../bench/report/csv.ts";
 import { experimentConclusions, experimentTables } from "../../bench/report/figures.ts";
 import type { BenchResult } from "../../bench/result.ts";
-import { differencesOf } from "../../bench/settings.ts";
+import { findDifferences } from "../../bench/settings.ts";
 import { resultOf } from "./support.ts";
 
 const runOf = (name: string, time: number, changes: Partial<BenchResult> = {}): BenchResult =>
@@ -62,7 +62,10 @@ test("a table has the median and the range of each figure, or a line for each of
     sides.map(({ title }) => title),
     ["a", "b"],
   );
-  assert.match(csvOf(many.slice(1, 2)), /,"time, s","memory, MiB","elections"\r\n.*,2,3,2\r\n$/);
+  assert.match(
+    formatCsv(many.slice(1, 2)),
+    /,"time, s","memory, MiB","elections"\r\n.*,2,3,2\r\n$/,
+  );
 });
 
 test("a verdict compares only the costs, and no row in which requests failed", () => {
@@ -84,7 +87,10 @@ test("a comparison has the medians of each side's own figures", () => {
 });
 
 test("a pause during an event is no stall, and another size is another setting", () => {
-  assert.equal(verdictOf(runOf("a", 1, { timeline: { everyMs: 100, counts: [1] } })), undefined);
+  assert.equal(
+    classifyFailure(runOf("a", 1, { timeline: { everyMs: 100, counts: [1] } })),
+    undefined,
+  );
   const [few = [], many = []] = [10, 20].map((keys) => [runOf("a", 1, { options: { keys } })]);
-  assert.deepEqual(differencesOf(few, many), [{ name: "--keys", first: "10", second: "20" }]);
+  assert.deepEqual(findDifferences(few, many), [{ name: "--keys", first: "10", second: "20" }]);
 });

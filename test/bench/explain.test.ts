@@ -18,10 +18,10 @@ import type {
   Stage,
   StageBreakdown,
 } from "../../bench/explain/explanation.ts";
-import { limitOf } from "../../bench/explain/limit.ts";
+import { findLimit } from "../../bench/explain/limit.ts";
 import { SourceFiles } from "../../bench/explain/sourceFiles.ts";
 import { breakDown, joinSamples, withoutBacklog } from "../../bench/explain/stages.ts";
-import { failedShareOf, unsentReason } from "../../bench/failures.ts";
+import { computeFailedShare, unsentReason } from "../../bench/failures.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import type { Caller } from "../../bench/load/caller.ts";
 import {
@@ -109,7 +109,7 @@ const cases: readonly (readonly [string, Partial<Evidence>, Cause, RegExp])[] = 
 
 function assertLimits(some: typeof cases): void {
   for (const [name, changes, cause, pattern] of some) {
-    const limit = limitOf({ ...local, ...changes });
+    const limit = findLimit({ ...local, ...changes });
     assert.equal(limit.cause, cause, `${name}: ${limit.sentence}`);
     assert.match(`${limit.sentence} ${limit.advice}`, pattern, name);
   }
@@ -155,7 +155,7 @@ test("a cause on one member is named for the leader and a follower, also on a bu
         for (const load of [{}, missedTarget]) {
           const all = { stages: fast, clientRoundTripMs: 0.2, runQueueShare: isBusy ? 0.6 : 0 };
           const machine = isBusy ? fullMachine : local.machine;
-          const limit = limitOf({ ...local, ...load, machine, members: membersOf(all, ...each) });
+          const limit = findLimit({ ...local, ...load, machine, members: membersOf(all, ...each) });
           assert.deepEqual([limit.cause, limit.member], [cause, `m${each.length}`], limit.sentence);
           assert.match(limit.sentence, pattern);
         }
@@ -187,8 +187,11 @@ test("a figure that does not account for the result is not named as its cause", 
 });
 
 test("operations that were not sent above the capacity do not count as failures", () => {
-  assert.equal(failedShareOf({ done: 300, errors: { [unsentReason]: 1_000 } }), 0);
-  assert.equal(failedShareOf({ done: 300, errors: { [unsentReason]: 1_000, timeout: 100 } }), 0.25);
+  assert.equal(computeFailedShare({ done: 300, errors: { [unsentReason]: 1_000 } }), 0);
+  assert.equal(
+    computeFailedShare({ done: 300, errors: { [unsentReason]: 1_000, timeout: 100 } }),
+    0.25,
+  );
 });
 
 test("above the capacity, the limit of the rate is named, and not the wait for a client", () => {
@@ -371,7 +374,7 @@ test("an explanation fits into 80 columns, and a member's name stays text", () =
   const members = membersOf({}, { name, cpuShare: 1 });
   const flameGraph = { ...cpu.flameGraph, name };
   const explanation = {
-    limit: limitOf({ ...local, members }),
+    limit: findLimit({ ...local, members }),
     members,
     stages: slowSync,
     notes: [name],

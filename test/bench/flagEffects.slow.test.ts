@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Command, Option } from "commander";
 import { benchCommand } from "../../bench/cli.ts";
 import type { Caller } from "../../bench/load/caller.ts";
-import { scenarioOf } from "../../bench/load/generator.ts";
+import { createScenario } from "../../bench/load/generator.ts";
 import type { LoadTask } from "../../bench/load/loadTask.ts";
 import { KeyPicker } from "../../bench/load/scenarios/keys.ts";
 import { newScope } from "../../bench/load/scope.ts";
@@ -132,7 +132,7 @@ async function requestsOf(verb: LoadTask["verb"], options: BenchOptions): Promis
   };
   const { keySpace, sequential, seed } = options;
   const task = { verb, scenario: options, scope: { ...newScope(), firstLease: 1n }, generator: 0 };
-  const scenario = scenarioOf({
+  const scenario = createScenario({
     task: task as unknown as LoadTask,
     keys: new KeyPicker({ keySpace, ...(!sequential && { random: new Prng(seed) }) }),
     recorder: { record() {}, recordAs() {}, fail() {} },

@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { paths } from "../../bench/load/requests.ts";
 import { chargeRequest, newWriteMeter } from "../../bench/load/writeMeter.ts";
-import { newAllowance, record, spentOf } from "../../src/cli/commands/check/allowance.ts";
+import { newAllowance, readSpent, record } from "../../src/cli/commands/check/allowance.ts";
 import { noFootprint } from "../../src/cli/commands/check/footprint.ts";
 import { LoadGuard } from "../../src/cli/commands/check/loadGuard.ts";
 import { MemberCeilings } from "../../src/cli/commands/check/memberCeilings.ts";
-import { headroomOf } from "../../src/cli/commands/check/thresholds.ts";
+import { computeHeadroom } from "../../src/cli/commands/check/thresholds.ts";
 import { encode, type Fields, Message } from "../../src/cli/message.ts";
 import { metricValues } from "../../src/cli/metrics/metricValues.ts";
 import { diskReserveBytes } from "../../src/member/store/spaceShortage.ts";
@@ -19,7 +19,7 @@ const quorlet = "quorlet_build_info 1\n";
 const store = (used: number, quota = 1_000): string =>
   `etcd_server_quota_backend_bytes ${quota}\netcd_mvcc_db_total_size_in_use_in_bytes ${used}\n`;
 const headroom = (page: string, mayCompact = false) =>
-  Object.fromEntries(headroomOf({ metrics: metricValues(page) }, { ...scope, mayCompact }));
+  Object.fromEntries(computeHeadroom({ metrics: metricValues(page) }, { ...scope, mayCompact }));
 
 test("the headroom ends a tenth below the size at which a server acts", () => {
   assert.deepEqual(headroom(quorlet + store(100)), { storage: 575 });
@@ -106,7 +106,7 @@ test("the meter counts existing keys, and one revision for each transaction", ()
   const meter = newWriteMeter(newAllowance());
   const send = (path: string, type: string, fields: Fields): readonly number[] => {
     assert.equal(chargeRequest(meter, path, encode(type, fields)), undefined);
-    const { keys, revisions } = spentOf(meter.allowance);
+    const { keys, revisions } = readSpent(meter.allowance);
     return [keys, revisions];
   };
   const success = ["a", "b"].map((key) => ({ request_put: { key } }));

@@ -1,16 +1,16 @@
 // The confidence interval of a ratio, and the decisions that follow from it, on seeded samples.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { conclusionOfTrials } from "../../bench/failover/report.ts";
+import { concludeFromTrials } from "../../bench/failover/report.ts";
 import type { BenchOptions } from "../../bench/options.ts";
 import { comparisons } from "../../bench/pairs.ts";
 import { pairedRatio, unpairedRatio } from "../../bench/ratio.ts";
-import { answerLines, answerOf } from "../../bench/report/answer.ts";
+import { answerLines, buildAnswer } from "../../bench/report/answer.ts";
 import { failIfViolated } from "../../bench/report/output.ts";
 import type { BenchResult } from "../../bench/result.ts";
 import { canRunAtOnce, measureUntilDecided, roundsMax, roundsPerSet } from "../../bench/rounds.ts";
 import { violations } from "../../bench/thresholds.ts";
-import { alternating, ofOneTurn, turnsOf } from "../../bench/turns.ts";
+import { alternating, markSimultaneous, planTurns } from "../../bench/turns.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { resultOf } from "./support.ts";
 
@@ -143,7 +143,7 @@ test("only two builds run at once, and only if no limit or profile needs the who
   assert.deepEqual(rates.filter(allows), []);
   assert.ok(allows({ rate: 0, client: "node", goClient: "from the environment" }));
   const order = (options: Pick<BenchOptions, "isSimultaneous">): readonly string[] =>
-    turnsOf(["a", "b"], { rounds: 2, ...options }).map((turn) => turn.flat().join(""));
+    planTurns(["a", "b"], { rounds: 2, ...options }).map((turn) => turn.flat().join(""));
   assert.deepEqual(order({}), ["0a", "0b", "1b", "1a"]);
   assert.deepEqual(order({ isSimultaneous: true }), ["0a0b", "1b1a"]);
 });
@@ -151,12 +151,12 @@ test("only two builds run at once, and only if no limit or profile needs the who
 test("builds that ran at once are compared in pairs, and not with a build that ran alone", () => {
   const disturbed = { foreignCores: 64, warnings: ["64.00 cores were busy elsewhere", "another"] };
   const turns = [100, 170, 130].map((cost, round) =>
-    ofOneTurn([{ ...runOf("a", 1.1 * cost, round), ...disturbed }, runOf("b", cost, round)]),
+    markSimultaneous([{ ...runOf("a", 1.1 * cost, round), ...disturbed }, runOf("b", cost, round)]),
   );
   const [own = [], peer = []] = [0, 1].map((at) => turns.flatMap((turn) => turn[at] ?? []));
   assert.deepEqual(own[0]?.warnings, ["another"]);
   assert.match(violations(turns.flat(), { lossMax: 5 }).join(), /^put × 1: 10.0 % more CPU/);
-  assert.match(answerLines(answerOf(turns.flat())).join(), /Both builds ran at once/);
+  assert.match(answerLines(buildAnswer(turns.flat())).join(), /Both builds ran at once/);
   const [{ differences = [] } = {}] = comparisons(peer, [runOf("c", 100, 0)]);
   assert.deepEqual(differences, [{ name: "both builds at once", first: "true", second: "false" }]);
 });
@@ -173,7 +173,7 @@ test("a failover is faster only beyond its interval, or the probes' resolution f
     const trials = Object.entries({ a, b }).flatMap(([name, times]) =>
       times.map((outageMs) => ({ ...trial, name, outageMs })),
     );
-    return conclusionOfTrials(trials, ["a", "b"], []).join().includes("won in outage");
+    return concludeFromTrials(trials, ["a", "b"], []).join().includes("won in outage");
   };
   assert.ok(wins([40], [400]) && wins([100, 105, 110], [200, 210, 220]));
   assert.ok(!wins([45], [65]) && !wins([100, 200], [210, 400]));
@@ -186,7 +186,7 @@ test("an outage that has not ended can lose, but not win", () => {
       { ...trial, name: "a", outageMs, observedMs: 4_000 },
       { ...trial, name: "b", outageMs: null, observedMs: 8_000 },
     ];
-    return conclusionOfTrials(trials, order, []).join();
+    return concludeFromTrials(trials, order, []).join();
   };
   assert.match(conclusion(2_000, ["a", "b"]), /won in outage/);
   assert.match(conclusion(2_000, ["b", "a"]), /lost in outage/);
@@ -207,7 +207,7 @@ test("the table, the verdict and the exit code follow from one interval", () => 
       runOf("b", 100, round),
     ]);
     const lines = [
-      ...answerLines(answerOf(results, { lossMax: 1 })),
+      ...answerLines(buildAnswer(results, { lossMax: 1 })),
       ...violations(results, { lossMax: 1 }).map((text) => `FAIL: ${text}`),
     ];
     return lines.join(" ").replace(/ +/g, " ");

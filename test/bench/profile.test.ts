@@ -1,7 +1,7 @@
 // Samples of `perf`, summed by the part of the process that they fell into.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { sharesOf, sharesText } from "../../bench/measure/profile.ts";
+import { parseShares, sharesText } from "../../bench/measure/profile.ts";
 
 test("each profile sample is attributed to exactly one category", () => {
   const report = `
@@ -13,7 +13,7 @@ test("each profile sample is attributed to exactly one category", () => {
       4  node-lmdb.node     [.] mdb_node_search
      26  libc.so.6          [.] _int_malloc
 `;
-  assert.deepEqual(sharesOf(report), {
+  assert.deepEqual(parseShares(report), {
     JavaScript: 40,
     kernel: 25,
     compilers: 15,
@@ -21,10 +21,10 @@ test("each profile sample is attributed to exactly one category", () => {
     LMDB: 2,
     "Node and libc": 13,
   });
-  assert.throws(() => sharesOf("\n"), /no sample/);
+  assert.throws(() => parseShares("\n"), /no sample/);
 });
 
 test("a small share is not printed as zero", () => {
   const report = "996 node [.] Builtins_LoadIC\n4 node [.] v8::internal::Scavenger::Process";
-  assert.match(sharesText(sharesOf(report)), /LMDB below the resolution, .*collector 0\.4%/);
+  assert.match(sharesText(parseShares(report)), /LMDB below the resolution, .*collector 0\.4%/);
 });

@@ -10,9 +10,9 @@ import { newLatencies, store } from "../../bench/load/histogram.ts";
 import { mergeResults } from "../../bench/merge.ts";
 import { keepEarlierOutput } from "../../bench/report/writeOutput.ts";
 import type { BenchResult } from "../../bench/result.ts";
-import { differencesOf } from "../../bench/settings.ts";
+import { findDifferences } from "../../bench/settings.ts";
 import type { Setup } from "../../bench/targets/setup.ts";
-import { warningsOf } from "../../bench/warnings.ts";
+import { findWarnings } from "../../bench/warnings.ts";
 import { loadWorkload } from "../../bench/workloads/file.ts";
 import { serverEntry } from "../support/paths.ts";
 import { resultOf } from "./support.ts";
@@ -66,7 +66,7 @@ test("the order of fields is not a difference between workloads", () => {
   const reversed = <Part extends object>(parts: readonly Part[]) =>
     parts.map((part) => Object.fromEntries(Object.entries(part).reverse())).reverse();
   const differences = (changes: object) =>
-    differencesOf(
+    findDifferences(
       [resultOf({ options: { workload } })],
       [resultOf({ options: { workload: { ...workload, ...changes } } })],
     ).map(({ name }) => name);
@@ -84,7 +84,7 @@ test("a generator that waits for a processor causes a warning for an existing cl
       histogram: store(newLatencies()),
       startedAt: new Date(startMs).toISOString(),
     });
-    return { ...result, warnings: warningsOf(result, { total: 1, rate: 0 }) };
+    return { ...result, warnings: findWarnings(result, { total: 1, rate: 0 }) };
   };
   const idle = runOf(0.1, { clusterId: "1" });
   const starved = runOf(0.7, { clusterId: "1" }, 1);

@@ -1,14 +1,14 @@
 // Results with different settings are different sides, and a verdict agrees with its report.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { verdictOf } from "../../bench/failures.ts";
+import { classifyFailure } from "../../bench/failures.ts";
 import { htmlReport } from "../../bench/report/html.ts";
 import { ratioPicture } from "../../bench/report/picture.ts";
-import { conclusionOfRuns } from "../../bench/report/runConclusion.ts";
+import { concludeFromRuns } from "../../bench/report/runConclusion.ts";
 import { summaryTables } from "../../bench/report/summaryTables.ts";
 import { textTable } from "../../bench/report/table.ts";
 import type { BenchResult } from "../../bench/result.ts";
-import { labelOf, pairsOf, separateBySettings, sidesOf } from "../../bench/sides.ts";
+import { buildLabel, findPairs, groupBySide, separateBySettings } from "../../bench/sides.ts";
 import { startedSetup } from "../../bench/targets/setup.ts";
 import { violations } from "../../bench/thresholds.ts";
 import { resultOf } from "./support.ts";
@@ -53,7 +53,7 @@ test("only runs with the same settings are rounds of one side", () => {
     ],
   ];
   for (const [results, names] of rows) {
-    const sides = sidesOf(separateBySettings(results));
+    const sides = groupBySide(separateBySettings(results));
     assert.equal(sides.map(([run]) => run?.name).join("; "), names);
   }
 });
@@ -64,7 +64,7 @@ test("three cluster sizes have a line, a point and a verdict each", () => {
   assert.match(text, /\(1 member\) +6000 .*\n.*\(3 members\) +2000 .*\n.*\(5 members\) +1200 /);
   assert.doesNotMatch(text, /settings differ|.{81}/);
   assert.equal(ratioPicture(results).match(/ r="3"/g)?.length, 3 * 3);
-  assert.deepEqual(conclusionOfRuns(results), [
+  assert.deepEqual(concludeFromRuns(results), [
     "Against a (1 member), a (3 members) lost in throughput (0.33×).",
     "Against a (1 member), a (5 members) lost in throughput (0.20×).",
   ]);
@@ -73,10 +73,10 @@ test("three cluster sizes have a line, a point and a verdict each", () => {
 
 test("with a list and a peer, each value is compared with its peer and meets the thresholds", () => {
   const results = [1, 3].flatMap((members) =>
-    ["a", "b"].map((name) => cluster(members, labelOf(name, { members }))),
+    ["a", "b"].map((name) => cluster(members, buildLabel(name, { members }))),
   );
   assert.deepEqual(
-    conclusionOfRuns(results).map((text) => text.split(/ had| lost| measured/)[0]),
+    concludeFromRuns(results).map((text) => text.split(/ had| lost| measured/)[0]),
     ["Against b (1 member), a (1 member)", "Against b (3 members), a (3 members)"],
   );
   assert.deepEqual(violations(results, { minRate: 3_000 }), [
@@ -91,7 +91,7 @@ test("each of two releases is compared with the peer that ran beside it", () => 
       cluster(3, { machine: { ...machine, commit }, setup: { ...setupOf(3), version: `${at}` } }),
       cluster(3, { machine: { ...machine, commit }, name: "b" }),
     ]);
-    return conclusionOfRuns(separateBySettings(results)).map(
+    return concludeFromRuns(separateBySettings(results)).map(
       (text) => text.split(/ had| lost| measured/)[0],
     );
   };
@@ -107,7 +107,7 @@ test("each of two releases is compared with the peer that ran beside it", () => 
 });
 
 const pairNamesOf = (results: readonly BenchResult[]): readonly string[] =>
-  pairsOf(separateBySettings(results)).map(([[own], [peer]]) => `${own?.name} / ${peer?.name}`);
+  findPairs(separateBySettings(results)).map(([[own], [peer]]) => `${own?.name} / ${peer?.name}`);
 
 test("two peers of several releases are not compared with each other", () => {
   const results = ["0", "1"].flatMap((version) => [
@@ -126,13 +126,13 @@ test("a peer is compared only with the variant that ran beside it", () => {
   const run = (name: string, conns: number) => cluster(3, { name, options: { conns } });
   const together = [run("a", 1), run("b", 1)];
   assert.deepEqual(pairNamesOf(ofCommands(together, [run("a", 50)])), ["a (--conns 1) / b"]);
-  const list = [1, 3].map((members) => cluster(members, labelOf("c", { members })));
+  const list = [1, 3].map((members) => cluster(members, buildLabel("c", { members })));
   assert.deepEqual(pairNamesOf(ofCommands(list, together)), ["a / b"]);
 });
 
 test("further results do not change the pairs of a list and its peer", () => {
   const list = [1, 3].flatMap((members) =>
-    ["a", "b"].map((name) => cluster(members, labelOf(name, { members }))),
+    ["a", "b"].map((name) => cluster(members, buildLabel(name, { members }))),
   );
   const plain = ["a", "b"].map((name) => cluster(3, { name }));
   assert.deepEqual(pairNamesOf(ofCommands(plain, list)), ["a / b", ...pairNamesOf(list)]);
@@ -142,7 +142,7 @@ test("further results do not change the pairs of a list and its peer", () => {
 test("a third side is not omitted", () => {
   const results = ["a", "b", "c"].map((name, at) => resultOf({ name, perSec: 100 + at }));
   assert.match(textOf(results), /^ +c +102 /m);
-  assert.equal(conclusionOfRuns(results).length, 2);
+  assert.equal(concludeFromRuns(results).length, 2);
 });
 
 test("the rows of one side that ran on different clusters each name their cluster", () => {
@@ -158,9 +158,9 @@ test("a verdict claims no ratio that the report marks", () => {
     { timeline: { everyMs: 100, counts: [1] } },
   ];
   const peer = resultOf({ name: "b", perSec: 100, options: { conns: 1 } });
-  assert.match(conclusionOfRuns([resultOf({ perSec: 200 }), peer]).join(), /won in throughput/);
+  assert.match(concludeFromRuns([resultOf({ perSec: 200 }), peer]).join(), /won in throughput/);
   for (const doubt of doubts) {
-    const [text = ""] = conclusionOfRuns([resultOf({ perSec: 200, ...doubt }), peer]);
+    const [text = ""] = concludeFromRuns([resultOf({ perSec: 200, ...doubt }), peer]);
     assert.match(text, /^Against b, a measured throughput \(2.00×\).*inconclusive/);
   }
 });
@@ -169,7 +169,7 @@ test("a capacity that is only a lower bound does not lose", () => {
   const step = (name: string, rate: number, outcome: "met" | "too slow"): BenchResult =>
     resultOf({ name, section: "capacity", step: { rate, targetMs: 5, outcome } });
   const results = [step("a", 200, "met"), step("a", 205, "too slow"), step("b", 100, "met")];
-  assert.match(conclusionOfRuns(results).join(), /a measured capacity.*inconclusive/);
+  assert.match(concludeFromRuns(results).join(), /a measured capacity.*inconclusive/);
 });
 
 test("a comparison says if the builds have different harnesses for apply", () => {
@@ -180,13 +180,13 @@ test("a comparison says if the builds have different harnesses for apply", () =>
     textOf([own, old]),
     /harness +a member's setup +before 0.10[\s\S]*Latency per entry/,
   );
-  assert.match(conclusionOfRuns([own, old]).join(), /inconclusive.*the harnesses differ/);
+  assert.match(concludeFromRuns([own, old]).join(), /inconclusive.*the harnesses differ/);
   assert.doesNotMatch(textOf([own, { ...own, name: "b" }]), /harness/);
 });
 
 test("the store's last write is no stall of apply, but a pause between entries is", () => {
   const run = (counts: readonly number[]): BenchResult =>
     resultOf({ verb: "apply", elapsedSec: 5, timeline: { everyMs: 1_000, counts } });
-  assert.equal(verdictOf(run([9, 9])), undefined);
-  assert.equal(verdictOf(run([9, 0, 9])), "STALLED");
+  assert.equal(classifyFailure(run([9, 9])), undefined);
+  assert.equal(classifyFailure(run([9, 0, 9])), "STALLED");
 });

@@ -7,7 +7,7 @@ import { warmUpWrites } from "../../bench/plannedWrites.ts";
 import { htmlReport } from "../../bench/report/html.ts";
 import { detailLines } from "../../bench/report/runText.ts";
 import { type RunInterval, type WarmUpLimits, warmUpEqually } from "../../bench/warmUp.ts";
-import { footprintOf, putFootprint } from "../../src/cli/commands/check/footprint.ts";
+import { buildFootprint, putFootprint } from "../../src/cli/commands/check/footprint.ts";
 import { resultOf } from "./support.ts";
 
 const unlimited: WarmUpLimits = {
@@ -76,7 +76,7 @@ test("the warm-up writes a tenth of the quota that all rounds leave free", () =>
     rate: 0,
   } as BenchOptions;
   const { storeBytes } = putFootprint(options.keySize, options.valSize, false);
-  const free = footprintOf((name) => (name === "storeBytes" ? 1_005 * storeBytes : Infinity));
+  const free = buildFootprint((name) => (name === "storeBytes" ? 1_005 * storeBytes : Infinity));
   const cluster = { prefix: "", free: [free] };
   assert.deepEqual(warmUpWrites("put", options, cluster), {
     operations: 70,

@@ -14,7 +14,7 @@ import type { LoadResult, LoadTask } from "../../bench/load/loadTask.ts";
 import { ReconnectingCaller } from "../../bench/load/reconnectingCaller.ts";
 import { callOnce, paths } from "../../bench/load/requests.ts";
 import { newScope } from "../../bench/load/scope.ts";
-import { positionOf } from "../../bench/measure/position.ts";
+import { fetchPosition } from "../../bench/measure/position.ts";
 import type { ScenarioOptions } from "../../bench/options.ts";
 import { leaderFirst } from "../../bench/targets/started.ts";
 import { builtInWorkloads } from "../../bench/workloads/builtIn.ts";
@@ -221,7 +221,7 @@ test("the first connection goes to the leader, whichever member that is", async 
     const ordered = await leaderFirst(endpoints, {});
     assert.deepEqual(ordered.toSorted(), endpoints.toSorted());
     using connection = await GrpcConnection.open(ordered[0] ?? "");
-    assert.ok((await positionOf(connection)).leads);
+    assert.ok((await fetchPosition(connection)).leads);
   }
 });
 

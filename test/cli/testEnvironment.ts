@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import type { CommandIo } from "../../src/cli/environment.ts";
 import { execute } from "../../src/cli/execute.ts";
-import { bytesOf } from "../../src/cli/input/byteStrings.ts";
+import { stringToBytes } from "../../src/cli/input/byteStrings.ts";
 import { LineReader } from "../../src/cli/input/lineReader.ts";
 import { run } from "../../src/cli/run.ts";
 import type { EtcdctlResponse } from "../support/clients/etcdctl.ts";
@@ -38,7 +38,7 @@ export async function ownCtl({
   const stdout: Buffer[] = [];
   let stderr = "";
   async function* bytes(): AsyncGenerator<Uint8Array> {
-    if (input !== "") yield bytesOf(input);
+    if (input !== "") yield stringToBytes(input);
   }
   const lines = new LineReader(bytes());
   const code = await run(

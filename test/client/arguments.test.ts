@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BatchChannel } from "../../src/client/connection/batchChannel.ts";
-import { rangeOf } from "../../src/client/kv/requests.ts";
+import { parseKeyRange } from "../../src/client/kv/requests.ts";
 import { Client, compare, connect, type KeyRange, op } from "../../src/quorlet.ts";
 import { keySpace, testCluster } from "../../src/testing.ts";
 
@@ -107,7 +107,10 @@ test("invalid ranges and conditions throw a TypeError and send nothing", async (
   t.mock.method(process, "emitWarning", () => {});
   assert.deepEqual(op.put("k", "v", untyped({ dryRun: false, value: "v" })), op.put("k", "v"));
   assert.throws(() => root.watch("k", { filters: [untyped("delete")] }), /noDelete/);
-  assert.deepEqual(rangeOf(untyped({ prefix: "a", from: undefined })), rangeOf({ prefix: "a" }));
+  assert.deepEqual(
+    parseKeyRange(untyped({ prefix: "a", from: undefined })),
+    parseKeyRange({ prefix: "a" }),
+  );
 });
 
 test("option values match in any letter case, and null selects the default", async (t) => {

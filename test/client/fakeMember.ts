@@ -5,7 +5,7 @@ import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { MemberId } from "../../src/base/brand.ts";
 import type { EtcdError, StatusCode } from "../../src/base/errors.ts";
 import { BatchChannel, type BatchChannelLimits } from "../../src/client/connection/batchChannel.ts";
-import { portOfEmbedded } from "../../src/cluster/embeddedPort.ts";
+import { embeddedTransport } from "../../src/cluster/embeddedPort.ts";
 import type {
   StreamCall,
   StreamHandler,
@@ -84,7 +84,7 @@ export class FakeMember {
 }
 
 export const attach = (client: BatchChannel, id: MemberId, member: FakeMember): void =>
-  client.attach(`${id}`, portOfEmbedded(member.channel()), { member: id });
+  client.attach(`${id}`, embeddedTransport(member.channel()), { member: id });
 
 export const echo: UnaryMethod = (call, message) => call.respond(message);
 export const silent: UnaryMethod = () => {};

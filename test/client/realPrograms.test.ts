@@ -11,7 +11,7 @@ import type { KeyStore } from "../../src/client/concurrency/keyStore.ts";
 import type { Channel } from "../../src/client/connection/channel.ts";
 import { isPermanent } from "../../src/client/helpers/backgroundTask.ts";
 import { CleanupTimeout } from "../../src/client/helpers/cleanupTimeout.ts";
-import { type PageOptions, pagesOf } from "../../src/client/kv/pages.ts";
+import { type PageOptions, readRangePages } from "../../src/client/kv/pages.ts";
 import { realTime } from "../../src/client/platform.ts";
 import { Client, Cluster, connect, EtcdError, json, op, StatusCode } from "../../src/quorlet.ts";
 import { turnsUntil } from "../support/turns.ts";
@@ -108,7 +108,7 @@ test("pages adapt to the limit of responses and to a slow link", async (t) => {
       return page;
     };
     const sizes: number[] = [];
-    for await (const { pairs } of pagesOf({ getAll }, { prefix: "pages/" }, options)) {
+    for await (const { pairs } of readRangePages({ getAll }, { prefix: "pages/" }, options)) {
       sizes.push(pairs.length);
     }
     assert.equal(

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CallError } from "../../src/client/callError.ts";
-import { graceMsOf } from "../../src/member/leases/leaseProposals.ts";
+import { computeGraceMs } from "../../src/member/leases/leaseProposals.ts";
 import { startCluster } from "../support/servers/pooledCluster.ts";
 import { stableTiming as timing } from "../support/timing.ts";
 
@@ -31,7 +31,7 @@ test("advancing the clock expires leases and notifies their holders", async () =
     [true, false, true],
   );
   const { ttl } = await long.timeToLive();
-  const extraMs = performance.now() - startMs + 2 * graceMsOf(timing);
+  const extraMs = performance.now() - startMs + 2 * computeGraceMs(timing);
   assert.ok(ttl >= Math.floor(60 - extraMs / 1_000), `the clock advanced too far: ${ttl} s left`);
   assert.equal(await client.get("short"), undefined);
   assert.equal(await terms(), term, "nobody is elected for it");

@@ -11,7 +11,7 @@ import { MemberId } from "../../src/base/brand.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import type { ClusterOptions } from "../../src/cluster/clusterOptions.ts";
 import { memberDirectory } from "../../src/storage/directory/dataDir.ts";
-import { dataVersionOf } from "../../src/storage/lmdb/lmdbPages.ts";
+import { readDataVersion } from "../../src/storage/lmdb/lmdbPages.ts";
 import { oneEngineReason } from "../storage/lmdb/storeFixture.ts";
 import { loaderFlags, runnable } from "../support/paths.ts";
 import { stableTiming as timing } from "../support/timing.ts";
@@ -42,7 +42,7 @@ async function live(
   // A member that did not make up the first quorum may still be opening its store.
   await Promise.all(cluster.members.map((member) => member.restart()));
   const versions = cluster.members.map(({ id }) =>
-    dataVersionOf(join(memberDirectory(dataDir, MemberId(id)), "store", "data.mdb")),
+    readDataVersion(join(memberDirectory(dataDir, MemberId(id)), "store", "data.mdb")),
   );
   await cluster.close();
   const { format } = JSON.parse(readFileSync(join(dataDir, "quorlet.json"), "utf8"));

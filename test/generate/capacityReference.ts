@@ -1,7 +1,7 @@
 // The page with the limits that a member derives from its memory budget.
 import {
+  computeMemoryLimits,
   type MemoryLimits,
-  memoryLimitsOf,
   noMemoryUse,
 } from "../../src/base/memory/memoryLimits.ts";
 import { defaultRequestLimits, largeMessagesBytes } from "../../src/base/requestLimits.ts";
@@ -37,8 +37,8 @@ const rows: Readonly<Record<string, (limits: MemoryLimits) => string>> = {
 function cell(budgetMib: number, text: (limits: MemoryLimits) => string): string {
   // V8's default heap limit.
   const budget = { bytes: budgetMib * mib, heapBytes: Math.max(256, budgetMib / 2) * mib };
-  const empty = memoryLimitsOf(budget);
-  const full = memoryLimitsOf(budget, { ...noMemoryUse, indexBytes: empty.indexBytes });
+  const empty = computeMemoryLimits(budget);
+  const full = computeMemoryLimits(budget, { ...noMemoryUse, indexBytes: empty.indexBytes });
   return [...new Set([text(full), text(empty)])].join(" to ");
 }
 

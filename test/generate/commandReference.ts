@@ -1,7 +1,7 @@
 // Generates the manual's list of commands from the tree that `--help` also uses.
 
 import { commandDetails, type Detail } from "../../src/cli/catalog/commandDetails.ts";
-import { treeOf } from "../../src/cli/catalog/commandTree.ts";
+import { buildCommandTree } from "../../src/cli/catalog/commandTree.ts";
 import type { CommandRow } from "../../src/cli/command.ts";
 import type { FlagTable } from "../../src/cli/flags/flag.ts";
 import {
@@ -109,7 +109,7 @@ async function section(name: string, row: CommandRow, earlier: readonly Describe
 export async function commandReference(): Promise<string> {
   // The tree's order puts a main command such as `init` before those that borrow its flags.
   const sections: (Described & { readonly text: string })[] = [];
-  for (const [name, row] of Object.entries(treeOf("quorlet"))) {
+  for (const [name, row] of Object.entries(buildCommandTree("quorlet"))) {
     sections.push(await section(name, row, sections));
   }
   sections.sort((a, b) => (a.name < b.name ? -1 : 1));

@@ -10,7 +10,7 @@ import { encodeDeleteRangeRequest } from "../../src/protocol/proto/encodeRequest
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import { CommandKind } from "../../src/state/apply/command.ts";
 import { quotasMax, settingsMax } from "../../src/state/config/clusterConfig.ts";
-import { chargeOf } from "../../src/state/mvcc/prefixQuotas.ts";
+import { computeCharge } from "../../src/state/mvcc/prefixQuotas.ts";
 import { IncomingSteps } from "../../src/storage/incomingSteps.ts";
 import { MemoryBackend } from "../../src/storage/memory/memoryBackend.ts";
 import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
@@ -65,13 +65,13 @@ test("all members have the same use after a count, a compaction, a restart and a
       ]);
     }
   };
-  expectUse(2, 4 * 8 + 3, 3 * chargeOf(3, 5, true) + chargeOf(3, 5, false));
+  expectUse(2, 4 * 8 + 3, 3 * computeCharge(3, 5, true) + computeCharge(3, 5, false));
   compact(leader, storeOf(cluster).revision);
   for (let i = 0; i < 20; i++) outcomeOf(cluster, put(leader, "other", ""));
   cluster.crash(restarted);
   cluster.start(restarted);
   cluster.start(lagging);
-  expectUse(2, 2 * 8, 2 * chargeOf(3, 5, true));
+  expectUse(2, 2 * 8, 2 * computeCharge(3, 5, true));
   assert.equal(cluster.member(lagging).internals.numbers().counters.snapshots.received.size, 1);
 });
 

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { crc32c } from "../../src/base/crc.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
-import { etcdCommandOf } from "../../src/restore/etcdCommands.ts";
+import { translateEtcdRequest } from "../../src/restore/etcdCommands.ts";
 import { EtcdLog } from "../../src/restore/etcdLog.ts";
 import { EtcdRecordType } from "../../src/restore/etcdRecords.ts";
 
@@ -86,6 +86,6 @@ test("a torn last record ends the log, and other corruption is rejected", () => 
 });
 
 test("an unknown or malformed request in the log is rejected, not skipped", () => {
-  assert.throws(() => etcdCommandOf(Buffer.of(0x62, 0)), /unknown kind 12/);
-  assert.throws(() => etcdCommandOf(Buffer.of(0x22, 9)), /malformed request/);
+  assert.throws(() => translateEtcdRequest(Buffer.of(0x62, 0)), /unknown kind 12/);
+  assert.throws(() => translateEtcdRequest(Buffer.of(0x22, 9)), /malformed request/);
 });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
-import { etcdMemberOf, publicationIn } from "../../src/restore/etcdAttributes.ts";
+import { parseEtcdMember, publicationIn } from "../../src/restore/etcdAttributes.ts";
 import { EtcdMembers } from "../../src/restore/etcdMembers.ts";
 import type { MemberAttributes } from "../../src/state/apply/memberRecord.ts";
 
@@ -14,7 +14,7 @@ const addLearner = 3;
 const json = (peerURLs?: readonly string[]): Buffer => Buffer.from(JSON.stringify({ peerURLs }));
 
 const described = (id: number, url = `${id}`): MemberAttributes =>
-  etcdMemberOf(MemberId(BigInt(id)), json([url]));
+  parseEtcdMember(MemberId(BigInt(id)), json([url]));
 
 /**
  * The snapshot has the voters 1 and 2. The database lists these members, each with its ID as its

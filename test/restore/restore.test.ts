@@ -117,7 +117,7 @@ test("a restore keeps keys with their history, leases, alarms and members", asyn
       ["a@2", "a@2,b@3", "a@4,b@3,c@4", "b@3,c@4", "a@6,b@3,c@4"],
     );
     const leases = [...applier.lessor.all()].map(({ id, ttlSec, remainingSec }) => {
-      return [id, ttlSec, remainingSec, applier.lessor.keysOf(id).join()];
+      return [id, ttlSec, remainingSec, applier.lessor.listKeys(id).join()];
     });
     assert.deepEqual(leases, [
       [77n, 100, 40, "b"],

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { MemberId } from "../../src/base/brand.ts";
-import { groupOf } from "../../src/cli/setup/groupFlags.ts";
+import { readGroup } from "../../src/cli/setup/groupFlags.ts";
 import { autojoinRecovery } from "../../src/cli/setup/recoveryRequest.ts";
 import { reporter } from "../../src/cli/setup/reporter.ts";
 import { runSetup } from "../../src/cli/setup/run.ts";
@@ -23,7 +23,7 @@ const url = "https://m0:2380";
 /** Member 0 of three. Its data has the cluster ID c1 and, once it has served, the history a1. */
 async function container(volume: Volume, others: Json = { isEmpty: true }): Promise<Container> {
   const words = ["--hosts=m{}", "--advertise=m0", "--size=3", `--shared-dir=${tempDir()}`];
-  const group = groupOf(parseSetupLine("autojoin", words, {}).settings);
+  const group = readGroup(parseSetupLine("autojoin", words, {}).settings);
   group.platform.size = async () => 3;
   group.coordination.ask = async () => others;
   const local = new LocalMember(tempDir());

@@ -4,7 +4,11 @@ import { test } from "node:test";
 import { StartError } from "../../src/base/startError.ts";
 import { incomingHint, outgoingHint } from "../../src/server/transport/setupHints.ts";
 import { actionFor, type SetupCommand } from "../../src/setup/actions.ts";
-import { type DirectoryFacts, phaseDescriptions, phaseOf } from "../../src/setup/phase.ts";
+import {
+  classifyDirectory,
+  type DirectoryFacts,
+  phaseDescriptions,
+} from "../../src/setup/phase.ts";
 import type { SetupRecord } from "../../src/setup/setupRecord.ts";
 
 const full: SetupRecord = {
@@ -31,7 +35,7 @@ const all: readonly DirectoryFacts[] = [undefined, ...records].flatMap((record) 
 
 function does(command: SetupCommand, facts: DirectoryFacts): string {
   try {
-    return actionFor(command, phaseOf(facts), "data");
+    return actionFor(command, classifyDirectory(facts), "data");
   } catch (error) {
     assert.ok(error instanceof StartError);
     return "reject";
@@ -51,7 +55,7 @@ function never(
 }
 
 test("every phase occurs", () => {
-  assert.deepEqual(new Set(all.map(phaseOf)), new Set(Object.keys(phaseDescriptions)));
+  assert.deepEqual(new Set(all.map(classifyDirectory)), new Set(Object.keys(phaseDescriptions)));
 });
 
 test("no command replaces data", () => {

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { errorMessage } from "../../src/base/builtins.ts";
-import { groupOf } from "../../src/cli/setup/groupFlags.ts";
+import { readGroup } from "../../src/cli/setup/groupFlags.ts";
 import { localAccess } from "../../src/cli/setup/localAccess.ts";
 import { reporter } from "../../src/cli/setup/reporter.ts";
 import { parseSetupLine } from "../../src/cli/setup/setupLine.ts";
@@ -55,7 +55,7 @@ const directories: Readonly<Record<Phase, Tree>> = {
 /** Member 0 of two empty containers, where a cluster has served before. */
 async function autojoin(): Promise<string> {
   const words = ["--hosts=m{}", "--advertise=m0", "--size=2", `--shared-dir=${tempDir()}`];
-  const group = groupOf(parseSetupLine("autojoin", words, {}).settings);
+  const group = readGroup(parseSetupLine("autojoin", words, {}).settings);
   group.platform.size = async () => 2;
   group.coordination.ask = async () => ({ isEmpty: true });
   await group.platform.write("created", "true");
@@ -189,7 +189,7 @@ test("a restore that fails removes its log from a --wal-dir that existed before"
 test("autojoin continues an unfinished move only with --move-from", async () => {
   await derive(member, () => local.update({ isMoving: true }));
   const words = ["--hosts=m{}", "--advertise=m0", "--size=1", `--shared-dir=${tempDir()}`];
-  const group = groupOf(parseSetupLine("autojoin", words, {}).settings);
+  const group = readGroup(parseSetupLine("autojoin", words, {}).settings);
   const container = { local, group, recovery: undefined, reporter };
   const { peerUrls = [] } = await local.record();
   await assert.rejects(checkNotMoved(container, peerUrls, ""), /has not finished its move/);

@@ -1,13 +1,13 @@
 // A run of at least 200 seeds fails if a common mark is never reached. From 1,500 seeds, the rare
 // marks and every fault and crash point must also occur.
 
-import { activities, pairsOf } from "../../src/simulator/coverage.ts";
+import { activities, listActivityPairs } from "../../src/simulator/coverage.ts";
 import { crashSites } from "../../src/simulator/faults/sites.ts";
 import { faultKinds, scenarioNames } from "../../src/simulator/seedConfig.ts";
 
 /** Marks that a standard run must reach. */
 export const coverageMarks: readonly string[] = [
-  ...pairsOf(activities.slice(0, -2)),
+  ...listActivityPairs(activities.slice(0, -2)),
   ...["download", "defragment", "compaction"].map((name) => `${name}+noSpace`),
   "agreement.stateCompared",
   "arbiter.handedOver",

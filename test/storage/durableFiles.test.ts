@@ -14,7 +14,7 @@ import { markSecured } from "../../src/cluster/securedDirectory.ts";
 import { Cluster } from "../../src/quorlet.ts";
 import { defragmentDataDir } from "../../src/restore/defragment.ts";
 import { PkiDirectory } from "../../src/server/enrollment/pkiDirectory.ts";
-import { hashOf, TokenStore } from "../../src/server/enrollment/tokenStore.ts";
+import { hashSecret, TokenStore } from "../../src/server/enrollment/tokenStore.ts";
 import { appendRenewals, writeTrust } from "../../src/server/enrollment/trustFiles.ts";
 import { type CertificateRecord, emptyTrust } from "../../src/server/enrollment/trustState.ts";
 import { SharedDirectory } from "../../src/setup/autojoin/platform.ts";
@@ -175,7 +175,7 @@ test("the files of a discarded restore cannot return", async (t) => {
 
 const credentials = (n: number): Credentials => ({ ca: `a${n}`, cert: `c${n}`, key: `k${n}` });
 const renewal = { serial: "01" } as CertificateRecord;
-const token = { hash: hashOf("secret"), expiresMs: Number.MAX_SAFE_INTEGER, revoked: false };
+const token = { hash: hashSecret("secret"), expiresMs: Number.MAX_SAFE_INTEGER, revoked: false };
 const autoTls = { clients: { listeners: {} }, listenPeers: [], peerTls: { auto: true } };
 
 /** Each step must be durable when it returns. */

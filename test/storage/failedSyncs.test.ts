@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { DirectoryDestination } from "../../src/backup/destination/directory.ts";
-import { hashOf, TokenStore } from "../../src/server/enrollment/tokenStore.ts";
+import { hashSecret, TokenStore } from "../../src/server/enrollment/tokenStore.ts";
 import { readJson, writeJsonFile } from "../../src/storage/jsonFile.ts";
 import { makeDirectoryDurably } from "../../src/storage/syncDirectory.ts";
 
@@ -41,7 +41,7 @@ test("a parent directory may refuse a sync, but must not fail it", async (t) => 
 test("a token's revocation is written again after a failed sync", async (t) => {
   const file = join(tempDir(), "tokens.json");
   const store = new TokenStore(file);
-  const records = [{ hash: hashOf(""), expiresMs: Date.now(), revoked: true }];
+  const records = [{ hash: hashSecret(""), expiresMs: Date.now(), revoked: true }];
   t.mock.method(fs, "fsync", failingWith("EIO"));
   await assert.rejects(store.merge(records), /EIO/);
   t.mock.reset();

@@ -3,7 +3,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ActivitySample } from "../../src/server/inspect/protocol.ts";
 import type { RaftView, Scene, SceneMember } from "../../src/server/inspect/scene.ts";
-import { diskFaultOf, eventsOf, leaderOf, statusOf } from "../../src/ui/drawing/story.ts";
+import {
+  deriveClusterEvents,
+  describeDiskFault,
+  describeMemberStatus,
+  findSceneLeader,
+} from "../../src/ui/drawing/story.ts";
 import { memberState } from "../../src/ui/live/memberState.ts";
 
 const raft: RaftView = { role: "follower", term: 4, last: 1, commit: 1, applied: 1, tail: [4] };
@@ -29,22 +34,26 @@ function seenByFollower(toLeader: "direct" | "relayed" | "down"): SceneMember[] 
 }
 
 test("one reachable follower reports the leader and the state of the other members", () => {
-  assert.deepEqual(seenByFollower("direct").map(statusOf), ["follower", "leader", "unreachable"]);
-  assert.equal(leaderOf(sceneOf(0, ...seenByFollower("relayed")))?.name, "m2");
-  assert.equal(leaderOf(sceneOf(0, ...seenByFollower("down"))), undefined);
+  assert.deepEqual(seenByFollower("direct").map(describeMemberStatus), [
+    "follower",
+    "leader",
+    "unreachable",
+  ]);
+  assert.equal(findSceneLeader(sceneOf(0, ...seenByFollower("relayed")))?.name, "m2");
+  assert.equal(findSceneLeader(sceneOf(0, ...seenByFollower("down"))), undefined);
 });
 
 test("a member with a different history is shown as isolated", () => {
   const own = { raft, agreement: { isIsolated: true } } as unknown as ActivitySample;
   const state = memberState("1", { own, isResponsive: true, all: [own] });
-  assert.equal(statusOf({ id: "1", name: "m1", ...state }), "isolated");
+  assert.equal(describeMemberStatus({ id: "1", name: "m1", ...state }), "isolated");
 });
 
 test("a member is unreachable from the time of its last sample", () => {
   const member = { id: "1", name: "m1", raft };
   const up = sceneOf(2_000, { ...member, health: "up" });
   const silent = sceneOf(2_200, { ...member, health: "silent", lastSeenAtMs: 1_000 });
-  const [event] = eventsOf([up, silent]);
+  const [event] = deriveClusterEvents([up, silent]);
   assert.deepEqual([event?.text, event?.atMs], ["m1 is unreachable", 1_000]);
 });
 
@@ -54,7 +63,11 @@ test("an election before the page opened has the leader's time, or is marked as 
   const leader = { id: "2", name: "m2", health: "up", raft: { ...raft, role: "leader" } } as const;
   const second = sceneOf(9_200, ...members.with(1, { ...leader, electedAtMs: 1_000 }));
   const times = (...scenes: Scene[]): unknown =>
-    eventsOf(scenes).map(({ text, atMs, isTimeUpperBound }) => [text, atMs, isTimeUpperBound]);
+    deriveClusterEvents(scenes).map(({ text, atMs, isTimeUpperBound }) => [
+      text,
+      atMs,
+      isTimeUpperBound,
+    ]);
   assert.deepEqual(times(first), [["m2 is leader in term 4", 9_000, true]]);
   assert.deepEqual(times(first, second), [["m2 is leader in term 4", 1_000, false]]);
 });
@@ -64,7 +77,7 @@ test("a hung disk and its recovery are listed as events", () => {
     sceneOf(at, { id: "1", name: "m1", health: "up", raft, storage: { obstacle, usedBytes: 0 } }),
   );
   assert.deepEqual(
-    eventsOf(scenes).map(({ text, atMs }) => [text, atMs]),
+    deriveClusterEvents(scenes).map(({ text, atMs }) => [text, atMs]),
     [
       ["m1 has a disk that does not complete writes", 1],
       ["m1 can write again", 3],
@@ -73,12 +86,10 @@ test("a hung disk and its recovery are listed as events", () => {
 });
 
 test("writes that do not commit, as in a partition, are not a fault of the disk", () => {
-  assert.deepEqual([undefined, "commit stalled", "disk stalled", "disk full"].map(diskFaultOf), [
-    undefined,
-    undefined,
-    "not responding",
-    "full",
-  ]);
+  assert.deepEqual(
+    [undefined, "commit stalled", "disk stalled", "disk full"].map(describeDiskFault),
+    [undefined, undefined, "not responding", "full"],
+  );
 });
 
 test("an election is listed after the fault that caused it", () => {
@@ -91,7 +102,7 @@ test("an election is listed after the fault that caused it", () => {
     [sceneOf(1_100, m1, down), sceneOf(1_200, elected, down)],
     [sceneOf(1_100, elected, m2), sceneOf(1_200, elected, { ...down, lastSeenAtMs: 1_010 })],
   ]) {
-    const texts = eventsOf([sceneOf(1_000, m1, m2), ...later]).map(({ text }) => text);
+    const texts = deriveClusterEvents([sceneOf(1_000, m1, m2), ...later]).map(({ text }) => text);
     assert.deepEqual(texts, ["m2 is leader in term 4", "m2 is down", "m1 is leader in term 5"]);
   }
 });

@@ -6,8 +6,8 @@ import fc from "fast-check";
 import { fromLatin1, toLatin1 } from "../../src/base/bytes.ts";
 import { KeyTree } from "../../src/ui/keys/keyTree.ts";
 import { parseLines } from "../../src/ui/keys/transfer.ts";
-import { escaped, shownKey, typed } from "../../src/ui/text/byteText.ts";
-import { bytesOfDraft, draftOf, textIn } from "../../src/ui/text/valueText.ts";
+import { escapeBytes, shownKey, unescapeBytes } from "../../src/ui/text/byteText.ts";
+import { createDraft, encodeDraft, textIn } from "../../src/ui/text/valueText.ts";
 
 test("escaped keys and edited values convert back to their original bytes", () => {
   const parts = [
@@ -23,10 +23,10 @@ test("escaped keys and edited values convert back to their original bytes", () =
     "\xe2\x80\xae",
   ];
   const property = fc.property(fc.string({ unit: fc.constantFrom(...parts) }), (latin1) => {
-    assert.equal(typed(escaped(latin1)), latin1);
-    assert.doesNotMatch(escaped(latin1), /\p{C}/u);
-    const draft = draftOf(fromLatin1(latin1));
-    assert.equal(toLatin1(bytesOfDraft(draft)), latin1);
+    assert.equal(unescapeBytes(escapeBytes(latin1)), latin1);
+    assert.doesNotMatch(escapeBytes(latin1), /\p{C}/u);
+    const draft = createDraft(fromLatin1(latin1));
+    assert.equal(toLatin1(encodeDraft(draft)), latin1);
     assert.doesNotMatch(draft.text, /\r/);
   });
   fc.assert(property, { numRuns: 3_000 });

@@ -42,10 +42,10 @@ export class Template {
     this.message = Buffer.from(message);
 
     // The number is in the last 8 bytes. The bytes before are the same in all keys.
-    const numbersOf = (key: Uint8Array) =>
-      offsetsOf(this.message, key).map((at) => at + key.length - 8);
-    this.#keyOffsets = numbersOf(templateKey(keySize, prefix));
-    this.#endOffsets = numbersOf(templateEnd(keySize, prefix));
+    const findNumberOffsets = (key: Uint8Array) =>
+      findOffsets(this.message, key).map((at) => at + key.length - 8);
+    this.#keyOffsets = findNumberOffsets(templateKey(keySize, prefix));
+    this.#endOffsets = findNumberOffsets(templateEnd(keySize, prefix));
   }
 
   /** Writes the next key into each placeholder. A range ends `width` keys after its start. */
@@ -60,7 +60,7 @@ export class Template {
   }
 }
 
-export function offsetsOf(message: Buffer, mark: Uint8Array): readonly number[] {
+export function findOffsets(message: Buffer, mark: Uint8Array): readonly number[] {
   const offsets: number[] = [];
   for (let at = message.indexOf(mark); at >= 0; at = message.indexOf(mark, at + 1)) {
     offsets.push(at);
@@ -84,7 +84,7 @@ export function templateEnd(keySize: number, prefix: string): Uint8Array {
   return end.fill(0x5a, end.length - 8);
 }
 
-export function keyOf(keySize: number, number: number, prefix: string): Uint8Array {
+export function buildNumberedKey(keySize: number, number: number, prefix: string): Uint8Array {
   const key = templateKey(keySize, prefix);
   writeKey(key, key.length - 8, number);
   return key;

@@ -13,7 +13,7 @@ import {
 } from "../../../src/protocol/proto/kv.ts";
 import type { ScenarioOptions } from "../../options.ts";
 import { paths, rangeRequest, verificationFailed, writer } from "../requests.ts";
-import { offsetsOf, Template, templateEnd, templatePut } from "./keys.ts";
+import { findOffsets, Template, templateEnd, templatePut } from "./keys.ts";
 import type { Scenario, ScenarioParts } from "./scenario.ts";
 
 export function kvScenario(parts: ScenarioParts): Scenario {
@@ -84,7 +84,7 @@ function writes({ task: { verb, scenario, scope }, keys }: ScenarioParts): Scena
 function randomValues({ message }: Template, value: Uint8Array): () => void {
   // The text is much longer than gzip's window, so that values do not repeat within that.
   const text = Buffer.from(randomBytes(3 << 20).toString("base64"));
-  const offsets = offsetsOf(message, value);
+  const offsets = findOffsets(message, value);
   let from = 0;
   return () => {
     for (const offset of offsets) {

@@ -12,7 +12,7 @@ import {
   wellFormed,
   writer,
 } from "../requests.ts";
-import { keyOf, templatePut } from "./keys.ts";
+import { buildNumberedKey, templatePut } from "./keys.ts";
 import type { Scenario, ScenarioParts } from "./scenario.ts";
 
 const attemptsMax = 1_000;
@@ -42,7 +42,7 @@ export function stmScenario({ task: { scenario, scope }, keys: picker }: Scenari
   return {
     run(_client, caller, onReply) {
       const numbers = new Set(Array.from({ length: txnOps }, () => picker.next()));
-      const keys = [...numbers].map((number) => keyOf(keySize, number, scope.prefix));
+      const keys = [...numbers].map((number) => buildNumberedKey(keySize, number, scope.prefix));
       transact(caller, keys).then(
         (reply) => onReply(reply, ""),
         (error: Error) => onReply(undefined, error.message),

@@ -3,13 +3,13 @@ import { decodePutResponse } from "../../../src/protocol/proto/decodeResponses.t
 import { encodePutRequest } from "../../../src/protocol/proto/encodeRequests.ts";
 import { paths, wellFormed, writer } from "../requests.ts";
 import { Watchers } from "../watchers.ts";
-import { keyOf, templatePut } from "./keys.ts";
+import { buildNumberedKey, templatePut } from "./keys.ts";
 import type { Scenario, ScenarioParts } from "./scenario.ts";
 
 export function watchScenario({ task, recorder }: ScenarioParts): Scenario {
   const { scenario, scope, generator, timeoutMs } = task;
   // Each generator has its own key, so that it knows which events to expect.
-  const key = keyOf(scenario.keySize, 0x7fff_0000_0000 + generator, scope.prefix);
+  const key = buildNumberedKey(scenario.keySize, 0x7fff_0000_0000 + generator, scope.prefix);
   const put = Buffer.from(encodePutRequest(writer, { ...templatePut(scenario), key }));
   const watchers = new Watchers(scenario.watchers, recorder);
 

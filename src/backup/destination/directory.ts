@@ -64,7 +64,7 @@ export class DirectoryDestination implements Destination {
   }
 
   async create(name: string, content: Chunks): Promise<boolean> {
-    const file = this.#pathOf(name);
+    const file = this.#resolvePath(name);
     const step = <T>(work: Promise<T>): Promise<T> => this.#attempt(`write ${name} to`, work);
     const partial = path.join(await step(this.#preparePartials()), randomUUID());
     const handle = await step(fs.open(partial, "wx", 0o600));
@@ -89,12 +89,12 @@ export class DirectoryDestination implements Destination {
 
   async *read(name: string): AsyncGenerator<Uint8Array, void> {
     try {
-      const file = this.#pathOf(name);
+      const file = this.#resolvePath(name);
       // Every read allocates a whole chunk, and large buffers cause full garbage collections.
       const highWaterMark = Math.min((await fs.stat(file)).size + 1, readChunkBytes);
       yield* createReadStream(file, { highWaterMark });
     } catch (error) {
-      if (codeOf(error) !== "ENOENT") throw this.#errorOf(`read ${name} from`, error);
+      if (codeOf(error) !== "ENOENT") throw this.#wrapError(`read ${name} from`, error);
       throw new DestinationError("missing", `${name} is missing from ${this.location}`);
     }
   }
@@ -105,7 +105,7 @@ export class DirectoryDestination implements Destination {
 
     const objects: StoredObject[] = [];
     const add = async (name: string): Promise<void> => {
-      const found = await fs.stat(this.#pathOf(name)).catch(ignoreMissing);
+      const found = await fs.stat(this.#resolvePath(name)).catch(ignoreMissing);
       if (found?.isFile()) objects.push({ name, bytes: found.size });
     };
     for (let at = 0; at < names.length; at += statsAtOnce) {
@@ -116,7 +116,7 @@ export class DirectoryDestination implements Destination {
 
   async remove(name: string): Promise<void> {
     const action = `remove ${name} from`;
-    await this.#attempt(action, fs.unlink(this.#pathOf(name)).catch(ignoreMissing));
+    await this.#attempt(action, fs.unlink(this.#resolvePath(name)).catch(ignoreMissing));
     // The sync keeps removals in order across a power failure.
     await this.#attempt(action, syncDirectoryAsync(this.location));
   }
@@ -139,18 +139,18 @@ export class DirectoryDestination implements Destination {
     return directory;
   }
 
-  #pathOf(name: string): string {
+  #resolvePath(name: string): string {
     assert(isObjectName(name), "an object name has only letters, digits, dots and dashes");
     return path.join(this.location, name);
   }
 
   #attempt<T>(action: string, work: Promise<T>): Promise<T> {
     return work.catch((error: unknown) => {
-      throw this.#errorOf(action, error);
+      throw this.#wrapError(action, error);
     });
   }
 
-  #errorOf(action: string, cause: unknown): unknown {
+  #wrapError(action: string, cause: unknown): unknown {
     if (!(isError(cause) && "syscall" in cause)) return cause;
     const kind = configurationCodes.includes(codeOf(cause)) ? "configuration" : "unavailable";
     const message = `cannot ${action} ${this.location}: ${cause.message}`;

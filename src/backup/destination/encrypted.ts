@@ -69,7 +69,7 @@ export function encrypted(inner: Destination, { file, encrypter, decrypter }: Ke
   let hasDecrypted = false;
 
   async function* encrypt(content: Chunks): AsyncGenerator<Uint8Array, void> {
-    yield* await encrypter.encrypt(streamOf(content));
+    yield* await encrypter.encrypt(toReadableStream(content));
   }
 
   async function* decrypt(name: string): AsyncGenerator<Uint8Array, void> {
@@ -80,7 +80,7 @@ export function encrypted(inner: Destination, { file, encrypter, decrypter }: Ke
     });
 
     try {
-      const content = await decrypter.decrypt(streamOf(source));
+      const content = await decrypter.decrypt(toReadableStream(source));
       hasDecrypted = true;
       yield* content;
     } catch (cause) {
@@ -120,7 +120,7 @@ export function encrypted(inner: Destination, { file, encrypter, decrypter }: Ke
   });
 }
 
-function streamOf(chunks: Chunks): ReadableStream<Uint8Array> {
+function toReadableStream(chunks: Chunks): ReadableStream<Uint8Array> {
   const iterator =
     Symbol.asyncIterator in chunks ? chunks[Symbol.asyncIterator]() : chunks[Symbol.iterator]();
   return new ReadableStream({

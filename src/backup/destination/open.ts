@@ -4,7 +4,7 @@ import { type Destination, DestinationError } from "./destination.ts";
 import { DirectoryDestination } from "./directory.ts";
 import { plain } from "./plain.ts";
 import { checkRights } from "./rights.ts";
-import { type Environment, s3SettingsOf } from "./s3Settings.ts";
+import { type Environment, parseS3Settings } from "./s3Settings.ts";
 
 export interface DestinationOptions {
   /**
@@ -46,7 +46,7 @@ async function openByScheme(
   { write = false, environment = {}, proxy = defaultProxy(), interrupted }: DestinationOptions,
 ): Promise<Destination> {
   if (/^s3:/i.test(location)) {
-    const settings = { ...s3SettingsOf(location, environment), ...(proxy && { proxy }) };
+    const settings = { ...parseS3Settings(location, environment), ...(proxy && { proxy }) };
     const signal = write ? undefined : interrupted?.();
     const { S3Destination } = await import("./s3.ts");
     return await S3Destination.open(settings, { write, signal });

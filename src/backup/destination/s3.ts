@@ -33,7 +33,7 @@ export class S3Destination implements Destination {
   static async open(settings: S3Settings, options: S3Options): Promise<S3Destination> {
     const { S3Bucket } = await import("./s3Bucket.ts");
     const bucket = await S3Bucket.create(settings, options).catch((error: unknown) => {
-      throw errorOf(`open ${settings.location}`, error);
+      throw toDestinationError(`open ${settings.location}`, error);
     });
     const destination = new S3Destination(settings, bucket);
 
@@ -47,7 +47,7 @@ export class S3Destination implements Destination {
   }
 
   async create(name: string, content: Chunks): Promise<boolean> {
-    const key = this.#keyOf(name);
+    const key = this.#resolveKey(name);
     const step = <T>(work: Promise<T>): Promise<T> => this.#attempt(`write ${name} to`, work);
     const hash = createHash("sha256");
 
@@ -55,7 +55,7 @@ export class S3Destination implements Destination {
     let parts = 0;
     let outcome: WriteOutcome | undefined;
     try {
-      for await (const part of partsOf(content)) {
+      for await (const part of splitIntoParts(content)) {
         hash.update(part);
         if (upload === undefined && part.length < partBytes) {
           outcome = await step(this.#bucket.put(key, part));
@@ -81,7 +81,7 @@ export class S3Destination implements Destination {
   async *read(name: string): AsyncGenerator<Uint8Array, void> {
     for (let mayRepeat = true; ; mayRepeat = false) {
       try {
-        for await (const chunk of this.#bucket.get(this.#keyOf(name))) {
+        for await (const chunk of this.#bucket.get(this.#resolveKey(name))) {
           mayRepeat = false;
           yield chunk;
         }
@@ -96,7 +96,7 @@ export class S3Destination implements Destination {
           throw new DestinationError("missing", `${name} is missing from ${this.location}`);
         }
         // A running backup may have stored the object between the read and the listing.
-        if (!(isDenied && mayRepeat)) throw this.#errorOf(`read ${name} from`, error);
+        if (!(isDenied && mayRepeat)) throw this.#wrapError(`read ${name} from`, error);
       }
     }
   }
@@ -111,14 +111,14 @@ export class S3Destination implements Destination {
         }
       }
     } catch (error) {
-      throw this.#errorOf("list", error);
+      throw this.#wrapError("list", error);
     }
     return objects.sort(byName);
   }
 
   async remove(name: string): Promise<void> {
-    await this.#bucket.delete(this.#keyOf(name)).catch((error: unknown) => {
-      if (!hasCode(error, "NoSuchKey")) throw this.#errorOf(`remove ${name} from`, error);
+    await this.#bucket.delete(this.#resolveKey(name)).catch((error: unknown) => {
+      if (!hasCode(error, "NoSuchKey")) throw this.#wrapError(`remove ${name} from`, error);
     });
   }
 
@@ -142,7 +142,7 @@ export class S3Destination implements Destination {
     const put = (): Promise<WriteOutcome> =>
       this.#bucket.put(this.#folder + probeName, Buffer.alloc(0)).catch((error: unknown) => {
         if (hasCode(error, "NotImplemented")) return "created";
-        throw this.#errorOf("write to", error);
+        throw this.#wrapError("write to", error);
       });
     // The first write may create the probe, but the second one must then be rejected.
     if ((await put()) === "created" && (await put()) === "created") {
@@ -158,29 +158,29 @@ export class S3Destination implements Destination {
       upload = await this.#bucket.startUpload(this.#folder + probeName);
       await upload.add(Buffer.alloc(1));
     } catch (error) {
-      if (hasCode(error, "AccessDenied")) throw this.#errorOf("write large files to", error);
+      if (hasCode(error, "AccessDenied")) throw this.#wrapError("write large files to", error);
     } finally {
       await upload?.abort();
     }
   }
 
-  #keyOf(name: string): string {
+  #resolveKey(name: string): string {
     assert(isObjectName(name), "an object name has only letters, digits, dots and dashes");
     return this.#folder + name;
   }
 
   #attempt<T>(action: string, work: Promise<T>): Promise<T> {
     return work.catch((error: unknown) => {
-      throw this.#errorOf(action, error);
+      throw this.#wrapError(action, error);
     });
   }
 
-  #errorOf(action: string, cause: unknown): unknown {
-    return errorOf(`${action} ${this.location}`, cause);
+  #wrapError(action: string, cause: unknown): unknown {
+    return toDestinationError(`${action} ${this.location}`, cause);
   }
 }
 
-function errorOf(action: string, cause: unknown): unknown {
+function toDestinationError(action: string, cause: unknown): unknown {
   if (!isRequestError(cause)) return cause;
   return new DestinationError(cause.kind, `cannot ${action}: ${cause.message}`, { cause });
 }
@@ -192,7 +192,7 @@ const hasCode = (error: unknown, code: string): boolean =>
   isRequestError(error) && error.code === code;
 
 /** Yields equal parts, as some services require, and then a shorter one that may be empty. */
-async function* partsOf(content: Chunks): AsyncGenerator<Buffer, void> {
+async function* splitIntoParts(content: Chunks): AsyncGenerator<Buffer, void> {
   const pending: Uint8Array[] = [];
   let free = partBytes;
   for await (let chunk of content) {

@@ -17,9 +17,9 @@ import {
 import { createClient } from "./s3Client.ts";
 import type { CredentialSource } from "./s3Credentials.ts";
 import {
-  credentialsErrorOf,
+  explainCredentialsError,
+  explainRequestError,
   mayNeedOtherKeys,
-  requestErrorOf,
   S3RequestError,
 } from "./s3Errors.ts";
 import { S3Handler } from "./s3Handler.ts";
@@ -140,7 +140,7 @@ export class S3Bucket {
 
     while (received !== size) {
       const rest = received > 0 && { Range: `bytes=${received}-`, IfMatch: etag };
-      const input = { ...this.#objectOf(key), ...rest };
+      const input = { ...this.#objectInput(key), ...rest };
       const send = (s3: S3Client) => s3.send(new GetObjectCommand(input));
       const { Body, ETag, ContentLength, $metadata } = await this.#request("get", send, failures);
       etag ??= ETag;
@@ -167,21 +167,21 @@ export class S3Bucket {
 
   /** Stores an object unless its key exists. */
   put(key: string, bytes: Uint8Array): Promise<WriteOutcome> {
-    const input = { ...this.#newObjectOf(key), ...contentOf(bytes), IfNoneMatch: "*" };
+    const input = { ...this.#newObjectInput(key), ...withChecksum(bytes), IfNoneMatch: "*" };
     return this.#ifAbsent("put", (s3) => s3.send(new PutObjectCommand(input)));
   }
 
   /** Starts an upload in parts, which never replaces an object. */
   async startUpload(key: string): Promise<Upload> {
     const { UploadId } = await this.#request("put", (s3) =>
-      s3.send(new CreateMultipartUploadCommand(this.#newObjectOf(key))),
+      s3.send(new CreateMultipartUploadCommand(this.#newObjectInput(key))),
     );
-    const upload = { ...this.#objectOf(key), UploadId };
+    const upload = { ...this.#objectInput(key), UploadId };
     const Parts: { PartNumber: number; ETag: string | undefined }[] = [];
 
     return {
       add: async (part) => {
-        const input = { ...upload, ...contentOf(part), PartNumber: Parts.length + 1 };
+        const input = { ...upload, ...withChecksum(part), PartNumber: Parts.length + 1 };
         const { ETag } = await this.#request("part", (s3) => s3.send(new UploadPartCommand(input)));
         Parts.push({ PartNumber: input.PartNumber, ETag });
       },
@@ -197,16 +197,16 @@ export class S3Bucket {
   }
 
   async delete(key: string): Promise<void> {
-    await this.#request("delete", (s3) => s3.send(new DeleteObjectCommand(this.#objectOf(key))));
+    await this.#request("delete", (s3) => s3.send(new DeleteObjectCommand(this.#objectInput(key))));
   }
 
-  #objectOf(Key: string): { Bucket: string; Key: string } {
+  #objectInput(Key: string): { Bucket: string; Key: string } {
     return { Bucket: this.#settings.bucket, Key };
   }
 
-  #newObjectOf(key: string): CreateMultipartUploadCommand["input"] {
+  #newObjectInput(key: string): CreateMultipartUploadCommand["input"] {
     const { encryption, kmsKeyId } = this.#settings;
-    return { ...this.#objectOf(key), ServerSideEncryption: encryption, SSEKMSKeyId: kmsKeyId };
+    return { ...this.#objectInput(key), ServerSideEncryption: encryption, SSEKMSKeyId: kmsKeyId };
   }
 
   async #ifAbsent(
@@ -236,7 +236,7 @@ export class S3Bucket {
       try {
         // Fetching the SDK's cached credentials first separates their errors from the bucket's.
         await this.#client.config.credentials().catch((cause: unknown) => {
-          throw credentialsErrorOf(cause, this.#credentialSource?.name, this.#hasCredentials);
+          throw explainCredentialsError(cause, this.#credentialSource?.name, this.#hasCredentials);
         });
         this.#hasCredentials = true;
 
@@ -255,7 +255,7 @@ export class S3Bucket {
 
     const permission = permissions[operation];
     const context = { server: this.#handler.server, region: this.#region, permission };
-    const error = requestErrorOf(cause, context);
+    const error = explainRequestError(cause, context);
     // Only an error without a response is already an `S3RequestError`.
     this.#hasResponded ||= error !== cause;
 
@@ -282,7 +282,7 @@ export class S3Bucket {
 }
 
 /** Buckets with Object Lock require a checksum. In FIPS mode, Node does not provide MD5. */
-const contentOf = (Body: Uint8Array): { Body: Uint8Array; ContentMD5: string | undefined } => ({
+const withChecksum = (Body: Uint8Array): { Body: Uint8Array; ContentMD5: string | undefined } => ({
   Body,
   ContentMD5: getFips() ? undefined : createHash("md5").update(Body).digest("base64"),
 });

@@ -1,7 +1,7 @@
 // Configures the client of the AWS SDK.
 import { S3Client } from "@aws-sdk/client-s3";
 import { getProfileName, loadSharedConfigFiles } from "@smithy/core/config";
-import { type CredentialSource, credentialSourceOf, type Profile } from "./s3Credentials.ts";
+import { type CredentialSource, type Profile, selectCredentialSource } from "./s3Credentials.ts";
 import { S3RequestError } from "./s3Errors.ts";
 import type { S3Handler } from "./s3Handler.ts";
 import type { S3Keys, S3Settings } from "./s3Settings.ts";
@@ -28,7 +28,7 @@ export async function createClient(
     throw new S3RequestError("configuration", "", message);
   }
 
-  const source = profile && credentialSourceOf(profile, requestHandler);
+  const source = profile && selectCredentialSource(profile, requestHandler);
   const client = new S3Client({
     region: isForeignRegion ? defaultRegion : region,
     ...(endpoint && { endpoint, useDualstackEndpoint: false, useFipsEndpoint: false }),

@@ -29,7 +29,10 @@ const credentialField =
  *
  * @throws {S3RequestError}
  */
-export function credentialSourceOf(profile: Profile, requestHandler: S3Handler): CredentialSource {
+export function selectCredentialSource(
+  profile: Profile,
+  requestHandler: S3Handler,
+): CredentialSource {
   const { env } = process;
   const options = { clientConfig: { requestHandler } };
 

@@ -14,7 +14,7 @@ const rejectedKeyCode =
 const certificateCode = /CERT|UNABLE_TO_VERIFY|UNABLE_TO_GET_ISSUER/;
 const detailLengthMax = 600;
 /** The error codes of responses that have a status but no error document. */
-const codesOfStatus: Readonly<Record<number, string>> = {
+const codesByStatus: Readonly<Record<number, string>> = {
   412: "PreconditionFailed",
   501: "NotImplemented",
 };
@@ -64,7 +64,7 @@ export interface RequestContext {
   readonly permission: string;
 }
 
-export function requestErrorOf(cause: unknown, context: RequestContext): S3RequestError {
+export function explainRequestError(cause: unknown, context: RequestContext): S3RequestError {
   if (cause instanceof S3RequestError) return cause;
   // The SDK rejects a combination of settings before it sends anything.
   if (Object(cause).name === "EndpointError") {
@@ -73,9 +73,9 @@ export function requestErrorOf(cause: unknown, context: RequestContext): S3Reque
 
   const { Code, $response, $metadata = {} }: SdkError = Object(cause);
   const { httpStatusCode: status } = $metadata;
-  if (status === undefined) return networkErrorOf(cause, context.server);
+  if (status === undefined) return explainNetworkError(cause, context.server);
 
-  const code = Code ?? codesOfStatus[status] ?? `${status}`;
+  const code = Code ?? codesByStatus[status] ?? `${status}`;
   const region = $response?.headers["x-amz-bucket-region"] ?? context.region;
   const usualHint = code === "AccessDenied" ? `this needs ${context.permission}` : hints[code];
   const hint = region === context.region ? usualHint : `set AWS_REGION to ${region}`;
@@ -97,7 +97,7 @@ export function requestErrorOf(cause: unknown, context: RequestContext): S3Reque
   );
 }
 
-export function networkErrorOf(cause: unknown, server: string): S3RequestError {
+export function explainNetworkError(cause: unknown, server: string): S3RequestError {
   if (cause instanceof S3RequestError) return cause;
 
   const code = String(Object(cause).code ?? "");
@@ -109,7 +109,7 @@ export function networkErrorOf(cause: unknown, server: string): S3RequestError {
 }
 
 /** @param hasWorked whether the same source has provided credentials before. */
-export function credentialsErrorOf(
+export function explainCredentialsError(
   cause: unknown,
   source: string | undefined,
   hasWorked: boolean,

@@ -10,7 +10,7 @@ import { HttpProxyAgent } from "http-proxy-agent";
 import { HttpsProxyAgent } from "https-proxy-agent";
 import { errorMessage, isUint8Array } from "../../base/builtins.ts";
 import { hostOf, proxyFor } from "../../protocol/net/proxyRules.ts";
-import { networkErrorOf, S3RequestError } from "./s3Errors.ts";
+import { explainNetworkError, S3RequestError } from "./s3Errors.ts";
 import type { S3Settings } from "./s3Settings.ts";
 
 /** The limit of any response other than an object. A page of 1,000 names has less than 2 MiB. */
@@ -47,7 +47,7 @@ export class S3Handler {
 
   async handle(request: HttpRequest): Promise<Handled> {
     this.#signal?.throwIfAborted();
-    const { server, handler } = this.#routeOf(request);
+    const { server, handler } = this.#ensureRoute(request);
     this.server = server;
 
     const abort = new AbortController();
@@ -69,7 +69,8 @@ export class S3Handler {
     onProgress(0);
 
     const sent = HttpRequest.clone(request);
-    if (isUint8Array(request.body)) sent.body = Readable.from(slicesOf(request.body, onProgress));
+    if (isUint8Array(request.body))
+      sent.body = Readable.from(sliceWithProgress(request.body, onProgress));
     try {
       const { response } = await handler.handle(sent, { abortSignal: abort.signal });
       isWaiting = false;
@@ -91,7 +92,7 @@ export class S3Handler {
       return { response };
     } catch (error) {
       const isAborted = abort.signal.aborted && !(error instanceof S3RequestError);
-      throw isAborted ? abort.signal.reason : networkErrorOf(error, server);
+      throw isAborted ? abort.signal.reason : explainNetworkError(error, server);
     } finally {
       isWaiting = false;
       clearTimeout(timer);
@@ -99,7 +100,7 @@ export class S3Handler {
     }
   }
 
-  #routeOf({ protocol, hostname, port }: HttpRequest): Route {
+  #ensureRoute({ protocol, hostname, port }: HttpRequest): Route {
     const portSuffix = port ? `:${port}` : "";
     const url = new URL(`${protocol}//${hostname}${portSuffix}`);
     const known = this.#routes.get(url.origin);
@@ -140,7 +141,10 @@ function agentFor(url: URL, proxy: URL | undefined, ca: string | undefined): htt
   return agent;
 }
 
-function* slicesOf(bytes: Uint8Array, onProgress: (bytes: number) => void): Generator<Uint8Array> {
+function* sliceWithProgress(
+  bytes: Uint8Array,
+  onProgress: (bytes: number) => void,
+): Generator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += sliceBytes) {
     onProgress(Math.min(at + sliceBytes, bytes.length));
     yield bytes.subarray(at, at + sliceBytes);

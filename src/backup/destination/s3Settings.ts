@@ -39,7 +39,7 @@ const invalid = (message: string): DestinationError =>
   new DestinationError("configuration", message);
 
 /** @throws {DestinationError} */
-export function s3SettingsOf(location: string, environment: Environment): S3Settings {
+export function parseS3Settings(location: string, environment: Environment): S3Settings {
   const [, bucket, path = ""] = /^s3:\/\/([a-z0-9][\w.-]*)(?:\/(.*))?$/i.exec(location) ?? [];
   const segments = path.split("/").filter((segment) => segment !== "");
   if (bucket === undefined || segments.some((segment) => /^\.\.?$/.test(segment))) {
@@ -55,7 +55,7 @@ export function s3SettingsOf(location: string, environment: Environment): S3Sett
     throw invalid(`AWS_REGION must be a name such as eu-west-1, but is ${JSON.stringify(region)}`);
   }
 
-  const encryption = choiceOf(read, "QUORLET_S3_SSE", encryptions);
+  const encryption = readChoice(read, "QUORLET_S3_SSE", encryptions);
   const kmsKeyId = read("QUORLET_S3_SSE_KMS_KEY_ID");
   if (kmsKeyId !== undefined && !encryption?.startsWith("aws:kms")) {
     throw invalid("QUORLET_S3_SSE_KMS_KEY_ID requires QUORLET_S3_SSE=aws:kms or aws:kms:dsse");
@@ -67,10 +67,10 @@ export function s3SettingsOf(location: string, environment: Environment): S3Sett
     location,
     bucket,
     folder: segments.map((segment) => `${segment}/`).join(""),
-    keys: keysOf(read),
+    keys: readKeys(read),
     region,
-    endpoint: endpoint && baseOf(endpoint),
-    addressingStyle: choiceOf(read, "QUORLET_S3_ADDRESSING_STYLE", addressingStyles),
+    endpoint: endpoint && parseEndpoint(endpoint),
+    addressingStyle: readChoice(read, "QUORLET_S3_ADDRESSING_STYLE", addressingStyles),
     encryption,
     kmsKeyId,
     ca: caFile && readCertificates(caFile),
@@ -78,7 +78,7 @@ export function s3SettingsOf(location: string, environment: Environment): S3Sett
   };
 }
 
-function keysOf(read: Read): S3Keys | undefined {
+function readKeys(read: Read): S3Keys | undefined {
   const accessKeyId = read("AWS_ACCESS_KEY_ID");
   const secretAccessKey = read("AWS_SECRET_ACCESS_KEY");
   const sessionToken = read("AWS_SESSION_TOKEN");
@@ -91,14 +91,14 @@ function keysOf(read: Read): S3Keys | undefined {
   return { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
 }
 
-function choiceOf<T extends string>(read: Read, name: string, all: readonly T[]): T | undefined {
+function readChoice<T extends string>(read: Read, name: string, all: readonly T[]): T | undefined {
   const value = read(name);
   const choice = all.find((one) => one === value);
   if (value === choice) return choice;
   throw invalid(`${name} must be one of ${all.join(", ")}, but is ${JSON.stringify(value)}`);
 }
 
-function baseOf(endpoint: string): string {
+function parseEndpoint(endpoint: string): string {
   if (!/^https?:\/\/[^@?#]+$/i.test(endpoint) || !URL.canParse(endpoint)) {
     // The value is not shown, because it may contain a password.
     throw invalid("AWS_ENDPOINT_URL must be a URL such as https://host:9000, without credentials");

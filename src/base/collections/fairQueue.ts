@@ -102,7 +102,7 @@ export class FairQueue<Item> {
     if (group === undefined || connection === undefined || item === undefined) return undefined;
 
     this.charge(this.#costOf(item));
-    return this.#removed(group, connection, item);
+    return this.#countRemoval(group, connection, item);
   }
 
   /** Adds a cost that became known afterwards to the client of the last `shift`. */
@@ -125,7 +125,7 @@ export class FairQueue<Item> {
     const connection = group.contents.heavierThan(costToExceed);
     const item = connection?.contents.pop();
     if (connection === undefined || item === undefined) return undefined;
-    return this.#removed(group, connection, item);
+    return this.#countRemoval(group, connection, item);
   }
 
   /** Removes the oldest items of each client, as long as they match. */
@@ -136,7 +136,7 @@ export class FairQueue<Item> {
         const items = connection.contents;
         for (let item = items.first; item !== undefined && matches(item); item = items.first) {
           items.shift();
-          removed.push(this.#removed(group, connection, item));
+          removed.push(this.#countRemoval(group, connection, item));
         }
       }
     }
@@ -151,7 +151,7 @@ export class FairQueue<Item> {
     return connection === undefined ? 0 : this.#nextCostOfConnection(connection.contents);
   };
 
-  #removed(group: Share<Level<Fifo<Item>>>, connection: Share<Fifo<Item>>, item: Item): Item {
+  #countRemoval(group: Share<Level<Fifo<Item>>>, connection: Share<Fifo<Item>>, item: Item): Item {
     const cost = this.#costOf(item);
     group.contents.subtract(connection, cost);
     this.#groups.subtract(group, cost);

@@ -36,10 +36,10 @@ export class Fifo<T> {
     return item;
   }
 
-  visit(look: (item: T) => void): void {
+  visit(visitor: (item: T) => void): void {
     for (let at = this.#head; at < this.#items.length; at++) {
       const item = this.#items[at];
-      if (item !== undefined) look(item);
+      if (item !== undefined) visitor(item);
     }
   }
 

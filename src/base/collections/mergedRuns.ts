@@ -36,12 +36,12 @@ export class MergedRuns<T> {
 
     const { next } = first;
     const moved = first.advance() ? first : this.#runs.pop();
-    if (moved !== undefined && this.#runs.length > 0) this.#sink(moved);
+    if (moved !== undefined && this.#runs.length > 0) this.#siftDown(moved);
     return next;
   }
 
   /** Puts a run in place of the first one, and moves it down to where it belongs. */
-  #sink(run: Run<T>): void {
+  #siftDown(run: Run<T>): void {
     const runs = this.#runs;
     let at = 0;
     for (let left = runs[1]; left !== undefined; left = runs[2 * at + 1]) {

@@ -52,7 +52,7 @@ export class RangeTree<T> {
     if (isPoint(interval)) {
       this.#points.set(interval.from, item);
     } else {
-      this.#root = inserted(this.#root, leafOf(interval, item));
+      this.#root = insertNode(this.#root, createLeaf(interval, item));
       this.#rangeCount++;
     }
   }
@@ -62,7 +62,7 @@ export class RangeTree<T> {
     if (isPoint(interval)) {
       this.#points.delete(interval.from);
     } else {
-      this.#root = removed(this.#root, interval);
+      this.#root = removeNode(this.#root, interval);
       this.#rangeCount--;
     }
   }
@@ -112,59 +112,59 @@ function compare(a: Interval, b: Interval): number {
   return b.to === undefined || a.to < b.to ? -1 : 1;
 }
 
-function leafOf<T>(interval: Interval, item: T): Node<T> {
+function createLeaf<T>(interval: Interval, item: T): Node<T> {
   return { interval, item, left: undefined, right: undefined, height: 1, end: interval.to };
 }
 
-function inserted<T>(node: Node<T> | undefined, leaf: Node<T>): Node<T> {
+function insertNode<T>(node: Node<T> | undefined, leaf: Node<T>): Node<T> {
   if (node === undefined) return leaf;
-  if (compare(leaf.interval, node.interval) < 0) node.left = inserted(node.left, leaf);
-  else node.right = inserted(node.right, leaf);
-  return balanced(node);
+  if (compare(leaf.interval, node.interval) < 0) node.left = insertNode(node.left, leaf);
+  else node.right = insertNode(node.right, leaf);
+  return rebalance(node);
 }
 
-function removed<T>(node: Node<T> | undefined, interval: Interval): Node<T> | undefined {
+function removeNode<T>(node: Node<T> | undefined, interval: Interval): Node<T> | undefined {
   if (node === undefined) return undefined;
 
   const order = compare(interval, node.interval);
   if (order < 0) {
-    node.left = removed(node.left, interval);
+    node.left = removeNode(node.left, interval);
   } else if (order > 0) {
-    node.right = removed(node.right, interval);
+    node.right = removeNode(node.right, interval);
   } else if (node.left === undefined) {
     return node.right;
   } else if (node.right === undefined) {
     return node.left;
   } else {
-    const next = leafOf(firstOf(node.right).interval, firstOf(node.right).item);
+    const next = createLeaf(findFirst(node.right).interval, findFirst(node.right).item);
     next.left = node.left;
-    next.right = removed(node.right, next.interval);
-    return balanced(next);
+    next.right = removeNode(node.right, next.interval);
+    return rebalance(next);
   }
-  return balanced(node);
+  return rebalance(node);
 }
 
-function firstOf<T>(top: Node<T>): Node<T> {
+function findFirst<T>(top: Node<T>): Node<T> {
   let node = top;
   while (node.left !== undefined) node = node.left;
   return node;
 }
 
-function balanced<T>(node: Node<T>): Node<T> {
+function rebalance<T>(node: Node<T>): Node<T> {
   const { left, right } = node;
   const lean = heightOf(left) - heightOf(right);
   if (lean > 1 && left !== undefined) {
-    if (heightOf(left.left) < heightOf(left.right)) node.left = rotatedLeft(left);
-    return rotatedRight(node);
+    if (heightOf(left.left) < heightOf(left.right)) node.left = rotateLeft(left);
+    return rotateRight(node);
   }
   if (lean < -1 && right !== undefined) {
-    if (heightOf(right.right) < heightOf(right.left)) node.right = rotatedRight(right);
-    return rotatedLeft(node);
+    if (heightOf(right.right) < heightOf(right.left)) node.right = rotateRight(right);
+    return rotateLeft(node);
   }
   return updateNode(node);
 }
 
-function rotatedRight<T>(node: Node<T>): Node<T> {
+function rotateRight<T>(node: Node<T>): Node<T> {
   const top = node.left;
   if (top === undefined) return updateNode(node);
   node.left = top.right;
@@ -172,7 +172,7 @@ function rotatedRight<T>(node: Node<T>): Node<T> {
   return updateNode(top);
 }
 
-function rotatedLeft<T>(node: Node<T>): Node<T> {
+function rotateLeft<T>(node: Node<T>): Node<T> {
   const top = node.right;
   if (top === undefined) return updateNode(node);
   node.right = top.left;

@@ -3,10 +3,10 @@
 import type { MemoryBudget } from "./memoryBudget.ts";
 import {
   type BorrowingAccounts,
-  lentLimitsOf,
+  computeLentLimits,
+  computeMemoryLimits,
   type MemoryLimits,
   type MemoryUse,
-  memoryLimitsOf,
   noMemoryUse,
 } from "./memoryLimits.ts";
 
@@ -32,7 +32,7 @@ export class MemoryAccounts {
   constructor(budget: MemoryBudget, backlogBytesMin = 0) {
     this.#budget = budget;
     this.#backlogBytesMin = backlogBytesMin;
-    this.limits = memoryLimitsOf(budget);
+    this.limits = computeMemoryLimits(budget);
     this.#set(this.limits);
   }
 
@@ -46,7 +46,7 @@ export class MemoryAccounts {
 
   setBudget(budget: MemoryBudget): void {
     this.#budget = budget;
-    this.#set(memoryLimitsOf(budget, this.#use));
+    this.#set(computeMemoryLimits(budget, this.#use));
   }
 
   /** Call it in every turn that can change the use. */
@@ -67,7 +67,7 @@ export class MemoryAccounts {
     if (changedBytes < stepShare * this.limits.guaranteedBytes) return;
 
     this.#lastUse = { ...use };
-    this.#set(lentLimitsOf(this.limits, use));
+    this.#set(computeLentLimits(this.limits, use));
   }
 
   #set(limits: BorrowingAccounts): void {

@@ -127,7 +127,7 @@ export const noMemoryUse: Readonly<MemoryUse> = {
 
 const borrowingAccountCount = 5;
 
-export function memoryLimitsOf(
+export function computeMemoryLimits(
   { bytes, heapBytes }: Pick<MemoryBudget, "bytes" | "heapBytes">,
   use = noMemoryUse,
 ): MemoryLimits {
@@ -152,7 +152,7 @@ export function memoryLimitsOf(
   const objectBytes = Math.min(accountBytesMax, heapBytes / 3);
 
   const limits = { ...sizes, indexBytes, guaranteedBytes, spareBytes, objectBytes };
-  return { ...limits, ...lentLimitsOf(limits, use) };
+  return { ...limits, ...computeLentLimits(limits, use) };
 }
 
 /**
@@ -160,7 +160,7 @@ export function memoryLimitsOf(
  * as far as it is free. So no single account can take all of it, and the sum stays within the
  * budget, apart from the minimums below.
  */
-export function lentLimitsOf(limits: FixedLimits, use: Readonly<MemoryUse>): LentLimits {
+export function computeLentLimits(limits: FixedLimits, use: Readonly<MemoryUse>): LentLimits {
   const { guaranteedBytes, objectBytes } = limits;
   const backlogBytes = copiesPerUnwrittenRow * use.storeBacklogBytes;
   const responsesBytes = costPerResponseByte * use.responseBytes;
@@ -175,12 +175,12 @@ export function lentLimitsOf(limits: FixedLimits, use: Readonly<MemoryUse>): Len
     borrowed(responsesBytes) -
     borrowed(backlogBytes);
 
-  const limitOf = (usedBytes: number, bytesMax: number): number => {
+  const computeLimit = (usedBytes: number, bytesMax: number): number => {
     const loanBytes = Math.max(0, Math.min(lendableBytes / 2, borrowed(usedBytes) + freeBytes));
     return Math.floor(Math.min(bytesMax, guaranteedBytes + loanBytes));
   };
 
-  const responseCostBytes = limitOf(responsesBytes, costPerResponseByte * accountBytesMax);
+  const responseCostBytes = computeLimit(responsesBytes, costPerResponseByte * accountBytesMax);
   const responseBytes = Math.floor(responseCostBytes / costPerResponseByte);
   // Clients do not recreate a cancelled watcher, so only the index or a lower budget can reclaim
   // the memory of watchers.
@@ -190,17 +190,18 @@ export function lentLimitsOf(limits: FixedLimits, use: Readonly<MemoryUse>): Len
   );
 
   return {
-    watcherBytes: Math.max(keptWatcherBytes, limitOf(use.watcherBytes, objectBytes)),
+    watcherBytes: Math.max(keptWatcherBytes, computeLimit(use.watcherBytes, objectBytes)),
     // Queued writes are open calls, and a call that is reset has an unknown outcome. So the queue
     // should fill first, even if nothing is free. Other accounts then lose what they have borrowed.
     callBytes: Math.max(
       Math.min(objectBytes, 2 * limits.queuedWriteBytes),
-      limitOf(use.callBytes, objectBytes),
+      computeLimit(use.callBytes, objectBytes),
     ),
-    unfinishedRequestBytes: limitOf(use.unfinishedRequestBytes, accountBytesMax),
+    unfinishedRequestBytes: computeLimit(use.unfinishedRequestBytes, accountBytesMax),
     responseBytes,
     storeBacklogBytes: Math.floor(
-      limitOf(backlogBytes, copiesPerUnwrittenRow * storeBacklogBytesMax) / copiesPerUnwrittenRow,
+      computeLimit(backlogBytes, copiesPerUnwrittenRow * storeBacklogBytesMax) /
+        copiesPerUnwrittenRow,
     ),
     // A request above it fails instead of waiting, so other accounts can lower it only so far.
     bufferedResponseBytes: Math.floor(
@@ -220,4 +221,4 @@ export function lentLimitsOf(limits: FixedLimits, use: Readonly<MemoryUse>): Len
 const withoutRuntime = (bytes: number): number =>
   bytes - runtimeBytes * Math.min(1, bytes / supportedMemoryBytes);
 
-export const fullMemoryLimits = memoryLimitsOf({ bytes: none, heapBytes: none });
+export const fullMemoryLimits = computeMemoryLimits({ bytes: none, heapBytes: none });

@@ -10,7 +10,10 @@ export interface Progress {
 }
 
 /** @returns undefined if there is no basis for an estimate yet. */
-export function remainingMsOf({ done, total }: Progress, elapsedMs: number): number | undefined {
+export function estimateRemainingMs(
+  { done, total }: Progress,
+  elapsedMs: number,
+): number | undefined {
   if (elapsedMs < elapsedMsMin || done <= 0 || done >= total) return undefined;
   return (elapsedMs * (total - done)) / done;
 }

@@ -15,7 +15,7 @@ export function commandsOf(tool: Tool): CommandTable<ClientRow> {
   return { ...offlineCommands, ...commands, ...backupCommands };
 }
 
-export function treeOf(tool: Tool): CommandTable<CommandRow> {
+export function buildCommandTree(tool: Tool): CommandTable<CommandRow> {
   if (tool !== "quorlet") return commandsOf(tool);
 
   const aliases = [...toolAliases].map(([word, other]): [string, CommandRow] => [

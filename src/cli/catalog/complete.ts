@@ -4,11 +4,11 @@ import type { Tool } from "../command.ts";
 import { completeFlag, startingWith } from "../flags/completeFlag.ts";
 import type { FlagTable } from "../flags/flag.ts";
 import { splitOperands } from "../flags/serverSyntax.ts";
-import { clientFlagsOf, globalFlags } from "../globals.ts";
+import { addClientFlags, globalFlags } from "../globals.ts";
 import { flagsOfCommand } from "../serve/commandFlags.ts";
 import { serverFlags } from "../serve/flags.ts";
 import { groups } from "./commandGroups.ts";
-import { commandsOf, treeOf } from "./commandTree.ts";
+import { buildCommandTree, commandsOf } from "./commandTree.ts";
 import { findCommand, nextWords } from "./findCommand.ts";
 import { isServerWord } from "./serverCommands.ts";
 
@@ -27,10 +27,10 @@ export async function completions(
 
   const position = tool === "quorlet" ? serverPosition(before) : undefined;
   const { flags, group } = position ?? (await clientPosition(tool, before));
-  const ofFlag = completeFlag(flags, words);
-  if (ofFlag !== undefined || group === undefined) return ofFlag ?? [];
+  const flagCompletions = completeFlag(flags, words);
+  if (flagCompletions !== undefined || group === undefined) return flagCompletions ?? [];
 
-  const tree = treeOf(tool);
+  const tree = buildCommandTree(tool);
   const next = [...nextWords(tree, group)].map(
     ([name, [word]]) => `${word}\t${(tree[name] ?? groups[name])?.summary}`,
   );
@@ -50,7 +50,7 @@ async function clientPosition(tool: Tool, words: readonly string[]): Promise<Pos
     return { flags: globalFlags, group: found.unknown === undefined ? found.group : undefined };
   }
 
-  const own = clientFlagsOf(tool, (await found.row.load()).flags);
+  const own = addClientFlags(tool, (await found.row.load()).flags);
   return { flags: { ...own, ...globalFlags }, group: undefined };
 }
 
@@ -63,7 +63,7 @@ function serverPosition(words: readonly string[]): Position | undefined {
     const [second] = splitOperands(rest, flagsOfCommand(first)).operands;
     const name = `${first} ${second}`;
     return {
-      flags: flagsOfCommand(name in treeOf("quorlet") ? name : first),
+      flags: flagsOfCommand(name in buildCommandTree("quorlet") ? name : first),
       group: second === undefined ? first : undefined,
     };
   }

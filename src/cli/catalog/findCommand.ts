@@ -51,18 +51,18 @@ export function findCommand(
   assumed?: Set<string>,
 ): FoundCommand | NoCommand {
   let group = "";
-  let left = args;
+  let remaining = args;
   for (;;) {
-    const at = firstWord(left, assumed);
-    const word = left[at];
+    const at = firstWord(remaining, assumed);
+    const word = remaining[at];
     if (word === undefined) return { kind: "none", group, unknown: undefined };
 
     const name = match(table, group, word);
     if (name === undefined) return { kind: "none", group, unknown: word };
 
-    left = left.toSpliced(at, 1);
+    remaining = remaining.toSpliced(at, 1);
     const row = table[name];
-    if (row !== undefined) return { kind: "command", name, row, args: left };
+    if (row !== undefined) return { kind: "command", name, row, args: remaining };
     group = name;
   }
 }

@@ -9,7 +9,7 @@ import { flagSection, twoColumns, wrap } from "../flags/helpLayout.ts";
 import { globalFlags, helpFlag } from "../globals.ts";
 import { detailSections } from "./commandDetails.ts";
 import { groupHelp, groups, unknownCommand } from "./commandGroups.ts";
-import { commandsOf, treeOf } from "./commandTree.ts";
+import { buildCommandTree, commandsOf } from "./commandTree.ts";
 import { type FoundCommand, findCommand, type NoCommand, nextWords } from "./findCommand.ts";
 
 interface Context {
@@ -42,7 +42,7 @@ export async function helpFor(
     return error?.exitCode ?? ExitCode.success;
   }
 
-  const table = treeOf(tool);
+  const table = buildCommandTree(tool);
   if (group === "" && nextWords(table, group).has(unknown)) {
     io.writeError(`Error: the command ${unknown} must come first, and has flags of its own`);
     io.writeError(`Run '${tool} ${unknown} --help' for usage.`);
@@ -92,8 +92,8 @@ export function printUsageError(
 
   const typed = /^unknown flag: --(.+)$/s.exec(message)?.[1];
   const near = typed === undefined ? undefined : nearestFlag(typed, { ...globalFlags, ...flags });
-  const isOfProgram = found.row.usage?.includes("[-- command") && near === undefined;
-  const dashes = isOfProgram ? "; write -- before a command with flags of its own" : "";
+  const mayBeProgramFlag = found.row.usage?.includes("[-- command") && near === undefined;
+  const dashes = mayBeProgramFlag ? "; write -- before a command with flags of its own" : "";
   const hint = near === undefined ? dashes : `; did you mean --${near}?`;
   io.writeError(`Error: ${message}${hint}\nRun '${tool} ${found.name} --help' for its flags.`);
 }
@@ -118,7 +118,7 @@ const listText = (group: string, tool: Tool): string =>
 
 /** The text of `quorlet --help`, which fits on a screen of 80 by 24 characters. */
 export function overview(): string {
-  const tree = treeOf("quorlet");
+  const tree = buildCommandTree("quorlet");
   const byTopic: Record<Topic, string[]> = {
     Start: [],
     Keys: [],

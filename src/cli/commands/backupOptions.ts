@@ -13,7 +13,7 @@ import { command } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { badArguments, ExitCode, Failure } from "../failure.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
-import { proxyOfFlag } from "../globals.ts";
+import { parseProxyFlag } from "../globals.ts";
 import { ProgressLine } from "../output/progressLine.ts";
 
 /** Without a terminal, progress is printed as a line at this interval. */
@@ -37,7 +37,7 @@ export async function openLocation(
     write: flag === "to",
     keyFile,
     environment: io.environment,
-    proxy: proxyOfFlag(globals()["http-proxy"], io.environment),
+    proxy: parseProxyFlag(globals()["http-proxy"], io.environment),
     interrupted: () => io.interrupted(),
   });
 }

@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import {
   type Archive,
-  damageOf,
-  filesOf,
+  listArchiveDamage,
+  listPeriodFiles,
   openArchive,
   reopenAfterRetention,
 } from "../../backup/archive.ts";
@@ -58,12 +58,12 @@ const momentJson = ({ revision, timeMs }: Moment) => ({
 });
 
 /** The periods with their files, and with wall-clock times. */
-async function inventoryOf(archive: Archive) {
+async function readInventory(archive: Archive) {
   const clock = new WallClock(archive.manifest);
   const sizes = new Map((await archive.destination.list()).map((one) => [one.name, one.bytes]));
 
   return recoverablePeriods(archive.manifest.periods).map(({ period, last }) => {
-    const names = [...filesOf(period)];
+    const names = [...listPeriodFiles(period)];
     // A copy can have a manifest from before its oldest snapshots expired.
     const stored = period.snapshots.filter(({ name }) => sizes.has(name));
     const snapshots = stored.map((one) => ({ ...one, ...wallMoment(clock, one) }));
@@ -78,7 +78,7 @@ async function inventoryOf(archive: Archive) {
   });
 }
 
-type ListedPeriod = Awaited<ReturnType<typeof inventoryOf>>[number];
+type ListedPeriod = Awaited<ReturnType<typeof readInventory>>[number];
 
 function formatPeriod(period: ListedPeriod, index: number): string[] {
   const { number, clusterId, gapReason, snapshots, first, last, bytes, heldRevision } = period;
@@ -98,13 +98,13 @@ function formatPeriod(period: ListedPeriod, index: number): string[] {
 
 export const list = backupCommand(sourceFlags, async (call) => {
   let archive = await openArchive(await openLocation(call, "from"));
-  let periods = await inventoryOf(archive);
+  let periods = await readInventory(archive);
   for (let attempt = 1; attempt < listAttemptsMax; attempt++) {
     const isComplete = periods.every(({ missing }) => missing.length === 0);
     const reopened = isComplete ? undefined : await reopenAfterRetention(archive);
     if (reopened === undefined) break;
     archive = reopened;
-    periods = await inventoryOf(archive);
+    periods = await readInventory(archive);
   }
 
   const { manifest } = archive;
@@ -144,7 +144,7 @@ export const list = backupCommand(sourceFlags, async (call) => {
   });
 
   const warn = (message: string): void => call.io.writeError(`Warning: ${message}`);
-  for (const { message } of damageOf(archive)) warn(message);
+  for (const { message } of listArchiveDamage(archive)) warn(message);
   for (const { number, missing } of periods.filter(({ missing }) => missing.length > 0)) {
     const others = missing.length > 1 ? ` and ${counted(missing.length - 1, "other file")}` : "";
     warn(`period ${number} lacks ${missing[0]}${others}; run quorlet backup verify`);
@@ -153,15 +153,15 @@ export const list = backupCommand(sourceFlags, async (call) => {
     warn(`the backup's clock stepped from ${timeText(fromMs)} to ${timeText(toMs)}`);
   }
 
-  const doubts = manifest.periods.flatMap((period) => [
+  const warnings = manifest.periods.flatMap((period) => [
     foreignWarning(period),
     catchUpWarning(manifest, period),
   ]);
   const current = manifest.periods.at(-1);
-  if (current) doubts.push(rivalWarning(manifest.periods, current));
-  doubts.push(futureEndWarning(manifest));
-  for (const doubt of doubts) {
-    if (doubt) warn(doubt);
+  if (current) warnings.push(rivalWarning(manifest.periods, current));
+  warnings.push(futureEndWarning(manifest));
+  for (const warning of warnings) {
+    if (warning) warn(warning);
   }
 
   if (current?.snapshots.length === 0) {
@@ -185,7 +185,7 @@ const restoreFlags = {
 } as const satisfies FlagTable;
 
 export const restore = backupCommand(restoreFlags, async (call) => {
-  const target = targetOf(call);
+  const target = parseTarget(call);
   const { out } = call.flags;
   if (out === "") throw new UsageError('required flag(s) "out" not set');
   await checkOut(out, call.flags["key-file"]);
@@ -220,15 +220,15 @@ async function checkOut(out: string, keyFile: string): Promise<void> {
   if (key && key.dev === found.dev && key.ino === found.ino) reject("the key file");
 
   const directory = await fs.realpath(dirname(out));
-  const isOfEtcd = basename(directory) === "snap" && existsSync(join(directory, "../wal"));
-  const isOfQuorlet =
+  const belongsToEtcd = basename(directory) === "snap" && existsSync(join(directory, "../wal"));
+  const belongsToQuorlet =
     basename(directory) === pkiName ||
     (basename(out) === markerName && isInUse(directory)) ||
     /[\\/]member-[0-9a-f]{16}([\\/]|$)/.test(directory);
-  if (isOfEtcd || isOfQuorlet) reject("a file of a member");
+  if (belongsToEtcd || belongsToQuorlet) reject("a file of a member");
 }
 
-function targetOf({ flags, line: { given } }: Call<typeof restoreFlags>): RestoreTarget {
+function parseTarget({ flags, line: { given } }: Call<typeof restoreFlags>): RestoreTarget {
   if (given.has("to-time") && given.has("to-revision")) {
     throw badArguments("--to-time and --to-revision cannot be used together");
   }

@@ -64,9 +64,9 @@ const runFlags = {
 
 export const run = backupCommand(runFlags, async (call) => {
   const { io } = call;
-  const settings = settingsOf(call);
-  const metricsUrls = metricsUrlsOf(call.flags["listen-metrics-urls"]);
-  const bundleSource = await bundleSourceOf(call);
+  const settings = parseSettings(call);
+  const metricsUrls = parseMetricsUrls(call.flags["listen-metrics-urls"]);
+  const bundleSource = await openBundleSource(call);
   const cluster = await call.cluster();
   const destination = await openLocation(call, "to");
 
@@ -96,7 +96,7 @@ export const run = backupCommand(runFlags, async (call) => {
   }
 });
 
-async function bundleSourceOf({
+async function openBundleSource({
   flags,
   line,
   memberDirectory,
@@ -120,7 +120,7 @@ async function bundleSourceOf({
   throw badArguments("--include-cas requires --data-dir, or --cas-from with --secret-file");
 }
 
-function metricsUrlsOf(list: string): URL[] {
+function parseMetricsUrls(list: string): URL[] {
   if (list === "") return [];
   return list.split(",").map((text) => {
     if (/^http:\/\/[^/@?#]+:\d+\/?$/.test(text) && URL.canParse(text)) return new URL(text);
@@ -130,7 +130,7 @@ function metricsUrlsOf(list: string): URL[] {
   });
 }
 
-function settingsOf({ flags: given, line }: Call<typeof runFlags>): BackupSettings {
+function parseSettings({ flags: given, line }: Call<typeof runFlags>): BackupSettings {
   const flushIntervalMs = given["flush-interval"];
   if (flushIntervalMs < flushIntervalMsMin || flushIntervalMs > hourMs) {
     throw badArguments(
@@ -147,7 +147,7 @@ function settingsOf({ flags: given, line }: Call<typeof runFlags>): BackupSettin
     );
   }
 
-  const snapshotIntervalMs = longDurationMs("snapshot-interval", given["snapshot-interval"]);
+  const snapshotIntervalMs = parseLongDuration("snapshot-interval", given["snapshot-interval"]);
   if (snapshotIntervalMs === 0) throw badArguments("--snapshot-interval must be greater than 0");
 
   const keepSnapshots = given["keep-snapshots"];
@@ -155,20 +155,20 @@ function settingsOf({ flags: given, line }: Call<typeof runFlags>): BackupSettin
     throw badArguments(`--keep-snapshots must be at least 1, but is ${keepSnapshots}`);
   }
   const keepFor = line.given.get("keep-for");
-  const keepsEverything = keepFor !== undefined && longDurationMs("keep-for", keepFor) === 0;
+  const keepsEverything = keepFor !== undefined && parseLongDuration("keep-for", keepFor) === 0;
 
   return {
     flushIntervalMs,
     idleIntervalMs,
     snapshotIntervalMs,
-    keepMs: longDurationMs("keep-for", keepFor ?? (keepSnapshots > 0 ? "0" : keepForDefault)),
+    keepMs: parseLongDuration("keep-for", keepFor ?? (keepSnapshots > 0 ? "0" : keepForDefault)),
     keepSnapshots: keepsEverything ? 0 : keepSnapshots,
     scratchDirectory: given["scratch-dir"] || tmpdir(),
   };
 }
 
 /** Parses a duration that may start with days, and returns milliseconds. */
-function longDurationMs(flag: string, text: string): number {
+function parseLongDuration(flag: string, text: string): number {
   const [, days, rest = ""] = /^(?:(\d+)d)?(\d.*)?$/.exec(text) ?? [];
   const restMs = days !== undefined && rest === "" ? 0 : parseDuration(rest);
   if (restMs !== undefined) return Number(days ?? 0) * 24 * hourMs + restMs;

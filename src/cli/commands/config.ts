@@ -13,9 +13,9 @@ import {
 import { Writer } from "../../protocol/proto/writer.ts";
 import {
   callConfig,
+  findOverrides,
   listConfig,
   type MemberConfig,
-  overridesOf,
   overridesText,
   surveyConfig,
 } from "../clusterConfig.ts";
@@ -36,9 +36,9 @@ export function warn({ io }: Pick<Call, "io">, warnings: readonly string[]): voi
   for (const warning of warnings) io.writeError(`Warning: ${escapeControls(warning)}`);
 }
 
-const jsonOf = (setting: SettingStatus, members: readonly MemberConfig[]) => ({
+const toSettingJson = (setting: SettingStatus, members: readonly MemberConfig[]) => ({
   ...toSetting(setting),
-  overrides: overridesOf(setting.name, members).map(({ text, ...rest }) => ({
+  overrides: findOverrides(setting.name, members).map(({ text, ...rest }) => ({
     ...rest,
     value: text,
   })),
@@ -58,13 +58,13 @@ export const list = command({}, async (call) => {
   const head = ["NAME", "VALUE", "OVERRIDDEN ON"];
   const rows = settings.map(({ name, text, isDefault }) => {
     const value = isDefault ? `${text} (default)` : text;
-    const overrides = overridesText(overridesOf(name, members));
+    const overrides = overridesText(findOverrides(name, members));
     return [name, value, overrides].map(escapeControls);
   });
   await call.print({
     simple: () => alignedLines([head, ...rows]),
     table: () => ({ head, rows }),
-    json: () => ({ settings: settings.map((setting) => jsonOf(setting, members)) }),
+    json: () => ({ settings: settings.map((setting) => toSettingJson(setting, members)) }),
   });
 });
 
@@ -106,7 +106,7 @@ async function change(
 
   // The change is made, so a failure of this survey must not fail the command.
   const members = await surveyConfig(cluster).catch(() => []);
-  const overrides = overridesText(overridesOf(setting.name, members));
+  const overrides = overridesText(findOverrides(setting.name, members));
   warn(call, warnings);
   if (overrides) warn(call, [`a flag overrides this setting on ${overrides}`]);
 
@@ -114,6 +114,6 @@ async function change(
     simple: () => [
       escapeControls(`${setting.name} is ${setting.text}${setting.isDefault ? " (default)" : ""}`),
     ],
-    json: () => ({ ...jsonOf(setting, members), warnings }),
+    json: () => ({ ...toSettingJson(setting, members), warnings }),
   });
 }

@@ -31,7 +31,7 @@ export const health = command(clusterFlag, async ({ flags, io, ...call }) => {
   const found: Health[] = [];
   await Promise.all(
     endpoints.map(async (endpoint) => {
-      found.push(await healthOf(cluster, endpoint, call.tool === "quorlet"));
+      found.push(await checkHealth(cluster, endpoint, call.tool === "quorlet"));
     }),
   );
 
@@ -77,7 +77,7 @@ export const health = command(clusterFlag, async ({ flags, io, ...call }) => {
  *
  * @param allowsAnonymous whether /health decides if the read requires a user and none was given.
  */
-async function healthOf(
+async function checkHealth(
   all: ClusterConnection,
   endpoint: string,
   allowsAnonymous: boolean,
@@ -126,11 +126,11 @@ export const status = command(clusterFlag, async ({ flags, io, ...call }) => {
   const cluster = await call.cluster();
   const path = "/etcdserverpb.Maintenance/Status";
   const endpoints = await selectListing(call.tool)(cluster, flags);
-  const { found, failure } = await callEach(endpoints, async (endpoint) => {
+  const { found, failures } = await callEach(endpoints, async (endpoint) => {
     const member = cluster.at(endpoint);
     return await callMethod(member, path).finally(() => member.close());
   });
-  for (const { endpoint, error } of failure) {
+  for (const { endpoint, error } of failures) {
     io.writeError(`Failed to get the status of endpoint ${endpoint} (${error.message})`);
   }
 
@@ -156,7 +156,7 @@ export const status = command(clusterFlag, async ({ flags, io, ...call }) => {
     fields: () => found.flatMap(statusFields),
     json: () => found.map(({ endpoint, message }) => ({ Endpoint: endpoint, Status: message })),
   });
-  if (failure.length > 0) throw new Failure("", ExitCode.error);
+  if (failures.length > 0) throw new Failure("", ExitCode.error);
 });
 
 const statusHead = [
@@ -195,11 +195,11 @@ export const hashKv = command(hashFlags, async ({ flags, io, ...call }) => {
   const cluster = await call.cluster();
   const path = "/etcdserverpb.Maintenance/HashKV";
   const endpoints = await selectListing(call.tool)(cluster, flags);
-  const { found, failure } = await callEach(endpoints, async (endpoint) => {
+  const { found, failures } = await callEach(endpoints, async (endpoint) => {
     const member = cluster.at(endpoint);
     return await callMethod(member, path, { revision: flags.rev }).finally(() => member.close());
   });
-  for (const { endpoint, error } of failure) {
+  for (const { endpoint, error } of failures) {
     io.writeError(`Failed to get the hash of endpoint ${endpoint} (${error.message})`);
   }
 
@@ -217,13 +217,13 @@ export const hashKv = command(hashFlags, async ({ flags, io, ...call }) => {
     json: () => found.map(({ endpoint, message }) => ({ Endpoint: endpoint, HashKV: message })),
   });
 
-  const last = failure.at(-1);
+  const last = failures.at(-1);
   if (last !== undefined) throw last.error;
 });
 
 interface EndpointResults {
   readonly found: readonly EndpointResult[];
-  readonly failure: readonly { readonly endpoint: string; readonly error: EtcdError }[];
+  readonly failures: readonly { readonly endpoint: string; readonly error: EtcdError }[];
 }
 
 /** Calls all members at the same time, and returns the results in the order of the endpoints. */
@@ -234,12 +234,12 @@ async function callEach(
   const responses = await Promise.allSettled(endpoints.map(callOne));
 
   const found: EndpointResult[] = [];
-  const failure: { endpoint: string; error: EtcdError }[] = [];
-  for (const [i, encoded] of responses.entries()) {
+  const failures: { endpoint: string; error: EtcdError }[] = [];
+  for (const [i, result] of responses.entries()) {
     const endpoint = endpoints[i] ?? "";
-    if (encoded.status === "fulfilled") found.push({ endpoint, ...encoded.value });
-    else if (encoded.reason instanceof EtcdError) failure.push({ endpoint, error: encoded.reason });
-    else throw encoded.reason;
+    if (result.status === "fulfilled") found.push({ endpoint, ...result.value });
+    else if (result.reason instanceof EtcdError) failures.push({ endpoint, error: result.reason });
+    else throw result.reason;
   }
-  return { found, failure };
+  return { found, failures };
 }

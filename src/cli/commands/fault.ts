@@ -8,15 +8,15 @@ import type { DashboardAction } from "../../protocol/faultActions.ts";
 import { type ActiveFaults, inspectPath } from "../../server/inspect/protocol.ts";
 import { type Call, type Command, command } from "../command.ts";
 import { ClusterConnection, type ClusterSettings } from "../connection/clusterConnection.ts";
-import { settingsOf } from "../connection/clusterSettings.ts";
+import { loadClusterSettings } from "../connection/clusterSettings.ts";
 import { parseEndpoint } from "../connection/endpoints.ts";
 import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 
-const memberOf = (words: readonly string[]): string =>
+const parseMember = (words: readonly string[]): string =>
   onlyArgument(words, 'expected one member: a name, an ID or "leader"');
 
-function linkOf([member, peer, ...more]: readonly string[]): { member: string; peer: string } {
+function parseLink([member, peer, ...more]: readonly string[]): { member: string; peer: string } {
   if (member === undefined || peer === "" || more.length > 0) {
     throw badArguments("expected a member and an optional peer");
   }
@@ -24,7 +24,7 @@ function linkOf([member, peer, ...more]: readonly string[]): { member: string; p
 }
 
 const onMember = (kind: "kill" | "restart" | "pause" | "hangDisk" | "fillDisk"): Command =>
-  command({}, (call) => send(call, { kind, member: memberOf(call.words) }));
+  command({}, (call) => send(call, { kind, member: parseMember(call.words) }));
 
 export const kill = onMember("kill");
 export const restart = onMember("restart");
@@ -48,7 +48,7 @@ const partitionFlags = {
 } as const satisfies FlagTable;
 
 export const partition = command(partitionFlags, ({ flags, ...call }) => {
-  const link = linkOf(call.words);
+  const link = parseLink(call.words);
   if (link.peer !== "") {
     return send(call, { kind: flags["one-way"] ? "cutOneWay" : "cut", ...link });
   }
@@ -65,7 +65,7 @@ const flapFlags = {
 } as const satisfies FlagTable;
 
 export const flap = command(flapFlags, ({ flags, ...call }) =>
-  send(call, { kind: "flap", ...linkOf(call.words), periodMs: Math.ceil(flags.period) }),
+  send(call, { kind: "flap", ...parseLink(call.words), periodMs: Math.ceil(flags.period) }),
 );
 
 const slowDiskFlags = {
@@ -75,7 +75,7 @@ const slowDiskFlags = {
 export const slowDisk = command(slowDiskFlags, ({ flags, ...call }) =>
   send(call, {
     kind: "slowDisk",
-    member: memberOf(call.words),
+    member: parseMember(call.words),
     latencyMs: Math.ceil(flags.latency),
   }),
 );
@@ -86,7 +86,7 @@ const delayFlags = {
   latency: { kind: "duration", fallback: "0s", help: "delay in each direction" },
 } as const satisfies FlagTable;
 
-function delayOf(
+function parseDelay(
   { bandwidth, jitter, latency }: { readonly [Name in keyof typeof delayFlags]: number },
   { line }: Omit<Call, "flags">,
 ): { latencyMs: number; jitterMs: number; bytesPerSecond: number } {
@@ -97,20 +97,24 @@ function delayOf(
 }
 
 export const slowLink = command(delayFlags, ({ flags, ...call }) =>
-  send(call, { kind: "slowLink", ...linkOf(call.words), ...delayOf(flags, call) }),
+  send(call, { kind: "slowLink", ...parseLink(call.words), ...parseDelay(flags, call) }),
 );
 
-const proxyOf = (words: readonly string[]): string =>
+const parseProxyName = (words: readonly string[]): string =>
   onlyArgument(words, "expected the name of one proxy");
 
 const onProxy = (kind: "isolateClient" | "resetClient" | "loseResponse"): Command =>
-  command({}, (call) => send(call, { kind, proxy: proxyOf(call.words) }));
+  command({}, (call) => send(call, { kind, proxy: parseProxyName(call.words) }));
 
 export const isolateClient = onProxy("isolateClient");
 export const resetClient = onProxy("resetClient");
 export const loseResponse = onProxy("loseResponse");
 export const delayClient = command(delayFlags, ({ flags, ...call }) =>
-  send(call, { kind: "delayClient", proxy: proxyOf(call.words), ...delayOf(flags, call) }),
+  send(call, {
+    kind: "delayClient",
+    proxy: parseProxyName(call.words),
+    ...parseDelay(flags, call),
+  }),
 );
 
 const proxyFlags = {
@@ -119,28 +123,28 @@ const proxyFlags = {
 
 /** Prints only the endpoints, for scripts. */
 export const proxy = command(proxyFlags, async ({ flags, ...call }) => {
-  const name = proxyOf(call.words);
+  const name = parseProxyName(call.words);
   const { proxies } = await execute(call, { kind: "openProxy", proxy: name, port: flags.port });
   call.io.write(`${proxies?.find((each) => each.name === name)?.endpoints.join()}\n`);
 });
 
 /** Sends the action, if there is one, and prints the active faults. */
-async function send(call: Omit<Call, "flags">, order: DashboardAction | undefined): Promise<void> {
-  const { descriptions = [] } = await execute(call, order);
+async function send(call: Omit<Call, "flags">, action: DashboardAction | undefined): Promise<void> {
+  const { descriptions = [] } = await execute(call, action);
   call.io.write(`${descriptions.join("\n") || "No active faults."}\n`);
 }
 
 async function execute(
   call: Omit<Call, "flags">,
-  order: DashboardAction | undefined,
+  action: DashboardAction | undefined,
 ): Promise<ActiveFaults> {
   const { given } = call.line;
   const dataDir = given.get("data-dir");
   const local = dataDir === undefined ? undefined : { dataDir, given };
-  const settings = await settingsOf(call.globals(), { ...call, local });
+  const settings = await loadClusterSettings(call.globals(), { ...call, local });
   const { endpoints, isSecure, tls, credentials, commandTimeoutMs } = settings;
 
-  const urlsOf = (addresses: readonly string[]): string[] =>
+  const toSocketUrls = (addresses: readonly string[]): string[] =>
     addresses.map((text) => {
       const endpoint = parseEndpoint(text, isSecure);
       if (endpoint === undefined || endpoint.socketPath) {
@@ -154,7 +158,7 @@ async function execute(
     body?: DashboardAction,
   ): Promise<ActiveFaults> {
     const channel = asUser(
-      new SocketChannel(urlsOf(addresses), dialNode(tls), {}),
+      new SocketChannel(toSocketUrls(addresses), dialNode(tls), {}),
       credentials ?? {},
     );
     try {
@@ -177,16 +181,18 @@ async function execute(
   const isDefault = !local && !given.has("endpoints") && !call.io.environment.ETCDCTL_ENDPOINTS;
   const known = isDefault ? [...endpoints, ...otherDevEndpoints] : endpoints;
   const active = await request(known);
-  if (order === undefined) return active;
+  if (action === undefined) return active;
 
-  const resolved = withIds(order, active);
-  const others = endpointsFor(resolved, active, urlsOf(known)[0] ?? "");
-  const addresses = others ? [await confirmed({ ...settings, endpoints: known }, others)] : known;
+  const resolved = withIds(action, active);
+  const others = endpointsFor(resolved, active, toSocketUrls(known)[0] ?? "");
+  const addresses = others
+    ? [await findClusterUrl({ ...settings, endpoints: known }, others)]
+    : known;
   return await request(addresses, resolved);
 }
 
 /** @returns one of the URLs that leads to the cluster of the settings. */
-async function confirmed(settings: ClusterSettings, urls: readonly string[]): Promise<string> {
+async function findClusterUrl(settings: ClusterSettings, urls: readonly string[]): Promise<string> {
   const cluster = new ClusterConnection({ ...settings, credentials: undefined });
   const members = urls.map((url) => ({ url, member: cluster.at(url) }));
   try {
@@ -205,8 +211,8 @@ async function confirmed(settings: ClusterSettings, urls: readonly string[]): Pr
 /** The member at the default endpoint may be the one that was killed. */
 const otherDevEndpoints = ["127.0.0.1:22379", "127.0.0.1:32379"];
 
-function withIds(order: DashboardAction, { members = [] }: ActiveFaults): DashboardAction {
-  function idOf(text: string): string {
+function withIds(action: DashboardAction, { members = [] }: ActiveFaults): DashboardAction {
+  function resolveId(text: string): string {
     const [found, other] = members.filter(({ id, name, isLeader }) =>
       text === "leader" ? isLeader : text === id || text === name,
     );
@@ -217,24 +223,25 @@ function withIds(order: DashboardAction, { members = [] }: ActiveFaults): Dashbo
     throw badArguments(`${problem}; expected one of ${members.map(({ name }) => name).join(", ")}`);
   }
 
-  if (!("member" in order)) return order;
+  if (!("member" in action)) return action;
   return {
-    ...order,
-    member: idOf(order.member),
-    ...("peer" in order && order.peer !== "" && { peer: idOf(order.peer) }),
+    ...action,
+    member: resolveId(action.member),
+    ...("peer" in action && action.peer !== "" && { peer: resolveId(action.peer) }),
   };
 }
 
 /** A killed or paused member cannot respond, so those actions go to the others on the same host. */
 function endpointsFor(
-  order: DashboardAction,
+  action: DashboardAction,
   { members = [], down, paused }: ActiveFaults,
   url: string,
 ): readonly string[] | undefined {
-  if (order.kind !== "kill" && order.kind !== "pause") return undefined;
+  if (action.kind !== "kill" && action.kind !== "pause") return undefined;
 
   const { protocol, hostname } = new URL(url.replace(/^ws/, "http"));
-  const others = members.filter(({ id }) => ![order.member, ...down, ...paused].includes(id));
-  if (others.length === 0) throw new Failure(`fault ${order.kind} requires another running member`);
+  const others = members.filter(({ id }) => ![action.member, ...down, ...paused].includes(id));
+  if (others.length === 0)
+    throw new Failure(`fault ${action.kind} requires another running member`);
   return others.map(({ endpoint }) => `${protocol}//${hostname}:${endpoint.split(":").at(-1)}`);
 }

@@ -16,7 +16,7 @@ const flags = {
 export const hashkv = command(flags, async ({ words, flags: { rev }, print }) => {
   const path = onlyArgument(words, "hashkv requires exactly one argument");
   const { hash, revision, compacted } = await withDatabase(path, (database) =>
-    hashOf(database, rev),
+    computeHash(database, rev),
   );
 
   await print({
@@ -47,7 +47,7 @@ interface KeysHash {
  *
  * @throws {Failure} for a compacted or future revision.
  */
-function hashOf(database: EtcdDatabase, wanted: number): KeysHash {
+function computeHash(database: EtcdDatabase, wanted: number): KeysHash {
   const { compacted, sweptRevision } = database.meta;
   if (wanted > 0 && wanted < compacted) {
     throw new Failure("mvcc: required revision has been compacted");
@@ -56,7 +56,7 @@ function hashOf(database: EtcdDatabase, wanted: number): KeysHash {
   const upTo = wanted > 0 ? wanted : Number.POSITIVE_INFINITY;
   const present = compacted > 0 ? valuesAt(database, upTo) : new Set<string>();
   const swept = sweptRevision === compacted ? undefined : valuesAt(database, compacted);
-  const counts = ({ key, revision: main, isDeletion }: EtcdChange): boolean => {
+  const isHashed = ({ key, revision: main, isDeletion }: EtcdChange): boolean => {
     if (main > compacted) return true;
     if (main === compacted && isDeletion) return false;
     const revision = key.toString("latin1");
@@ -69,7 +69,7 @@ function hashOf(database: EtcdDatabase, wanted: number): KeysHash {
   const last = database.revision;
   for (const change of database.changes()) {
     const { key, value, revision } = change;
-    if (revision > upTo || !counts(change)) continue;
+    if (revision > upTo || !isHashed(change)) continue;
     hash = crc32c(key, 0, key.length, hash);
     hash = crc32c(value, 0, value.length, hash);
   }

@@ -29,7 +29,7 @@ export const add = command(addFlags, async ({ flags, words, ...call }) => {
     throw badArguments(`too many arguments${hint}`);
   }
 
-  const peerURLs = peerUrlsOf(flags["peer-urls"]);
+  const peerURLs = parsePeerUrls(flags["peer-urls"]);
   const { message, encoded } = await callMethod(
     await call.cluster(),
     "/etcdserverpb.Cluster/MemberAdd",
@@ -55,16 +55,16 @@ export const add = command(addFlags, async ({ flags, words, ...call }) => {
 });
 
 export const update = command(urlFlags, async ({ flags, ...call }) => {
-  const ID = await memberIdOf(call);
-  await change(call, "MemberUpdate", { ID, peerURLs: peerUrlsOf(flags["peer-urls"]) });
+  const ID = await resolveMemberArgument(call);
+  await change(call, "MemberUpdate", { ID, peerURLs: parsePeerUrls(flags["peer-urls"]) });
 });
 
 export const promote = command({}, async (call) =>
-  change(call, "MemberPromote", { ID: await memberIdOf(call) }),
+  change(call, "MemberPromote", { ID: await resolveMemberArgument(call) }),
 );
 
 export const remove = command({}, async (call) => {
-  await change(call, "MemberRemove", { ID: await memberIdOf(call) });
+  await change(call, "MemberRemove", { ID: await resolveMemberArgument(call) });
 
   const { cacert } = call.globals();
   const isLocal = (await call.memberDirectory()) !== undefined;
@@ -167,13 +167,13 @@ function withHexIds(message: Message): Json {
 
 const padded = (id: bigint): string => hexId(id).padStart(16);
 
-function memberIdOf(call: Omit<Call, "flags">): Promise<bigint> {
+function resolveMemberArgument(call: Omit<Call, "flags">): Promise<bigint> {
   return resolveMember(call, onlyArgument(call.words, "member ID is not provided"), (reason) =>
     badArguments(`bad member ID arg (${reason}), expecting ID in Hex`),
   );
 }
 
-function peerUrlsOf(text: string): readonly string[] {
+function parsePeerUrls(text: string): readonly string[] {
   if (text === "") throw badArguments("member peer urls not provided");
   return text.split(",");
 }

@@ -33,11 +33,11 @@ export async function defragDirectory(dataDir: string, io: CommandIo): Promise<v
       );
     }
   } catch (error) {
-    const isOfFiles =
+    const isFileError =
       error instanceof DataDirError ||
       error instanceof EngineFault ||
       (isError(error) && "syscall" in error);
-    if (!isOfFiles) throw error;
+    if (!isFileError) throw error;
 
     const message = `Failed to defragment etcd data[${dataDir}] (${error.message})`;
     throw new Failure(message, undefined, { cause: error });

@@ -1,6 +1,6 @@
 // The commands quota list, set and remove: the limits of prefixes.
 import { toLatin1 } from "../../base/bytes.ts";
-import { limitsOf, toQuota } from "../../client/config.ts";
+import { parseQuotaLimits, toQuota } from "../../client/config.ts";
 import { parsed } from "../../client/kv/results.ts";
 import {
   type QuotaRequest,
@@ -13,7 +13,7 @@ import { callConfig, listQuotas, type QuotaList } from "../clusterConfig.ts";
 import { type Call, command } from "../command.ts";
 import { badArguments, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
-import { bytesOf } from "../input/byteStrings.ts";
+import { stringToBytes } from "../input/byteStrings.ts";
 import { nameText, quotaLines, quotaTable } from "../usage/usageText.ts";
 import { checked, warn } from "./config.ts";
 
@@ -32,7 +32,7 @@ export const list = command({}, async (call) => {
 });
 
 export const set = command(limitFlags, async (call) => {
-  const prefix = prefixOf(call, "set");
+  const prefix = parsePrefix(call, "set");
   const { given } = call.line;
   if (!given.has("bytes") && !given.has("keys")) {
     throw badArguments("quota set requires --bytes or --keys");
@@ -41,7 +41,7 @@ export const set = command(limitFlags, async (call) => {
   const { bytes, keys } = call.flags;
   const wanted = { ...(given.has("bytes") && { bytes }), ...(given.has("keys") && { keys }) };
   const limits = checked(
-    () => limitsOf(wanted),
+    () => parseQuotaLimits(wanted),
     (message) => `--${message}`,
   );
 
@@ -49,13 +49,13 @@ export const set = command(limitFlags, async (call) => {
 });
 
 export const remove = command({}, async (call) => {
-  const prefix = prefixOf(call, "remove");
+  const prefix = parsePrefix(call, "remove");
   await change(call, "remove", { ...quotaRequest.zero, prefix });
   await call.print({ simple: () => [`Quota of ${nameText(prefix)} removed`], json: () => ({}) });
 });
 
-const prefixOf = ({ words }: QuotaCall, action: string): string =>
-  toLatin1(bytesOf(onlyArgument(words, `quota ${action} takes one prefix`)));
+const parsePrefix = ({ words }: QuotaCall, action: string): string =>
+  toLatin1(stringToBytes(onlyArgument(words, `quota ${action} takes one prefix`)));
 
 async function change(
   call: QuotaCall,

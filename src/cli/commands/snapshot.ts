@@ -20,7 +20,7 @@ import type { ProgressLine } from "../output/progressLine.ts";
 import { interrupted, systemText, writeSnapshotFile } from "../output/snapshotOutput.ts";
 
 /** Size of the hash after the database. */
-const sumBytes = 32;
+const checksumBytes = 32;
 /** Messages are collected up to this size, since each write waits for another thread. */
 const writeBytes = 1 << 20;
 
@@ -53,7 +53,7 @@ export const save = command(saveFlags, async ({ words, io, ...call }) => {
   } else if (call.tool === "quorlet") {
     const members = cluster.endpoints.map((endpoint) => cluster.at(endpoint));
     try {
-      await saveFrom(await currentMember(members), path, io);
+      await saveFrom(await findUpToDateMember(members), path, io);
     } finally {
       for (const member of members) member.close();
     }
@@ -64,7 +64,7 @@ export const save = command(saveFlags, async ({ words, io, ...call }) => {
 });
 
 /** A member that completes a linearizable read has applied every acknowledged write. */
-function currentMember(members: readonly ClusterConnection[]): Promise<ClusterConnection> {
+function findUpToDateMember(members: readonly ClusterConnection[]): Promise<ClusterConnection> {
   const reads = members.map(async (member) => {
     await callMethod(member, "/etcdserverpb.KV/Range", { key: "health", count_only: true });
     return member;
@@ -98,8 +98,8 @@ async function receive(
   const write = async (): Promise<void> => {
     const held = Buffer.concat([last, ...unwritten]);
     await file.writeFile(held.subarray(last.length));
-    hash.update(held.subarray(0, Math.max(0, held.length - sumBytes)));
-    last = held.subarray(-sumBytes);
+    hash.update(held.subarray(0, Math.max(0, held.length - checksumBytes)));
+    last = held.subarray(-checksumBytes);
     unwritten = [];
     writtenBytes = bytes;
   };
@@ -125,7 +125,7 @@ export const status = command({}, async ({ tool, words, io, ...call }) => {
   }
 
   const path = onlyArgument(words, "snapshot status requires exactly one argument");
-  const { hash, revision, rows, bytes } = await statusOf(path);
+  const { hash, revision, rows, bytes } = await readFileStatus(path);
   await call.print({
     simple: () => [[hash.toString(16), revision, rows, sizeText(bytes, 1000)].join(", ")],
     table: () => ({
@@ -152,7 +152,7 @@ interface FileStatus {
 }
 
 /** @throws {Failure} */
-function statusOf(path: string): Promise<FileStatus> {
+function readFileStatus(path: string): Promise<FileStatus> {
   return withDatabase(path, (database) => {
     let hash = 0;
     let rows = 0;

@@ -20,7 +20,7 @@ import { ProgressLine } from "../output/progressLine.ts";
 import { systemText } from "../output/snapshotOutput.ts";
 import { ConfigError } from "../serve/configError.ts";
 import { initialMembers } from "../serve/initialMembers.ts";
-import { parseServerUrl, texts } from "../serve/urls.ts";
+import { parseServerUrl, urlTexts } from "../serve/urls.ts";
 import { withStoredMember } from "../setup/restoreFlags.ts";
 
 const flags = {
@@ -73,14 +73,14 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
   const dataDir = wanted["data-dir"] || (tool === "etcdctl" ? `${wanted.name}.etcd` : "");
   if (dataDir === "") throw new UsageError('required flag(s) "data-dir" not set');
   const file = onlyArgument(words, "snapshot restore requires exactly one argument");
-  const bumpRevision = bumpOf({ tool, flags: wanted, line });
+  const bumpRevision = chooseRevisionBump({ tool, flags: wanted, line });
   const walDir = wanted["wal-dir"] || undefined;
 
   const progress = new ProgressLine(io, "restore");
   try {
     const hasKeys = existsSync(join(dataDir, pkiName));
     const stored = hasKeys ? await withStoredMember(dataDir, wanted, line.given) : undefined;
-    const cluster = clusterOf({ ...wanted, ...stored });
+    const cluster = buildClusterSeed({ ...wanted, ...stored });
     if (!isFree(dataDir)) {
       throw new Failure(`data-dir ${quoted(dataDir)} not empty or could not be read`);
     }
@@ -116,21 +116,22 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
     }
   } catch (error) {
     progress.end();
-    throw failureOf(error, dataDir);
+    throw toFailure(error, dataDir);
   }
 });
 
 /** etcd keeps the revision by default. */
-function bumpOf({
+function chooseRevisionBump({
   tool,
   flags: given,
   line,
 }: Pick<Call<typeof flags>, "tool" | "flags" | "line">): number | "auto" {
-  const isOurs = tool === "quorlet";
-  const isAuto = isOurs && !line.given.has("bump-revision");
+  const isQuorlet = tool === "quorlet";
+  const isAuto = isQuorlet && !line.given.has("bump-revision");
   const bump = given["bump-revision"];
   const isBumped = isAuto || bump > 0;
-  const isMarked = isOurs && !line.given.has("mark-compacted") ? isBumped : given["mark-compacted"];
+  const isMarked =
+    isQuorlet && !line.given.has("mark-compacted") ? isBumped : given["mark-compacted"];
 
   if (bump < 0) throw new UsageError(`--bump-revision must not be negative, got ${bump}`);
   if (isBumped !== isMarked) {
@@ -140,14 +141,14 @@ function bumpOf({
 }
 
 /** @throws {ConfigError} */
-function clusterOf(given: Flags): { readonly seed: ClusterSeed; readonly self: MemberSeed } {
+function buildClusterSeed(given: Flags): { readonly seed: ClusterSeed; readonly self: MemberSeed } {
   const { name } = given;
   const advertised = given["initial-advertise-peer-urls"].map((url) =>
     parseServerUrl("initial-advertise-peer-urls", url),
   );
   const members = initialMembers(given["initial-cluster"], { name, advertised });
   const seed = seedMembers(
-    members.map((member) => ({ name: member.name, peerUrls: texts(member.peerUrls) })),
+    members.map((member) => ({ name: member.name, peerUrls: urlTexts(member.peerUrls) })),
     given["initial-cluster-token"],
   );
 
@@ -167,10 +168,10 @@ function isFree(directory: string): boolean {
   }
 }
 
-function failureOf(error: unknown, dataDir: string): unknown {
+function toFailure(error: unknown, dataDir: string): unknown {
   if (error instanceof Failure || !isError(error)) return error;
 
-  const isOwn = [
+  const isExpected = [
     BoltFileError,
     ConfigError,
     DataDirError,
@@ -178,7 +179,7 @@ function failureOf(error: unknown, dataDir: string): unknown {
     SnapshotFileError,
     StartError,
   ].some((kind) => error instanceof kind);
-  if (isOwn) return new Failure(error.message, undefined, { cause: error });
+  if (isExpected) return new Failure(error.message, undefined, { cause: error });
   if ("syscall" in error) {
     return new Failure(systemText(error, dataDir), undefined, { cause: error });
   }

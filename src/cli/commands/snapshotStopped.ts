@@ -47,12 +47,16 @@ export async function saveStopped(
     if (await isLocked(dataDir)) throw new DataDirError({ kind: "inUse", directory: dataDir });
 
     const source = { dataDir, walDir, marker: found.marker };
-    const contents = await writeSnapshotFile(path, io, writerOf(path, source, io.interrupted()));
+    const contents = await writeSnapshotFile(
+      path,
+      io,
+      createSnapshotWriter(path, source, io.interrupted()),
+    );
     for (const text of describe(contents)) io.writeError(wrap(escapeControls(text)));
     return true;
   } catch (error) {
     const isRunning = error instanceof DataDirError && error.failure.kind === "inUse";
-    if (!isRunning) throw failureOf(error, dataDir);
+    if (!isRunning) throw toFailure(error, dataDir);
     if (mayConnect) return false;
     throw new Failure(
       `a member is running in ${dataDir}: stop it, or save its snapshot with --endpoints instead of --data-dir`,
@@ -60,7 +64,7 @@ export async function saveStopped(
   }
 }
 
-const writerOf =
+const createSnapshotWriter =
   (
     path: string,
     source: Location & Pick<SnapshotRequest, "marker">,
@@ -94,18 +98,18 @@ function* describe(contents: SnapshotContents): Generator<string> {
   yield `The member had not recorded whether the ${subject} committed. Such writes are included, because clients may have received an acknowledgement.`;
 }
 
-function failureOf(cause: unknown, dataDir: string): unknown {
+function toFailure(cause: unknown, dataDir: string): unknown {
   if (cause instanceof DataDirError) {
     const hint = cause.message.includes("EACCES") ? "; run this as root or as its owner" : "";
     return new Failure(cause.message + hint, undefined, { cause });
   }
 
-  const isOfFiles =
+  const isFileError =
     cause instanceof LogFault ||
     cause instanceof EngineFault ||
     cause instanceof IncompleteError ||
     cause instanceof RestoreMismatchError;
-  if (!isOfFiles) return cause;
+  if (!isFileError) return cause;
 
   const isLogMissing = cause instanceof LogFault && cause.failure.kind === "missing";
   const hint = isLogMissing ? "; mount its disk, or pass its location in --wal-dir" : "";

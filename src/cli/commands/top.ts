@@ -55,7 +55,7 @@ const leaveScreen = "\x1b[?25h\x1b[?1049l";
 const clearScreen = "\x1b[H\x1b[J";
 
 export const top = command(topFlags, async ({ flags, io, ...call }) => {
-  const shown: Choices = { ...choicesOf(flags), hasMembers: true };
+  const shown: Choices = { ...parseChoices(flags), hasMembers: true };
   if (flags.once && flags.count > 1) throw badArguments("--once and --count exclude each other");
   const isJson = call.globals()["write-out"] === "json";
   const isScreen = io.isTerminal && !isJson && !flags.once;
@@ -81,7 +81,7 @@ export const top = command(topFlags, async ({ flags, io, ...call }) => {
       hot = undefined;
     }
 
-    view = { rows, alarms: await alarmsOf(cluster), load, prefixes: hot?.rates() };
+    view = { rows, alarms: await fetchAlarmLines(cluster), load, prefixes: hot?.rates() };
   };
 
   const draw = (): void => {
@@ -95,7 +95,7 @@ export const top = command(topFlags, async ({ flags, io, ...call }) => {
   const stopKeys = isScreen
     ? io.onKey((key) => {
         if (key === "q" || key === "\x03") end.abort();
-        else choose(shown, key);
+        else applyKey(shown, key);
         draw();
       })
     : undefined;
@@ -132,7 +132,7 @@ interface Choices {
   hasMembers: boolean;
 }
 
-function choicesOf(flags: FlagValues<typeof topFlags>): Omit<Choices, "hasMembers"> {
+function parseChoices(flags: FlagValues<typeof topFlags>): Omit<Choices, "hasMembers"> {
   const sortBy = flags.sort.toLowerCase();
   if (!sortNames.includes(sortBy)) {
     throw badArguments(
@@ -151,7 +151,7 @@ function choicesOf(flags: FlagValues<typeof topFlags>): Omit<Choices, "hasMember
   return { sortBy, groupBy, depth: flags.depth, watchesPrefixes: flags.prefixes };
 }
 
-function choose(shown: Choices, key: string): void {
+function applyKey(shown: Choices, key: string): void {
   const after = <Name>(names: readonly Name[], name: Name): Name =>
     names[(names.indexOf(name) + 1) % names.length] ?? name;
 
@@ -229,7 +229,7 @@ class Members {
   }
 }
 
-async function alarmsOf(cluster: ClusterConnection): Promise<readonly string[]> {
+async function fetchAlarmLines(cluster: ClusterConnection): Promise<readonly string[]> {
   try {
     const { message } = await callMethod(cluster, "/etcdserverpb.Maintenance/Alarm");
     return message

@@ -13,8 +13,8 @@ import { retryWithin, type WaitOptions, within } from "../../client/connection/r
 import { SocketChannel } from "../../client/connection/socketChannel.ts";
 import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
 import type { Dial, TransportListener } from "../../client/connection/transport.ts";
-import { messagesOf } from "../../client/messages.ts";
-import { timeoutMsOf, timerMsMax } from "../../client/numbers.ts";
+import { readServerStream } from "../../client/messages.ts";
+import { clampTimeoutMs, timerMsMax } from "../../client/numbers.ts";
 import { repeatablePaths } from "../../protocol/methods.ts";
 import {
   hasIgnoredProxyNote,
@@ -171,8 +171,8 @@ export class ClusterConnection {
   }
 
   #isNamed(url: string): boolean {
-    const wanted = placeOf(parseEndpoint(url, this.#settings.isSecure));
-    return [...this.#named.#parsed.values()].some((one) => placeOf(one) === wanted);
+    const wanted = endpointKey(parseEndpoint(url, this.#settings.isSecure));
+    return [...this.#named.#parsed.values()].some((one) => endpointKey(one) === wanted);
   }
 
   #leavesTls(url: string): boolean {
@@ -238,8 +238,8 @@ export class ClusterConnection {
       }
       return channel;
     } catch (error) {
-      const isOfLogin = channel instanceof UserChannel && error !== this.#rejection;
-      if (!(isOfLogin && error instanceof EtcdError)) throw error;
+      const isLoginError = channel instanceof UserChannel && error !== this.#rejection;
+      if (!(isLoginError && error instanceof EtcdError)) throw error;
       throw new Failure(error.message, ExitCode.badConnection, { cause: error });
     }
   }
@@ -289,13 +289,13 @@ export class ClusterConnection {
    */
   async *download(path: string, request: Uint8Array): AsyncGenerator<Uint8Array, void> {
     const { commandMs = 0, dialMs } = this.#explicit;
-    const signal = AbortSignal.timeout(timeoutMsOf(commandMs || timerMsMax));
+    const signal = AbortSignal.timeout(clampTimeoutMs(commandMs || timerMsMax));
     const channel = await this.connect(
       commandMs || dialMs || this.#settings.commandTimeoutMs || timerMsMax,
     );
 
     try {
-      yield* messagesOf(channel, { path, request, options: { signal } });
+      yield* readServerStream(channel, { path, request, options: { signal } });
     } catch (error) {
       throw signal.aborted ? this.timeoutError(commandMs) : asInEtcdctl(error);
     }
@@ -423,7 +423,7 @@ export class ClusterConnection {
 }
 
 /** The tunnels of several members may differ only in their paths. */
-const placeOf = (endpoint: Endpoint | undefined): string =>
+const endpointKey = (endpoint: Endpoint | undefined): string =>
   [
     endpoint?.origin,
     endpoint?.socketPath,

@@ -48,7 +48,7 @@ export class ClusterIdentity {
    * @throws {OtherClusterError | EtcdError | Failure}
    */
   async confirm(anonymous: Server, withCredentials: () => Server): Promise<void> {
-    this.#known ??= identityOf(this.#named).then((ids) => [ids]);
+    this.#known ??= fetchIdentity(this.#named).then((ids) => [ids]);
     this.#known.catch(() => {
       this.#known = undefined;
     });
@@ -71,7 +71,7 @@ export class ClusterIdentity {
  * @param withCredentials opens one with them, for a server that says nothing without them.
  */
 export const identify = (anonymous: Server, withCredentials: () => Server): Promise<ServerIds> =>
-  identityOf(anonymous).catch(ifRejected(() => identifyAndClose(withCredentials())));
+  fetchIdentity(anonymous).catch(ifRejected(() => identifyAndClose(withCredentials())));
 
 const rejections: readonly StatusCode[] = [
   StatusCode.invalidArgument,
@@ -86,10 +86,10 @@ const ifRejected =
     error instanceof EtcdError && rejections.includes(error.code) ? next() : Promise.reject(error);
 
 const identifyAndClose = (server: Server): Promise<ServerIds> =>
-  identityOf(server).finally(() => server.close());
+  fetchIdentity(server).finally(() => server.close());
 
 /** Fetches the server's IDs, which needs neither a user nor a quorum. */
-const identityOf = (server: Server): Promise<ServerIds> =>
+const fetchIdentity = (server: Server): Promise<ServerIds> =>
   fromHello(server)
     .catch(ifRejected(() => fromStatus(server)))
     .catch(ifRejected(() => fromWatch(server)));

@@ -5,10 +5,10 @@ import { withoutLogin } from "../../protocol/net/proxyRules.ts";
 import type { Tool } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { badArguments } from "../failure.ts";
-import { type Globals, globalFlags, proxyOfFlag, variableOf } from "../globals.ts";
+import { type Globals, globalFlags, parseProxyFlag, toEtcdctlVariable } from "../globals.ts";
 import { requireUtf8 } from "../input/words.ts";
 import type { ClusterSettings } from "./clusterConnection.ts";
-import { parseEndpoint, tlsOf, withIssuers } from "./endpoints.ts";
+import { parseEndpoint, readTlsFiles, withIssuers } from "./endpoints.ts";
 
 /** The value of --data-dir, and the other flags on the command line. */
 export interface LocalFlags {
@@ -29,21 +29,23 @@ interface SettingsContext {
   readonly local?: LocalFlags | undefined;
 }
 
-export async function settingsOf(
+export async function loadClusterSettings(
   globals: Globals,
   { tool, io, local }: SettingsContext,
 ): Promise<ClusterSettings> {
   if (globals.debug) {
     for (const name of Object.keys(globalFlags).sort()) {
       const text = `${globals[name as keyof Globals]}`;
-      io.writeError(`${variableOf(name)}=${name === "http-proxy" ? withoutLogin(text) : text}`);
+      io.writeError(
+        `${toEtcdctlVariable(name)}=${name === "http-proxy" ? withoutLogin(text) : text}`,
+      );
     }
   }
 
   const { endpoints, tls, own }: Access = local
     ? await localConnection(globals, local)
-    : { endpoints: await endpointsOf(globals), tls: await tlsOf(globals) };
-  const proxy = proxyOfFlag(globals["http-proxy"] || (own?.httpProxy ?? ""), io.environment);
+    : { endpoints: await resolveEndpoints(globals), tls: await readTlsFiles(globals) };
+  const proxy = parseProxyFlag(globals["http-proxy"] || (own?.httpProxy ?? ""), io.environment);
   const isSecure = tls !== undefined;
   const usesTls = endpoints.some((endpoint) => parseEndpoint(endpoint, isSecure)?.isSecure);
 
@@ -53,11 +55,13 @@ export async function settingsOf(
     proxy: proxy && { ...proxy, exceptions: `${proxy.exceptions},${own?.address ?? ""}` },
     tls: usesTls ? await withIssuers(tls ?? {}, io.environment) : {},
     reloadTls: async () => {
-      const current = local ? (await localConnection(globals, local)).tls : await tlsOf(globals);
+      const current = local
+        ? (await localConnection(globals, local)).tls
+        : await readTlsFiles(globals);
       return usesTls ? await withIssuers(current ?? {}, io.environment) : {};
     },
-    idleTimeoutMs: idleTimeoutOf(globals, endpoints.length),
-    credentials: await credentialsOf(globals, io),
+    idleTimeoutMs: chooseIdleTimeout(globals, endpoints.length),
+    credentials: await readCredentials(globals, io),
     token: globals["auth-jwt-token"],
     dialTimeoutMs: globals["dial-timeout"],
     commandTimeoutMs: globals["command-timeout"],
@@ -80,13 +84,13 @@ async function localConnection(globals: Globals, { dataDir, given }: LocalFlags)
 }
 
 /** With a single endpoint there is no member to fail over to, so the command waits longer. */
-function idleTimeoutOf(globals: Globals, endpointCount: number): number {
+function chooseIdleTimeout(globals: Globals, endpointCount: number): number {
   const { "keepalive-time": timeMs, "keepalive-timeout": timeoutMs } = globals;
   if (timeMs <= 0) return Number.POSITIVE_INFINITY;
   return Math.ceil(timeMs + (endpointCount > 1 ? 0 : Math.max(0, timeoutMs)));
 }
 
-async function endpointsOf(globals: Globals): Promise<readonly string[]> {
+async function resolveEndpoints(globals: Globals): Promise<readonly string[]> {
   const domain = globals["discovery-srv"];
   if (domain === "") return globals.endpoints;
   const { discoverEndpoints } = await import("./srvEndpoints.ts");
@@ -94,7 +98,7 @@ async function endpointsOf(globals: Globals): Promise<readonly string[]> {
   return await discoverEndpoints(globals, resolveSrv);
 }
 
-async function credentialsOf(
+async function readCredentials(
   { user, password }: Globals,
   io: CommandIo,
 ): Promise<Credentials | undefined> {

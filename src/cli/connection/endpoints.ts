@@ -20,7 +20,10 @@ export interface TlsFlags {
  * @returns undefined if no flag requires TLS.
  * @throws {Failure} if a file cannot be read.
  */
-export async function tlsOf(flags: TlsFlags, mayRetry = true): Promise<TlsOptions | undefined> {
+export async function readTlsFiles(
+  flags: TlsFlags,
+  mayRetry = true,
+): Promise<TlsOptions | undefined> {
   const { cacert, cert, key } = flags;
   if ((cert === "") !== (key === "")) {
     throw badArguments(`KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`);
@@ -28,7 +31,7 @@ export async function tlsOf(flags: TlsFlags, mayRetry = true): Promise<TlsOption
   if (cacert === "" && cert === "" && flags["insecure-transport"]) return undefined;
 
   const { readFile, stat } = await import("node:fs/promises");
-  const textOf = async (path: string): Promise<string> => {
+  const readText = async (path: string): Promise<string> => {
     try {
       return utf8Text(await readFile(path));
     } catch (error) {
@@ -38,8 +41,8 @@ export async function tlsOf(flags: TlsFlags, mayRetry = true): Promise<TlsOption
     }
   };
   const tls = {
-    ...(cacert !== "" && { ca: await textOf(cacert) }),
-    ...(cert !== "" && { cert: await textOf(cert), key: await textOf(key) }),
+    ...(cacert !== "" && { ca: await readText(cacert) }),
+    ...(cert !== "" && { cert: await readText(cert), key: await readText(key) }),
     ...(flags["insecure-skip-tls-verify"] && { rejectUnauthorized: false }),
   };
 
@@ -51,7 +54,7 @@ export async function tlsOf(flags: TlsFlags, mayRetry = true): Promise<TlsOption
       path === "" || (await stat(path)).isFile();
     if (mayRetry && errorCode(error) === "ERR_OSSL_X509_KEY_VALUES_MISMATCH") {
       const areFiles = await Promise.all([cacert, cert, key].map(isFile));
-      if (areFiles.every(Boolean)) return tlsOf(flags, false);
+      if (areFiles.every(Boolean)) return readTlsFiles(flags, false);
     }
     throw new Failure(
       `${cert} and ${key} must contain a PEM certificate and its key: ${errorMessage(error)}`,

@@ -53,11 +53,11 @@ export class MemberEndpoints {
   /** Omits an endpoint that exactly one member advertises, because it is listed in any case. */
   async #identifyNamed(members: readonly Message[]) {
     const { endpoints, usesTls } = this.#cluster;
-    const addressOf = (text: string): string => JSON.stringify(parseEndpoint(text, usesTls));
-    const advertised = members.flatMap((member) => member.texts("clientURLs")).map(addressOf);
+    const normalize = (text: string): string => JSON.stringify(parseEndpoint(text, usesTls));
+    const advertised = members.flatMap((member) => member.texts("clientURLs")).map(normalize);
 
     const found = endpoints
-      .filter((endpoint) => advertised.filter((one) => one === addressOf(endpoint)).length !== 1)
+      .filter((endpoint) => advertised.filter((one) => one === normalize(endpoint)).length !== 1)
       .map(async (endpoint) => {
         const limit = endpoints.length > 1 ? { timeoutMs: identifyMsMax } : {};
         const server = await this.#serverAt(endpoint, limit);

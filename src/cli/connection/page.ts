@@ -43,9 +43,9 @@ export function readPage(
     };
     const request = httpRequest(new URL(path, origin), { ...options, onStep });
 
-    const late = setTimeout(() => fail(timeoutMessage), Math.min(timeoutMs, timerMsMax));
+    const timer = setTimeout(() => fail(timeoutMessage), Math.min(timeoutMs, timerMsMax));
     function fail(reason: string): void {
-      clearTimeout(late);
+      clearTimeout(timer);
       resolve(new Failure(reason));
       ended.abort();
     }
@@ -64,7 +64,7 @@ export function readPage(
         if (text.length > pageBytesMax) fail(`the page exceeds ${pageBytesMax >> 20} MiB`);
       });
       response.on("end", () => {
-        clearTimeout(late);
+        clearTimeout(timer);
         resolve({ text, ...times, certificateExpiryMs });
       });
       response.on("error", () => fail("the connection was closed before the end of the page"));

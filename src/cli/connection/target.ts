@@ -4,7 +4,7 @@ import { shellWord } from "../../base/text/shellWord.ts";
 import { directoryFlags } from "../../client/credentialDirectory.ts";
 import type { CommandIo } from "../environment.ts";
 import { badArguments } from "../failure.ts";
-import { globalFlags, variableOf } from "../globals.ts";
+import { globalFlags, toEtcdctlVariable } from "../globals.ts";
 
 type GivenFlags = ReadonlyMap<string, string>;
 
@@ -65,7 +65,7 @@ const maySelectCluster = (variable: string): boolean =>
   variable.startsWith("ETCDCTL_") &&
   !otherVariables.includes(variable) &&
   !Object.keys(globalFlags).some(
-    (flag) => variableOf(flag) === variable && !targetFlags.includes(flag),
+    (flag) => toEtcdctlVariable(flag) === variable && !targetFlags.includes(flag),
   );
 
 /** The notice that is shown only in a terminal. */

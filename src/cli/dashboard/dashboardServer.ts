@@ -25,7 +25,7 @@ const forbiddenText = "Open the complete URL that quorlet ui printed.\n";
 
 export class DashboardServer {
   readonly #token = randomBytes(24).toString("hex");
-  readonly #methodsOf: (id: Id | undefined) => MethodTable;
+  readonly #createMethods: (id: Id | undefined) => MethodTable;
   readonly #http = createServer((request, response) => this.#onRequest(request, response));
   readonly #rules = new SiteRules({ clientUrls: () => [], hostWhitelist: [], addsMembers: false });
   readonly #sessions: BatchServer = new BatchServer({
@@ -39,14 +39,14 @@ export class DashboardServer {
   });
   readonly #sockets = new ClientSocketServer({
     attach: (port, limits, request) => {
-      const id = socketPath.exec(this.#pathOf(request) ?? "")?.[1];
-      return this.#sessions.attach(port, limits, this.#methodsOf(id));
+      const id = socketPath.exec(this.#authorizePath(request) ?? "")?.[1];
+      return this.#sessions.attach(port, limits, this.#createMethods(id));
     },
   });
 
-  /** @param methodsOf the methods of a WebSocket to one member, or to any. */
-  constructor(methodsOf: (id: Id | undefined) => MethodTable) {
-    this.#methodsOf = methodsOf;
+  /** @param createMethods the methods of a WebSocket to one member, or to any. */
+  constructor(createMethods: (id: Id | undefined) => MethodTable) {
+    this.#createMethods = createMethods;
     // The page learns the real leader from the samples. Its client must send every call at once.
     this.#sessions.notifyLeader(MemberId(1n), Term(1));
     this.#http.maxConnections = connectionsMax;
@@ -67,7 +67,10 @@ export class DashboardServer {
   }
 
   /** @returns the path after the token; undefined if the request is not authorized. */
-  #pathOf({ url = "", headers: { host = "", origin } }: IncomingMessage): string | undefined {
+  #authorizePath({
+    url = "",
+    headers: { host = "", origin },
+  }: IncomingMessage): string | undefined {
     if (!loopbackHost.test(host) || !URL.canParse(`http://${host}`)) return undefined;
     if (origin !== undefined && origin !== `http://${host}`) return undefined;
 
@@ -82,7 +85,7 @@ export class DashboardServer {
       response.writeHead(status, Object.fromEntries(fields)).end(body);
     };
 
-    const path = this.#pathOf(request);
+    const path = this.#authorizePath(request);
     const name = path === "" ? "index.html" : dashboardFiles.find((file) => file === path);
     if (path === undefined) {
       respond(403, plainType, forbiddenText);
@@ -96,7 +99,8 @@ export class DashboardServer {
   }
 
   #onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
-    if (socketPath.test(this.#pathOf(request) ?? "")) this.#sockets.accept(request, socket, head);
+    if (socketPath.test(this.#authorizePath(request) ?? ""))
+      this.#sockets.accept(request, socket, head);
     else reject(socket, "403 Forbidden");
   }
 }

@@ -22,7 +22,7 @@ import type { Agreement, MemberState } from "./memberState.ts";
 type Members = readonly MemberState[];
 
 /** @returns undefined for etcd and for releases before 0.9.0. */
-export function agreementOf(metrics: string): Agreement | undefined {
+export function parseAgreement(metrics: string): Agreement | undefined {
   const [, isolated] = /^quorlet_history_isolated (\d)$/m.exec(metrics) ?? [];
   if (isolated === undefined) return undefined;
 
@@ -107,12 +107,14 @@ function uncompared(members: Members, reason: string): readonly string[] {
   const working = members.filter(
     ({ status }) => status && status.leader !== "0" && !status.lacksMetrics,
   );
-  const reasonOf = ({ status }: MemberState, { id }: MemberState): string | undefined =>
+  const uncomparedReason = ({ status }: MemberState, { id }: MemberState): string | undefined =>
     status?.agreement === undefined ? "release" : status.agreement.uncompared[id];
 
   return working
     .filter((a) =>
-      working.some((b) => a !== b && [reasonOf(a, b), reasonOf(b, a)].includes(reason)),
+      working.some(
+        (b) => a !== b && [uncomparedReason(a, b), uncomparedReason(b, a)].includes(reason),
+      ),
     )
     .map(({ name }) => name);
 }

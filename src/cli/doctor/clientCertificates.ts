@@ -3,7 +3,9 @@ import type { Problem } from "./comparison.ts";
 import type { MemberState } from "./memberState.ts";
 
 /** Reads the expiry time of each such client from a page of metrics. */
-export function clientExpiriesOf(page: string): readonly (readonly [user: string, atMs: number])[] {
+export function parseClientExpiries(
+  page: string,
+): readonly (readonly [user: string, atMs: number])[] {
   const samples = page.matchAll(
     /^quorlet_client_certificate_expiry_seconds\{user="(.*)"\} (\S+)$/gm,
   );

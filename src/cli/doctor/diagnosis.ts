@@ -58,7 +58,7 @@ export function diagnose(
   );
   const quorum = majorityOf(voters.length);
   const mayHaveQuorum = working.length + voters.filter((one) => one.isUnchecked).length >= quorum;
-  const failuresTolerated = Math.max(toleranceOf(working, quorum), mayHaveQuorum ? 0 : -1);
+  const failuresTolerated = Math.max(computeTolerance(working, quorum), mayHaveQuorum ? 0 : -1);
 
   // One compaction applies to all members, and repeating it fails, so it is suggested only once.
   let isSuggested = false;
@@ -132,11 +132,11 @@ function* recoveryProblems(voters: Members, isOfInit: boolean): Generator<Proble
 
 export const isDrill = (members: Members): boolean => members.some(({ status }) => status?.isDrill);
 
-export const lagOf = ({ appliedIndex }: Status, members: Members): number =>
+export const computeLag = ({ appliedIndex }: Status, members: Members): number =>
   Math.max(appliedIndex, ...members.map(({ status }) => status?.commitIndex ?? 0)) - appliedIndex;
 
 /** The difference from the median clock that measurement error cannot explain. */
-export function skewMsOf({ clockOffsetMs }: Status, members: Members): number | undefined {
+export function computeSkewMs({ clockOffsetMs }: Status, members: Members): number | undefined {
   const all = members.flatMap(({ status }) =>
     status?.clockOffsetMs ? [status.clockOffsetMs] : [],
   );
@@ -192,15 +192,15 @@ function* replicationProblems(member: MemberState, members: Members): Generator<
  * Returns a lower bound on the tolerated failures. After any f failures, one of the f + 1 best
  * connected voters remains, and has lost at most f of its direct links.
  */
-function toleranceOf(voters: Members, quorum: number): number {
+function computeTolerance(voters: Members, quorum: number): number {
   if (voters.length < quorum) return -1;
 
   const isDirect = (from: MemberState, to: MemberState): boolean =>
     (from.status?.links[to.id]?.state ?? "direct") === "direct" && !mayLackLink(from, to, voters);
-  const reach = voters
+  const directLinkCounts = voters
     .map((a) => voters.filter((b) => isDirect(a, b) && isDirect(b, a)).length)
     .sort((a, b) => b - a);
-  const tolerated = reach.findLastIndex((count, failures) => count - failures >= quorum);
+  const tolerated = directLinkCounts.findLastIndex((count, failures) => count - failures >= quorum);
   return Math.max(0, tolerated);
 }
 
@@ -228,8 +228,8 @@ function* memberProblems(
   }
 
   const { syncMs = 0, quotaPercent = 0, writeObstacle } = status;
-  const lag = lagOf(status, members);
-  const skewMs = skewMsOf(status, members) ?? 0;
+  const lag = computeLag(status, members);
+  const skewMs = computeSkewMs(status, members) ?? 0;
   const checks: readonly (readonly [failed: boolean, problem: string, remedy: string])[] = [
     [
       writeObstacle === "disk stalled",
@@ -288,7 +288,7 @@ function* memberProblems(
     const isIndexAlarm = alarm === "NOSPACE" && raiser?.status?.errors.includes(reasonIndexFull);
     if (text === reasonIndexFull || isIndexAlarm) continue;
 
-    const remedy = remedyOf(text, () => freeSpace(status), commandText("alarm disarm"));
+    const remedy = chooseRemedy(text, () => freeSpace(status), commandText("alarm disarm"));
     if (id === undefined) {
       yield { problem: `${name} reports: ${text.trim()}.`, remedy };
     } else {
@@ -341,7 +341,7 @@ function freeSpaceRemedy(
     : `${contents} Raise storage-quota or --quota-backend-bytes, or ${discard}.`;
 }
 
-function remedyOf(error: string, freeSpace: () => string, disarm: string): string {
+function chooseRemedy(error: string, freeSpace: () => string, disarm: string): string {
   if (error.includes("NOSPACE")) return `${freeSpace()} Then run ${disarm}.`;
   if (error.includes("CORRUPT")) {
     return `Save a snapshot of that member with "quorlet snapshot save", because it may have the only copy of some writes. Then replace it, and run ${disarm}.`;

@@ -9,7 +9,7 @@ const availableShareMin = 0.1;
 const availableBytesMin = 5 * 2 ** 30;
 
 /** @returns none for etcd, for a member in memory, and for releases before 0.8.0. */
-export const disksOf = (values: MetricValues): readonly DiskState[] =>
+export const parseDisks = (values: MetricValues): readonly DiskState[] =>
   ["store", "log"].flatMap((directory) => {
     const sizeBytes = values.get(`quorlet_disk_size_bytes{directory="${directory}"}`);
     const availableBytes = values.get(`quorlet_disk_available_bytes{directory="${directory}"}`);

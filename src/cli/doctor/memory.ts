@@ -16,7 +16,7 @@ const nearlyFullShare = 0.8;
 const responseWaitSecMax = 15;
 
 /** @returns undefined for etcd, and for releases before 0.7.0. */
-export function memoryOf(values: MetricValues): MemoryState | undefined {
+export function parseMemoryState(values: MetricValues): MemoryState | undefined {
   const budgetBytes = values.get("quorlet_memory_budget_bytes") ?? Number.NaN;
   const indexBytes = values.get('quorlet_memory_used_bytes{share="index"}') ?? 0;
   const indexBytesMax = values.get('quorlet_memory_limit_bytes{share="index"}') ?? 0;
@@ -36,13 +36,15 @@ export function memoryOf(values: MetricValues): MemoryState | undefined {
   };
 }
 
-const budgetsOf = (members: readonly MemberState[]): readonly (MemberState & MemoryState)[] =>
+const membersWithBudget = (
+  members: readonly MemberState[],
+): readonly (MemberState & MemoryState)[] =>
   members.flatMap((member) =>
     member.status?.memory ? [{ ...member, ...member.status.memory }] : [],
   );
 
 export function* memoryProblems(members: readonly MemberState[]): Generator<Problem> {
-  for (const { name, responseWaitSec = 0 } of budgetsOf(members)) {
+  for (const { name, responseWaitSec = 0 } of membersWithBudget(members)) {
     if (responseWaitSec <= responseWaitSecMax) continue;
     yield {
       problem: `A client of ${name} has waited ${Math.round(responseWaitSec)} s for a large response, because slow clients use the memory for responses.`,
@@ -51,7 +53,7 @@ export function* memoryProblems(members: readonly MemberState[]): Generator<Prob
   }
 
   const voterCount = members.filter(({ isLearner }) => !isLearner).length;
-  const full = budgetsOf(members).filter(
+  const full = membersWithBudget(members).filter(
     (one) => one.indexBytes >= nearlyFullShare * one.indexBytesMax,
   );
   const fullVoterCount = full.filter(({ isLearner }) => !isLearner).length;
@@ -72,7 +74,7 @@ export function* leaseProblems(
   members: readonly MemberState[],
   commandText: CommandText,
 ): Generator<Problem> {
-  const floods = budgetsOf(members).flatMap(({ leaseFlood }) => leaseFlood ?? []);
+  const floods = membersWithBudget(members).flatMap(({ leaseFlood }) => leaseFlood ?? []);
   const flood = floods.find(({ client }) => client !== "") ?? floods[0];
   if (flood === undefined) return;
 
@@ -87,7 +89,7 @@ export function* leaseProblems(
 }
 
 export function memoryNotes(members: readonly MemberState[]): readonly string[] {
-  const all = budgetsOf(members);
+  const all = membersWithBudget(members);
   const sizes = all.map(({ budgetBytes }) => sizeText(budgetBytes));
   if (all.length === 0) return [];
   if (all.length === members.length && new Set(sizes).size === 1) {

@@ -19,10 +19,10 @@ export async function readPages(
 ): Promise<Pages> {
   const read = async (
     path: string,
-    faultOf: (text: string) => string | undefined,
+    findFault: (text: string) => string | undefined,
   ): Promise<Page | Failure> => {
     const page = await member.pageOrFailure(path, { timeoutMs });
-    const fault = page instanceof Failure ? undefined : faultOf(page.text);
+    const fault = page instanceof Failure ? undefined : findFault(page.text);
     return fault === undefined ? page : new Failure(fault);
   };
 

@@ -9,10 +9,10 @@ import { settingTable } from "../../protocol/config/settings.ts";
 import { retention } from "../../protocol/config/values.ts";
 import { isShareOfKeys, quotaShare, quotaWarningShare } from "../../protocol/proto/configCodec.ts";
 import {
+  findOverrides,
   listConfig,
   listQuotas,
   type MemberConfig,
-  overridesOf,
   overridesText,
   type QuotaList,
 } from "../clusterConfig.ts";
@@ -73,10 +73,10 @@ function* quotaProblems(
 ): Generator<Problem> {
   for (const quota of quotas.filter((one) => quotaShare(one) >= quotaWarningShare)) {
     const prefix = nameText(quota.prefix);
-    const isOfKeys = isShareOfKeys(quota);
+    const isKeyLimit = isShareOfKeys(quota);
     yield {
-      problem: `The prefix ${prefix} uses ${Math.floor(100 * quotaShare(quota))}% of its quota of ${isOfKeys ? "keys" : "bytes"}.`,
-      remedy: `"${commandText("du", prefix)}" shows what fills it. Delete keys, or raise the limit with quota set.${isOfKeys ? "" : " With retention-min, older history is compacted to free space."}`,
+      problem: `The prefix ${prefix} uses ${Math.floor(100 * quotaShare(quota))}% of its quota of ${isKeyLimit ? "keys" : "bytes"}.`,
+      remedy: `"${commandText("du", prefix)}" shows what fills it. Delete keys, or raise the limit with quota set.${isKeyLimit ? "" : " With retention-min, older history is compacted to free space."}`,
     };
   }
 
@@ -93,7 +93,7 @@ function* overrideProblems(members: readonly MemberConfig[]): Generator<Problem>
   const reported = new Set<string>();
   const settings = members.find((one) => one.config)?.config?.settings ?? [];
   for (const { name, text, isDefault } of settings) {
-    const overrides = overridesOf(name, members);
+    const overrides = findOverrides(name, members);
     const flag = overrides[0]?.flag;
     if (isDefault || flag === undefined || reported.has(flag)) continue;
     reported.add(flag);

@@ -4,7 +4,7 @@ import { wrap } from "../flags/helpLayout.ts";
 import { operationText } from "../metrics/operations.ts";
 import { alignedLines } from "../output/columns.ts";
 import type { Problem } from "./comparison.ts";
-import { type Diagnosis, lagOf, skewMsOf } from "./diagnosis.ts";
+import { computeLag, computeSkewMs, type Diagnosis } from "./diagnosis.ts";
 import type { Skipped } from "./inquiry.ts";
 import type { Link, MemberState } from "./memberState.ts";
 
@@ -21,10 +21,10 @@ export function reportLines(
   for (let at = 0; members.length > 1 && at < members.length; at += matrixColumnsMax) {
     const peers = members.slice(at, at + matrixColumnsMax);
     const rows = members.map((from) => [
-      nameOf(from),
+      formatName(from),
       ...peers.map(({ id }) => linkText(from.status?.links[id])),
     ]);
-    lines.push("", ...alignedLines([["FROM \\ TO", ...peers.map(nameOf)], ...rows]));
+    lines.push("", ...alignedLines([["FROM \\ TO", ...peers.map(formatName)], ...rows]));
   }
 
   const running = members.flatMap((member) => operationLines(member, members));
@@ -98,7 +98,7 @@ function operationLines(member: MemberState, members: readonly MemberState[]): r
   return (member.status?.operations ?? []).map((operation) => {
     const { kind, peer } = operation;
     const subject = peer === undefined ? member : members.find(({ id }) => id === peer);
-    const name = subject ? nameOf(subject) : peer;
+    const name = subject ? formatName(subject) : peer;
     const activity = activities.get(kind) ?? `is running ${kind}`;
     return `${name} ${activity}: ${operationText(operation)}.`;
   });
@@ -114,19 +114,19 @@ function wrapRemedy(remedy: string): string {
 
 function memberRow(member: MemberState, members: readonly MemberState[]): readonly string[] {
   const { status, isArbiter } = member;
-  if (member.isWaiting) return [nameOf(member), "waiting"];
-  if (status === undefined) return [nameOf(member), isArbiter ? "arbiter" : "unknown"];
+  if (member.isWaiting) return [formatName(member), "waiting"];
+  if (status === undefined) return [formatName(member), isArbiter ? "arbiter" : "unknown"];
 
   const { clientCertificateDays = Infinity, peerCertificateDays = Infinity } = status;
   return [
-    nameOf(member),
+    formatName(member),
     describeRole(member),
     status.lacksMetrics ? "-" : escapeControls(status.version),
-    duration(status.syncMs),
-    `${lagOf(status, members)}`,
-    duration(skewMsOf(status, members)),
-    whole(Math.min(clientCertificateDays, peerCertificateDays), "d"),
-    whole(status.quotaPercent ?? Number.NaN, "%"),
+    formatDuration(status.syncMs),
+    `${computeLag(status, members)}`,
+    formatDuration(computeSkewMs(status, members)),
+    formatRounded(Math.min(clientCertificateDays, peerCertificateDays), "d"),
+    formatRounded(status.quotaPercent ?? Number.NaN, "%"),
   ];
 }
 
@@ -138,7 +138,7 @@ function describeRole({ id, status, isLearner, isArbiter }: MemberState): string
 }
 
 /** Host names often differ only at one end, so both ends are kept. */
-function nameOf({ name }: MemberState): string {
+function formatName({ name }: MemberState): string {
   const text = escapeControls(name);
   return text.length > nameWidthMax ? `${text.slice(0, nameWidthMax - 6)}…${text.slice(-5)}` : text;
 }
@@ -146,13 +146,13 @@ function nameOf({ name }: MemberState): string {
 function linkText(link: Link | undefined): string {
   return link?.roundTripMs === undefined
     ? (link?.state ?? "-")
-    : `${link.state} ${duration(link.roundTripMs)}`;
+    : `${link.state} ${formatDuration(link.roundTripMs)}`;
 }
 
-function duration(ms = Number.NaN): string {
+function formatDuration(ms = Number.NaN): string {
   if (ms > 0 && ms < 10) return `${ms.toFixed(1)}ms`;
-  return ms < 10_000 ? whole(ms, "ms") : whole(ms / 1_000, "s");
+  return ms < 10_000 ? formatRounded(ms, "ms") : formatRounded(ms / 1_000, "s");
 }
 
-const whole = (value: number, unit: string): string =>
+const formatRounded = (value: number, unit: string): string =>
   Number.isFinite(value) ? `${Math.round(value)}${unit}` : "-";

@@ -1,7 +1,7 @@
 // Asks the member with the fullest store what fills it.
 
 import { sizeText } from "../../base/text/sizeText.ts";
-import { encodeUsage, reportIn } from "../../client/kv/usage.ts";
+import { decodeUsageReport, encodeUsage } from "../../client/kv/usage.ts";
 import {
   adviceRequest,
   nearlyFullShare,
@@ -33,7 +33,7 @@ export async function surveySpace(
 
   const report = await inquiry.at(
     url,
-    (member) => reportIn(member.download(usagePath, encodeUsage(adviceRequest))),
+    (member) => decodeUsageReport(member.download(usagePath, encodeUsage(adviceRequest))),
     { isLast: true },
   );
   if (report instanceof Failure) {

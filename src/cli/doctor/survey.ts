@@ -13,13 +13,13 @@ import type { Page } from "../connection/page.ts";
 import { Failure } from "../failure.ts";
 import type { Message } from "../message.ts";
 import { type MetricValues, metricValues } from "../metrics/metricValues.ts";
-import { operationsOf } from "../metrics/operations.ts";
-import { slowedClientsOf } from "../metrics/slowedClients.ts";
-import { releaseOf } from "../top/samples.ts";
-import { agreementOf } from "./agreement.ts";
-import { clientExpiriesOf } from "./clientCertificates.ts";
+import { parseOperations } from "../metrics/operations.ts";
+import { parseSlowedClients } from "../metrics/slowedClients.ts";
+import { parseQuorletRelease } from "../top/samples.ts";
+import { parseAgreement } from "./agreement.ts";
+import { parseClientExpiries } from "./clientCertificates.ts";
 import { ClientWait, unlessWaiting } from "./clientWait.ts";
-import { disksOf } from "./disks.ts";
+import { parseDisks } from "./disks.ts";
 import type { Inquiry, Skipped } from "./inquiry.ts";
 import {
   type Link,
@@ -28,7 +28,7 @@ import {
   type Status,
   writeObstacles,
 } from "./memberState.ts";
-import { memoryOf } from "./memory.ts";
+import { parseMemoryState } from "./memory.ts";
 import { type Pages, readPages } from "./pages.ts";
 import { uncheckedTunnels } from "./tunnels.ts";
 
@@ -68,12 +68,12 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
     const urls = [...new Set([...cluster.endpoints, ...advertised])].filter(
       (url) => !samples.has(url),
     );
-    const entries = urls.map(async (url) => [url, await sampleOf(inquiry, url)] as const);
+    const entries = urls.map(async (url) => [url, await fetchSample(inquiry, url)] as const);
     for (const [url, sample] of await Promise.all(entries)) samples.set(url, sample);
     dropForeignLoopbackUrls(list, samples, inquiry);
   };
 
-  const first = await unlessWaiting(inquiry, cluster.endpoints, memberList(cluster));
+  const first = await unlessWaiting(inquiry, cluster.endpoints, fetchMemberList(cluster));
   if (first instanceof ClientWait) throw first;
   await sampleAll(first);
   const groups = groupByCluster(samples);
@@ -85,13 +85,13 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
   const clusters: SurveyedCluster[] = [];
   for (const [{ clusterId, historyId, url }] of groups) {
     const isListed = groups.length === 1 && headerOf(first).clusterId.toString(16) === clusterId;
-    const list = isListed ? first : await inquiry.at(url, memberList);
+    const list = isListed ? first : await inquiry.at(url, fetchMemberList);
     if (!(list instanceof Failure)) await sampleAll(list);
     else if (groups.length === 1) throw new Failure(list.message);
     else skipped.push({ checks: `the members of the cluster at ${url}`, reason: list.message });
 
     const own = groupByCluster(samples).find((group) => group.some((one) => one.url === url)) ?? [];
-    const members = list instanceof Failure ? [] : statesOf(list, own, samples, inquiry);
+    const members = list instanceof Failure ? [] : buildMemberStates(list, own, samples, inquiry);
     const urls = new Map(own.map((one) => [headerOf(one.message).memberId, one.url]));
     clusters.push({ clusterId, historyId, urls: [...urls.values()], members });
   }
@@ -151,10 +151,10 @@ function dropForeignLoopbackUrls(list: Message, samples: Samples, inquiry: Inqui
   }
 }
 
-const memberList = async (cluster: ClusterConnection): Promise<Message> =>
+const fetchMemberList = async (cluster: ClusterConnection): Promise<Message> =>
   (await callMethod(cluster, "/etcdserverpb.Cluster/MemberList")).message;
 
-async function sampleOf(inquiry: Inquiry, url: string): Promise<Sample | Failure> {
+async function fetchSample(inquiry: Inquiry, url: string): Promise<Sample | Failure> {
   const request = inquiry.at(url, (one) => callMethod(one, "/etcdserverpb.Maintenance/Status"));
   const status = await unlessWaiting(inquiry, [url], request);
   if (status instanceof Failure) return status;
@@ -185,7 +185,7 @@ function groupByCluster(samples: Samples): readonly (readonly [Sample, ...Sample
   return groups;
 }
 
-function statesOf(
+function buildMemberStates(
   list: Message,
   own: readonly Sample[],
   samples: Samples,
@@ -207,10 +207,10 @@ function statesOf(
     const writeObstacle = /^quorlet_disk_full 1$/m.test(metrics?.text ?? "")
       ? "disk full"
       : writeObstacles.find((reason) => readiness?.text.includes(reason));
-    const compared = metrics ? comparedValuesOf(metrics) : {};
+    const compared = metrics ? parseComparedValues(metrics) : {};
 
     skippedById.set(id, sample.skipped);
-    const status = statusOf(message, metrics, { id, ids });
+    const status = parseStatus(message, metrics, { id, ids });
     statuses.set(id, { ...status, ...compared, historyId, writeObstacle, url });
     if (compared.instance) {
       const urls = instanceUrls.get(id) ?? new Map<string, string>();
@@ -290,7 +290,7 @@ function waitingState(
   return isJoining ? { isWaiting: true, error: clientWaitTexts.join } : {};
 }
 
-function statusOf(
+function parseStatus(
   message: Message,
   page: Page | undefined,
   { id, ids }: { readonly id: string; readonly ids: readonly string[] },
@@ -304,34 +304,34 @@ function statusOf(
 
   return {
     leader: message.id("leader").toString(16),
-    version: releaseOf(page?.text ?? "") ?? message.text("version"),
+    version: parseQuorletRelease(page?.text ?? "") ?? message.text("version"),
     ...(page === undefined && { lacksMetrics: true }),
     commitIndex: message.number("raftIndex"),
     appliedIndex: message.number("raftAppliedIndex"),
     errors: message.texts("errors"),
     recoveryMethod: /^quorlet_recovery_info\{method="([\w-]+)"\} 1$/m.exec(page?.text ?? "")?.[1],
     isDrill: values.has("quorlet_drill_info"),
-    clientExpiries: clientExpiriesOf(page?.text ?? ""),
-    slowedClients: slowedClientsOf(page?.text ?? ""),
+    clientExpiries: parseClientExpiries(page?.text ?? ""),
+    slowedClients: parseSlowedClients(page?.text ?? ""),
     compactableRevision: revision > compacted ? revision : undefined,
-    links: Object.fromEntries(peers.map((peer) => [peer, linkOf(values, id, peer)])),
+    links: Object.fromEntries(peers.map((peer) => [peer, parseLink(values, id, peer)])),
     acceptingPeers: Object.fromEntries(
       peers.flatMap((peer) => {
         const value = values.get(`quorlet_peer_accepts_entries{peer="${peer}"}`);
         return value === undefined ? [] : [[peer, value === 1]];
       }),
     ),
-    agreement: agreementOf(page?.text ?? ""),
-    disks: disksOf(values),
+    agreement: parseAgreement(page?.text ?? ""),
+    disks: parseDisks(values),
     syncMs: meanMs(values, syncHistogram),
-    syncTotalMs: msOf(values, `${syncHistogram}_sum`),
+    syncTotalMs: readMs(values, `${syncHistogram}_sum`),
     fastSyncs: values.get(`${syncHistogram}_bucket{le="0.064"}`),
-    memory: memoryOf(values),
+    memory: parseMemoryState(values),
     quotaPercent: quotaBytes > 0 ? (100 * usedBytes) / quotaBytes : undefined,
     store: quotaBytes > 0 ? { usedBytes, quotaBytes } : undefined,
-    clockOffsetMs: page && clockOffsetOf(page, msOf(values, "quorlet_time_seconds")),
+    clockOffsetMs: page && estimateClockOffset(page, readMs(values, "quorlet_time_seconds")),
     clientCertificateDays: daysUntil(page?.certificateExpiryMs),
-    peerCertificateDays: daysUntil(msOf(values, "quorlet_peer_certificate_expiry_seconds")),
+    peerCertificateDays: daysUntil(readMs(values, "quorlet_peer_certificate_expiry_seconds")),
   };
 }
 
@@ -344,7 +344,7 @@ function historyIdIn(statusResponse: Uint8Array): string | undefined {
 /**
  * Members report ages, which are converted to the local clock, so that clock skew does not matter.
  */
-function comparedValuesOf({
+function parseComparedValues({
   text,
   sentMs,
   receivedMs,
@@ -356,7 +356,7 @@ function comparedValuesOf({
   );
 
   return {
-    operations: operationsOf(text),
+    operations: parseOperations(text),
     settings: Object.fromEntries([...settings].map(([, flag, value]) => [flag, value])),
     instance: id === undefined ? undefined : { id, latestMs: receivedMs - 1_000 * Number(age) },
     peerInstances: [...peers].map(([, peer = "", id = "", age]) => ({
@@ -367,12 +367,15 @@ function comparedValuesOf({
   };
 }
 
-function linkOf(values: MetricValues, id: string, peer: string): Link {
+function parseLink(values: MetricValues, id: string, peer: string): Link {
   const state = linkStates.find((one) =>
     values.get(`quorlet_peer_link_state{peer="${peer}",state="${one}"}`),
   );
   if (state) {
-    return { state, roundTripMs: msOf(values, `quorlet_peer_round_trip_seconds{peer="${peer}"}`) };
+    return {
+      state,
+      roundTripMs: readMs(values, `quorlet_peer_round_trip_seconds{peer="${peer}"}`),
+    };
   }
 
   if (!values.get(`etcd_network_active_peers{Local="${id}",Remote="${peer}"}`)) {
@@ -383,7 +386,7 @@ function linkOf(values: MetricValues, id: string, peer: string): Link {
 }
 
 /** The Date header is rounded down to a second. */
-function clockOffsetOf(
+function estimateClockOffset(
   { sentMs, receivedMs, dateMs }: Page,
   exactMs: number | undefined,
 ): Status["clockOffsetMs"] {
@@ -393,11 +396,13 @@ function clockOffsetOf(
 
 const finite = (value: number): number | undefined => (Number.isFinite(value) ? value : undefined);
 
-const msOf = (values: MetricValues, series: string): number | undefined =>
+const readMs = (values: MetricValues, series: string): number | undefined =>
   finite(1_000 * (values.get(series) ?? Number.NaN));
 
 const meanMs = (values: MetricValues, name: string, labels = ""): number | undefined =>
-  finite((msOf(values, `${name}_sum${labels}`) ?? 0) / (values.get(`${name}_count${labels}`) ?? 0));
+  finite(
+    (readMs(values, `${name}_sum${labels}`) ?? 0) / (values.get(`${name}_count${labels}`) ?? 0),
+  );
 
 const daysUntil = (timeMs = Number.NaN): number | undefined =>
   finite((timeMs - Date.now()) / 86_400_000);

@@ -43,11 +43,12 @@ export function parseLine(args: readonly string[], table: FlagTable): ParsedLine
   const reading = { given, repeated, table };
   const words: string[] = [];
 
-  const left = [...args];
-  for (let arg = left.shift(); arg !== undefined; arg = left.shift()) {
-    if (arg === "--") return { given, repeated, words: [...words, ...left], afterDashes: left };
-    if (arg.startsWith("--")) readLong(arg, left, reading);
-    else if (arg.startsWith("-") && arg !== "-") readShorts(arg, left, reading);
+  const remaining = [...args];
+  for (let arg = remaining.shift(); arg !== undefined; arg = remaining.shift()) {
+    if (arg === "--")
+      return { given, repeated, words: [...words, ...remaining], afterDashes: remaining };
+    if (arg.startsWith("--")) readLong(arg, remaining, reading);
+    else if (arg.startsWith("-") && arg !== "-") readShorts(arg, remaining, reading);
     else words.push(arg);
   }
   return { given, repeated, words, afterDashes: undefined };
@@ -63,19 +64,19 @@ interface Reading {
   readonly table: FlagTable;
 }
 
-function readLong(arg: string, left: string[], reading: Reading): void {
+function readLong(arg: string, remaining: string[], reading: Reading): void {
   const [, name = "", value] = /^--([^=]*)(?:=(.*))?$/s.exec(arg) ?? [];
   if (name === "" || name.startsWith("-")) throw new UsageError(`bad flag syntax: ${arg}`);
   const flag = flagOf(reading.table, name);
   if (flag === undefined) throw new UsageError(`unknown flag: --${name}`);
 
-  const text = value ?? (flag.kind === "bool" ? "true" : left.shift());
+  const text = value ?? (flag.kind === "bool" ? "true" : remaining.shift());
   if (text === undefined) throw new UsageError(`flag needs an argument: --${name}`);
   setFlag(reading, name, flag, text);
 }
 
 /** Accepts `-i`, `-w json`, `-wjson`, `-w=json`, or several letters and a value for the last. */
-function readShorts(arg: string, left: string[], reading: Reading): void {
+function readShorts(arg: string, remaining: string[], reading: Reading): void {
   const { table } = reading;
   for (let letters = arg.slice(1); letters !== ""; ) {
     const letter = letters.charAt(0);
@@ -91,7 +92,7 @@ function readShorts(arg: string, left: string[], reading: Reading): void {
       continue;
     }
 
-    const text = rest === "" ? left.shift() : rest.replace(/^=/, "");
+    const text = rest === "" ? remaining.shift() : rest.replace(/^=/, "");
     if (text === undefined) {
       throw new UsageError(`flag needs an argument: '${letter}' in -${letters}`);
     }
@@ -101,7 +102,7 @@ function readShorts(arg: string, left: string[], reading: Reading): void {
 }
 
 function setFlag({ given, repeated }: Reading, name: string, flag: Flag, text: string): void {
-  const reason = valueErrorOf(flag, text);
+  const reason = findValueError(flag, text);
   if (reason !== undefined) {
     const shown = flag.short === undefined ? `--${name}` : `-${flag.short}, --${name}`;
     throw new UsageError(`invalid argument ${quoted(text)} for "${shown}" flag: ${reason}`);
@@ -116,13 +117,15 @@ function setFlag({ given, repeated }: Reading, name: string, flag: Flag, text: s
   }
 }
 
-function listOf(text: string): readonly string[] {
+function parseList(text: string): readonly string[] {
   const fields = parseCsvRecord(text);
   return typeof fields === "string" ? [] : fields;
 }
 
 const joinLists = (first: string, second: string): string =>
-  [...listOf(first), ...listOf(second)].map((item) => `"${item.replaceAll('"', '""')}"`).join();
+  [...parseList(first), ...parseList(second)]
+    .map((item) => `"${item.replaceAll('"', '""')}"`)
+    .join();
 
 const flagOf = (table: FlagTable, name: string): Flag | undefined =>
   Object.hasOwn(table, name) ? table[name] : undefined;
@@ -133,7 +136,7 @@ const switches: ReadonlyMap<string, boolean> = new Map([
 ]);
 
 /** @returns Go's error message if the value is invalid. */
-export function valueErrorOf({ kind }: Flag, text: string): string | undefined {
+export function findValueError({ kind }: Flag, text: string): string | undefined {
   if (kind === "bool" && !switches.has(text)) {
     return `strconv.ParseBool: parsing ${quoted(text)}: invalid syntax`;
   }
@@ -157,7 +160,7 @@ export function valueErrorOf({ kind }: Flag, text: string): string | undefined {
 }
 
 /** @param given the texts of the flags, which must already be validated. */
-export function valuesOf<Table extends FlagTable>(
+export function parseFlagValues<Table extends FlagTable>(
   table: Table,
   given: ReadonlyMap<string, string>,
 ): FlagValues<Table> {
@@ -184,7 +187,7 @@ function typedValue(
     case "duration":
       return parseDuration(text) ?? 0;
     case "list":
-      return listOf(text);
+      return parseList(text);
     case "text":
       return text;
   }

@@ -46,7 +46,7 @@ export function valuesByFlag(
     let text = value ?? "true";
     if (value === undefined && flags[key]?.kind !== "bool") {
       i++;
-      text = argumentOf(name, args[i], flags);
+      text = requireArgument(name, args[i], flags);
     }
     given.set(key, [...(given.get(key) ?? []), text]);
   }
@@ -76,7 +76,7 @@ export function splitOperands(
  * Refuses a value that looks like a flag: the real value was forgotten, or a variable in a script
  * is empty.
  */
-function argumentOf(name: string, next: string | undefined, flags: ServerFlagTable): string {
+function requireArgument(name: string, next: string | undefined, flags: ServerFlagTable): string {
   const [, other] = /^--?([^-=][^=]*)/.exec(next ?? "") ?? [];
   if (next === undefined) throw usageError(`flag needs an argument: --${name}`);
   if (other !== undefined && resolveFlag(other, flags) !== undefined) {

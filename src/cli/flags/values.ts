@@ -29,7 +29,7 @@ export function parseInteger(text: string): number | undefined {
 }
 
 /** The values between commas, trimmed and without repetitions. */
-export function partsOf(text: string): readonly string[] {
+export function splitCommaList(text: string): readonly string[] {
   const parts = text.split(",").map((part) => part.trim());
   return [...new Set(parts)].filter((part) => part !== "");
 }
@@ -49,7 +49,7 @@ export function meansDefault({ kind, fallback }: ServerFlag, text: string): bool
       // The retention has the type text, but "0" and "0s" are equal.
       const duration = parseDuration(fallback);
       if (duration !== undefined) return parseDuration(text) === duration;
-      return partsOf(text).join() === partsOf(fallback).join();
+      return splitCommaList(text).join() === splitCommaList(fallback).join();
     }
   }
 }

@@ -40,5 +40,5 @@ export function parseMounts(text: string): readonly Mount[] {
 }
 
 /** @returns undefined for a path in the container's own file system. */
-export const mountOf = ({ mounts }: Container, path: string): Mount | undefined =>
+export const findMount = ({ mounts }: Container, path: string): Mount | undefined =>
   mounts.findLast((mount) => `${path}/`.startsWith(`${mount.path}/`));

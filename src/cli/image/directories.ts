@@ -10,7 +10,7 @@ import { inspectDataDir, isInUse, pkiName } from "../../storage/directory/dataDi
 import { serviceDataDir } from "../connection/target.ts";
 import { ConfigError } from "../serve/configError.ts";
 import type { Settings } from "../serve/settings.ts";
-import { type Container, isImage, mountOf } from "./container.ts";
+import { type Container, findMount, isImage } from "./container.ts";
 
 const etcdWorkingDirectories = ["/", "/var/lib/etcd"];
 /** A volume here may hold the data of a member whose --data-dir or --name has been left out. */
@@ -47,10 +47,16 @@ export async function chooseDirectories(settings: Settings, container: Container
   const common = { container, receivesData, warnings: settings.warnings };
 
   if (isDefault || !isAbsolute(path)) {
-    const etcds = etcdPaths(container, path);
-    const dataDir = await choose({ ...common, flag: "data-dir", own, etcds, hasData: holdsMember });
+    const etcdDirectories = etcdPaths(container, path);
+    const dataDir = await choose({
+      ...common,
+      flag: "data-dir",
+      own,
+      etcdDirectories,
+      hasData: holdsMember,
+    });
     const usual = isDefault ? usualDataDirs.map((one) => join(container.root, one)) : [];
-    if (!receivesData) await refuseEmptyStart(dataDir, [...etcds, ...usual]);
+    if (!receivesData) await refuseEmptyStart(dataDir, [...etcdDirectories, ...usual]);
 
     set("data-dir", dataDir);
     if (dataDir !== own && resolve(settings.text("from-etcd") || "/") === resolve(path)) {
@@ -62,7 +68,7 @@ export async function chooseDirectories(settings: Settings, container: Container
   if (walDir !== "" && !isAbsolute(walDir)) {
     const places = {
       own: resolve(container.workingDirectory, walDir),
-      etcds: etcdPaths(container, walDir),
+      etcdDirectories: etcdPaths(container, walDir),
     };
     set("wal-dir", await choose({ ...common, ...places, flag: "wal-dir", hasData: holdsFiles }));
   }
@@ -82,7 +88,7 @@ interface Choice {
   readonly flag: string;
   /** The directory that applies without etcd's volumes. */
   readonly own: string;
-  readonly etcds: readonly string[];
+  readonly etcdDirectories: readonly string[];
   readonly hasData: (directory: string) => Promise<boolean> | boolean;
   /** Whether a new member imports data or joins a cluster, instead of starting empty. */
   readonly receivesData: boolean;
@@ -91,10 +97,10 @@ interface Choice {
 
 async function choose(choice: Choice): Promise<string> {
   const { container, flag, own, hasData, receivesData, warnings } = choice;
-  const etcds = choice.etcds.filter((one) => one !== own);
-  const withData = await filter(etcds, hasData);
-  const writable = etcds.filter((one) => mountOf(container, one)?.isWritable);
-  const hasOwnVolume = mountOf(container, own)?.isAnonymous === false;
+  const etcdDirectories = choice.etcdDirectories.filter((one) => one !== own);
+  const withData = await filter(etcdDirectories, hasData);
+  const writable = etcdDirectories.filter((one) => findMount(container, one)?.isWritable);
+  const hasOwnVolume = findMount(container, own)?.isAnonymous === false;
 
   if (await hasData(own)) {
     const unused = hasOwnVolume ? withData[0] : (withData[0] ?? writable[0]);
@@ -111,7 +117,7 @@ async function choose(choice: Choice): Promise<string> {
 
   // A read-only volume can only be the source of an import.
   const usable = withData.filter(
-    (one) => !receivesData || mountOf(container, one)?.isWritable !== false,
+    (one) => !receivesData || findMount(container, one)?.isWritable !== false,
   );
   const [first = own, second] = usable.length > 0 ? usable : writable;
   if (second !== undefined) {

@@ -1,6 +1,6 @@
 // Warns about defaults that have an unexpected effect in a container.
 import { isAbsolute, resolve } from "node:path";
-import { type Container, mountOf } from "./container.ts";
+import { type Container, findMount } from "./container.ts";
 import { etcdPaths } from "./directories.ts";
 
 const unreachable = "only on localhost, which published ports and other containers cannot reach";
@@ -14,8 +14,8 @@ export const devOnLoopback = `the members listen ${unreachable}: pass --host 0.0
  */
 export function outsideVolume(container: Container, dataDir: string): string | undefined {
   const own = resolve(container.workingDirectory, dataDir);
-  if (isAbsolute(dataDir) || mountOf(container, own)?.isAnonymous === false) return undefined;
-  const meant = etcdPaths(container, dataDir).find((one) => mountOf(container, one)?.isWritable);
+  if (isAbsolute(dataDir) || findMount(container, own)?.isAnonymous === false) return undefined;
+  const meant = etcdPaths(container, dataDir).find((one) => findMount(container, one)?.isWritable);
   if (meant === undefined || meant === own) return undefined;
   return `${own} is lost with the container; to restore to the volume, pass --data-dir ${meant}`;
 }

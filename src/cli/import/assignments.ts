@@ -1,10 +1,10 @@
 // Parses .env and Java properties files. What other tools would skip or change without notice is
 // rejected or reported here.
 import type { Pair } from "dot-properties";
-import { type FilePair, pairOf } from "../../client/kv/transfer.ts";
+import { type FilePair, parseFilePair } from "../../client/kv/transfer.ts";
 import { describe } from "../../client/numbers.ts";
 import { loadProperties } from "../../server/libraries.ts";
-import { lineAt, located, type ParsedFile } from "./textFile.ts";
+import { lineAt, type ParsedFile, withLocation } from "./textFile.ts";
 
 /** A name, and a value in quotes or up to the end of the line. */
 const envEntry =
@@ -35,7 +35,7 @@ export function parseEnv(text: string): ParsedFile {
     envEntry.lastIndex = index;
     const entry = envEntry.exec(text);
     pairs.push(
-      located(
+      withLocation(
         () => lineAt(text, index),
         () => envPair(entry, text.slice(envEntry.lastIndex)),
       ),
@@ -69,7 +69,7 @@ function envPair(entry: RegExpExecArray | null, following: string): FilePair {
 
     const bare = uncommented.trim();
     const sign = continuationSign(bare, following);
-    if (sign === undefined) return pairOf({ key, value: bare });
+    if (sign === undefined) return parseFilePair({ key, value: bare });
     throw invalid(`${sign}, so it may continue on the next line; put the whole value in quotes`);
   }
 
@@ -82,7 +82,7 @@ function envPair(entry: RegExpExecArray | null, following: string): FilePair {
 
   const inner = value.slice(1, -1);
   const unescaped = quote === '"' ? inner.replaceAll("\\n", "\n").replaceAll("\\r", "\r") : inner;
-  return pairOf({ key, value: unescaped });
+  return parseFilePair({ key, value: unescaped });
 }
 
 /** The next line of such a value would become a key of its own if it contains "=". */
@@ -109,11 +109,11 @@ export function parseProperties(text: string): ParsedFile {
     .filter((line): line is Required<Pair> => line.type === "PAIR");
   return {
     pairs: entries.map(({ key, value, range: [start, , , end] }) =>
-      located(
+      withLocation(
         () => lineAt(text, start),
         () => {
           checkProperty(text.slice(start, end));
-          return pairOf({ key, value });
+          return parseFilePair({ key, value });
         },
       ),
     ),

@@ -2,10 +2,10 @@
 // every value. A syntax tree takes 40 times the size of its text, so the entries are taken from the
 // parser in batches.
 import type { CST, Scalar } from "yaml";
-import { type FilePair, pairOf } from "../../client/kv/transfer.ts";
+import { type FilePair, parseFilePair } from "../../client/kv/transfer.ts";
 import { describe } from "../../client/numbers.ts";
 import { loadYaml } from "../../server/libraries.ts";
-import { bufferedMiBMax, lineAt, located } from "./textFile.ts";
+import { bufferedMiBMax, lineAt, withLocation } from "./textFile.ts";
 
 const batchCharacters = 1 << 14;
 const entryMiBMax = 32;
@@ -52,7 +52,7 @@ export function* mapPairs(text: string): Generator<FilePair, void> {
 /** @returns undefined for an invalid entry, which the YAML parser reports with its line. */
 function jsonPair([, key = "", quoted, plain]: RegExpExecArray): FilePair | undefined {
   try {
-    return pairOf({ key: JSON.parse(key), value: quoted ? JSON.parse(quoted) : plain });
+    return parseFilePair({ key: JSON.parse(key), value: quoted ? JSON.parse(quoted) : plain });
   } catch {
     return undefined;
   }
@@ -80,8 +80,8 @@ function* yamlPairs(text: string): Generator<FilePair, void> {
     return node.value;
   }
 
-  let repeated = 0;
-  for (const tokens of batchesOf(text)) {
+  let placeholderCount = 0;
+  for (const tokens of splitIntoBatches(text)) {
     // The parser's own check for duplicate keys takes quadratic time.
     const composer = new Composer({ schema: "failsafe", uniqueKeys: false });
     const [document] = composer.compose(tokens, true, text.length);
@@ -91,13 +91,14 @@ function* yamlPairs(text: string): Generator<FilePair, void> {
     const contents = document?.contents;
     if (!contents || (isScalar(contents) && contents.value === "")) return;
     if (!isMap(contents)) throw new SyntaxError(notAMap);
-    for (const { key, value } of contents.items.slice(repeated)) {
-      yield located(
+    for (const { key, value } of contents.items.slice(placeholderCount)) {
+      yield withLocation(
         () => `${lineAt(text, isNode(key) ? key.range[0] : 0)}: key ${describe(String(key))}`,
-        () => pairOf({ key: scalar(key, contents.flow), value: scalar(value, contents.flow) }),
+        () =>
+          parseFilePair({ key: scalar(key, contents.flow), value: scalar(value, contents.flow) }),
       );
     }
-    if (contents.flow) repeated = 1;
+    if (contents.flow) placeholderCount = 1;
   }
 }
 
@@ -105,7 +106,7 @@ function* yamlPairs(text: string): Generator<FilePair, void> {
  * Yields a document for each batch of entries. In braces, a comma precedes every entry but the
  * first, so each later batch starts with a placeholder.
  */
-function* batchesOf(text: string): Generator<readonly CST.Token[], void> {
+function* splitIntoBatches(text: string): Generator<readonly CST.Token[], void> {
   const { Lexer, Parser } = loadYaml();
   const parser = new Parser();
   const tokens: CST.Token[] = [];

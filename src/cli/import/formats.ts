@@ -1,13 +1,19 @@
 // Recognizes and parses the file formats that can be imported.
 
-import { type FilePair, pairOf } from "../../client/kv/transfer.ts";
+import { type FilePair, parseFilePair } from "../../client/kv/transfer.ts";
 import { describe } from "../../client/numbers.ts";
 import { parseEnv, parseProperties } from "./assignments.ts";
 import { mapPairs } from "./flatMap.ts";
 import type { FormatName } from "./formatNames.ts";
-import { lookalikeOf } from "./lookalikes.ts";
+import { detectLookalike } from "./lookalikes.ts";
 import { parseNested } from "./nestedMap.ts";
-import { linesOf, located, type ParsedFile, type TextFile, wholeText } from "./textFile.ts";
+import {
+  type ParsedFile,
+  readLines,
+  readWholeText,
+  type TextFile,
+  withLocation,
+} from "./textFile.ts";
 
 const recordField = /^((key|value)(Base64)?|(create|mod)Revision|version|lease)$/;
 /** Files with a named format are held in memory with all their keys. */
@@ -27,14 +33,14 @@ const repeatable = (pairs: () => Iterator<FilePair>): Iterable<FilePair> => ({
 
 /** @param path the file's name, which only affects the advice in errors. */
 export function parseFile(file: TextFile, format?: FormatName, path?: string): ParsedFile {
-  const hasRecords = isExport(linesOf(file));
+  const hasRecords = isExport(readLines(file));
   if (hasRecords && format === undefined) {
-    return { pairs: repeatable(() => exportedPairs(linesOf(file))) };
+    return { pairs: repeatable(() => exportedPairs(readLines(file))) };
   }
 
-  const text = wholeText(file);
+  const text = readWholeText(file);
   if (/^\s*```/.test(text)) throw new SyntaxError("remove the Markdown code fence (```)");
-  const defect = isError(text)
+  const defect = isErrorResponse(text)
     ? `the file contains an error response instead of keys: ${describe(text.trim())}`
     : undefined;
   if (format === undefined) {
@@ -71,7 +77,7 @@ const parsers: Readonly<Record<FormatName, (text: string) => ParsedFile>> = {
 };
 
 function parseFlatMap(text: string, path: string | undefined): ParsedFile {
-  const { advice, asYaml } = lookalikeOf(text, path) ?? {};
+  const { advice, asYaml } = detectLookalike(text, path) ?? {};
   if (asYaml === "reject") throw new SyntaxError(advice);
 
   const pairs = repeatable(function* () {
@@ -90,7 +96,7 @@ function parseFlatMap(text: string, path: string | undefined): ParsedFile {
 /** Parses the output of `consul kv export`, whose values are in base64. */
 function parseConsul(text: string): ParsedFile {
   const requirement = "the file must contain the JSON array of consul kv export";
-  const entries: unknown = located(
+  const entries: unknown = withLocation(
     () => requirement,
     () => JSON.parse(text),
   );
@@ -99,9 +105,13 @@ function parseConsul(text: string): ParsedFile {
   const flagged = entries.filter((entry) => entry?.flags).length;
   return {
     pairs: entries.map((entry, i) =>
-      located(
+      withLocation(
         () => `entry ${i + 1}, which must have a key and a base64 value`,
-        () => pairOf({ key: entry?.key, valueBase64: entry?.value === null ? "" : entry?.value }),
+        () =>
+          parseFilePair({
+            key: entry?.key,
+            valueBase64: entry?.value === null ? "" : entry?.value,
+          }),
       ),
     ),
     warning: flagged > 0 ? `Consul flags are not imported; keys with flags: ${flagged}` : undefined,
@@ -135,7 +145,7 @@ function* exportedPairs(lines: Iterable<string>): Generator<FilePair, void> {
   const location = (): string => `line ${number}`;
   for (const line of lines) {
     number++;
-    if (line.trim() !== "") yield located(location, () => pairOf(JSON.parse(line)));
+    if (line.trim() !== "") yield withLocation(location, () => parseFilePair(JSON.parse(line)));
   }
 }
 
@@ -146,7 +156,7 @@ const isDump = (text: string): boolean =>
 /** Parses a range response, as etcdctl and the JSON gateway print it. */
 function parseDump(text: string): ParsedFile {
   const requirement = "the file must contain one complete response of etcdctl get -w json";
-  const response: Readonly<Record<string, unknown>> = located(
+  const response: Readonly<Record<string, unknown>> = withLocation(
     () => requirement,
     () => JSON.parse(text),
   );
@@ -157,9 +167,9 @@ function parseDump(text: string): ParsedFile {
 
   const pairs = repeatable(function* () {
     for (const [i, kv] of kvs.entries()) {
-      yield located(
+      yield withLocation(
         () => `kvs[${i}]`,
-        () => pairOf({ keyBase64: kv?.key, valueBase64: kv?.value ?? "", lease: kv?.lease }),
+        () => parseFilePair({ keyBase64: kv?.key, valueBase64: kv?.value ?? "", lease: kv?.lease }),
       );
     }
   });
@@ -182,7 +192,7 @@ function parseDump(text: string): ParsedFile {
   };
 }
 
-function isError(text: string): boolean {
+function isErrorResponse(text: string): boolean {
   if (text.length > errorCharactersMax) return false;
   const fields = jsonFields(text);
   const names = Object.keys(fields);

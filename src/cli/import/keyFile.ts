@@ -38,7 +38,7 @@ interface ReadOptions {
 }
 
 const sizeOf = ({ key, value }: FilePair): number => key.length + value.length;
-const messageOf = (error: unknown): string => escapeControls(fileErrorReason(error));
+const describeError = (error: unknown): string => escapeControls(fileErrorReason(error));
 
 /** @throws {Failure} if any part of the file is invalid. */
 export async function readKeyFile(
@@ -83,7 +83,7 @@ export async function readKeyFile(
     return prefix.length === 0 ? file : withPrefix(file, prefix);
   } catch (cause) {
     const name = path ?? "standard input";
-    throw new Failure(`cannot import ${name}: ${messageOf(cause)}`, ExitCode.invalidInput, {
+    throw new Failure(`cannot import ${name}: ${describeError(cause)}`, ExitCode.invalidInput, {
       cause,
     });
   }
@@ -100,7 +100,7 @@ function withPrefix({ pairs, largest, warnings }: KeyFile, prefix: Uint8Array): 
 }
 
 /** Leaves out keys with a lease, whose owners are clients of another cluster. */
-export function keyFileOf(keyValues: Iterable<KeyValue>): KeyFile {
+export function buildKeyFile(keyValues: Iterable<KeyValue>): KeyFile {
   let largest: FilePair | undefined;
   let leased = 0;
   const all = {
@@ -140,9 +140,13 @@ export async function importKeyFile(
     for await (const next of progress) counts = next;
     return counts;
   } catch (cause) {
-    throw new Failure(`${messageOf(cause)} (${io ? 0 : counts.written} written)`, ExitCode.error, {
-      cause,
-    });
+    throw new Failure(
+      `${describeError(cause)} (${io ? 0 : counts.written} written)`,
+      ExitCode.error,
+      {
+        cause,
+      },
+    );
   }
 }
 
@@ -152,7 +156,7 @@ async function checkAccepted(client: Client, { key, value }: FilePair): Promise<
     await client.txn().if(compare(key).version("<", 0)).then(op.put(key, value)).commit();
   } catch (cause) {
     throw new Failure(
-      `cannot import key ${quoteKey(key)}: ${messageOf(cause)} (0 written)`,
+      `cannot import key ${quoteKey(key)}: ${describeError(cause)} (0 written)`,
       ExitCode.error,
       { cause },
     );

@@ -14,7 +14,7 @@ export class KeyHashes {
       this.#hashes = larger;
     }
 
-    this.#hashes[this.#count] = hashOf(key);
+    this.#hashes[this.#count] = hashKey(key);
     this.#count++;
   }
 
@@ -29,7 +29,7 @@ export class KeyHashes {
 
     const seen = new Set<string>();
     for (const { key } of pairs) {
-      if (!repeated.has(hashOf(key))) continue;
+      if (!repeated.has(hashKey(key))) continue;
       if (seen.has(toLatin1(key))) return key;
       seen.add(toLatin1(key));
     }
@@ -38,7 +38,7 @@ export class KeyHashes {
 }
 
 /** Combines two variants of FNV-1a into 53 bits. */
-function hashOf(key: Uint8Array): number {
+function hashKey(key: Uint8Array): number {
   let low = 0x811c9dc5;
   let high = 0x811c9dc5;
   for (const byte of key) {

@@ -19,7 +19,7 @@ const adviceFor = (what: string, format: FormatName): string =>
   `the file looks like ${what}; pass --format ${format}`;
 
 /** @returns undefined if neither the text nor the file's name suggests another format. */
-export function lookalikeOf(text: string, path = ""): Lookalike | undefined {
+export function detectLookalike(text: string, path = ""): Lookalike | undefined {
   if (/^\s*\[\s*\{\s*"(key|flags|value)"\s*:/.test(text) && /"flags"\s*:/.test(text)) {
     return { advice: adviceFor("the output of consul kv export", "consul"), asYaml: "reject" };
   }

@@ -1,10 +1,10 @@
 // Parses nested YAML or JSON. The path of each value, joined with slashes, becomes its key.
 import type { Alias, Document, Node, YAMLMap } from "yaml";
-import { type FilePair, pairOf } from "../../client/kv/transfer.ts";
+import { type FilePair, parseFilePair } from "../../client/kv/transfer.ts";
 import { describe } from "../../client/numbers.ts";
 import { loadYaml } from "../../server/libraries.ts";
 import { checkJsonScalar, multipleDocuments, yamlErrorAt } from "./flatMap.ts";
-import { bufferedMiBMax, lineAt, located, type ParsedFile } from "./textFile.ts";
+import { bufferedMiBMax, lineAt, type ParsedFile, withLocation } from "./textFile.ts";
 
 /** Bounds the syntax tree. An entry has about seven tokens. */
 const tokensMax = 2_000_000;
@@ -14,7 +14,7 @@ const valueCostCharacters = 256;
 
 export function parseNested(text: string): ParsedFile {
   const { isMap, isScalar } = loadYaml();
-  const document = documentOf(text);
+  const document = parseDocument(text);
   const { contents } = document;
   if (!contents || (isScalar(contents) && contents.value === "")) return { pairs: [] };
   if (!isMap(contents)) throw new SyntaxError("the top level of the file must be a map");
@@ -28,7 +28,7 @@ export function parseNested(text: string): ParsedFile {
   };
 }
 
-function documentOf(text: string): Document {
+function parseDocument(text: string): Document {
   const { Composer, Lexer, Parser } = loadYaml();
   const parser = new Parser();
   const tokens = [];
@@ -82,7 +82,7 @@ class Flattener {
     const { isMap, isSeq } = this.#yaml;
     const node = this.#resolve(given, path.length);
     if (isMap(node) || isSeq(node)) {
-      const children = isMap(node) ? [...this.#entriesOf(node, 0)] : [...node.items.entries()];
+      const children = isMap(node) ? [...this.#collectEntries(node, 0)] : [...node.items.entries()];
       if (children.length === 0 && path.length > 0) this.emptyCount++;
       for (const [name, child] of children) {
         this.add(child, [...path, `${name}`], node.flow === true);
@@ -91,23 +91,23 @@ class Flattener {
     }
 
     const key = path.join("/");
-    const value = this.#textOf(node, isInBraces);
+    const value = this.#readText(node, isInBraces);
     this.#spend(key.length + value.length);
     this.pairs.push(
-      located(
-        () => this.#lineOf(node),
-        () => pairOf({ key, value }),
+      withLocation(
+        () => this.#describeLine(node),
+        () => parseFilePair({ key, value }),
       ),
     );
   }
 
   /** A map's own entries take precedence over merged ones, and earlier merges over later ones. */
-  #entriesOf(map: YAMLMap, depth: number): ReadonlyMap<string, unknown> {
+  #collectEntries(map: YAMLMap, depth: number): ReadonlyMap<string, unknown> {
     const { isMap, isScalar, isSeq } = this.#yaml;
     const entries = new Map<string, unknown>();
     const merged: unknown[] = [];
     for (const { key, value } of map.items) {
-      const name = this.#textOf(this.#resolve(key, depth), map.flow === true);
+      const name = this.#readText(this.#resolve(key, depth), map.flow === true);
       if (entries.has(name)) throw this.#error(key, `key ${describe(name)} must appear only once`);
       if (value === null) throw this.#error(key, `key ${describe(name)} must have a value`);
 
@@ -121,7 +121,7 @@ class Flattener {
     for (const given of merged) {
       const source = this.#resolve(given, depth);
       if (!isMap(source)) throw this.#error(given, "<< must refer to a map");
-      for (const [name, value] of this.#entriesOf(source, depth + 1)) {
+      for (const [name, value] of this.#collectEntries(source, depth + 1)) {
         if (!entries.has(name)) entries.set(name, value);
       }
     }
@@ -139,15 +139,15 @@ class Flattener {
     throw this.#error(node, `*${node.source} must refer to an earlier anchor, or be in quotes`);
   }
 
-  #textOf(node: unknown, isInBraces: boolean): string {
+  #readText(node: unknown, isInBraces: boolean): string {
     // A tag such as !!binary yields another type.
     if (!this.#yaml.isScalar(node) || typeof node.value !== "string") {
       throw this.#error(node, "expected plain text");
     }
 
     if (isInBraces) {
-      located(
-        () => this.#lineOf(node),
+      withLocation(
+        () => this.#describeLine(node),
         () => checkJsonScalar(this.#text, node),
       );
     }
@@ -161,12 +161,12 @@ class Flattener {
     }
   }
 
-  #lineOf(node: unknown): string {
+  #describeLine(node: unknown): string {
     const offset = this.#yaml.isNode(node) ? node.range?.[0] : undefined;
     return lineAt(this.#text, offset ?? 0);
   }
 
   #error(node: unknown, reason: string): SyntaxError {
-    return new SyntaxError(`${this.#lineOf(node)}: ${reason}`);
+    return new SyntaxError(`${this.#describeLine(node)}: ${reason}`);
   }
 }

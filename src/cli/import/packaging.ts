@@ -1,5 +1,5 @@
 // Recognizes compressed, archived and encrypted files, so that an error can say how to unpack them.
-import { latin1Of } from "../../base/bytes.ts";
+import { sliceToLatin1 } from "../../base/bytes.ts";
 
 const formats: readonly (readonly [signature: string, offset: number, advice: string])[] = [
   ["\x1f\x8b", 0, "it is compressed; decompress it with gunzip"],
@@ -17,6 +17,6 @@ const formats: readonly (readonly [signature: string, offset: number, advice: st
 
 /** @returns undefined if the first bytes of a file are not those of such a format. */
 export function unpackingAdvice(head: Uint8Array): string | undefined {
-  const text = latin1Of(head, 0, Math.min(head.length, 512));
+  const text = sliceToLatin1(head, 0, Math.min(head.length, 512));
   return formats.find(([signature, offset]) => text.startsWith(signature, offset))?.[2];
 }

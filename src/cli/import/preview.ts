@@ -2,7 +2,11 @@
 import { equalBytes } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
-import { type FilePair, groupsOf, type ImportCounts } from "../../client/kv/transfer.ts";
+import {
+  type FilePair,
+  type ImportCounts,
+  splitIntoRequestGroups,
+} from "../../client/kv/transfer.ts";
 import type { CommandIo } from "../environment.ts";
 import { quoted } from "../output/goText.ts";
 import { shownValue } from "../output/shownValue.ts";
@@ -15,7 +19,7 @@ export async function* previewPairs(
 ): AsyncGenerator<ImportCounts> {
   const counts = { written: 0, kept: 0 };
 
-  async function lineOf({ key, value }: FilePair): Promise<string> {
+  async function previewPair({ key, value }: FilePair): Promise<string> {
     const name = quoted(key);
     const shown = shownValue(value);
     const current = await client.get(key, { keysOnly: !overwrites }).catch((error) => {
@@ -36,8 +40,8 @@ export async function* previewPairs(
     return `replace ${name} ${shownValue(current.value)} with ${replacement}${lease}`;
   }
 
-  for (const group of groupsOf(pairs)) {
-    const lines = await Promise.all(group.map(lineOf));
+  for (const group of splitIntoRequestGroups(pairs)) {
+    const lines = await Promise.all(group.map(previewPair));
     io.write(lines.map((line) => `${line}\n`).join(""));
     await io.drained?.();
     yield counts;

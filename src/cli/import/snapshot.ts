@@ -2,7 +2,7 @@
 import { statSync } from "node:fs";
 import { fileErrorReason } from "../../base/fileError.ts";
 import { SnapshotFileError } from "../../restore/snapshotFile.ts";
-import { headOf, isSnapshot, SnapshotKeys } from "../../restore/snapshotKeys.ts";
+import { isSnapshot, readFileHead, SnapshotKeys } from "../../restore/snapshotKeys.ts";
 import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import { ExitCode, Failure } from "../failure.ts";
 import { unpackingAdvice } from "./packaging.ts";
@@ -41,7 +41,7 @@ async function open(path: string): Promise<SnapshotKeys> {
     );
   }
   throw new SnapshotFileError(
-    unpackingAdvice(headOf(path)) ??
+    unpackingAdvice(readFileHead(path)) ??
       "it is not a file from snapshot save or backup restore, or its first page is damaged",
   );
 }

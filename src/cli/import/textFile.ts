@@ -44,7 +44,7 @@ export type TextFile = () => Iterable<string>;
 
 export async function openText(source: string | AsyncIterable<Uint8Array>): Promise<TextFile> {
   if (typeof source === "string" && statSync(source).isFile()) {
-    return () => textOf(chunksOf(source));
+    return () => decodeChunks(readChunks(source));
   }
 
   const chunks: Uint8Array[] = [];
@@ -55,10 +55,10 @@ export async function openText(source: string | AsyncIterable<Uint8Array>): Prom
     checkBuffered(length);
     chunks.push(chunk);
   }
-  return () => textOf(chunks);
+  return () => decodeChunks(chunks);
 }
 
-function* chunksOf(path: string): Generator<Uint8Array, void> {
+function* readChunks(path: string): Generator<Uint8Array, void> {
   const fd = openSync(path, "r");
   const buffer = new Uint8Array(chunkBytes);
   try {
@@ -72,7 +72,7 @@ function* chunksOf(path: string): Generator<Uint8Array, void> {
 
 const encodingsByFirstByte: Readonly<Record<number, string>> = { 255: "utf-16le", 254: "utf-16be" };
 
-function* textOf(chunks: Iterable<Uint8Array>): Generator<string, void> {
+function* decodeChunks(chunks: Iterable<Uint8Array>): Generator<string, void> {
   let decoder: InstanceType<typeof TextDecoder> | undefined;
   let isAfterCr = false;
   for (const chunk of chunks) {
@@ -89,7 +89,7 @@ function* textOf(chunks: Iterable<Uint8Array>): Generator<string, void> {
   if (decoder) yield decode(decoder);
 }
 
-export function* linesOf(file: TextFile): Generator<string, void> {
+export function* readLines(file: TextFile): Generator<string, void> {
   let line = "";
   for (const chunk of file()) {
     const [first = "", ...others] = chunk.split("\n");
@@ -103,7 +103,7 @@ export function* linesOf(file: TextFile): Generator<string, void> {
   yield line;
 }
 
-export function wholeText(file: TextFile): string {
+export function readWholeText(file: TextFile): string {
   let text = "";
   for (const chunk of file()) {
     text += chunk;
@@ -113,7 +113,7 @@ export function wholeText(file: TextFile): string {
 }
 
 /** Adds a position in the file to the errors of `parse`. */
-export function located<T>(location: () => string, parse: () => T): T {
+export function withLocation<T>(location: () => string, parse: () => T): T {
   try {
     return parse();
   } catch (cause) {

@@ -9,7 +9,7 @@ const highBytes =
   /(?:[\xc2-\xdf]|\xe0[\xa0-\xbf]|\xed[\x80-\x9f]|(?:[\xe1-\xec\xee\xef]|\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf])[\x80-\xbf]|[\x80-\xff]/g;
 
 /** Decodes UTF-8 without loss: the function below restores the original bytes. */
-export function stringOf(bytes: Uint8Array): string {
+export function bytesToString(bytes: Uint8Array): string {
   const text = utf8Text(bytes);
   if (!text.includes("\ufffd")) return text;
 
@@ -22,7 +22,7 @@ export function stringOf(bytes: Uint8Array): string {
     );
 }
 
-export function bytesOf(text: string): Uint8Array {
+export function stringToBytes(text: string): Uint8Array {
   if (isUtf8(text)) return utf8Bytes(text);
   // The Latin-1 encoder keeps the low byte of each surrogate.
   return joinBytes(

@@ -6,7 +6,7 @@ import { parseInt64 } from "../output/goText.ts";
  * @param name start of the error message.
  * @throws {Failure}
  */
-export function leaseIdOf(text: string, name = "bad lease ID arg"): bigint {
+export function parseLeaseId(text: string, name = "bad lease ID arg"): bigint {
   return parseInt64(text, 16, (reason) => badArguments(`${name} (${reason}), expecting ID in Hex`));
 }
 

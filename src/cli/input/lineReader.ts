@@ -1,7 +1,7 @@
 // Reads lines and passwords from the standard input.
 
 import type { ReadStream } from "node:tty";
-import { stringOf } from "./byteStrings.ts";
+import { bytesToString } from "./byteStrings.ts";
 
 const interrupt = "\x03";
 const endOfInput = "\x04";
@@ -11,7 +11,7 @@ export class LineReader {
   readonly #chunks: AsyncIterator<Uint8Array>;
   /** Unread input, one character per byte. */
   #unreadInput = "";
-  #isOver = false;
+  #hasEnded = false;
   #isFirstLine = true;
 
   constructor(input: AsyncIterable<Uint8Array>) {
@@ -25,7 +25,7 @@ export class LineReader {
   async next(): Promise<string | undefined> {
     for (;;) {
       const end = this.#unreadInput.indexOf("\n") + 1;
-      if (end > 0 || this.#isOver) {
+      if (end > 0 || this.#hasEnded) {
         const line = end > 0 ? this.#unreadInput.slice(0, end) : this.#unreadInput;
         this.#unreadInput = this.#unreadInput.slice(line.length);
 
@@ -34,7 +34,7 @@ export class LineReader {
         this.#isFirstLine = false;
         return content === "" ? undefined : decoded(content);
       }
-      await this.#more();
+      await this.#readChunk();
     }
   }
 
@@ -62,19 +62,19 @@ export class LineReader {
             : typed + letter;
         }
 
-        if (this.#isOver) return undefined;
-        await this.#more();
+        if (this.#hasEnded) return undefined;
+        await this.#readChunk();
       }
     } finally {
       terminal.setRawMode(false);
     }
   }
 
-  async #more(): Promise<void> {
+  async #readChunk(): Promise<void> {
     const { done, value } = await this.#chunks.next();
-    this.#isOver = done === true;
+    this.#hasEnded = done === true;
     if (done !== true) this.#unreadInput += Buffer.from(value).toString("latin1");
   }
 }
 
-const decoded = (latin1: string): string => stringOf(Buffer.from(latin1, "latin1"));
+const decoded = (latin1: string): string => bytesToString(Buffer.from(latin1, "latin1"));

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { utf8Text } from "../../base/bytes.ts";
 import { badArguments } from "../failure.ts";
-import { bytesOf, stringOf } from "./byteStrings.ts";
+import { bytesToString, stringToBytes } from "./byteStrings.ts";
 
 /** Windows passes UTF-16, which Node.js does not need to decode. */
 const mayBeReplaced = (text: string): boolean =>
@@ -17,7 +17,7 @@ export function exactArguments(args: readonly string[]): readonly string[] {
   if (!args.some(mayBeReplaced)) return args;
   const originals = readOriginals("cmdline").slice(-args.length);
   return args.map((arg, i) =>
-    mayBeReplaced(arg) ? verified(`argument ${i + 1}`, arg, originals[i]) : arg,
+    mayBeReplaced(arg) ? requireOriginal(`argument ${i + 1}`, arg, originals[i]) : arg,
   );
 }
 
@@ -35,7 +35,7 @@ export function exactVariables(): Record<string, string> {
       .find((entry) => entry.startsWith(`${name}=`))
       ?.slice(name.length + 1);
     if ((original ?? value) !== value || name.startsWith("ETCDCTL_")) {
-      variables[name] = verified(name, value, original);
+      variables[name] = requireOriginal(name, value, original);
     }
   }
   return variables;
@@ -45,7 +45,7 @@ export function exactVariables(): Record<string, string> {
 function readOriginals(file: "cmdline" | "environ"): readonly string[] {
   if (process.env.npm_lifecycle_event === "npx") return [];
   try {
-    return stringOf(readFileSync(`/proc/self/${file}`))
+    return bytesToString(readFileSync(`/proc/self/${file}`))
       .split("\0")
       .slice(0, -1);
   } catch {
@@ -53,10 +53,10 @@ function readOriginals(file: "cmdline" | "environ"): readonly string[] {
   }
 }
 
-function verified(name: string, decoded: string, original: string | undefined): string {
+function requireOriginal(name: string, decoded: string, original: string | undefined): string {
   // `npm run` replaces the bytes of the arguments that it forwards, as npx does.
   const isAmbiguous = process.env.npm_lifecycle_event !== undefined && original === decoded;
-  if (original !== undefined && !isAmbiguous && utf8Text(bytesOf(original)) === decoded) {
+  if (original !== undefined && !isAmbiguous && utf8Text(stringToBytes(original)) === decoded) {
     return original;
   }
   throw badArguments(

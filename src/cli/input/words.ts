@@ -2,14 +2,14 @@
 
 import { badArguments, ExitCode, Failure } from "../failure.ts";
 import { quoted, unquoted } from "../output/goText.ts";
-import { isUtf8, stringOf } from "./byteStrings.ts";
+import { bytesToString, isUtf8 } from "./byteStrings.ts";
 
 /**
  * Only ASCII white space separates words. A quote inside a bare word is an ordinary character.
  * @throws {Failure} for an invalid escape or a misplaced quote. etcdctl splits the word at such a
  * quote, which can turn the deletion of one key into the deletion of a range.
  */
-export function wordsOf(line: string): readonly string[] {
+export function splitWords(line: string): readonly string[] {
   const words = line.matchAll(/("[^"\\]*(?:\\.[^"\\]*)*"|'[^']*')(?![^\t\n\f\r ])|[^\t\n\f\r ]+/gs);
   return Array.from(words, ([word, inQuotes]) => {
     if (!/^["']/.test(word)) return word;
@@ -25,7 +25,7 @@ export function wordsOf(line: string): readonly string[] {
     if (bytes === undefined) {
       throw new Failure(`bad quoted string: invalid escape in ${word}`, ExitCode.invalidInput);
     }
-    return stringOf(bytes);
+    return bytesToString(bytes);
   });
 }
 

@@ -20,7 +20,7 @@ export type OperationState = {
 };
 
 /** Returns no operations for etcd and for releases before 0.5.0. */
-export function operationsOf(metrics: string): readonly OperationState[] {
+export function parseOperations(metrics: string): readonly OperationState[] {
   const values = metricValues(metrics);
   const series = /^quorlet_operation_progress_ratio(\{operation="(\w+)",peer="(\w*)"\}) (\S+)$/gm;
   return [...metrics.matchAll(series)].map(([, labels, kind = "", peer, ratio]) => ({
@@ -48,7 +48,7 @@ export async function callWithProgress(
   const follow = async (): Promise<void> => {
     while (await sleep(pollMs, true, { signal: ended.signal }).catch(() => false)) {
       const page = await cluster.page("/metrics");
-      const operation = operationsOf(page?.text ?? "").find(({ kind }) => kind === request.kind);
+      const operation = parseOperations(page?.text ?? "").find(({ kind }) => kind === request.kind);
       if (operation !== undefined && !ended.signal.aborted) line.show(operationText(operation));
     }
   };

@@ -4,7 +4,7 @@ import { labelValue } from "./metricValues.ts";
 
 export type SlowedClient = { readonly client: string; readonly reason: string };
 
-export function slowedClientsOf(page: string): readonly SlowedClient[] {
+export function parseSlowedClients(page: string): readonly SlowedClient[] {
   const samples = page.matchAll(/^quorlet_slowed_client\{reason="([\w ]+)",client="(.*)"\} 1$/gm);
   return [...samples].map(([, reason = "", label = ""]) => ({
     client: labelValue(label),

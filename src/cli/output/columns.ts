@@ -16,7 +16,7 @@ export function alignedLines(rows: readonly (readonly string[])[], numberColumns
 const columnsOf = (character: string): number => (character >= "\u1100" ? 2 : 1);
 
 /** How many of the first characters fit. */
-function fitting(characters: readonly string[], width: number): number {
+function countFitting(characters: readonly string[], width: number): number {
   let used = 0;
   const count = characters.findIndex((character) => {
     used += columnsOf(character);
@@ -33,9 +33,9 @@ export const shortened = (text: string, width: number): string => elided(text, w
 
 function elided(text: string, width: number, headWidth: number): string {
   const characters = Array.from(text);
-  if (fitting(characters, width) === characters.length) return text;
+  if (countFitting(characters, width) === characters.length) return text;
 
-  const head = characters.slice(0, fitting(characters, headWidth));
-  const tailCount = fitting(characters.toReversed(), width - 1 - headWidth);
+  const head = characters.slice(0, countFitting(characters, headWidth));
+  const tailCount = countFitting(characters.toReversed(), width - 1 - headWidth);
   return [...head, "…", ...characters.slice(characters.length - tailCount)].join("");
 }

@@ -1,7 +1,7 @@
 // Formats and parses values as Go does, since etcdctl's output contains them.
 
 import { utf8Bytes } from "../../base/bytes.ts";
-import { bytesOf, isUtf8, stringOf } from "../input/byteStrings.ts";
+import { bytesToString, isUtf8, stringToBytes } from "../input/byteStrings.ts";
 
 const int64Max = 2n ** 63n - 1n;
 const uint64Max = 2n ** 64n - 1n;
@@ -20,25 +20,25 @@ export function parseInt64(
   invalid: Rejection = RangeError,
 ): bigint {
   const [, sign = "", digits = ""] = /^([+-]?)(.*)$/s.exec(text) ?? [];
-  const size = digitsOf(digits, base);
-  if (size === undefined) throw invalid(reasonOf("ParseInt", text, "invalid syntax"));
+  const size = parseDigits(digits, base);
+  if (size === undefined) throw invalid(formatParseError("ParseInt", text, "invalid syntax"));
 
   const value = sign === "-" ? -size : size;
   if (value > int64Max || value < -int64Max - 1n) {
-    throw invalid(reasonOf("ParseInt", text, "value out of range"));
+    throw invalid(formatParseError("ParseInt", text, "value out of range"));
   }
   return value;
 }
 
 /** Parses a hexadecimal id. */
 export function parseHexId(text: string, invalid: Rejection): bigint {
-  const value = digitsOf(text, 16);
-  if (value === undefined) throw invalid(reasonOf("ParseUint", text, "invalid syntax"));
-  if (value > uint64Max) throw invalid(reasonOf("ParseUint", text, "value out of range"));
+  const value = parseDigits(text, 16);
+  if (value === undefined) throw invalid(formatParseError("ParseUint", text, "invalid syntax"));
+  if (value > uint64Max) throw invalid(formatParseError("ParseUint", text, "value out of range"));
   return value;
 }
 
-function digitsOf(text: string, base: 0 | 10 | 16): bigint | undefined {
+function parseDigits(text: string, base: 0 | 10 | 16): bigint | undefined {
   if (base === 16) return /^[\da-fA-F]+$/.test(text) ? BigInt(`0x${text}`) : undefined;
   if (/^\d+$/.test(text) && (base === 10 || !/^0\d/.test(text))) return BigInt(text);
   if (base === 10) return undefined;
@@ -47,7 +47,7 @@ function digitsOf(text: string, base: 0 | 10 | 16): bigint | undefined {
   return /^(0x[\da-f]+|0o[0-7]+|0b[01]+|[1-9]\d*)$/i.test(plain) ? BigInt(plain) : undefined;
 }
 
-const reasonOf = (parser: string, text: string, problem: string): string =>
+const formatParseError = (parser: string, text: string, problem: string): string =>
   `strconv.${parser}: parsing ${quoted(text)}: ${problem}`;
 
 const escapes: Readonly<Record<string, string>> = {
@@ -64,7 +64,7 @@ const escapes: Readonly<Record<string, string>> = {
 
 /** Formats a string like %q: non-printable characters and bytes that are not UTF-8 are escaped. */
 export function quoted(value: string | Uint8Array): string {
-  return `"${escapedText(typeof value === "string" ? value : stringOf(value))}"`;
+  return `"${escapedText(typeof value === "string" ? value : bytesToString(value))}"`;
 }
 
 function escapedText(text: string): string {
@@ -90,7 +90,7 @@ const hex = (value: number, digits: number): string => value.toString(16).padSta
  * @returns undefined if Go would not accept it.
  */
 export function unquoted(text: string): Uint8Array | undefined {
-  if (/^`[^`]*`$/.test(text)) return bytesOf(text.slice(1, -1));
+  if (/^`[^`]*`$/.test(text)) return stringToBytes(text.slice(1, -1));
   const inner = /^"([^"\\\n]*(?:\\.[^"\\\n]*)*)"$/s.exec(text)?.[1];
   if (inner === undefined) return undefined;
 
@@ -107,7 +107,7 @@ export function unquoted(text: string): Uint8Array | undefined {
     if (letter !== undefined) parts.push(utf8Bytes(unescapes.get(letter) ?? letter));
     else if (byte !== undefined) parts.push(Uint8Array.of(Number.parseInt(byte, 16)));
     else if (octal !== undefined) parts.push(Uint8Array.of(Number.parseInt(octal, 8)));
-    else parts.push(bytesOf(whole.startsWith("\\") ? String.fromCodePoint(code) : whole));
+    else parts.push(stringToBytes(whole.startsWith("\\") ? String.fromCodePoint(code) : whole));
   }
   return Buffer.concat(parts);
 }

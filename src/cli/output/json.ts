@@ -17,20 +17,20 @@ export interface JsonStyle {
 /** Omits undefined properties. */
 export function jsonText(value: Json, style: JsonStyle): string {
   if (value === null) return "null";
-  if (typeof value === "string") return textOf(value);
+  if (typeof value === "string") return quoteString(value);
   if (isUint8Array(value)) return `"${asBuffer(value).toString("base64")}"`;
   if (value instanceof Message) return messageText(value, style);
   if (Array.isArray(value)) return `[${value.map((item) => jsonText(item, style)).join(",")}]`;
   if (typeof value !== "object") return String(value);
 
   const members = Object.entries(value).flatMap(([name, member]) =>
-    member === undefined ? [] : [`${textOf(name)}:${jsonText(member, style)}`],
+    member === undefined ? [] : [`${quoteString(name)}:${jsonText(member, style)}`],
   );
   return `{${members.join(",")}}`;
 }
 
 /** Go escapes characters that could end a script in HTML. */
-const textOf = (text: string): string =>
+const quoteString = (text: string): string =>
   JSON.stringify(text).replaceAll(
     /[<>&\u2028\u2029]/g,
     (letter) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, "0")}`,

@@ -13,7 +13,7 @@ export const ownName = (environment: CommandIo["environment"]): string =>
 /** @param name the name of a row in the tree of commands. */
 export type CommandText = (name: string, ...args: readonly string[]) => string;
 
-export function commandTextOf(
+export function createCommandFormatter(
   commands: Readonly<Record<string, unknown>>,
   line: ParsedLine,
   environment: CommandIo["environment"],

@@ -1,7 +1,7 @@
 // Shows the progress of a long command in one line, only in a terminal.
 
 import { sizeText } from "../../base/text/sizeText.ts";
-import { percentText, remainingMsOf } from "../../base/time/remainingTime.ts";
+import { estimateRemainingMs, percentText } from "../../base/time/remainingTime.ts";
 import type { CommandIo } from "../environment.ts";
 
 const everyMs = 200;
@@ -35,7 +35,7 @@ export class ProgressLine {
 
     const first = this.#first;
     const since = { done: done - first.done, total: total - first.done };
-    return percentText({ done, total }, remainingMsOf(since, nowMs - first.atMs));
+    return percentText({ done, total }, estimateRemainingMs(since, nowMs - first.atMs));
   }
 
   show(text: string): void {

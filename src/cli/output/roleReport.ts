@@ -3,7 +3,7 @@
 import { equalBytes } from "../../base/bytes.ts";
 import { prefixEnd } from "../../client/kv/requests.ts";
 import { headerOf, type MethodResult } from "../connection/callMethod.ts";
-import { stringOf } from "../input/byteStrings.ts";
+import { bytesToString } from "../input/byteStrings.ts";
 import type { Message } from "../message.ts";
 import { fieldLine, headerLines } from "./fieldLines.ts";
 import type { Report } from "./report.ts";
@@ -42,10 +42,10 @@ export function roleReport(role: string, { message, encoded }: MethodResult): Re
 function rangeText(permission: Message): string {
   const key = permission.bytes("key");
   const end = permission.bytes("range_end");
-  if (end.length === 0) return stringOf(key);
+  if (end.length === 0) return bytesToString(key);
 
   const range = equalBytes(end, zeroByte)
-    ? `[${stringOf(key)}, <open ended>`
-    : `[${stringOf(key)}, ${stringOf(end)})`;
-  return equalBytes(prefixEnd(key), end) ? `${range} (prefix ${stringOf(key)})` : range;
+    ? `[${bytesToString(key)}, <open ended>`
+    : `[${bytesToString(key)}, ${bytesToString(end)})`;
+  return equalBytes(prefixEnd(key), end) ? `${range} (prefix ${bytesToString(key)})` : range;
 }

@@ -27,14 +27,14 @@ export function printTable({ table }: Report, isAscii: boolean): string | undefi
       ? `+${widths.map((width) => "-".repeat(width + 2)).join("+")}+`
       : left + widths.map((width) => "─".repeat(width + 2)).join(cross) + right;
   const bar = isAscii ? "|" : "│";
-  const lineOf = (cells: readonly string[]): string =>
+  const formatRow = (cells: readonly string[]): string =>
     bar + cells.map((cell) => ` ${cell} `).join(bar) + bar;
 
   const lines = [rule("┌", "┬", "┐")];
-  lines.push(lineOf(titles.map((title, i) => centred(title, widths[i] ?? 0))));
+  lines.push(formatRow(titles.map((title, i) => centred(title, widths[i] ?? 0))));
   if (isAscii || rows.length > 0) lines.push(rule("├", "┼", "┤"));
   for (const row of rows) {
-    lines.push(lineOf(widths.map((width, i) => rightAligned(row[i] ?? "", width))));
+    lines.push(formatRow(widths.map((width, i) => rightAligned(row[i] ?? "", width))));
   }
   lines.push(rule("└", "┴", "┘"));
   return `${lines.join("\n")}\n`;

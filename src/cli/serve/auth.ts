@@ -32,7 +32,7 @@ function bcryptCost(settings: Settings): number {
 }
 
 function jwtSettings(options: readonly string[]): JwtSettings {
-  const given = new Map(options.map(pairOf));
+  const given = new Map(options.map(parseOption));
   const unknown = [...given.keys()].find((name) => !optionNames.has(name));
   if (unknown !== undefined) throw invalid(`has no option ${unknown}`);
 
@@ -61,7 +61,7 @@ function jwtSettings(options: readonly string[]): JwtSettings {
 
 const optionNames: ReadonlySet<string> = new Set(["sign-method", "pub-key", "priv-key", "ttl"]);
 
-function pairOf(option: string): readonly [string, string] {
+function parseOption(option: string): readonly [string, string] {
   const at = option.indexOf("=");
   if (at < 1) throw invalid(`has "${option}", which must be name=value`);
   return [option.slice(0, at).trim(), option.slice(at + 1).trim()];

@@ -3,9 +3,9 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { isInUse } from "../../storage/directory/dataDir.ts";
-import { type Container, isImage, mountOf } from "../image/container.ts";
+import { type Container, findMount, isImage } from "../image/container.ts";
 import { ConfigError } from "./configError.ts";
-import { dataDirOf, type ServeConfig } from "./serve.ts";
+import { resolveDataDir, type ServeConfig } from "./serve.ts";
 import type { Settings } from "./settings.ts";
 
 const volume = "/bitnami/etcd";
@@ -34,7 +34,7 @@ export function checkBitnamiImport(
   if (!missesVolume(dataDir, exists) || isInUse(dataDir)) return;
 
   const isPersistent = container
-    ? mountOf(container, dataDir)?.isAnonymous === false
+    ? findMount(container, dataDir)?.isAnonymous === false
     : settings.isSet("data-dir");
   if (isPersistent) return;
 
@@ -63,7 +63,7 @@ export function* bitnamiWarnings(
     yield `the member listens only on localhost, ${unlike}: for other containers, set ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 and ETCD_ADVERTISE_CLIENT_URLS`;
   }
 
-  const dataDir = resolve(dataDirOf(settings));
+  const dataDir = resolve(resolveDataDir(settings));
   if (missesVolume(dataDir, exists)) {
     yield `the data is in ${dataDir} and not in the volume ${volume}, ${unlike}, and may be lost with the container: set ETCD_DATA_DIR=${volume}/data, and convert existing data with ETCD_FROM_ETCD=${volume}/data`;
   }

@@ -12,13 +12,13 @@ import { type PlannedMember, planMember, type WantedMember } from "../../cluster
 import type { ServiceManager } from "../../cluster/serviceManager.ts";
 import type { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
 import { discoverMembers } from "../../cluster/srvDiscovery.ts";
-import { leaseTtlSecMinOf } from "../../member/leases/leaseProposals.ts";
+import { computeLeaseTtlSecMin } from "../../member/leases/leaseProposals.ts";
 import { importEtcdutlOutput } from "../../restore/etcdutlOutput.ts";
 import { PeerTls } from "../../server/tls/peerTls.ts";
 import { etcdDatabaseIn, isInUse, nestedName } from "../../storage/directory/dataDir.ts";
 import { printInfo, printWarning } from "./print.ts";
 import type { ServeConfig } from "./serve.ts";
-import { texts } from "./urls.ts";
+import { urlTexts } from "./urls.ts";
 
 /** Interval between progress reports during an import. */
 const progressMs = 5_000;
@@ -35,13 +35,13 @@ export async function bootstrap(
   server: Server,
 ): Promise<PlannedMember | undefined> {
   const token = config.discovery.registry?.token ?? config.token;
-  const peerUrls = texts(config.advertisePeerUrls);
-  const members = await firstMembers(config, server);
+  const peerUrls = urlTexts(config.advertisePeerUrls);
+  const members = await findInitialMembers(config, server);
   if (members === undefined) return undefined;
 
   // Unusable certificates must be found before the data of etcd are converted.
   const tls = tlsForCalls(config);
-  await takeOver(config, { members, token, manager: server.manager });
+  await importEtcdData(config, { members, token, manager: server.manager });
 
   const planned = await planMember({ ...config, peerUrls, members, token, ...tls });
   if (planned.warning !== undefined) printWarning(planned.warning);
@@ -51,7 +51,7 @@ export async function bootstrap(
 /**
  * Imports etcd data into an unused data directory, from --from-etcd or from a restore by etcdutl.
  */
-async function takeOver(
+async function importEtcdData(
   { name, dataDir, walDir, storeEngine, fromEtcd: source, isInPlace, settings }: ServeConfig,
   { members, token, manager }: Pick<WantedMember, "members" | "token"> & Pick<Server, "manager">,
 ): Promise<void> {
@@ -88,7 +88,7 @@ async function takeOver(
     } else if (source !== undefined) {
       if (!existsSync(etcdDatabaseIn(dataDir))) throw nothingToConvert(dataDir);
       const { convertEtcd } = await import("../../restore/convertEtcd.ts");
-      await convertEtcd({ ...place, leaseTtlSecMin: leaseTtlSecMinOf(settings.timing) });
+      await convertEtcd({ ...place, leaseTtlSecMin: computeLeaseTtlSecMin(settings.timing) });
       printInfo(`converted the etcd data in ${dataDir}; ${kept}`);
     }
     return;
@@ -114,18 +114,18 @@ function warnOfIgnoredEtcdData(dataDir: string): void {
 }
 
 /** @returns undefined if the process is stopped while it waits for the other members. */
-async function firstMembers(
+async function findInitialMembers(
   { name, initialCluster, discovery, advertisePeerUrls }: ServeConfig,
   { manager, shutdown: { signal } }: Server,
 ): Promise<WantedMember["members"] | undefined> {
-  const self = { name, peerUrls: texts(advertisePeerUrls) };
+  const self = { name, peerUrls: urlTexts(advertisePeerUrls) };
   if (discovery.srv !== undefined) {
     return discoverMembers({ ...discovery.srv, self }, { resolveSrv, addresses });
   }
   if (discovery.registry === undefined) {
     return initialCluster.map((member) => ({
       name: member.name,
-      peerUrls: texts(member.peerUrls),
+      peerUrls: urlTexts(member.peerUrls),
     }));
   }
 

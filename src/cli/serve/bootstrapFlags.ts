@@ -5,7 +5,7 @@ import { resolve } from "node:path";
 import { isStaged } from "../../restore/inPlace.ts";
 import { etcdDatabaseIn } from "../../storage/directory/dataDir.ts";
 import { ConfigError } from "./configError.ts";
-import { type Discovery, discoveryOf } from "./discovery.ts";
+import { type Discovery, readDiscovery } from "./discovery.ts";
 import { type InitialMember, initialMembers } from "./initialMembers.ts";
 import type { SettingSources, Settings } from "./settings.ts";
 import type { ServerUrl } from "./urls.ts";
@@ -71,7 +71,7 @@ function isSameDirectory(...paths: readonly [string, string]): boolean {
 type Bootstrap = Pick<BootstrapFlags, "initialCluster" | "discovery">;
 
 function firstStart(settings: Settings, name: string, advertised: readonly ServerUrl[]): Bootstrap {
-  const discovery = discoveryOf(settings);
+  const discovery = readDiscovery(settings);
   const isNamed = discovery.srv === undefined && discovery.registry === undefined;
   return {
     initialCluster: isNamed ? initialCluster(settings, name, advertised) : [],

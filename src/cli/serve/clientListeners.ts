@@ -4,7 +4,7 @@ import type { ClientListeners } from "../../server/host/control.ts";
 import type { Address } from "../../server/host/listeners/address.ts";
 import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
-import { corsOf, hostWhitelistOf } from "./sharedOptions.ts";
+import { readCors, readHostWhitelist } from "./sharedOptions.ts";
 import { ownValidity, tlsLimits } from "./tlsLimits.ts";
 import { parseServerUrl, type ServerUrl } from "./urls.ts";
 
@@ -38,7 +38,7 @@ export function clientListeners(settings: Settings): ClientSettings {
       .map((text) => listeningAt("listen-metrics-urls", text, "metrics")),
   ];
 
-  const tls = tlsOf(settings, listening);
+  const tls = readTls(settings, listening);
   const forClients = listening.filter((one) => one.serves !== "metrics");
   const main = forClients.find(({ at }) => at.path === undefined) ?? forClients[0];
   if (main === undefined) throw new ConfigError("--listen-client-urls must contain a URL");
@@ -53,16 +53,16 @@ export function clientListeners(settings: Settings): ClientSettings {
         .filter((one) => one !== main)
         .map(({ at, secure, serves: what }) => ({ at, secure, serves: what })),
       // Many configuration files spell out etcd's default, *, which must not open /v1/ws.
-      ...(settings.list("cors").join() !== "*" && corsOf(settings)),
-      ...hostWhitelistOf(settings),
+      ...(settings.list("cors").join() !== "*" && readCors(settings)),
+      ...readHostWhitelist(settings),
       ...(settings.isChanged("enable-grpc-gateway") && { json: false }),
       ...(settings.bool("socket-reuse-port") && { reusePort: checkReusePort(settings) }),
       ...(settings.isChanged("ui") && { ui: settings.choice("ui") }),
       ...(settings.isChanged("max-client-connections") && {
         connectionsMax: settings.integer("max-client-connections"),
       }),
-      ...streamsOf(settings),
-      ...keepAliveOf(settings),
+      ...readStreamLimit(settings),
+      ...readKeepAlive(settings),
     },
   };
 }
@@ -72,7 +72,7 @@ function checkReusePort(settings: Settings): boolean {
   return canReusePort;
 }
 
-function streamsOf(settings: Settings): Pick<ClientListeners, "streamsMax"> {
+function readStreamLimit(settings: Settings): Pick<ClientListeners, "streamsMax"> {
   const flag = "max-concurrent-streams";
   // As in etcd, 0 means no limit.
   if (!settings.isChanged(flag) || settings.integer(flag) === 0) return {};
@@ -80,7 +80,7 @@ function streamsOf(settings: Settings): Pick<ClientListeners, "streamsMax"> {
 }
 
 /** As in etcd, a value of 0 for either flag disables both. */
-function keepAliveOf(settings: Settings): Pick<ClientListeners, "keepAlive"> {
+function readKeepAlive(settings: Settings): Pick<ClientListeners, "keepAlive"> {
   const flags = ["grpc-keepalive-interval", "grpc-keepalive-timeout"] as const;
   if (!flags.some((flag) => settings.isChanged(flag))) return {};
 
@@ -100,7 +100,7 @@ function listeningAt(flag: string, text: string, serves: Listening["serves"]): L
  * The settings for certificates apply to addresses with TLS. For other addresses they cause a
  * warning, as in etcd.
  */
-function tlsOf(settings: Settings, listening: readonly Listening[]): ClientListeners["tls"] {
+function readTls(settings: Settings, listening: readonly Listening[]): ClientListeners["tls"] {
   const limits = tlsLimits(settings);
   warnOfPlain(settings, listening);
   const secure = listening.find((one) => one.secure);

@@ -87,7 +87,7 @@ export function readConfigFile(path: string, readFile: (path: string) => Uint8Ar
   const add = (key: string, name: string, value: unknown): void => {
     const flag = resolveFlag(name, serverFlags);
     if (flag !== undefined) {
-      given.push({ flag, key, text: textOf(value, flag, `${path}: ${key}`) });
+      given.push({ flag, key, text: toFlagText(value, flag, `${path}: ${key}`) });
     } else {
       warnings.push(`${path}: ${key} is not a setting and is ignored${hintFor(key)}`);
     }
@@ -161,7 +161,7 @@ const plainText = (text: string): string =>
 const lineOf = ({ linePos }: YAMLError): number => linePos?.[0].line ?? 1;
 
 /** @param subject the file and the key, for messages. */
-function textOf(value: unknown, flag: string, subject: string): string {
+function toFlagText(value: unknown, flag: string, subject: string): string {
   if (isNothing(value)) return "";
   if (Array.isArray(value) && !value.some(isRecord)) return value.map(String).join(",");
   if (typeof value !== "string") throw new ConfigError(`${subject} must be one value`);

@@ -11,7 +11,7 @@ import type { FormatName } from "../import/formatNames.ts";
 import { ConfigError } from "./configError.ts";
 import { devFlags } from "./flags.ts";
 import { readLine, Settings } from "./settings.ts";
-import { corsOf, hostWhitelistOf, sharedOptions } from "./sharedOptions.ts";
+import { readCors, readHostWhitelist, sharedOptions } from "./sharedOptions.ts";
 
 /** What to do with the cluster once it has started. */
 export interface DevScenario {
@@ -62,8 +62,8 @@ export function devConfig(args: readonly string[], environment: NodeJS.ProcessEn
   const defaultUi = isLoopback(host) ? "write" : "off";
   return {
     ...sharedOptions(settings),
-    ...corsOf(settings),
-    ...hostWhitelistOf(settings),
+    ...readCors(settings),
+    ...readHostWhitelist(settings),
     ...(settings.isChanged("max-client-connections") && {
       clientConnectionsMax: settings.integer("max-client-connections"),
     }),
@@ -73,7 +73,7 @@ export function devConfig(args: readonly string[], environment: NodeJS.ProcessEn
     host,
     clientPorts: clientPorts(settings, members, isTemporary ? [] : defaultPorts),
     ...(settings.isSet("transport") && { transport: settings.choice("transport") }),
-    scenario: scenarioOf(settings, command, seedFiles),
+    scenario: readScenario(settings, command, seedFiles),
     ui: settings.isSet("ui") ? settings.choice("ui") : defaultUi,
     logFormat: "text",
     warnings: settings.warnings,
@@ -83,7 +83,7 @@ export function devConfig(args: readonly string[], environment: NodeJS.ProcessEn
 /** The longest simulated round trip is half of the election timeout. */
 const rttMsMax = 500;
 
-function scenarioOf(
+function readScenario(
   settings: Settings,
   command: readonly string[],
   seedFiles: readonly string[],
@@ -102,12 +102,12 @@ function scenarioOf(
     mayAddMembers: settings.text("ui") === "write",
     seedFiles,
     ...(settings.isSet("format") && { seedFormat: settings.choice("format") }),
-    proxies: settings.list("proxy").map((text) => proxyOf(settings, text)),
+    proxies: settings.list("proxy").map((text) => parseProxy(settings, text)),
     chaosSeed: settings.isSet("chaos") ? settings.integer("chaos") : undefined,
   };
 }
 
-function proxyOf(settings: Settings, text: string): ProxyOptions {
+function parseProxy(settings: Settings, text: string): ProxyOptions {
   const [, name, port = 0] = /^([^:]+)(?::(\d+))?$/.exec(text) ?? [];
   if (name === undefined) throw settings.invalid("proxy", "a list of NAME or NAME:FIRST_PORT");
   return { name, port: Number(port) };

@@ -25,7 +25,7 @@ export async function runWithCluster(
   const cluster = await startDevCluster({ ...options, signal: finished.signal }, scenario, print);
 
   try {
-    return await runProgram(scenario.command, variablesOf(cluster));
+    return await runProgram(scenario.command, buildVariables(cluster));
   } catch (error) {
     const { code } = Object(error);
     const reason = code === "ENOENT" ? "command not found" : code;
@@ -37,7 +37,7 @@ export async function runWithCluster(
   }
 }
 
-function variablesOf({ endpoints, faults }: Cluster): NodeJS.ProcessEnv {
+function buildVariables({ endpoints, faults }: Cluster): NodeJS.ProcessEnv {
   const proxies = faults.proxies.all.map((proxy) => [
     `QUORLET_PROXY_${proxy.name.toUpperCase().replaceAll("-", "_")}`,
     proxy.endpoints.join(),

@@ -5,7 +5,7 @@ import { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
 import { isSnapshot } from "../../restore/snapshotKeys.ts";
 import { Failure } from "../failure.ts";
-import { importKeyFile, type KeyFile, keyFileOf, readKeyFile } from "../import/keyFile.ts";
+import { buildKeyFile, importKeyFile, type KeyFile, readKeyFile } from "../import/keyFile.ts";
 import { withSnapshot } from "../import/snapshot.ts";
 import type { DevScenario } from "./dev.ts";
 
@@ -44,7 +44,7 @@ export async function startSeeded(
       return openNext([...seeds, { path, file }]);
     };
     if (format === undefined && isSnapshot(path)) {
-      return await withSnapshot(path, print, (snapshot) => add(keyFileOf(snapshot.current())));
+      return await withSnapshot(path, print, (snapshot) => add(buildKeyFile(snapshot.current())));
     }
     return await add(await readKeyFile(path, { format }));
   }

@@ -11,8 +11,8 @@ export interface Discovery {
 }
 
 /** @throws {ConfigError} with etcd's messages. */
-export function discoveryOf(settings: Settings): Discovery {
-  const registry = registryOf(settings);
+export function readDiscovery(settings: Settings): Discovery {
+  const registry = readRegistry(settings);
   const domain = settings.text("discovery-srv");
   const ways = [settings.isChanged("initial-cluster"), registry !== undefined, domain !== ""];
   if (ways.filter(Boolean).length > 1) {
@@ -26,7 +26,7 @@ export function discoveryOf(settings: Settings): Discovery {
   return { srv: { domain, serviceName: settings.text("discovery-srv-name") } };
 }
 
-function registryOf(settings: Settings): RegistryAddress | undefined {
+function readRegistry(settings: Settings): RegistryAddress | undefined {
   const token = settings.text("discovery-token");
   const given = settings.text("discovery-endpoints");
   if (token === "" && given === "") return undefined;
@@ -38,10 +38,10 @@ function registryOf(settings: Settings): RegistryAddress | undefined {
   if (endpoints.includes("")) {
     throw new ConfigError("--discovery-endpoints must not contain empty endpoints");
   }
-  return { token, endpoints, tls: tlsOf(settings), credentials: credentialsOf(settings) };
+  return { token, endpoints, tls: readTls(settings), credentials: readCredentials(settings) };
 }
 
-function tlsOf(settings: Settings): RegistryAddress["tls"] {
+function readTls(settings: Settings): RegistryAddress["tls"] {
   const file = (flag: string): string | undefined => settings.text(flag) || undefined;
   const caFile = file("discovery-cacert");
   const certFile = file("discovery-cert");
@@ -57,7 +57,7 @@ function tlsOf(settings: Settings): RegistryAddress["tls"] {
 }
 
 /** The user flag may contain the password after a colon. */
-function credentialsOf(settings: Settings): RegistryAddress["credentials"] {
+function readCredentials(settings: Settings): RegistryAddress["credentials"] {
   const given = settings.text("discovery-user");
   if (given === "") return undefined;
   const password = settings.text("discovery-password");

@@ -8,7 +8,7 @@ import {
   loadAllocatorTrim,
 } from "../../base/memory/allocator.ts";
 import { anonymousBytes } from "../../base/system.ts";
-import { memoryBudgetOf } from "../../server/host/memory/memoryLimit.ts";
+import { computeMemoryBudget } from "../../server/host/memory/memoryLimit.ts";
 
 const checkEveryMs = 5_000;
 /** Growth for which a trim is worthwhile. The heaps of an idle process grow by less. */
@@ -103,7 +103,7 @@ export function manageFreedMemory(
   keepFreedMemory();
   if (process.platform !== "linux" || process.versions.bun || process.versions.deno) return;
 
-  const limitBytes = (): number => memoryBudgetOf(1, configuredBytes).bytes;
+  const limitBytes = (): number => computeMemoryBudget(1, configuredBytes).bytes;
   const pressure = new MemoryPressure(limitBytes());
   const schedule = new TrimSchedule(anonymousBytes());
 

@@ -12,7 +12,7 @@ import { devFlags, memberAliasFlags, serverFlagGroups } from "./flags.ts";
 const table: CommandTable<CommandRow> = serverCommands;
 
 /** @param args a line that asks for help. */
-export function helpOf([first = "", ...rest]: readonly string[]): string {
+export function formatServerHelp([first = "", ...rest]: readonly string[]): string {
   if (first === "dev") return devHelpText();
   if (/^(-|serve$|member$)/.test(first)) return serveHelpText();
 
@@ -25,7 +25,7 @@ export function helpOf([first = "", ...rest]: readonly string[]): string {
   const related = commandList({ table, group: name });
   const sections = [
     `${summary}\n`,
-    `Usage: ${usageOf(name)}\n`,
+    `Usage: ${formatCommandUsage(name)}\n`,
     `Example:\n  quorlet ${row.example}\n`,
     flagSection("Flags", row.flags),
   ];
@@ -37,7 +37,7 @@ export function helpOf([first = "", ...rest]: readonly string[]): string {
   return sections.join("\n");
 }
 
-export const usageOf = (name: string): string =>
+export const formatCommandUsage = (name: string): string =>
   ["quorlet", name, table[name]?.usage, "[flags]"].filter(Boolean).join(" ");
 
 export function serveHelpText(): string {

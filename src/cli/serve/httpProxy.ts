@@ -4,7 +4,7 @@ import { type ProxyRules, parseProxyOption } from "../../protocol/net/proxyRules
 import { usageError } from "../flags/serverSyntax.ts";
 import type { SettingSources, Settings } from "./settings.ts";
 
-export function proxyOf(
+export function readHttpProxy(
   settings: Settings,
   environment: SettingSources["environment"],
 ): ProxyRules | undefined {

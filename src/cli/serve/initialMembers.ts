@@ -1,6 +1,6 @@
 // The members with which a cluster begins, as --initial-cluster names them.
 import { ConfigError } from "./configError.ts";
-import { parseServerUrl, type ServerUrl, texts } from "./urls.ts";
+import { parseServerUrl, type ServerUrl, urlTexts } from "./urls.ts";
 
 export interface InitialMember {
   readonly name: string;
@@ -47,4 +47,4 @@ export function initialMembers(
   return [...members].map(([member, peerUrls]) => ({ name: member, peerUrls }));
 }
 
-const sorted = (list: readonly ServerUrl[]): string => texts(list).toSorted().join(",");
+const sorted = (list: readonly ServerUrl[]): string => urlTexts(list).toSorted().join(",");

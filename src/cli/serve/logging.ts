@@ -24,7 +24,7 @@ export function logOutputs(settings: Settings): LogOutputs {
     throw new ConfigError('multi logoutput for "default" is not supported yet');
   }
 
-  const rotation = settings.bool("enable-log-rotation") ? rotationOf(settings) : undefined;
+  const rotation = settings.bool("enable-log-rotation") ? readRotation(settings) : undefined;
   const targets = names.map((name): LogTarget => {
     const stream = isStream(name) ? streams[name] : undefined;
     return stream === undefined ? { path: name, ...(rotation && { rotation }) } : { stream };
@@ -52,7 +52,7 @@ export function preferTextAtTerminal(settings: Settings): void {
   }
 }
 
-function rotationOf(settings: Settings): LogRotation {
+function readRotation(settings: Settings): LogRotation {
   const flag = "log-rotation-config-json";
   const given = parseRecord(settings.text(flag));
   if (given === undefined) throw settings.invalid(flag, "a JSON object");

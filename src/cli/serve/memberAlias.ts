@@ -18,7 +18,7 @@ export function serverArguments(
   }
 
   const cluster = given.get("initial-cluster") ?? "";
-  const peerUrl = urlOf(cluster, given.get("name") ?? "");
+  const peerUrl = findPeerUrl(cluster, given.get("name") ?? "");
   const listenPeer = given.get("listen-peer");
   const clientUrl = `http://${given.get("listen-client") ?? memberAliasFlags["listen-client"].fallback}`;
 
@@ -39,7 +39,7 @@ export function serverArguments(
  * @returns the URL of a member in the list; "" if it has none, which the server refuses with its
  * own message.
  */
-function urlOf(cluster: string, name: string): string {
+function findPeerUrl(cluster: string, name: string): string {
   const entries = cluster.split(",").map((entry) => entry.trim());
   return entries.find((entry) => entry.startsWith(`${name}=`))?.slice(name.length + 1) ?? "";
 }

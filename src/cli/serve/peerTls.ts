@@ -11,7 +11,7 @@ import type { ServerUrl } from "./urls.ts";
  * @returns undefined if no flag is set.
  * @throws {ConfigError} with etcd's messages.
  */
-export function peerTlsOf(settings: Settings, listen: readonly ServerUrl[]): MeshEndpoint["tls"] {
+export function readPeerTls(settings: Settings, listen: readonly ServerUrl[]): MeshEndpoint["tls"] {
   const limits = tlsLimits(settings);
   const text = (flag: string): string | undefined => settings.text(flag) || undefined;
   const pair = bothOrNone(text("peer-cert-file"), text("peer-key-file"));

@@ -13,10 +13,11 @@ export function nameProcess(): void {
 
 export function hideProxyPassword(): void {
   const { argv } = process;
-  if (argv.some((arg, i) => shown(arg, i, argv) !== arg)) setTitle(programName(argv) ?? "quorlet");
+  if (argv.some((arg, i) => redactArgument(arg, i, argv) !== arg))
+    setTitle(programName(argv) ?? "quorlet");
 }
 
-function shown(arg: string, i: number, args: readonly string[]): string {
+function redactArgument(arg: string, i: number, args: readonly string[]): string {
   if (!arg.includes("@")) return arg;
   if (/^--?http-proxy$/.test(args[i - 1] ?? "")) return withoutLogin(arg);
   return arg.replace(/(?<=^--?http-proxy=).*/s, withoutLogin);
@@ -29,13 +30,13 @@ function setTitle(name: string): void {
   // The title replaces the command line, in which scripts also search for flags, and cannot be
   // longer than it. The absolute path in `process.argv` would therefore cut off the last flags.
   if (process.platform === "darwin") {
-    process.title = [name, ...process.argv.slice(2).map(shown)].join(" ");
+    process.title = [name, ...process.argv.slice(2).map(redactArgument)].join(" ");
   }
 
   if (process.platform !== "linux") return;
   try {
     const typed = readFileSync("/proc/self/cmdline", "utf8").split("\0");
-    process.title = typed.slice(-process.argv.length, -1).map(shown).join(" ");
+    process.title = typed.slice(-process.argv.length, -1).map(redactArgument).join(" ");
     writeFileSync("/proc/self/comm", name);
   } catch {
     // /proc is missing or read-only.

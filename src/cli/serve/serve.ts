@@ -13,13 +13,13 @@ import { type ClientSettings, clientListeners } from "./clientListeners.ts";
 import { ConfigError } from "./configError.ts";
 import { featureGates } from "./featureGates.ts";
 import { electionMsMax } from "./flags.ts";
-import { proxyOf } from "./httpProxy.ts";
+import { readHttpProxy } from "./httpProxy.ts";
 import { logOutputs } from "./logging.ts";
-import { peerTlsOf } from "./peerTls.ts";
+import { readPeerTls } from "./peerTls.ts";
 import { gatherSettings, type SettingSources, type Settings } from "./settings.ts";
 import { sharedOptions } from "./sharedOptions.ts";
-import { tracingOf } from "./tracing.ts";
-import { isWildcardUrl, parseServerUrl, type ServerUrl, texts } from "./urls.ts";
+import { readTracing } from "./tracing.ts";
+import { isWildcardUrl, parseServerUrl, type ServerUrl, urlTexts } from "./urls.ts";
 
 /** Options that are passed to the member unchanged. */
 type MemberOptions = Omit<SoloOptions, "seed" | "self" | "listenPeers" | "listenClient">;
@@ -36,7 +36,7 @@ export interface ServeConfig extends MemberOptions, BootstrapFlags {
   readonly warnings: readonly string[];
 }
 
-export const dataDirOf = (settings: Settings): string =>
+export const resolveDataDir = (settings: Settings): string =>
   settings.isSet("data-dir") ? settings.text("data-dir") : `${settings.text("name")}.etcd`;
 
 /** @throws {ConfigError} with one line and etcd's exit code. */
@@ -50,7 +50,7 @@ export function serveConfig(
   const listenPeers = urls(settings, "listen-peer-urls");
   const clients = clientListeners(settings);
   const advertisePeerUrls = advertisedPeers(settings);
-  const dataDir = dataDirOf(settings);
+  const dataDir = resolveDataDir(settings);
   const { walDir, storeEngine, ...shared } = sharedOptions(settings);
   const log = logOutputs(settings);
 
@@ -61,7 +61,7 @@ export function serveConfig(
     storeEngine,
     listenPeers,
     clients,
-    peerTls: peerTlsOf(settings, listenPeers),
+    peerTls: readPeerTls(settings, listenPeers),
     advertisePeerUrls,
     advertiseClientUrls: advertisedClients(settings, clients.urls),
     ...bootstrapFlags(settings, {
@@ -71,24 +71,24 @@ export function serveConfig(
     }),
     forceAlone: settings.bool("force-new-cluster"),
     settings: serverSettings(...settings.declared(), shared, {
-      timing: timingOf(settings),
+      timing: readTiming(settings),
       compaction: {
         snapshotEntries: settings.integerOrDefault("snapshot-count"),
         catchUpEntries: settings.integerOrDefault("snapshot-catchup-entries"),
       },
       historyCheck: settings.choice("history-check"),
-      dataChecks: dataChecksOf(settings),
-      quota: quotaOf(settings),
+      dataChecks: readDataChecks(settings),
+      quota: readQuota(settings),
       turnedOff: {
-        quota: settings.isSet("quota-backend-bytes") && !Number.isFinite(quotaOf(settings).bytes),
+        quota: settings.isSet("quota-backend-bytes") && !Number.isFinite(readQuota(settings).bytes),
         autoCompaction: settings.isSet("auto-compaction-retention") && !shared.autoCompaction,
       },
       auth: authSettings(settings),
       accessLog: accessLog(settings),
       userLimitsFile: settings.text("user-limits-file") || undefined,
-      proxy: proxyOf(settings, sources.environment),
+      proxy: readHttpProxy(settings, sources.environment),
       coldStore: settings.choice("cold-store"),
-      tracing: tracingOf(settings),
+      tracing: readTracing(settings),
       metrics: settings.text("metrics") === "extensive" ? "extensive" : "basic",
       logFormat: log.format,
     }),
@@ -117,13 +117,13 @@ function advertisedPeers(settings: Settings): readonly ServerUrl[] {
 
   // Only the directories of init and join guarantee mutual TLS on both ports.
   const isFromInitOrJoin = settings.sourceOf("peer-cert-file").endsWith("member.json");
-  if (texts(found).some(isTunnelUrl) && !isFromInitOrJoin) {
+  if (urlTexts(found).some(isTunnelUrl) && !isFromInitOrJoin) {
     throw new ConfigError(
       `--${flag}: only a member of init or join can have a tunnel: use their flag --tunnel`,
     );
   }
 
-  warnOfWildcards(settings, flag, texts(found));
+  warnOfWildcards(settings, flag, urlTexts(found));
   return found;
 }
 
@@ -140,7 +140,7 @@ function advertisedClients(settings: Settings, listen: readonly string[]): reado
     );
   }
 
-  const found = settings.isSet(flag) ? texts(urls(settings, flag)) : listen;
+  const found = settings.isSet(flag) ? urlTexts(urls(settings, flag)) : listen;
   warnOfWildcards(settings, flag, found);
   return found;
 }
@@ -155,7 +155,7 @@ function warnOfWildcards(settings: Settings, flag: string, found: readonly strin
   }
 }
 
-function timingOf(settings: Settings): MemberTiming {
+function readTiming(settings: Settings): MemberTiming {
   const tickMs = settings.integer("heartbeat-interval");
   const electionMs = settings.integer("election-timeout");
   if (5 * tickMs > electionMs) {
@@ -172,7 +172,7 @@ function timingOf(settings: Settings): MemberTiming {
   return { tickMs, electionTicks: Math.floor(electionMs / tickMs), heartbeatTicks: 1 };
 }
 
-function dataChecksOf(settings: Settings): DataCheckSettings {
+function readDataChecks(settings: Settings): DataCheckSettings {
   const gates = featureGates(settings);
   const isOn = (flag: string, gate: string): boolean =>
     settings.isSet(flag) ? settings.bool(flag) : gates.get(gate) === true;
@@ -186,7 +186,7 @@ function dataChecksOf(settings: Settings): DataCheckSettings {
 }
 
 /** Unlike in etcd, the default is no quota, since release 0.1.0 had none. */
-function quotaOf(settings: Settings): QuotaSettings {
+function readQuota(settings: Settings): QuotaSettings {
   const bytes = settings.integer("quota-backend-bytes");
   const alarm = settings.choice("quota-alarm");
   return { bytes: bytes > 0 ? bytes : Number.POSITIVE_INFINITY, isManual: alarm === "manual" };

@@ -45,11 +45,11 @@ import {
 import { ConfigError } from "./configError.ts";
 import { type DevConfig, devConfig } from "./dev.ts";
 import { manageFreedMemory } from "./freedMemory.ts";
-import { firstSteps, helpOf } from "./help.ts";
+import { firstSteps, formatServerHelp } from "./help.ts";
 import { preferTextAtTerminal } from "./logging.ts";
 import { printAsJson, printError, printInfo, printReady, printWarning, table } from "./print.ts";
 import { hideProxyPassword, nameProcess } from "./processName.ts";
-import { dataDirOf, type ServeConfig, serveConfig } from "./serve.ts";
+import { resolveDataDir, type ServeConfig, serveConfig } from "./serve.ts";
 import { gatherSettings, type Settings } from "./settings.ts";
 
 async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<void> {
@@ -61,7 +61,7 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
   }
 
   const { startDevCluster } = await import("./devCluster.ts");
-  const { manager, shutdown } = asServer();
+  const { manager, shutdown } = setUpServerProcess();
   const exitIfAllFailed = async (): Promise<void> => {
     // The process also exits if the other members were killed.
     process.exitCode = 1;
@@ -120,7 +120,7 @@ async function runServe({ finishSetup, beforeStop, ...command }: ServerCommand):
   for (const warning of bitnamiWarnings(settings, environment)) printWarning(warning);
   if (isImage(environment) && !settings.isSet("listen-client-urls")) printWarning(memberOnLoopback);
 
-  const server = asServer();
+  const server = setUpServerProcess();
   const { signal } = server.shutdown;
   const enrollment = await secured?.prepare(config, signal).catch((error) => {
     if (!signal.aborted) throw error;
@@ -148,7 +148,7 @@ async function runServe({ finishSetup, beforeStop, ...command }: ServerCommand):
 
 /** Completes the settings if the data directory belongs to `init` or `join`. */
 async function openSecured(settings: Settings): Promise<SecuredMember | undefined> {
-  const dataDir = dataDirOf(settings);
+  const dataDir = resolveDataDir(settings);
   if (!(await isSecured(dataDir))) return undefined;
 
   // The default depends on the name, which the stored settings replace.
@@ -184,7 +184,7 @@ function logFeeds(
 /**
  * @throws {StartError} if the working directory was removed, since Node cannot start threads there.
  */
-function asServer(): Server {
+function setUpServerProcess(): Server {
   try {
     process.cwd();
   } catch (error) {
@@ -358,7 +358,7 @@ export async function runServer(line: readonly string[]): Promise<void> {
   const isDev = args[0] === "dev";
   try {
     if (requestsVersion(args)) printVersions();
-    else if (requestsHelp(args)) process.stdout.write(helpOf(args));
+    else if (requestsHelp(args)) process.stdout.write(formatServerHelp(args));
     else await dispatch(args);
   } catch (error) {
     if (

@@ -7,7 +7,7 @@ import type { Overrides } from "../../base/withDefaults.ts";
 import type { ServerSettings } from "../../server/host/settings.ts";
 import { resolveFlag, type ServerFlag, type ServerFlagTable } from "../flags/serverFlag.ts";
 import { parseLine, usageError } from "../flags/serverSyntax.ts";
-import { meansDefault, parseBool, parseInteger, partsOf } from "../flags/values.ts";
+import { meansDefault, parseBool, parseInteger, splitCommaList } from "../flags/values.ts";
 import { ConfigError } from "./configError.ts";
 import { readConfigFile } from "./configFile.ts";
 import { type FlagChoices, serverFlags } from "./flags.ts";
@@ -109,7 +109,7 @@ export class Settings {
 
   /** Values separated by commas, without empty and repeated ones. */
   list(name: string): readonly string[] {
-    return partsOf(this.text(name));
+    return splitCommaList(this.text(name));
   }
 
   /** The source of the setting, for messages. */
@@ -161,7 +161,7 @@ const anyInteger = [-(2 ** 63), 2 ** 64] as const;
 export function gatherSettings({ args, environment, readFile }: SettingSources): Settings {
   const settings = new Settings(serverFlags);
   const line = parseLine(args, serverFlags, (warning) => settings.warnings.push(warning));
-  const variables = variablesOf(environment);
+  const variables = findEtcdVariables(environment);
 
   const path = line.get("config-file") || environment.ETCD_CONFIG_FILE || "";
   if (path !== "") {
@@ -229,7 +229,7 @@ interface Variable {
 }
 
 /** Variables that start with ETCD_ and have a value. */
-function variablesOf(environment: SettingSources["environment"]): readonly Variable[] {
+function findEtcdVariables(environment: SettingSources["environment"]): readonly Variable[] {
   return Object.entries(environment).flatMap(([name, text = ""]) =>
     variablePattern.test(name) && text !== "" ? [{ name, text, flag: flagOfVariable(name) }] : [],
   );

@@ -19,7 +19,7 @@ type SharedOptions = Required<Pick<ClusterOptions, AlwaysSet | "logLevel">> &
   Pick<ClusterOptions, "walDir" | "autoCompaction">;
 
 export function sharedOptions(settings: Settings): SharedOptions {
-  const autoCompaction = autoCompactionOf(settings);
+  const autoCompaction = readAutoCompaction(settings);
   return {
     ...(settings.isSet("wal-dir") && { walDir: settings.text("wal-dir") }),
     ...(autoCompaction && { autoCompaction }),
@@ -28,14 +28,14 @@ export function sharedOptions(settings: Settings): SharedOptions {
     leaseReads: settings.bool("lease-reads"),
     storeEngine: settings.choice("store-engine"),
     memoryBudgetBytes: memoryBudget(settings),
-    logLevel: logLevelOf(settings),
+    logLevel: readLogLevel(settings),
   };
 }
 
-export const corsOf = (settings: Settings): { readonly cors?: readonly string[] } =>
+export const readCors = (settings: Settings): { readonly cors?: readonly string[] } =>
   settings.isChanged("cors") ? { cors: settings.list("cors") } : {};
 
-export const hostWhitelistOf = (
+export const readHostWhitelist = (
   settings: Settings,
 ): { readonly hostWhitelist?: readonly string[] } =>
   settings.isChanged("host-whitelist") ? { hostWhitelist: settings.list("host-whitelist") } : {};
@@ -44,7 +44,7 @@ const hourMs = 3_600_000;
 const nsPerMs = 1_000_000;
 
 /** As in etcd, a duration in revision mode counts as its number of nanoseconds. */
-function autoCompactionOf(settings: Settings): AutoCompaction | undefined {
+function readAutoCompaction(settings: Settings): AutoCompaction | undefined {
   const flag = "auto-compaction-retention";
   const mode = settings.text("auto-compaction-mode");
   const retention = settings.text(flag);
@@ -97,7 +97,7 @@ function watchProgress(settings: Settings): number {
   return watchProgressMsMin;
 }
 
-function logLevelOf(settings: Settings): LogLevel {
+function readLogLevel(settings: Settings): LogLevel {
   if (settings.isChanged("debug")) return "debug";
   const level = settings.text("log-level").toLowerCase();
   return /^(d?panic|fatal)$/.test(level) ? "error" : settings.choice("log-level", level);

@@ -15,8 +15,8 @@ const versions: ReadonlyMap<string, TlsVersion> = new Map([
  * @throws {ConfigError} with etcd's messages.
  */
 export function tlsLimits(settings: Settings): TlsLimits {
-  const minVersion = versionOf(settings, "tls-min-version");
-  const maxVersion = versionOf(settings, "tls-max-version");
+  const minVersion = readVersion(settings, "tls-min-version");
+  const maxVersion = readVersion(settings, "tls-max-version");
   const cipherSuites = settings.list("cipher-suites");
 
   if (minVersion !== undefined && maxVersion !== undefined && minVersion > maxVersion) {
@@ -50,7 +50,7 @@ function checkCiphers(names: readonly string[]): void {
   }
 }
 
-function versionOf(settings: Settings, flag: string): TlsVersion | undefined {
+function readVersion(settings: Settings, flag: string): TlsVersion | undefined {
   const text = settings.text(flag);
   if (text === "") return undefined;
 

@@ -4,7 +4,7 @@ import { parseAddress } from "../../server/host/listeners/address.ts";
 import type { TracingSettings } from "../../server/tracing/traceRecord.ts";
 import type { Settings } from "./settings.ts";
 
-export function tracingOf(settings: Settings): TracingSettings | undefined {
+export function readTracing(settings: Settings): TracingSettings | undefined {
   if (!settings.bool("enable-distributed-tracing")) return undefined;
 
   const samplesPerMillion = settings.integer("distributed-tracing-sampling-rate", [0, 1_000_000]);

@@ -55,5 +55,5 @@ export function parseServerUrl(flag: string, text: string): ServerUrl {
 export const isWildcardUrl = (text: string): boolean =>
   /^\w+:\/\/(0\.0\.0\.0|\[[0:]+\]):/.test(text);
 
-export const texts = (urls: readonly ServerUrl[]): readonly string[] =>
+export const urlTexts = (urls: readonly ServerUrl[]): readonly string[] =>
   urls.map(({ text }) => text);

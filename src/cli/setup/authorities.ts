@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { StartError } from "../../base/startError.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
-import { type Json, listOf, reasonOf } from "../../server/enrollment/protocol.ts";
+import { errorReason, type Json, listOf } from "../../server/enrollment/protocol.ts";
 import type { RotationStatus, Unconfirmed } from "../../server/enrollment/trustController.ts";
 import { Phase } from "../../server/enrollment/trustState.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
@@ -19,7 +19,7 @@ export const unconfirmedIn = (json: Json): Unconfirmed => ({
   outdated: listOf(json.outdated).map(String),
 });
 
-async function statusOf(local: LocalMember): Promise<RotationStatus> {
+async function fetchStatus(local: LocalMember): Promise<RotationStatus> {
   const json = await local.request("ca-status");
   return {
     ...unconfirmedIn(json),
@@ -35,7 +35,7 @@ export async function rotateAuthorities(local: LocalMember, settings: Settings):
   const overlapMs = lifetimeMs(settings, "overlap", 0);
   const deadlineMs = performance.now() + lifetimeMs(settings, "timeout");
 
-  let status = await statusOf(local);
+  let status = await fetchStatus(local);
   if (status.phase === Phase.overlap) {
     // Repeating the command of an interrupted rotation is not an error.
     if (status.isExposed || (settings.isSet("overlap") && overlapMs !== status.overlapMs)) {
@@ -50,7 +50,7 @@ export async function rotateAuthorities(local: LocalMember, settings: Settings):
   let report = "";
   do {
     try {
-      status = await statusOf(local);
+      status = await fetchStatus(local);
       const isDue = status.phase === Phase.overlap && Number(status.overlapEndsMs) <= Date.now();
       if (status.phase >= Phase.overlap && !isDue) return printInfo(describe(local, status));
 
@@ -61,7 +61,7 @@ export async function rotateAuthorities(local: LocalMember, settings: Settings):
     } catch (error) {
       // The member closes this command's connection when it retires the old peer CA.
       if (isFinal(error)) throw error;
-      report = reasonOf(error);
+      report = errorReason(error);
     }
     await sleep(pollMs);
   } while (performance.now() < deadlineMs);
@@ -73,13 +73,13 @@ export async function rotateAuthorities(local: LocalMember, settings: Settings):
 
 export async function finishRotation(local: LocalMember): Promise<void> {
   await local.request("ca-finish");
-  const status = await statusOf(local);
+  const status = await fetchStatus(local);
   if (status.phase !== Phase.complete) throw new StartError(describe(local, status));
   printInfo(describe(local, status));
 }
 
 export async function printAuthorities(local: LocalMember): Promise<void> {
-  printInfo(describe(local, await statusOf(local)));
+  printInfo(describe(local, await fetchStatus(local)));
 }
 
 const command = ({ dataDir }: LocalMember, name: string): string =>

@@ -2,10 +2,10 @@
 // cluster, and then runs `join` or `init` (docs/guide/containers.md).
 import { setTimeout as sleep } from "node:timers/promises";
 import { exitOnSignal } from "../../cluster/shutdownSignals.ts";
-import { reasonOf } from "../../server/enrollment/protocol.ts";
+import { errorReason } from "../../server/enrollment/protocol.ts";
 import { exportBundle } from "../../setup/authorityBundle.ts";
 import { recordCluster } from "../../setup/autojoin/clusterRecord.ts";
-import { type Container, nextStep, stateOf } from "../../setup/autojoin/nextStep.ts";
+import { type Container, nextStep, readContainerState } from "../../setup/autojoin/nextStep.ts";
 import { SharedDirectory } from "../../setup/autojoin/platform.ts";
 import { Resizer } from "../../setup/autojoin/resizer.ts";
 import { tokenSource } from "../../setup/autojoin/tokenSource.ts";
@@ -16,7 +16,7 @@ import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { printInfo, printWarning } from "../serve/print.ts";
 import { setupCommands } from "./commandTable.ts";
-import { groupOf } from "./groupFlags.ts";
+import { readGroup } from "./groupFlags.ts";
 import { initMember, joinMember, validateFlags } from "./member.ts";
 import { prepareProductionWhenReady, wantsProduction } from "./production.ts";
 import { recoveryVariables } from "./recoveryFlags.ts";
@@ -28,7 +28,7 @@ const retryMs = 1_000;
 
 export async function autojoinMember(local: LocalMember, line: SetupLine): Promise<ServerCommand> {
   const { settings } = line;
-  const group = groupOf(settings);
+  const group = readGroup(settings);
   // Invalid flags must be reported before the wait for other members.
   const { peerUrls } = validateFlags(local, line).member.urls;
   const conflict = ["wal-dir", "force-new-cluster", "arbiter"].find((flag) => settings.isSet(flag));
@@ -51,7 +51,7 @@ export async function autojoinMember(local: LocalMember, line: SetupLine): Promi
   const currentToken = tokenSource(local);
   let isPrepared = false;
   await group.coordination.listen(group.host, async (question) => {
-    if (question === "state") return stateOf(local);
+    if (question === "state") return readContainerState(local);
     if (!isPrepared) throw new Error("its member is not running");
     if (question === "members") return local.currentMembers();
     if (question === "authorities") return exportBundle(local);
@@ -72,7 +72,7 @@ export async function autojoinMember(local: LocalMember, line: SetupLine): Promi
 async function prepare(container: Container, line: SetupLine): Promise<ServerCommand> {
   const { local, group, recovery } = container;
   const { platform } = group;
-  const lineOf = (name: "init" | "join", more: readonly string[] = []): SetupLine => {
+  const buildLine = (name: "init" | "join", more: readonly string[] = []): SetupLine => {
     const isOwn = (flag: string): boolean =>
       flag in recoveryVariables ||
       (flag in setupCommands.autojoin.flags && !(flag in setupCommands[name].flags));
@@ -82,13 +82,13 @@ async function prepare(container: Container, line: SetupLine): Promise<ServerCom
   };
 
   // Waiting cannot repair a volume that is damaged or has a newer format.
-  await stateOf(local);
+  await readContainerState(local);
   await local.phase();
 
   const step = await retry(() => nextStep(container));
   if (step.kind === "restart") {
     if (recovery) printInfo("This member has data, so --from-backup is not used.");
-    return joinMember(local, lineOf("join"));
+    return joinMember(local, buildLine("join"));
   }
 
   if (step.kind === "join") {
@@ -97,15 +97,16 @@ async function prepare(container: Container, line: SetupLine): Promise<ServerCom
     const lost = group.membersIn(step.listed).find(({ ordinal }) => ordinal === group.ordinal);
     printInfo(lost ? `Replacing the lost member ${lost.id}.` : "Joining the cluster.");
     const replace = lost ? [`--replace=${lost.id}`] : [];
-    return joinMember(local, lineOf("join", [step.token, ...replace]));
+    return joinMember(local, buildLine("join", [step.token, ...replace]));
   }
 
   printInfo("No other member has data: creating the cluster.");
   const request = (await local.actionFor("autojoin")) === "adopt" ? undefined : recovery;
-  const command = await initMember(local, lineOf("init"), request);
+  const command = await initMember(local, buildLine("init"), request);
   await local.update({ historyId: undefined });
 
-  const { clusterId = (await local.record()).firstStart?.clusterId } = await stateOf(local);
+  const { clusterId = (await local.record()).firstStart?.clusterId } =
+    await readContainerState(local);
   // The records precede the first write, after which the volume can be lost at any moment.
   await retry(async () => {
     await recordCluster(platform, { clusterId: `${clusterId}` });
@@ -125,7 +126,7 @@ async function retry<T>(attempt: () => Promise<T>): Promise<T> {
       restoreSignals();
       return result;
     } catch (error) {
-      warning.failed(`waiting: ${reasonOf(error)}`);
+      warning.failed(`waiting: ${errorReason(error)}`);
     }
     await sleep(retryMs);
   }

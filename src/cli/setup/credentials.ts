@@ -6,7 +6,7 @@ import { StartError } from "../../base/startError.ts";
 import { escapeControls } from "../../base/text/controlCharacters.ts";
 import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
 import { hostsFor, isClientName } from "../../server/enrollment/clientCertificate.ts";
-import { fingerprintOf } from "../../server/enrollment/pkiDirectory.ts";
+import { computeFingerprint } from "../../server/enrollment/pkiDirectory.ts";
 import { fieldsOf, type Json, listOf } from "../../server/enrollment/protocol.ts";
 import { isRotating } from "../../server/enrollment/trustState.ts";
 import { parseAddress } from "../../server/host/listeners/address.ts";
@@ -168,7 +168,7 @@ function checkReplaceable(
   const [certificate] = certificatesIn(files.file("cert"));
   const user = certificate && commonNameIn(new X509Certificate(certificate));
   const isSameUser = user === name || !existsSync(files.file("cert"));
-  if (authority !== undefined && isOwn(fingerprintOf(authority)) && isSameUser) return;
+  if (authority !== undefined && isOwn(computeFingerprint(authority)) && isSameUser) return;
   throw new StartError(
     `${files.path} holds the credentials of another user or cluster: choose another --out`,
   );

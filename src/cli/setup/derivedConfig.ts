@@ -16,7 +16,7 @@ import { ownName } from "../output/printedCommand.ts";
 import { parseServerUrl } from "../serve/urls.ts";
 import { setupCommands } from "./commandTable.ts";
 
-const addressOf = (url: string): Address => parseServerUrl("initial-cluster", url).address;
+const parseUrlAddress = (url: string): Address => parseServerUrl("initial-cluster", url).address;
 
 export async function derivedConfig(local: LocalMember, marker: DataMarker): Promise<MemberConfig> {
   const { peerUrls = [], clientUrls: advertised = [], localUrl = "" } = await local.record();
@@ -33,15 +33,15 @@ export async function derivedConfig(local: LocalMember, marker: DataMarker): Pro
   const certificate = new X509Certificate(local.pki.read("peer").cert);
   // The certificate has the first 64 characters of the latest name, and the marker the first name.
   const latest = commonNameIn(certificate) ?? own.name;
-  const peer = addressOf(localUrl);
+  const peer = parseUrlAddress(localUrl);
   // A listener on all interfaces was recorded as 127.0.0.1.
-  const host = peer.host === "127.0.0.1" ? listenHost(addressOf(peerUrl).host) : peer.host;
+  const host = peer.host === "127.0.0.1" ? listenHost(parseUrlAddress(peerUrl).host) : peer.host;
   const names = certificate.subjectAltName?.matchAll(/(?:DNS|IP Address):([^,]+)/g) ?? [];
 
   return {
     flags: {
       name: own.name.slice(0, 64) === latest ? own.name : latest,
-      "listen-client-urls": httpsUrl(host, addressOf(clientUrl).port),
+      "listen-client-urls": httpsUrl(host, parseUrlAddress(clientUrl).port),
       "listen-peer-urls": httpsUrl(host, peer.port),
       "advertise-client-urls": clientUrls.join(),
       "initial-advertise-peer-urls": peerUrls.join(),
@@ -59,7 +59,7 @@ export function derivedConfigWarning(
   { flags, tlsSans, certTtlMs }: MemberConfig,
   { members: [own] }: DataMarker,
 ): string {
-  const first = (flag: string): Address => addressOf(flags[flag]?.split(",")[0] ?? "");
+  const first = (flag: string): Address => parseUrlAddress(flags[flag]?.split(",")[0] ?? "");
   const client = first("advertise-client-urls");
   const peer = first("initial-advertise-peer-urls");
   const names = tlsSans.filter((name) => ![peer.host, ...localNames].includes(name));

@@ -6,7 +6,7 @@ import { usageError } from "../flags/serverSyntax.ts";
 import type { Settings } from "../serve/settings.ts";
 import { required } from "./setupLine.ts";
 
-export function groupOf(settings: Settings): Group {
+export function readGroup(settings: Settings): Group {
   const pattern = required(settings, "hosts");
   if (!pattern.includes("{}")) throw settings.invalid("hosts", "a host name that contains {}");
   const hosts = numberedHosts(pattern);

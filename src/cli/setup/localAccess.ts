@@ -12,7 +12,7 @@ import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { readTextFile } from "../../storage/jsonFile.ts";
 import type { ClusterSettings } from "../connection/clusterConnection.ts";
 import { Failure } from "../failure.ts";
-import { partsOf } from "../flags/values.ts";
+import { splitCommaList } from "../flags/values.ts";
 
 interface LocalAccess extends Pick<ClusterSettings, "endpoints" | "tls"> {
   readonly own: { readonly address: string; readonly httpProxy: string };
@@ -46,7 +46,7 @@ export async function localAccess(dataDir: string): Promise<LocalAccess> {
   try {
     await local.localUrl();
     const { config, clientUrls = [] } = await local.record();
-    const values = (flag: string): readonly string[] => partsOf(config?.flags[flag] ?? "");
+    const values = (flag: string): readonly string[] => splitCommaList(config?.flags[flag] ?? "");
 
     // An advertised address may belong to a NAT gateway, so loopback is preferred.
     const viaLoopback = values("listen-client-urls")

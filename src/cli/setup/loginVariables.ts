@@ -4,7 +4,7 @@ import { shellWord } from "../../base/text/shellWord.ts";
 import { directoryFlags } from "../../client/credentialDirectory.ts";
 import { withTunnelsLast } from "../../protocol/net/tunnelUrl.ts";
 import { usageError } from "../flags/serverSyntax.ts";
-import { variableOf } from "../globals.ts";
+import { toEtcdctlVariable } from "../globals.ts";
 
 /** No socket can exist below /dev/null. */
 const noEndpoint = "unix:///dev/null/quorlet-credentials-failed";
@@ -40,7 +40,7 @@ export function printFailedLogin(source: NodeJS.ProcessEnv | undefined): void {
 function printReplaced(source: NodeJS.ProcessEnv | undefined): void {
   const replaced = new URLSearchParams();
   for (const flag of Object.keys(failedFlags)) {
-    const value = source?.[variableOf(flag)];
+    const value = source?.[toEtcdctlVariable(flag)];
     if (value !== undefined) replaced.set(flag, value);
   }
 
@@ -49,8 +49,8 @@ function printReplaced(source: NodeJS.ProcessEnv | undefined): void {
   if (!source?.ETCDCTL_ENDPOINTS) return;
 
   // Endpoints that were set only for this command must not receive the shell's password later.
-  const isOfShell = `test "$(printenv ETCDCTL_ENDPOINTS)" = ${shellWord(source.ETCDCTL_ENDPOINTS)}`;
-  process.stdout.write(`${isOfShell} || export ${replacedVariable}='';\n`);
+  const shellHasEndpoints = `test "$(printenv ETCDCTL_ENDPOINTS)" = ${shellWord(source.ETCDCTL_ENDPOINTS)}`;
+  process.stdout.write(`${shellHasEndpoints} || export ${replacedVariable}='';\n`);
 }
 
 /**
@@ -63,8 +63,8 @@ export function undoFailedLogin(environment: NodeJS.ProcessEnv): void {
   const replaced = new URLSearchParams(text);
   for (const flag of Object.keys(failedFlags)) {
     const value = replaced.get(flag);
-    if (value === null) delete environment[variableOf(flag)];
-    else environment[variableOf(flag)] = value;
+    if (value === null) delete environment[toEtcdctlVariable(flag)];
+    else environment[toEtcdctlVariable(flag)] = value;
   }
 }
 
@@ -74,6 +74,6 @@ export const hasFailedLogin = (environment: NodeJS.ProcessEnv): boolean =>
 
 function printExports(flags: Readonly<Record<string, string>>): void {
   for (const [flag, value] of Object.entries(flags)) {
-    process.stdout.write(`export ${variableOf(flag)}=${shellWord(value)}\n`);
+    process.stdout.write(`export ${toEtcdctlVariable(flag)}=${shellWord(value)}\n`);
   }
 }

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { namingFile } from "../../base/fileError.ts";
 import { setDefaultProxy } from "../../protocol/net/proxyRules.ts";
-import { reasonOf } from "../../server/enrollment/protocol.ts";
+import { errorReason } from "../../server/enrollment/protocol.ts";
 import { expandServer, saveServers } from "../../server/enrollment/serverFile.ts";
 import { parseAddress } from "../../server/host/listeners/address.ts";
 import { isHttpsUrl, type JoinToken, parseToken, redactTokens } from "../../setup/joinToken.ts";
@@ -23,7 +23,7 @@ import { nextSteps, type TokenChoice } from "./nextSteps.ts";
 import { prepareProduction, wantsProduction } from "./production.ts";
 import { initRecovery } from "./recoveryRequest.ts";
 import { reporter } from "./reporter.ts";
-import { urlsOf } from "./securedMember.ts";
+import { deriveMemberUrls } from "./securedMember.ts";
 import { lifetimeMs, type SetupLine } from "./setupLine.ts";
 import { applyStoredSettings } from "./storedSettings.ts";
 
@@ -62,7 +62,7 @@ export async function joinMember(local: LocalMember, line: SetupLine): Promise<S
   const { settings } = line;
   const timeoutMs = lifetimeMs(settings, "join-timeout");
   const isRestart = (await local.actionFor("join")) === "restart";
-  const token = await joinTokenOf(local, line);
+  const token = await readJoinToken(local, line);
   const servers = selectServers(settings);
   if (!isRestart && settings.bool("force-new-cluster")) {
     throw usageError("--force-new-cluster requires a member that has already joined");
@@ -77,27 +77,27 @@ export async function joinMember(local: LocalMember, line: SetupLine): Promise<S
   return { ...command, finishSetup: () => finishSetup(local, line, { usedToken }) };
 }
 
-export async function joinTokenOf(
+export async function readJoinToken(
   local: LocalMember,
   line: SetupLine,
   warn = printWarning,
 ): Promise<JoinToken | undefined> {
   const isRestart = (await local.actionFor("join")) === "restart";
-  return isRestart && line.operands.length === 0 ? optionalToken(line, warn) : tokenOf(line);
+  return isRestart && line.operands.length === 0 ? optionalToken(line, warn) : requireToken(line);
 }
 
 /** A restart needs no token, and the token's file may have been deleted or emptied. */
 function optionalToken(line: SetupLine, warn: typeof printWarning): JoinToken | undefined {
   if (!line.settings.isSet("token-file") && !process.env.QUORLET_JOIN_TOKEN) return undefined;
   try {
-    return tokenOf(line);
+    return requireToken(line);
   } catch (error) {
-    warn(`restarting the existing member without a token: ${redactTokens(reasonOf(error))}`);
+    warn(`restarting the existing member without a token: ${redactTokens(errorReason(error))}`);
     return undefined;
   }
 }
 
-function tokenOf({ operands: [operand], settings }: SetupLine): JoinToken {
+function requireToken({ operands: [operand], settings }: SetupLine): JoinToken {
   const file = settings.text("token-file");
   if (file !== "" && operand !== undefined) {
     throw usageError("pass TOKEN or --token-file, not both");
@@ -162,7 +162,7 @@ export function validateFlags(local: LocalMember, line: SetupLine): ValidFlags {
   if (other) throw usageError(`peer URLs must start with https://; received ${other.text}`);
 
   const { name, walDir, storeEngine } = server;
-  const urls = urlsOf(server);
+  const urls = deriveMemberUrls(server);
   const addresses = {
     peerUrls: urls.peerUrls,
     listenPeers: server.listenPeers.map(({ address }) => address),

@@ -5,12 +5,12 @@ import { parseAddress } from "../../server/host/listeners/address.ts";
 import { httpsUrl, listenHost, parseHost } from "../../setup/hostName.ts";
 import type { Flags, MemberConfig } from "../../setup/setupRecord.ts";
 import { usageError } from "../flags/serverSyntax.ts";
-import { partsOf } from "../flags/values.ts";
+import { splitCommaList } from "../flags/values.ts";
 import { serverFlags } from "../serve/flags.ts";
 import { isStream } from "../serve/logging.ts";
 import type { Settings } from "../serve/settings.ts";
 import { lifetimeMs, required, type SetupLine } from "./setupLine.ts";
-import { tunnelOf } from "./tunnelFlag.ts";
+import { readTunnel } from "./tunnelFlag.ts";
 
 /** Flags that would replace the generated certificates or membership. */
 const conflicting =
@@ -39,10 +39,10 @@ export function memberFlags({ given, settings }: SetupLine): MemberFlags {
     );
   }
 
-  const valuesOf = (flags: readonly string[]): Flags =>
+  const readValues = (flags: readonly string[]): Flags =>
     Object.fromEntries(flags.map((flag) => [flag, settings.text(flag)]));
-  const line = { ...defaults(settings), ...valuesOf(set.filter((flag) => given.get(flag))) };
-  const stored = Object.entries({ ...valuesOf(set), ...line })
+  const line = { ...defaults(settings), ...readValues(set.filter((flag) => given.get(flag))) };
+  const stored = Object.entries({ ...readValues(set), ...line })
     .filter(([flag]) => !transient.has(flag))
     .map(([flag, text]) => [flag, withAbsolutePaths(flag, text)]);
 
@@ -61,7 +61,7 @@ function withAbsolutePaths(flag: string, text: string): string {
   if (flag.endsWith("-file")) return resolve(text);
   if (flag === "access-log") return text === "stdout" ? text : resolve(text);
   if (flag === "log-outputs") {
-    return partsOf(text)
+    return splitCommaList(text)
       .map((name) => (isStream(name) ? name : resolve(name)))
       .join();
   }
@@ -71,7 +71,7 @@ function withAbsolutePaths(flag: string, text: string): string {
 
 /** The URLs shadow ETCD_ variables, which a container image may set to http:// URLs. */
 function defaults(settings: Settings): Flags {
-  const tunnel = tunnelOf(settings);
+  const tunnel = readTunnel(settings);
   const isDirect = tunnel === undefined || settings.isSet("advertise");
   const host = isDirect
     ? checkHost(settings, "advertise", required(settings, "advertise"))

@@ -7,7 +7,7 @@ import { isLoopback } from "../../base/loopback.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
 import { listenOn } from "../../protocol/net/listen.ts";
 import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
-import { reasonOf } from "../../server/enrollment/protocol.ts";
+import { errorReason } from "../../server/enrollment/protocol.ts";
 import { parseHost } from "../../setup/hostName.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
 import { findHostMember } from "../connection/target.ts";
@@ -37,9 +37,9 @@ export async function nextSteps(
   const quorlet = ownName(process.env);
   const isFound =
     !line.settings.isSet("data-dir") && (await findHostMember(new Map(), process.env));
-  const own = isFound ? "" : ` --data-dir ${shellWord(local.dataDir)}`;
-  const create = `To add a member, create a token:\n  ${quorlet} token create${own}`;
-  const connect = `To connect a client:\n  ${quorlet} credentials NAME --prefix PREFIX${own} --out DIR`;
+  const dataDirFlag = isFound ? "" : ` --data-dir ${shellWord(local.dataDir)}`;
+  const create = `To add a member, create a token:\n  ${quorlet} token create${dataDirFlag}`;
+  const connect = `To connect a client:\n  ${quorlet} credentials NAME --prefix PREFIX${dataDirFlag} --out DIR`;
 
   const isTerminal = process.stdout.isTTY;
   const isComplete = isTerminal && (await voterCount(local)) >= votersMin;
@@ -48,7 +48,7 @@ export async function nextSteps(
   const add = token === undefined ? create : await joinStep(local, line, token);
 
   if (!isTerminal) return `${add}\n${connect}`;
-  const list = `To list the members:\n  ${quorlet} member list${own}`;
+  const list = `To list the members:\n  ${quorlet} member list${dataDirFlag}`;
   return (isComplete ? [add, connect, list] : [connect, add]).join("\n\n");
 }
 
@@ -59,7 +59,7 @@ async function voterCount(local: LocalMember): Promise<number> {
 
 function createToken(local: LocalMember, tokenMs: number): Promise<string | undefined> {
   return local.createToken(tokenMs).catch((error) => {
-    printError(`cannot create a join token: ${reasonOf(error)}`);
+    printError(`cannot create a join token: ${errorReason(error)}`);
     return undefined;
   });
 }

@@ -3,10 +3,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { StartError } from "../../base/startError.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
-import { fieldsOf, listOf, reasonOf } from "../../server/enrollment/protocol.ts";
+import { errorReason, fieldsOf, listOf } from "../../server/enrollment/protocol.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
 import { RepeatedWarning } from "../../setup/repeatedWarning.ts";
-import { partsOf } from "../flags/values.ts";
+import { splitCommaList } from "../flags/values.ts";
 import { printInfo, printWarning } from "../serve/print.ts";
 import { parseServerUrl } from "../serve/urls.ts";
 import { withLocal } from "./remoteAccess.ts";
@@ -25,7 +25,7 @@ export async function prepareProduction(local: LocalMember): Promise<void> {
   try {
     await provision(local);
   } catch (cause) {
-    const message = `--production is incomplete (${reasonOf(cause)}): repeat the command`;
+    const message = `--production is incomplete (${errorReason(cause)}): repeat the command`;
     throw new StartError(message, { cause });
   }
 }
@@ -39,7 +39,7 @@ export async function prepareProductionWhenReady(local: LocalMember): Promise<vo
       await local.currentMembers();
       return await provision(local);
     } catch (error) {
-      warning.failed(`--production is incomplete, retrying: ${reasonOf(error)}`);
+      warning.failed(`--production is incomplete, retrying: ${errorReason(error)}`);
     }
   }
 }
@@ -73,7 +73,7 @@ async function warnOfLockout(local: LocalMember, users: ReadonlySet<string>): Pr
 
   const { flags = {} } = (await local.record()).config ?? {};
   const plain = ["listen-client-urls", "listen-client-http-urls"].flatMap((flag) =>
-    partsOf(flags[flag] ?? "").filter((url) => !parseServerUrl(flag, url).isTls),
+    splitCommaList(flags[flag] ?? "").filter((url) => !parseServerUrl(flag, url).isTls),
   );
   for (const url of plain) {
     printWarning(`authentication locks out the clients of ${url} that have no password`);

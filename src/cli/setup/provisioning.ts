@@ -77,7 +77,7 @@ export class Provisioner {
 
     const exists = await this.#hasRole(name);
     const granted = exists ? (await this.#auth("RoleGet", { role: name })).parts("perm") : [];
-    const roles = (await this.#rolesOf(name)) ?? [];
+    const roles = (await this.#fetchRoles(name)) ?? [];
     const isGranted = granted.some(isWanted);
     const conflicts = isGranted
       ? granted.length > 1 && !roles.includes(name)
@@ -126,13 +126,13 @@ export class Provisioner {
   }
 
   async #addUserWithRole(name: string): Promise<void> {
-    const roles = await this.#rolesOf(name);
+    const roles = await this.#fetchRoles(name);
     if (roles === undefined) await this.#auth("UserAdd", { name, options: { no_password: true } });
     if (!roles?.includes(name)) await this.#auth("UserGrantRole", { user: name, role: name });
   }
 
   /** @returns undefined if the user does not exist. */
-  async #rolesOf(name: string): Promise<readonly string[] | undefined> {
+  async #fetchRoles(name: string): Promise<readonly string[] | undefined> {
     const exists = (await this.#auth("UserList")).texts("users").includes(name);
     return exists ? (await this.#auth("UserGet", { name })).texts("roles") : undefined;
   }

@@ -11,7 +11,7 @@ import type { SetupLine } from "./setupLine.ts";
 
 export function initRecovery(line: SetupLine): RecoveryRequest | undefined {
   const settings = recoverySettings(line, {});
-  if (settings.isSet("from-backup")) return requestOf(settings);
+  if (settings.isSet("from-backup")) return readRequest(settings);
 
   // An unset variable in a script must not result in an empty cluster.
   if (line.given.has("from-backup")) throw usageError("--from-backup must not be empty");
@@ -37,8 +37,8 @@ export function autojoinRecovery(
   }
 
   return {
-    ...requestOf(settings),
-    unattended: { newestPeriod: number(settings, "newest-period") },
+    ...readRequest(settings),
+    unattended: { newestPeriod: optionalInteger(settings, "newest-period") },
   };
 }
 
@@ -52,10 +52,10 @@ function recoverySettings({ given }: SetupLine, environment: NodeJS.ProcessEnv):
   return settings;
 }
 
-const number = (settings: Settings, flag: string): number | undefined =>
+const optionalInteger = (settings: Settings, flag: string): number | undefined =>
   settings.isSet(flag) ? settings.integer(flag) : undefined;
 
-function requestOf(settings: Settings): RecoveryRequest {
+function readRequest(settings: Settings): RecoveryRequest {
   if (settings.isSet("to-time") && settings.isSet("to-revision")) {
     const time = settings.sourceOf("to-time");
     const revision = settings.sourceOf("to-revision");
@@ -76,14 +76,14 @@ function requestOf(settings: Settings): RecoveryRequest {
     isDrill,
     keyFile: settings.text("key-file") || undefined,
     target: {
-      timeMs: timeOf(settings),
-      revision: number(settings, "to-revision"),
-      period: number(settings, "period"),
+      timeMs: readTime(settings),
+      revision: optionalInteger(settings, "to-revision"),
+      period: optionalInteger(settings, "period"),
     },
   };
 }
 
-function timeOf(settings: Settings): number | undefined {
+function readTime(settings: Settings): number | undefined {
   if (!settings.isSet("to-time")) return undefined;
   try {
     return parsePointInTime(settings.text("to-time"), Date.now());

@@ -14,9 +14,9 @@ import { type Json, parseFields } from "../../server/enrollment/protocol.ts";
 import { newPrivateKey, privateKeyText } from "../../server/tls/issue.ts";
 import { type Credentials, endpointsIn } from "../../setup/credentialFiles.ts";
 import { ClusterConnection, type ClusterSettings } from "../connection/clusterConnection.ts";
-import { settingsOf } from "../connection/clusterSettings.ts";
+import { loadClusterSettings } from "../connection/clusterSettings.ts";
 import { Failure } from "../failure.ts";
-import { globalsOf } from "../globals.ts";
+import { parseGlobals } from "../globals.ts";
 import { StandardOutput } from "../output/standardOutput.ts";
 import { processIo } from "../processIo.ts";
 import { Provisioner } from "./provisioning.ts";
@@ -53,11 +53,11 @@ export class RemoteCredentials {
     environment: NodeJS.ProcessEnv,
   ): Promise<RemoteCredentials> {
     const variables = { ETCDCTL_COMMAND_TIMEOUT: commandTimeout, ...environment };
-    const globals = globalsOf(flags, variables, { isStrict: false });
+    const globals = parseGlobals(flags, variables, { isStrict: false });
     const io = processIo(new StandardOutput());
     const dataDir = flags.get("data-dir");
     const local = dataDir === undefined ? undefined : { dataDir, given: flags };
-    const settings = await settingsOf(globals, { tool: "quorlet", io, local });
+    const settings = await loadClusterSettings(globals, { tool: "quorlet", io, local });
 
     // `obtain` must sign with the key of the connection. The daemon opens changed files again.
     return new RemoteCredentials({ ...settings, reloadTls: undefined });

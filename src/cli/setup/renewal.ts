@@ -6,15 +6,19 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { errorCode } from "../../base/builtins.ts";
 import { StatusCode } from "../../base/errors.ts";
 import { StartError } from "../../base/startError.ts";
-import { expiresMsOf, serialOf, termsOf } from "../../server/enrollment/clientCertificate.ts";
-import { reasonOf, textField } from "../../server/enrollment/protocol.ts";
+import {
+  expiresMsOf,
+  parseClientTerms,
+  serialOf,
+} from "../../server/enrollment/clientCertificate.ts";
+import { errorReason, textField } from "../../server/enrollment/protocol.ts";
 import { readCertificates } from "../../server/tls/certificateFiles.ts";
 import { commonNameIn } from "../../server/tls/remoteCertificate.ts";
 import { CredentialFiles, endpointsIn } from "../../setup/credentialFiles.ts";
 import { RepeatedWarning } from "../../setup/repeatedWarning.ts";
 import { withoutHostMember } from "../connection/target.ts";
 import { usageError } from "../flags/serverSyntax.ts";
-import { proxyOfFlag } from "../globals.ts";
+import { parseProxyFlag } from "../globals.ts";
 import { printInfo, printWarning } from "../serve/print.ts";
 import { setupCommands } from "./commandTable.ts";
 import { openRemote } from "./remoteAccess.ts";
@@ -36,12 +40,12 @@ const busyMsMax = 600_000;
 const finalCodes: readonly unknown[] = [StatusCode.permissionDenied, StatusCode.invalidArgument];
 
 /** Daemons that started or failed together must not keep asking together. */
-const spread = (ms: number): number => ms * (0.5 + Math.random() / 2);
+const withJitter = (ms: number): number => ms * (0.5 + Math.random() / 2);
 
 const timeText = (ms: number): string => new Date(ms).toISOString().replace(".000", "");
 
 /** The files of a directory as they were at one moment, and a connection that uses them. */
-class Holder {
+class LoadedCredentials {
   readonly certificate: X509Certificate;
   readonly #files: CredentialFiles;
   readonly #endpoints: string | undefined;
@@ -65,7 +69,7 @@ class Holder {
     this.#listed = files.endpoints;
   }
 
-  equals(other: Holder): boolean {
+  equals(other: LoadedCredentials): boolean {
     return this.certificate.raw.equals(other.certificate.raw) && this.#listed === other.#listed;
   }
 
@@ -82,7 +86,7 @@ class Holder {
     const isCurrent =
       own.join("") === textField(response, "ca") &&
       own.some(({ publicKey }) => this.certificate.verify(publicKey));
-    const dueMs = expiresMsOf(this.certificate) - termsOf(this.certificate).lifetimeMs / 3;
+    const dueMs = expiresMsOf(this.certificate) - parseClientTerms(this.certificate).lifetimeMs / 3;
     return isCurrent ? Math.max(0, dueMs - Number(response.nowMs)) : 0;
   }
 
@@ -122,7 +126,7 @@ class Holder {
           `${this.#files.path} lists other endpoints than the members' URLs, and keeps them. To follow the members, replace the contents of its file "endpoints" with ${endpoints}`,
         );
       })
-      .catch((error) => this.#warning.failed(reasonOf(error)));
+      .catch((error) => this.#warning.failed(errorReason(error)));
   }
 
   async #connect(): Promise<RemoteCredentials> {
@@ -162,9 +166,13 @@ export async function renewCredentials({
   const files = new CredentialFiles(directory);
   const httpProxy = given.get("http-proxy") || (process.env.ETCDCTL_HTTP_PROXY ?? "");
   // Reject an invalid proxy now, instead of at the first connection.
-  proxyOfFlag(httpProxy, process.env);
-  const open = (): Holder =>
-    new Holder(files, given.get("endpoints") || process.env.ETCDCTL_ENDPOINTS, httpProxy);
+  parseProxyFlag(httpProxy, process.env);
+  const open = (): LoadedCredentials =>
+    new LoadedCredentials(
+      files,
+      given.get("endpoints") || process.env.ETCDCTL_ENDPOINTS,
+      httpProxy,
+    );
   const command = given.get("exec") ?? "";
 
   if (given.has("daemon") && settings.bool("daemon")) return keepRenewed(open, files, command);
@@ -173,7 +181,7 @@ export async function renewCredentials({
   await runCommand(command, commandMsMax);
 }
 
-async function renewWhenServed(holder: Holder): Promise<void> {
+async function renewWhenServed(holder: LoadedCredentials): Promise<void> {
   const warning = new RepeatedWarning(printWarning);
   const endMs = performance.now() + busyMsMax;
 
@@ -183,15 +191,15 @@ async function renewWhenServed(holder: Holder): Promise<void> {
     } catch (error) {
       const isBusy = errorCode(error) === StatusCode.resourceExhausted;
       if (!isBusy || performance.now() > endMs) throw error;
-      warning.failed(`${reasonOf(error)}; retrying`);
+      warning.failed(`${errorReason(error)}; retrying`);
     }
-    await sleep(spread(pollMs));
+    await sleep(withJitter(pollMs));
   }
 }
 
 /** Rejects only if no retry can succeed. */
 async function keepRenewed(
-  open: () => Holder,
+  open: () => LoadedCredentials,
   files: CredentialFiles,
   command: string,
 ): Promise<never> {
@@ -213,16 +221,16 @@ async function keepRenewed(
   printInfo(`Keeping the certificate in ${files.path} renewed.`);
   try {
     for (;;) {
-      const { lifetimeMs, isRenewable } = termsOf(holder.certificate);
+      const { lifetimeMs, isRenewable } = parseClientTerms(holder.certificate);
       if (!isRenewable) throw new StartError(`${files.file("cert")} is not renewable`);
-      let waitMs = spread(Math.min(pollMs, Math.max(retryMsMin, lifetimeMs / 30)));
+      let waitMs = withJitter(Math.min(pollMs, Math.max(retryMsMin, lifetimeMs / 30)));
 
       // A command that is still due needs no member.
       const isReloaded = await reloader.run(holder.certificate);
       try {
         const remainingMs = await holder.remainingMs();
         if (remainingMs > 0) {
-          waitMs = Math.min(remainingMs, isReloaded ? spread(pollMs) : waitMs);
+          waitMs = Math.min(remainingMs, isReloaded ? withJitter(pollMs) : waitMs);
         } else {
           await holder.renew();
           reopen();
@@ -233,7 +241,7 @@ async function keepRenewed(
         if (finalCodes.includes(errorCode(error)) || (holder.hasExpired && open().hasExpired)) {
           throw error;
         }
-        warning.failed(`${reasonOf(error)}; retrying`);
+        warning.failed(`${errorReason(error)}; retrying`);
       }
 
       await sleep(waitMs);
@@ -267,14 +275,14 @@ class Reloader {
 
     const serial = serialOf(certificate);
     try {
-      const timeoutMs = Math.max(commandMsMin, termsOf(certificate).lifetimeMs / 3);
+      const timeoutMs = Math.max(commandMsMin, parseClientTerms(certificate).lifetimeMs / 3);
       if (this.#reloaded !== serial) await runCommand(this.#command, timeoutMs);
       this.#reloaded = serial;
       if (this.#files.reloaded !== serial) await this.#files.saveReloaded(serial);
       this.#warning.succeeded();
       return true;
     } catch (error) {
-      this.#warning.failed(`${reasonOf(error)}; retrying`);
+      this.#warning.failed(`${errorReason(error)}; retrying`);
       return false;
     }
   }

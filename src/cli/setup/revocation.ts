@@ -22,7 +22,7 @@ export async function listCredentials(line: SetupLine): Promise<void> {
   const current = Number(response.generation);
   if (!isTrustState(response)) throw new StartError("the member sent a malformed list");
 
-  const stateOf = ({ revoked, expiresMs, generation }: CertificateRecord): string => {
+  const describeState = ({ revoked, expiresMs, generation }: CertificateRecord): string => {
     if (revoked) return "revoked";
     if (expiresMs <= Date.now()) return "expired";
     return generation < current ? "old-ca" : "valid";
@@ -32,7 +32,7 @@ export async function listCredentials(line: SetupLine): Promise<void> {
     .map((one) => [
       one.serial,
       escapeControls(one.name) || "-",
-      stateOf(one),
+      describeState(one),
       one.expiresMs > 0 ? new Date(one.expiresMs).toISOString().replace(".000", "") : "-",
     ]);
   printInfo(table([["SERIAL", "NAME", "STATE", "EXPIRES"], ...rows]));

@@ -4,8 +4,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isError } from "../../base/builtins.ts";
 import { StartError } from "../../base/startError.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
-import { EnrollmentError, reasonOf } from "../../server/enrollment/protocol.ts";
-import { hashOf, parseRecords, tokenId, tokenState } from "../../server/enrollment/tokenStore.ts";
+import { EnrollmentError, errorReason } from "../../server/enrollment/protocol.ts";
+import {
+  hashSecret,
+  parseRecords,
+  tokenId,
+  tokenState,
+} from "../../server/enrollment/tokenStore.ts";
 import { CertificateFileError } from "../../server/tls/certificateFiles.ts";
 import { parseToken, redactTokens } from "../../setup/joinToken.ts";
 import { LocalMember } from "../../setup/localMember.ts";
@@ -15,7 +20,7 @@ import type { ServerRow } from "../command.ts";
 import { findHostMember, hostMemberNotice } from "../connection/target.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
-import { usageOf } from "../serve/help.ts";
+import { formatCommandUsage } from "../serve/help.ts";
 import { printInfo, printWarning, table } from "../serve/print.ts";
 import { finishRotation, printAuthorities, rotateAuthorities } from "./authorities.ts";
 import { autojoinMember } from "./autojoin.ts";
@@ -43,29 +48,33 @@ const stopPollMs = 50;
 /** @returns the member to run, if the command runs one. */
 type Handler = (line: SetupLine) => Promise<ServerCommand | undefined> | Promise<void>;
 
-const localOf = ({ settings }: SetupLine): LocalMember =>
+const requireLocalMember = ({ settings }: SetupLine): LocalMember =>
   new LocalMember(required(settings, "data-dir"));
 
 /** A handler receives as many operands as the usage in its row allows. */
 const handlers: Readonly<Record<SetupName, Handler>> = {
   init: (line) =>
-    line.settings.isSet("data-dir") ? initMember(localOf(line), line) : setUpService("init", line),
+    line.settings.isSet("data-dir")
+      ? initMember(requireLocalMember(line), line)
+      : setUpService("init", line),
   join: (line) =>
-    line.settings.isSet("data-dir") ? joinMember(localOf(line), line) : setUpService("join", line),
-  autojoin: (line) => autojoinMember(localOf(line), line),
-  leave: (line) => leave(localOf(line)),
-  "token create": (line) => createToken(localOf(line), lifetimeMs(line.settings, "ttl")),
-  "token list": (line) => listTokens(localOf(line)),
-  "token revoke": (line) => revokeToken(localOf(line), line.operands[0] ?? ""),
+    line.settings.isSet("data-dir")
+      ? joinMember(requireLocalMember(line), line)
+      : setUpService("join", line),
+  autojoin: (line) => autojoinMember(requireLocalMember(line), line),
+  leave: (line) => leave(requireLocalMember(line)),
+  "token create": (line) => createToken(requireLocalMember(line), lifetimeMs(line.settings, "ttl")),
+  "token list": (line) => listTokens(requireLocalMember(line)),
+  "token revoke": (line) => revokeToken(requireLocalMember(line), line.operands[0] ?? ""),
   credentials: writeCredentials,
   "credentials env": async ({ operands: [directory = ""], given }) =>
     printVariables(directory, given.get("endpoints")),
   "credentials list": listCredentials,
   "credentials renew": renewCredentials,
   "credentials revoke": (line) => revokeCredentials(line, line.operands[0] ?? ""),
-  "ca rotate": (line) => rotateAuthorities(localOf(line), line.settings),
-  "ca status": (line) => printAuthorities(localOf(line)),
-  "ca finish": (line) => finishRotation(localOf(line)),
+  "ca rotate": (line) => rotateAuthorities(requireLocalMember(line), line.settings),
+  "ca status": (line) => printAuthorities(requireLocalMember(line)),
+  "ca finish": (line) => finishRotation(requireLocalMember(line)),
   probe: ({ settings }) => probe(settings.text("data-dir")),
 };
 
@@ -82,7 +91,7 @@ export async function runSetup(
   let loginSource: NodeJS.ProcessEnv | undefined;
   try {
     const line = parseSetupLine(word, args, process.env);
-    const found = nameOf(word, line);
+    const found = resolveCommandName(word, line);
     name = found;
 
     if (found === "credentials" && !namesCluster(line.given) && !usesDataDir(line)) {
@@ -95,13 +104,13 @@ export async function runSetup(
     const expected = row.usage?.split(" ") ?? [];
     const countMin = expected.filter((operand) => !operand.startsWith("[")).length;
     if (operands.length < countMin || operands.length > expected.length) {
-      throw usageError(`invalid arguments; usage: ${usageOf(found)}`);
+      throw usageError(`invalid arguments; usage: ${formatCommandUsage(found)}`);
     }
 
     const callsMember = row.baseFlags === undefined && "data-dir" in row.flags;
-    const isOfVariable = line.settings.isSet("data-dir") && !line.given.has("data-dir");
+    const isDataDirFromVariable = line.settings.isSet("data-dir") && !line.given.has("data-dir");
     const dependsOnLogin = callsMember && "endpoints" in row.flags && found !== "credentials";
-    if (dependsOnLogin && isOfVariable && hasFailedLogin(process.env)) {
+    if (dependsOnLogin && isDataDirFromVariable && hasFailedLogin(process.env)) {
       throw usageError(
         "a login has failed in this shell, so ETCD_DATA_DIR is not used: pass --data-dir, or unset ETCDCTL_ENDPOINTS",
       );
@@ -129,7 +138,7 @@ export async function runSetup(
 const namesCluster = (given: SetupLine["given"]): boolean =>
   ["endpoints", "discovery-srv", "credentials", "data-dir"].some((flag) => given.has(flag));
 
-function nameOf(word: string, { operands: [second], given }: SetupLine): SetupName {
+function resolveCommandName(word: string, { operands: [second], given }: SetupLine): SetupName {
   const name = `${word} ${second}`;
   // With --out, "env", "list", "renew" and "revoke" are the names of users.
   if (isSetupName(name) && !given.get("out")) return name;
@@ -172,7 +181,7 @@ async function listTokens(local: LocalMember): Promise<void> {
 
 /** @param text the token or its ID. */
 async function revokeToken(local: LocalMember, text: string): Promise<void> {
-  const id = text.includes(".") ? tokenId(hashOf(parseToken(text).secret)) : text;
+  const id = text.includes(".") ? tokenId(hashSecret(parseToken(text).secret)) : text;
   await local.request("token-revoke", { id });
   printInfo(`Token ${id} is revoked.`);
 }
@@ -185,7 +194,7 @@ async function leave(local: LocalMember): Promise<void> {
     // A removed member can stop before it responds, so its record decides.
     const outcome = await local.request("leave").then(
       () => "the member has not stopped yet",
-      (error) => (isFinal(error) ? Promise.reject(error) : reasonOf(error)),
+      (error) => (isFinal(error) ? Promise.reject(error) : errorReason(error)),
     );
 
     const deadlineMs = performance.now() + stopMsMax;

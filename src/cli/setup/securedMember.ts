@@ -8,7 +8,7 @@ import { markSecured } from "../../cluster/securedDirectory.ts";
 import type { SoloOptions } from "../../cluster/solo.ts";
 import { testSystemText } from "../../protocol/agreementText.ts";
 import type { MemberSubject } from "../../server/enrollment/pkiDirectory.ts";
-import { reasonOf } from "../../server/enrollment/protocol.ts";
+import { errorReason } from "../../server/enrollment/protocol.ts";
 import { addressText } from "../../server/host/listeners/address.ts";
 import { serverSettings } from "../../server/host/settings.ts";
 import { keysLost, unfinished } from "../../setup/actions.ts";
@@ -18,7 +18,7 @@ import { hasDuplicateName, publishPeerUrls } from "../../setup/ownEntry.ts";
 import { RepeatedWarning } from "../../setup/repeatedWarning.ts";
 import { type MemberConfig, type MemberUrls, plannedIn } from "../../setup/setupRecord.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
-import { partsOf } from "../flags/values.ts";
+import { splitCommaList } from "../flags/values.ts";
 import { printError, printWarning } from "../serve/print.ts";
 import type { ServeConfig } from "../serve/serve.ts";
 import type { Settings } from "../serve/settings.ts";
@@ -39,7 +39,7 @@ export class SecuredMember {
   readonly #config: MemberConfig;
   readonly #warning = new RepeatedWarning(printWarning, quietMs);
   readonly #onPollError = (error: unknown): undefined => {
-    this.#warning.failed(`a request to this member failed, retrying: ${reasonOf(error)}`);
+    this.#warning.failed(`a request to this member failed, retrying: ${errorReason(error)}`);
   };
   #becomesVoter = false;
 
@@ -54,7 +54,7 @@ export class SecuredMember {
     const local = new LocalMember(dataDir);
     const action = await local.actionFor("serve");
     const record = await local.record();
-    const found = await local.inspect();
+    const contents = await local.inspect();
 
     const planned = action === "firstStart" ? plannedIn(record) : undefined;
     const incomplete = new StartError(unfinished(dataDir));
@@ -63,9 +63,9 @@ export class SecuredMember {
 
     let { config } = record;
     if (config === undefined) {
-      if (found.kind === "empty") throw incomplete;
-      config = await derivedConfig(local, found.marker);
-      settings.warnings.push(derivedConfigWarning(dataDir, config, found.marker));
+      if (contents.kind === "empty") throw incomplete;
+      config = await derivedConfig(local, contents.marker);
+      settings.warnings.push(derivedConfigWarning(dataDir, config, contents.marker));
     }
 
     applyStoredSettings(settings, config.flags, local);
@@ -80,14 +80,14 @@ export class SecuredMember {
     signal: AbortSignal,
   ): Promise<Pick<SoloOptions, "enrollment" | "settings">> {
     const local = this.#local;
-    const subject = this.#subjectOf(config);
+    const subject = this.#buildSubject(config);
 
     await local.lock({ signal, onWaiting: printWarning });
     try {
       // The process that held the lock may have left the cluster.
       await local.actionFor("serve");
       await local.pki.renew(subject);
-      await local.update(urlsOf(config));
+      await local.update(deriveMemberUrls(config));
     } catch (error) {
       throw error instanceof StartError ? error : DataDirError.from(local.pki.path, error);
     }
@@ -153,7 +153,7 @@ export class SecuredMember {
     await this.#local.pki.deleteSecrets();
   }
 
-  #subjectOf(config: ServeConfig): MemberSubject {
+  #buildSubject(config: ServeConfig): MemberSubject {
     const { tlsSans, certTtlMs: validMs } = this.#config;
     const clients = config.advertiseClientUrls.map((url) =>
       parseServerUrl("advertise-client-urls", url),
@@ -169,7 +169,7 @@ export class SecuredMember {
  */
 function checkOwnAddress(settings: Settings, { flags }: MemberConfig): void {
   const flag = "listen-peer-urls";
-  const stored = partsOf(flags[flag] ?? "");
+  const stored = splitCommaList(flags[flag] ?? "");
   const current = settings.list(flag);
   const overlaps = (a: string, b: string): boolean => {
     const one = parseServerUrl(flag, a).address;
@@ -184,7 +184,7 @@ function checkOwnAddress(settings: Settings, { flags }: MemberConfig): void {
 }
 
 /** The URLs that other commands on this host use. */
-export function urlsOf(config: ServeConfig): MemberUrls {
+export function deriveMemberUrls(config: ServeConfig): MemberUrls {
   const [listen = ""] = config.listenPeers.map(({ address }) => addressText(address));
   return {
     peerUrls: config.advertisePeerUrls.map(({ text }) => text),

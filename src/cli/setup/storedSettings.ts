@@ -5,7 +5,7 @@ import path from "node:path";
 import { StartError } from "../../base/startError.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
 import type { Flags } from "../../setup/setupRecord.ts";
-import { parseBool, partsOf } from "../flags/values.ts";
+import { parseBool, splitCommaList } from "../flags/values.ts";
 import { ConfigError } from "../serve/configError.ts";
 import { serverFlagGroups, serverFlags } from "../serve/flags.ts";
 import type { Settings } from "../serve/settings.ts";
@@ -66,7 +66,7 @@ export function applyStoredSettings(settings: Settings, stored: Flags, local: Lo
 
   for (const flag of urlFlags) {
     // Only `init` and `join` can add a client URL without TLS.
-    const allowed = clientUrlFlags.includes(flag) ? partsOf(stored[flag] ?? "") : [];
+    const allowed = clientUrlFlags.includes(flag) ? splitCommaList(stored[flag] ?? "") : [];
     for (const url of settings.list(flag).filter((one) => !parseServerUrl(flag, one).isTls)) {
       if (!allowed.includes(url)) {
         reject(flag, `${requirement}, so the URL must start with https://`, url);

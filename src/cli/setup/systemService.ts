@@ -9,7 +9,7 @@ import { isDeepStrictEqual, promisify } from "node:util";
 import { StartError } from "../../base/startError.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
 import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
-import { reasonOf } from "../../server/enrollment/protocol.ts";
+import { errorReason } from "../../server/enrollment/protocol.ts";
 import { expandServer, saveServers } from "../../server/enrollment/serverFile.ts";
 import { LocalMember } from "../../setup/localMember.ts";
 import { checkJoin } from "../../setup/prepare.ts";
@@ -26,7 +26,7 @@ import {
   finishSetup,
   initMember,
   joinMember,
-  joinTokenOf,
+  readJoinToken,
   selectServers,
   validateFlags,
 } from "./member.ts";
@@ -60,7 +60,7 @@ export async function setUpService(name: "init" | "join", line: SetupLine): Prom
   if (recovery) await checkRecovery(local, { request: recovery, member });
 
   const servers = name === "join" ? selectServers(line.settings, () => {}) : [];
-  const token = name === "join" ? await joinTokenOf(local, line, () => {}) : undefined;
+  const token = name === "join" ? await readJoinToken(local, line, () => {}) : undefined;
   if (name === "join") await checkJoin(local, token);
   const urls = [...member.peerUrls, ...(token?.urls ?? servers.flatMap(expandServer))];
   await warnOfMissingVariables({
@@ -185,9 +185,9 @@ const readEnvironmentFile = (): string =>
   existsSync(environmentFile) ? readTextFile(environmentFile) : "";
 
 async function readAssignments(): Promise<string> {
-  const ofUnit = await property("Environment");
-  const ofManager = await systemctl("show-environment");
-  return [readEnvironmentFile(), ofUnit, ofManager].join("\n");
+  const unitVariables = await property("Environment");
+  const managerVariables = await systemctl("show-environment");
+  return [readEnvironmentFile(), unitVariables, managerVariables].join("\n");
 }
 
 /** The unit becomes active without a leader too, so this waits for the member itself. */
@@ -195,7 +195,7 @@ async function start(local: LocalMember): Promise<void> {
   const since = `--since=@${Math.floor(Date.now() / 1000)}`;
   const failure = async (message: string): Promise<StartError> => {
     const log = await output("journalctl", ["-u", unit, since, "-n", "8", "-o", "cat"]).catch(
-      reasonOf,
+      errorReason,
     );
     return new StartError(`${message}. Its log ends with:\n${log}`);
   };

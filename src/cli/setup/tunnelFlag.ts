@@ -14,7 +14,7 @@ interface Tunnel {
 }
 
 /** @returns undefined without the flag. */
-export function tunnelOf(settings: Settings): Tunnel | undefined {
+export function readTunnel(settings: Settings): Tunnel | undefined {
   if (!settings.isSet("tunnel")) return undefined;
 
   const text = settings.text("tunnel").replace(/^tunnel\+/, "");

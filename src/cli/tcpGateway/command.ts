@@ -12,7 +12,7 @@ import { type Address, addressText, parseAddress } from "../../server/host/liste
 import { binding } from "../../server/host/listeners/bindError.ts";
 import { parseLine, splitOperands, usageError } from "../flags/serverSyntax.ts";
 import { serveHealthSocket } from "../image/healthSocket.ts";
-import { proxyOf } from "../serve/httpProxy.ts";
+import { readHttpProxy } from "../serve/httpProxy.ts";
 import { printWarning } from "../serve/print.ts";
 import { nameProcess } from "../serve/processName.ts";
 import { readLine, Settings } from "../serve/settings.ts";
@@ -26,7 +26,7 @@ export async function runGateway(args: readonly string[]): Promise<void> {
   const settings = parseGatewayLine(args);
   const address = parseListenAddress(settings);
   const retryDelayMs = settings.durationMs("retry-delay");
-  const proxy = proxyOf(settings, process.env);
+  const proxy = readHttpProxy(settings, process.env);
 
   nameProcess();
   keepYoungGenerationSmall();

@@ -11,7 +11,7 @@ import { type DialOptions, dial } from "../../protocol/net/dial.ts";
 import { hostOf, portOf, withoutLogin } from "../../protocol/net/proxyRules.ts";
 import { parseEndpoint, withIssuers } from "../connection/endpoints.ts";
 import { discoverEndpoints } from "../connection/srvEndpoints.ts";
-import { partsOf } from "../flags/values.ts";
+import { splitCommaList } from "../flags/values.ts";
 import { ConfigError } from "../serve/configError.ts";
 import { printWarning } from "../serve/print.ts";
 import type { Settings } from "../serve/settings.ts";
@@ -48,7 +48,7 @@ export async function findUpstreams(
   const hasCredentials = settings.isSet("credentials");
   const names =
     hasCredentials && !settings.isSet("endpoints")
-      ? partsOf(directoryFlags(settings.text("credentials")).endpoints)
+      ? splitCommaList(directoryFlags(settings.text("credentials")).endpoints)
       : settings.list("endpoints");
   if (names.length === 0) throw settings.invalid("endpoints", "a list of member addresses");
 

@@ -2,7 +2,7 @@
 
 import { errorMessage } from "../../base/builtins.ts";
 import type { Client } from "../../client/client.ts";
-import { stringOf } from "../input/byteStrings.ts";
+import { bytesToString } from "../input/byteStrings.ts";
 
 const shownMax = 10;
 /** The maximum number of prefixes between two reads. Further ones are counted together. */
@@ -39,7 +39,7 @@ export class HotPrefixes {
   async #count(client: Client): Promise<void> {
     const { signal } = this.#end;
     for await (const { pair } of client.watch({ all: true }, { signal })) {
-      const prefix = prefixOf(stringOf(pair.key));
+      const prefix = prefixOf(bytesToString(pair.key));
       const isCounted = this.#counts.has(prefix) || this.#counts.size < countedMax;
       const name = isCounted ? prefix : others;
       this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1);

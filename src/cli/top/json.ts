@@ -17,7 +17,7 @@ export function jsonLine({ rows, alarms, load: merged }: View, sortBy: string): 
     alarms,
     ...(load && {
       ...load,
-      prefixes: load.prefixes.map((row) => ({ ...row, prefix: textOf(row.prefix) })),
+      prefixes: load.prefixes.map((row) => ({ ...row, prefix: formatKey(row.prefix) })),
       slowest: load.slowest.map(withKeyFields),
       lagging: load.lagging.map(withKeyFields),
     }),
@@ -41,7 +41,7 @@ function memberFields(row: Row, indexMax: number): object {
   };
 }
 
-const textOf = (key: string): string => keyText(fromLatin1(key));
+const formatKey = (key: string): string => keyText(fromLatin1(key));
 
 /** `key` and `rangeEnd` have the meaning that they have in etcd's requests. */
 function withKeyFields({ keys, ...fields }: { readonly keys: Interval | undefined }): object {
@@ -49,6 +49,6 @@ function withKeyFields({ keys, ...fields }: { readonly keys: Interval | undefine
 
   const { from, to = "\0" } = keys;
   const isSingleKey = keys.to === `${from}\0`;
-  if (isSingleKey) return { ...fields, key: textOf(from) };
-  return { ...fields, key: textOf(from), rangeEnd: textOf(to) };
+  if (isSingleKey) return { ...fields, key: formatKey(from) };
+  return { ...fields, key: formatKey(from), rangeEnd: formatKey(to) };
 }

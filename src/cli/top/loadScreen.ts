@@ -44,7 +44,7 @@ export interface Size {
 }
 
 export function loadLines(load: ClusterLoad, { width, height }: Size): readonly string[] {
-  const tables = tablesOf(load).filter(({ rows }) => rows.length > 0);
+  const tables = buildTables(load).filter(({ rows }) => rows.length > 0);
   if (tables.length === 0) return ["", "No requests, watchers or leases."];
 
   const counts = rowCounts(tables, height);
@@ -56,7 +56,7 @@ export function loadLines(load: ClusterLoad, { width, height }: Size): readonly 
     .map((line) => truncated(line, width));
 }
 
-function tablesOf(load: ClusterLoad): readonly LoadTable[] {
+function buildTables(load: ClusterLoad): readonly LoadTable[] {
   const loadHead = ["READS/S", "WRITES/S", "REJECTED/S", "BYTES/S", "WATCHERS", "LEASES"];
   const moreLeases = load.hasAllLeases ? "" : "+";
   return [

@@ -6,8 +6,8 @@ import type { LoadRequest, MemberLoad } from "../../server/inspect/loadReport.ts
 import { inspectPath } from "../../server/inspect/protocol.ts";
 import { callMethod, headerOf } from "../connection/callMethod.ts";
 import type { ClusterConnection } from "../connection/clusterConnection.ts";
-import { type SlowedClient, slowedClientsOf } from "../metrics/slowedClients.ts";
-import { releaseOf, type Samples, samplesOf } from "./samples.ts";
+import { parseSlowedClients, type SlowedClient } from "../metrics/slowedClients.ts";
+import { parseQuorletRelease, parseSamples, type Samples } from "./samples.ts";
 
 export interface MemberStatus {
   readonly endpoint: string;
@@ -44,7 +44,7 @@ export async function readStatus(
   const { message } = await callMethod(member, "/etcdserverpb.Maintenance/Status");
   const read = message.flag("isLearner") ? Number.NaN : await timeRead(member);
   const page = (await member.page("/metrics"))?.text ?? "";
-  const samples = samplesOf(page, performance.now());
+  const samples = parseSamples(page, performance.now());
   const load = await readLoad(member, request);
 
   const errors = [...message.texts("errors")];
@@ -57,7 +57,7 @@ export async function readStatus(
     endpoint,
     id: memberId,
     role: message.id("leader") === memberId ? "leader" : follower,
-    version: releaseOf(page) ?? message.text("version"),
+    version: parseQuorletRelease(page) ?? message.text("version"),
     term: message.number("raftTerm"),
     index: message.number("raftIndex"),
     applied: message.number("raftAppliedIndex"),
@@ -66,7 +66,7 @@ export async function readStatus(
     usedBytes: message.number("dbSizeInUse"),
     readMs: typeof read === "number" ? read : Number.NaN,
     samples,
-    slowedClients: slowedClientsOf(page),
+    slowedClients: parseSlowedClients(page),
     load: load instanceof EtcdError ? undefined : load,
     errors,
   };

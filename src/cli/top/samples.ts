@@ -6,7 +6,7 @@ export interface Samples {
   readonly values: MetricValues;
 }
 
-export const samplesOf = (page: string, atMs: number): Samples => ({
+export const parseSamples = (page: string, atMs: number): Samples => ({
   atMs,
   values: metricValues(page),
 });
@@ -14,7 +14,7 @@ export const samplesOf = (page: string, atMs: number): Samples => ({
 /**
  * Quorlet's release, since the Status call reports the version of etcd's API; undefined for etcd.
  */
-export const releaseOf = (page: string): string | undefined =>
+export const parseQuorletRelease = (page: string): string | undefined =>
   /^quorlet_build_info\{version="(.+)"/m.exec(page)?.[1];
 
 /** Each method gives NaN for what a page lacks, and for a counter that a restart has set back. */

@@ -41,15 +41,15 @@ const countText = (count: number): string => count.toFixed(0);
 const msText = (sec: number): string => `${(1_000 * sec).toFixed(1)} ms`;
 
 /** A column of numbers that sorts the highest first, and shows a dash for an unknown one. */
-function numbers(
+function numberColumn(
   title: string,
-  numberOf: (row: ReachableRow) => number,
-  textOf = countText,
+  measure: (row: ReachableRow) => number,
+  format = countText,
 ): Column {
   return {
     title,
-    order: (row) => -numberOf(row) || 0,
-    text: (row) => (Number.isFinite(numberOf(row)) ? textOf(numberOf(row)) : "-"),
+    order: (row) => -measure(row) || 0,
+    text: (row) => (Number.isFinite(measure(row)) ? format(measure(row)) : "-"),
   };
 }
 
@@ -64,9 +64,9 @@ const columns: readonly Column[] = [
     order: ({ status }) => status.applied,
     text: ({ status }, indexMax) => `${Math.max(0, indexMax - status.applied)}`,
   },
-  numbers("CALLS/S", ({ trend }) => trend.perSec("grpc_server_handled_total")),
-  numbers("READ", ({ status }) => status.readMs / 1_000, msText),
-  numbers("SIZE", ({ status }) => status.sizeBytes, sizeText),
+  numberColumn("CALLS/S", ({ trend }) => trend.perSec("grpc_server_handled_total")),
+  numberColumn("READ", ({ status }) => status.readMs / 1_000, msText),
+  numberColumn("SIZE", ({ status }) => status.sizeBytes, sizeText),
   { title: "USED", text: ({ status }) => sizeText(status.usedBytes) },
 ];
 
@@ -75,21 +75,21 @@ const waitingCommands = "quorlet_pending_commands";
 
 /** The columns of the second table, which lists only members that run Quorlet. */
 const ownColumns: readonly Column[] = [
-  numbers("REQUESTS/S", ({ trend }) => trend.perSec(`${requests}_count`)),
-  numbers("LATENCY", ({ trend }) => trend.mean(requests), msText),
-  numbers("BATCH", ({ trend }) => trend.mean("quorlet_batch_commands")),
-  numbers(
+  numberColumn("REQUESTS/S", ({ trend }) => trend.perSec(`${requests}_count`)),
+  numberColumn("LATENCY", ({ trend }) => trend.mean(requests), msText),
+  numberColumn("BATCH", ({ trend }) => trend.mean("quorlet_batch_commands")),
+  numberColumn(
     "WAITING",
     ({ trend }) => trend.value(waitingCommands) + trend.value("quorlet_pending_reads"),
   ),
-  numbers(
+  numberColumn(
     "LOOP",
     ({ trend }) => trend.value('quorlet_event_loop_delay_seconds{quantile="1"}'),
     msText,
   ),
-  numbers("UNFLUSHED", ({ trend }) => trend.value("quorlet_unflushed_bytes"), sizeText),
-  numbers("SLOW WATCHERS", ({ trend }) => trend.value("quorlet_watch_behind")),
-  numbers(
+  numberColumn("UNFLUSHED", ({ trend }) => trend.value("quorlet_unflushed_bytes"), sizeText),
+  numberColumn("SLOW WATCHERS", ({ trend }) => trend.value("quorlet_watch_behind")),
+  numberColumn(
     "FULL IN",
     ({ trend }) => 1_000 * Math.round(trend.value("quorlet_quota_reached_seconds")),
     durationText,
@@ -114,7 +114,7 @@ export function screenLines(
   const reachable = rows.filter((row) => row.status !== undefined);
   if (order !== undefined) reachable.sort((a, b) => order(a) - order(b));
 
-  const silent = rows.filter((row) => row.status === undefined);
+  const unreachableRows = rows.filter((row) => row.status === undefined);
   const own = reachable.filter(({ status }) => status.samples.values.has(waitingCommands));
   const errors = reachable.flatMap(({ endpoint, status }) =>
     [...status.errors, ...status.slowedClients.slice(0, slowedClientsShown).map(slowedText)].map(
@@ -124,7 +124,7 @@ export function screenLines(
 
   const lines = [
     ...fittedTable(columns, reachable, width),
-    ...silent.map(({ endpoint, reason }) => `${endpoint}  unreachable: ${reason}`),
+    ...unreachableRows.map(({ endpoint, reason }) => `${endpoint}  unreachable: ${reason}`),
   ];
   if (own.length > 0) lines.push("", ...fittedTable(ownColumns, own, width));
   if (alarms.length + errors.length > 0) lines.push("", ...alarms, ...errors);

@@ -9,7 +9,7 @@ import { sortByKey } from "../../state/mvcc/index/sortByKey.ts";
 
 /** The offsets of the numbers that are kept for each key. */
 const Field = { liveBytes: 0, historyBytes: 1, revisions: 2 } as const;
-const fields = 3;
+const fieldCount = 3;
 
 /** As a member does, it leaves out compacted rows that were not deleted yet. */
 export function snapshotUsage(snapshot: SnapshotKeys, request: UsageRequest): UsageReport {
@@ -17,9 +17,9 @@ export function snapshotUsage(snapshot: SnapshotKeys, request: UsageRequest): Us
   const compacted = snapshot.compactedRevision();
   const [low = 0, high = 0] = crypto.getRandomValues(new Uint32Array(2));
   const table = new KeyTable({ low, high });
-  let numbers = new Float64Array(fields << 10);
+  let numbers = new Float64Array(fieldCount << 10);
   let lastRevision = Math.max(1, compacted);
-  const numberOf = (slot: number, field: number): number => numbers[fields * slot + field] ?? 0;
+  const numberOf = (slot: number, field: number): number => numbers[fieldCount * slot + field] ?? 0;
 
   for (const { keyValue, isDeletion, revision } of snapshot.changes()) {
     const { key, value, version } = keyValue;
@@ -27,13 +27,13 @@ export function snapshotUsage(snapshot: SnapshotKeys, request: UsageRequest): Us
     if (!equalBytes(key.subarray(0, prefix.length), prefix)) continue;
 
     const slot = table.findOrAdd(spanOf(key));
-    if (fields * slot >= numbers.length) {
+    if (fieldCount * slot >= numbers.length) {
       const larger = new Float64Array(2 * numbers.length);
       larger.set(numbers);
       numbers = larger;
     }
 
-    const at = fields * slot;
+    const at = fieldCount * slot;
     if (revision <= compacted) {
       numbers[at + Field.historyBytes] = 0;
       numbers[at + Field.revisions] = isDeletion ? 0 : 1;

@@ -31,7 +31,7 @@ export function nameText(latin1: string): string {
 
 export function prefixTable(report: UsageReport): Table {
   const ifHistory = (text: string): string => (report.hasHistory ? text : "-");
-  const rowOf = (counts: UsageCounts, name: string): string[] => [
+  const buildRow = (counts: UsageCounts, name: string): string[] => [
     countText(counts.keys),
     sizeText(counts.liveBytes),
     ifHistory(sizeText(counts.historyBytes)),
@@ -40,11 +40,11 @@ export function prefixTable(report: UsageReport): Table {
   ];
 
   const rows = prefixTree(report).map((prefix) =>
-    rowOf(prefix, "  ".repeat(prefix.depth - 1) + nameText(prefix.name)),
+    buildRow(prefix, "  ".repeat(prefix.depth - 1) + nameText(prefix.name)),
   );
   const rest = unlistedUsage(report);
-  if (rows.length > 0 && rest.revisions > 0) rows.push(rowOf(rest, "(other keys)"));
-  rows.push(rowOf(report.total, "(total)"));
+  if (rows.length > 0 && rest.revisions > 0) rows.push(buildRow(rest, "(other keys)"));
+  rows.push(buildRow(report.total, "(total)"));
   return { head: ["KEYS", "LIVE", "HISTORY", "REVISIONS", "PREFIX"], rows };
 }
 
@@ -69,13 +69,13 @@ export function usageLines(report: UsageReport, columns: number | undefined): st
 
   const allRows = tables.flatMap(({ head, rows }) => [head, ...rows]);
   const widths = [0, 1, 2, 3].map((at) => maxOf(allRows.map((row) => row[at]?.length ?? 0)));
-  const lineOf = (row: readonly string[]): string => {
+  const formatRow = (row: readonly string[]): string => {
     const numbers = widths.map((width, at) => `${row[at]?.padStart(width)}  `).join("");
     const nameWidth = Math.max(nameWidthMin, (columns ?? Infinity) - numbers.length);
     return numbers + shortened(row.at(-1) ?? "", nameWidth);
   };
 
-  const [prefixes = [], ...keys] = tables.map(({ head, rows }) => [head, ...rows].map(lineOf));
+  const [prefixes = [], ...keys] = tables.map(({ head, rows }) => [head, ...rows].map(formatRow));
   if (omittedPrefixes > 0) {
     const subject = omittedPrefixes === 1 ? "prefix is" : "prefixes are";
     prefixes.push(`${countText(omittedPrefixes)} smaller ${subject} not listed; see --limit.`);

@@ -74,10 +74,10 @@ export function json<T>(schema?: StandardSchema<T>, inverse?: (value: T) => unkn
   if (typeof schema?.["~standard"]?.validate !== "function") {
     throw new TypeError(`schema must implement Standard Schema; received ${describe(schema)}`);
   }
-  return hasInverse ? codecOfOutputs(schema, inverse) : codecOfInputs(schema);
+  return hasInverse ? createOutputCodec(schema, inverse) : createInputCodec(schema);
 }
 
-function codecOfOutputs<T>(schema: StandardSchema<T>, inverse: (value: T) => unknown): Codec<T> {
+function createOutputCodec<T>(schema: StandardSchema<T>, inverse: (value: T) => unknown): Codec<T> {
   return {
     encode: (output) => {
       const input = inverse(output);
@@ -98,7 +98,7 @@ function codecOfOutputs<T>(schema: StandardSchema<T>, inverse: (value: T) => unk
   };
 }
 
-function codecOfInputs<T>(schema: StandardSchema<T>): Codec<T, unknown> {
+function createInputCodec<T>(schema: StandardSchema<T>): Codec<T, unknown> {
   const decode = (text: string): T => validate(schema, JSON.parse(text));
   let lastRead: string | undefined;
 

@@ -28,13 +28,13 @@ export function checkLoss(
 ): void {
   if (!text.includes("null") && !text.includes("{}")) return;
 
-  let lost = attempt(() => lostFields(value)) ?? [];
+  let lost = attempt(() => findLostFields(value)) ?? [];
   if (decoded !== undefined && lost.length > 0) {
     const { output, readBack } = decoded();
     // The schema may have renamed the field.
-    const lostInOutput = attempt(() => lostFields(output)) ?? [];
+    const lostInOutput = attempt(() => findLostFields(output)) ?? [];
     lost = [...lost, ...lostInOutput].filter(
-      ({ path }) => shapeOf(fieldAt(output, path)) !== shapeOf(fieldAt(readBack, path)),
+      ({ path }) => describeShape(fieldAt(output, path)) !== describeShape(fieldAt(readBack, path)),
     );
   }
   if (lost[0] === undefined) return;
@@ -44,7 +44,7 @@ export function checkLoss(
   throw new TypeError(`value must be serializable as JSON; received ${type}${place}`);
 }
 
-function lostFields(value: unknown): { path: Path; type: string }[] {
+function findLostFields(value: unknown): { path: Path; type: string }[] {
   const lost: { path: Path; type: string }[] = [];
   const paths = new Map<unknown, Path>();
   JSON.stringify(value, function (this: unknown, name, field: unknown) {
@@ -63,14 +63,14 @@ const isNonFinite = (value: unknown): boolean =>
   typeof value === "number" && !Number.isFinite(value);
 
 /** Returns only the type and size, or the pattern, since a derived field may vary between reads. */
-function shapeOf(value: unknown): string {
+function describeShape(value: unknown): string {
   if (!isObject(value)) return isNonFinite(value) ? `${value}` : typeof value;
   if (tagOf(value) === "RegExp") return String(value);
   const size = value.size ?? value.byteLength;
   return `${tagOf(value)} ${typeof size === "number" ? size : Object.keys(value).length}`;
 }
 
-const longIntegersOf = (text: string): Set<string> =>
+const findLongIntegers = (text: string): Set<string> =>
   new Set(text.match(/(?<![\w."])\d{16,21}(?![\w."])/g));
 
 /**
@@ -78,10 +78,10 @@ const longIntegersOf = (text: string): Set<string> =>
  * @throws {TypeError} if `after` has the rounded form of an integer in `before`.
  */
 export function checkRounding(key: Uint8Array, before: string, after: string): void {
-  const stored = longIntegersOf(before);
+  const stored = findLongIntegers(before);
   if (stored.size === 0 || attempt(() => JSON.parse(before)) === undefined) return;
 
-  const written = longIntegersOf(after);
+  const written = findLongIntegers(after);
   for (const integer of stored) {
     const rounded = String(Number(integer));
     if (written.has(integer) || stored.has(rounded) || !written.has(rounded)) continue;

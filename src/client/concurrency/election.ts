@@ -90,8 +90,8 @@ export class Election {
     for (;;) {
       const { pair, revision } = await retryTransient(() => this.#readLeader(options), signal);
       try {
-        if (pair !== undefined) yield* this.#valuesOf(pair, { from: revision + 1, ...options });
-        else await this.#firstCandidate({ from: revision + 1, ...options });
+        if (pair !== undefined) yield* this.#followValues(pair, { from: revision + 1, ...options });
+        else await this.#waitForCandidate({ from: revision + 1, ...options });
       } catch (error) {
         // Read the current state again, since events are missing.
         if (!(error instanceof CompactedError)) throw error;
@@ -108,7 +108,7 @@ export class Election {
   }
 
   /** Yields all values of one leader until its key is deleted. */
-  async *#valuesOf(
+  async *#followValues(
     leader: KeyValue,
     options: { readonly from: number; readonly signal?: AbortSignal },
   ): AsyncGenerator<KeyValue, void> {
@@ -124,7 +124,7 @@ export class Election {
     }
   }
 
-  async #firstCandidate(options: { readonly from: number; readonly signal?: AbortSignal }) {
+  async #waitForCandidate(options: { readonly from: number; readonly signal?: AbortSignal }) {
     const prefix = queuePrefix(toBytes(this.#name));
     const watch = this.#client.watch({ prefix }, { ...options, filters: ["noDelete"] });
     for await (const _ of watch) return;

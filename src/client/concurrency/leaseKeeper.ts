@@ -19,9 +19,9 @@ import { Writer } from "../../protocol/proto/writer.ts";
 import { clientClosed } from "../callError.ts";
 import type { CallOptions, Channel, ClientStream, StreamReader } from "../connection/channel.ts";
 import { Backoff, errStreamEnded, retryTransient, retryWithin } from "../connection/retry.ts";
-import { leaseIdOf } from "../kv/requests.ts";
+import { checkLeaseId } from "../kv/requests.ts";
 import { parsed, serializable } from "../kv/results.ts";
-import { timerMsMax, ttlSecOf } from "../numbers.ts";
+import { roundUpTtl, timerMsMax } from "../numbers.ts";
 import { quietTimer, realTime, timer } from "../platform.ts";
 import { unaryCall } from "../unaryCall.ts";
 import { Lease, type LeaseHost, type LeaseOptions, type TimeToLive } from "./lease.ts";
@@ -44,7 +44,7 @@ export class LeaseKeeper implements LeaseHost {
   readonly #backoff = new Backoff();
   #stream: ClientStream | undefined;
   /** The leases that need a separate stream, with that stream while it is open. */
-  readonly #separate = new Map<LeaseId, ClientStream | undefined>();
+  readonly #separateStreams = new Map<LeaseId, ClientStream | undefined>();
   #reopenMs = 0;
   #timer: { stop(): void } | undefined;
 
@@ -56,7 +56,7 @@ export class LeaseKeeper implements LeaseHost {
   }
 
   async grant({ ttl, id, signal }: LeaseOptions): Promise<Lease> {
-    const request = { ttlSec: ttlSecOf(ttl), id: leaseIdOf(id) };
+    const request = { ttlSec: roundUpTtl(ttl), id: checkLeaseId(id) };
     const grant = async (): Promise<Lease> => {
       const sentMs = realTime.nowMs();
       const response = await unaryCall(
@@ -97,7 +97,7 @@ export class LeaseKeeper implements LeaseHost {
     this.#leases.set(lease.id, lease);
     // The cluster has just responded, so an earlier rejection of the stream may no longer apply.
     this.#reopenMs = 0;
-    this.#arm();
+    this.#scheduleCheck();
     return lease;
   }
 
@@ -132,7 +132,7 @@ export class LeaseKeeper implements LeaseHost {
   stopKeepAlive(lease: Lease): void {
     if (!this.#forget(lease)) return;
     this.#releasedLeases.add(lease);
-    this.#arm();
+    this.#scheduleCheck();
   }
 
   checkDeadline(lease: Lease): void {
@@ -190,7 +190,7 @@ export class LeaseKeeper implements LeaseHost {
     this.#leases.clear();
     this.#releasedLeases.clear();
     this.#sentMs.clear();
-    for (const id of this.#separate.keys()) this.#closeSeparate(id);
+    for (const id of this.#separateStreams.keys()) this.#closeSeparate(id);
     this.#closeStream();
     for (const lease of lost) lease.onLost(clientClosed());
   }
@@ -210,19 +210,19 @@ export class LeaseKeeper implements LeaseHost {
       }
     }
 
-    this.#arm();
+    this.#scheduleCheck();
   }
 
   #keepAlive(lease: Lease, nowMs: number): void {
-    const stream = this.#streamOf(lease.id);
+    const stream = this.#ensureStream(lease.id);
     this.#sentMs.set(lease.id, [...(this.#sentMs.get(lease.id) ?? []), nowMs]);
     // The keep-alive is repeated after a ninth of the TTL if no response comes.
     lease.nextKeepAliveMs = nowMs + (lease.ttl * 1_000) / 9;
     stream.send(encodeLeaseIdRequest(this.#writer, { id: lease.id }));
   }
 
-  #streamOf(id: LeaseId): ClientStream {
-    if (!this.#separate.has(id)) {
+  #ensureStream(id: LeaseId): ClientStream {
+    if (!this.#separateStreams.has(id)) {
       this.#stream ??= this.#open(
         () => this.#stream,
         (error) => this.#onEnd(error),
@@ -230,15 +230,15 @@ export class LeaseKeeper implements LeaseHost {
       return this.#stream;
     }
 
-    const current = (): ClientStream | undefined => this.#separate.get(id);
+    const current = (): ClientStream | undefined => this.#separateStreams.get(id);
     // The keep-alive is repeated at its usual time, since the permission may be granted again.
     const onEnd = (): void => {
-      this.#separate.set(id, undefined);
+      this.#separateStreams.set(id, undefined);
       this.#sentMs.delete(id);
     };
 
     const stream = current() ?? this.#open(current, onEnd);
-    this.#separate.set(id, stream);
+    this.#separateStreams.set(id, stream);
     return stream;
   }
 
@@ -292,15 +292,15 @@ export class LeaseKeeper implements LeaseHost {
 
     // Keep-alives may be lost with the stream, so send them again at once.
     for (const id of this.#sentMs.keys()) {
-      if (this.#separate.has(id)) continue;
+      if (this.#separateStreams.has(id)) continue;
       this.#sentMs.delete(id);
       const lease = this.#leases.get(id);
       if (lease === undefined) continue;
       lease.nextKeepAliveMs = Math.min(lease.nextKeepAliveMs, nowMs);
-      if (isDenied) this.#separate.set(id, undefined);
+      if (isDenied) this.#separateStreams.set(id, undefined);
     }
 
-    this.#arm();
+    this.#scheduleCheck();
   }
 
   /** Checks all leases, since they may have expired before their next keep-alive. */
@@ -318,7 +318,7 @@ export class LeaseKeeper implements LeaseHost {
     lease.onLost(errLeaseNotFound);
   }
 
-  #arm(): void {
+  #scheduleCheck(): void {
     this.#timer?.stop();
     this.#timer = undefined;
     if (this.#leases.size === 0 && this.#releasedLeases.size === 0) return;
@@ -335,15 +335,15 @@ export class LeaseKeeper implements LeaseHost {
   }
 
   #closeSeparate(id: LeaseId): void {
-    const stream = this.#separate.get(id);
-    if (!this.#separate.delete(id)) return;
+    const stream = this.#separateStreams.get(id);
+    if (!this.#separateStreams.delete(id)) return;
     this.#sentMs.delete(id);
     stream?.cancel();
   }
 
   #closeStream(): void {
     // Leases that are no longer renewed still need the timer to report their expiry.
-    this.#arm();
+    this.#scheduleCheck();
     this.#stream?.cancel();
     this.#stream = undefined;
   }

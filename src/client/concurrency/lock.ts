@@ -12,7 +12,13 @@ import { type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
 import { type Ownership, takeOwnership } from "./ownership.ts";
-import { awaitFirst, isLeaseGone, type QueueWait, readIfFirst, reasonOf } from "./queue.ts";
+import {
+  awaitFirst,
+  explainByLeaseLoss,
+  isLeaseGone,
+  type QueueWait,
+  readIfFirst,
+} from "./queue.ts";
 import { QueueKey } from "./queueKey.ts";
 
 /**
@@ -197,7 +203,7 @@ async function enterUntilAcquired<T>(
     try {
       return await acquire(key, { signal: ended.signal });
     } catch (error) {
-      const reason = reasonOf(error, lease);
+      const reason = explainByLeaseLoss(error, lease);
       await leaveQuietly(key);
       const canEnterAgain = key.owns || key.isShared;
       if (!canEnterAgain || signal?.aborted || !isLeaseGone(reason)) throw reason;

@@ -42,7 +42,7 @@ export async function awaitFirst(
   { entry, signal, onBlocked }: QueueWait,
 ): Promise<FirstRead> {
   for (;;) {
-    const before = await predecessorOf(client, name, { entry, signal });
+    const before = await readPredecessor(client, name, { entry, signal });
     const [last] = before.pairs;
     if (last === undefined) break;
     onBlocked?.(last.key);
@@ -75,7 +75,7 @@ export async function readIfFirst(
 }
 
 /** Reads the key directly before this one. */
-export function predecessorOf(
+export function readPredecessor(
   client: KeyStore,
   name: Bytes,
   { entry, signal }: QueueWait,
@@ -111,7 +111,7 @@ async function untilDeleted(
 }
 
 /** Returns the reason for the loss of the lease if that aborted the wait, or else `error`. */
-export function reasonOf(error: unknown, lease: Lease): unknown {
+export function explainByLeaseLoss(error: unknown, lease: Lease): unknown {
   return hasCode(error, StatusCode.canceled) && lease.lost.aborted ? lease.lost.reason : error;
 }
 

@@ -22,7 +22,7 @@ import type { KeyValue } from "../kv/results.ts";
 import { compare, op } from "../kv/txn.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
-import { predecessorOf, type QueueEntry } from "./queue.ts";
+import { type QueueEntry, readPredecessor } from "./queue.ts";
 
 /** The lease of a key in the queue. */
 interface QueueLease {
@@ -131,7 +131,7 @@ export class QueueKey implements QueueLease {
    */
   abandon(): Promise<void> {
     const signal = this.lease.lost;
-    return this.#deleting(async (usage) => {
+    return this.#runDeletion(async (usage) => {
       await this.#lastWrite;
       const { calls } = usage;
       if (usage.users > 0) return;
@@ -165,7 +165,7 @@ export class QueueKey implements QueueLease {
    * changes that the holder has not seen, since they could come from another process's later call.
    */
   release({ revision, modRevision }: QueueEntry, isAwaited: () => boolean): Promise<void> {
-    return this.#deleting(async (usage) => {
+    return this.#runDeletion(async (usage) => {
       const { calls } = usage;
       let expected = modRevision;
       for (;;) {
@@ -194,7 +194,7 @@ export class QueueKey implements QueueLease {
     if (users === 0 && deletions === 0) this.#usages.delete(this.#id);
   }
 
-  async #deleting(run: (usage: KeyUsage) => Promise<void>): Promise<void> {
+  async #runDeletion(run: (usage: KeyUsage) => Promise<void>): Promise<void> {
     const usage = this.#usage;
     usage.deletions++;
     this.close();
@@ -223,7 +223,7 @@ export class QueueKey implements QueueLease {
     let pair = await retryTransient(() => this.#client.get(key), signal);
     while (pair?.createRevision === revision) {
       const entry = { key, revision, modRevision: pair.modRevision };
-      const [ahead] = (await predecessorOf(this.#client, this.#name, { entry, signal })).pairs;
+      const [ahead] = (await readPredecessor(this.#client, this.#name, { entry, signal })).pairs;
       if (ahead === undefined || !isLastCall()) return;
 
       const isAhead = compare(ahead.key).createRevision("=", ahead.createRevision);

@@ -10,9 +10,9 @@ import {
 } from "../../base/errors.ts";
 import { decodeToken, encodePairRequest } from "../../protocol/proto/authCodec.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
-import { explained } from "../callError.ts";
+import { explainCallError } from "../callError.ts";
 import { parsed } from "../kv/results.ts";
-import { timeoutMsOf } from "../numbers.ts";
+import { clampTimeoutMs } from "../numbers.ts";
 import type { Tracer } from "../observe.ts";
 import { realTime } from "../platform.ts";
 import { UserStream } from "./authStream.ts";
@@ -29,7 +29,7 @@ import type {
 import { Backoff, pause, within } from "./retry.ts";
 
 /** A channel that can add a header to all later calls. */
-export interface HeadedChannel extends Channel {
+export interface ChannelWithHeaders extends Channel {
   header(name: string, value: string): void;
 }
 
@@ -43,7 +43,10 @@ const stableTokenMs = 10_000;
  * Returns the channel unchanged if there is no user.
  * @throws {TypeError} for a user without a password.
  */
-export function asUser(channel: HeadedChannel, credentials: Partial<Credentials> = {}): Channel {
+export function asUser(
+  channel: ChannelWithHeaders,
+  credentials: Partial<Credentials> = {},
+): Channel {
   const { user, password } = credentials;
   if (user === undefined && password === undefined) return channel;
   if (typeof user !== "string" || user === "" || typeof password !== "string") {
@@ -61,7 +64,7 @@ export const isLoggedOut = (message: string): boolean =>
 export class UserChannel implements Channel {
   readonly retryForMs: number;
   readonly tracer?: Tracer;
-  readonly #channel: HeadedChannel;
+  readonly #channel: ChannelWithHeaders;
   readonly #credentials: Credentials;
   readonly #backoff = new Backoff();
 
@@ -71,7 +74,7 @@ export class UserChannel implements Channel {
   #isLoggedIn = false;
   #pendingLogin: Promise<void> | undefined;
 
-  constructor(channel: HeadedChannel, credentials: Credentials) {
+  constructor(channel: ChannelWithHeaders, credentials: Credentials) {
     this.#channel = channel;
     this.retryForMs = channel.retryForMs ?? 0;
     if (channel.tracer !== undefined) this.tracer = channel.tracer;
@@ -85,15 +88,16 @@ export class UserChannel implements Channel {
   async unary(path: string, message: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
     const kept = copyBytes(message);
     const { timeoutMs } = options;
-    const endMs = timeoutMs === undefined ? undefined : realTime.nowMs() + timeoutMsOf(timeoutMs);
-    const left = (): CallOptions =>
+    const endMs =
+      timeoutMs === undefined ? undefined : realTime.nowMs() + clampTimeoutMs(timeoutMs);
+    const withRemainingTime = (): CallOptions =>
       endMs === undefined ? options : { ...options, timeoutMs: endMs - realTime.nowMs() };
 
     for (let triesLeft = triesMax; ; triesLeft--) {
-      if (!this.#isLoggedIn) await within(this.logIn(), left());
+      if (!this.#isLoggedIn) await within(this.logIn(), withRemainingTime());
       const login = this.#logins;
       try {
-        return await this.#channel.unary(path, kept, left());
+        return await this.#channel.unary(path, kept, withRemainingTime());
       } catch (error) {
         const isTokenRejected = error instanceof EtcdError && isLoggedOut(error.message);
         if (!isTokenRejected || triesLeft <= 1) throw error;
@@ -160,7 +164,7 @@ export class UserChannel implements Channel {
       // While authentication is disabled, no token is needed. If it is enabled later, a refused
       // call leads to a new login.
       const isOff = error instanceof EtcdError && error.message === errAuthNotEnabled.message;
-      if (!isOff) throw explained(error, { operation: "log in", isWrite: false });
+      if (!isOff) throw explainCallError(error, { operation: "log in", isWrite: false });
     }
 
     this.#loggedInMs = realTime.nowMs();

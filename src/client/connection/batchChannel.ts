@@ -15,7 +15,7 @@ import {
 import type { Clock } from "../../base/ports.ts";
 import { repeatablePaths } from "../../protocol/methods.ts";
 import { CallError, callAborted, clientClosed, deadlineExceeded } from "../callError.ts";
-import { boundOf, timeoutMsOf } from "../numbers.ts";
+import { checkBound, clampTimeoutMs } from "../numbers.ts";
 import type { Tracer } from "../observe.ts";
 import { afterTurn, quietTimer, realTime } from "../platform.ts";
 import { onAbort } from "../signals.ts";
@@ -151,13 +151,13 @@ export class BatchChannel implements Channel {
   #streamCount = 0;
 
   #flushRequested = false;
-  #fillRequested = false;
+  #isSendWaitingScheduled = false;
   #deadlineTimer: { stop(): void } | undefined;
   #nextDeadlineMs = Number.POSITIVE_INFINITY;
   #closed = false;
 
   constructor(options: BatchChannelOptions = {}) {
-    this.retryForMs = timeoutMsOf(options.retryForMs ?? 0, "retryForMs");
+    this.retryForMs = clampTimeoutMs(options.retryForMs ?? 0, "retryForMs");
     if (options.tracer !== undefined) this.tracer = options.tracer;
     this.#clock = options.clock ?? { nowMs: () => realTime.nowMs() };
     this.#options = options;
@@ -165,10 +165,10 @@ export class BatchChannel implements Channel {
     this.#limits = { ...defaultBatchChannelLimits, ...options.limits };
     for (const [name, value] of Object.entries(this.#limits)) {
       // 0 attempts means that reads are never repeated. Every other limit must be positive.
-      boundOf(`limits.${name}`, value, name === "attemptsMax" ? 0 : 1);
+      checkBound(`limits.${name}`, value, name === "attemptsMax" ? 0 : 1);
     }
 
-    const probe = () => ({ id: this.#nextId(), method: this.#methodOf(probePath) });
+    const probe = () => ({ id: this.#nextId(), method: this.#internMethod(probePath) });
     this.#pool = new MemberPool(this.#limits.idleTimeoutMs ?? this.#limits.silenceMsMax, {
       check: (connection) => connection.check(probe),
       onSilent: (key) => options.onSilent?.(key) ?? false,
@@ -291,10 +291,10 @@ export class BatchChannel implements Channel {
 
   unary(path: string, message: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
-      const method = this.#methodOf(path);
-      const timeoutMs = timeoutMsOf(options.timeoutMs ?? this.#limits.timeoutMsDefault);
+      const method = this.#internMethod(path);
+      const timeoutMs = clampTimeoutMs(options.timeoutMs ?? this.#limits.timeoutMsDefault);
       const late = timeoutMs === 0 ? deadlineExceeded() : undefined;
-      const rejection = this.#rejectionOf(method, message, options.signal) ?? late;
+      const rejection = this.#callRejection(method, message, options.signal) ?? late;
       if (rejection !== undefined) {
         reject(rejection);
         return;
@@ -322,7 +322,7 @@ export class BatchChannel implements Channel {
   }
 
   stream(path: string, reader: StreamReader, options: StreamOptions = {}): ClientStream {
-    const method = this.#methodOf(path);
+    const method = this.#internMethod(path);
     this.#options.onUse?.();
     const rejection = this.#streamRejection(method, options.signal);
     const connection = this.#pool.best();
@@ -379,7 +379,7 @@ export class BatchChannel implements Channel {
     return full ? errTooManyRequests : undefined;
   }
 
-  #rejectionOf(
+  #callRejection(
     method: number,
     message: Uint8Array,
     signal: AbortSignal | undefined,
@@ -391,7 +391,7 @@ export class BatchChannel implements Channel {
     return full || method >= methodsMax ? errTooManyRequests : undefined;
   }
 
-  #methodOf(path: string): number {
+  #internMethod(path: string): number {
     const known = this.#methods.get(path);
     if (known !== undefined) return known;
 
@@ -413,13 +413,13 @@ export class BatchChannel implements Channel {
     if (connection === undefined) {
       this.#fail(call, this.#noConnection());
     } else if (connection.hasCapacity(this.#limits.callsAtOnceMax)) {
-      this.#sendBy(connection, call, message);
+      this.#sendOn(connection, call, message);
     } else {
       this.#waiting.add(call, message);
     }
   }
 
-  #sendBy(connection: MemberConnection, call: PendingCall, message: Uint8Array): void {
+  #sendOn(connection: MemberConnection, call: PendingCall, message: Uint8Array): void {
     call.attempts++;
     connection.add(call, message);
     this.#pool.armCheck();
@@ -430,7 +430,7 @@ export class BatchChannel implements Channel {
       const connection = this.#pool.best();
       if (!connection?.hasCapacity(this.#limits.callsAtOnceMax)) return;
       const next = this.#waiting.takeFirst();
-      if (next !== undefined) this.#sendBy(connection, next.call, next.message);
+      if (next !== undefined) this.#sendOn(connection, next.call, next.message);
     }
   }
 
@@ -462,19 +462,19 @@ export class BatchChannel implements Channel {
 
   /** Sends waiting calls once all failures of this turn have freed capacity. */
   #scheduleSendWaiting(): void {
-    if (this.#fillRequested) return;
-    this.#fillRequested = true;
+    if (this.#isSendWaitingScheduled) return;
+    this.#isSendWaitingScheduled = true;
     afterTurn(() => {
-      this.#fillRequested = false;
+      this.#isSendWaitingScheduled = false;
       this.#sendWaiting();
     });
   }
 
   /** An unhealthy member now has a lower rank, so a read is retried on another one. */
   #onFailure(call: PendingCall, error: EtcdError): void {
-    const isElsewhere =
+    const maySucceedElsewhere =
       isMemberFault(error, this.#paths[call.method]) && this.#pool.connections.size > 1;
-    if (isElsewhere && this.#mayRepeat(call)) this.#send(call, call.repeat);
+    if (maySucceedElsewhere && this.#mayRepeat(call)) this.#send(call, call.repeat);
     else this.#fail(call, error);
   }
 
@@ -496,7 +496,7 @@ export class BatchChannel implements Channel {
       ? unknownOutcome(errTimeoutConnectionLost)
       : this.#noConnection();
     const error = this.#closed ? clientClosed(true) : lost;
-    const tooLong = connection.wasBatchTooLarge ? longestOf(calls) : undefined;
+    const tooLong = connection.wasBatchTooLarge ? findLargestCall(calls) : undefined;
     for (const call of calls) {
       if (call === tooLong) this.#fail(call, errRequestTooLarge);
       else if (this.#mayRepeat(call)) this.#send(call, call.repeat);
@@ -572,7 +572,7 @@ export class BatchChannel implements Channel {
 const unknownOutcome = ({ code, message }: EtcdError): CallError =>
   new CallError(code, message, { reason: "unavailable", maybeApplied: true });
 
-function longestOf(calls: readonly PendingCall[]): PendingCall | undefined {
+function findLargestCall(calls: readonly PendingCall[]): PendingCall | undefined {
   let longest = calls[0];
   for (const call of calls) {
     if (longest === undefined || call.messageBytes > longest.messageBytes) longest = call;

@@ -84,7 +84,7 @@ export function dialGrpc(
       const events = { onOpen: timer.stop, onEarlyClose, onHttp1 };
       return new GrpcTransport(socket, origin, listener, events, filter);
     },
-    (error) => listener.onClose(reasonOf(error)),
+    (error) => listener.onClose(describeSocketError(error)),
   );
 }
 
@@ -121,7 +121,7 @@ class GrpcTransport implements Transport {
 
     socket.on("data", () => listener.onActivity());
     socket.once("data", (chunk: Buffer) => {
-      const status = http1StatusOf(chunk);
+      const status = parseHttp1Status(chunk);
       if (status !== undefined) events.onHttp1(status);
     });
 
@@ -131,7 +131,7 @@ class GrpcTransport implements Transport {
       else if (!isClosed) events.onEarlyClose(reason).catch(() => listener.onClose(reason));
       isClosed = true;
     };
-    socket.on("error", (error) => onClose(reasonOf(error)));
+    socket.on("error", (error) => onClose(describeSocketError(error)));
     socket.on("close", () => onClose("the server closed the connection"));
 
     // Any TCP server accepts the connection, but only an HTTP/2 server sends settings.
@@ -251,7 +251,7 @@ class GrpcTransport implements Transport {
     let outcome: Failure | undefined;
     const request = this.#client.request(fields, {
       onHeaders: (received) => {
-        const status = this.#filter(outcomeOf(received));
+        const status = this.#filter(parseOutcome(received));
         if (status !== undefined) outcome = finalIfUnrouted(path, status);
       },
       onData: (chunk) => {
@@ -290,7 +290,7 @@ class GrpcTransport implements Transport {
   }
 }
 
-const reasonOf = ({
+const describeSocketError = ({
   code = "",
   message,
   note = "",
@@ -312,12 +312,12 @@ const compressed = { code: StatusCode.internal, message: "compressed responses a
 const noMessage = { code: StatusCode.internal, message: "the response contains no message" };
 
 /** @returns undefined if the headers contain no status. */
-function outcomeOf(headers: ReadonlyMap<string, string>): Failure | undefined {
+function parseOutcome(headers: ReadonlyMap<string, string>): Failure | undefined {
   const http = Number(headers.get(":status") ?? 200);
   const status = headers.get("grpc-status");
   if (typeof status === "string") {
     const code = Number(status) as StatusCode;
-    const message = decoded(headers.get("grpc-message") ?? "");
+    const message = percentDecode(headers.get("grpc-message") ?? "");
     // A member explains each error. Envoy responds in this way while it has no route.
     const isUnexplained = code !== StatusCode.ok && message === "";
     return isUnexplained
@@ -331,10 +331,10 @@ function outcomeOf(headers: ReadonlyMap<string, string>): Failure | undefined {
 }
 
 /** Returns the status code if these first bytes of a connection are an HTTP/1 response. */
-const http1StatusOf = (chunk: Buffer): string | undefined =>
+const parseHttp1Status = (chunk: Buffer): string | undefined =>
   /^HTTP\/1\.\d (\d{3})/.exec(chunk.toString("latin1", 0, 12))?.[1];
 
-function decoded(text: string): string {
+function percentDecode(text: string): string {
   try {
     return decodeURIComponent(text);
   } catch {

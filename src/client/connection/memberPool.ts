@@ -71,7 +71,7 @@ export class MemberPool {
     for (const connection of this.#connections.values()) {
       if (connection.isGoingAway) continue;
 
-      const rank = this.#rankOf(connection);
+      const rank = this.#rank(connection);
       const failedEarlier = (connection.failedAtMs ?? 0) < (best?.failedAtMs ?? 0);
       if (rank < bestRank || (rank === bestRank && !failedEarlier)) continue;
       best = connection;
@@ -84,7 +84,7 @@ export class MemberPool {
    * Prefers responding members, then connected ones, then healthy ones, then the leader. Unhealthy
    * members have equal ranks, and `best` takes the one that failed least recently.
    */
-  #rankOf(connection: MemberConnection): number {
+  #rank(connection: MemberConnection): number {
     if (connection.isRetired) return 0;
 
     const isLeader = this.#leader !== undefined && connection.member === this.#leader;

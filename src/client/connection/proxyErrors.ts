@@ -4,7 +4,7 @@ import { StatusCode } from "../../base/errors.ts";
 import type { Failure } from "../../protocol/batch/callBatch.ts";
 
 /** The gRPC specification defines this mapping. */
-const codesOfHttp: Readonly<Record<number, StatusCode>> = {
+const codesByHttpStatus: Readonly<Record<number, StatusCode>> = {
   400: StatusCode.internal,
   401: StatusCode.unauthenticated,
   403: StatusCode.permissionDenied,
@@ -20,7 +20,7 @@ const messagePrefix = "HTTP status ";
 export const proxyFailure = (
   status: number,
   detail = "",
-  code = codesOfHttp[status] ?? StatusCode.unknown,
+  code = codesByHttpStatus[status] ?? StatusCode.unknown,
 ): Failure => ({ code, message: `${messagePrefix}${status}${detail}` });
 
 export const isFromProxy = ({ message }: Failure): boolean => message.startsWith(messagePrefix);

@@ -8,7 +8,7 @@ import {
   deadlineExceeded,
   isClosed,
 } from "../callError.ts";
-import { timeoutMsOf } from "../numbers.ts";
+import { clampTimeoutMs } from "../numbers.ts";
 import { realTime, timer } from "../platform.ts";
 import { onAbort } from "../signals.ts";
 import type { CallOptions } from "./channel.ts";
@@ -105,13 +105,14 @@ export function within<T>(
     if (signal?.aborted) abort();
     const stopListening = onAbort(signal, abort);
 
-    const late = timeoutMs === undefined ? undefined : timer(onLate, Math.max(0, timeoutMs));
-    function onLate(): void {
+    const deadlineTimer =
+      timeoutMs === undefined ? undefined : timer(onDeadline, Math.max(0, timeoutMs));
+    function onDeadline(): void {
       reject(deadlineExceeded());
     }
 
     const done = (): void => {
-      late?.stop();
+      deadlineTimer?.stop();
       stopListening();
     };
     work.then(resolve, reject).finally(done);
@@ -136,7 +137,7 @@ export async function withTimeout<T>(
   if (timeoutMs === undefined) return await run(signal ? { signal } : {});
 
   const ended = new AbortController();
-  const late = timer(() => ended.abort(), timeoutMsOf(timeoutMs));
+  const deadlineTimer = timer(() => ended.abort(), clampTimeoutMs(timeoutMs));
   const abort = (): void => ended.abort(signal?.reason);
   const stopListening = onAbort(signal, abort);
   if (signal?.aborted) abort();
@@ -148,7 +149,7 @@ export async function withTimeout<T>(
     const hasTimedOut = ended.signal.aborted && !signal?.aborted;
     throw isAborted && hasTimedOut ? deadlineExceeded(error.maybeApplied) : error;
   } finally {
-    late.stop();
+    deadlineTimer.stop();
     stopListening();
   }
 }
@@ -173,23 +174,23 @@ export function withItemTimeout<T>(
     const stopListening = onAbort(signal, abort);
     if (signal?.aborted) abort();
 
-    let late = timer(abort, limitMs);
+    let deadlineTimer = timer(abort, limitMs);
     try {
       for await (const item of open({ signal: ended.signal })) {
-        late.stop();
+        deadlineTimer.stop();
         yield item;
-        late = timer(abort, limitMs);
+        deadlineTimer = timer(abort, limitMs);
       }
     } catch (error) {
       throw ended.signal.aborted && !signal?.aborted ? deadlineExceeded() : error;
     } finally {
-      late.stop();
+      deadlineTimer.stop();
       stopListening();
     }
   }
 
   if (timeoutMs === undefined) return open(signal ? { signal } : {});
-  return limited(timeoutMsOf(timeoutMs));
+  return limited(clampTimeoutMs(timeoutMs));
 }
 
 /** Like `retryTransient`, with one timeout for all attempts. */

@@ -13,7 +13,7 @@ export async function explainEarlyClose(
   { socketPath, proxy, tls, signal }: DialOptions,
 ): Promise<string> {
   if (url.protocol === "https:" || url.protocol === "wss:") {
-    const expiredAt = expiryOf(tls?.cert);
+    const expiredAt = findPastExpiry(tls?.cert);
     if (expiredAt !== undefined) return `the client certificate has expired at ${expiredAt}`;
     const hasCertificate = (tls?.cert ?? tls?.pfx ?? tls?.secureContext) !== undefined;
     return hasCertificate
@@ -44,7 +44,7 @@ export async function explainEarlyClose(
 }
 
 /** @returns undefined unless the certificate has expired by this host's clock. */
-function expiryOf(cert: ConnectionOptions["cert"]): string | undefined {
+function findPastExpiry(cert: ConnectionOptions["cert"]): string | undefined {
   try {
     const expiresMs = Date.parse(new X509Certificate([cert].flat()[0] ?? "").validTo);
     return expiresMs <= Date.now() ? new Date(expiresMs).toISOString() : undefined;

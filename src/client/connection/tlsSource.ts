@@ -35,11 +35,11 @@ export class TlsSource {
       this.#files.length > 0 && this.#files.every(([, path]) => statSync(path).isFile());
 
     try {
-      this.#current = checked(this.#read());
+      this.#current = validateTls(this.#read());
     } catch (error) {
       if (!this.#isRereadable) throw error;
       // A renewal may have replaced the files between two reads.
-      this.#current = checked(this.#read());
+      this.#current = validateTls(this.#read());
     }
     this.#announced = this.#current;
   }
@@ -51,7 +51,7 @@ export class TlsSource {
     try {
       const read = this.#read();
       const hasChanged = this.#files.some(([part]) => `${read[part]}` !== `${this.#current[part]}`);
-      if (hasChanged) this.#current = checked(read);
+      if (hasChanged) this.#current = validateTls(read);
     } catch {
       // The next call reads them again.
     }
@@ -88,7 +88,7 @@ export class TlsSource {
   }
 }
 
-function checked(tls: TlsOptions): TlsOptions {
+function validateTls(tls: TlsOptions): TlsOptions {
   process.getBuiltinModule("node:tls").createSecureContext(tls);
   return tls;
 }

@@ -7,7 +7,7 @@ import { ttlDefault } from "../concurrency/lock.ts";
 import type { CallOptions } from "../connection/channel.ts";
 import { type Bytes, toBytes } from "../kv/requests.ts";
 import { op } from "../kv/txn.ts";
-import { ttlSecOf } from "../numbers.ts";
+import { roundUpTtl } from "../numbers.ts";
 import { anyOf, onAbort } from "../signals.ts";
 import { checkWriteOptions, type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
 import {
@@ -74,7 +74,7 @@ export class LeaderLoop implements AsyncDisposable {
     requireFunction("run", parts.run);
 
     this.#parts = { ...parts, value: copyBytes(toBytes(parts.value, "value")) };
-    this.#ttl = ttlSecOf(options.ttl ?? ttlDefault);
+    this.#ttl = roundUpTtl(options.ttl ?? ttlDefault);
     this.#task = new BackgroundTask(
       {
         name: "leader loop",

@@ -8,7 +8,7 @@ import { type Bytes, toBytes } from "../kv/requests.ts";
 import { describe, requiredInteger } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
 import { type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
-import { snapshotOf } from "../watch/follow.ts";
+import { readRangeSnapshot } from "../watch/follow.ts";
 import { CompactedError, type WatchBatch } from "../watch/watchEvent.ts";
 import {
   BackgroundTask,
@@ -318,7 +318,7 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
         throw error;
       });
 
-    const snapshot = await snapshotOf({ getAll }, { prefix: this.#prefix }, { signal });
+    const snapshot = await readRangeSnapshot({ getAll }, { prefix: this.#prefix }, { signal });
     if (wasInterrupted && historyId !== (await this.#store.historyId({ signal }))) return false;
     this.#apply(snapshot, true);
     return true;

@@ -4,12 +4,12 @@ import { copyBytes, toLatin1 } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import type { Lease } from "../concurrency/lease.ts";
 import { ttlDefault } from "../concurrency/lock.ts";
-import { isLeaseGone, reasonOf } from "../concurrency/queue.ts";
+import { explainByLeaseLoss, isLeaseGone } from "../concurrency/queue.ts";
 import type { WaitOptions } from "../connection/retry.ts";
 import { type Bytes, quoteKey, toBytes } from "../kv/requests.ts";
 import type { KeyValue } from "../kv/results.ts";
 import { compare, op } from "../kv/txn.ts";
-import { ttlSecOf } from "../numbers.ts";
+import { roundUpTtl } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
 import { anyOf } from "../signals.ts";
 import { checkWriteOptions, type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
@@ -66,7 +66,7 @@ export class Registration implements AsyncDisposable {
     this.#store = store;
     this.#key = copyBytes(toBytes(key, "key"));
     this.#wanted = { bytes: copyBytes(toBytes(value, "value")), sequence: 0 };
-    this.#ttl = ttlSecOf(options.ttl ?? ttlDefault);
+    this.#ttl = roundUpTtl(options.ttl ?? ttlDefault);
 
     this.#task = new BackgroundTask(
       {
@@ -151,7 +151,7 @@ export class Registration implements AsyncDisposable {
         return await this.#waitForOwner(pair.lease, header.revision, signal);
       }
 
-      const lease = await this.#liveLease(signal);
+      const lease = await this.#ensureLease(signal);
       const ended = anyOf([signal, lease.lost]);
       try {
         this.#updated = new AbortController();
@@ -159,14 +159,14 @@ export class Registration implements AsyncDisposable {
         if (revision === undefined) return;
         await this.#waitForUpdate(Math.max(revision, header.revision), ended.signal);
       } catch (error) {
-        throw reasonOf(error, lease);
+        throw explainByLeaseLoss(error, lease);
       } finally {
         ended.dispose();
       }
     }
   }
 
-  async #liveLease(signal: AbortSignal): Promise<Lease> {
+  async #ensureLease(signal: AbortSignal): Promise<Lease> {
     if (this.#lease === undefined || this.#lease.lost.aborted) {
       this.#lease = await this.#store.lease({ ttl: this.#ttl, timeoutMs: grantTimeoutMs, signal });
     }

@@ -55,7 +55,7 @@ export class ViewContents<T> {
   sorted(): ReadonlyMap<string, T> {
     if (this.#isSorted) return this.#values;
 
-    const entries = Array.from(this.#values, (entry) => ({ id: idOf(entry[0]), entry }));
+    const entries = Array.from(this.#values, (entry) => ({ id: encodeKey(entry[0]), entry }));
     entries.sort((a, b) => (a.id < b.id ? -1 : 1));
     this.#values = new Map(entries.map(({ entry }) => entry));
     this.#isSorted = true;
@@ -63,7 +63,7 @@ export class ViewContents<T> {
   }
 
   revisionOf(key: string): number | undefined {
-    return this.#values.has(key) ? this.#stored.get(idOf(key))?.revision : undefined;
+    return this.#values.has(key) ? this.#stored.get(encodeKey(key))?.revision : undefined;
   }
 
   /** @param isSnapshot whether the events replace the contents. */
@@ -94,7 +94,7 @@ export class ViewContents<T> {
     }
 
     try {
-      const key = nameOf(id);
+      const key = decodeKey(id);
       if (key === undefined) throw new TypeError(`key ${quoteKey(pair.key)} must be valid UTF-8`);
       const change = { key, value: pair.as(this.#codec), previous: this.#values.get(key) };
       this.#isSorted &&= this.#values.has(key);
@@ -110,7 +110,7 @@ export class ViewContents<T> {
 
   #delete(id: string): ViewChange<T> | undefined {
     this.#stored.delete(id);
-    const key = nameOf(id);
+    const key = decodeKey(id);
     if (key === undefined) return undefined;
     const previous = this.#values.get(key);
     return this.#values.delete(key) ? { key, value: undefined, previous } : undefined;
@@ -120,10 +120,11 @@ export class ViewContents<T> {
 /**
  * Returns the key's bytes as Latin-1. Sorting calls this for every key, so ASCII has a fast path.
  */
-const idOf = (name: string): string => (/[^ -~]/.test(name) ? toLatin1(utf8Bytes(name)) : name);
+const encodeKey = (name: string): string =>
+  /[^ -~]/.test(name) ? toLatin1(utf8Bytes(name)) : name;
 
 /** @returns undefined for a binary key, whose text could equal that of another key. */
-function nameOf(id: string): string | undefined {
+function decodeKey(id: string): string | undefined {
   const name = utf8Text(fromLatin1(id));
-  return idOf(name) === id ? name : undefined;
+  return encodeKey(name) === id ? name : undefined;
 }

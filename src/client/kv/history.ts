@@ -6,14 +6,14 @@ import { Writer } from "../../protocol/proto/writer.ts";
 import type { KeyStore } from "../concurrency/keyStore.ts";
 import type { Channel } from "../connection/channel.ts";
 import { errStreamEnded, retryTransient, type WaitOptions } from "../connection/retry.ts";
-import { boundOf } from "../numbers.ts";
+import { checkBound } from "../numbers.ts";
 import { timer } from "../platform.ts";
 import { unaryCall } from "../unaryCall.ts";
 import { CompactedError, toEvent, type WatchEvent } from "../watch/watchEvent.ts";
 import type { KeyScope } from "./keyScope.ts";
-import { rangeOf } from "./requests.ts";
+import { parseKeyRange } from "./requests.ts";
 import { parsed } from "./results.ts";
-import { timesOf } from "./times.ts";
+import { fetchRevisionTimes } from "./times.ts";
 
 export interface HistoryOptions extends WaitOptions {
   /** The maximum number of changes, at least 1. The most recent ones are returned. Default: all. */
@@ -51,7 +51,7 @@ export async function readHistory(
   const { signal } = options;
   const events = await readEvents(source, key, options);
 
-  const times = await timesOf(
+  const times = await fetchRevisionTimes(
     (path, request) =>
       retryTransient(
         () => unaryCall(source.channel, { path, name: "history" }, request, signal && { signal }),
@@ -67,7 +67,7 @@ async function readEvents(
   key: Uint8Array,
   { limit = Number.POSITIVE_INFINITY, signal }: HistoryOptions,
 ): Promise<readonly WatchEvent[]> {
-  boundOf("limit", limit);
+  checkBound("limit", limit);
 
   const wait = signal ? { signal } : {};
   const { header, pairs: currentPairs } = await source.store.getAll(key, {
@@ -122,12 +122,12 @@ function replay(
   }
 
   return new Promise((resolve, reject) => {
-    let next: { stop(): void } | undefined;
+    let progressTimer: { stop(): void } | undefined;
 
     function end(error?: unknown): void {
       if (error === undefined) resolve(events);
       else reject(error);
-      next?.stop();
+      progressTimer?.stop();
       stream.cancel();
     }
 
@@ -140,7 +140,7 @@ function replay(
     }
 
     function requestProgress(): void {
-      next = timer(requestProgress, progressIntervalMs);
+      progressTimer = timer(requestProgress, progressIntervalMs);
       stream.send(encodeWatchRequest(new Writer(), { kind: "progress" }));
     }
 
@@ -150,7 +150,7 @@ function replay(
       { followsLeader: true, ...wait },
     );
     const create = {
-      ...scope.keys(rangeOf(key)),
+      ...scope.keys(parseKeyRange(key)),
       startRevision: from,
       progressNotify: false,
       filters: [],
@@ -159,6 +159,6 @@ function replay(
       fragment: false,
     };
     stream.send(encodeWatchRequest(new Writer(), { kind: "create", create }));
-    if (!endsWithEvent) next = timer(requestProgress, progressIntervalMs);
+    if (!endsWithEvent) progressTimer = timer(requestProgress, progressIntervalMs);
   });
 }

@@ -9,7 +9,7 @@ import { describe } from "../numbers.ts";
 import { callOptions, filterOptions, readOptions } from "../options.ts";
 import { realTime } from "../platform.ts";
 import { type OptionsOf, rejectOptions } from "../unknownOptions.ts";
-import { type KeyRange, keyAfter, type RangeOptions, rangeOf } from "./requests.ts";
+import { type KeyRange, keyAfter, parseKeyRange, type RangeOptions } from "./requests.ts";
 import type { RangeResult } from "./results.ts";
 import type { TimeOptions } from "./times.ts";
 
@@ -45,7 +45,7 @@ const resizeFactor = 10;
 const singlePairTimeoutMs = 600_000;
 
 /** Yields the pairs of a range, sorted by key. All pages show the revision of the first one. */
-export async function* pagesOf(
+export async function* readRangePages(
   store: Pick<KeyStore, "getAll">,
   range: KeyRange,
   { size, ...options }: PageOptions,
@@ -55,7 +55,7 @@ export async function* pagesOf(
     throw new RangeError(`size must be a positive integer; received ${describe(size)}`);
   }
 
-  const { rangeEnd, key } = rangeOf(range);
+  const { rangeEnd, key } = parseKeyRange(range);
   let targetMs = Math.min(pageMsTarget, (options.timeoutMs ?? Number.POSITIVE_INFINITY) / 4);
   let { revision } = options;
   let from = key;
@@ -65,8 +65,14 @@ export async function* pagesOf(
 
   async function read(wait: CallOptions): Promise<RangeResult> {
     for (;;) {
-      const patience = adapts && limit === 1 && { timeoutMs: singlePairTimeoutMs };
-      const request = { ...patience, ...options, ...wait, limit, ...(revision && { revision }) };
+      const longerTimeout = adapts && limit === 1 && { timeoutMs: singlePairTimeoutMs };
+      const request = {
+        ...longerTimeout,
+        ...options,
+        ...wait,
+        limit,
+        ...(revision && { revision }),
+      };
       startMs = realTime.nowMs();
       try {
         return await store.getAll({ key: from, rangeEnd }, request);

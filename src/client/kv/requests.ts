@@ -10,7 +10,7 @@ import {
   SortOrder,
   SortTarget,
 } from "../../protocol/proto/kv.ts";
-import { describe, integerOf, oneOf } from "../numbers.ts";
+import { checkOptionalInteger, describe, lookUpChoice } from "../numbers.ts";
 import { suggestName, warnUnknownOptions } from "../unknownOptions.ts";
 
 /**
@@ -162,7 +162,7 @@ const rangeFieldNames = Object.keys(rangeFields);
  * @throws {TypeError} if the range is contradictory, or if a misspelled or undefined field could
  * make it larger than intended.
  */
-export function rangeOf(range: KeyRange): { key: Uint8Array; rangeEnd: Uint8Array } {
+export function parseKeyRange(range: KeyRange): { key: Uint8Array; rangeEnd: Uint8Array } {
   if (isBytes(range) || range === null || Array.isArray(range)) {
     return { key: toBytes(range as Bytes), rangeEnd: emptyBytes };
   }
@@ -226,18 +226,18 @@ const orFirst = (key: Uint8Array): Uint8Array => (key.length === 0 ? noEnd : key
 
 export function rangeRequest(range: KeyRange, options: RangeOptions): RangeRequest {
   return {
-    ...rangeOf(range),
-    limit: integerOf("limit", options.limit),
-    revision: integerOf("revision", options.revision),
-    sortOrder: oneOf("order", SortOrder, options.order ?? "none"),
-    sortTarget: oneOf("sortBy", SortTarget, options.sortBy ?? "key"),
+    ...parseKeyRange(range),
+    limit: checkOptionalInteger("limit", options.limit),
+    revision: checkOptionalInteger("revision", options.revision),
+    sortOrder: lookUpChoice("order", SortOrder, options.order ?? "none"),
+    sortTarget: lookUpChoice("sortBy", SortTarget, options.sortBy ?? "key"),
     serializable: options.serializable ?? false,
     keysOnly: options.keysOnly ?? false,
     countOnly: options.countOnly ?? false,
-    minModRevision: integerOf("minModRevision", options.minModRevision),
-    maxModRevision: integerOf("maxModRevision", options.maxModRevision),
-    minCreateRevision: integerOf("minCreateRevision", options.minCreateRevision),
-    maxCreateRevision: integerOf("maxCreateRevision", options.maxCreateRevision),
+    minModRevision: checkOptionalInteger("minModRevision", options.minModRevision),
+    maxModRevision: checkOptionalInteger("maxModRevision", options.maxModRevision),
+    minCreateRevision: checkOptionalInteger("minCreateRevision", options.minCreateRevision),
+    maxCreateRevision: checkOptionalInteger("maxCreateRevision", options.maxCreateRevision),
   };
 }
 
@@ -245,7 +245,7 @@ export function putRequest(pair: { key: Bytes; value: Bytes }, options: PutOptio
   return {
     key: toBytes(pair.key),
     value: toBytes(pair.value, "value"),
-    lease: leaseIdOf(options.lease ?? undefined),
+    lease: checkLeaseId(options.lease ?? undefined),
     prevKv: options.previous ?? false,
     ignoreValue: options.ignoreValue ?? false,
     ignoreLease: options.ignoreLease ?? false,
@@ -253,12 +253,12 @@ export function putRequest(pair: { key: Bytes; value: Bytes }, options: PutOptio
 }
 
 /** @throws {TypeError} for a number, which would lose digits. */
-export function leaseIdOf(id: bigint | undefined): LeaseId {
+export function checkLeaseId(id: bigint | undefined): LeaseId {
   if (id === undefined) return noLease;
   if (typeof id === "bigint") return LeaseId(id);
   throw new TypeError(`lease ID must be a bigint; received ${describe(id)}`);
 }
 
 export function deleteRequest(range: KeyRange, options: DeleteOptions): DeleteRangeRequest {
-  return { ...rangeOf(range), prevKv: options.previous ?? false };
+  return { ...parseKeyRange(range), prevKv: options.previous ?? false };
 }

@@ -72,8 +72,8 @@ export class KeyValue implements KeyValueMessage {
   toJSON(): Readonly<Record<string, string | number>> {
     const { createRevision, modRevision, version, lease } = this;
     return {
-      ...readable("key", this.key),
-      ...readable("value", this.value),
+      ...toReadableField("key", this.key),
+      ...toReadableField("value", this.value),
       createRevision,
       modRevision,
       version,
@@ -108,7 +108,7 @@ const shownAsPair: object = Object.defineProperty(ShownPair, "name", {
   value: "KeyValue",
 }).prototype;
 
-function readable(name: string, bytes: Uint8Array): Readonly<Record<string, string>> {
+function toReadableField(name: string, bytes: Uint8Array): Readonly<Record<string, string>> {
   try {
     return { [name]: new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes) };
   } catch {

@@ -8,7 +8,7 @@ import type { KeyStore } from "../concurrency/keyStore.ts";
 import type { TimeToLive } from "../concurrency/lease.ts";
 import type { CallOptions } from "../connection/channel.ts";
 import { retryTransient, type WaitOptions } from "../connection/retry.ts";
-import { boundOf, requiredInteger } from "../numbers.ts";
+import { checkBound, requiredInteger } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
 import type { OptionsOf } from "../unknownOptions.ts";
 import type { KeyRange } from "./requests.ts";
@@ -108,7 +108,7 @@ const txnBytesMax = 1 << 20;
 /** Maximum memory for the changes of one call. */
 const heldBytesMaxDefault = 1 << 30;
 /** The overhead of a change beyond its key and value, both in memory and in a transaction. */
-const changeBytes = 300;
+const changeOverheadBytes = 300;
 
 /** A key that differs from its state at the old revision. */
 interface Step {
@@ -128,7 +128,7 @@ export async function revertRange(
   heldBytesMax = heldBytesMaxDefault,
 ): Promise<RevertResult> {
   const { dryRun = false, includeLeased = false, onChange, signal } = options;
-  const revision = boundOf("revision", requiredInteger("revision", options.revision));
+  const revision = checkBound("revision", requiredInteger("revision", options.revision));
   const read = signal === undefined ? {} : { signal };
 
   const counts = { put: 0, delete: 0, kept: 0, skipped: 0 };
@@ -147,14 +147,18 @@ export async function revertRange(
     const leased = includeLeased ? undefined : [present, old].find(hasLease);
     if (leased !== undefined) {
       if (!isDone({ old, lease: old?.lease ?? noLease }, present)) {
-        report({ kind: "skipped", key: copyBytes(leased.key), pair: present && ownPair(present) });
+        report({
+          kind: "skipped",
+          key: copyBytes(leased.key),
+          pair: present && copyKeyValue(present),
+        });
       }
       continue;
     }
 
-    const step = await stepOf(old, present, leases);
+    const step = await planStep(old, present, leases);
     if (step === undefined) continue;
-    heldBytes += sizeOf(step);
+    heldBytes += estimateBytes(step);
     if (heldBytes > heldBytesMax) {
       throw new CallError(
         StatusCode.resourceExhausted,
@@ -166,9 +170,10 @@ export async function revertRange(
   }
 
   if (dryRun) {
-    for (const step of steps) report(changeOf(step));
+    for (const step of steps) report(toChange(step));
   } else {
-    for (const part of partsOf(steps)) await write(part, { store, leases, read, report });
+    for (const part of splitIntoTransactions(steps))
+      await write(part, { store, leases, read, report });
   }
   return { put: counts.put, deleted: counts.delete, kept: counts.kept, skipped: counts.skipped };
 }
@@ -193,7 +198,7 @@ async function* differences(
     let old = await next(before);
     let present = await next(now);
     while (old !== undefined || present !== undefined) {
-      const order = orderOf(old?.key, present?.key);
+      const order = compareBytes(old?.key, present?.key);
       const difference = {
         old: order <= 0 ? old : undefined,
         present: order >= 0 ? present : undefined,
@@ -209,7 +214,7 @@ async function* differences(
 }
 
 /** Compares two byte strings without `Buffer`, which browsers lack. A missing one comes last. */
-function orderOf(a: Uint8Array | undefined, b: Uint8Array | undefined): number {
+function compareBytes(a: Uint8Array | undefined, b: Uint8Array | undefined): number {
   if (a === undefined) return 1;
   if (b === undefined) return -1;
 
@@ -222,7 +227,7 @@ function orderOf(a: Uint8Array | undefined, b: Uint8Array | undefined): number {
 }
 
 /** @returns undefined if the key has its old value and lease again. */
-async function stepOf(
+async function planStep(
   old: KeyValue | undefined,
   present: KeyValue | undefined,
   leases: LeaseFinder,
@@ -235,10 +240,10 @@ async function stepOf(
   if (isDone(step, present)) return undefined;
 
   // The pairs of one response share memory. Without a copy, a change would keep all of it.
-  return { ...step, key: copyBytes(key), old: old && ownPair(old) };
+  return { ...step, key: copyBytes(key), old: old && copyKeyValue(old) };
 }
 
-const ownPair = (pair: KeyValue): KeyValue =>
+const copyKeyValue = (pair: KeyValue): KeyValue =>
   new KeyValue({ ...pair, key: copyBytes(pair.key), value: copyBytes(pair.value) });
 
 function isDone(
@@ -246,18 +251,18 @@ function isDone(
   present: KeyValue | undefined,
 ): boolean {
   if (old === undefined || present === undefined) return old === present;
-  return present.lease === lease && orderOf(old.value, present.value) === 0;
+  return present.lease === lease && compareBytes(old.value, present.value) === 0;
 }
 
-const sizeOf = ({ key, old }: Step): number =>
-  changeBytes + 2 * key.length + (old?.value.length ?? 0);
+const estimateBytes = ({ key, old }: Step): number =>
+  changeOverheadBytes + 2 * key.length + (old?.value.length ?? 0);
 
 /** Divides the steps into transactions. */
-function* partsOf(steps: readonly Step[]): Generator<readonly Step[], void> {
+function* splitIntoTransactions(steps: readonly Step[]): Generator<readonly Step[], void> {
   let part: Step[] = [];
   let bytes = 0;
   for (const step of steps) {
-    const size = sizeOf(step);
+    const size = estimateBytes(step);
     if (part.length === txnOpsMax || (part.length > 0 && bytes + size > txnBytesMax)) {
       yield part;
       part = [];
@@ -270,12 +275,12 @@ function* partsOf(steps: readonly Step[]): Generator<readonly Step[], void> {
   if (part.length > 0) yield part;
 }
 
-function changeOf({ key, old, lease }: Step): RevertChange {
+function toChange({ key, old, lease }: Step): RevertChange {
   if (old === undefined) return { kind: "delete", key };
   return { kind: "put", key, pair: old, lostLease: old.lease === lease ? undefined : old.lease };
 }
 
-interface Writing {
+interface WriteContext {
   readonly store: RevertStore;
   readonly leases: LeaseFinder;
   readonly read: { readonly signal?: AbortSignal };
@@ -283,17 +288,17 @@ interface Writing {
 }
 
 /** Writes the keys that are unchanged since they were read, in one transaction. */
-async function write(part: readonly Step[], writing: Writing): Promise<void> {
-  const { store, read, report } = writing;
+async function write(part: readonly Step[], context: WriteContext): Promise<void> {
+  const { store, read, report } = context;
   let steps = part;
   while (steps.length > 0) {
-    const result = await commit(steps, writing);
+    const result = await commit(steps, context);
     if (result === undefined) {
-      steps = await withoutLostLeases(steps, writing.leases);
+      steps = await withoutLostLeases(steps, context.leases);
       continue;
     }
     if (result.succeeded) {
-      for (const step of steps) report(changeOf(step));
+      for (const step of steps) report(toChange(step));
       return;
     }
 
@@ -305,7 +310,7 @@ async function write(part: readonly Step[], writing: Writing): Promise<void> {
       }
       const pair = await retryTransient(() => store.get(step.key, read), read.signal);
       // An attempt whose response was lost may have written it.
-      report(isDone(step, pair) ? changeOf(step) : { kind: "kept", key: step.key, pair });
+      report(isDone(step, pair) ? toChange(step) : { kind: "kept", key: step.key, pair });
     }
     steps = unchanged;
   }
@@ -317,7 +322,7 @@ async function write(part: readonly Step[], writing: Writing): Promise<void> {
  */
 async function commit(
   steps: readonly Step[],
-  { store, read }: Writing,
+  { store, read }: WriteContext,
 ): Promise<TxnResult | undefined> {
   const txn = store
     .txn()

@@ -8,12 +8,18 @@ import { isUnimplemented } from "../callError.ts";
 import type { KeyStore } from "../concurrency/keyStore.ts";
 import type { Channel } from "../connection/channel.ts";
 import { Backoff, type IterationOptions, isTransient, pause } from "../connection/retry.ts";
-import { messagesOf } from "../messages.ts";
+import { readServerStream } from "../messages.ts";
 import { readOptions, waitOptions } from "../options.ts";
 import type { OptionsOf } from "../unknownOptions.ts";
 import type { KeyScope } from "./keyScope.ts";
-import { pagesOf, rejectSorting } from "./pages.ts";
-import { type KeyRange, keyAfter, type RangeOptions, rangeOf, rangeRequest } from "./requests.ts";
+import { readRangePages, rejectSorting } from "./pages.ts";
+import {
+  type KeyRange,
+  keyAfter,
+  parseKeyRange,
+  type RangeOptions,
+  rangeRequest,
+} from "./requests.ts";
 import { type KeyValue, parsed, toRangeResult } from "./results.ts";
 import type { TimeOptions } from "./times.ts";
 
@@ -39,8 +45,8 @@ export async function* scanRange(
   options: ScanOptions,
 ): AsyncGenerator<KeyValue, void> {
   const { signal } = options;
-  const { rangeEnd } = rangeOf(range);
-  const { value: first } = await pagesOf(parts.store, range, options).next();
+  const { rangeEnd } = parseKeyRange(range);
+  const { value: first } = await readRangePages(parts.store, range, options).next();
   if (!first) return;
   yield* first.pairs;
 
@@ -53,7 +59,7 @@ export async function* scanRange(
   for (;;) {
     const rest: KeyRange = { key: keyAfter(lastKey), rangeEnd };
     try {
-      for await (const pair of streamOf(parts, rest, pageRequest)) {
+      for await (const pair of streamRange(parts, rest, pageRequest)) {
         lastKey = pair.key;
         backoff.succeeded();
         yield pair;
@@ -61,7 +67,7 @@ export async function* scanRange(
       return;
     } catch (error) {
       if (isUnimplemented(error)) {
-        for await (const { pairs } of pagesOf(parts.store, rest, pageRequest)) yield* pairs;
+        for await (const { pairs } of readRangePages(parts.store, rest, pageRequest)) yield* pairs;
         return;
       }
 
@@ -72,7 +78,7 @@ export async function* scanRange(
   }
 }
 
-async function* streamOf(
+async function* streamRange(
   { channel, scope }: ScanParts,
   range: KeyRange,
   options: ScanOptions,
@@ -83,13 +89,13 @@ async function* streamOf(
   const stream = { windowBytes, ...(options.signal && { signal: options.signal }) };
   const info = { path: "/etcdserverpb.KV/RangeStream", request, options: stream };
 
-  for await (const message of messagesOf(channel, info)) {
-    yield* toRangeResult(parsed(decodeRangeResponse(responseIn(message))), scope).pairs;
+  for await (const message of readServerStream(channel, info)) {
+    yield* toRangeResult(parsed(decodeRangeResponse(unwrapResponse(message))), scope).pairs;
   }
 }
 
 /** Decodes the message, which has only one field. */
-function responseIn(message: Uint8Array): Uint8Array {
+function unwrapResponse(message: Uint8Array): Uint8Array {
   const reader = new Reader(message);
   return reader.tag() === 0x0a ? reader.bytes() : message;
 }

@@ -8,7 +8,7 @@ import {
   revisionAt,
   type TimedRevision,
   type TimeOptions,
-  timeMsOf,
+  toEpochMs,
   withRevision,
 } from "./times.ts";
 
@@ -22,7 +22,7 @@ export class TimeResolver {
   revisionAt(at: PointInTime, options: CallOptions): Promise<TimedRevision> {
     return revisionAt(
       (path, request) => unaryCall(this.#channel, { path, name: "revisionAt" }, request, options),
-      timeMsOf(at),
+      toEpochMs(at),
     );
   }
 
@@ -38,7 +38,7 @@ export class TimeResolver {
   ): Promise<Omit<Options, "at">> {
     return withRevision(options, (at) => {
       // An age such as "1h" must mean the same time in every attempt.
-      const time = new Date(timeMsOf(at));
+      const time = new Date(toEpochMs(at));
       return retryWithin(options, (wait) => this.revisionAt(time, wait));
     });
   }

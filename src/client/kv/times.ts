@@ -37,7 +37,7 @@ export interface TimedRevision {
 type Send = (path: string, request: Uint8Array) => Promise<Uint8Array>;
 
 /** @throws {TypeError | RangeError} */
-export function timeMsOf(at: PointInTime): number {
+export function toEpochMs(at: PointInTime): number {
   if (typeof at === "string") return parsePointInTime(at, Date.now());
 
   // The Date may come from another realm, such as a test runner's sandbox.
@@ -64,7 +64,7 @@ export async function revisionAt(send: Send, timeMs: number): Promise<TimedRevis
 }
 
 /** @returns the times that the server knows, by revision; none for a server without times. */
-export async function timesOf(
+export async function fetchRevisionTimes(
   send: Send,
   revisions: readonly number[],
 ): Promise<ReadonlyMap<number, Date>> {

@@ -67,14 +67,14 @@ export async function* importPairs(
 ): AsyncGenerator<ImportCounts> {
   const counts = { written: 0, kept: 0 };
 
-  async function isWritten(key: Uint8Array, value: Uint8Array): Promise<boolean> {
+  async function tryWrite(key: Uint8Array, value: Uint8Array): Promise<boolean> {
     const result = overwrites ? await client.put(key, value) : await client.create(key, value);
     return result !== undefined;
   }
 
   async function write({ key, value }: FilePair): Promise<void> {
     try {
-      const outcome = (await isWritten(key, value)) ? "written" : "kept";
+      const outcome = (await tryWrite(key, value)) ? "written" : "kept";
       counts[outcome]++;
     } catch (cause) {
       const reason = errorMessage(cause);
@@ -83,7 +83,7 @@ export async function* importPairs(
     }
   }
 
-  for (const group of groupsOf(pairs)) {
+  for (const group of splitIntoRequestGroups(pairs)) {
     const outcomes = await Promise.allSettled(group.map(write));
     yield { ...counts };
     for (const outcome of outcomes) {
@@ -93,7 +93,7 @@ export async function* importPairs(
 }
 
 /** Splits the keys into groups whose requests are sent together. */
-export function* groupsOf(pairs: Iterable<FilePair>): Generator<readonly FilePair[]> {
+export function* splitIntoRequestGroups(pairs: Iterable<FilePair>): Generator<readonly FilePair[]> {
   const group: FilePair[] = [];
   let bytes = 0;
   for (const pair of pairs) {
@@ -108,14 +108,14 @@ export function* groupsOf(pairs: Iterable<FilePair>): Generator<readonly FilePai
 }
 
 /** @throws {Error} unless the record has a non-empty key and a value. */
-export function pairOf(record: unknown): FilePair {
-  const key = fieldOf(Object(record), "key");
+export function parseFilePair(record: unknown): FilePair {
+  const key = decodeField(Object(record), "key");
   if (key.length === 0) throw new SyntaxError("the key must not be empty");
   const isLeased = Number(Object(record).lease ?? 0) !== 0;
-  return { key, value: fieldOf(Object(record), "value"), isLeased };
+  return { key, value: decodeField(Object(record), "value"), isLeased };
 }
 
-function fieldOf(fields: Readonly<Record<string, unknown>>, name: string): Uint8Array {
+function decodeField(fields: Readonly<Record<string, unknown>>, name: string): Uint8Array {
   const { [name]: text, [`${name}Base64`]: base64 } = fields;
   if (typeof text === "string" && !/\p{Surrogate}/u.test(text)) return utf8Bytes(text);
   if (typeof base64 !== "string") {

@@ -9,9 +9,9 @@ import { Writer } from "../../protocol/proto/writer.ts";
 import { CallError } from "../callError.ts";
 import type { CallOptions, Channel } from "../connection/channel.ts";
 import { withTimeout } from "../connection/retry.ts";
-import { describe, ttlSecOf } from "../numbers.ts";
+import { describe, roundUpTtl } from "../numbers.ts";
 import { unaryCall } from "../unaryCall.ts";
-import { leaseIdOf, type PutOptions, type WriteOptions } from "./requests.ts";
+import { checkLeaseId, type PutOptions, type WriteOptions } from "./requests.ts";
 import { parsed } from "./results.ts";
 
 const grant = { path: "/etcdserverpb.Lease/LeaseGrant", name: "lease" };
@@ -23,7 +23,7 @@ export function checkTtl({ ttl = 0, lease, ignoreLease }: WriteOptions): number 
     throw new RangeError(`ttl must be a positive number of seconds; received ${describe(ttl)}`);
   }
   if (lease || ignoreLease) throw new TypeError("ttl cannot be combined with lease or ignoreLease");
-  return ttlSecOf(ttl);
+  return roundUpTtl(ttl);
 }
 
 /** @param write returns undefined if it wrote nothing. The lease is then revoked. */
@@ -34,7 +34,7 @@ export function writeWithTtl<T>(
 ): Promise<T> {
   const request = encodeLeaseGrantRequest(new Writer(), {
     ttlSec: checkTtl({ ttl, ...options }),
-    id: leaseIdOf(undefined),
+    id: checkLeaseId(undefined),
   });
 
   return withTimeout(options, async (wait) => {

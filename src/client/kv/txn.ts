@@ -15,7 +15,7 @@ import {
   type RequestOp,
 } from "../../protocol/proto/kv.ts";
 import type { CallOptions } from "../connection/channel.ts";
-import { describe, oneOf, requiredInteger } from "../numbers.ts";
+import { describe, lookUpChoice, requiredInteger } from "../numbers.ts";
 import {
   callOptions,
   checkDeleteOptions,
@@ -27,14 +27,14 @@ import {
 import { checkWriteOptions, rejectOptions, warnUnknownOptions } from "../unknownOptions.ts";
 import {
   type Bytes,
+  checkLeaseId,
   type DeleteOptions,
   deleteRequest,
   type KeyRange,
-  leaseIdOf,
   type PutOptions,
+  parseKeyRange,
   putRequest,
   type RangeOptions,
-  rangeOf,
   rangeRequest,
   toBytes,
 } from "./requests.ts";
@@ -67,29 +67,35 @@ export interface Comparison {
  * compare({ prefix: "jobs/" }).version("=", 0); // there are no jobs
  */
 export function compare(range: KeyRange): Comparison {
-  const row = (
+  const buildCompare = (
     target: keyof typeof CompareTarget,
     relation: Relation,
     operand: NonNullable<Compare["operand"]>,
   ): Compare => ({
-    ...rangeOf(range),
+    ...parseKeyRange(range),
     target: CompareTarget[target],
-    result: oneOf("relation", results, relation),
+    result: lookUpChoice("relation", results, relation),
     operand,
   });
 
   return {
     version: (relation, value) =>
-      row("version", relation, { kind: "version", value: requiredInteger("version", value) }),
+      buildCompare("version", relation, {
+        kind: "version",
+        value: requiredInteger("version", value),
+      }),
     createRevision: (relation, value) =>
-      row("create", relation, { kind: "create", value: requiredInteger("revision", value) }),
+      buildCompare("create", relation, {
+        kind: "create",
+        value: requiredInteger("revision", value),
+      }),
     modRevision: (relation, value) =>
-      row("mod", relation, { kind: "mod", value: requiredInteger("revision", value) }),
+      buildCompare("mod", relation, { kind: "mod", value: requiredInteger("revision", value) }),
     value: (relation, value) =>
-      row("value", relation, { kind: "value", value: toBytes(value, "value") }),
+      buildCompare("value", relation, { kind: "value", value: toBytes(value, "value") }),
     lease: (relation, value) => {
       if (value === undefined) throw new TypeError("lease ID must be a bigint; received undefined");
-      return row("lease", relation, { kind: "lease", value: leaseIdOf(value) });
+      return buildCompare("lease", relation, { kind: "lease", value: checkLeaseId(value) });
     },
   };
 }

@@ -1,7 +1,14 @@
 // Reads the stored bytes by prefix. A member counts them itself. For etcd and releases before
 // 0.4.0, which lack that call, the client reads the current keys and values and counts those.
 
-import { base64Of, fromLatin1, spanOf, toLatin1, utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import {
+  fromLatin1,
+  sliceToBase64,
+  spanOf,
+  toLatin1,
+  utf8Bytes,
+  utf8Text,
+} from "../../base/bytes.ts";
 import {
   type NamedUsage,
   type UsageCounts,
@@ -17,10 +24,10 @@ import type { KeyStore } from "../concurrency/keyStore.ts";
 import { type Quota, toQuota } from "../config.ts";
 import type { Channel } from "../connection/channel.ts";
 import { errStreamEnded, type WaitOptions } from "../connection/retry.ts";
-import { messagesOf } from "../messages.ts";
+import { readServerStream } from "../messages.ts";
 import { waitOptions } from "../options.ts";
 import type { OptionsOf } from "../unknownOptions.ts";
-import { pagesOf } from "./pages.ts";
+import { readRangePages } from "./pages.ts";
 import { type Bytes, toBytes } from "./requests.ts";
 
 export interface UsageOptions extends WaitOptions {
@@ -104,14 +111,16 @@ export function requestUsage(
   request: UsageRequest,
   options: Pick<WaitOptions, "signal">,
 ): Promise<UsageReport | undefined> {
-  return reportIn(messagesOf(channel, { path: usagePath, request: encodeUsage(request), options }));
+  return decodeUsageReport(
+    readServerStream(channel, { path: usagePath, request: encodeUsage(request), options }),
+  );
 }
 
 export const encodeUsage = (request: UsageRequest): Uint8Array =>
   utf8Bytes(JSON.stringify(request));
 
 /** Decodes the response stream. @returns undefined if the server does not have the call. */
-export async function reportIn(
+export async function decodeUsageReport(
   messages: AsyncIterable<Uint8Array>,
 ): Promise<UsageReport | undefined> {
   try {
@@ -131,7 +140,7 @@ export async function countUsage(
 ): Promise<UsageReport> {
   const summary = new UsageSummary(request);
   const range = { prefix: fromLatin1(request.prefix) };
-  const pages = pagesOf(store, range, { ...options, serializable: request.serializable });
+  const pages = readRangePages(store, range, { ...options, serializable: request.serializable });
 
   let revision = 0;
   for await (const page of pages) {
@@ -147,35 +156,35 @@ export async function countUsage(
 
 /** @param namespaceBytes length of the prefix that is removed from each name. */
 export function toUsageResult(report: UsageReport, namespaceBytes = 0): UsageResult {
-  const countsOf = ({ keys, liveBytes, historyBytes, revisions }: UsageCounts): UsageTotal => ({
+  const toTotal = ({ keys, liveBytes, historyBytes, revisions }: UsageCounts): UsageTotal => ({
     keys,
     liveBytes,
     ...(report.hasHistory && { historyBytes, revisions }),
   });
 
-  const entryOf = (entry: NamedUsage): UsageEntry => {
+  const toEntry = (entry: NamedUsage): UsageEntry => {
     const latin1 = entry.name.slice(namespaceBytes);
     const bytes = fromLatin1(latin1);
     const name = utf8Text(bytes);
     const isText = toLatin1(utf8Bytes(name)) === latin1;
     return {
       name,
-      ...(!isText && { nameBase64: base64Of(bytes, 0, bytes.length) }),
-      ...countsOf(entry),
+      ...(!isText && { nameBase64: sliceToBase64(bytes, 0, bytes.length) }),
+      ...toTotal(entry),
     };
   };
 
-  const keysOf = (keys: UsageReport["largestKeys"]): KeyUsageEntry[] =>
-    keys.map((key) => ({ ...entryOf(key), version: key.version, isTruncated: key.isTruncated }));
+  const toKeyEntries = (keys: UsageReport["largestKeys"]): KeyUsageEntry[] =>
+    keys.map((key) => ({ ...toEntry(key), version: key.version, isTruncated: key.isTruncated }));
 
   return {
     revision: report.revision,
     isPartial: report.isPartial,
-    total: countsOf(report.total),
-    prefixes: report.prefixes.map((prefix) => ({ ...entryOf(prefix), depth: prefix.depth })),
+    total: toTotal(report.total),
+    prefixes: report.prefixes.map((prefix) => ({ ...toEntry(prefix), depth: prefix.depth })),
     omittedPrefixes: report.omittedPrefixes,
-    largestKeys: keysOf(report.largestKeys),
-    mostRewrittenKeys: keysOf(report.mostRewrittenKeys),
+    largestKeys: toKeyEntries(report.largestKeys),
+    mostRewrittenKeys: toKeyEntries(report.mostRewrittenKeys),
     ...(report.quotas && { quotas: report.quotas.map((one) => toQuota(one, namespaceBytes)) }),
   };
 }

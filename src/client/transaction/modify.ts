@@ -69,7 +69,7 @@ export function modification(
     await turn.started;
     const pair = await transaction.get(key);
     const current = pair?.as(codec);
-    const check = pair && (codec === text ? checkerOfText(pair) : checkerOfJson(pair, codec));
+    const check = pair && (codec === text ? createTextCheck(pair) : createJsonCheck(pair, codec));
 
     const changed = change(current as never);
     // An asynchronous function may be slow, or wait for another call with this key.
@@ -89,7 +89,7 @@ export function modification(
 /**
  * Returns a check for rounded integers and repeated conversions, for any codec that stores JSON.
  */
-const checkerOfJson =
+const createJsonCheck =
   (pair: KeyValue, codec: Codec<unknown, never>) =>
   (value: unknown, encoded: Uint8Array): void => {
     const before = pair.text();
@@ -102,7 +102,7 @@ const checkerOfJson =
 /**
  * Reading a binary value as text replaces some bytes with U+FFFD, which must not be written back.
  */
-const checkerOfText =
+const createTextCheck =
   (pair: KeyValue) =>
   (changed: unknown): void => {
     if (typeof changed !== "string" || !changed.includes("\ufffd")) return;

@@ -202,11 +202,11 @@ class Commit {
 
     const conditions = writes.isEmpty ? [] : this.#transaction.finalConditions();
     const operations = writes.operations(this.#leases);
-    const txn = this.#txnOf(conditions, operations);
+    const txn = this.#buildTxn(conditions, operations);
 
     // Nesting distinguishes a false condition of the caller from a conflict.
     const isNested = this.#required.length > 0;
-    const outer = isNested ? this.#txnOf(this.#required, [op.txn(txn)]) : txn;
+    const outer = isNested ? this.#buildTxn(this.#required, [op.txn(txn)]) : txn;
     const result = await outer.commit({ signal, retryForMs: 0 }).catch((error: unknown) => {
       throw explain(error, conditions.length, operations.length, this.#required.length);
     });
@@ -219,7 +219,7 @@ class Commit {
     return isCommitted ? result : undefined;
   }
 
-  #txnOf(conditions: readonly Compare[], operations: readonly RequestOp[]): Txn {
+  #buildTxn(conditions: readonly Compare[], operations: readonly RequestOp[]): Txn {
     const txn = this.#parts.store.txn();
     // Spreading a very long list would overflow the stack.
     for (const condition of conditions) txn.if(condition);

@@ -6,16 +6,16 @@ import type { Interval } from "../../base/collections/rangeTree.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import type { KeyStore } from "../concurrency/keyStore.ts";
-import { pageSizeDefault, pagesOf } from "../kv/pages.ts";
-import { type Bytes, type KeyRange, leaseIdOf, toBytes } from "../kv/requests.ts";
+import { pageSizeDefault, readRangePages } from "../kv/pages.ts";
+import { type Bytes, checkLeaseId, type KeyRange, toBytes } from "../kv/requests.ts";
 import { KeyValue } from "../kv/results.ts";
 import { checkTtl } from "../kv/ttl.ts";
 import { compare } from "../kv/txn.ts";
-import { boundOf, integerOf } from "../numbers.ts";
+import { checkBound, checkOptionalInteger } from "../numbers.ts";
 import { checkDeleteOptions, filterOptions } from "../options.ts";
 import { afterTurn } from "../platform.ts";
 import { checkWriteOptions, rejectOptions, warnUnknownOptions } from "../unknownOptions.ts";
-import { after, intervalOf, isSingleKey, rangeOfInterval, WriteSet } from "./writeSet.ts";
+import { after, intervalToRange, isSingleKey, parseKeyInterval, WriteSet } from "./writeSet.ts";
 
 const pastOptions = ["revision", "at"];
 const pastAdvice = "a transaction reads the current revision";
@@ -23,7 +23,7 @@ const selectionOptions = ["sortBy", "order", ...Object.keys(filterOptions)];
 /** A commit waits for this many consecutive late reads, the default limit of its comparisons. */
 const lateReadRoundsMax = 128;
 
-const hasEnded = (): TypeError =>
+const transactionEnded = (): TypeError =>
   new TypeError("the transaction has ended; its function must await all of its work");
 
 /** One run of a transaction's function. It cannot be used after the function has ended. */
@@ -87,8 +87,8 @@ export class Transaction {
     );
     warnUnknownOptions("transaction.getAll", options, { limit: true });
 
-    const limit = boundOf("limit", integerOf("limit", options.limit), 0) || Infinity;
-    const interval = intervalOf(range);
+    const limit = checkBound("limit", checkOptionalInteger("limit", options.limit), 0) || Infinity;
+    const interval = parseKeyInterval(range);
     const own = this.writes.within(interval);
     if (isSingleKey(interval) && own.hides(interval.from)) return [...own.pairs];
 
@@ -135,7 +135,7 @@ export class Transaction {
     const pair = new KeyValue({
       key: copyBytes(toBytes(key)),
       value: copyBytes(toBytes(value, "value")),
-      lease: leaseIdOf(options.lease),
+      lease: checkLeaseId(options.lease),
       createRevision: 0,
       modRevision: 0,
       version: 0,
@@ -148,7 +148,7 @@ export class Transaction {
   delete(range: KeyRange, options?: unknown): void {
     this.#beginWrite();
     checkDeleteOptions("transaction.delete", range, options, {});
-    this.writes.delete(intervalOf(range));
+    this.writes.delete(parseKeyInterval(range));
   }
 
   /**
@@ -212,7 +212,7 @@ export class Transaction {
    */
   finalConditions(): readonly Compare[] {
     this.#hasFinalConditions = true;
-    const compareTo = (interval: Interval) => compare(rangeOfInterval(interval));
+    const compareTo = (interval: Interval) => compare(intervalToRange(interval));
     return [
       ...Array.from(this.#readKeys, ([key, revision]) =>
         compareTo({ from: key, to: after(key) }).modRevision("=", revision),
@@ -224,7 +224,7 @@ export class Transaction {
   }
 
   #checkOpen(): void {
-    if (this.#state === "ended") throw hasEnded();
+    if (this.#state === "ended") throw transactionEnded();
   }
 
   #beginWrite(): void {
@@ -240,7 +240,7 @@ export class Transaction {
 
   #recordRead(interval: Interval, stored: readonly KeyValue[]): void {
     // The caller may still see a read that ends after the function, so it is a condition or fails.
-    if (this.#hasFinalConditions && !this.isIncomplete) throw hasEnded();
+    if (this.#hasFinalConditions && !this.isIncomplete) throw transactionEnded();
 
     if (isSingleKey(interval)) this.#readKeys.set(interval.from, 0);
     else this.#readRanges.set(JSON.stringify(interval), interval);
@@ -259,10 +259,15 @@ export class Transaction {
     const stored: KeyValue[] = [];
     const store = { getAll: this.#readAtRevision };
     const firstSize = limit < pageSizeDefault ? limit : undefined;
-    const range = rangeOfInterval(interval);
+    const range = intervalToRange(interval);
 
     try {
-      for await (const { pairs } of pagesOf(store, range, { signal: this.signal }, firstSize)) {
+      for await (const { pairs } of readRangePages(
+        store,
+        range,
+        { signal: this.signal },
+        firstSize,
+      )) {
         for (const pair of pairs) {
           if (!isHidden(toLatin1(pair.key))) stored.push(pair);
         }

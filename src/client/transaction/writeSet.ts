@@ -4,14 +4,14 @@ import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
 import { contains } from "../../base/collections/intervals.ts";
 import type { Interval } from "../../base/collections/rangeTree.ts";
 import type { RequestOp } from "../../protocol/proto/kv.ts";
-import { type KeyRange, rangeOf } from "../kv/requests.ts";
+import { type KeyRange, parseKeyRange } from "../kv/requests.ts";
 import type { KeyValue } from "../kv/results.ts";
 import { op } from "../kv/txn.ts";
 
 export const after = (key: string): string => `${key}\0`;
 
-export function intervalOf(range: KeyRange): Interval {
-  const { key, rangeEnd } = rangeOf(range);
+export function parseKeyInterval(range: KeyRange): Interval {
+  const { key, rangeEnd } = parseKeyRange(range);
   const from = toLatin1(key);
   const to = toLatin1(rangeEnd);
   if (to === "") return { from, to: after(from) };
@@ -20,7 +20,7 @@ export function intervalOf(range: KeyRange): Interval {
 
 export const isSingleKey = ({ from, to }: Interval): boolean => to === after(from);
 
-export function rangeOfInterval(interval: Interval): KeyRange {
+export function intervalToRange(interval: Interval): KeyRange {
   const key = fromLatin1(interval.from);
   return isSingleKey(interval) ? key : { key, rangeEnd: fromLatin1(interval.to ?? "\0") };
 }
@@ -67,7 +67,7 @@ export class WriteSet {
   operations(leases: ReadonlyMap<number | undefined, bigint | undefined>): readonly RequestOp[] {
     const deletions = [...this.#deletions.values()].flatMap((range) => this.#withoutPuts(range));
     return [
-      ...deletions.map((interval) => op.delete(rangeOfInterval(interval))),
+      ...deletions.map((interval) => op.delete(intervalToRange(interval))),
       ...Array.from(this.#puts.values(), ({ pair, ttl }) =>
         op.put(pair.key, pair.value, { lease: leases.get(ttl) ?? pair.lease }),
       ),

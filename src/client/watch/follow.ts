@@ -3,7 +3,7 @@
 import { isCompacted, isTooLarge } from "../callError.ts";
 import type { KeyStore } from "../concurrency/keyStore.ts";
 import type { IterationOptions } from "../connection/retry.ts";
-import { pagesOf } from "../kv/pages.ts";
+import { readRangePages } from "../kv/pages.ts";
 import type { KeyRange } from "../kv/requests.ts";
 import type { KeyValue } from "../kv/results.ts";
 import { waitOptions } from "../options.ts";
@@ -39,7 +39,7 @@ export async function* followRange(
   let next = from;
   for (;;) {
     if (next === undefined) {
-      const snapshot = await snapshotOf(store, range, options);
+      const snapshot = await readRangeSnapshot(store, range, options);
       next = snapshot.revision + 1;
       yield snapshot;
     }
@@ -61,7 +61,7 @@ export async function* followRange(
 }
 
 /** Reads the whole range at one revision. */
-export async function snapshotOf(
+export async function readRangeSnapshot(
   store: Pick<KeyStore, "getAll">,
   range: KeyRange,
   options: { readonly signal: AbortSignal } | undefined,
@@ -70,7 +70,7 @@ export async function snapshotOf(
     try {
       const pairs: KeyValue[] = [];
       let revision = 0;
-      for await (const page of pagesOf(store, range, { ...options })) {
+      for await (const page of readRangePages(store, range, { ...options })) {
         revision ||= page.header.revision;
         for (const pair of page.pairs) pairs.push(pair);
       }

@@ -13,8 +13,8 @@ import { WatchFilter } from "../../protocol/proto/watch.ts";
 import { CallError, callAborted, deadlineExceeded } from "../callError.ts";
 import { type IterationOptions, type WaitOptions, within } from "../connection/retry.ts";
 import type { KeyScope } from "../kv/keyScope.ts";
-import { type KeyRange, rangeOf } from "../kv/requests.ts";
-import { boundOf, integerOf, oneOf, timeoutMsOf } from "../numbers.ts";
+import { type KeyRange, parseKeyRange } from "../kv/requests.ts";
+import { checkBound, checkOptionalInteger, clampTimeoutMs, lookUpChoice } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
 import { timer } from "../platform.ts";
 import { onAbort } from "../signals.ts";
@@ -88,12 +88,12 @@ export class Watch implements AsyncIterable<WatchEvent> {
   readonly #bufferBytesMax: number;
   readonly #timeoutMs: number | undefined;
   readonly #scope: KeyScope;
-  readonly #range: ReturnType<typeof rangeOf>;
+  readonly #range: ReturnType<typeof parseKeyRange>;
   readonly #stopListening: (() => void) | undefined;
 
   /** Last revision that is complete in the buffer or was read; undefined if it is not known yet. */
   #receivedRevision: number | undefined;
-  #read = 0;
+  #readRevision = 0;
   #buffer: WatchBatch[] = [];
   #bufferedBytes = 0;
 
@@ -113,20 +113,22 @@ export class Watch implements AsyncIterable<WatchEvent> {
   constructor(range: KeyRange, { scope, resumes, ...options }: WatchSettings, host: WatchHost) {
     this.resumes = resumes;
     this.#scope = scope;
-    this.#range = scope.keys(rangeOf(range));
-    this.#filters = (options.filters ?? []).map((name) => oneOf("filters", WatchFilter, name));
+    this.#range = scope.keys(parseKeyRange(range));
+    this.#filters = (options.filters ?? []).map((name) =>
+      lookUpChoice("filters", WatchFilter, name),
+    );
     this.#options = options;
     this.#host = host;
 
-    const from = integerOf("from", options.from);
+    const from = checkOptionalInteger("from", options.from);
     if (from > 0) this.#receivedRevision = from - 1;
-    this.#bufferBytesMax = boundOf(
+    this.#bufferBytesMax = checkBound(
       "bufferBytesMax",
       options.bufferBytesMax ?? bufferBytesMaxDefault,
       0,
     );
     const { signal, timeoutMs } = options;
-    this.#timeoutMs = timeoutMs === undefined ? undefined : timeoutMsOf(timeoutMs);
+    this.#timeoutMs = timeoutMs === undefined ? undefined : clampTimeoutMs(timeoutMs);
 
     const abort = (): void => this.#end(callAborted(signal), { drop: true });
     if (signal?.aborted) {
@@ -146,7 +148,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
    */
   async ready(options: WaitOptions = {}): Promise<number> {
     warnUnknownOptions("watch.ready", options, waitOptions);
-    return await within(this.#limited(this.#accepted()), options);
+    return await within(this.#withTimeout(this.#accepted()), options);
   }
 
   async #accepted(): Promise<number> {
@@ -172,7 +174,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
 
   /** The reader has received everything up to this revision. */
   get revision(): number {
-    return this.#read;
+    return this.#readRevision;
   }
 
   /** Ends the watch. The reader receives no more events. */
@@ -287,7 +289,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
       this.#push({ revision, events: [] });
       this.#parkIfFull();
     } else if (this.#buffer.length === 0) {
-      this.#read = revision;
+      this.#readRevision = revision;
     }
   }
 
@@ -302,7 +304,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
   #push(batch: WatchBatch): void {
     const waiter = this.#waiters.shift();
     if (waiter !== undefined) {
-      this.#read = batch.revision;
+      this.#readRevision = batch.revision;
       waiter.resolve(batch);
       return;
     }
@@ -322,7 +324,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
     const batch = this.#buffer.shift();
     if (batch !== undefined) {
       this.#bufferedBytes -= batchBytes(batch);
-      this.#read = batch.revision;
+      this.#readRevision = batch.revision;
       if (this.#buffer.length === 0) this.#unpark();
       return Promise.resolve(batch);
     }
@@ -331,11 +333,13 @@ export class Watch implements AsyncIterable<WatchEvent> {
     this.#failure = undefined;
     if (failure !== undefined) return Promise.reject(failure);
     if (this.#over) return Promise.resolve(undefined);
-    return this.#limited(new Promise((resolve, reject) => this.#waiters.push({ resolve, reject })));
+    return this.#withTimeout(
+      new Promise((resolve, reject) => this.#waiters.push({ resolve, reject })),
+    );
   }
 
   /** Fails the watch if the wait exceeds its timeout. */
-  #limited<T>(wait: Promise<T>): Promise<T> {
+  #withTimeout<T>(wait: Promise<T>): Promise<T> {
     if (this.#timeoutMs === undefined) return wait;
     const deadline = timer(() => this.onFailed(deadlineExceeded()), this.#timeoutMs);
     return wait.finally(deadline.stop);

@@ -37,7 +37,7 @@ export class CompactedError extends EtcdError {
   }
 }
 
-const nothing: KeyValueMessage = {
+const emptyKeyValue: KeyValueMessage = {
   key: emptyBytes,
   value: emptyBytes,
   createRevision: 0,
@@ -49,7 +49,7 @@ const nothing: KeyValueMessage = {
 export function toEvent({ type, kv, prevKv }: WatchEventMessage, scope: KeyScope): WatchEvent {
   return {
     kind: type === EventType.delete ? "delete" : "put",
-    pair: new KeyValue(kv === undefined ? nothing : scope.strip(kv)),
+    pair: new KeyValue(kv === undefined ? emptyKeyValue : scope.strip(kv)),
     previous: prevKv && new KeyValue(scope.strip(prevKv)),
   };
 }

@@ -88,7 +88,7 @@ export class WatchPool implements WatchHost {
       this.#forget(watch, id);
       this.#cancel(id);
     }
-    if (this.#live.size === 0 && this.#waiting.size === 0) this.#closeIfIdle();
+    if (this.#live.size === 0 && this.#waiting.size === 0) this.#closeStream();
   }
 
   async hasHistory(key: Uint8Array, revision: number): Promise<boolean> {
@@ -183,7 +183,7 @@ export class WatchPool implements WatchHost {
 
     if (!response.canceled) watch.onCreated(response.header.revision);
     else if (this.#isLoggedOut(response)) this.#reopen();
-    else this.#fail(watch, id, cancelErrorOf(response.cancelReason));
+    else this.#fail(watch, id, toCancelError(response.cancelReason));
   }
 
   #onResponse(response: WatchResponse): void {
@@ -199,7 +199,7 @@ export class WatchPool implements WatchHost {
       this.#cancel(id);
       this.#fail(watch, id, new CompactedError(compactRevision));
     } else if (canceled) {
-      this.#fail(watch, id, cancelErrorOf(cancelReason));
+      this.#fail(watch, id, toCancelError(cancelReason));
     } else if (events.length > 0) {
       watch.onEvents(earlier.length > 0 ? [...earlier, events].flat() : events);
     } else {
@@ -303,7 +303,7 @@ export class WatchPool implements WatchHost {
   }
 
   // A stream without watches would keep the process alive.
-  #closeIfIdle(): void {
+  #closeStream(): void {
     this.#stream?.cancel();
     this.#stream = undefined;
     this.#unconfirmed = [];
@@ -313,7 +313,7 @@ export class WatchPool implements WatchHost {
 }
 
 /** Creates an error for a cancellation, which has a message but no code. */
-function cancelErrorOf(reason: string): EtcdError {
+function toCancelError(reason: string): EtcdError {
   const { invalidArgument, permissionDenied, unknown } = StatusCode;
   if (reason === reasonEmptyRange || reason === reasonDuplicateId) {
     return new EtcdError(invalidArgument, reason);

@@ -31,9 +31,9 @@ interface Context {
 const actions: {
   readonly [Kind in ActionKind]: (parameters: ActionParameters<Kind>, context: Context) => unknown;
 } = {
-  kill: ({ member }, { cluster }) => find(cluster, member).kill(),
+  kill: ({ member }, { cluster }) => findById(cluster, member).kill(),
   restart: ({ member }, { cluster }) => {
-    const { name, state, restart } = find(cluster, member);
+    const { name, state, restart } = findById(cluster, member);
     if (state !== "serving") return restart();
     throw new RangeError(`cannot restart ${name}: it is running; kill it first`);
   },
@@ -74,7 +74,7 @@ const actions: {
     if (cluster.members.length < membersMax) return cluster.addMember();
     throw new RangeError(`cannot add a member: one process runs at most ${membersMax} members`);
   },
-  remove: ({ member }, { cluster }) => cluster.removeMember(find(cluster, member).id),
+  remove: ({ member }, { cluster }) => cluster.removeMember(findById(cluster, member).id),
 };
 
 /** @param pauseMs how long the action `pause` lasts. */
@@ -83,7 +83,7 @@ export async function executeAction<Kind extends ActionKind>(
   action: DashboardAction<Kind>,
   pauseMs: number,
 ): Promise<void> {
-  const nameOf = (id: string): string => find(cluster, id).name;
+  const nameOf = (id: string): string => findById(cluster, id).name;
   const peersOf = (id: string, peerId: string): readonly string[] => {
     const own = nameOf(id);
     requireLinks("this fault", cluster.members);
@@ -103,7 +103,8 @@ export async function runDashboardAction(
   action: DashboardAction | undefined,
 ): Promise<ActionOutcome> {
   try {
-    if (action?.kind === "kill") requireAnotherMember(cluster, find(cluster, action.member).name);
+    if (action?.kind === "kill")
+      requireAnotherMember(cluster, findById(cluster, action.member).name);
     if (action !== undefined) {
       await executeAction(cluster, action, dashboardPauseMs);
       await cluster.faults.applied();
@@ -119,7 +120,7 @@ function requireAnotherMember({ members }: ActionTarget, killed: string): void {
   throw new RangeError(`cannot kill ${killed}: the dashboard needs at least one running member`);
 }
 
-function find({ members }: ActionTarget, id: string): MemberHandle {
+function findById({ members }: ActionTarget, id: string): MemberHandle {
   const found = members.find((member) => member.id.toString(16) === id);
   if (found === undefined) throw new RangeError(`unknown member ID ${JSON.stringify(id)}`);
   return found;

@@ -53,12 +53,12 @@ export function* chaosSchedule(
   const memberKinds = members.length > 1 ? kinds : kinds.slice(0, kinds.indexOf("partition"));
 
   for (;;) {
-    yield stepOf(random, memberKinds, members);
-    if (proxies().length > 0) yield stepOf(clientRandom, clientKinds, proxies());
+    yield drawStep(random, memberKinds, members);
+    if (proxies().length > 0) yield drawStep(clientRandom, clientKinds, proxies());
   }
 }
 
-function stepOf(
+function drawStep(
   random: Prng,
   choices: readonly ChaosStep["kind"][],
   targets: readonly string[],
@@ -91,7 +91,7 @@ export async function runChaos(
     print(`chaos: ${kind} ${target}${duration}`);
 
     try {
-      await executeAction(cluster, actionOf(cluster, step), pauseMsMax);
+      await executeAction(cluster, toAction(cluster, step), pauseMsMax);
       if (isMomentary) continue;
 
       await pause(1_000 * durationSec, signal);
@@ -110,7 +110,7 @@ export async function runChaos(
   }
 }
 
-function actionOf(cluster: Cluster, { kind, target }: ChaosStep): DashboardAction {
+function toAction(cluster: Cluster, { kind, target }: ChaosStep): DashboardAction {
   return isMemberFault(kind)
     ? { ...memberFaults[kind], member: cluster.member(target).id.toString(16) }
     : { ...clientFaults[kind], proxy: target };

@@ -10,7 +10,7 @@ import type { ProxyCommand, ProxyConditions } from "../../server/proxy/protocol.
 import type { LinkConditions } from "../../server/transport/slowLink.ts";
 import { whileHeld } from "../heldProcess.ts";
 import type { Supervisor } from "../supervisor.ts";
-import { conditionsOf, noConditions } from "./faultOptions.ts";
+import { noConditionsError, parseLinkConditions } from "./faultOptions.ts";
 import { describeDelay } from "./linkFaults.ts";
 
 /** @internal */
@@ -95,8 +95,8 @@ export class ClientProxy implements AsyncDisposable {
 
   /** Delays the traffic in each direction, and keeps its order. It replaces an earlier delay. */
   async delay(options: LinkConditions): Promise<void> {
-    const delay = conditionsOf("proxy.delay", options);
-    if (delay === undefined) throw noConditions("proxy.delay");
+    const delay = parseLinkConditions("proxy.delay", options);
+    if (delay === undefined) throw noConditionsError("proxy.delay");
     await this.#set({ ...this.#conditions, delay });
   }
 

@@ -1,5 +1,5 @@
 // Validates the durations and delays of injected faults.
-import { boundOf, describe } from "../../client/numbers.ts";
+import { checkBound, describe } from "../../client/numbers.ts";
 import { type OptionsOf, warnUnknownOptions } from "../../client/unknownOptions.ts";
 import type { LinkConditions } from "../../server/transport/slowLink.ts";
 
@@ -21,7 +21,7 @@ export function checkDuration(name: string, ms: number, least: number): void {
 }
 
 /** @returns undefined if the options name no condition. */
-export function conditionsOf(
+export function parseLinkConditions(
   method: string,
   options: LinkConditions,
   known: OptionsOf<LinkConditions> = conditionOptions,
@@ -36,7 +36,7 @@ export function conditionsOf(
   const { latencyMs = 0, jitterMs = 0, bytesPerSecond = 0 } = options;
   checkDuration("latencyMs", latencyMs, 0);
   checkDuration("jitterMs", jitterMs, 0);
-  if (bytesPerSecond !== 0) boundOf("bytesPerSecond", bytesPerSecond, bytesPerSecondMin);
+  if (bytesPerSecond !== 0) checkBound("bytesPerSecond", bytesPerSecond, bytesPerSecondMin);
 
   if ((options.latencyMs ?? options.jitterMs ?? options.bytesPerSecond) === undefined) {
     return undefined;
@@ -44,7 +44,7 @@ export function conditionsOf(
   return { latencyMs, jitterMs, bytesPerSecond };
 }
 
-export const noConditions = (method: string): RangeError =>
+export const noConditionsError = (method: string): RangeError =>
   new RangeError(`${method} requires latencyMs, jitterMs or bytesPerSecond`);
 
 /** @throws {RangeError} if the cluster has no links between members. */

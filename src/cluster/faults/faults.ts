@@ -11,7 +11,12 @@ import type { LinkConditions } from "../../server/transport/slowLink.ts";
 import { findMember, type MemberSelector } from "../findMember.ts";
 import type { Supervisor } from "../supervisor.ts";
 import { ClientProxies, type ClientProxiesParts } from "./clientProxies.ts";
-import { checkDuration, conditionOptions, conditionsOf, noConditions } from "./faultOptions.ts";
+import {
+  checkDuration,
+  conditionOptions,
+  noConditionsError,
+  parseLinkConditions,
+} from "./faultOptions.ts";
 import { type DirectedLink, LinkFaults } from "./linkFaults.ts";
 
 const appliedPollMs = 1;
@@ -65,7 +70,7 @@ export class Faults {
    */
   async kill(member: MemberSelector): Promise<void> {
     const supervisor = this.#find(member);
-    this.#open(supervisor.id);
+    this.#resume(supervisor.id);
     await supervisor.kill();
   }
 
@@ -100,7 +105,7 @@ export class Faults {
     to: MemberSelector,
     direction: PartitionDirection = "both",
   ): void {
-    for (const link of this.#linksOf(from, to, direction, "a partition")) {
+    for (const link of this.#resolveLinks(from, to, direction, "a partition")) {
       this.#links.set(link, { isPartitioned: true });
     }
   }
@@ -111,10 +116,10 @@ export class Faults {
    */
   slowLink(from: MemberSelector, to: MemberSelector, options: SlowLinkOptions): void {
     const known = { ...conditionOptions, direction: true } as const;
-    const slow = conditionsOf("faults.slowLink", options, known);
-    const links = this.#linksOf(from, to, options.direction ?? "both");
+    const slow = parseLinkConditions("faults.slowLink", options, known);
+    const links = this.#resolveLinks(from, to, options.direction ?? "both");
     if (slow === undefined && !links.some((link) => this.#links.isSlow(link))) {
-      throw noConditions("faults.slowLink");
+      throw noConditionsError("faults.slowLink");
     }
 
     for (const link of links) this.#links.set(link, { slow: slow ?? {} });
@@ -123,7 +128,7 @@ export class Faults {
   /** Partitions two members for the first half of every period, by default of 4,000 ms. */
   flap(from: MemberSelector, to: MemberSelector, periodMs = 4_000): void {
     checkDuration("periodMs", periodMs, flapMsMin);
-    for (const link of this.#linksOf(from, to, "both")) this.#links.flap(link, periodMs);
+    for (const link of this.#resolveLinks(from, to, "both")) this.#links.flap(link, periodMs);
   }
 
   /** Delays each write to the member's log. A member has one disk fault at a time. */
@@ -156,7 +161,7 @@ export class Faults {
 
   /** @internal */
   healMembers(): void {
-    for (const id of [...this.#gates.keys()]) this.#open(id);
+    for (const id of [...this.#gates.keys()]) this.#resume(id);
     this.#links.heal();
     for (const member of this.#disks.keys()) this.#setDisk(member, 0);
   }
@@ -192,12 +197,12 @@ export class Faults {
 
   /** @internal */
   inForce(): ActiveFaults {
-    const idsOf = (matches: (supervisor: Supervisor) => boolean): string[] =>
+    const idsWhere = (matches: (supervisor: Supervisor) => boolean): string[] =>
       this.#supervisors.filter(matches).map(({ id }) => id.toString(16));
 
     return {
-      down: idsOf(({ state }) => state !== "serving"),
-      paused: idsOf((supervisor) => this.isPaused(supervisor)),
+      down: idsWhere(({ state }) => state !== "serving"),
+      paused: idsWhere((supervisor) => this.isPaused(supervisor)),
       cuts: this.#links
         .down()
         .map(([from, to]) => ({ from: from.id.toString(16), to: to.id.toString(16) })),
@@ -223,7 +228,7 @@ export class Faults {
     if (fault !== undefined) this.#setDisk(supervisor, fault);
   }
 
-  #linksOf(
+  #resolveLinks(
     from: MemberSelector,
     to: MemberSelector,
     direction: PartitionDirection,
@@ -265,7 +270,7 @@ export class Faults {
     return gate !== undefined && isBlockedOn(gate);
   }
 
-  #open(id: MemberId): void {
+  #resume(id: MemberId): void {
     const gate = this.#gates.get(id);
     this.#gates.delete(id);
     this.#pausedUntilMs.delete(id);

@@ -28,7 +28,7 @@ export class ClusterLog {
 }
 
 /** Returns the size of the log in bytes, or 0 if there is no log. */
-export function logEndOf(path: string | undefined): number {
+export function readLogSize(path: string | undefined): number {
   if (!path) return 0;
   return statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 }
@@ -43,12 +43,12 @@ export interface LogPart {
 export async function printLog(context: TestContext | undefined, part: LogPart): Promise<void> {
   // Wait for lines that other threads have written.
   await new Promise((resolve) => setImmediate(resolve));
-  const text = textOf(part);
+  const text = readLogPart(part);
   if (text !== "") printInTest(context, `The cluster's log during this test:\n${text}`);
 }
 
-function textOf({ path, from }: LogPart): string {
-  const end = logEndOf(path);
+function readLogPart({ path, from }: LogPart): string {
+  const end = readLogSize(path);
   if (path === undefined || end <= from) return "";
 
   const bytes = Buffer.alloc(Math.min(end - from, printedBytesMax));

@@ -115,7 +115,7 @@ async function open({
   const prefix = `test-${randomUUID()}/`;
   const client = connection.client.namespace(prefix);
 
-  const write = async (): Promise<void> => {
+  const writeSeed = async (): Promise<void> => {
     await Promise.all(Object.entries(seed).map(([key, value]) => client.put(key, value)));
   };
   const clear = async (): Promise<void> => {
@@ -146,10 +146,10 @@ async function open({
   const reset = async (): Promise<void> => {
     await heal();
     await clear();
-    await write();
+    await writeSeed();
   };
 
-  await write();
+  await writeSeed();
   return {
     log,
     endpoints,

@@ -19,7 +19,7 @@ const faults = {
   /** The leader is paused for up to a minute, as if suspended, and the others elect a new one. */
   leaderPause: async ({ cluster }: FaultTarget) => {
     const leader = await cluster.leader();
-    cluster.faults.pause(leader.name, frozenMs);
+    cluster.faults.pause(leader.name, leaderPauseMs);
     await awaitFailover(cluster, leader);
     return () => cluster.faults.healMembers();
   },
@@ -111,7 +111,7 @@ interface FaultTarget {
   readonly client: Client;
 }
 
-const frozenMs = 60_000;
+const leaderPauseMs = 60_000;
 
 /**
  * Resolves when the fault has happened.
@@ -132,7 +132,7 @@ export async function injectFault(
   const undo = await faults[name](target);
   const applied = (): Promise<void> => target.cluster.faults.applied();
   await applied();
-  return faultOf(() => Promise.resolve(undo()).then(applied));
+  return createFault(() => Promise.resolve(undo()).then(applied));
 }
 
 /** Lowers the quota of a prefix to one byte. Healing restores the earlier quota, or removes it. */
@@ -140,13 +140,13 @@ export async function fillQuota(client: Client, prefix: Bytes): Promise<Fault> {
   const { quotas } = client.namespace(toBytes(prefix, "prefix"));
   const before = (await quotas.list()).find((quota) => quota.prefix === "");
   await quotas.set("", { bytes: 1 });
-  return faultOf(async () => {
+  return createFault(async () => {
     if (before === undefined) await quotas.remove("");
     else await quotas.set("", { bytes: before.bytesMax ?? "off" });
   });
 }
 
-function faultOf(undo: () => Promise<void>): Fault {
+function createFault(undo: () => Promise<void>): Fault {
   let healed: Promise<void> | undefined;
   const heal = (): Promise<void> => {
     healed ??= undo();

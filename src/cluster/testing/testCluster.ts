@@ -13,7 +13,7 @@ import type { ClusterClock } from "../clusterClock.ts";
 import { type ClusterOptions, clusterOptions } from "../clusterOptions.ts";
 import type { ProxyOptions } from "../faults/clientProxies.ts";
 import type { ClientProxy } from "../faults/clientProxy.ts";
-import { ClusterLog, type LogPart, logEndOf, printLog } from "./clusterLog.ts";
+import { ClusterLog, type LogPart, printLog, readLogSize } from "./clusterLog.ts";
 import {
   type Fault,
   type FaultName,
@@ -24,7 +24,7 @@ import {
 import { atEnd, checkContext, hasFailed, type TestContext } from "./runner.ts";
 import { enableTestUsers, root, type TestUser } from "./users.ts";
 
-const variable = "QUORLET_TEST_CLUSTER";
+const handleVariable = "QUORLET_TEST_CLUSTER";
 
 /**
  * The options of `Cluster.start`. By default, the cluster has one member that keeps its data in
@@ -91,16 +91,16 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
   const started = await startCluster(options);
 
   const text = JSON.stringify(started.handle);
-  const previous = process.env[variable];
-  process.env[variable] = text;
+  const previous = process.env[handleVariable];
+  process.env[handleVariable] = text;
   closedHandles.delete(text);
 
   return withExitWarning(started, () => {
     closedHandles.add(text);
-    if (process.env[variable] !== text) return;
+    if (process.env[handleVariable] !== text) return;
     // A cluster that has closed meanwhile must not become the current one again.
-    if (previous === undefined || closedHandles.has(previous)) delete process.env[variable];
-    else process.env[variable] = previous;
+    if (previous === undefined || closedHandles.has(previous)) delete process.env[handleVariable];
+    else process.env[handleVariable] = previous;
   });
 }
 
@@ -138,15 +138,15 @@ export async function connectToTestCluster(
   wanted: TestClusterHandle | undefined,
 ): Promise<TestConnection> {
   const { endpoints, ca, credentials, log } = wanted ?? (await handleOfRun());
-  const near = localClusters.get(endpoints.join());
+  const localCluster = localClusters.get(endpoints.join());
   const client =
-    near?.client() ??
+    localCluster?.client() ??
     connect(endpoints, { ...credentials, ...(ca !== undefined && { tls: { ca } }) });
-  return { client, endpoints, log: { path: log, from: logEndOf(log) } };
+  return { client, endpoints, log: { path: log, from: readLogSize(log) } };
 }
 
 async function handleOfRun(): Promise<TestClusterHandle> {
-  const text = process.env[variable];
+  const text = process.env[handleVariable];
   if (text !== undefined) return JSON.parse(text);
   own.cluster ??= startCluster({});
   return (await own.cluster).handle;
@@ -223,13 +223,13 @@ async function startCluster({ users, ...given }: TestClusterOptions): Promise<Te
 
 /** Prints a warning at the end of the process if the cluster was not closed. */
 function withExitWarning(started: TestCluster, onClose: () => void): TestCluster {
-  const onWarning = (): void => {
+  const warn = (): void => {
     process.stderr.write("quorlet: the test cluster was not closed before the process exited\n");
   };
-  process.once("exit", onWarning);
+  process.once("exit", warn);
 
   const close = async (): Promise<void> => {
-    process.off("exit", onWarning);
+    process.off("exit", warn);
     onClose();
     await started.close();
   };

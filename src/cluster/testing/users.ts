@@ -1,6 +1,6 @@
 // Users of a test cluster, with their permissions.
 import type { Channel } from "../../client/connection/channel.ts";
-import { rangeOf } from "../../client/kv/requests.ts";
+import { parseKeyRange } from "../../client/kv/requests.ts";
 import { PermissionKind } from "../../protocol/proto/auth.ts";
 import {
   encodePairRequest,
@@ -49,7 +49,7 @@ export async function enableTestUsers(
       })),
     ];
     for (const { kind, prefix } of grants) {
-      const permissions = [{ kind, ...rangeOf({ prefix }) }];
+      const permissions = [{ kind, ...parseKeyRange({ prefix }) }];
       await send("RoleGrantPermission", encodeRole(writer, { name, permissions }));
     }
 

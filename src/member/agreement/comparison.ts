@@ -1,9 +1,9 @@
 // Compares this member's history with a peer's summary. Missing evidence counts as agreement.
 
 import type { AppendMessage } from "../../raft/message.ts";
-import { noMark, termMarkOf } from "../../raft/termMark.ts";
+import { decodeTermMark, noMark } from "../../raft/termMark.ts";
 import type { EntryChecksum } from "../../state/apply/appliedTerms.ts";
-import { checksumOf, type History, type HistorySummary } from "./history.ts";
+import { computeEntryChecksum, type History, type HistorySummary } from "./history.ts";
 
 const none = Number.POSITIVE_INFINITY;
 
@@ -82,13 +82,13 @@ function firstIndexWithOtherMark(own: History, peer: HistorySummary): number {
 const appendedEntriesMax = 16;
 
 /** What an append reveals about a leader whose release sends no summaries. */
-export function summaryOfAppend(append: AppendMessage): HistorySummary {
+export function summarizeAppend(append: AppendMessage): HistorySummary {
   const { prevIndex, prevTerm, commit } = append;
   const entries = append.entries.slice(0, appendedEntriesMax);
   const spans = entries.map((entry) => {
-    return { term: entry.term, first: entry.index, last: entry.index, mark: termMarkOf(entry) };
+    return { term: entry.term, first: entry.index, last: entry.index, mark: decodeTermMark(entry) };
   });
   const previous = { term: prevTerm, first: prevIndex, last: prevIndex, mark: noMark };
-  const checksums = entries.map(checksumOf);
+  const checksums = entries.map(computeEntryChecksum);
   return { fingerprint: 0, commit, last: none, spans: [previous, ...spans], checksums };
 }

@@ -68,17 +68,17 @@ export class Divergence {
     if (!this.isIsolated) return undefined;
 
     const self = this.#nameOf(this.#context.identity.id);
-    const namesOf = (ids: Iterable<MemberId>): string =>
+    const listNames = (ids: Iterable<MemberId>): string =>
       [...ids]
         .map((id) => this.#nameOf(id))
         .sort()
         .join(", ");
     if (this.#onlyStandsBy) {
-      return `${self} ${standByText} at ${namesOf(this.#standByTicks.keys())}`;
+      return `${self} ${standByText} at ${listNames(this.#standByTicks.keys())}`;
     }
 
     const index = Math.min(...[...this.differences.values()].map((one) => one.index));
-    const peers = namesOf(this.differences.keys());
+    const peers = listNames(this.differences.keys());
     return `the history of ${self} differs from that of ${peers} ${positionText(index)}`;
   }
 

@@ -11,11 +11,11 @@ import type { Conflicts } from "./conflicts.ts";
 import type { Divergence } from "./divergence.ts";
 import type { HistoryChecks } from "./historyChecks.ts";
 import {
+  determineStanding,
   type Listing,
   type Party,
   type Peer,
   type Self,
-  standingOf,
   verdictOn,
 } from "./verdict.ts";
 
@@ -85,7 +85,7 @@ export class Handshakes {
     const { conflicts, directory } = this.#parts;
     const { hasClientWrites, recoveryMethod, historyIds } = state.current;
     const { origin } = conflicts;
-    const standing = standingOf({
+    const standing = determineStanding({
       origin,
       isLogCommitted: directory.get(identity.id)?.logId === this.#logId,
       includesPeer: directory.isRemoved(peer) || Boolean(directory.get(peer)?.logId),
@@ -100,7 +100,7 @@ export class Handshakes {
       historyIds: historyIds.slice(0, historyIdsMax),
       knownLogId: directory.logIdOf(peer),
       // A member without a name was added, but is not known to have started.
-      knowsEtcdLog: this.#needsEtcdLogOf(peer) && directory.get(peer)?.name !== "",
+      knowsEtcdLog: this.#requiresEtcdLogFrom(peer) && directory.get(peer)?.name !== "",
       description: conflicts.ownHistory,
     };
   }
@@ -111,13 +111,13 @@ export class Handshakes {
     const { directory, divergence, histories } = this.#parts;
     const { logId, statement } = greeting;
 
-    const lacksEtcdLog = this.#needsEtcdLogOf(id) && !mayBeConverted(statement);
+    const lacksEtcdLog = this.#requiresEtcdLogFrom(id) && !mayBeConverted(statement);
     const self: Self = {
       ...this.statementFor(id),
-      listing: lacksEtcdLog ? "otherLog" : directory.listingOf(id, logId),
+      listing: lacksEtcdLog ? "otherLog" : directory.determineListing(id, logId),
       hasWrites: this.#hasWrites,
       isConnected: ports.link.connected(id),
-      keptLeader: this.#keptLeader(id, greeting),
+      keptLeader: this.#trackKeptLeader(id, greeting),
     };
     const listing = this.#listingAt(id, greeting, self.listing);
     const peer: Peer = statement ? { ...statement, listing } : { listing };
@@ -168,9 +168,9 @@ export class Handshakes {
 
   /** Whether to accept a frame that a third member has relayed. It names only the sender's log. */
   acceptsRelayed(id: MemberId, logId: number): boolean {
-    const listing = this.#parts.directory.listingOf(id, logId);
+    const listing = this.#parts.directory.determineListing(id, logId);
     if (listing !== "unseen" && listing !== "sameLog") return false;
-    if (this.#needsEtcdLogOf(id)) return false;
+    if (this.#requiresEtcdLogFrom(id)) return false;
 
     this.#parts.histories.onAccepted(id, logId);
     return true;
@@ -205,7 +205,7 @@ export class Handshakes {
     return rejection === "logReplaced" || hasRejected ? "otherLog" : "unseen";
   }
 
-  #keptLeader(id: MemberId, { rejection }: Greeting): Self["keptLeader"] {
+  #trackKeptLeader(id: MemberId, { rejection }: Greeting): Self["keptLeader"] {
     const { raft, settings, turns } = this.#context;
     const removal = this.#removals.get(id) ?? { firstTick: turns.tickCount, leaderTick: 0 };
     if (raft.leader !== noMember) removal.leaderTick = turns.tickCount;
@@ -224,7 +224,7 @@ export class Handshakes {
    * 2. B loses its disk, and starts empty. Its vote would elect A.
    * Of two voters, each has every acknowledged write.
    */
-  #needsEtcdLogOf(peer: MemberId): boolean {
+  #requiresEtcdLogFrom(peer: MemberId): boolean {
     const { raft, state } = this.#context;
     if (!isConverted(state.current.restored) || state.current.historyId !== undefined) return false;
     const { voters } = raft.latestMembership;

@@ -4,7 +4,7 @@
 import { LogIndex } from "../../base/brand.ts";
 import { crc32c } from "../../base/crc.ts";
 import type { LogView } from "../../raft/log.ts";
-import { noMark, restoredMark, termMarkOf } from "../../raft/termMark.ts";
+import { decodeTermMark, noMark, restoredMark } from "../../raft/termMark.ts";
 import { type Entry, EntryKind } from "../../raft/types.ts";
 import { type EntryChecksum, type TermSpan, termsMax } from "../../state/apply/appliedTerms.ts";
 import type { Applier } from "../../state/apply/applier.ts";
@@ -71,7 +71,7 @@ export class History {
   /** @returns undefined if the entry does not exist, or was discarded. */
   checksumAt(index: number): EntryChecksum | undefined {
     const entry = this.#entryAt(index);
-    return entry ? checksumOf(entry) : this.#kept.find((kept) => kept.index === index);
+    return entry ? computeEntryChecksum(entry) : this.#kept.find((kept) => kept.index === index);
   }
 
   /** Returns false only if the log still has all entries from `first` on. */
@@ -92,7 +92,7 @@ export class History {
     while (checksums.length < checksumsMax && bytes < checksummedBytesMax) {
       const entry = this.#entryAt(last - checksums.length);
       if (entry === undefined) break;
-      checksums.push(checksumOf(entry));
+      checksums.push(computeEntryChecksum(entry));
       bytes += entry.data.length;
     }
     return checksums;
@@ -106,7 +106,7 @@ export class History {
     let last = this.last;
     for (let count = 0; count < termsMax && last >= oldest; count++) {
       const term = this.#termAt(last);
-      const first = this.#firstIndexOf(term, { from: oldest, last });
+      const first = this.#findTermStart(term, { from: oldest, last });
       const known = spans.get(term);
       // Without a mark, the start of a restored log would match the first term of a new cluster.
       const defaultMark = term === 1 && this.fingerprint !== 0 ? restoredMark : noMark;
@@ -118,7 +118,7 @@ export class History {
     return [...spans.values()].sort((a, b) => a.term - b.term);
   }
 
-  #firstIndexOf(term: number, { from, last }: { from: number; last: number }): number {
+  #findTermStart(term: number, { from, last }: { from: number; last: number }): number {
     let low = from;
     let high = last;
     while (low < high) {
@@ -135,7 +135,7 @@ export class History {
 
   #markAt(index: number): number {
     const entry = this.#entryAt(index);
-    return entry ? termMarkOf(entry) : noMark;
+    return entry ? decodeTermMark(entry) : noMark;
   }
 
   #entryAt(index: number): Entry | undefined {
@@ -144,7 +144,7 @@ export class History {
   }
 }
 
-export const checksumOf = ({ index, term, data }: Entry): EntryChecksum => ({
+export const computeEntryChecksum = ({ index, term, data }: Entry): EntryChecksum => ({
   index,
   term,
   checksum: crc32c(data),

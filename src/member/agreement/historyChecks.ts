@@ -36,7 +36,7 @@ import {
   firstEntryWithOtherData,
   hasCommittedEntries,
   isAheadOfLeader,
-  summaryOfAppend,
+  summarizeAppend,
 } from "./comparison.ts";
 import type { Conflicts } from "./conflicts.ts";
 import type { Divergence, HistoryDifference } from "./divergence.ts";
@@ -101,7 +101,7 @@ export class HistoryChecks {
 
   /** @returns false if the frame must not be handled now. `onSummary` may deliver it again. */
   admitFrame(from: MemberId, kind: FrameKind, bytes: Uint8Array): boolean {
-    const peer = this.#peerOf(from);
+    const peer = this.#ensurePeer(from);
     if (peer.state === "agreed" || kind === "historySummary") return true;
     if (kind === "servingHistory") return peer.state === "different";
     // The history was compared for the offer, and chunks exceed the limits of the frames that wait.
@@ -120,7 +120,7 @@ export class HistoryChecks {
   admitMessages(messages: readonly Message[], bytes: Uint8Array): boolean {
     for (const message of messages) {
       if (message.kind !== "append" && message.kind !== "heartbeat") continue;
-      const peer = this.#peerOf(message.from);
+      const peer = this.#ensurePeer(message.from);
       if (message.term === peer.leaderTerm) continue;
 
       if (!lacksComparisons(this.#context.ports.link, peer.id)) return this.#postpone(peer, bytes);
@@ -134,12 +134,12 @@ export class HistoryChecks {
   /** Whether a snapshot of this leader may replace the state. */
   readonly mayFollow = (leader: MemberId, term: number): boolean =>
     !this.#isEnforced ||
-    this.#peerOf(leader).leaderTerm === term ||
+    this.#ensurePeer(leader).leaderTerm === term ||
     lacksComparisons(this.#context.ports.link, leader);
 
   /** @param deliver receives the frames that have waited. */
   onSummary(from: MemberId, summary: Summary, deliver: (frame: Uint8Array) => void): void {
-    const peer = this.#peerOf(from);
+    const peer = this.#ensurePeer(from);
     const own = this.#history();
     const { request, response } = summary;
     if (request !== 0) {
@@ -158,17 +158,17 @@ export class HistoryChecks {
 
   /** A handshake or a relayed frame has named the peer's log, and this member accepts that log. */
   onAccepted(id: MemberId, logId: number): void {
-    this.#peerOf(id).logId = logId;
+    this.#ensurePeer(id).logId = logId;
   }
 
   /** A handshake has shown that the peer belongs to a history that began with other data. */
   onSeparated(id: MemberId, found: Omit<HistoryDifference, "index">): void {
-    this.#onDifference(this.#peerOf(id), { index: 0, ...found });
+    this.#onDifference(this.#ensurePeer(id), { index: 0, ...found });
   }
 
   /** A handshake has shown that the peer no longer has the log that was compared. */
   onLogLost(id: MemberId): void {
-    this.#clearDifference(this.#peerOf(id), "unverified");
+    this.#clearDifference(this.#ensurePeer(id), "unverified");
   }
 
   /**
@@ -178,7 +178,7 @@ export class HistoryChecks {
    * 3. The old response arrives. With the old number, it would vouch for the other history.
    */
   onConnected(id: MemberId): void {
-    const peer = this.#peerOf(id);
+    const peer = this.#ensurePeer(id);
     // A peer of an earlier release is compared again at its next append.
     if (peer.state === "agreed" || lacksComparisons(this.#context.ports.link, id)) {
       this.#clearDifference(peer, "unverified");
@@ -229,7 +229,7 @@ export class HistoryChecks {
     const members = everyMember(raft.latestMembership);
     for (const id of new Set([...members, ...this.#peers.keys(), ...differences.keys()])) {
       if (id === identity.id) continue;
-      const peer = this.#peerOf(id);
+      const peer = this.#ensurePeer(id);
       const isDifferent = peer.state === "different";
       assert(isDifferent === differences.has(id), "a peer's state matches the list of differences");
 
@@ -324,7 +324,7 @@ export class HistoryChecks {
 
   #compareAppend(peer: Peer, append: AppendMessage): boolean {
     const own = this.#history();
-    const summary = summaryOfAppend(append);
+    const summary = summarizeAppend(append);
     const index = firstDifference(own, summary);
     if (index !== undefined) this.#onDifference(peer, { index, isLeader: true });
     if (index !== undefined || !hasCommittedEntries(own, summary)) return false;
@@ -422,7 +422,7 @@ export class HistoryChecks {
     peer.requestTick = Number.NEGATIVE_INFINITY;
   }
 
-  #peerOf(id: MemberId): Peer {
+  #ensurePeer(id: MemberId): Peer {
     let peer = this.#peers.get(id);
     if (peer === undefined) {
       peer = {

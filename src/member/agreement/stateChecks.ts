@@ -13,7 +13,7 @@ import {
   type UncomparedReason,
 } from "../../protocol/agreementText.ts";
 import { everyMember } from "../../raft/membership.ts";
-import { finished, mixInteger } from "../../state/mvcc/checksums/digest.ts";
+import { finalizeDigest, mixInteger } from "../../state/mvcc/checksums/digest.ts";
 import type { MemberContext } from "../context.ts";
 import { lacksComparisons, supportsComparisons } from "../peer/link.ts";
 import { sendMessage } from "../peer/messageFrame.ts";
@@ -224,7 +224,7 @@ export class StateChecks {
     const { applied, revision, store, lessor, auth, config } = this.#context.state.current;
     return {
       index: applied,
-      revision: finished(mixInteger(mixInteger(0, revision), store.compactedRevision + 1)),
+      revision: finalizeDigest(mixInteger(mixInteger(0, revision), store.compactedRevision + 1)),
       leases: lessor.digest,
       users: auth.digest,
       settings: config.digest,

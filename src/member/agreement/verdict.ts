@@ -42,7 +42,7 @@ export interface StandingFacts {
  * 2. While C is down, A and B start with empty disks, import the file again and elect a leader.
  * 3. C returns. The new history has never included C, so A and B give way.
  */
-export function standingOf(facts: StandingFacts): Standing {
+export function determineStanding(facts: StandingFacts): Standing {
   const { origin, isLogCommitted, includesPeer, hasWrites } = facts;
   if (origin === "restore" || origin === "conversion") {
     return isLogCommitted ? "established" : "restored";

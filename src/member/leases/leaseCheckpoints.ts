@@ -93,14 +93,14 @@ export class LeaseCheckpoints {
   }
 
   turn(): void {
-    const isIdle = this.#checkpointsToClear.size > 0 && this.#checkpointsBeingCleared.size === 0;
-    if (isIdle && this.#tick >= this.#retryTick) this.#proposeClears();
+    const mayClear = this.#checkpointsToClear.size > 0 && this.#checkpointsBeingCleared.size === 0;
+    if (mayClear && this.#tick >= this.#retryTick) this.#proposeClears();
   }
 
   #proposeCheckpoints(): void {
     const ids = this.#leasesToCheckpoint.slice(0, checkpointsPerCommandMax);
     this.#leasesToCheckpoint = this.#leasesToCheckpoint.slice(ids.length);
-    const checkpoints = ids.flatMap((id) => this.#checkpointOf(id));
+    const checkpoints = ids.flatMap((id) => this.#buildCheckpoint(id));
     if (checkpoints.length === 0) return;
 
     for (const { id } of checkpoints) this.#checkpointing.add(id);
@@ -113,7 +113,7 @@ export class LeaseCheckpoints {
     });
   }
 
-  #checkpointOf(id: LeaseId): readonly Checkpoint[] {
+  #buildCheckpoint(id: LeaseId): readonly Checkpoint[] {
     const leftMs = this.#parts.leftMs(id) ?? 0;
     const isBusy =
       this.#checkpointsToClear.has(id) ||
@@ -146,8 +146,8 @@ export class LeaseCheckpoints {
   }
 
   #propose(checkpoints: readonly Checkpoint[], onDone: (applied: boolean) => void): void {
-    const bodyOf = (head: LeaseCommandHeader): Uint8Array =>
+    const encodeBody = (head: LeaseCommandHeader): Uint8Array =>
       encodeCheckpoints({ ...head, checkpoints });
-    this.#parts.propose(CommandKind.leaseCheckpoint, bodyOf, onDone);
+    this.#parts.propose(CommandKind.leaseCheckpoint, encodeBody, onDone);
   }
 }

@@ -12,7 +12,7 @@ export const retryTicks = 5;
  */
 export type ProposeLeaseCommand = (
   kind: CommandKind,
-  bodyOf: (head: LeaseCommandHeader) => Uint8Array,
+  encodeBody: (head: LeaseCommandHeader) => Uint8Array,
   onDone: (applied: boolean) => void,
 ) => void;
 
@@ -20,7 +20,7 @@ export type ProposeLeaseCommand = (
  * Half an election timeout. This is the maximum age of a proof of leadership and of a response in
  * transit, and the delay between the end of a lease and its expiry (src/docs/internals/leases.md).
  */
-export function graceMsOf({ electionTicks, tickMs }: MemberTiming): number {
+export function computeGraceMs({ electionTicks, tickMs }: MemberTiming): number {
   return (electionTicks * tickMs) / 2;
 }
 
@@ -28,6 +28,6 @@ export function graceMsOf({ electionTicks, tickMs }: MemberTiming): number {
  * Minimum TTL, to which shorter ones are raised: one and a half election timeouts in whole seconds,
  * as in etcd.
  */
-export function leaseTtlSecMinOf({ electionTicks, tickMs }: MemberTiming): number {
+export function computeLeaseTtlSecMin({ electionTicks, tickMs }: MemberTiming): number {
   return Math.ceil((Math.floor((3 * electionTicks) / 2) * tickMs) / 1_000);
 }

@@ -23,7 +23,7 @@ import type { GrantedLease, LeaseSink, Lessor } from "../../state/lease/lessor.t
 import type { MemberTiming } from "../events.ts";
 import type { Propose } from "../service.ts";
 import { LeaseCheckpoints } from "./leaseCheckpoints.ts";
-import { graceMsOf, retryTicks } from "./leaseProposals.ts";
+import { computeGraceMs, retryTicks } from "./leaseProposals.ts";
 
 /** `onExpired` gets at most this many keys, which is more than a line of the access log shows. */
 const reportedKeysMax = 2_048;
@@ -82,13 +82,13 @@ export class LeaseTerm implements LeaseSink {
     this.term = term;
     this.lessor = lessor;
     this.#parts = parts;
-    this.#graceMs = graceMsOf(timing);
+    this.#graceMs = computeGraceMs(timing);
     this.#checkpoints = new LeaseCheckpoints({
       lessor,
       period: { sec: checkpointPeriodSec, tickMs: timing.tickMs },
       leftMs: (id) => this.#leftMs(id),
       isExpiring: (id) => this.#expiring.has(id),
-      propose: (kind, bodyOf, onDone) => this.#propose(kind, bodyOf, onDone),
+      propose: (kind, encodeBody, onDone) => this.#propose(kind, encodeBody, onDone),
     });
 
     const extendedMs = clock.nowMs() + timing.electionTicks * timing.tickMs;
@@ -230,11 +230,11 @@ export class LeaseTerm implements LeaseSink {
     for (const id of ids) this.#expiring.add(id);
     const { onExpired } = this.#parts;
     const attached =
-      onExpired && ids.map((id) => [id, this.lessor.keysOf(id, reportedKeysMax)] as const);
+      onExpired && ids.map((id) => [id, this.lessor.listKeys(id, reportedKeysMax)] as const);
 
     this.#expiriesInFlight++;
-    const bodyOf = (head: LeaseCommandHeader): Uint8Array => encodeExpiry({ ...head, ids });
-    this.#propose(CommandKind.leaseExpire, bodyOf, (applied) => {
+    const encodeBody = (head: LeaseCommandHeader): Uint8Array => encodeExpiry({ ...head, ids });
+    this.#propose(CommandKind.leaseExpire, encodeBody, (applied) => {
       this.#expiriesInFlight--;
       if (!applied) this.#retryTick = this.#tick + retryTicks;
       for (const [id, keys] of attached ?? []) {
@@ -250,7 +250,7 @@ export class LeaseTerm implements LeaseSink {
 
   #propose(
     kind: CommandKind,
-    bodyOf: (head: LeaseCommandHeader) => Uint8Array,
+    encodeBody: (head: LeaseCommandHeader) => Uint8Array,
     onDone: (applied: boolean) => void,
   ): void {
     const { term, propose, applied, onSettled } = this.#parts;
@@ -260,7 +260,7 @@ export class LeaseTerm implements LeaseSink {
       onSettled();
     };
 
-    propose(kind, bodyOf({ term, seen: applied() }), {
+    propose(kind, encodeBody({ term, seen: applied() }), {
       onOutcome: (outcome: Outcome) => done(outcome.kind === "leaseDuty" && outcome.inTerm),
       onRejected: () => done(false),
     });

@@ -30,7 +30,7 @@ import { sendMessage } from "../peer/messageFrame.ts";
 import type { PeerMessage } from "../peer/messages.ts";
 import { LeaderProof } from "./leaderProof.ts";
 import { LeaseForwards } from "./leaseForwards.ts";
-import { graceMsOf, leaseTtlSecMinOf } from "./leaseProposals.ts";
+import { computeGraceMs, computeLeaseTtlSecMin } from "./leaseProposals.ts";
 import {
   isRenewal,
   type LeaseQuery,
@@ -87,8 +87,8 @@ export class Leases implements LeaseRequests {
     const send = (to: MemberId, message: PeerMessage): boolean =>
       sendMessage(ports.link, to, message);
     this.#forwards = new LeaseForwards({ incarnation, send });
-    this.ttlSecMin = leaseTtlSecMinOf(timing);
-    this.#graceMs = graceMsOf(timing);
+    this.ttlSecMin = computeLeaseTtlSecMin(timing);
+    this.#graceMs = computeGraceMs(timing);
     this.#waitTicksMax = requestTicksMax(timing);
     this.#proof = new LeaderProof({
       clock: ports.clock,
@@ -149,7 +149,7 @@ export class Leases implements LeaseRequests {
 
   list(): readonly LeaseId[] {
     const ids = Array.from(this.#lessor.all(), ({ id }) => id);
-    const leadership = this.#leadership();
+    const leadership = this.#refreshLeadership();
     return leadership === undefined
       ? ids
       : ids.sort((a, b) => leadership.endMs(a) - leadership.endMs(b));
@@ -161,7 +161,7 @@ export class Leases implements LeaseRequests {
 
   #sortedByEnd(): SortSteps<LeaseEnd> {
     const ids = Array.from(this.#lessor.all(), ({ id }) => id);
-    const leadership = this.#leadership();
+    const leadership = this.#refreshLeadership();
     const at = (i: number): LeaseEnd => {
       const id = ids[i] ?? unreachable("every position has a lease");
       return { id, endMs: leadership?.endMs(id) ?? 0 };
@@ -186,7 +186,7 @@ export class Leases implements LeaseRequests {
     if (this.#count === 0 && isTermCurrent && !this.#proof.isDue) return;
 
     this.#checkLeaderChange();
-    this.#leadership()?.turn();
+    this.#refreshLeadership()?.turn();
     if (this.#leader === this.#context.identity.id) {
       if (this.#queuedQueries.length > 0 || this.#proof.isDue) this.#confirm();
     } else if (this.#queuedQueries.length > 0 && this.#leader !== noMember) {
@@ -221,13 +221,13 @@ export class Leases implements LeaseRequests {
       this.#queuedQueries.length + this.#waitingRenewals.length + this.#forwards.count;
     assert(this.#count >= waitingCount, "every waiting lease query is counted");
 
-    const leadership = this.#leadership();
+    const leadership = this.#refreshLeadership();
     leadership?.setPaused(this.#context.state.isPaused);
     leadership?.tick();
     if (this.#count === 0) return leadership !== undefined && leadership.lessor.count > 0;
 
-    const silent = this.#forwards.takeOlder(this.#context.ports.clock.nowMs() - retryMs);
-    for (const query of silent) this.#queuedQueries.push(query);
+    const unanswered = this.#forwards.takeOlder(this.#context.ports.clock.nowMs() - retryMs);
+    for (const query of unanswered) this.#queuedQueries.push(query);
     this.#queuedQueries = this.#dropTimedOut(this.#queuedQueries);
     this.#waitingRenewals = this.#dropTimedOut(this.#waitingRenewals);
     return true;
@@ -239,12 +239,12 @@ export class Leases implements LeaseRequests {
   }
 
   onTimePassed(): void {
-    this.#leadership()?.expireDue();
+    this.#refreshLeadership()?.expireDue();
   }
 
   /** Whether some leases are due but not removed yet. */
   get isExpiring(): boolean {
-    return this.#leadership()?.isExpiring === true;
+    return this.#refreshLeadership()?.isExpiring === true;
   }
 
   stop(): void {
@@ -265,10 +265,10 @@ export class Leases implements LeaseRequests {
    * 2. The new leader has that entry in its log, but has not applied it.
    * 3. It confirms a renewal, and then applies the entry, which removes the renewed lease.
    */
-  #leadership(): LeaseTerm | undefined {
+  #refreshLeadership(): LeaseTerm | undefined {
     const { raft, state } = this.#context;
-    const isInformed = raft.role === "leader" && state.current.appliedTerm === raft.term;
-    const term = isInformed ? raft.term : undefined;
+    const hasAppliedOwnTerm = raft.role === "leader" && state.current.appliedTerm === raft.term;
+    const term = hasAppliedOwnTerm ? raft.term : undefined;
     const leadership = this.#leaderTermState;
     const hasSameLessor = leadership === undefined || leadership.lessor === this.#lessor;
     if (leadership?.term === term && hasSameLessor) return leadership;
@@ -302,7 +302,7 @@ export class Leases implements LeaseRequests {
    * lease.
    */
   #renewImmediately(id: LeaseId): number | undefined {
-    const leadership = this.#leadership();
+    const leadership = this.#refreshLeadership();
     if (leadership === undefined || !this.#proof.holds(leadership.term)) return undefined;
 
     const ttlSec = this.#renewAsLeader(leadership, id);
@@ -347,9 +347,9 @@ export class Leases implements LeaseRequests {
         const onReady = (): void => {
           const lessor = this.#lessor;
           if (this.hasManyKeys(id)) {
-            completion.onResponse({ ...response, manyKeys: () => this.#manyKeysOf(id) });
+            completion.onResponse({ ...response, manyKeys: () => this.#sortKeysInSteps(id) });
           } else {
-            completion.onResponse({ ...response, keys: lessor.keysOf(id).map(fromLatin1) });
+            completion.onResponse({ ...response, keys: lessor.listKeys(id).map(fromLatin1) });
           }
         };
         this.#admission.readIndex({ onReady, onRejected });
@@ -369,7 +369,7 @@ export class Leases implements LeaseRequests {
     this.#admission.readIndex({
       onReady: () => {
         this.#proof.onRoundEnded();
-        const leadership = this.#leadership();
+        const leadership = this.#refreshLeadership();
         if (leadership?.term === term) this.#proof.onConfirmed(leadership.term, beganMs);
         for (const query of queries) this.#onConfirmed(query, term);
       },
@@ -381,7 +381,7 @@ export class Leases implements LeaseRequests {
   }
 
   #onConfirmed(query: LeaseQuery, term: number): void {
-    const leadership = this.#leadership();
+    const leadership = this.#refreshLeadership();
     if (leadership === undefined || leadership.term !== term) {
       this.#onLeadershipLost(query);
     } else if (!isRenewal(query)) {
@@ -482,7 +482,7 @@ export class Leases implements LeaseRequests {
     this.#leader = leader;
     this.#leaderTerm = term;
 
-    this.#leadership();
+    this.#refreshLeadership();
     for (const forward of this.#forwards.takeAll()) this.#queuedQueries.push(forward);
     this.#requeueWaitingRenewals();
     if (leader === this.#context.identity.id) return;
@@ -493,11 +493,11 @@ export class Leases implements LeaseRequests {
     for (const query of forwarded) this.#reject(query, errLeaderChanged);
   }
 
-  #manyKeysOf(id: LeaseId): SortSteps<string> {
+  #sortKeysInSteps(id: LeaseId): SortSteps<string> {
     const { store } = this.#context.state.current;
     const release = store.hold(store.revision);
     const order = (a: string, b: string): number => (a < b ? -1 : 1);
-    return new SortSteps({ ...this.#lessor.listOf(id), order, release });
+    return new SortSteps({ ...this.#lessor.listKeysLazily(id), order, release });
   }
 
   #dropTimedOut(queries: readonly LeaseQuery[]): LeaseQuery[] {

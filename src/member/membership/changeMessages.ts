@@ -13,7 +13,7 @@ import {
   errUnhealthy,
 } from "../../base/errors.ts";
 import type { PeerMessage } from "../peer/messages.ts";
-import { attributesOf, type ChangeRequest } from "./changeRequest.ts";
+import { buildMemberAttributes, type ChangeRequest } from "./changeRequest.ts";
 
 type RequestMessage = PeerMessage<"changeRequest">;
 type RejectionMessage = PeerMessage<"changeRejection">;
@@ -34,11 +34,11 @@ const errors: Readonly<Record<Reason, EtcdError>> = {
 };
 
 export function requestMessage(number: ChangeNumber, request: ChangeRequest): RequestMessage {
-  const { id, peerUrls } = attributesOf(request);
+  const { id, peerUrls } = buildMemberAttributes(request);
   return { kind: "changeRequest", number, change: request.kind, id, peerUrls };
 }
 
-export const requestIn = ({ change: kind, id, peerUrls }: RequestMessage): ChangeRequest =>
+export const extractRequest = ({ change: kind, id, peerUrls }: RequestMessage): ChangeRequest =>
   kind === "remove" || kind === "promote" ? { kind, id } : { kind, id, peerUrls };
 
 export function rejectionMessage(number: ChangeNumber, error: EtcdError): RejectionMessage {
@@ -46,4 +46,4 @@ export function rejectionMessage(number: ChangeNumber, error: EtcdError): Reject
   return { kind: "changeRejection", number, reason: reason ?? "impossible" };
 }
 
-export const errorIn = ({ reason }: RejectionMessage): EtcdError => errors[reason];
+export const extractError = ({ reason }: RejectionMessage): EtcdError => errors[reason];

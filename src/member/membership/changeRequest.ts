@@ -44,13 +44,13 @@ export interface ClusterView {
 }
 
 /** The attributes that the log entry records for the changed member. */
-export function attributesOf(request: ChangeRequest): MemberAttributes {
+export function buildMemberAttributes(request: ChangeRequest): MemberAttributes {
   const peerUrls = "peerUrls" in request ? request.peerUrls : [];
   return { id: request.id, logId: 0, name: "", peerUrls, clientUrls: [] };
 }
 
 /** @returns the leader's reason to reject the request now; undefined if it may be proposed. */
-export function changeRejectionOf(
+export function findChangeRejection(
   request: ChangeRequest,
   view: ClusterView,
 ): EtcdError | undefined {
@@ -59,13 +59,13 @@ export function changeRejectionOf(
   switch (request.kind) {
     case "addVoter":
     case "addLearner":
-      return addRejection(request, view);
+      return checkAddition(request, view);
     case "update":
-      return updateRejection(request, view);
+      return checkUpdate(request, view);
     case "remove":
-      return removeRejection(request, view);
+      return checkRemoval(request, view);
     case "promote":
-      return promoteRejection(request, view);
+      return checkPromotion(request, view);
   }
 }
 
@@ -75,7 +75,7 @@ export function shapeRejection(
   policy: ChangePolicy,
 ): EtcdError | undefined {
   if (lacksTls(request, policy)) return errPeerUrlWithoutTls;
-  return fitsRecord(attributesOf(request)) ? undefined : errMemberBadUrls;
+  return fitsRecord(buildMemberAttributes(request)) ? undefined : errMemberBadUrls;
 }
 
 export const isTlsUrl = (url: string): boolean => /^(https|wss|unixs|tunnel\+\w+):\/\//.test(url);
@@ -87,14 +87,14 @@ function lacksTls(request: ChangeRequest, { requiresTls }: ChangePolicy): boolea
 
 type Adding = Extract<ChangeRequest, { kind: "addVoter" | "addLearner" }>;
 
-function addRejection(request: Adding, view: ClusterView): EtcdError | undefined {
+function checkAddition(request: Adding, view: ClusterView): EtcdError | undefined {
   const { members, policy } = view;
   const isLearner = request.kind === "addLearner";
 
   if (policy.strict && !(isLearner && policy.addsLearnersWhileDegraded)) {
-    if (!isLearner && !mayGrow(votersOf(members))) return errNotEnoughStarted;
+    if (!isLearner && !mayGrow(selectVoters(members))) return errNotEnoughStarted;
     // The active voters must be a quorum of the enlarged cluster, unless there is only one voter.
-    const voters = votersOf(members);
+    const voters = selectVoters(members);
     const active = voters.filter(({ id }) => view.isActive(id)).length;
     if (active < voters.length && active < majorityOf(voters.length + 1)) return errUnhealthy;
   }
@@ -106,7 +106,7 @@ function addRejection(request: Adding, view: ClusterView): EtcdError | undefined
   return isLearner && learners >= policy.learnersMax ? errTooManyLearners : undefined;
 }
 
-function updateRejection(
+function checkUpdate(
   { id, peerUrls }: Extract<ChangeRequest, { kind: "update" }>,
   { members }: ClusterView,
 ): EtcdError | undefined {
@@ -115,12 +115,9 @@ function updateRejection(
   return isTaken(peerUrls, others) ? errPeerUrlExists : undefined;
 }
 
-function removeRejection(
-  { id }: { readonly id: MemberId },
-  view: ClusterView,
-): EtcdError | undefined {
+function checkRemoval({ id }: { readonly id: MemberId }, view: ClusterView): EtcdError | undefined {
   const found = view.members.find((member) => member.id === id);
-  const voters = votersOf(view.members);
+  const voters = selectVoters(view.members);
 
   if (view.policy.strict && found?.isLearner !== true) {
     if (!mayShrink(voters.filter((voter) => voter.id !== id))) return errNotEnoughStarted;
@@ -135,14 +132,14 @@ function removeRejection(
   return voters.every((voter) => voter.id === id) ? errNotEnoughStarted : undefined;
 }
 
-function promoteRejection(
+function checkPromotion(
   { id }: { readonly id: MemberId },
   view: ClusterView,
 ): EtcdError | undefined {
   const found = view.members.find((member) => member.id === id);
   if (found !== undefined && !view.isInSync(id)) return errLearnerNotReady;
 
-  const voters = votersOf(view.members);
+  const voters = selectVoters(view.members);
   const started = 1 + voters.filter(isStarted).length;
   if (view.policy.strict && started < majorityOf(voters.length + 1)) return errNotEnoughStarted;
   if (found === undefined) return errMemberNotFound;
@@ -163,7 +160,7 @@ function mayShrink(rest: readonly MemberInfo[]): boolean {
   return rest.length > 0 && rest.filter(isStarted).length >= majorityOf(rest.length);
 }
 
-const votersOf = (members: readonly MemberInfo[]): readonly MemberInfo[] =>
+const selectVoters = (members: readonly MemberInfo[]): readonly MemberInfo[] =>
   members.filter((member) => !member.isLearner);
 const isStarted = ({ name }: MemberInfo): boolean => name !== "";
 const isTaken = (urls: readonly string[], by: readonly MemberInfo[]): boolean =>

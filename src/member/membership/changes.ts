@@ -21,16 +21,16 @@ import type { PeerMessage } from "../peer/messages.ts";
 import type { Completion } from "../service.ts";
 import {
   type ChangeNumber,
-  errorIn,
+  extractError,
+  extractRequest,
   rejectionMessage,
-  requestIn,
   requestMessage,
 } from "./changeMessages.ts";
 import {
-  attributesOf,
+  buildMemberAttributes,
   type ChangeRequest,
   type ClusterView,
-  changeRejectionOf,
+  findChangeRejection,
   shapeRejection,
 } from "./changeRequest.ts";
 import type { MemberDirectory } from "./memberDirectory.ts";
@@ -119,7 +119,7 @@ export class Changes {
     this.#sendRequest(isLeader ? self : raft.leader);
 
     if (!isLeader || !raft.mayChangeMembership || !this.#directory.isKnown) return;
-    if (this.#inbox.size > 0) this.#work();
+    if (this.#inbox.size > 0) this.#processInbox();
     else if (this.#mayPromote) this.#promote();
   }
 
@@ -161,14 +161,14 @@ export class Changes {
   onRequest(from: MemberId, message: PeerMessage<"changeRequest">): void {
     const isMember = this.#directory.get(from) !== undefined;
     if (isMember && this.#context.raft.role === "leader") {
-      this.#receive(from, { number: message.number, request: requestIn(message) });
+      this.#receive(from, { number: message.number, request: extractRequest(message) });
     }
   }
 
   onRejection(from: MemberId, message: PeerMessage<"changeRejection">): void {
     const { incarnation, sequence } = message.number;
     if (incarnation === this.#context.identity.incarnation && from === this.#recipient) {
-      this.#onRejected(sequence, errorIn(message));
+      this.#onRejected(sequence, extractError(message));
     }
   }
 
@@ -217,7 +217,7 @@ export class Changes {
   }
 
   /** Proposes at most one change; the next has to wait until it is applied. */
-  #work(): void {
+  #processInbox(): void {
     for (const [from, requested] of this.#inbox) {
       if (this.#isDone(from, requested.number)) this.#inbox.delete(from);
       else if (this.#execute(from, requested)) return;
@@ -235,7 +235,7 @@ export class Changes {
     const { raft } = this.#context;
     const { timing } = this.#context.settings;
     const view = this.#view();
-    const rejection = changeRejectionOf(request, view);
+    const rejection = findChangeRejection(request, view);
     // A new leader has not heard from every member yet. Wait before rejecting.
     const isFresh = this.#tick - this.#leaderChangeTick < timing.electionTicks;
     if (rejection === errUnhealthy && isFresh) return false;
@@ -244,7 +244,7 @@ export class Changes {
     if (rejection === undefined) {
       const origin = { member: from, ...number };
       const change = { kind: request.kind, id: request.id };
-      const result = raft.proposeMembership(change, contextOf({ request, origin }));
+      const result = raft.proposeMembership(change, encodeRequestContext({ request, origin }));
       if (result === "accepted") {
         this.#inbox.delete(from);
         return true;
@@ -253,7 +253,7 @@ export class Changes {
     }
 
     received.rejection = rejection ?? errImpossibleChange("too many members");
-    if (request.kind === "promote") this.#count(received.rejection);
+    if (request.kind === "promote") this.#countFailedPromotion(received.rejection);
     this.#reject(from, number, received.rejection);
     return false;
   }
@@ -278,7 +278,7 @@ export class Changes {
     return false;
   }
 
-  #count({ message }: EtcdError): void {
+  #countFailedPromotion({ message }: EtcdError): void {
     const { promoteFailures } = this.#context.counters;
     promoteFailures.set(message, (promoteFailures.get(message) ?? 0) + 1);
   }
@@ -326,8 +326,11 @@ export class Changes {
       const responsiveTicks = this.#responsiveTicksByLearner.get(id) ?? 0;
       if (responsiveTicks < electionTicks) continue;
       const isReady = isLearner && name !== "" && view.isActive(id);
-      if (!isReady || changeRejectionOf({ kind: "promote", id }, view) !== undefined) continue;
-      this.#context.raft.proposeMembership({ kind: "promote", id }, contextOf(undefined));
+      if (!isReady || findChangeRejection({ kind: "promote", id }, view) !== undefined) continue;
+      this.#context.raft.proposeMembership(
+        { kind: "promote", id },
+        encodeRequestContext(undefined),
+      );
       return;
     }
   }
@@ -369,10 +372,10 @@ export class Changes {
 }
 
 /** Without a request, the change is the leader's own. */
-function contextOf(
+function encodeRequestContext(
   requested: { readonly request: ChangeRequest; readonly origin: BatchOrigin } | undefined,
 ): Uint8Array {
   const hasAttributes = requested !== undefined && "peerUrls" in requested.request;
-  const members = hasAttributes ? [attributesOf(requested.request)] : [];
+  const members = hasAttributes ? [buildMemberAttributes(requested.request)] : [];
   return encodeContext({ origin: requested?.origin, members });
 }

@@ -47,8 +47,8 @@ export class FeatureAgreement {
   }
 
   /** @returns undefined if nothing is known about the member. */
-  supportOf(id: MemberId): MemberSupport | undefined {
-    const current = this.#observedSupportOf(id);
+  findSupport(id: MemberId): MemberSupport | undefined {
+    const current = this.#observeSupport(id);
     if (current !== undefined) return current;
     const record = this.#context.state.current.lastBatchOf(supportKeyOf(id));
     return record && decodeSupport(record);
@@ -100,7 +100,7 @@ export class FeatureAgreement {
   }
 
   /** What this member knows without a record. */
-  #observedSupportOf(id: MemberId): MemberSupport | undefined {
+  #observeSupport(id: MemberId): MemberSupport | undefined {
     const { identity, ports } = this.#context;
     if (id === identity.id) return this.#own;
     return lacksFeatureLevels(ports.link, id) ? noSupport : undefined;
@@ -112,7 +112,7 @@ export class FeatureAgreement {
     if (this.#admission.proposalError !== undefined) return;
 
     for (const { id } of state.current.members.all()) {
-      const support = this.#observedSupportOf(id);
+      const support = this.#observeSupport(id);
       if (support === undefined) continue;
 
       const member = supportKeyOf(id);
@@ -132,7 +132,7 @@ export class FeatureAgreement {
     const { level } = features[feature];
     const lacking = this.#directory
       .links()
-      .filter(({ id }) => (this.supportOf(id)?.level ?? 0) < level);
+      .filter(({ id }) => (this.findSupport(id)?.level ?? 0) < level);
     const isCertain = lacking.some(({ id }) => lacksFeatureLevels(ports.link, id));
 
     if (this.#level >= level) {
@@ -140,7 +140,7 @@ export class FeatureAgreement {
     } else if (lacking.length === 0) {
       this.#raiseLevel(level, completion);
     } else if (isCertain || turns.tickCount >= deadlineTick) {
-      completion.onRejected(this.#errorOf(feature, lacking));
+      completion.onRejected(this.#buildUnsupportedError(feature, lacking));
     } else {
       this.#waiting.push(request);
       ports.requestTurn();
@@ -157,11 +157,14 @@ export class FeatureAgreement {
     });
   }
 
-  #errorOf(feature: FeatureName, lacking: readonly { id: MemberId; name: string }[]): EtcdError {
+  #buildUnsupportedError(
+    feature: FeatureName,
+    lacking: readonly { id: MemberId; name: string }[],
+  ): EtcdError {
     const { description, release } = features[feature];
     const names = lacking.map(({ id, name }) => {
       if (name === "") return `${id.toString(16)} (not started)`;
-      return `${name} (${this.supportOf(id)?.release || "before 0.7.0"})`;
+      return `${name} (${this.findSupport(id)?.release || "before 0.7.0"})`;
     });
     return new EtcdError(
       StatusCode.failedPrecondition,

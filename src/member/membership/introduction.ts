@@ -31,7 +31,7 @@ export class Introduction implements ProposalCompletion {
   turn(): void {
     if (!this.#mayPublish) return;
     if (this.#directory.isKnown) this.#publish();
-    else if (this.#context.raft.mayChangeMembership) this.#begin();
+    else if (this.#context.raft.mayChangeMembership) this.#proposeInitialMembers();
   }
 
   /** @returns whether the record of this member may still have to be published. */
@@ -53,7 +53,7 @@ export class Introduction implements ProposalCompletion {
   }
 
   /** Records the initial members, so that a member that joins with an empty log learns them. */
-  #begin(): void {
+  #proposeInitialMembers(): void {
     const { raft, identity } = this.#context;
     const { voters, learners } = raft.latestMembership;
     const members = identity.members.map((member) => ({ logId: 0, ...member }));

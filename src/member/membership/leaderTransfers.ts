@@ -97,11 +97,11 @@ export class Transfers {
   #successor(isEligible: (id: MemberId) => boolean): MemberId | undefined {
     const { voters } = this.#raft.latestMembership;
     const silentTicksMax = this.#timing.electionTicks;
-    const fit = this.#raft
+    const candidates = this.#raft
       .peers()
       .filter(({ id, silentTicks }) => voters.includes(id) && silentTicks <= silentTicksMax)
       .filter(({ id }) => !this.#raft.isArbiter(id) && isEligible(id));
-    return fit.toSorted((a, b) => b.match - a.match)[0]?.id;
+    return candidates.toSorted((a, b) => b.match - a.match)[0]?.id;
   }
 
   #isLate(createdTick: number): boolean {

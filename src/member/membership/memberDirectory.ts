@@ -90,7 +90,7 @@ export class MemberDirectory {
   }
 
   /** @param logId the ID of the log with which the member connects; 0 if it reports none. */
-  listingOf(id: MemberId, logId: number): Listing {
+  determineListing(id: MemberId, logId: number): Listing {
     if (this.isRemoved(id)) return "removed";
     if (!this.links().some((member) => member.id === id)) return "unknown";
 
@@ -111,7 +111,7 @@ export class MemberDirectory {
    */
   rememberLogId(id: MemberId, logId: number): void {
     if (logId === 0 || this.logIdOf(id) !== 0) return;
-    if (this.listingOf(id, logId) === "unseen") this.#peerLogIds.set(id, logId);
+    if (this.determineListing(id, logId) === "unseen") this.#peerLogIds.set(id, logId);
   }
 
   /**
@@ -119,15 +119,19 @@ export class MemberDirectory {
    * @returns the member and number of the request.
    */
   apply(entry: Entry): BatchOrigin | undefined {
-    const made = this.#raft.configurationOf(entry.index);
-    if (made === undefined) {
+    const configuration = this.#raft.configurationCreatedBy(entry.index);
+    if (configuration === undefined) {
       this.#state.current.skip(entry);
       return undefined;
     }
 
-    const context = made.context.length === 0 ? noContext : decodeContext(made.context);
+    const context =
+      configuration.context.length === 0 ? noContext : decodeContext(configuration.context);
     assert(context !== undefined, `entry ${entry.index} has invalid member attributes`);
-    this.#state.current.applyMembership(entry, { ...context, membership: made.membership });
+    this.#state.current.applyMembership(entry, {
+      ...context,
+      membership: configuration.membership,
+    });
     this.#onChanged();
     return context.origin;
   }

@@ -24,5 +24,5 @@ export type LinkInfo = MemberAttributes & { readonly isLearner: boolean };
 /** Attributes that a member publishes about itself. */
 export type PublishedAttributes = Omit<MemberAttributes, "id" | "peerUrls">;
 
-export const voterIdsOf = (members: readonly MemberInfo[]): readonly MemberId[] =>
+export const listVoterIds = (members: readonly MemberInfo[]): readonly MemberId[] =>
   members.filter(({ isLearner }) => !isLearner).map(({ id }) => id);

@@ -38,7 +38,7 @@ export function rejectFrame(reason: string): never {
 
 /** msgpack's types. Shorter arrays and smaller integers are part of their tag. */
 const Tag = { float64: 0xcb, uint8: 0xcc, uint32: 0xce, array16: 0xdc, array32: 0xdd } as const;
-const cutOff = "the header is truncated";
+const truncatedReason = "the header is truncated";
 
 /**
  * This buffer is reused: msgpackr creates a DataView for each new source, which costs more than
@@ -70,25 +70,25 @@ export function unpackCounters(header: ByteSpan, countMax: number): number[] {
  */
 function checkShape({ bytes, from, to }: ByteSpan, countMax: number): void {
   const head = from < to ? (bytes[from] ?? 0) : 0;
-  let at = from + headBytesOf(head);
-  if (at > to) rejectFrame(cutOff);
+  let at = from + measureArrayHead(head);
+  if (at > to) rejectFrame(truncatedReason);
 
   let count = at === from + 1 ? head & 0x0f : 0;
   for (let i = from + 1; i < at; i++) count = 256 * count + (bytes[i] ?? 0);
   if (count > countMax) rejectFrame("the header claims too many numbers");
 
-  for (; count > 0 && at < to; count--) at += numberBytesOf(bytes[at] ?? 0);
-  if (count > 0 || at > to) rejectFrame(cutOff);
+  for (; count > 0 && at < to; count--) at += measureNumber(bytes[at] ?? 0);
+  if (count > 0 || at > to) rejectFrame(truncatedReason);
   if (at < to) rejectFrame("the header has bytes after its end");
 }
 
-function headBytesOf(tag: number): number {
+function measureArrayHead(tag: number): number {
   if (tag >> 4 === 0x9) return 1;
   if (tag === Tag.array16) return 3;
   return tag === Tag.array32 ? 5 : rejectFrame("the header is not an array");
 }
 
-function numberBytesOf(tag: number): number {
+function measureNumber(tag: number): number {
   if (tag <= 0x7f) return 1;
   if (tag >= Tag.uint8 && tag <= Tag.uint32) return 1 + (1 << (tag - Tag.uint8));
   if (tag === Tag.float64) return 9;

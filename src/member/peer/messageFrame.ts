@@ -57,7 +57,7 @@ export const sendMessage = (
 /** @returns a frame that owns its memory. */
 export function encodeMessage(message: PeerMessage): Uint8Array {
   const payload = "payload" in message ? message.payload : emptyBytes;
-  const head = headOf(message);
+  const head = packHead(message);
   const frame = Buffer.allocUnsafeSlow(head.bytes + payload.length);
   frame.set(payload, head.bytes);
   return writeHead(frame, head);
@@ -71,7 +71,7 @@ export const allocatePayload = (bytes: number): Buffer =>
 export function encodeInPlace(message: PeerMessage & { readonly payload: Uint8Array }): Uint8Array {
   const { buffer, byteOffset, length } = message.payload;
   assert(byteOffset === headroomBytes, "the payload has space before it");
-  const head = headOf(message);
+  const head = packHead(message);
   return writeHead(Buffer.from(buffer, byteOffset - head.bytes, head.bytes + length), head);
 }
 
@@ -82,7 +82,7 @@ interface Head {
   readonly bytes: number;
 }
 
-function headOf(message: PeerMessage): Head {
+function packHead(message: PeerMessage): Head {
   const codec = codecsByKind.get(message.kind) ?? unreachable("every message is in the table");
   const header = packHeader(codec.header.write(message));
   const bytes = prefixBytes + header.to - header.from + checksumBytes;
@@ -110,7 +110,7 @@ export function decodeMessage(frame: Uint8Array): DecodedMessage {
 }
 
 /** @returns undefined if the frame is malformed, or of another kind, which is not decoded. */
-export function messageIn<Kind extends MessageKind>(
+export function decodeIfKind<Kind extends MessageKind>(
   frame: Uint8Array,
   kinds: readonly Kind[],
 ): PeerMessage<Kind> | undefined {

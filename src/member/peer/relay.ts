@@ -17,7 +17,13 @@ import type { MemberId } from "../../base/brand.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { defaultFrameLimits, firstMessageKind } from "./frame.ts";
 import { type PeerLink, type PeerRoute, peerProtocolVersion, supportsVersion2 } from "./link.ts";
-import { encodeMessage, frameKind, headroomBytes, messageIn, sendMessage } from "./messageFrame.ts";
+import {
+  decodeIfKind,
+  encodeMessage,
+  frameKind,
+  headroomBytes,
+  sendMessage,
+} from "./messageFrame.ts";
 import type { PeerMessage } from "./messages.ts";
 import { Kind } from "./raftCodec.ts";
 import { RelayedPairs } from "./relayedPairs.ts";
@@ -189,7 +195,7 @@ export class RelayLink implements PeerLink {
     const kind = firstMessageKind(bytes);
     if (kind === Kind.heartbeat || kind === Kind.heartbeatReply) this.#onHeartbeat(from, kind);
 
-    const message = kind === undefined ? messageIn(bytes, relayKinds) : undefined;
+    const message = kind === undefined ? decodeIfKind(bytes, relayKinds) : undefined;
     if (message === undefined) this.onFrame?.(from, bytes);
     else if (message.kind === "relayForward") this.#forward(from, message);
     else if (message.kind === "relayDeliver") this.#deliver(from, message);
@@ -260,7 +266,7 @@ export class RelayLink implements PeerLink {
     if (!this.#peers.has(via) || !this.#peers.has(origin)) return;
     if (!this.#options.accepts(origin, logId)) return;
 
-    const message = messageIn(payload, probeKinds);
+    const message = decodeIfKind(payload, probeKinds);
     // An envelope inside an envelope is malformed: there is no second hop.
     if (message === undefined) this.onFrame?.(origin, payload);
     else this.#onProbe(via, origin, message);

@@ -24,7 +24,7 @@ interface Pair {
   directTick: number;
 }
 
-const keyOf = (a: MemberId, b: MemberId): string => (a < b ? `${a} ${b}` : `${b} ${a}`);
+const formatPairKey = (a: MemberId, b: MemberId): string => (a < b ? `${a} ${b}` : `${b} ${a}`);
 
 export class RelayedPairs {
   readonly #pairs = new Map<string, Pair>();
@@ -44,7 +44,7 @@ export class RelayedPairs {
   }
 
   onRequest(members: Pair["members"], forwarded: Forwarded, tick: number, nowMs: number): void {
-    const key = keyOf(...members);
+    const key = formatPairKey(...members);
     let pair = this.#pairs.get(key);
     if (pair === undefined || !this.#isRequested(pair, tick)) {
       const never = Number.NEGATIVE_INFINITY;
@@ -60,7 +60,7 @@ export class RelayedPairs {
   }
 
   onDirect(a: MemberId, b: MemberId, tick: number): void {
-    const pair = this.#pairs.get(keyOf(a, b));
+    const pair = this.#pairs.get(formatPairKey(a, b));
     if (pair !== undefined) pair.directTick = tick;
   }
 
@@ -87,7 +87,7 @@ export class RelayedPairs {
     if (remaining.length < majority) return [];
 
     const isLinked = (a: MemberId, b: MemberId): boolean =>
-      !this.#needsRelay(this.#pairs.get(keyOf(a, b)), tick);
+      !this.#needsRelay(this.#pairs.get(formatPairKey(a, b)), tick);
     // A member is linked to itself, so this includes the direct link.
     const reaches = (a: MemberId, b: MemberId): boolean =>
       running.some((via) => isLinked(a, via) && isLinked(via, b));

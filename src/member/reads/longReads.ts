@@ -12,21 +12,21 @@ const moderateKeysMax = 16_384;
 const keysCostMax = 64 * moderateKeysMax;
 const quantumKeys = 4_096;
 
-const costOf = ({ keysToVisit = keysCostMax }: ReadCompletion): number =>
+const estimateCost = ({ keysToVisit = keysCostMax }: ReadCompletion): number =>
   Math.max(1, Math.min(keysToVisit, keysCostMax));
 
-export const isModerate = (read: ReadCompletion): boolean => costOf(read) <= moderateKeysMax;
+export const isModerate = (read: ReadCompletion): boolean => estimateCost(read) <= moderateKeysMax;
 
 /**
  * Whether a write has few enough keys to be answered at once, and only its bytes or the disk
  * prevented that.
  */
 export const isShortWrite = (read: ReadCompletion): boolean =>
-  read.isWrite === true && costOf(read) <= defaultReadBounds.singleStepKeysMax;
+  read.isWrite === true && estimateCost(read) <= defaultReadBounds.singleStepKeysMax;
 
 export class LongReads {
-  readonly #waiting = new FairQueue<ReadCompletion>(quantumKeys, costOf);
-  readonly #waitingWrites = new FairQueue<ReadCompletion>(quantumKeys, costOf);
+  readonly #waiting = new FairQueue<ReadCompletion>(quantumKeys, estimateCost);
+  readonly #waitingWrites = new FairQueue<ReadCompletion>(quantumKeys, estimateCost);
   #wasWrite = false;
   #running: ReadCompletion | undefined;
 

@@ -52,7 +52,7 @@ export class Scans {
   }
 
   add(scan: ReadCompletion): void {
-    const { account, scans } = this.#scansOf(clientOf(scan));
+    const { account, scans } = this.#ensureClient(clientOf(scan));
     if (account.take(1)) scans.push(scan);
     else this.#reject(scan);
   }
@@ -91,7 +91,7 @@ export class Scans {
     return all.flatMap(({ scans }) => scans);
   }
 
-  #scansOf(client: Client): ClientScans {
+  #ensureClient(client: Client): ClientScans {
     const { group, connection } = client;
     for (const own of this.#clients) {
       if (own.client.group === group && own.client.connection === connection) return own;

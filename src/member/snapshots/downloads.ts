@@ -16,7 +16,7 @@ import type { Task } from "../../base/task.ts";
 import type { PinnedRows } from "../../storage/engine.ts";
 import type { MemberContext } from "../context.ts";
 import type { Job } from "../scheduler.ts";
-import { type Operation, rowCountOf } from "../store/operations.ts";
+import { countEngineRows, type Operation } from "../store/operations.ts";
 import type { StoreLocks } from "../store/storeLocks.ts";
 import { DownloadFile } from "./downloadFile.ts";
 import type { DownloadRequests, DownloadRun, DownloadSink } from "./downloadRequests.ts";
@@ -154,7 +154,7 @@ export class Downloads implements DownloadRequests {
       const sinceMs = clock.nowMs();
       const rows = new ReadAheadPin(backend.engine.pin(), state.current.store.rows);
       run.rows = rows;
-      const total = (1 + writtenRowCost) * rowCountOf(backend.engine);
+      const total = (1 + writtenRowCost) * countEngineRows(backend.engine);
       run.progress = { done: 0, total, startMs: sinceMs };
       run.storeBytes = backend.engine.size().allocatedBytes;
 

@@ -108,7 +108,7 @@ export class SnapshotReceiver {
   }
 
   onChunk(chunk: PeerMessage<"snapshotChunk">): void {
-    if (!this.#isNext(chunk.sequence)) return;
+    if (!this.#checkSequence(chunk.sequence)) return;
     const isWindowFull = this.#nextExpected - this.#writtenSequence >= windowFramesMax;
     if (isWindowFull) return;
 
@@ -117,7 +117,7 @@ export class SnapshotReceiver {
   }
 
   onEnd(end: PeerMessage<"snapshotEnd">): void {
-    if (!this.#isNext(end.sequence)) return;
+    if (!this.#checkSequence(end.sequence)) return;
     this.#nextExpected++;
     this.#end = end;
   }
@@ -175,7 +175,7 @@ export class SnapshotReceiver {
     }
   }
 
-  #isNext(sequence: number): boolean {
+  #checkSequence(sequence: number): boolean {
     this.#silentTicks = 0;
     const isNext =
       sequence === this.#nextExpected && this.#end === undefined && this.#step === "building";
@@ -196,7 +196,7 @@ export class SnapshotReceiver {
     if (rows.length > 0) {
       this.#add(rows);
     } else {
-      this.#note(this.#decodedSequence);
+      this.#markWritten(this.#decodedSequence);
       if (this.#end !== undefined) this.#finish(this.#end);
     }
   }
@@ -230,7 +230,7 @@ export class SnapshotReceiver {
       if (this.#step === "over") return;
       this.#isAdding = false;
       if (error !== undefined) this.cancel(error.message, "failed");
-      else this.#note(decoded);
+      else this.#markWritten(decoded);
       this.#ports.wake();
     });
 
@@ -245,7 +245,7 @@ export class SnapshotReceiver {
     this.#ports.wake();
   }
 
-  #note(written: number): void {
+  #markWritten(written: number): void {
     if (written <= this.#writtenSequence) return;
     this.#writtenSequence = written;
     this.#isAckDue = true;

@@ -72,7 +72,7 @@ export class RowsToChunks {
     }
 
     const isLast = this.#isRead && this.#rest === undefined && this.#length > 0;
-    return this.#isFull || isLast ? this.#cut() : undefined;
+    return this.#isFull || isLast ? this.#finishChunk() : undefined;
   }
 
   get #isFull(): boolean {
@@ -105,9 +105,9 @@ export class RowsToChunks {
     this.#rest = count === rest.length ? undefined : rest.subarray(count);
   }
 
-  #cut(): Buffer {
+  #finishChunk(): Buffer {
     const buffer = this.#chunk ?? allocatePayload(0);
-    const chunk = this.#isFull ? buffer : copied(buffer, this.#length);
+    const chunk = this.#isFull ? buffer : copyToPayload(buffer, this.#length);
     this.#chunk = undefined;
     this.#length = 0;
 
@@ -126,7 +126,7 @@ function writeRow(to: Buffer, at: number, { table, key, value }: TableRow): void
   to.set(value, at + rowHeadBytes + key.length);
 }
 
-function copied(bytes: Buffer, length: number): Buffer {
+function copyToPayload(bytes: Buffer, length: number): Buffer {
   const copy = allocatePayload(length);
   bytes.copy(copy, 0, 0, length);
   return copy;
@@ -193,7 +193,7 @@ export class ChunksToRows {
     if (leftBytes === 0) return undefined;
 
     if (leftBytes >= rowHeadBytes) {
-      const rowBytes = rowBytesOf(this.#chunk, this.#at);
+      const rowBytes = readRowLength(this.#chunk, this.#at);
       if (leftBytes >= rowBytes) {
         const from = this.#at;
         this.#at += rowBytes;
@@ -208,7 +208,7 @@ export class ChunksToRows {
   #fromParts(): TableRow | undefined {
     if (this.#partLength < rowHeadBytes && !this.#take(rowHeadBytes)) return undefined;
     if (this.#part.length === rowHeadBytes) {
-      const buffer = Buffer.allocUnsafeSlow(rowBytesOf(this.#part, 0));
+      const buffer = Buffer.allocUnsafeSlow(readRowLength(this.#part, 0));
       this.#part.copy(buffer);
       this.#part = buffer;
     }
@@ -230,7 +230,7 @@ export class ChunksToRows {
   }
 }
 
-function rowBytesOf(bytes: Buffer, at: number): number {
+function readRowLength(bytes: Buffer, at: number): number {
   const keyBytes = bytes.readUInt16LE(at + 1);
   const valueBytes = bytes.readUInt32LE(at + 3);
   if ((bytes[at] ?? tableCount) >= tableCount) throw new RowsFault("a row with an unknown table");

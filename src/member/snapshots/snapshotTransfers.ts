@@ -159,18 +159,18 @@ export class SnapshotTransfers {
     const { locks, isBusy } = this.#parts;
     if (locks.canPin()) this.#startWanted();
 
-    let more = false;
+    let hasMoreWork = false;
     for (const sender of this.#senders.values()) {
       if (!this.#isLeaderFor(sender)) {
         this.#abort(sender);
       } else if (sender.turn(scheduler.hasTime)) {
-        more ||= !isBusy() || sender.framesInFlight < framesUnderLoadMax;
+        hasMoreWork ||= !isBusy() || sender.framesInFlight < framesUnderLoadMax;
       }
-      if (sender.end !== undefined && this.#endSending(sender)) more = true;
+      if (sender.end !== undefined && this.#endSending(sender)) hasMoreWork = true;
     }
 
     const hasReceived = this.#turnReceiver();
-    return hasReceived || more;
+    return hasReceived || hasMoreWork;
   }
 
   /** @returns whether a transfer is in progress. */

@@ -7,7 +7,7 @@ import type { RaftNode } from "../../raft/node.ts";
 import type { SnapshotMeta } from "../../raft/types.ts";
 import { decodeSavedState, savedStateKey } from "../../state/mvcc/savedState.ts";
 import { type Engine, type PinnedRows, Table } from "../../storage/engine.ts";
-import { rowCountOf } from "../store/operations.ts";
+import { countEngineRows } from "../store/operations.ts";
 
 /** Pinned rows, and the index of the last entry in them. The owner must close the rows. */
 export interface StateSnapshot {
@@ -36,5 +36,5 @@ export function takeSnapshot(
     return undefined;
   }
 
-  return { meta: { ...applied, membership }, rows, rowCount: rowCountOf(engine) };
+  return { meta: { ...applied, membership }, rows, rowCount: countEngineRows(engine) };
 }

@@ -59,7 +59,7 @@ export class AutoCompactor {
       wanted.mode === "periodic"
         ? new PeriodicRule(wanted.periodMs, nowMs, parts)
         : new RevisionRule(wanted.revisions);
-    this.#note();
+    this.#sampleRevision();
   }
 
   get isCompacting(): boolean {
@@ -80,11 +80,11 @@ export class AutoCompactor {
     this.#hasChecked ||= mayCompact;
 
     const due = mayCompact ? this.#rule.due(revision(), nowMs) : undefined;
-    if (due === undefined) this.#note();
+    if (due === undefined) this.#sampleRevision();
     else this.#compact(due);
   }
 
-  #note(): void {
+  #sampleRevision(): void {
     const nowMs = this.#parts.clock.nowMs();
     // The rules count their samples, so none may be early.
     if (nowMs < this.#checkMs) return;
@@ -110,7 +110,7 @@ export class AutoCompactor {
         const retry = { "retry-interval": `${this.#rule.gapMs}ms`, error: error.message };
         log.warn(`failed auto ${this.#mode} compaction`, { revision, ...retry });
       }
-      this.#note();
+      this.#sampleRevision();
     });
   }
 }

@@ -117,7 +117,7 @@ export class DataChecks {
       }
     } else if (!this.#isHashing) {
       if (this.#suspectedCause === undefined) this.#endWaitIfDue();
-      const cause = this.#suspectedCause ?? this.#due(nowMs);
+      const cause = this.#suspectedCause ?? this.#takeDueCause(nowMs);
       if (cause !== undefined) this.#begin(cause);
     }
 
@@ -152,7 +152,7 @@ export class DataChecks {
     done();
   }
 
-  #due(nowMs: number): Cause | undefined {
+  #takeDueCause(nowMs: number): Cause | undefined {
     const { everyMs, compactedEveryMs } = this.#settings;
     if (this.#startupAttemptsLeft > 0 && nowMs >= this.#nextStartupCheckMs) {
       this.#startupAttemptsLeft--;
@@ -182,7 +182,7 @@ export class DataChecks {
     hash(cause === "compacted" ? compactedRevision() : 0, {
       onResult: (own) => {
         this.#isHashing = false;
-        this.#requestHashes(cause, comparedOf(own));
+        this.#requestHashes(cause, toComparedHash(own));
       },
       onRejected: () => {
         this.#isHashing = false;
@@ -211,7 +211,7 @@ export class DataChecks {
     const reply = (found: ComparedHash | undefined): void =>
       send(to, { kind: "hashResponse", request, found });
     hash(revision, {
-      onResult: (own) => reply(comparedOf(own)),
+      onResult: (own) => reply(toComparedHash(own)),
       onRejected: (error) => {
         if (error === errFutureRevision && clock.nowMs() < untilMs) {
           this.#earlyRequests.set(to, peerRequest);
@@ -244,14 +244,17 @@ export class DataChecks {
     const { clock, log, self, peers, isVoter, fail, raise } = this.#parts;
     // A learner must not stop a voter.
     const decides = (id: MemberId): boolean => cause !== "start" || isVoter(id);
-    const wrong = minorityOf(hashes, decides);
+    const wrong = findMinority(hashes, decides);
     const missing = peers().filter((id) => isVoter(id) && !hashes.has(id));
-    log.error("data inconsistency detected between members", { revision, members: idsText(wrong) });
+    log.error("data inconsistency detected between members", {
+      revision,
+      members: formatIds(wrong),
+    });
 
     if (cause !== "start") {
       for (const member of wrong) raise(member, () => undefined);
     } else if (wrong.includes(noMember) && missing.length > 0) {
-      const fields = { members: idsText(missing), "clients-wait": this.#onChecked !== undefined };
+      const fields = { members: formatIds(missing), "clients-wait": this.#onChecked !== undefined };
       log.warn(
         "the initial corruption check needs more voters to decide whose data are wrong",
         fields,
@@ -266,9 +269,9 @@ export class DataChecks {
   }
 }
 
-const idsText = (ids: readonly MemberId[]): string => ids.map((id) => id.toString(16)).join();
+const formatIds = (ids: readonly MemberId[]): string => ids.map((id) => id.toString(16)).join();
 
-const comparedOf = ({ hash, hashRevision, compactRevision }: KeySpaceHash): ComparedHash => {
+const toComparedHash = ({ hash, hashRevision, compactRevision }: KeySpaceHash): ComparedHash => {
   return { hash, revision: hashRevision, compactRevision };
 };
 
@@ -276,7 +279,7 @@ const comparedOf = ({ hash, hashRevision, compactRevision }: KeySpaceHash): Comp
  * @returns the members that differ from more than half of those that decide; `noMember` if there is
  * no such majority.
  */
-function minorityOf(
+function findMinority(
   hashes: ReadonlyMap<MemberId, number>,
   decides: (id: MemberId) => boolean,
 ): readonly MemberId[] {

@@ -103,11 +103,11 @@ export class LogCompaction {
     const to = LogIndex(Math.min(wanted, keepFrom, this.#keptForPeers(wanted)));
 
     // Do not remove a few entries at every tick because a peer limits the removal.
-    const isWorth =
+    const isWorthwhile =
       to - base >= snapshotEntries / 2 ||
       this.#bytesAt(to) - this.#bytesAt(base) >= snapshotBytes / 2;
     const membership = this.#raft.membershipAt(to);
-    if (!isWorth || to <= base || membership === undefined) return false;
+    if (!isWorthwhile || to <= base || membership === undefined) return false;
 
     this.#log.compact(to, membership);
     const firstKept = this.#checkpoints.findLastIndex(({ index }) => index <= to);

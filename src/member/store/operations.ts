@@ -12,5 +12,5 @@ export interface Operation extends Progress {
 }
 
 /** Counts the rows of all tables. */
-export const rowCountOf = (engine: Engine): number =>
+export const countEngineRows = (engine: Engine): number =>
   Object.values(Table).reduce<number>((sum, table) => sum + engine.rowCount(table), 0);

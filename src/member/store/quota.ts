@@ -105,7 +105,7 @@ export class Quota {
     }
 
     this.#rejected.push(() => reject(errNoSpace));
-    this.#change(true);
+    this.#proposeAlarm(true);
   }
 
   /** Called when the quota may have been set, changed or removed. */
@@ -130,11 +130,11 @@ export class Quota {
 
     if (!this.#hasQuota) {
       this.#isAlarmOutdated &&= this.#isRaised || this.#isAlarmChangePending;
-      if (this.#isAlarmOutdated) this.#change(false);
+      if (this.#isAlarmOutdated) this.#proposeAlarm(false);
     } else if (!this.#isRaised) {
-      if (!this.hasSpace(0)) this.#change(true);
+      if (!this.hasSpace(0)) this.#proposeAlarm(true);
     } else if (this.#clearsAutomatically && this.#isBelowRecoveryShare) {
-      this.#change(false);
+      this.#proposeAlarm(false);
     }
 
     if (this.#clearsAutomatically) this.#clearOrphanedAlarms();
@@ -165,7 +165,7 @@ export class Quota {
     return this.#parts.raised().includes(this.#parts.self);
   }
 
-  #change(isOn: boolean): void {
+  #proposeAlarm(isOn: boolean): void {
     if (this.#isAlarmChangePending || (!isOn && this.#parts.isHeld?.() === true)) return;
 
     this.#isAlarmChangePending = true;

@@ -86,7 +86,7 @@ export class QuotaCounter {
     const bounds = { ...step, batchRows: limits.scanRows };
     const uncounted = store.quotas.all.filter(({ isCounted }) => !isCounted);
 
-    for (const group of groupsOf(uncounted)) {
+    for (const group of groupBySize(uncounted)) {
       const counts: QuotaCount[] = [];
       for (const quota of group) counts.push(yield* countQuota(store, quota, bounds));
 
@@ -103,19 +103,19 @@ export class QuotaCounter {
   }
 }
 
-const rowsOf = ({ rows, keys }: PrefixQuota): number => Math.max(rows, keys);
+const estimateRows = ({ rows, keys }: PrefixQuota): number => Math.max(rows, keys);
 
-function groupsOf(quotas: readonly PrefixQuota[]): readonly (readonly PrefixQuota[])[] {
+function groupBySize(quotas: readonly PrefixQuota[]): readonly (readonly PrefixQuota[])[] {
   const groups: PrefixQuota[][] = [];
   let rows = 0;
-  for (const quota of quotas.toSorted((a, b) => rowsOf(a) - rowsOf(b))) {
+  for (const quota of quotas.toSorted((a, b) => estimateRows(a) - estimateRows(b))) {
     const group = groups.at(-1);
-    rows += rowsOf(quota);
+    rows += estimateRows(quota);
     if (group && rows <= groupRowsMax && group.length < groupQuotasMax) {
       group.push(quota);
     } else {
       groups.push([quota]);
-      rows = rowsOf(quota);
+      rows = estimateRows(quota);
     }
   }
   return groups;

@@ -18,7 +18,7 @@ import { decodeSavedState, freshState, savedStateKey } from "../../state/mvcc/sa
 import { type Engine, type EngineBatch, Table, type TableRow } from "../../storage/engine.ts";
 import type { IncomingStore } from "../../storage/storeBackend.ts";
 import type { Scheduler } from "../scheduler.ts";
-import { type Operation, rowCountOf } from "./operations.ts";
+import { countEngineRows, type Operation } from "./operations.ts";
 import type { StoreLocks } from "./storeLocks.ts";
 
 /** Limits of one batch for the new store, and thus of the rows read per turn. */
@@ -55,7 +55,7 @@ type CopyTask = Task<Error | undefined>;
 const tables = Object.values(Table);
 const lowestKey = Uint8Array.of(0);
 
-const bytesOf = ({ puts }: EngineBatch): number =>
+const sumPutBytes = ({ puts }: EngineBatch): number =>
   puts.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
 
 export class StoreCopy {
@@ -80,7 +80,7 @@ export class StoreCopy {
     this.#parts = parts;
     this.#readAhead = parts.readAhead?.();
     this.#startMs = parts.clock.nowMs();
-    this.#rowsLeft = rowCountOf(parts.engine);
+    this.#rowsLeft = countEngineRows(parts.engine);
     this.#rowsAtStart = this.#rowsLeft;
   }
 
@@ -110,8 +110,8 @@ export class StoreCopy {
   /** Called when the engine has completed a batch. */
   onBatch({ puts, deletes }: EngineBatch): void {
     if (this.#isMeasuring) return;
-    for (const { table, key } of puts) this.#note(table, key);
-    for (const { table, key } of deletes) this.#note(table, key);
+    for (const { table, key } of puts) this.#recordChange(table, key);
+    for (const { table, key } of deletes) this.#recordChange(table, key);
   }
 
   /** Copies and replaces the store. If it fails or is cancelled before that, nothing changes. */
@@ -131,27 +131,27 @@ export class StoreCopy {
 
   /** Pages may be mostly empty, so the rows are measured if there is no space for as many pages. */
   *#checkSpace(): CopyTask {
-    if (this.#lackOf(this.#parts.engine.size().inUseBytes) === undefined) return undefined;
+    if (this.#findSpaceError(this.#parts.engine.size().inUseBytes) === undefined) return undefined;
 
     const buffer = new RowBuffer();
     let bytes = 0;
     this.#isMeasuring = true;
     while (this.#tableIndex < tables.length && this.#rowsLeft >= 0) {
       while (this.#wantsRows()) yield;
-      bytes += bytesOf(this.#readNext(buffer));
+      bytes += sumPutBytes(this.#readNext(buffer));
       yield;
     }
 
     this.#isMeasuring = false;
     this.#tableIndex = 0;
     this.#lastKey = undefined;
-    this.#rowsLeft = rowCountOf(this.#parts.engine);
+    this.#rowsLeft = countEngineRows(this.#parts.engine);
     this.#rowsAtStart = this.#rowsLeft;
     this.#readAhead = this.#parts.readAhead?.();
-    return this.#lackOf(bytes);
+    return this.#findSpaceError(bytes);
   }
 
-  #lackOf(bytes: number): Error | undefined {
+  #findSpaceError(bytes: number): Error | undefined {
     const missingBytes = bytes - (this.#parts.usableBytes?.() ?? Number.POSITIVE_INFINITY);
     if (missingBytes <= 0) return undefined;
     return new Error(
@@ -242,7 +242,7 @@ export class StoreCopy {
   *#writeIfSpace(batch: EngineBatch): CopyTask {
     const { scheduler, incoming } = this.#parts;
     return (
-      this.#lackOf(2 * bytesOf(batch)) ??
+      this.#findSpaceError(2 * sumPutBytes(batch)) ??
       (yield* scheduler.callback<Error | undefined>((done) => incoming.change(batch, done)))
     );
   }
@@ -259,13 +259,13 @@ export class StoreCopy {
     return clock.nowMs() - this.#waitingForReadersSinceMs >= heldMsMax;
   }
 
-  #note(table: Table, key: Uint8Array): void {
+  #recordChange(table: Table, key: Uint8Array): void {
     const at = tables[this.#tableIndex];
     if (at !== undefined) {
       const isAhead = table === at ? !this.#hasRead(key) : table > at;
       if (isAhead) return;
     }
-    this.#changed.add(nameOf(table, key));
+    this.#changed.add(encodeRowName(table, key));
   }
 
   #hasRead(key: Uint8Array): boolean {
@@ -294,18 +294,18 @@ export class StoreCopy {
 
       const last = this.#lastKey;
       const from = last ?? lowestKey;
-      let isCut = false;
+      let isBatchFull = false;
       engine.scan({ table, from, isBulk: true }, (key, value) => {
         if (rows.length === 0 && last !== undefined && compareBytes(key, last) === 0) return true;
         rows.push({ table, key: buffer.copy(key), value: buffer.copy(value) });
         bytes += key.length + value.length;
-        isCut = isFull();
-        return !isCut;
+        isBatchFull = isFull();
+        return !isBatchFull;
       });
 
-      const lastRead = isCut ? rows.at(-1)?.key : undefined;
+      const lastRead = isBatchFull ? rows.at(-1)?.key : undefined;
       this.#lastKey = lastRead && copyBytes(lastRead);
-      if (isCut) break;
+      if (isBatchFull) break;
     }
 
     this.#rowsLeft -= rows.length;
@@ -318,7 +318,7 @@ export class StoreCopy {
     let bytes = 0;
     for (const name of this.#changed) {
       this.#changed.delete(name);
-      const { table, key } = keyOf(name);
+      const { table, key } = decodeRowName(name);
       const value = this.#parts.engine.get(table, key);
       if (value === undefined) deletes.push({ table, key });
       else puts.push({ table, key, value });
@@ -360,12 +360,12 @@ class RowBuffer {
  * Converts a key to a string, since a Set compares arrays by identity: first the table, then one
  * character per byte.
  */
-function nameOf(table: Table, key: Uint8Array): string {
+function encodeRowName(table: Table, key: Uint8Array): string {
   const bytes = Buffer.from(key.buffer, key.byteOffset, key.length);
   return String.fromCharCode(table) + bytes.toString("latin1");
 }
 
-function keyOf(name: string): { readonly table: Table; readonly key: Uint8Array } {
+function decodeRowName(name: string): { readonly table: Table; readonly key: Uint8Array } {
   const table = tables.find((each) => each === name.charCodeAt(0)) ?? Table.meta;
   return { table, key: Buffer.from(name.slice(1), "latin1") };
 }

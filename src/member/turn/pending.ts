@@ -26,8 +26,8 @@ import { linkRepeatsMax } from "../events.ts";
 import type { MemberObserver } from "../observer.ts";
 import type { ProposalCompletion, ReadTimes } from "../service.ts";
 import {
-  costOfBatch,
   defaultWindowBounds,
+  estimateBatchCost,
   type WindowBounds,
   type WindowMark,
   WriteWindow,
@@ -225,7 +225,7 @@ export class Pending {
    */
   onCommitted(data: Uint8Array, logIndex: number): boolean {
     this.window.logIndex = logIndex;
-    this.window.deliveredCost += costOfBatch(data);
+    this.window.deliveredCost += estimateBatchCost(data);
     return this.#find(data) !== undefined;
   }
 
@@ -298,21 +298,21 @@ export class Pending {
   tick(): void {
     this.tickCount++;
 
-    let resend = false;
+    let isResendDue = false;
     const late: LateCommand[] = [];
     for (const batch of this.#waiting.values()) {
       const hasCallers = this.#takeLate(batch, late);
       if (!hasCallers) {
         this.#remove(batch, { isApplied: false });
       } else if (!batch.isInLeaderLog && this.tickCount - batch.sentTick >= batch.resendTicks) {
-        resend = true;
+        isResendDue = true;
       }
     }
 
     this.failedCount += late.length;
     for (const { completion, error } of late) rejectAll([completion], error);
 
-    if (resend) {
+    if (isResendDue) {
       const lost = [...this.#waiting.values()].filter(({ isInLeaderLog }) => !isInLeaderLog);
       for (const batch of lost) batch.resendTicks *= 2;
       this.#propose(lost);

@@ -47,8 +47,8 @@ export class QuorumLoss {
     const { raft, link } = this.#parts;
     const { latestMembership } = raft;
     const ids = [...latestMembership.voters, ...latestMembership.outgoing];
-    const isThere = (id: MemberId): boolean => id === raft.status().id || link.connected(id);
-    const votes = new Map(ids.map((id) => [id, isThere(id)]));
+    const isReachable = (id: MemberId): boolean => id === raft.status().id || link.connected(id);
+    const votes = new Map(ids.map((id) => [id, isReachable(id)]));
     return jointVote(votes, latestMembership) === "won";
   }
 }

@@ -3,7 +3,11 @@
 
 import type { Clock, Log } from "../../base/ports.ts";
 import type { RequestCounters } from "../../state/apply/requestCounters.ts";
-import { requestTextOf, responseTextOf, type SlowCommand } from "../../state/apply/slowCommand.ts";
+import {
+  formatSlowRequest,
+  formatSlowResponse,
+  type SlowCommand,
+} from "../../state/apply/slowCommand.ts";
 import type { ReadTimes, RequestDetails } from "../service.ts";
 import { PacedLog } from "./pacedLog.ts";
 
@@ -39,7 +43,7 @@ export class RequestTimes implements ReadTimes {
     this.#log.warn(message, () => {
       const { prefix, request, response, error } = facts();
       return {
-        took: tookText(tookMs),
+        took: formatTook(tookMs),
         "expected-duration": `${this.slowMsMin}ms`,
         prefix,
         request,
@@ -54,8 +58,8 @@ export class RequestTimes implements ReadTimes {
     this.#loggedMs += command.tookMs;
     this.logSlow(command.tookMs, () => ({
       prefix: "",
-      request: requestTextOf(command),
-      response: responseTextOf(command),
+      request: formatSlowRequest(command),
+      response: formatSlowResponse(command),
       ...(command.outcome?.kind === "rejected" && { error: command.outcome.error.message }),
     }));
   }
@@ -70,6 +74,6 @@ export class RequestTimes implements ReadTimes {
 }
 
 /** Programs parse this field of the log, so its digits are fixed. */
-function tookText(ms: number): string {
+function formatTook(ms: number): string {
   return ms < 1_000 ? `${ms.toFixed(3)}ms` : `${(ms / 1_000).toFixed(6)}s`;
 }

@@ -15,7 +15,7 @@ import { clientOf } from "../requester.ts";
 import type { ProposalCompletion } from "../service.ts";
 import type { BacklogSpace } from "./backlogSpace.ts";
 import type { Pending } from "./pending.ts";
-import { commandCost, costOf } from "./writeWindow.ts";
+import { commandCost, estimateCommandCost } from "./writeWindow.ts";
 
 /**
  * Between two applied batches, this many clients may each bypass the queue with this many commands.
@@ -66,11 +66,15 @@ export class WriteQueue {
     this.#pending = pending;
     this.#bypassCostMax = Math.min(bypassCostMax, pending.window.bounds.costMin);
 
-    this.#queue = new FairQueue<QueuedCommand>(this.#bypassCostMax, ({ body }) => costOf(body), {
-      isFull: () =>
-        this.bytes >= limits.queuedWriteBytes || this.#queue.length >= limits.waitingRequests,
-      reject: ({ completion }) => completion.onRejected(errTooManyRequests),
-    });
+    this.#queue = new FairQueue<QueuedCommand>(
+      this.#bypassCostMax,
+      ({ body }) => estimateCommandCost(body),
+      {
+        isFull: () =>
+          this.bytes >= limits.queuedWriteBytes || this.#queue.length >= limits.waitingRequests,
+        reject: ({ completion }) => completion.onRejected(errTooManyRequests),
+      },
+    );
     pending.isLimiting = () => this.#queue.length > 0;
   }
 
@@ -99,7 +103,12 @@ export class WriteQueue {
     } else if (completion.call === undefined) {
       pending.add(kind, body, completion);
     } else if (this.#queue.length === 0 && this.#isOpen) {
-      pending.add(kind, body, completion, costOf(body) + this.#copiedBytes(completion));
+      pending.add(
+        kind,
+        body,
+        completion,
+        estimateCommandCost(body) + this.#copiedBytes(completion),
+      );
     } else {
       this.#addToQueue({ kind, body, completion, arrivalTick: pending.tickCount });
     }
@@ -114,7 +123,13 @@ export class WriteQueue {
       const { kind, body, completion, arrivalTick } = command;
       const copiedBytes = this.#copiedBytes(completion);
       this.#queue.charge(copiedBytes);
-      this.#pending.add(kind, body, completion, costOf(body) + copiedBytes, arrivalTick);
+      this.#pending.add(
+        kind,
+        body,
+        completion,
+        estimateCommandCost(body) + copiedBytes,
+        arrivalTick,
+      );
     }
   }
 
@@ -193,7 +208,7 @@ export class WriteQueue {
       clientCostMax - before,
       bypassCount * clientCostMax - this.#bypassedCost,
     );
-    if (costOf(body) > costMax) return false;
+    if (estimateCommandCost(body) > costMax) return false;
     const bytes = body.length + this.#copiedBytes(completion, costMax);
     if (bytes + commandCost > costMax) return false;
 

@@ -11,8 +11,8 @@ import { BaseLatency } from "./baseLatency.ts";
 /** A command takes about as much time as this many bytes of a value. */
 export const commandCost = 2_048;
 /** The cost of a command: its bytes, and a fixed amount. */
-export const costOf = (body: Uint8Array): number => body.length + commandCost;
-export const costOfBatch = (data: Uint8Array): number =>
+export const estimateCommandCost = (body: Uint8Array): number => body.length + commandCost;
+export const estimateBatchCost = (data: Uint8Array): number =>
   data.length + commandCost * commandCountOf(data);
 
 /** The bounds may change at any time. */

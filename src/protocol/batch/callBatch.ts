@@ -304,24 +304,24 @@ export function readCalls(batch: Uint8Array, visitor: CallVisitor): boolean {
 
 function readCall(reader: BatchReader, shape: number, visitor: CallVisitor): void {
   switch (shape) {
-    case shapeOf(5, Kind.call): {
+    case packShape(5, Kind.call): {
       const head = { id: reader.u32(), method: reader.u32(), timeoutMs: reader.u32() };
       const message = reader.binary();
       if (!reader.failed) visitor.onCall(head, message);
       break;
     }
-    case shapeOf(2, Kind.cancel): {
+    case packShape(2, Kind.cancel): {
       const id = reader.u32();
       if (!reader.failed) visitor.onCancel(id);
       break;
     }
-    case shapeOf(3, Kind.message): {
+    case packShape(3, Kind.message): {
       const id = reader.u32();
       const message = reader.binary();
       if (!reader.failed) visitor.onMessage(id, message);
       break;
     }
-    case shapeOf(3, Kind.credit): {
+    case packShape(3, Kind.credit): {
       const id = reader.u32();
       const bytes = reader.u32();
       if (!reader.failed) visitor.onCredit(id, bytes);
@@ -334,19 +334,19 @@ function readCall(reader: BatchReader, shape: number, visitor: CallVisitor): voi
 
 function readRareCall(reader: BatchReader, shape: number, visitor: CallVisitor): void {
   switch (shape) {
-    case shapeOf(3, Kind.define): {
+    case packShape(3, Kind.define): {
       const method = reader.u32();
       const path = reader.text();
       if (!reader.failed) visitor.onDefine(method, path);
       break;
     }
-    case shapeOf(3, Kind.header): {
+    case packShape(3, Kind.header): {
       const name = reader.text();
       const value = reader.text();
       if (!reader.failed) visitor.onHeader(name, value);
       break;
     }
-    case shapeOf(5, Kind.open): {
+    case packShape(5, Kind.open): {
       const id = reader.u32();
       const method = reader.u32();
       const creditBytes = reader.u32();
@@ -354,7 +354,7 @@ function readRareCall(reader: BatchReader, shape: number, visitor: CallVisitor):
       if (!reader.failed) visitor.onOpen({ id, method, creditBytes, flags });
       break;
     }
-    case shapeOf(2, Kind.end): {
+    case packShape(2, Kind.end): {
       const id = reader.u32();
       if (!reader.failed) visitor.onHalfClose(id);
       break;
@@ -375,40 +375,40 @@ export function readResponses(batch: Uint8Array, visitor: ResponseVisitor): bool
 
 function readResponse(reader: BatchReader, shape: number, visitor: ResponseVisitor): void {
   switch (shape) {
-    case shapeOf(3, Kind.response): {
+    case packShape(3, Kind.response): {
       const id = reader.u32();
       const message = reader.binary();
       if (!reader.failed) visitor.onResponse(id, message);
       break;
     }
-    case shapeOf(3, Kind.part): {
+    case packShape(3, Kind.part): {
       const id = reader.u32();
       const bytes = reader.binary();
       if (!reader.failed) visitor.onPart(id, bytes);
       break;
     }
-    case shapeOf(3, Kind.message): {
+    case packShape(3, Kind.message): {
       const id = reader.u32();
       const message = reader.binary();
       if (!reader.failed) visitor.onMessage(id, message);
       break;
     }
-    case shapeOf(4, Kind.failure): {
+    case packShape(4, Kind.failure): {
       const id = reader.u32();
       const code = reader.u32() as StatusCode;
       const message = reader.text();
       if (!reader.failed) visitor.onFailure(id, { code, message });
       break;
     }
-    case shapeOf(1, Kind.goAway):
+    case packShape(1, Kind.goAway):
       visitor.onGoAway?.();
       break;
-    case shapeOf(4, Kind.leader): {
+    case packShape(4, Kind.leader): {
       const change = { leader: reader.u64(), term: Number(reader.u64()), self: reader.u64() };
       if (!reader.failed) visitor.onLeader(change);
       break;
     }
-    case shapeOf(2, Kind.end): {
+    case packShape(2, Kind.end): {
       const id = reader.u32();
       if (!reader.failed) visitor.onEnd(id);
       break;
@@ -419,7 +419,7 @@ function readResponse(reader: BatchReader, shape: number, visitor: ResponseVisit
 }
 
 /** Length and kind of a record in one number, so that a single `switch` checks both. */
-const shapeOf = (fields: number, kind: number): number => (fields << 8) | kind;
+const packShape = (fields: number, kind: number): number => (fields << 8) | kind;
 /** No record has this shape. */
 const invalidShape = 0xffff;
 
@@ -448,7 +448,7 @@ class BatchReader {
       this.#fail();
       return invalidShape;
     }
-    return shapeOf(array & 0x0f, this.u32());
+    return packShape(array & 0x0f, this.u32());
   }
 
   /** Reads an unsigned number of any width if the value fits. */

@@ -87,14 +87,14 @@ export function requireSetting(name: string): SettingDefinition {
   const found = findSetting(name);
   if (found !== undefined) return found;
 
-  const meant = similarName(name);
+  const meant = findSimilarName(name);
   const advice = meant
     ? `Did you mean ${meant}?`
     : `Use one of ${[...definitions.keys()].join(", ")}.`;
   throw new RangeError(`unknown setting ${JSON.stringify(name)}. ${advice}`);
 }
 
-function similarName(name: string): string | undefined {
+function findSimilarName(name: string): string | undefined {
   const typed = name.toLowerCase().replace(/^-+/, "").replaceAll("_", "-");
   const user = userOfSetting(name) ?? "NAME";
 

@@ -293,12 +293,12 @@ export class Http2Client {
 
     for (let bytes = unsent[0]; bytes !== undefined; bytes = unsent[0]) {
       const streamBytes = this.#streamWindowBytes + request.creditBytes;
-      const roomBytes = Math.min(streamBytes, this.#sendWindowBytes, framePayloadBytesMax);
-      if (roomBytes <= 0) return;
+      const allowedBytes = Math.min(streamBytes, this.#sendWindowBytes, framePayloadBytesMax);
+      if (allowedBytes <= 0) return;
 
-      const part = bytes.subarray(0, roomBytes);
+      const part = bytes.subarray(0, allowedBytes);
       if (part.length === bytes.length) unsent.shift();
-      else unsent[0] = bytes.subarray(roomBytes);
+      else unsent[0] = bytes.subarray(allowedBytes);
       request.creditBytes -= part.length;
       this.#sendWindowBytes -= part.length;
       this.#send(FrameType.data, Flag.none, id, part);

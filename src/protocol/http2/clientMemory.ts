@@ -26,7 +26,7 @@ export const reducedWindowBytes = 2_048;
  * The initial window of streams for a share. Each change costs a SETTINGS frame, so it is a power
  * of two.
  */
-export const streamWindowOf = (shareBytes: number): number =>
+export const computeStreamWindow = (shareBytes: number): number =>
   Math.min(
     initialWindowBytes,
     Math.max(reducedWindowBytes, 2 ** Math.floor(Math.log2(shareBytes))),
@@ -117,7 +117,7 @@ export class ClientMemory {
     const share = this.windows.equalBytes;
     this.connectionWindowBytes = Math.min(limits.connectionWindowBytes, share);
     this.outputBytesHigh = Math.min(limits.outputBytesHigh, Math.max(framePayloadBytesMax, share));
-    this.streamWindowBytes = streamWindowOf(share);
+    this.streamWindowBytes = computeStreamWindow(share);
   }
 
   /** Call it about once per second. It also reclaims memory after a limit has fallen. */

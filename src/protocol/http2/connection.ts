@@ -235,18 +235,18 @@ export class Connection {
     const unreadBytes = Math.min(this.#unreadBytes, kernelBytesMax);
     this.#unreadBytes = Math.max(0, unreadBytes - Math.floor(slowBytesPerMs * elapsedMs));
 
-    const forMs = nowMs - this.#sinceMs;
+    const waitedMs = nowMs - this.#sinceMs;
     if (this.#phase === "ending") {
       // During a shutdown, the server's deadline bounds the wait for a slow client.
       if (this.#isDraining && this.hasOutputInTransit) return;
-      if (forMs > this.#limits.lingerMsMax) this.destroy();
+      if (waitedMs > this.#limits.lingerMsMax) this.destroy();
     } else if (this.#phase !== "open" || !this.#acknowledged) {
-      if (forMs > this.#limits.handshakeMsMax) {
+      if (waitedMs > this.#limits.handshakeMsMax) {
         this.#goaway(ErrorCode.settingsTimeout, "no preface, SETTINGS or acknowledgement in time");
       }
     } else if (!this.#blocked) {
       this.#pingIfIdle(nowMs);
-    } else if (forMs > this.#stallMsMax) {
+    } else if (waitedMs > this.#stallMsMax) {
       this.destroy();
     }
   }

@@ -27,7 +27,7 @@ const tokenName = /^[!#$%&'*+\-.^_`|~0-9a-z]+$/;
 const forbiddenInValue = /[\0\r\n]/;
 
 export function headerField(name: string, value: string): HeaderField {
-  const role = forbiddenInValue.test(value) ? FieldRole.malformed : roleOf(name);
+  const role = forbiddenInValue.test(value) ? FieldRole.malformed : classifyName(name);
   return { name, value, sizeBytes: name.length + value.length + fieldOverheadBytes, role };
 }
 
@@ -40,7 +40,7 @@ export function headerFieldLike(known: HeaderField, value: string): HeaderField 
   return { name, value, sizeBytes: name.length + value.length + fieldOverheadBytes, role };
 }
 
-function roleOf(name: string): FieldRole {
+function classifyName(name: string): FieldRole {
   switch (name) {
     case ":method":
       return FieldRole.method;

@@ -50,9 +50,9 @@ export class HpackDecoder {
     this.listBytes = 0;
     this.count = 0;
 
-    this.#sizeUpdates();
+    this.#readSizeUpdates();
     while (this.#at < to) {
-      const field = this.#field(bytes[this.#at] as number);
+      const field = this.#readField(bytes[this.#at] as number);
       this.listBytes += field.sizeBytes;
       if (this.listBytes <= this.#listBytesMax) {
         this.fields[this.count] = field;
@@ -64,34 +64,34 @@ export class HpackDecoder {
     return this.listBytes <= this.#listBytesMax;
   }
 
-  #sizeUpdates(): void {
+  #readSizeUpdates(): void {
     while (this.#at < this.#to && (this.#peek() & 0xe0) === 0x20) {
-      const bytesMax = this.#integer(5);
+      const bytesMax = this.#readInteger(5);
       if (bytesMax > headerTableBytes) throw compressionFault("table size above the setting");
       this.#table.resize(bytesMax);
     }
   }
 
-  #field(first: number): HeaderField {
-    if (first >= 0x80) return this.#lookUp(this.#integer(7, first));
+  #readField(first: number): HeaderField {
+    if (first >= 0x80) return this.#lookUp(this.#readInteger(7, first));
     if (first >= 0x40) {
-      const field = this.#literal(6);
+      const field = this.#readLiteral(6);
       this.#table.insert(field);
       return field;
     }
     if (first >= 0x20) throw compressionFault("table size update after a field");
-    return this.#literal(4);
+    return this.#readLiteral(4);
   }
 
-  #literal(prefixBits: number): HeaderField {
-    const index = this.#integer(prefixBits);
+  #readLiteral(prefixBits: number): HeaderField {
+    const index = this.#readInteger(prefixBits);
     if (index > 0) {
       const known = this.#lookUp(index);
-      return headerFieldLike(known, this.#text());
+      return headerFieldLike(known, this.#readText());
     }
 
-    const name = this.#text();
-    return headerField(name, this.#text());
+    const name = this.#readText();
+    return headerField(name, this.#readText());
   }
 
   #lookUp(index: number): HeaderField {
@@ -109,7 +109,7 @@ export class HpackDecoder {
   }
 
   // See RFC 7541, 5.1.
-  #integer(prefixBits: number, first = this.#peek()): number {
+  #readInteger(prefixBits: number, first = this.#peek()): number {
     const prefixMax = (1 << prefixBits) - 1;
     let value = first & prefixMax;
     this.#at += 1;
@@ -125,18 +125,18 @@ export class HpackDecoder {
   }
 
   // See RFC 7541, 5.2. The text is copied, so that the block can be released.
-  #text(): string {
+  #readText(): string {
     const coded = this.#peek() >= 0x80;
-    const length = this.#integer(7);
+    const length = this.#readInteger(7);
     const from = this.#at;
     const to = from + length;
     if (to > this.#to) throw compressionFault("string exceeds the header block");
 
     this.#at = to;
-    return coded ? this.#huffman(from, to) : this.#bytes.toString("latin1", from, to);
+    return coded ? this.#decodeHuffman(from, to) : this.#bytes.toString("latin1", from, to);
   }
 
-  #huffman(from: number, to: number): string {
+  #decodeHuffman(from: number, to: number): string {
     const needed = huffmanDecodedBytesMax(to - from);
     const target = needed <= scratchBytes ? this.#scratch : Buffer.allocUnsafe(needed);
     const length = huffmanDecode(this.#bytes, from, to, target);

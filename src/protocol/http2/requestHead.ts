@@ -11,9 +11,9 @@ export class RequestHead {
 
   constructor(fields: readonly HeaderField[]) {
     this.#fields = fields;
-    this.method = firstOf(fields, FieldRole.method);
-    this.path = firstOf(fields, FieldRole.path);
-    this.fault = faultOf(fields);
+    this.method = findValue(fields, FieldRole.method);
+    this.path = findValue(fields, FieldRole.path);
+    this.fault = findViolation(fields);
   }
 
   /**
@@ -46,7 +46,7 @@ export function trailersFault(fields: readonly HeaderField[], count: number): st
   return undefined;
 }
 
-function firstOf(fields: readonly HeaderField[], role: FieldRole): string {
+function findValue(fields: readonly HeaderField[], role: FieldRole): string {
   for (const field of fields) {
     if (field.role === role) return field.value;
   }
@@ -54,7 +54,7 @@ function firstOf(fields: readonly HeaderField[], role: FieldRole): string {
 }
 
 // RFC 9113, 8.2 and 8.3: valid names and values, pseudo-headers first, each of them at most once.
-function faultOf(fields: readonly HeaderField[]): string | undefined {
+function findViolation(fields: readonly HeaderField[]): string | undefined {
   let seen = 0;
   let regular = false;
   for (const { name, role } of fields) {
@@ -70,5 +70,5 @@ function faultOf(fields: readonly HeaderField[]): string | undefined {
 
   const required = (1 << FieldRole.method) | (1 << FieldRole.scheme) | (1 << FieldRole.path);
   if ((seen & required) !== required) return ":method, :scheme or :path is missing";
-  return firstOf(fields, FieldRole.path) === "" ? ":path is empty" : undefined;
+  return findValue(fields, FieldRole.path) === "" ? ":path is empty" : undefined;
 }

@@ -142,8 +142,8 @@ export class Requests implements StreamHost {
     if (to - from > this.#parts.limits.headerBlockBytesMax) {
       throw new ConnectionFault(ErrorCode.enhanceYourCalm, "header block too large");
     }
-    const inList = this.#decoder.decode(frame.bytes, from, to);
-    this.#onBlock(frame.streamId, inList, (frame.flags & Flag.endStream) !== 0);
+    const fitsListLimit = this.#decoder.decode(frame.bytes, from, to);
+    this.#onBlock(frame.streamId, fitsListLimit, (frame.flags & Flag.endStream) !== 0);
   }
 
   onContinuation(frame: Frame): void {
@@ -164,8 +164,8 @@ export class Requests implements StreamHost {
       return;
     }
 
-    const inList = this.#decoder.decode(block, 0, block.length);
-    this.#onBlock(id, inList, this.#assembly.ended);
+    const fitsListLimit = this.#decoder.decode(block, 0, block.length);
+    this.#onBlock(id, fitsListLimit, this.#assembly.ended);
   }
 
   onData(frame: Frame): void {
@@ -203,9 +203,9 @@ export class Requests implements StreamHost {
     if (stream === undefined) {
       this.#requireUsed(streamId, "WINDOW_UPDATE");
     } else if (increment === 0) {
-      this.#violation(stream, ErrorCode.protocolError);
+      this.#resetForViolation(stream, ErrorCode.protocolError);
     } else if (!this.#parts.sender.onStreamWindow(stream, increment)) {
-      this.#violation(stream, ErrorCode.flowControlError);
+      this.#resetForViolation(stream, ErrorCode.flowControlError);
     }
   }
 
@@ -231,7 +231,7 @@ export class Requests implements StreamHost {
 
     const stream = this.#streams.open.get(frame.streamId);
     if (stream === undefined) throw sizeFault("PRIORITY is not 5 bytes long");
-    this.#violation(stream, ErrorCode.frameSizeError);
+    this.#resetForViolation(stream, ErrorCode.frameSizeError);
   }
 
   /** The response is complete. If the request is still being sent, stop it with NO_ERROR. */
@@ -348,20 +348,20 @@ export class Requests implements StreamHost {
     }
   }
 
-  #onBlock(id: number, inList: boolean, ended: boolean): void {
+  #onBlock(id: number, fitsListLimit: boolean, ended: boolean): void {
     const stream = this.#streams.open.get(id);
-    if (stream !== undefined) this.#onTrailers(stream, inList, ended);
+    if (stream !== undefined) this.#onTrailers(stream, fitsListLimit, ended);
     else if (id <= this.#streams.lastId) this.#onLateFrame(id, "HEADERS");
-    else this.#onRequest(id, inList, ended);
+    else this.#onRequest(id, fitsListLimit, ended);
 
     if (this.#headBytes === 0) return;
     this.#request = noRequest;
     this.#decoder.forget();
   }
 
-  #onRequest(id: number, inList: boolean, ended: boolean): void {
+  #onRequest(id: number, fitsListLimit: boolean, ended: boolean): void {
     this.#streams.lastId = id;
-    const rejection = this.#rejectionOf(inList);
+    const rejection = this.#admitRequest(fitsListLimit);
     if (rejection !== undefined) {
       this.#parts.resets.onViolation();
       this.#sendReset(id, rejection);
@@ -392,13 +392,13 @@ export class Requests implements StreamHost {
   }
 
   /** Sets `#request` for the decoded block. @returns an error code if the request is rejected. */
-  #rejectionOf(inList: boolean): ErrorCode | undefined {
+  #admitRequest(fitsListLimit: boolean): ErrorCode | undefined {
     if (this.#rejectsNewStreams) return ErrorCode.refusedStream;
-    if (!inList) return ErrorCode.enhanceYourCalm;
+    if (!fitsListLimit) return ErrorCode.enhanceYourCalm;
 
     // Clients repeat a few header lists: reuse head and route of the last requests.
     if (!this.#request.head.matches(this.#decoder.fields, this.#decoder.count)) {
-      this.#request = this.#routedRequest();
+      this.#request = this.#routeRequest();
     }
     if (this.#request.head.fault !== undefined) return ErrorCode.protocolError;
 
@@ -406,7 +406,7 @@ export class Requests implements StreamHost {
     return isHeld ? undefined : ErrorCode.enhanceYourCalm;
   }
 
-  #routedRequest(): RoutedRequest {
+  #routeRequest(): RoutedRequest {
     const { fields, count } = this.#decoder;
     const recent = this.#recentRoutes.find(({ head }) => head.matches(fields, count));
     if (recent !== undefined) return recent;
@@ -421,10 +421,10 @@ export class Requests implements StreamHost {
     return request;
   }
 
-  #onTrailers(stream: Http2Stream, inList: boolean, ended: boolean): void {
-    const violation = this.#trailersViolation(stream, inList, ended);
+  #onTrailers(stream: Http2Stream, fitsListLimit: boolean, ended: boolean): void {
+    const violation = this.#trailersViolation(stream, fitsListLimit, ended);
     if (violation !== undefined) {
-      this.#violation(stream, violation);
+      this.#resetForViolation(stream, violation);
       return;
     }
 
@@ -432,9 +432,13 @@ export class Requests implements StreamHost {
     stream.receiver?.onData(noBytes, 0, 0, true);
   }
 
-  #trailersViolation(stream: Http2Stream, inList: boolean, ended: boolean): ErrorCode | undefined {
+  #trailersViolation(
+    stream: Http2Stream,
+    fitsListLimit: boolean,
+    ended: boolean,
+  ): ErrorCode | undefined {
     if (stream.remoteEnded) return ErrorCode.streamClosed;
-    if (!inList) return ErrorCode.enhanceYourCalm;
+    if (!fitsListLimit) return ErrorCode.enhanceYourCalm;
     const fault = trailersFault(this.#decoder.fields, this.#decoder.count);
     return ended && fault === undefined ? undefined : ErrorCode.protocolError;
   }
@@ -443,7 +447,7 @@ export class Requests implements StreamHost {
     stream.receiveWindow -= length;
     if (stream.remoteEnded || stream.receiveWindow < 0) {
       const { streamClosed, flowControlError } = ErrorCode;
-      this.#violation(stream, stream.remoteEnded ? streamClosed : flowControlError);
+      this.#resetForViolation(stream, stream.remoteEnded ? streamClosed : flowControlError);
       return;
     }
 
@@ -477,7 +481,7 @@ export class Requests implements StreamHost {
   }
 
   // The peer violated a rule on one stream: reset only that stream.
-  #violation(stream: Http2Stream, code: ErrorCode): void {
+  #resetForViolation(stream: Http2Stream, code: ErrorCode): void {
     this.#parts.resets.onViolation();
     this.#drop(stream, code);
   }

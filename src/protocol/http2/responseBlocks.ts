@@ -76,7 +76,7 @@ export class ResponseBlocks {
     // For simplicity, a table too small for both fields is not used at all. No known peer asks for
     // such a table.
     if (bytes < this.#defaultFields.tableBytes) this.#useTable = false;
-    this.#update = integer(this.#useTable ? bytes : 0, 0x20, 5);
+    this.#update = encodeInteger(this.#useTable ? bytes : 0, 0x20, 5);
   }
 
   /** Encodes `:status 200` and the usual header. */
@@ -130,18 +130,18 @@ export class ResponseBlocks {
 // A literal field (RFC 7541, 6.2) without Huffman coding.
 function literal(name: string, value: string, mark: number, prefixBits: number): Buffer {
   const known = staticTable.findIndex((field) => field.name === name) + 1;
-  const parts = [integer(known, mark, prefixBits)];
-  if (known === 0) parts.push(text(name));
-  parts.push(text(value));
+  const parts = [encodeInteger(known, mark, prefixBits)];
+  if (known === 0) parts.push(encodeText(name));
+  parts.push(encodeText(value));
   return Buffer.concat(parts);
 }
 
-function text(value: string): Buffer {
+function encodeText(value: string): Buffer {
   const bytes = Buffer.from(value, "latin1");
-  return Buffer.concat([integer(bytes.length, 0, 7), bytes]);
+  return Buffer.concat([encodeInteger(bytes.length, 0, 7), bytes]);
 }
 
-function integer(value: number, mark: number, prefixBits: number): Buffer {
+function encodeInteger(value: number, mark: number, prefixBits: number): Buffer {
   const prefixMax = (1 << prefixBits) - 1;
   if (value < prefixMax) return Buffer.from([mark | value]);
 

@@ -200,7 +200,7 @@ export class Sender {
     const unread: Http2Stream[] = [];
     const { stallMsMax, contendedStallMsMax } = this.#memory.limits;
 
-    const look = (stream: Http2Stream, isStarved: boolean): void => {
+    const checkStall = (stream: Http2Stream, isStarved: boolean): void => {
       if (stream.closed) return;
       const hasMoved = !isStarved || stream.backlogBytes !== stream.stalledBytes;
       stream.stalledMs = hasMoved ? 0 : stream.stalledMs + elapsedMs;
@@ -213,9 +213,9 @@ export class Sender {
       if (nowMs >= stream.readDeadlineMs || stream.stalledMs > msMax) unread.push(stream);
     };
 
-    for (const stream of this.#blockedStreams) look(stream, true);
+    for (const stream of this.#blockedStreams) checkStall(stream, true);
     // A socket that accepts nothing has its own limit.
-    this.#ready.visit((stream) => look(stream, this.#window <= 0));
+    this.#ready.visit((stream) => checkStall(stream, this.#window <= 0));
     return unread;
   }
 

@@ -10,7 +10,7 @@
 // Only the requests that a connection holds now can reduce its initial window. What it or another
 // connection has sent earlier never does, so on an idle member it is served like a new connection.
 
-import { type ClientMemory, reducedWindowBytes, streamWindowOf } from "./clientMemory.ts";
+import { type ClientMemory, computeStreamWindow, reducedWindowBytes } from "./clientMemory.ts";
 import type { CreditWaiter } from "./creditPool.ts";
 import type { ConnectionWindow } from "./flow.ts";
 import { initialWindowBytes, Setting } from "./frames.ts";
@@ -55,7 +55,7 @@ export class StreamWindows implements CreditWaiter {
       initialBytes - stream.bufferedBytes,
       stream.missingBytes > 0 ? 0 : 1,
     );
-    const increment = freeBytes - this.#windowOf(stream);
+    const increment = freeBytes - this.#effectiveWindow(stream);
     const lacking = this.#lackingBytes(stream);
 
     if (lacking <= 0) {
@@ -142,7 +142,7 @@ export class StreamWindows implements CreditWaiter {
     if (messageBytes < this.initialBytes / 2 || messageBytes > initialWindowBytes) return;
 
     const { memory } = this.#parts;
-    const bytes = streamWindowOf(memory.windows.addSender(this));
+    const bytes = computeStreamWindow(memory.windows.addSender(this));
     if (bytes > this.initialBytes && !memory.isShort) this.#setInitial(bytes);
   }
 
@@ -209,12 +209,12 @@ export class StreamWindows implements CreditWaiter {
   }
 
   // `receiveWindow` ignores the reduction, so that data already on its way is no violation.
-  #windowOf(stream: Http2Stream): number {
+  #effectiveWindow(stream: Http2Stream): number {
     return stream.receiveWindow - (initialWindowBytes - this.initialBytes);
   }
 
   #lackingBytes(stream: Http2Stream): number {
-    return Math.max(1, stream.missingBytes) - this.#windowOf(stream);
+    return Math.max(1, stream.missingBytes) - this.#effectiveWindow(stream);
   }
 
   #grant(stream: Http2Stream, bytes: number): void {

@@ -92,20 +92,20 @@ async function dialServer(url: URL, options: DialOptions): Promise<Socket> {
   const socket = await openStream(url, options);
   if (!usesTls(url)) return socket;
 
-  return await startTls(socket, url, options).catch(async (direct: Error) => {
+  return await startTls(socket, url, options).catch(async (directError: Error) => {
     // A proxy without HTTP/2 ends the handshake before it presents its certificate.
-    const lacksHttp2 = errorCode(direct) === "ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL";
-    const mayBeProxy = lacksHttp2 || hasUnknownIssuer(direct);
-    if (tunnel === undefined || !mayBeProxy) throw direct;
+    const lacksHttp2 = errorCode(directError) === "ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL";
+    const mayBeProxy = lacksHttp2 || hasUnknownIssuer(directError);
+    if (tunnel === undefined || !mayBeProxy) throw directError;
 
     return await dialTunnel(url, tunnel, options).catch((error: Error) => {
       if (!(error instanceof TunnelError)) throw error;
       // A server with HTTP/2 at a URL without a path is more likely a member with another CA.
       const mayBeMember = !lacksHttp2 && tunnel.url.pathname === "/";
       if (!mayBeMember || !error.message.endsWith(untrustedProxy)) {
-        direct.message += `; ${error.message}`;
+        directError.message += `; ${error.message}`;
       }
-      throw direct;
+      throw directError;
     });
   });
 }
@@ -140,7 +140,7 @@ async function openTunnel(route: TunnelRoute, options: DialOptions): Promise<Tun
   try {
     return await requestTunnel(route, async (upgrade) => {
       const outer = await dial(url, own);
-      return await limit(upgrade(outer), "the WebSocket handshake timed out", own).catch(
+      return await limitStep(upgrade(outer), "the WebSocket handshake timed out", own).catch(
         (error) => {
           outer.destroy();
           throw error;
@@ -169,12 +169,12 @@ async function connectDirectly(url: URL, options: DialOptions): Promise<Socket> 
   const host = hostOf(url);
   const lookUp = isIP(host) || socketPath ? undefined : () => resolve(host).then(interleave);
   const addresses = lookUp
-    ? await limit(lookUp(), `the lookup of ${host} timed out`, options)
+    ? await limitStep(lookUp(), `the lookup of ${host} timed out`, options)
     : [host];
 
-  const targetOf = (host: string): NetConnectOpts =>
+  const buildTarget = (host: string): NetConnectOpts =>
     socketPath ? { path: socketPath } : { host, port: portOf(url) };
-  return await connectToFirst(addresses, targetOf, lookUp, options);
+  return await connectToFirst(addresses, buildTarget, lookUp, options);
 }
 
 /** The proxy resolves the name. Its errors have no code, as they say nothing about the server. */
@@ -191,7 +191,11 @@ async function connectThrough(proxy: URL, url: URL, options: DialOptions): Promi
       const { outerTls } = await import("./tunnelRequest.ts");
       socket = await startTls(socket, proxy, { ...own, tls: outerTls() });
     }
-    return await limit(requestConnect(socket, proxy, url), "the CONNECT request timed out", own);
+    return await limitStep(
+      requestConnect(socket, proxy, url),
+      "the CONNECT request timed out",
+      own,
+    );
   } catch (error) {
     socket?.destroy();
     throw error === options.signal?.reason ? error : new Error(prefix + errorMessage(error));
@@ -219,7 +223,7 @@ async function startTls(socket: Duplex, url: URL, options: DialOptions): Promise
         reject(error);
       });
     });
-    return await limit(handshake, tlsTimeoutMessage, options);
+    return await limitStep(handshake, tlsTimeoutMessage, options);
   } catch (error) {
     socket.destroy();
     throw error;
@@ -243,7 +247,7 @@ function interleave(found: readonly LookupAddress[]): readonly string[] {
 /** @param lookUpAgain is called every `refreshMs` until a connection is established. */
 async function connectToFirst(
   addresses: readonly string[],
-  targetOf: (address: string) => NetConnectOpts,
+  buildTarget: (address: string) => NetConnectOpts,
   lookUpAgain: (() => Promise<readonly string[]>) | undefined,
   options: DialOptions,
 ): Promise<Socket> {
@@ -259,7 +263,7 @@ async function connectToFirst(
       if (address === undefined) return;
 
       // The socket's own timer works even if the application has installed fake timers.
-      const socket = connect({ ...targetOf(address), noDelay: true, timeout: attemptDelayMs });
+      const socket = connect({ ...buildTarget(address), noDelay: true, timeout: attemptDelayMs });
       attempts.set(address, socket);
       socket.once("timeout", startNext);
       socket.on("connect", () => {
@@ -296,7 +300,7 @@ async function connectToFirst(
 
   let winner: Socket | undefined;
   try {
-    winner = await limit(connected, connectTimeoutMessage, options);
+    winner = await limitStep(connected, connectTimeoutMessage, options);
     return winner;
   } finally {
     isOver = true;
@@ -313,7 +317,7 @@ function combine(errors: readonly NodeJS.ErrnoException[]): Error {
 }
 
 /** Rejects if the signal is aborted or the timeout expires before the step completes. */
-function limit<T>(step: Promise<T>, timeoutMessage: string, options: DialOptions): Promise<T> {
+function limitStep<T>(step: Promise<T>, timeoutMessage: string, options: DialOptions): Promise<T> {
   const { signal, timeoutMs, onStep } = options;
   onStep?.(timeoutMessage);
 

@@ -23,7 +23,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
  * @returns an empty list on systems that keep theirs elsewhere.
  */
 export const issuersOfSystem = (environment: Environment): readonly X509Certificate[] =>
-  unparsedIssuers(environment).flatMap((der) => parsed(der) ?? []);
+  unparsedIssuers(environment).flatMap((der) => parseCertificate(der) ?? []);
 
 /**
  * The same issuers in PEM, for a TLS context. They are not parsed, which is slow, since the context
@@ -81,7 +81,7 @@ function namesIn(folder: string): readonly string[] {
   }
 }
 
-function parsed(der: Buffer): X509Certificate | undefined {
+function parseCertificate(der: Buffer): X509Certificate | undefined {
   try {
     return new X509Certificate(der);
   } catch {

@@ -19,7 +19,7 @@ export interface CompareResult {
 
 export interface CompareResults {
   readonly revision: number;
-  /** The results in the order of `comparesOf`. The last ones may be missing. */
+  /** The results in the order of `collectCompares`. The last ones may be missing. */
   readonly compares: readonly CompareResult[];
 }
 

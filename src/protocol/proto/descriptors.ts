@@ -214,7 +214,7 @@ function readField(
     name,
     jsonName: raw.text(10) || name,
     number: raw.integer(3) ?? 0,
-    kind: kindOf(raw.integer(5) ?? 0),
+    kind: parseFieldKind(raw.integer(5) ?? 0),
     repeated: raw.integer(4) === 3,
     oneof: oneof === undefined ? undefined : oneofs[oneof],
     index,
@@ -266,7 +266,7 @@ function findIn(all: Catalogue, typeName: string): MessageDescriptor {
   return all.messages.get(typeName.slice(1)) ?? unreachable(`no message ${typeName}`);
 }
 
-function kindOf(type: number): FieldKind {
+function parseFieldKind(type: number): FieldKind {
   for (const kind of Object.values(FieldKind)) {
     if (kind === type) return kind;
   }

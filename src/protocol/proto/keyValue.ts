@@ -8,16 +8,16 @@ import { RowTag } from "./row.ts";
 /** Byte strings are views into `row`. */
 export function decodeKeyValue(row: Uint8Array): KeyValue | Malformed {
   const reader = new Reader(row);
-  const pair = readKeyValue(reader);
-  return reader.fault ?? pair;
+  const keyValue = readKeyValue(reader);
+  return reader.fault ?? keyValue;
 }
 
 /** Reads a field whose value is a key-value. */
 export function readKeyValueField(reader: Reader): KeyValue {
   const outer = reader.enter();
-  const pair = readKeyValue(reader);
+  const keyValue = readKeyValue(reader);
   reader.leave(outer);
-  return pair;
+  return keyValue;
 }
 
 /** Reads the key-value that fills the present message. */

@@ -73,7 +73,7 @@ export function encodeRangeParts<Rows extends Sized>(
 ): readonly (Uint8Array | Rows)[] {
   writeHeader(writer, header);
   const head = copyBytes(writer.finish());
-  return withinSendLimit([head, ...reply.parts, tailOf(writer, reply)]);
+  return withinSendLimit([head, ...reply.parts, encodeTail(writer, reply)]);
 }
 
 /** Like `encodeRangeParts`, for a txn of ranges. */
@@ -85,7 +85,7 @@ export function encodeTxnParts<Rows extends Sized>(
   writer.bool(0x10, succeeded);
   writeHeader(writer, header);
   const head = copyBytes(writer.finish());
-  return withinSendLimit([head, ...results.flatMap((result) => rangeWithin(writer, result))]);
+  return withinSendLimit([head, ...results.flatMap((result) => encodeNestedRange(writer, result))]);
 }
 
 /** The encoded rows of those operations that were read in steps. */
@@ -117,12 +117,12 @@ function beginWrite<Rows extends Sized>(
     return rows.get(reply) ?? [encodeDeletedRows(reply.prevRows)];
   }
 
-  const rest = reply.results.flatMap((result) => opWithin(writer, result, rows));
+  const rest = reply.results.flatMap((result) => encodeNestedOp(writer, result, rows));
   writer.bool(0x10, reply.succeeded);
   return rest;
 }
 
-function opWithin<Rows extends Sized>(
+function encodeNestedOp<Rows extends Sized>(
   writer: Writer,
   reply: OpReply,
   rows: RowParts<Rows>,
@@ -130,7 +130,7 @@ function opWithin<Rows extends Sized>(
   switch (reply.kind) {
     case "put": {
       const previous = rows.get(reply);
-      if (previous) return within(writer, { tag: 0x12, revision: reply.revision }, previous);
+      if (previous) return wrapOperation(writer, { tag: 0x12, revision: reply.revision }, previous);
       writeOp(writer, reply);
       writer.message(opTag, 0);
       return [copyBytes(writer.finish())];
@@ -138,35 +138,35 @@ function opWithin<Rows extends Sized>(
     case "range": {
       const { revision, more, count } = reply;
       const parts: readonly (Uint8Array | Rows)[] = rows.get(reply) ?? [encodeRows(reply.rows)];
-      return rangeWithin(writer, { revision, more, count, parts });
+      return encodeNestedRange(writer, { revision, more, count, parts });
     }
     case "deleteRange":
-      return within(
+      return wrapOperation(
         writer,
         { tag: 0x1a, revision: reply.revision },
         beginWrite(writer, reply, rows),
       );
     case "txn":
-      return within(writer, { tag: 0x22, revision: 0 }, beginWrite(writer, reply, rows));
+      return wrapOperation(writer, { tag: 0x22, revision: 0 }, beginWrite(writer, reply, rows));
   }
 }
 
-function rangeWithin<Rows extends Sized>(
+function encodeNestedRange<Rows extends Sized>(
   writer: Writer,
   reply: RangePartsReply<Rows>,
 ): readonly (Uint8Array | Rows)[] {
-  const rest = [...reply.parts, tailOf(writer, reply)];
-  return within(writer, { tag: 0x0a, revision: reply.revision }, rest);
+  const rest = [...reply.parts, encodeTail(writer, reply)];
+  return wrapOperation(writer, { tag: 0x0a, revision: reply.revision }, rest);
 }
 
-function tailOf(writer: Writer, { more, count }: RangePartsReply<unknown>): Uint8Array {
+function encodeTail(writer: Writer, { more, count }: RangePartsReply<unknown>): Uint8Array {
   writer.integer(0x20, count);
   writer.bool(0x18, more);
   return copyBytes(writer.finish());
 }
 
 /** Encodes an operation of a txn: type, length and header, what the writer holds, then `rest`. */
-function within<Part extends Sized>(
+function wrapOperation<Part extends Sized>(
   writer: Writer,
   { tag, revision }: { readonly tag: number; readonly revision: number },
   rest: readonly Part[],

@@ -1,7 +1,7 @@
 // Protobuf reader for one message. It never reads beyond the end of the present message and never
 // throws. It keeps the first fault, after which every read returns zeros and the tags end.
 import { LeaseId, noLease } from "../../base/brand.ts";
-import { base64Of, emptyBytes } from "../../base/bytes.ts";
+import { emptyBytes, sliceToBase64 } from "../../base/bytes.ts";
 
 /** Result of decoding bytes that are not a message of the expected type. */
 export class Malformed {
@@ -175,7 +175,7 @@ export class Reader {
     const length = this.#length();
     const from = this.#offset;
     this.#offset = from + length;
-    return base64Of(this.#bytes, from, from + length);
+    return sliceToBase64(this.#bytes, from, from + length);
   }
 
   string(): string {

@@ -18,14 +18,15 @@ export const requestTextMax = 1_024;
 const keyBytesMax = 256;
 
 export const rangeText = (request: RangeRequest): string =>
-  textOf((text) => writeRange(text, request));
-export const txnText = (request: TxnRequest): string => textOf((text) => writeTxn(text, request));
+  buildText((text) => writeRange(text, request));
+export const txnText = (request: TxnRequest): string =>
+  buildText((text) => writeTxn(text, request));
 export const putText = (request: PutRequest): string =>
-  textOf((text) => text.within("put", () => writePut(text, request)));
+  buildText((text) => text.within("put", () => writePut(text, request)));
 export const deleteRangeText = (request: DeleteRangeRequest): string =>
-  textOf((text) => text.within("delete_range", () => writeDeleteRange(text, request)));
+  buildText((text) => text.within("delete_range", () => writeDeleteRange(text, request)));
 export const changingTxnText = (request: TxnRequest): string =>
-  textOf((text) => text.within("txn", () => writeTxn(text, request)));
+  buildText((text) => text.within("txn", () => writeTxn(text, request)));
 export const compactionText = ({ revision, physical }: CompactionRequest): string =>
   `compaction:<revision:${revision} physical:${physical}>`;
 export const leaseGrantText = ({ id, ttlSec }: LeaseGrantRequest): string =>
@@ -80,7 +81,7 @@ class RequestText {
   }
 }
 
-function textOf(write: (text: RequestText) => void): string {
+function buildText(write: (text: RequestText) => void): string {
   const text = new RequestText();
   write(text);
   return text.take();

@@ -7,7 +7,7 @@
 // a DELETE event.
 import { assert } from "../../base/assert.ts";
 import { LeaseId, noLease } from "../../base/brand.ts";
-import { type ByteSpan, emptyBytes, latin1Of, spanOf } from "../../base/bytes.ts";
+import { type ByteSpan, emptyBytes, sliceToLatin1, spanOf } from "../../base/bytes.ts";
 
 export const RowTag = {
   key: 0x0a,
@@ -30,7 +30,7 @@ export interface KeyValueSpans {
   readonly value: ByteSpan;
 }
 
-export const pairOf = (key: Uint8Array, value: Uint8Array): KeyValueSpans => ({
+export const toKeyValueSpans = (key: Uint8Array, value: Uint8Array): KeyValueSpans => ({
   key: spanOf(key),
   value: spanOf(value),
 });
@@ -51,14 +51,14 @@ export function writeRow(
   target: Buffer,
   offset: number,
   head: RowHead,
-  pair: KeyValueSpans,
+  spans: KeyValueSpans,
   lease: LeaseId,
 ): number {
-  let at = writeSpan(target, offset, RowTag.key, pair.key);
+  let at = writeSpan(target, offset, RowTag.key, spans.key);
   at = writeInteger(target, at, RowTag.create, head.created);
   at = writeInteger(target, at, RowTag.mod, head.main);
   at = writeInteger(target, at, RowTag.version, head.version);
-  at = writeSpan(target, at, RowTag.value, pair.value);
+  at = writeSpan(target, at, RowTag.value, spans.value);
   return lease === noLease ? at : writeLease(target, at, lease);
 }
 
@@ -76,7 +76,7 @@ export function writeTombstone(
 /** The key as latin1. */
 export function rowKeyText(row: Uint8Array): string {
   const at = afterVarint(row, 1);
-  return latin1Of(row, at, at + integerFrom(row, 1));
+  return sliceToLatin1(row, at, at + integerFrom(row, 1));
 }
 
 /** Returns the key as a view into `row`. */

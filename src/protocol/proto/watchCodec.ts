@@ -225,7 +225,7 @@ export function decodeWatchHead(
 }
 
 /** Yields the encoded events of a valid WatchResponse, which can have millions of them. */
-export function* encodedEventsOf(message: Uint8Array): Generator<Uint8Array, void> {
+export function* readEncodedEvents(message: Uint8Array): Generator<Uint8Array, void> {
   const reader = new Reader(message);
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === eventTag) yield reader.bytes();

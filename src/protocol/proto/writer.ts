@@ -186,8 +186,8 @@ export class Writer {
 
     const capacity = Math.min(this.#buffer.length * 2, this.#messageBytesMax);
     // Tags and a header follow a large value; without space for them it would be copied again.
-    const roomy = Math.min(needed + capacityMin, this.#messageBytesMax);
-    const larger = allocateBytes(Math.max(capacity, roomy));
+    const withHeadroom = Math.min(needed + capacityMin, this.#messageBytesMax);
+    const larger = allocateBytes(Math.max(capacity, withHeadroom));
 
     larger.set(viewOf(this.#buffer, this.#offset, used), larger.length - used);
     this.#offset = larger.length - used;

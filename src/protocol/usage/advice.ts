@@ -1,6 +1,6 @@
 // Explains what fills a store and how to free space, for `doctor` and the dashboard.
 import {
-  childrenOf,
+  listChildPrefixes,
   type NamedUsage,
   storedBytes,
   type UsageReport,
@@ -54,8 +54,8 @@ interface Formats {
 /** @param report the response to `adviceRequest`. */
 export function spaceAdvice(report: UsageReport, store: StoreSize, formats: Formats): SpaceAdvice {
   const { size, name } = formats;
-  const step = stepOf(report, store);
-  const largest = largestOf(report);
+  const step = chooseStep(report, store);
+  const largest = findLargest(report);
 
   const live = size(report.total.liveBytes);
   const history = size(report.total.historyBytes);
@@ -73,7 +73,7 @@ export function spaceAdvice(report: UsageReport, store: StoreSize, formats: Form
   return { step, largest, text: `${subject}, with ${parts} (${percent}%). ${verdict}` };
 }
 
-function stepOf({ total, isPartial }: UsageReport, store: StoreSize): SpaceAdvice["step"] {
+function chooseStep({ total, isPartial }: UsageReport, store: StoreSize): SpaceAdvice["step"] {
   if (isPartial) return "unknown";
 
   const allRowBytes = storedBytes(total) + total.revisions * rowOverheadBytes;
@@ -86,10 +86,10 @@ function stepOf({ total, isPartial }: UsageReport, store: StoreSize): SpaceAdvic
   return fits(liveRowBytes) ? "compact" : "delete";
 }
 
-function largestOf(report: UsageReport): SpaceAdvice["largest"] {
-  let [prefix] = childrenOf(report);
+function findLargest(report: UsageReport): SpaceAdvice["largest"] {
+  let [prefix] = listChildPrefixes(report);
   while (prefix && storedBytes(prefix) >= dominantShare * storedBytes(report.total)) {
-    const [child] = childrenOf(report, prefix);
+    const [child] = listChildPrefixes(report, prefix);
     if (child === undefined || storedBytes(child) < notableShare * storedBytes(prefix)) break;
     prefix = child;
   }

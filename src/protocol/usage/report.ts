@@ -96,18 +96,18 @@ export function usageRequestProblem(request: UsageRequest): string | undefined {
 }
 
 /** The listed prefixes directly below `parent`, or on the first level; largest first. */
-export const childrenOf = ({ prefixes }: UsageLists, parent?: PrefixUsage): PrefixUsage[] =>
+export const listChildPrefixes = ({ prefixes }: UsageLists, parent?: PrefixUsage): PrefixUsage[] =>
   prefixes.filter(
     ({ name, depth }) => depth === (parent?.depth ?? 0) + 1 && name.startsWith(parent?.name ?? ""),
   );
 
 /** The listed prefixes, each followed by those below it. */
 export const prefixTree = (lists: UsageLists, parent?: PrefixUsage): PrefixUsage[] =>
-  childrenOf(lists, parent).flatMap((prefix) => [prefix, ...prefixTree(lists, prefix)]);
+  listChildPrefixes(lists, parent).flatMap((prefix) => [prefix, ...prefixTree(lists, prefix)]);
 
 /** The part of the total that no listed prefix contains. */
 export function unlistedUsage(lists: UsageLists): UsageCounts {
-  const listed = childrenOf(lists);
+  const listed = listChildPrefixes(lists);
   const rest = (name: keyof UsageCounts): number =>
     listed.reduce((left, prefix) => left - prefix[name], lists.total[name]);
   return {

@@ -1,6 +1,6 @@
 // Sums the usage of keys by prefix. Keys arrive in ascending order, so each prefix is complete when
 // the first key outside it arrives. Memory holds only one prefix per level and the top entries.
-import { type ByteSpan, latin1Of } from "../../base/bytes.ts";
+import { type ByteSpan, sliceToLatin1 } from "../../base/bytes.ts";
 import {
   type KeyUsage,
   type NamedUsage,
@@ -19,7 +19,7 @@ export type KeyCounts = Writable<Omit<KeyUsage, "keys">>;
 
 export function emptyKeyCounts({ bytes, from, to }: ByteSpan): KeyCounts {
   return {
-    name: latin1Of(bytes, from, Math.min(to, from + usageNameBytesMax)),
+    name: sliceToLatin1(bytes, from, Math.min(to, from + usageNameBytesMax)),
     isTruncated: to - from > usageNameBytesMax,
     liveBytes: 0,
     historyBytes: 0,
@@ -54,7 +54,7 @@ export class UsageSummary {
     if (key.revisions === 0) return;
 
     this.#closeOtherPrefixes(key.name);
-    this.#openPrefixesOf(key.name);
+    this.#openPrefixes(key.name);
 
     addTo(this.#total, key);
     for (const prefix of this.#open) addTo(prefix, key);
@@ -83,7 +83,7 @@ export class UsageSummary {
     }
   }
 
-  #openPrefixesOf(key: string): void {
+  #openPrefixes(key: string): void {
     const { prefix, separator, depth } = this.#request;
     if (separator === "") return;
 

@@ -53,7 +53,7 @@ export interface PartReceiver {
   onFailed(error: EtcdError): void;
 }
 
-export const responseBytesOf = (parts: readonly Uint8Array[], later?: StreamedParts): number =>
+export const sumResponseBytes = (parts: readonly Uint8Array[], later?: StreamedParts): number =>
   totalBytes(parts) + (later?.length ?? 0);
 
 export interface UnaryCall extends CallMetadata {

@@ -88,8 +88,8 @@ export class ClusterService {
 
   #respond(call: UnaryCall, members: readonly MemberInfo[]): void {
     const header = this.#headers.withoutRevision();
-    const respond = { members: members.toSorted(byId) };
-    call.respond(encodeMemberListResponse(this.#writer, header, respond));
+    const response = { members: members.toSorted(byId) };
+    call.respond(encodeMemberListResponse(this.#writer, header, response));
   }
 
   #respondToAdd(call: UnaryCall, id: MemberId, members: readonly MemberInfo[]): void {
@@ -98,8 +98,8 @@ export class ClusterService {
     const added = member ?? { id, name: "", peerUrls: [], clientUrls: [], isLearner: false };
 
     const header = this.#headers.withoutRevision();
-    const respond = { member: added, members: members.toSorted(byId) };
-    call.respond(encodeMemberAddResponse(this.#writer, header, respond));
+    const response = { member: added, members: members.toSorted(byId) };
+    call.respond(encodeMemberAddResponse(this.#writer, header, response));
   }
 }
 

@@ -59,7 +59,7 @@ export class ConfigService {
       const { config } = this.#member;
       const fixed = Object.keys(settingTable).filter((name) => userOfSetting(name) === undefined);
       const names = [...new Set([...fixed, ...config.replicated.settings.keys()])].sort();
-      const settings = names.map((name) => this.#statusOf(name));
+      const settings = names.map((name) => this.#describeSetting(name));
 
       const overrides = [...config.overrides];
       if (this.#userLimitsFile !== undefined) {
@@ -104,7 +104,7 @@ export class ConfigService {
     const { prefix, bytesMax, keysMax } = request;
     const { config } = this.#member;
     const body = this.#encode(quotaRequest, request);
-    const respond = (): void => this.#respondWithQuotas(call, this.#quotasOf(prefix), prefix);
+    const respond = (): void => this.#respondWithQuotas(call, this.#findQuotas(prefix), prefix);
     const propose = (): void =>
       this.#propose(call, CommandKind.quota, body, () => config.whenCounted(respond));
 
@@ -137,7 +137,7 @@ export class ConfigService {
 
   #withQuota(call: UnaryCall, prefix: string, onFound: () => void): void {
     this.#read(call, false, () => {
-      if (this.#quotasOf(prefix).length > 0) onFound();
+      if (this.#findQuotas(prefix).length > 0) onFound();
       else call.fail(errNoQuota(prefix));
     });
   }
@@ -153,17 +153,17 @@ export class ConfigService {
     });
   }
 
-  #quotasOf(prefix: string): readonly QuotaStatus[] {
+  #findQuotas(prefix: string): readonly QuotaStatus[] {
     return this.#member.config.replicated.quotas().filter((quota) => quota.prefix === prefix);
   }
 
-  #statusOf(name: string): SettingStatus {
+  #describeSetting(name: string): SettingStatus {
     const text = this.#member.config.replicated.settings.get(name);
     return { name, text: text ?? requireSetting(name).fallback, isDefault: text === undefined };
   }
 
   #respondWithSetting(call: UnaryCall, name: string): void {
-    const setting = this.#statusOf(name);
+    const setting = this.#describeSetting(name);
     const warnings = setting.isDefault ? [] : [...this.#settingWarnings(name)];
     call.respond(
       settingResponse.encode(this.#writer, this.#headers.current(), { setting, warnings }),

@@ -3,14 +3,14 @@ import { isWrite, type MethodProperties, pathsWhere } from "../../protocol/metho
 
 export const activityPath = "/quorlet.Inspect/Activity";
 
-const offered = (matches: (method: MethodProperties) => boolean): readonly string[] =>
+const selectPaths = (matches: (method: MethodProperties) => boolean): readonly string[] =>
   pathsWhere((method) => method.isForDashboard === true && matches(method));
 
 /** The methods that the page calls, besides Authenticate. */
 export const dashboardPaths = {
-  reads: offered((method) => !method.isStream && !isWrite(method)),
-  writes: offered((method) => !method.isStream && isWrite(method)),
-  streams: offered((method) => method.isStream === true),
+  reads: selectPaths((method) => !method.isStream && !isWrite(method)),
+  writes: selectPaths((method) => !method.isStream && isWrite(method)),
+  streams: selectPaths((method) => method.isStream === true),
 } as const;
 
 /** The files of the page, besides index.html. */

@@ -32,12 +32,12 @@ export class HealthService {
 
   /** Sends the status once. It does not change while the member runs. */
   readonly watch: StreamMethod = (call) => {
-    let answered = false;
+    let hasResponded = false;
     return {
       onMessage: (message) => {
         // Accept one request. grpc-go's server also ignores further ones.
-        if (!answered) this.#watch(call, message);
-        answered = true;
+        if (!hasResponded) this.#watch(call, message);
+        hasResponded = true;
       },
       onHalfClose: () => {},
       onDrain: () => {},

@@ -49,7 +49,7 @@ export class HistoryService {
       const nowMs = Date.now();
       const lookup = this.#member.lookUpTime(request.timeMs, nowMs);
       if (lookup.kind === "found") call.respond(timedRevision.encode(this.#writer, lookup));
-      else call.fail(errorOf(lookup, nowMs));
+      else call.fail(createLookupError(lookup, nowMs));
     });
   };
 
@@ -76,33 +76,36 @@ export class HistoryService {
   }
 }
 
-function errorOf(lookup: Exclude<TimeLookup, { kind: "found" }>, nowMs: number): EtcdError {
+function createLookupError(
+  lookup: Exclude<TimeLookup, { kind: "found" }>,
+  nowMs: number,
+): EtcdError {
   const clock = `the member's clock shows ${formatUtc(nowMs)}`;
   switch (lookup.kind) {
     case "future":
       return new EtcdError(StatusCode.outOfRange, `the time is in the future: ${clock}`);
     case "wrongClock":
-      return unresolved(
+      return errUnresolved(
         `revision ${lookup.next.first} is dated ${formatUtc(lookup.next.timeMs)}, but ${clock}. Correct the wrong clock; times after the next write are then available`,
       );
     case "conflict": {
       const { earlier, later } = lookup;
-      return unresolved(
+      return errUnresolved(
         `a leader's clock was wrong: revision ${earlier.last} is dated ${formatUtc(earlier.timeMs)}, but revision ${later.first} ${formatUtc(later.timeMs)}. Give a revision instead`,
       );
     }
     case "skipped":
-      return unresolved(
+      return errUnresolved(
         `the member's clock jumped from ${formatUtc(lookup.fromMs)} to ${formatUtc(lookup.toMs)}. Give a revision instead`,
       );
     case "unknown": {
       const { first, last } = lookup;
       const revisions = first === last ? `revision ${first}` : `revisions ${first} to ${last}`;
-      return unresolved(`no time was recorded for ${revisions}`);
+      return errUnresolved(`no time was recorded for ${revisions}`);
     }
     case "tooEarly": {
       const { oldest, isCompacted } = lookup;
-      if (oldest === undefined) return unresolved("no revision has a recorded time");
+      if (oldest === undefined) return errUnresolved("no revision has a recorded time");
 
       const earliest = `the earliest available time is ${formatUtc(oldest.timeMs)}`;
       // The first write creates revision 2.
@@ -116,5 +119,5 @@ function errorOf(lookup: Exclude<TimeLookup, { kind: "found" }>, nowMs: number):
   }
 }
 
-const unresolved = (reason: string): EtcdError =>
+const errUnresolved = (reason: string): EtcdError =>
   new EtcdError(StatusCode.failedPrecondition, `the revision at that time is unknown: ${reason}`);

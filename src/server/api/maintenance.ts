@@ -71,7 +71,7 @@ export class MaintenanceService {
       raftIndex: status.commit,
       raftTerm: status.term,
       raftAppliedIndex: status.applied,
-      errors: [...errorsOf(status), ...this.#member.alarms().map(alarmText)],
+      errors: [...listStatusErrors(status), ...this.#member.alarms().map(formatAlarm)],
       dbSizeInUseBytes: status.dbSizeInUseBytes,
       isLearner: status.isLearner,
       storageVersion,
@@ -146,7 +146,7 @@ export class MaintenanceService {
   readonly downgrade: UnaryMethod = (call, message) => {
     const request = decodeDowngradeRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-    const rejection = rejectionOf(request);
+    const rejection = checkDowngrade(request);
     if (rejection !== undefined) return call.fail(rejection);
 
     this.#member.propose(CommandKind.downgrade, message, {
@@ -177,40 +177,40 @@ export class MaintenanceService {
   #hash(
     call: UnaryCall,
     revision: number,
-    responseOf: (result: KeySpaceHash) => HashKvReply,
+    buildResponse: (result: KeySpaceHash) => HashKvReply,
   ): void {
     this.#member.hashKv(revision, {
       onResult: (result: KeySpaceHash) => {
         const header = this.#headers.at(result.revision);
-        call.respond(encodeHashKvResponse(this.#writer, header, responseOf(result)));
+        call.respond(encodeHashKvResponse(this.#writer, header, buildResponse(result)));
       },
       onRejected: (error: EtcdError) => call.fail(error),
     });
   }
 }
 
-function rejectionOf({ action, version }: DowngradeRequest): EtcdError | undefined {
+function checkDowngrade({ action, version }: DowngradeRequest): EtcdError | undefined {
   if (action === DowngradeAction.cancel) return undefined;
   if (action !== DowngradeAction.validate && action !== DowngradeAction.enable) {
     return errDowngradeAction;
   }
 
-  const [, major, minor] = versionText.exec(version) ?? [];
+  const [, major, minor] = versionPattern.exec(version) ?? [];
   if (major === undefined) return errDowngradeVersionFormat;
   const isTarget = `${Number(major)}.${Number(minor)}` === downgradeTarget;
   return isTarget ? undefined : errDowngradeTarget;
 }
 
 /** Matches major and minor version; the rest is ignored. */
-const versionText = /^(\d+)\.(\d+)(?:\.\d+(?:[-+].*)?)?$/;
+const versionPattern = /^(\d+)\.(\d+)(?:\.\d+(?:[-+].*)?)?$/;
 
 /** Formats an alarm as protobuf's text format does, including the trailing space. */
-function alarmText({ memberId, kind }: AlarmReply): string {
+function formatAlarm({ memberId, kind }: AlarmReply): string {
   const member = memberId === 0n ? "" : `memberID:${memberId} `;
   return `${member}alarm:${kind === AlarmKind.corrupt ? "CORRUPT" : "NOSPACE"} `;
 }
 
-function errorsOf({
+function listStatusErrors({
   leader,
   isRepairing,
   hasLostStore,

@@ -22,10 +22,10 @@ export function withMethodRules(member: MemberService, handlers: MethodTable): M
   const stream = new Map<string, StreamMethod>();
 
   for (const [path, handler] of handlers.unary) {
-    unary.set(path, checkedUnary(member, propertiesOf(path), withTrueErrors(path, handler)));
+    unary.set(path, checkedUnary(member, propertiesOf(path), withWriteErrors(path, handler)));
   }
   for (const [path, handler] of handlers.stream) {
-    const check = accessCheckOf(member, propertiesOf(path));
+    const check = createAccessCheck(member, propertiesOf(path));
     const method = leaderBoundStream(member, check ? checkedStream(check, handler) : handler);
     stream.set(path, isDiagnostic(propertiesOf(path)) ? method : unlessUnreliable(member, method));
   }
@@ -50,7 +50,7 @@ function unlessUnreliable(member: MemberService, method: StreamMethod): StreamMe
   };
 }
 
-function accessCheckOf(
+function createAccessCheck(
   member: MemberService,
   { access }: MethodProperties,
 ): AccessCheck | undefined {
@@ -65,7 +65,7 @@ function accessCheckOf(
   }
 }
 
-function withTrueErrors(path: string, handler: UnaryMethod): UnaryMethod {
+function withWriteErrors(path: string, handler: UnaryMethod): UnaryMethod {
   const { effect, duration } = propertiesOf(path);
   // A plain put is on the hot path, and nothing follows its command. The handler wraps other puts.
   if (effect === "read" || effect === "probe" || path === "/etcdserverpb.KV/Put") return handler;
@@ -79,7 +79,7 @@ function checkedUnary(
   properties: MethodProperties,
   handler: UnaryMethod,
 ): UnaryMethod {
-  const check = accessCheckOf(member, properties);
+  const check = createAccessCheck(member, properties);
   const servesLearner = properties.servesLearner === true;
 
   return (call, message) => {

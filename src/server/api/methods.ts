@@ -11,7 +11,7 @@ import { Writer } from "../../protocol/proto/writer.ts";
 import { usagePath } from "../../protocol/usage/report.ts";
 import { AuthAction } from "../../state/auth/changes.ts";
 import { type AuthParts, AuthService } from "./auth/auth.ts";
-import { Callers, userOf } from "./auth/callers.ts";
+import { Callers, identifyUser } from "./auth/callers.ts";
 import { noPasswords, type Passwords } from "./auth/passwords.ts";
 import { SimpleTokens } from "./auth/simpleTokens.ts";
 import type { Tokens } from "./auth/tokens.ts";
@@ -50,7 +50,7 @@ export interface AuthOptions {
   readonly log?: Log;
   readonly userLimits?: UserLimits | undefined;
   readonly passwords?: Passwords;
-  readonly tokensOf?: (member: MemberService) => Tokens;
+  readonly createTokens?: (member: MemberService) => Tokens;
 }
 
 export interface BoundMethods extends MethodTable {
@@ -59,7 +59,7 @@ export interface BoundMethods extends MethodTable {
   /**
    * Makes another table whose methods act for their callers, with the same tokens and access log.
    */
-  bindMore(methodsOf: (member: MemberService) => MethodTable): MethodTable;
+  bindMore(createMethods: (member: MemberService) => MethodTable): MethodTable;
 }
 
 export function bindMethods(
@@ -67,7 +67,7 @@ export function bindMethods(
   limits: RequestLimits = defaultRequestLimits,
   {
     passwords = noPasswords,
-    tokensOf = simpleTokensOf,
+    createTokens = createSimpleTokens,
     accessLog,
     log,
     userLimits,
@@ -76,20 +76,20 @@ export function bindMethods(
 ): BoundMethods {
   // All calls of a member run in one thread and copy their responses, so they can share a writer.
   const writer = new Writer();
-  const auth = { passwords, tokens: tokensOf(member) };
-  const nameOf = (call: CallMetadata): string => userOf(call, member, auth.tokens);
-  const observers = new CallObservers(member, nameOf);
+  const auth = { passwords, tokens: createTokens(member) };
+  const findUserName = (call: CallMetadata): string => identifyUser(call, member, auth.tokens);
+  const observers = new CallObservers(member, findUserName);
 
-  const bindMore: BoundMethods["bindMore"] = (handlersOf) => {
-    const methodsOf = (seen: MemberService): MethodTable => {
-      const methods = withMethodRules(seen, handlersOf(seen));
+  const bindMore: BoundMethods["bindMore"] = (createHandlers) => {
+    const createMethods = (userView: MemberService): MethodTable => {
+      const methods = withMethodRules(userView, createHandlers(userView));
       const isRelease = (path: string, message: Uint8Array): boolean =>
-        isLockRelease(seen, path, message);
-      return userLimits?.wrap(seen.access.userName, methods, isRelease) ?? methods;
+        isLockRelease(userView, path, message);
+      return userLimits?.wrap(userView.access.userName, methods, isRelease) ?? methods;
     };
-    const callers = new Callers(member, auth.tokens, methodsOf, observers, requiresKnownUser);
-    const methods = callers.wrap(methodsOf(member));
-    return accessLog ? withAccessLog(methods, accessLog, nameOf) : methods;
+    const callers = new Callers(member, auth.tokens, createMethods, observers, requiresKnownUser);
+    const methods = callers.wrap(createMethods(member));
+    return accessLog ? withAccessLog(methods, accessLog, findUserName) : methods;
   };
 
   const removals = new Removals();
@@ -103,11 +103,11 @@ export function bindMethods(
     removals,
     claims,
   };
-  const methods = removals.wrap(bindMore((seen) => methodsFor(seen, shared)));
+  const methods = removals.wrap(bindMore((userView) => bindHandlers(userView, shared)));
   return { ...methods, bindMore, observers, claims };
 }
 
-const simpleTokensOf = (member: MemberService): Tokens => new SimpleTokens(member);
+const createSimpleTokens = (member: MemberService): Tokens => new SimpleTokens(member);
 
 /**
  * The methods of `server/inspect`, `server/enrollment`, `server/tracing` and
@@ -129,7 +129,7 @@ interface SharedParts {
   readonly claims: Claims;
 }
 
-function methodsFor(member: MemberService, shared: SharedParts): MethodTable {
+function bindHandlers(member: MemberService, shared: SharedParts): MethodTable {
   const { writer, limits, authParts, observers, userLimits, removals, claims } = shared;
   const headers = new Headers(member);
   const kv = new KvService(member, headers, writer, limits);

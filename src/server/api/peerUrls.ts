@@ -1,10 +1,10 @@
 // Checks the peer URLs of a new member with etcd's rules, and accepts two schemes of our own.
 import { isTunnelUrl, tunnelPrefix } from "../../protocol/net/tunnelUrl.ts";
 
-const schemes = /^(https?|wss?):$/;
-const sockets = /^unixs?:$/;
+const networkSchemes = /^(https?|wss?):$/;
+const unixSchemes = /^unixs?:$/;
 /** The scheme of a member in the same process, whose thread has no socket. */
-const threads = /^inproc:$/;
+const inProcessScheme = /^inproc:$/;
 
 /**
  * @returns the URLs, trimmed and sorted; undefined if there are none or one of them is not
@@ -27,8 +27,8 @@ function isPeerUrl(url: string): boolean {
   const text = /^wss?:/.test(url) ? withoutPath(url) : url;
   const [, scheme = "", rest = ""] = /^([a-z][a-z0-9+.-]*:)\/\/(.*)$/i.exec(text) ?? [];
 
-  if (threads.test(scheme)) return /^[\w.-]+$/.test(rest);
-  if (!schemes.test(scheme) && !sockets.test(scheme)) return false;
+  if (inProcessScheme.test(scheme)) return /^[\w.-]+$/.test(rest);
+  if (!networkSchemes.test(scheme) && !unixSchemes.test(scheme)) return false;
   // etcd also accepts a user, a query and a fragment, but such a URL cannot be reached.
   return /^(\[[0-9a-fA-F:.]+\]|[^\s:/?#@[\]]*):\d{1,5}$/.test(rest);
 }

@@ -1,5 +1,5 @@
 // The warnings about quotas of prefixes that do not fit into the storage quota or the memory.
-import { memoryLimitsOf, supportedMemoryBytes } from "../../base/memory/memoryLimits.ts";
+import { computeMemoryLimits, supportedMemoryBytes } from "../../base/memory/memoryLimits.ts";
 import { sizeText } from "../../base/text/sizeText.ts";
 import type { MemberService } from "../../member/service.ts";
 import { size } from "../../protocol/config/values.ts";
@@ -27,6 +27,6 @@ function rounded(bytes: number, round: (value: number) => number): number {
 
 function budgetFor(indexBytes: number): number {
   let bytes = supportedMemoryBytes;
-  while (memoryLimitsOf({ bytes, heapBytes: bytes }).indexBytes < indexBytes) bytes *= 2;
+  while (computeMemoryLimits({ bytes, heapBytes: bytes }).indexBytes < indexBytes) bytes *= 2;
   return bytes;
 }

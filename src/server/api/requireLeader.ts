@@ -22,13 +22,13 @@ export function leaderBoundStream(member: MemberService, method: StreamMethod): 
 /** Connects the call with its method, so that both can end the stream. */
 class LeaderBoundStream implements StreamCall, StreamHandler {
   readonly #call: StreamCall;
-  readonly #withdraw: () => void;
+  readonly #unsubscribe: () => void;
   readonly #handler: StreamHandler;
   #isEnded = false;
 
   constructor(member: MemberService, call: StreamCall, method: StreamMethod) {
     this.#call = call;
-    this.#withdraw = member.onLeaderLost(() => this.#onLost());
+    this.#unsubscribe = member.onLeaderLost(() => this.#onLost());
     this.#handler = method(this);
   }
 
@@ -101,7 +101,7 @@ class LeaderBoundStream implements StreamCall, StreamHandler {
   #finish(): boolean {
     if (this.#isEnded) return false;
     this.#isEnded = true;
-    this.#withdraw();
+    this.#unsubscribe();
     return true;
   }
 }

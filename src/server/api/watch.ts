@@ -48,7 +48,7 @@ import {
   type StreamMethod,
 } from "./call.ts";
 import type { Headers } from "./header.ts";
-import { type CallObservers, clientOf } from "./observers/callObservers.ts";
+import { type CallObservers, identifyClient } from "./observers/callObservers.ts";
 import type { ClientId } from "./observers/clientId.ts";
 
 /** Watch id for messages about the whole stream. */
@@ -131,7 +131,7 @@ class WatchCall implements StreamHandler, WatchSink {
     userLimits: UserLimits | undefined,
   ) {
     this.#userLimits = userLimits;
-    this.client = clientOf(call, member.access);
+    this.client = identifyClient(call, member.access);
     this.queueClient = queueClientOf({ call, user: member.access.userName });
     this.#observers = observers;
     this.#responses = responses;
@@ -323,7 +323,7 @@ class WatchCall implements StreamHandler, WatchSink {
       key,
       rangeEnd: create.rangeEnd,
       start: create.startRevision,
-      wants: watchOptionsOf(create),
+      wants: toWatchFlags(create),
       id: create.watchId,
     });
     if (typeof id === "string") this.#reject(cancelReasons[id]);
@@ -378,7 +378,7 @@ class WatchCall implements StreamHandler, WatchSink {
 const statusText = ({ code, message }: EtcdError): string =>
   `rpc error: code = ${statusNames[code]} desc = ${message}`;
 
-function watchOptionsOf(create: WatchCreateRequest): WatchFlags {
+function toWatchFlags(create: WatchCreateRequest): WatchFlags {
   const { prevKv, filters, fragment } = create;
   return {
     prevKv,

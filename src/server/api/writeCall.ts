@@ -49,12 +49,12 @@ export class WriteCall extends ForwardingCall {
   }
 
   override fail(error: EtcdError): void {
-    const isTrue =
+    const isAccurate =
       !this.#mayHaveEffect ||
       isOutcomeUnknown(error) ||
       // The command was applied, but its comparison failed.
       error.message === errElectionNotLeader.message ||
       (this.#isWaiter && lostPlaceMessages.has(error.message));
-    this.call.fail(isTrue ? error : errTimeout);
+    this.call.fail(isAccurate ? error : errTimeout);
   }
 }

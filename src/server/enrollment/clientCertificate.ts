@@ -38,7 +38,7 @@ export const issuedMsOf = ({ validFrom }: X509Certificate): number =>
 
 export const expiresMsOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
 
-export function termsOf(certificate: X509Certificate): ClientTerms {
+export function parseClientTerms(certificate: X509Certificate): ClientTerms {
   const hosts = (certificate.subjectAltName ?? "")
     .split(", ")
     .map((one) => one.replace(/^DNS:/, ""));
@@ -63,5 +63,5 @@ export const hostsFor = ({
 /** The origins of a certificate that is issued to the holder of this one. */
 export function originsFrom(certificate: X509Certificate): readonly string[] {
   const own = [familyOf(serialOf(certificate)), nameLabel(commonNameIn(certificate) ?? "")];
-  return [...new Set([...termsOf(certificate).origins, ...own])];
+  return [...new Set([...parseClientTerms(certificate).origins, ...own])];
 }

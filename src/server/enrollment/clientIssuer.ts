@@ -24,8 +24,8 @@ import {
   isClientName,
   issuedMsOf,
   originsFrom,
+  parseClientTerms,
   serialOf,
-  termsOf,
 } from "./clientCertificate.ts";
 import type { PkiDirectory } from "./pkiDirectory.ts";
 import { EnrollmentError, type Json, Status, textField } from "./protocol.ts";
@@ -106,7 +106,7 @@ export class ClientIssuer {
       const { certificate } = caller;
       const name = commonNameIn(certificate) ?? "";
       const family = familyOf(serialOf(certificate));
-      return { ...termsOf(certificate), name, family };
+      return { ...parseClientTerms(certificate), name, family };
     });
   }
 
@@ -146,8 +146,8 @@ export class ClientIssuer {
   /** Logs a certificate that a member, or a command on its host, has signed. */
   log(certificate: X509Certificate, caller?: RemoteCaller): void {
     const serial = serialOf(certificate);
-    const by = caller && serialOf(caller.certificate);
-    const isRenewal = by !== undefined && familyOf(by) === familyOf(serial);
+    const callerSerial = caller && serialOf(caller.certificate);
+    const isRenewal = callerSerial !== undefined && familyOf(callerSerial) === familyOf(serial);
 
     this.#parts.log.info(`${isRenewal ? "renewed" : "issued"} client certificate`, {
       user: commonNameIn(certificate) ?? "",
@@ -161,10 +161,10 @@ export class ClientIssuer {
     });
   }
 
-  /** @param orderOf runs immediately before the certificate is signed and listed. */
-  async #issue(caller: RemoteCaller, request: Json, orderOf: () => Order): Promise<Json> {
+  /** @param createOrder runs immediately before the certificate is signed and listed. */
+  async #issue(caller: RemoteCaller, request: Json, createOrder: () => Order): Promise<Json> {
     const { store, synchronize } = this.#parts;
-    const certificate = await this.#inTurn(() => this.#sign(caller, request, orderOf()));
+    const certificate = await this.#inTurn(() => this.#sign(caller, request, createOrder()));
     await store.merge();
     await synchronize();
 

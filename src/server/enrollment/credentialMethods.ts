@@ -12,10 +12,10 @@ import { familyOf } from "./clientCertificate.ts";
 import type { ClientIssuer, RemoteCaller } from "./clientIssuer.ts";
 import {
   EnrollmentError,
+  errorReason,
   fieldsOf,
   type Json,
   parseFields,
-  reasonOf,
   Status,
   textField,
 } from "./protocol.ts";
@@ -65,7 +65,7 @@ export class CredentialMethods {
       List: this.#method(this.#others, (_, { name }) => {
         // `user add` and `user delete` ask for one name, also before authentication is enabled.
         checkRoot(member, typeof name !== "string");
-        return typeof name === "string" ? controller.listOf(name) : controller.list();
+        return typeof name === "string" ? controller.listForUser(name) : controller.list();
       }),
       Revoke: asRoot((_, request) => controller.revoke(textField(request, "target"))),
     };
@@ -84,14 +84,14 @@ export class CredentialMethods {
     };
   }
 
-  async #respond(call: UnaryCall, responseOf: () => Promise<Json>): Promise<void> {
-    await responseOf().then(
+  async #respond(call: UnaryCall, createResponse: () => Promise<Json>): Promise<void> {
+    await createResponse().then(
       (response) => call.respond(Buffer.from(JSON.stringify(response))),
       (error) => {
         if (error instanceof EtcdError) return call.fail(error);
-        this.#parts.onRejected(call.address ?? "", reasonOf(error));
+        this.#parts.onRejected(call.address ?? "", errorReason(error));
         const code = error instanceof EnrollmentError ? codes[error.status] : undefined;
-        call.fail(new EtcdError(code ?? StatusCode.unavailable, reasonOf(error)));
+        call.fail(new EtcdError(code ?? StatusCode.unavailable, errorReason(error)));
       },
     );
   }

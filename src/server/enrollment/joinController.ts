@@ -6,10 +6,10 @@ import { EtcdError, StatusCode } from "../../base/errors.ts";
 import type { Member } from "../../member/member.ts";
 import type { ChangeRequest } from "../../member/membership/changeRequest.ts";
 import type { MemberInfo } from "../../member/membership/memberInfo.ts";
-import { voterIdsOf } from "../../member/membership/memberInfo.ts";
+import { listVoterIds } from "../../member/membership/memberInfo.ts";
 import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
 import { areMajority } from "../../raft/quorum.ts";
-import { EnrollmentError, reasonOf, Status } from "./protocol.ts";
+import { EnrollmentError, errorReason, Status } from "./protocol.ts";
 import type { TokenExchange } from "./tokenExchange.ts";
 
 /** A learner is stable when this many consecutive linearizable reads complete promptly. */
@@ -118,11 +118,11 @@ export class JoinController {
     const { id } = this.#member;
     await this.catchUp().catch((error) => {
       throw conflict(
-        `cannot leave without a quorum (${reasonOf(error)}): restart any members that are down, and repeat the command`,
+        `cannot leave without a quorum (${errorReason(error)}): restart any members that are down, and repeat the command`,
       );
     });
 
-    const others = voterIdsOf(this.#member.service.members()).filter((voter) => voter !== id);
+    const others = listVoterIds(this.#member.service.members()).filter((voter) => voter !== id);
     if (others.length === 0) throw conflict("the last voting member cannot leave the cluster");
     if (!(await this.#exchange.until((ids) => areMajority([...ids], others)))) {
       throw conflict(

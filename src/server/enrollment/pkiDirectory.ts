@@ -9,7 +9,7 @@ import { readTextFile, writeFileDurably } from "../../storage/jsonFile.ts";
 import { makeDirectoryDurably } from "../../storage/syncDirectory.ts";
 import type { CertificatePair } from "../tls/certificateFiles.ts";
 import { type CertificateRequest, issueCertificate, yearMs } from "../tls/issue.ts";
-import { reasonOf } from "./protocol.ts";
+import { errorReason } from "./protocol.ts";
 import { journalName, readTrust, writeTrust } from "./trustFiles.ts";
 import {
   type AuthorityName,
@@ -40,7 +40,7 @@ export const authorityRequest = (name: AuthorityName, generation = 1): Certifica
   validMs: authorityValidMs,
 });
 
-export const fingerprintOf = (certificate: string): string =>
+export const computeFingerprint = (certificate: string): string =>
   createHash("sha256").update(new X509Certificate(certificate).raw).digest("base64url");
 
 export class PkiDirectory {
@@ -72,7 +72,7 @@ export class PkiDirectory {
       const key = createPrivateKey(pem).export({ type: "pkcs8", format: "pem" });
       return { cert: new X509Certificate(pem).toString(), key: `${key}` };
     } catch (error) {
-      throw new StartError(`cannot read ${file}: ${reasonOf(error)}`, { cause: error });
+      throw new StartError(`cannot read ${file}: ${errorReason(error)}`, { cause: error });
     }
   }
 
@@ -107,7 +107,9 @@ export class PkiDirectory {
 
   /** Returns the fingerprints of the current CAs and all earlier ones. */
   fingerprints(rotation: Rotation | undefined): readonly string[] {
-    const current = authorityNames.map((name) => fingerprintOf(this.issuer(name, rotation).cert));
+    const current = authorityNames.map((name) =>
+      computeFingerprint(this.issuer(name, rotation).cert),
+    );
     return [...current, ...(rotation?.formerFingerprints ?? [])];
   }
 
@@ -158,8 +160,9 @@ export class PkiDirectory {
       if (rotation) await this.saveAuthority(ca, issuer, acceptedAuthorities(rotation, ca));
 
       const { cert, key } = issueCertificate({ ...subject, purposes, issuer });
-      const isCrossed = name === "server" && phase >= Phase.switching && phase < Phase.complete;
-      const chain = isCrossed ? rotation?.crossCertificate : "";
+      const needsCrossCertificate =
+        name === "server" && phase >= Phase.switching && phase < Phase.complete;
+      const chain = needsCrossCertificate ? rotation?.crossCertificate : "";
       await writeFileDurably(this.file(`${name}.pem`), cert + chain + key);
     }
   }

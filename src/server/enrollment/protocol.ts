@@ -87,5 +87,5 @@ export function textField(json: Json, name: string, pattern = /./s): string {
   throw new EnrollmentError(Status.invalid, `the field "${name}" is missing or malformed`);
 }
 
-export const reasonOf = (error: unknown): string =>
-  isAggregateError(error) ? error.errors.map(reasonOf).join("; ") : errorMessage(error);
+export const errorReason = (error: unknown): string =>
+  isAggregateError(error) ? error.errors.map(errorReason).join("; ") : errorMessage(error);

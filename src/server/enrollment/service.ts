@@ -11,7 +11,7 @@ import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { systemClock } from "../../base/system.ts";
 import type { Member } from "../../member/member.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
-import { messageIn } from "../../member/peer/messageFrame.ts";
+import { decodeIfKind } from "../../member/peer/messageFrame.ts";
 import { checkPeerUrls, isPublishedTunnel } from "../api/peerUrls.ts";
 import type { EnrollmentSettings } from "../host/control.ts";
 import { commonNameIn } from "../tls/remoteCertificate.ts";
@@ -23,11 +23,11 @@ import { PkiDirectory } from "./pkiDirectory.ts";
 import {
   EnrollmentError,
   enrollmentPath,
+  errorReason,
   invalidPeerUrls,
   type Json,
   listOf,
   readBody,
-  reasonOf,
   Status,
   textField,
 } from "./protocol.ts";
@@ -122,7 +122,7 @@ export class EnrollmentService {
       if (isFirstFrame) this.#exchange.poll(from);
       isFirstFrame = false;
 
-      const message = messageIn(bytes, ownKinds);
+      const message = decodeIfKind(bytes, ownKinds);
       if (message === undefined) return onFrame?.(from, bytes);
       this.#exchange
         .onMessage(from, message)
@@ -153,7 +153,7 @@ export class EnrollmentService {
 
   /** Returns a handler that logs the failure of background work. */
   #warning(kind: string, message: string): (error: unknown) => void {
-    return (error) => this.#warnings.warn(kind, message, { error: reasonOf(error) });
+    return (error) => this.#warnings.warn(kind, message, { error: errorReason(error) });
   }
 
   #advanceRotation(): void {
@@ -181,7 +181,7 @@ export class EnrollmentService {
         : this.#enroll(operation, body, address);
       respond(200, await result);
     } catch (cause) {
-      const error = reasonOf(cause);
+      const error = errorReason(cause);
       if (!isPeer) {
         this.#warnings.warn(address, "rejected join request", { "remote-addr": address, error });
       }

@@ -27,7 +27,7 @@
 
 import { randomUUID } from "node:crypto";
 import type { MemberId } from "../../base/brand.ts";
-import { voterIdsOf } from "../../member/membership/memberInfo.ts";
+import { listVoterIds } from "../../member/membership/memberInfo.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import { sendMessage } from "../../member/peer/messageFrame.ts";
 import type { PeerMessage } from "../../member/peer/messages.ts";
@@ -35,7 +35,7 @@ import type { MemberService } from "../../member/service.ts";
 import { areMajority } from "../../raft/quorum.ts";
 import { EnrollmentError, Status } from "./protocol.ts";
 import { parseRecords, type TokenStore } from "./tokenStore.ts";
-import { hasReached, type Page, type Position, startOf } from "./trustIndex.ts";
+import { hasReached, initialPosition, type Page, type Position } from "./trustIndex.ts";
 import { isTrustState, type TrustState } from "./trustState.ts";
 import type { TrustStore } from "./trustStore.ts";
 
@@ -122,7 +122,7 @@ export class TokenExchange {
     const start = (): Promise<boolean> => {
       this.#nextRound = undefined;
       this.#round = this.until((ids) =>
-        areMajority([...ids], voterIdsOf(this.#member.members())),
+        areMajority([...ids], listVoterIds(this.#member.members())),
       ).finally(() => {
         this.#round = undefined;
       });
@@ -219,12 +219,12 @@ export class TokenExchange {
     if (head === undefined) return;
 
     const known = this.#cursors.get(peer);
-    let own = known?.instance === head.instance ? known : startOf(head);
+    let own = known?.instance === head.instance ? known : initialPosition(head);
     if (from && to && hasReached(own, from) && !hasReached(own, to)) own = to;
     this.#cursors.set(peer, own);
 
     const { position } = this.#trust.index;
-    const theirs = cursor ?? startOf(position);
+    const theirs = cursor ?? initialPosition(position);
     if (!isResponse) {
       this.#sendChanges(peer, { id, isResponse: true }, theirs);
       return;

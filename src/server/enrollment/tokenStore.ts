@@ -18,7 +18,8 @@ export interface TokenRecord {
 /** Expired records are kept for this long, for error messages and for clocks that differ. */
 const retentionMs = 86_400_000;
 
-export const hashOf = (secret: string): string => createHash("sha256").update(secret).digest("hex");
+export const hashSecret = (secret: string): string =>
+  createHash("sha256").update(secret).digest("hex");
 
 /** The public name of a token. */
 export const tokenId = (hash: string): string => hash.slice(0, 12);
@@ -67,7 +68,7 @@ export class TokenStore {
 
   /** The lookup is by hash, so its duration reveals nothing about a secret. */
   find(secret: string): TokenRecord | undefined {
-    return this.#records.get(hashOf(secret));
+    return this.#records.get(hashSecret(secret));
   }
 
   /** Resolves when these records and all earlier ones are on disk. */

@@ -7,12 +7,12 @@
 import { randomUUID, type X509Certificate } from "node:crypto";
 import type { MemberId } from "../../base/brand.ts";
 import type { Log } from "../../base/ports.ts";
-import { voterIdsOf } from "../../member/membership/memberInfo.ts";
+import { listVoterIds } from "../../member/membership/memberInfo.ts";
 import type { MemberService } from "../../member/service.ts";
 import { areMajority } from "../../raft/quorum.ts";
 import { issueCertificate } from "../tls/issue.ts";
 import { familyOf, nameLabel } from "./clientCertificate.ts";
-import { authorityRequest, fingerprintOf, type PkiDirectory } from "./pkiDirectory.ts";
+import { authorityRequest, computeFingerprint, type PkiDirectory } from "./pkiDirectory.ts";
 import { EnrollmentError, type Json, Status } from "./protocol.ts";
 import type { TokenExchange } from "./tokenExchange.ts";
 import { generationOf, isRotating, Phase, type Rotation } from "./trustState.ts";
@@ -79,7 +79,7 @@ export class TrustController {
   }
 
   /** Lists the certificates of one user that this member knows. */
-  async listOf(user: string): Promise<Json> {
+  async listForUser(user: string): Promise<Json> {
     const { store } = this.#parts;
     await store.merge();
     return { certificates: store.state.certificates.filter(({ name }) => name === user) };
@@ -89,7 +89,7 @@ export class TrustController {
   async revoke(target: string): Promise<Json> {
     const { store, exchange, member } = this.#parts;
     // Without a majority, the revocation still applies wherever it arrives.
-    await exchange.until((ids) => areMajority([...ids], voterIdsOf(member.members())));
+    await exchange.until((ids) => areMajority([...ids], listVoterIds(member.members())));
     await store.merge();
     const { certificates, names } = store.state;
     if (certificates.filter((one) => one.revoked).length + names.length >= certificateRecordsMax) {
@@ -121,15 +121,17 @@ export class TrustController {
     this.#parts.log.info("revoked client credentials", { target });
     const responded = await this.#exchangeWithAll();
 
-    const before = new Set(certificates.flatMap((one) => (one.revoked ? [] : [one.serial])));
-    const revoked = store.state.certificates.filter((one) => one.revoked && before.has(one.serial));
+    const validBefore = new Set(certificates.flatMap((one) => (one.revoked ? [] : [one.serial])));
+    const revoked = store.state.certificates.filter(
+      (one) => one.revoked && validBefore.has(one.serial),
+    );
     const own = isSerial ? family.filter(({ expiresMs }) => expiresMs > 0) : named;
     const others = revoked.filter(({ name }) => name !== (isSerial ? own[0]?.name : target));
     return {
       isSerial,
       listed: own.length,
       otherNames: [...new Set(others.map(({ name }) => name))].sort(),
-      hasMajority: areMajority([...responded], voterIdsOf(member.members())),
+      hasMajority: areMajority([...responded], listVoterIds(member.members())),
       ...this.#unconfirmed(responded),
     };
   }
@@ -164,7 +166,7 @@ export class TrustController {
         .cert,
       formerFingerprints: [
         ...(last?.formerFingerprints ?? []),
-        ...[oldPeerCa, oldClientCa].map(({ cert }) => fingerprintOf(cert)),
+        ...[oldPeerCa, oldClientCa].map(({ cert }) => computeFingerprint(cert)),
       ],
       removedMembers: removedMembers(),
       listedClients: store.state.certificates.flatMap(({ revoked, terms }) =>
@@ -257,11 +259,11 @@ export class TrustController {
 
   #unconfirmed(responded: ReadonlySet<MemberId>): Unconfirmed {
     const { exchange, member } = this.#parts;
-    const namesOf = (matches: (id: MemberId) => boolean): readonly string[] =>
+    const namesWhere = (matches: (id: MemberId) => boolean): readonly string[] =>
       member.members().flatMap(({ id, name }) => (matches(id) ? [name || id.toString(16)] : []));
     return {
-      unreachable: namesOf((id) => !responded.has(id)),
-      outdated: namesOf((id) => responded.has(id) && exchange.isOutdated(id)),
+      unreachable: namesWhere((id) => !responded.has(id)),
+      outdated: namesWhere((id) => responded.has(id) && exchange.isOutdated(id)),
     };
   }
 }

@@ -63,12 +63,12 @@ function readJournal(file: string): readonly CertificateRecord[] {
 }
 
 export async function writeTrust(file: string, state: TrustState): Promise<void> {
-  await writeFileDurably(file, partsOf(state));
+  await writeFileDurably(file, serializeInParts(state));
   await fs.rm(journalBeside(file), { force: true });
 }
 
 /** Serializes the state in parts, between which the thread can do other work. */
-function* partsOf({ rotation, certificates, names }: TrustState): Iterable<string> {
+function* serializeInParts({ rotation, certificates, names }: TrustState): Iterable<string> {
   yield `${JSON.stringify({ format: 1, rotation, names }).slice(0, -1)},"certificates":[\n`;
   for (let at = 0; at < certificates.length; at += pageRecordsMax) {
     const lines = certificates.slice(at, at + pageRecordsMax).map((one) => JSON.stringify(one));

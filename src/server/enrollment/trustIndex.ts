@@ -58,7 +58,7 @@ export const pageRecordsMax = 500;
 /** Each merge also removes the expired records of this many other families, in turn. */
 const prunedFamilies = 16;
 
-export const startOf = ({ instance }: Position): Position => ({
+export const initialPosition = ({ instance }: Position): Position => ({
   instance,
   restrictions: 0,
   records: 0,
@@ -168,7 +168,7 @@ export class TrustIndex {
   /** The restrictions are always complete, so that they never wait for other records. */
   pageAfter(cursor: Position | undefined): Page {
     const position = this.#position;
-    const from = cursor?.instance === position.instance ? cursor : startOf(position);
+    const from = cursor?.instance === position.instance ? cursor : initialPosition(position);
     const restrictions = from.restrictions < position.restrictions ? this.#restrictions : undefined;
 
     const records: CertificateRecord[] = [];

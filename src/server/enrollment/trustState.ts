@@ -118,7 +118,8 @@ export function acceptedAuthorities(rotation: Rotation, name: AuthorityName): re
 
 export function mergeTrust(a: TrustState, b: Partial<TrustState>, nowMs: number): TrustState {
   const rotation = laterRotation(a.rotation, b.rotation);
-  const oldest = (rotation?.generation ?? 1) - (rotation?.phase === Phase.complete ? 0 : 1);
+  const oldestGeneration =
+    (rotation?.generation ?? 1) - (rotation?.phase === Phase.complete ? 0 : 1);
 
   const certificates = mergeBy(
     [...a.certificates, ...(b.certificates ?? [])],
@@ -137,7 +138,8 @@ export function mergeTrust(a: TrustState, b: Partial<TrustState>, nowMs: number)
 
   // A revocation ends with its CA and not with the clock, which may be wrong.
   const kept = withoutSuperseded(certificates, nowMs).filter(
-    (one) => one.generation >= oldest && (one.revoked || nowMs < one.expiresMs + retentionMs),
+    (one) =>
+      one.generation >= oldestGeneration && (one.revoked || nowMs < one.expiresMs + retentionMs),
   );
 
   // Each descendant is marked, since it can outlive that CA and old releases know no families.
@@ -145,7 +147,7 @@ export function mergeTrust(a: TrustState, b: Partial<TrustState>, nowMs: number)
   return {
     rotation,
     certificates: kept.map((one) => (descendsFrom(revoked, one) ? { ...one, revoked: true } : one)),
-    names: names.filter(({ generation }) => generation >= oldest),
+    names: names.filter(({ generation }) => generation >= oldestGeneration),
   };
 }
 

@@ -16,10 +16,10 @@ import {
   expiresMsOf,
   issuedMsOf,
   localCommandHost,
+  parseClientTerms,
   serialOf,
-  termsOf,
 } from "./clientCertificate.ts";
-import { fingerprintOf, type MemberSubject, type PkiDirectory } from "./pkiDirectory.ts";
+import { computeFingerprint, type MemberSubject, type PkiDirectory } from "./pkiDirectory.ts";
 import { listOf } from "./protocol.ts";
 import { appendRenewals, journalName } from "./trustFiles.ts";
 import { TrustIndex } from "./trustIndex.ts";
@@ -113,7 +113,11 @@ export class TrustStore {
       expiresMs: expiresMsOf(certificate),
       generation: generationOf(this) - (this.#hasOldIssuer(certificate) ? 1 : 0),
       revoked: false,
-      terms: { ...termsOf(certificate), fingerprint: fingerprintOf(`${certificate}`), isRemote },
+      terms: {
+        ...parseClientTerms(certificate),
+        fingerprint: computeFingerprint(`${certificate}`),
+        isRemote,
+      },
     });
   }
 
@@ -123,7 +127,8 @@ export class TrustStore {
   renewalError(certificate: X509Certificate): string | undefined {
     const error = this.clientError(certificate);
     if (error !== undefined) return error;
-    if (!termsOf(certificate).isRenewable) return "the client certificate is not renewable";
+    if (!parseClientTerms(certificate).isRenewable)
+      return "the client certificate is not renewable";
 
     const { rotation } = this;
     if (rotation === undefined || !this.#hasOldIssuer(certificate)) return undefined;
@@ -132,7 +137,7 @@ export class TrustStore {
     }
 
     // Whoever has the old CA key can copy a serial number, but not a fingerprint.
-    const fingerprint = fingerprintOf(`${certificate}`);
+    const fingerprint = computeFingerprint(`${certificate}`);
     const terms = this.#index.find(serialOf(certificate))?.terms;
     const isRemote = terms?.isRemote === true && terms.fingerprint === fingerprint;
     if (isRemote || listOf(rotation.listedClients).includes(fingerprint)) return undefined;
@@ -253,7 +258,10 @@ export class TrustStore {
       this.#index.restrictions.names.length > 0
         ? this.#index.revocationOf(commonNameIn(certificate) ?? "")?.untilMs
         : undefined;
-    const isRevoked = this.#index.hasRevokedOrigin({ serial, terms: termsOf(certificate) });
+    const isRevoked = this.#index.hasRevokedOrigin({
+      serial,
+      terms: parseClientTerms(certificate),
+    });
     if (isRevoked || issuedMs <= (untilMs ?? -Infinity)) {
       return `client certificate ${serial} is revoked`;
     }

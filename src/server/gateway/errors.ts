@@ -73,6 +73,6 @@ export function rejectStream(reply: HttpReply, error: EtcdError): void {
 }
 
 function rejectionFields({ code, message }: EtcdError): Fields {
-  const isUnknown = code === StatusCode.unauthenticated;
-  return isUnknown ? [jsonType, ["WWW-Authenticate", message]] : [jsonType];
+  const isUnauthenticated = code === StatusCode.unauthenticated;
+  return isUnauthenticated ? [jsonType, ["WWW-Authenticate", message]] : [jsonType];
 }

@@ -192,10 +192,11 @@ export class Http1Server {
   // Node has released the socket, whatever protocol the client requested.
   #onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     const httpRequest = new Http1Request(request);
-    const mayNot =
+    const isForbidden =
       this.#gateway.hasDisallowedHost(httpRequest) || this.#metricsOnlySockets.has(socket);
     const isWebSocket = request.headers.upgrade?.toLowerCase() === "websocket";
-    const handler = mayNot || !isWebSocket ? undefined : this.#upgradeOf(httpRequest);
+    const handler =
+      isForbidden || !isWebSocket ? undefined : this.#selectUpgradeHandler(httpRequest);
 
     const destroySocket = (): void => {
       socket.destroy();
@@ -213,7 +214,7 @@ export class Http1Server {
     });
   }
 
-  #upgradeOf(httpRequest: HttpRequest): UpgradeHandler | undefined {
+  #selectUpgradeHandler(httpRequest: HttpRequest): UpgradeHandler | undefined {
     if (!this.#gateway.isCall(httpRequest.path)) return this.#upgrades.get(httpRequest.path);
     if (this.#gateway.hasDisallowedOrigin(httpRequest)) return undefined;
     return (request, socket, head) => this.#jsonSockets.accept(httpRequest, request, socket, head);

@@ -32,10 +32,10 @@ type ConnectionFacts = Pick<HttpRequest, "isSecure" | "address" | "hasCertificat
 export function gatewayRoute(
   gateway: Gateway,
   head: RequestHead,
-  origin: ConnectionFacts,
+  connection: ConnectionFacts,
 ): Route | undefined {
-  const request = new Http2Request(head, origin);
-  if (!origin.isSecure && !gateway.knows(request.path)) return undefined;
+  const request = new Http2Request(head, connection);
+  if (!connection.isSecure && !gateway.knows(request.path)) return undefined;
 
   return {
     open(stream, ended) {

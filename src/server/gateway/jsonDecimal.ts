@@ -1,15 +1,15 @@
 // Integers in JSON, exact to 64 bits. 12, -3, 1.0, 25e1 and 1.5e1 are integers, 1.5 is not.
 
-const plain = /^-?(0|[1-9]\d{0,14})$/;
-const parts = /^(-?)(0|[1-9]\d*)(?:\.(\d+))?(?:[eE]([+-]?\d+))?/;
+const plainInteger = /^-?(0|[1-9]\d{0,14})$/;
+const numberPattern = /^(-?)(0|[1-9]\d*)(?:\.(\d+))?(?:[eE]([+-]?\d+))?/;
 /** A larger exponent is rejected, since it does not give a 64-bit number in practice. */
 const exponentMax = 5000;
 
 /** @returns a number for up to 15 plain digits, otherwise a bigint; undefined for a non-integer. */
-export function integerText(text: string): number | bigint | undefined {
-  if (plain.test(text)) return Number(text);
+export function parseJsonInteger(text: string): number | bigint | undefined {
+  if (plainInteger.test(text)) return Number(text);
 
-  const match = parts.exec(text);
+  const match = numberPattern.exec(text);
   if (match === null || match[0].length !== text.length) return undefined;
   const [, sign = "", head = "", fraction = "", power = "0"] = match;
   const exponent = Number(power);
@@ -24,7 +24,7 @@ export function integerText(text: string): number | bigint | undefined {
 
 /** The number at the start of a text, as a decoder that reads single tokens sees it. */
 export function leadingNumber(text: string): string | undefined {
-  const token = parts.exec(text)?.[0];
+  const token = numberPattern.exec(text)?.[0];
   if (token === undefined) return undefined;
   return /^[-+._0-9A-Za-z]/.test(text.slice(token.length)) ? undefined : token;
 }

@@ -6,7 +6,7 @@ import {
   FieldKind,
   type MessageDescriptor,
 } from "../../protocol/proto/descriptors.ts";
-import { integerText, leadingNumber } from "./jsonDecimal.ts";
+import { leadingNumber, parseJsonInteger } from "./jsonDecimal.ts";
 import { scanValue, unexpectedEnd } from "./jsonSyntax.ts";
 import { JsonTokens, jsonRejection, type Scalar } from "./jsonTokens.ts";
 import { ProtoBytes } from "./protoBytes.ts";
@@ -55,7 +55,7 @@ export class JsonReader {
 
     try {
       if (this.#tokens.peek() === 0 && this.#tokens.at >= text.length) return undefined;
-      this.#message(type);
+      this.#readMessage(type);
       return { bytes: this.#out.view(), end: this.#tokens.at };
     } catch (rejection) {
       // etcd's encoding/json checks the whole value before protojson sees it, so its error wins.
@@ -66,7 +66,7 @@ export class JsonReader {
     }
   }
 
-  #message(type: MessageDescriptor): void {
+  #readMessage(type: MessageDescriptor): void {
     const tokens = this.#tokens;
     this.#depth++;
     if (this.#depth > messageDepthMax) throw jsonRejection("proto: exceeded max recursion depth");
@@ -82,7 +82,7 @@ export class JsonReader {
       const name = tokens.name();
       const field = type.byName.get(name);
       if (field === undefined) {
-        this.#other(name, type);
+        this.#readUnknownField(name, type);
         continue;
       }
 
@@ -106,92 +106,92 @@ export class JsonReader {
         seenOneofs.add(field.oneof);
       }
 
-      if (field.repeated) this.#list(field);
-      else this.#value(field, field.oneof !== undefined, this.#options.utf8);
+      if (field.repeated) this.#readList(field);
+      else this.#readValue(field, field.oneof !== undefined, this.#options.utf8);
     }
 
     this.#depth--;
   }
 
   // Handles a name that no field has.
-  #other(name: string, type: MessageDescriptor): void {
+  #readUnknownField(name: string, type: MessageDescriptor): void {
     if (this.#options.utf8 && name.endsWith(base64Suffix)) {
       const field = type.byName.get(name.slice(0, -base64Suffix.length));
       if (field?.kind === FieldKind.bytes && !field.repeated) {
-        this.#value(field, field.oneof !== undefined, false);
+        this.#readValue(field, field.oneof !== undefined, false);
         return;
       }
     }
     this.#tokens.skip();
   }
 
-  #list(field: FieldDescriptor): void {
+  #readList(field: FieldDescriptor): void {
     const tokens = this.#tokens;
     tokens.expect(openBracket);
     for (let first = true; tokens.more(first, closeBracket); first = false) {
-      this.#value(field, true, this.#options.utf8);
+      this.#readValue(field, true, this.#options.utf8);
     }
   }
 
   /** @param present whether to write zero values, too. */
-  #value(field: FieldDescriptor, present: boolean, utf8: boolean): void {
+  #readValue(field: FieldDescriptor, present: boolean, utf8: boolean): void {
     const out = this.#out;
     switch (field.kind) {
       case FieldKind.message: {
         out.varint((field.number << 3) | 2);
         const start = out.open();
-        if (field.message !== undefined) this.#message(field.message);
+        if (field.message !== undefined) this.#readMessage(field.message);
         out.close(start);
         break;
       }
       case FieldKind.bytes:
-        this.#bytes(field, present, utf8);
+        this.#readBytes(field, present, utf8);
         break;
       case FieldKind.string:
-        this.#string(field, present);
+        this.#readString(field, present);
         break;
       case FieldKind.bool: {
         const scalar = this.#tokens.scalar();
         if (scalar.kind !== "true" && scalar.kind !== "false") {
           throw this.#invalid(field, scalar.start);
         }
-        this.#integer(field, scalar.kind === "true" ? 1 : 0, present);
+        this.#writeInteger(field, scalar.kind === "true" ? 1 : 0, present);
         break;
       }
       case FieldKind.enumeration:
-        this.#enumeration(field, present);
+        this.#readEnum(field, present);
         break;
       default: {
         const scalar = this.#tokens.scalar();
-        const value = numberOf(scalar, field.kind);
+        const value = parseIntegerField(scalar, field.kind);
         if (value === undefined) throw this.#invalid(field, scalar.start);
-        this.#integer(field, value, present);
+        this.#writeInteger(field, value, present);
       }
     }
   }
 
-  #integer(field: FieldDescriptor, value: number | bigint, present: boolean): void {
+  #writeInteger(field: FieldDescriptor, value: number | bigint, present: boolean): void {
     if (!present && (value === 0 || value === 0n)) return;
     this.#out.varint(field.number << 3);
     this.#out.integer(value);
   }
 
-  #enumeration(field: FieldDescriptor, present: boolean): void {
+  #readEnum(field: FieldDescriptor, present: boolean): void {
     const scalar = this.#tokens.scalar();
     if (scalar.kind === "string") {
       // Some builds of etcd use the first value for an unknown name, which changes the condition.
       const number = field.values?.numbers.get(scalar.text);
       if (number === undefined) throw errUnknownName(scalar.text, field);
-      this.#integer(field, number, present);
+      this.#writeInteger(field, number, present);
       return;
     }
 
-    const value = scalar.kind === "number" ? numberOf(scalar, FieldKind.int32) : undefined;
+    const value = scalar.kind === "number" ? parseIntegerField(scalar, FieldKind.int32) : undefined;
     if (value === undefined) throw this.#invalid(field, scalar.start);
-    this.#integer(field, value, present);
+    this.#writeInteger(field, value, present);
   }
 
-  #string(field: FieldDescriptor, present: boolean): void {
+  #readString(field: FieldDescriptor, present: boolean): void {
     const scalar = this.#tokens.scalar();
     if (scalar.kind !== "string") throw this.#invalid(field, scalar.start);
     if (scalar.text === "" && !present) return;
@@ -202,7 +202,7 @@ export class JsonReader {
     this.#out.close(start);
   }
 
-  #bytes(field: FieldDescriptor, present: boolean, utf8: boolean): void {
+  #readBytes(field: FieldDescriptor, present: boolean, utf8: boolean): void {
     const tokens = this.#tokens;
     if (tokens.peek() !== quote) throw this.#invalid(field, tokens.at);
     const tokenAt = tokens.at;
@@ -212,13 +212,13 @@ export class JsonReader {
     this.#out.varint((field.number << 3) | 2);
     const start = this.#out.open();
     if (utf8) this.#out.utf8(text);
-    else if (!this.#base64(text)) throw this.#invalid(field, tokenAt);
+    else if (!this.#writeBase64(text)) throw this.#invalid(field, tokenAt);
     this.#out.close(start);
   }
 
   // Go's rules: padding is complete or absent, and a text uses only one of the two alphabets. Line
   // breaks, which many encoders insert, are ignored, as in 3.4 and the official 3.5.
-  #base64(text: string): boolean {
+  #writeBase64(text: string): boolean {
     const plain = text.includes("\n") || text.includes("\r") ? text.replace(/[\r\n]/g, "") : text;
     const padded = plain.length % 4 === 0;
     let count = plain.length;
@@ -275,7 +275,7 @@ const bounds: ReadonlyMap<FieldKind, Bounds> = new Map([
 ]);
 
 /** @returns undefined if the value is not an integer of that type. */
-function numberOf({ kind, text }: Scalar, wanted: FieldKind): number | bigint | undefined {
+function parseIntegerField({ kind, text }: Scalar, wanted: FieldKind): number | bigint | undefined {
   let token: string | undefined = text;
   if (kind === "string") {
     if (text.trim() !== text) return undefined;
@@ -284,7 +284,7 @@ function numberOf({ kind, text }: Scalar, wanted: FieldKind): number | bigint | 
     return undefined;
   }
 
-  const value = token === undefined ? undefined : integerText(token);
+  const value = token === undefined ? undefined : parseJsonInteger(token);
   const range = bounds.get(wanted);
   if (value === undefined || range === undefined) return undefined;
   return value >= range.min && value <= range.max ? value : undefined;

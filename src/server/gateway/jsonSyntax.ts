@@ -64,7 +64,7 @@ class Scanner {
   }
 
   scan(): Scanned {
-    this.#space();
+    this.#skipSpace();
     if (this.#at >= this.#bytes.length) return { kind: "nothing" };
 
     try {
@@ -100,14 +100,14 @@ class Scanner {
     const isFresh = this.#isContainerJustOpened;
     this.#isContainerJustOpened = false;
 
-    this.#space();
+    this.#skipSpace();
     const byte = this.#peek();
     if (byte === (inObject ? closeBrace : closeBracket)) {
       this.#at++;
       this.#open.pop();
     } else if (isFresh || byte === comma) {
       if (!isFresh) this.#at++;
-      this.#space();
+      this.#skipSpace();
       if (inObject) this.#member("looking for beginning of object key string");
       else this.#value();
     } else {
@@ -126,11 +126,11 @@ class Scanner {
     if (this.#peek() !== quote) this.#fault(where);
     this.#string();
 
-    this.#space();
+    this.#skipSpace();
     if (this.#peek() !== colon) this.#fault("after object key");
     this.#at++;
 
-    this.#space();
+    this.#skipSpace();
     this.#value();
   }
 
@@ -189,7 +189,7 @@ class Scanner {
     }
   }
 
-  #space(): void {
+  #skipSpace(): void {
     while (isSpace(this.#bytes[this.#at] ?? 0)) this.#at++;
   }
 

@@ -92,26 +92,26 @@ export class JsonTokens {
     this.at++;
     const start = this.at;
 
-    let wide = false;
-    let escaped = false;
+    let hasNonAscii = false;
+    let hasEscapes = false;
     let at = start;
     for (; bytes[at] !== quote; at++) {
       const byte = bytes[at];
       if (byte === undefined || byte < 0x20) throw jsonRejection(unexpectedEnd);
       if (byte === backslash) {
-        escaped = true;
+        hasEscapes = true;
         at++;
       } else if (byte >= 0x80) {
-        wide = true;
+        hasNonAscii = true;
       }
     }
     this.at = at + 1;
 
-    if (wide && !isUtf8(bytes.subarray(start, at))) {
+    if (hasNonAscii && !isUtf8(bytes.subarray(start, at))) {
       throw this.fault(start - 1, "invalid UTF-8 in string", "syntax error ");
     }
-    if (escaped) return this.#unescape(start, at);
-    return bytes.toString(wide && isText ? "utf8" : "latin1", start, at);
+    if (hasEscapes) return this.#unescape(start, at);
+    return bytes.toString(hasNonAscii && isText ? "utf8" : "latin1", start, at);
   }
 
   scalar(): Scalar {
@@ -119,10 +119,10 @@ export class JsonTokens {
     const start = this.at;
     if (first === quote) return { kind: "string", start, text: this.string() };
     if (first === 0x2d || isDigit(first)) {
-      return { kind: "number", start, text: this.#rest() };
+      return { kind: "number", start, text: this.#readWord() };
     }
 
-    const text = /^[tfn]/.test(String.fromCharCode(first)) ? this.#rest() : "";
+    const text = /^[tfn]/.test(String.fromCharCode(first)) ? this.#readWord() : "";
     if (text === "true" || text === "false" || text === "null") return { kind: text, start, text };
     return { kind: "other", start, text };
   }
@@ -160,7 +160,7 @@ export class JsonTokens {
   }
 
   // Reads a number or a literal, such as `true`.
-  #rest(): string {
+  #readWord(): string {
     const start = this.at;
     while (isWordByte(this.#bytes[this.at] ?? 0)) this.at++;
     return this.#bytes.toString("latin1", start, this.at);
@@ -176,11 +176,11 @@ export class JsonTokens {
       const kind = String.fromCharCode(bytes[at + 1] ?? 0);
       from = at + (kind === "u" ? 6 : 2);
       if (kind !== "u") {
-        text += escapeOf(kind);
+        text += decodeEscape(kind);
       } else {
         const unit = this.#codeUnit(at);
         if (unit >= 0xd800 && unit <= 0xdfff) {
-          text += this.#pair(unit, from, start);
+          text += this.#readSurrogatePair(unit, from, start);
           from += 6;
         } else {
           text += String.fromCharCode(unit);
@@ -193,7 +193,7 @@ export class JsonTokens {
   }
 
   // The second half of a surrogate pair must follow the first one.
-  #pair(high: number, at: number, start: number): string {
+  #readSurrogatePair(high: number, at: number, start: number): string {
     const bytes = this.#bytes;
     if (bytes.length - at < 6) throw jsonRejection(`proto: ${unexpectedEnd}`);
     const low = bytes[at] === backslash && bytes[at + 1] === 0x75 ? this.#codeUnit(at) : 0;
@@ -216,7 +216,7 @@ function isWordByte(byte: number): boolean {
   return isDigit(byte) || isLetter || "+-.".includes(String.fromCharCode(byte));
 }
 
-function escapeOf(kind: string): string {
+function decodeEscape(kind: string): string {
   const text = shortEscapes.get(kind);
   if (text === undefined) throw jsonRejection(unexpectedEnd);
   return text;

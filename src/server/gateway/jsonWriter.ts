@@ -84,7 +84,11 @@ export class JsonParts {
   next(part: Uint8Array): string {
     let text = this.#at === 0 && part.length > 0 ? "{" : "";
     let rest = part;
-    for (let head = this.#headOf(rest); head !== undefined; head = this.#headOf(rest)) {
+    for (
+      let head = this.#findUnfinishedField(rest);
+      head !== undefined;
+      head = this.#findUnfinishedField(rest)
+    ) {
       const { field, type, from, length } = head;
       text += this.#member(field.index, `"${field.name}":${field.repeated ? "[" : ""}{`);
       this.#at += from;
@@ -116,7 +120,7 @@ export class JsonParts {
   }
 
   /** The first field, if it is a message that continues after these bytes. */
-  #headOf(bytes: Uint8Array) {
+  #findUnfinishedField(bytes: Uint8Array) {
     const reader = new Reader(bytes);
     const field = this.#innermost.type.byNumber.get(reader.tag() >>> 3);
     if (field?.message === undefined) return undefined;

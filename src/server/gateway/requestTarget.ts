@@ -23,27 +23,27 @@ export function readTarget(text: string): RequestTarget {
   }
 
   const [, host, rest] = absolute.exec(text) ?? [];
-  const own = rest ?? text;
-  const mark = own.indexOf("?");
-  const path = unescaped(mark < 0 ? own : own.slice(0, mark)) ?? "";
+  const pathAndQuery = rest ?? text;
+  const queryAt = pathAndQuery.indexOf("?");
+  const path = unescaped(queryAt < 0 ? pathAndQuery : pathAndQuery.slice(0, queryAt)) ?? "";
 
   return {
     path: path.startsWith(legacyPrefix) ? prefix + path.slice(legacyPrefix.length) : path,
-    query: mark < 0 ? noQuery : new URLSearchParams(own.slice(mark + 1)),
+    query: queryAt < 0 ? noQuery : new URLSearchParams(pathAndQuery.slice(queryAt + 1)),
     host,
   };
 }
 
 /** Returns the canonical form of a path, without empty segments and dot segments. */
 export function cleanPath(path: string): string {
-  const steps: string[] = [];
-  for (const step of path.split("/")) {
-    if (step === "..") steps.pop();
-    else if (step !== "" && step !== ".") steps.push(step);
+  const segments: string[] = [];
+  for (const segment of path.split("/")) {
+    if (segment === "..") segments.pop();
+    else if (segment !== "" && segment !== ".") segments.push(segment);
   }
 
-  const end = steps.length > 0 && /\/$/.test(path) ? "/" : "";
-  return `/${steps.join("/")}${end}`;
+  const end = segments.length > 0 && /\/$/.test(path) ? "/" : "";
+  return `/${segments.join("/")}${end}`;
 }
 
 export function escapedPath(path: string): string {

@@ -28,10 +28,10 @@ export type GatewayRoute =
 
 /** @returns routes by path. */
 export function gatewayRoutes(methods: MethodTable): ReadonlyMap<string, GatewayRoute> {
-  return new Map([...gatewayPaths].map(([path, rpc]) => [path, routeOf(rpc, methods)]));
+  return new Map([...gatewayPaths].map(([path, rpc]) => [path, createRoute(rpc, methods)]));
 }
 
-function routeOf(rpc: string, methods: MethodTable): GatewayRoute {
+function createRoute(rpc: string, methods: MethodTable): GatewayRoute {
   const messages = findMethod(rpc);
   const unary = methods.unary.get(rpc);
   const stream = methods.stream.get(rpc);

@@ -134,9 +134,9 @@ export class Gateway {
     } else if (request.path === "*") {
       reply.respond(400, [], "");
     } else if (this.#methods !== undefined && request.path.startsWith(apiPrefix)) {
-      return this.#call(request, reply);
+      return this.#serveCall(request, reply);
     } else {
-      this.#page(request, reply);
+      this.#servePage(request, reply);
     }
     return noBody;
   }
@@ -147,20 +147,24 @@ export class Gateway {
     return noBody;
   }
 
-  #page(request: HttpRequest, reply: HttpReply): void {
+  #servePage(request: HttpRequest, reply: HttpReply): void {
     const page = this.#pages.get(request.path);
     // As in etcd, metrics accept any method.
     const isMethodAllowed = request.method === "GET" || request.path === "/metrics";
 
     if (opensRoot(request) && this.#pages.has("/ui/")) reply.respond(302, toDashboard, "");
-    else if (page === undefined) this.#unknown(request, reply, () => this.notFound(reply));
+    else if (page === undefined) this.#redirectOrReject(request, reply, () => this.notFound(reply));
     else if (isMethodAllowed) page(request, reply);
     else reply.respond(405, getOnly, "Method Not Allowed\n");
   }
 
   // Redirects to the canonical path: some clients append a path to an address that already ends in
   // a slash.
-  #unknown({ method, path, query }: HttpRequest, reply: HttpReply, rejectIt: () => void): void {
+  #redirectOrReject(
+    { method, path, query }: HttpRequest,
+    reply: HttpReply,
+    rejectIt: () => void,
+  ): void {
     const clean = path === "/v3" ? apiPrefix : cleanPath(path);
     if (clean === path) {
       rejectIt();
@@ -177,7 +181,7 @@ export class Gateway {
     }
   }
 
-  #call(request: HttpRequest, reply: HttpReply): BodyConsumer {
+  #serveCall(request: HttpRequest, reply: HttpReply): BodyConsumer {
     if (this.#access.hasUnlistedOrigin(request)) {
       reply.respond(403, plainType, unlistedOriginText);
       return noBody;
@@ -185,7 +189,7 @@ export class Gateway {
 
     const route = this.#routes.get(request.path);
     if (route === undefined) {
-      this.#unknown(request, reply, () => rejectRequest(reply, errNotFound));
+      this.#redirectOrReject(request, reply, () => rejectRequest(reply, errNotFound));
       return noBody;
     }
     if (request.method !== "POST") {
@@ -199,7 +203,7 @@ export class Gateway {
     }
 
     const timeoutText = request.header("grpc-timeout") || undefined;
-    const timeoutMs = timeoutText === undefined ? undefined : timeoutMsOf(timeoutText);
+    const timeoutMs = timeoutText === undefined ? undefined : parseGatewayTimeoutMs(timeoutText);
     if (timeoutText !== undefined && timeoutMs === undefined) {
       rejectRequest(reply, errBadTimeout(timeoutText));
       return noBody;
@@ -230,7 +234,7 @@ const opensRoot = (request: HttpRequest): boolean =>
   /^text\/html\s*($|,(?! image\/gif))/i.test(request.header("accept") ?? "");
 
 // Accepts longer numbers than gRPC does.
-function timeoutMsOf(text: string): number | undefined {
+function parseGatewayTimeoutMs(text: string): number | undefined {
   const [, count = "", unit = ""] = /^([+-]?\d{1,18})([HMSmun])$/.exec(text) ?? [];
   return unit === "" ? undefined : Number(count) * (parseTimeoutMs(`1${unit}`) ?? 0);
 }

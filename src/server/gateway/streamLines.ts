@@ -68,7 +68,7 @@ export class StreamLines {
 
     const untilBytes = this.#bytes - stepBytesMin;
     for (let part = this.#parts.shift(); part !== undefined; part = this.#parts.shift()) {
-      this.#isPaused = !this.#host.write(this.#textOf(part));
+      this.#isPaused = !this.#host.write(this.#convertPart(part));
       if (this.#isPaused) return;
       if (this.#bytes <= untilBytes) {
         this.resume();
@@ -79,7 +79,7 @@ export class StreamLines {
     this.#host.onEmpty();
   }
 
-  #textOf(part: Uint8Array | typeof endOfMessage): string {
+  #convertPart(part: Uint8Array | typeof endOfMessage): string {
     const { before, after } = this.#host.frame;
     const start = this.isMidMessage ? "" : before;
     const json = this.#json ?? this.#host.newJson();

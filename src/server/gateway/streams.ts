@@ -157,14 +157,14 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   #writeText(text: string): boolean {
     const { reply, environment } = this.#parts;
     this.#begin();
-    const taken = reply.write(text);
+    const hasSpace = reply.write(text);
 
     if (reply.backlogBytes > environment.limits.streamBacklogAbortBytes) {
       reply.abort();
       this.#cancel();
       return false;
     }
-    return taken;
+    return hasSpace;
   }
 
   end(): void {
@@ -224,7 +224,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
       }
       // A number may continue in the next chunk, but no message is a number.
       if (scanned.kind !== "value") break;
-      this.#message(at);
+      this.#deliverMessage(at);
       at = scanned.end;
     }
 
@@ -263,7 +263,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     }
   }
 
-  #message(at: number): void {
+  #deliverMessage(at: number): void {
     const { environment, messages, stats } = this.#parts;
     this.#messageCount++;
     // Without a stream of requests, only the first message counts.

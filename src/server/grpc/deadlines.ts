@@ -61,7 +61,7 @@ export class DeadlineWheel {
 
     this.#place(deadline);
     this.#count += 1;
-    this.#setAlarm(Math.min(tick, nextTurn(this.#now)));
+    this.#setAlarm(Math.min(tick, nextRoundStart(this.#now)));
     return deadline;
   }
 
@@ -149,12 +149,12 @@ export class DeadlineWheel {
 
   // The next tick with a due deadline, or the start of the finest level's next round.
   #nextTick(): number {
-    const turn = nextTurn(this.#now);
-    for (let tick = this.#now + 1; tick < turn; tick++) {
+    const roundStart = nextRoundStart(this.#now);
+    for (let tick = this.#now + 1; tick < roundStart; tick++) {
       const slot = this.#slot(0, tick);
       if (slot.next !== slot) return tick;
     }
-    return turn;
+    return roundStart;
   }
 }
 
@@ -162,7 +162,7 @@ function ticksPerSlot(level: number): number {
   return slotsPerLevel ** level;
 }
 
-function nextTurn(tick: number): number {
+function nextRoundStart(tick: number): number {
   return (Math.floor(tick / slotsPerLevel) + 1) * slotsPerLevel;
 }
 

@@ -57,7 +57,7 @@ export function messagePrefix({ prefix }: CallContext, lengthBytes: number): Buf
 }
 
 /** Returns the first value of a header. A `-bin` header is decoded, with one character per byte. */
-export function metadataOf(head: RequestHead, name: string): string | undefined {
+export function readGrpcMetadata(head: RequestHead, name: string): string | undefined {
   const value = head.get(name);
   if (value === undefined || !name.endsWith("-bin")) return value;
   return Buffer.from(value, "base64").toString("latin1");

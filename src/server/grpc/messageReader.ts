@@ -89,7 +89,7 @@ export class MessageReader {
       if (this.#bodyBytesRead === 0 && to - at >= this.#length) {
         const next = at + this.#length;
         this.#prefixBytesRead = 0;
-        const message = this.#plain(bytes.subarray(at, next));
+        const message = this.#decompress(bytes.subarray(at, next));
         if (message instanceof EtcdError) return message;
         if (!parts.sink.onMessage(message, false)) return undefined;
         at = next;
@@ -105,7 +105,7 @@ export class MessageReader {
 
       const body = this.#takeBody();
       parts.stream.settle();
-      const message = this.#plain(body);
+      const message = this.#decompress(body);
       if (message instanceof EtcdError) return message;
       if (!parts.sink.onMessage(message, true)) return undefined;
     }
@@ -113,7 +113,7 @@ export class MessageReader {
   }
 
   // Decompression stops at the longest allowed message, which limits the cost of a zip bomb.
-  #plain(message: Buffer): Buffer | EtcdError {
+  #decompress(message: Buffer): Buffer | EtcdError {
     if (this.#prefix[0] !== 1) return message;
 
     try {

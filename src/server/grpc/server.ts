@@ -62,7 +62,7 @@ export class GrpcServer implements RequestHandler {
   }
 
   route(head: RequestHead, _isSecure: boolean, caller: ConnectionCaller): Route {
-    const rejection = headRejection(head);
+    const rejection = checkHead(head);
     if (rejection !== undefined) return this.#rejected(rejection.error, rejection.httpStatus);
 
     const timeoutText = head.get("grpc-timeout");
@@ -162,7 +162,7 @@ interface HeadRejection {
 }
 
 // Checks in grpc-go's order. `te` is not required: proxies remove it, and nothing depends on it.
-function headRejection(head: RequestHead): HeadRejection | undefined {
+function checkHead(head: RequestHead): HeadRejection | undefined {
   const contentType = head.get("content-type") ?? "";
   if (!isGrpc(contentType)) return { error: errContentType(contentType), httpStatus: 415 };
   if (head.method !== "POST") return { error: errHttpMethod(head.method), httpStatus: 405 };

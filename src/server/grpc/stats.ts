@@ -40,7 +40,7 @@ export class MethodStats {
   }
 
   get type(): string {
-    return typeOf(methodDescriptors().get(this.#path));
+    return classifyMethod(methodDescriptors().get(this.#path));
   }
 
   /** A streamed response can still fail after it has begun. */
@@ -122,7 +122,7 @@ export interface ClientCount {
   calls: number;
 }
 
-function typeOf(descriptor: MethodDescriptor | undefined): string {
+function classifyMethod(descriptor: MethodDescriptor | undefined): string {
   if (descriptor === undefined) return "unary";
   const { clientStreaming, serverStreaming } = descriptor;
   if (clientStreaming) return serverStreaming ? "bidi_stream" : "client_stream";

@@ -12,7 +12,7 @@ import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts
 import type { StreamCall, StreamHandler, StreamMethod } from "../api/call.ts";
 import type { Deadline, Expiring } from "./deadlines.ts";
 import { errRequestBacklog, errTooManyStreams, errTruncatedMessage } from "./errors.ts";
-import { type CallHead, messagePrefix, metadataOf, rejectionIn } from "./exchange.ts";
+import { type CallHead, messagePrefix, readGrpcMetadata, rejectionIn } from "./exchange.ts";
 import { MessageReader, type MessageSink } from "./messageReader.ts";
 
 export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, Expiring {
@@ -62,7 +62,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   }
 
   metadata(name: string): string | undefined {
-    return metadataOf(this.#call.head, name);
+    return readGrpcMetadata(this.#call.head, name);
   }
 
   commonName(): string | undefined {
@@ -80,7 +80,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   write(message: Uint8Array): boolean {
     if (this.#ended) return false;
     const prefix = messagePrefix(this.#call.context, message.length);
-    return this.#written(this.#stream.write(prefix, message), message.length);
+    return this.#afterWrite(this.#stream.write(prefix, message), message.length);
   }
 
   writeInParts(parts: readonly Uint8Array[], laterBytes: number): boolean {
@@ -91,10 +91,10 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
     const prefix = this.#isMidMessage ? emptyBytes : messagePrefix(context, length + laterBytes);
     const isQueued = this.#stream.writeInParts(prefix, parts);
     if (isQueued) this.#isMidMessage = laterBytes > 0;
-    return this.#written(isQueued, length);
+    return this.#afterWrite(isQueued, length);
   }
 
-  #written(isQueued: boolean, length: number): boolean {
+  #afterWrite(isQueued: boolean, length: number): boolean {
     if (!isQueued) {
       this.#abort(errResponseBacklog);
       return false;

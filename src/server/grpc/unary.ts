@@ -14,8 +14,8 @@ import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts";
 import { viewOf } from "../../protocol/proto/reader.ts";
 import {
-  responseBytesOf,
   type StreamedParts,
+  sumResponseBytes,
   type UnaryCall,
   type UnaryMethod,
 } from "../api/call.ts";
@@ -26,7 +26,7 @@ import {
   errRequestBacklog,
   errTruncatedMessage,
 } from "./errors.ts";
-import { type CallHead, messagePrefix, metadataOf, rejectionIn } from "./exchange.ts";
+import { type CallHead, messagePrefix, readGrpcMetadata, rejectionIn } from "./exchange.ts";
 import {
   MessageReader,
   type MessageSink,
@@ -83,7 +83,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
   }
 
   metadata(name: string): string | undefined {
-    return metadataOf(this.#call.head, name);
+    return readGrpcMetadata(this.#call.head, name);
   }
 
   mustWait(bytes: number, waiter: CapacityWaiter): boolean {
@@ -118,7 +118,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
       return;
     }
 
-    const length = responseBytesOf(parts, later);
+    const length = sumResponseBytes(parts, later);
     const prefix = messagePrefix(this.#call.context, length);
     const isTaken =
       later === undefined

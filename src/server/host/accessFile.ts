@@ -10,7 +10,7 @@ import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { escapeLine } from "../../base/text/controlCharacters.ts";
 import { fieldValuesMax, keyText } from "../api/observers/accessFields.ts";
 import type { AccessLog } from "../api/observers/accessLog.ts";
-import { type AsyncOutput, outputOf, RotatedFile } from "../logging/logFile.ts";
+import { type AsyncOutput, createLogOutput, RotatedFile } from "../logging/logFile.ts";
 import { onLogReopen } from "../logging/reopen.ts";
 import type { AccessLogSettings } from "./settings.ts";
 
@@ -51,7 +51,7 @@ export class AccessFile implements AccessLog {
   ) {
     if (to !== "stdout") tryToOpen(to);
     this.hasReads = hasReads;
-    this.#output = outputOf(to === "stdout" ? { stream: to } : { path: to });
+    this.#output = createLogOutput(to === "stdout" ? { stream: to } : { path: to });
     this.#faults = new RateLimitedLog(log, clock);
     this.#charsMax = charsMax;
     this.#unsubscribe = onLogReopen(() => this.#output.reopen?.());

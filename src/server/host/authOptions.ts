@@ -11,7 +11,7 @@ import { bcryptCostDefault, PasswordPool, threadsMaxDefault } from "./passwordPo
 import type { AuthSettings, JwtSettings } from "./settings.ts";
 
 /** @throws {AuthKeyError} for unusable key files. */
-export function authOptionsOf(
+export function createAuthOptions(
   { bcryptCost = bcryptCostDefault, tokenTtlSec, jwt }: AuthSettings = {},
   onInternalError: (error: unknown) => void,
   { passwordThreads, waitingLogins } = fullMemoryLimits,
@@ -20,11 +20,11 @@ export function authOptionsOf(
   const passwords = new PasswordPool(bcryptCost, onInternalError, threadsMax, waitingLogins);
 
   if (jwt !== undefined) {
-    const tokens = jwtTokensOf(jwt);
-    return { passwords, tokensOf: () => tokens };
+    const tokens = loadJwtTokens(jwt);
+    return { passwords, createTokens: () => tokens };
   }
   const options = tokenTtlSec === undefined ? {} : { ttlSec: tokenTtlSec };
-  return { passwords, tokensOf: (member) => new SimpleTokens(member, options) };
+  return { passwords, createTokens: (member) => new SimpleTokens(member, options) };
 }
 
 /** Its message is one line for the user. */
@@ -35,7 +35,7 @@ export class AuthKeyError extends Error {
 const readKey = (file: string | undefined): Buffer | undefined =>
   file === undefined ? undefined : namingFile("read", file, () => readFileSync(file));
 
-function jwtTokensOf({ method, privateKeyFile, publicKeyFile, ttlSec }: JwtSettings): JwtTokens {
+function loadJwtTokens({ method, privateKeyFile, publicKeyFile, ttlSec }: JwtSettings): JwtTokens {
   try {
     return new JwtTokens({
       method,

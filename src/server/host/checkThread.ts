@@ -31,7 +31,7 @@ export type CheckEvent =
 /** @param post copies the message. */
 export function runCheck({ file, unread }: CheckRequest, post: (event: CheckEvent) => void): void {
   useNativeCrc();
-  post(withLmdbTrees(file, planOf));
+  post(withLmdbTrees(file, readPlan));
 
   const writer = new RowHeadsWriter(messageRows, (heads) => {
     while (Atomics.wait(unread, 0, unreadMessagesMax) !== "not-equal") {
@@ -48,7 +48,7 @@ export function runCheck({ file, unread }: CheckRequest, post: (event: CheckEven
 }
 
 /** Reads pages that are not checked yet, without LMDB. The check then confirms them. */
-function planOf(trees: LmdbTrees): CheckEvent {
+function readPlan(trees: LmdbTrees): CheckEvent {
   let saved = freshState;
   trees.rows(Table.meta).next((key, value) => {
     if (equalBytes(key, savedStateKey)) saved = decodeSavedState(value);

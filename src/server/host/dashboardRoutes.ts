@@ -39,7 +39,7 @@ export class DashboardRoutes {
   }
 
   get pages(): ReadonlyMap<string, Page> {
-    const pageOf =
+    const createPage =
       (name: string): Page =>
       (request, reply) =>
         this.#withSite(
@@ -49,8 +49,8 @@ export class DashboardRoutes {
 
     return new Map<string, Page>([
       ["/ui", (_request, reply) => reply.respond(302, [["Location", "ui/"]], "")],
-      ["/ui/", pageOf("index.html")],
-      ...dashboardFiles.map((name) => [`/ui/${name}`, pageOf(name)] as const),
+      ["/ui/", createPage("index.html")],
+      ...dashboardFiles.map((name) => [`/ui/${name}`, createPage(name)] as const),
     ]);
   }
 
@@ -121,7 +121,7 @@ export class DashboardRoutes {
   /**
    * Code that does not load, as after an upgrade under a running process, must not stop the member.
    */
-  #withSite(use: (site: Site) => void | Promise<void>, giveUp: () => void): void {
+  #withSite(use: (site: Site) => void | Promise<void>, onUnavailable: () => void): void {
     const { post, onInternalError } = this.#parts;
     const requestAction =
       post && ((action: DashboardAction | undefined) => this.#runAction(action));
@@ -131,10 +131,10 @@ export class DashboardRoutes {
 
     const onMissing = (error: unknown): void => {
       this.#parts.log.warn("failed to load the dashboard", { why: String(error) });
-      giveUp();
+      onUnavailable();
     };
     this.#site
-      .then((site) => (this.#isClosed ? giveUp() : use(site)), onMissing)
+      .then((site) => (this.#isClosed ? onUnavailable() : use(site)), onMissing)
       .catch(onInternalError);
   }
 

@@ -21,7 +21,7 @@ export function isEnvironmentError(error: unknown): boolean {
 }
 
 /** Returns the message of an expected error, and the stack trace of any other. */
-export function messageOf(error: unknown, data: MemberThreadData): string {
+export function describeMemberFailure(error: unknown, data: MemberThreadData): string {
   if (!isError(error)) return String(error);
 
   const isSelfExplanatory =

@@ -141,7 +141,7 @@ export function healthPages(source: HealthSource): ReadonlyMap<string, Page> {
 
 function healthPage(source: HealthSource): Page {
   return (request, reply) => {
-    const response = (reason: string): void => {
+    const sendResult = (reason: string): void => {
       const isHealthy = reason === "";
       if (isHealthy) source.counters.successes++;
       else source.counters.failures++;
@@ -159,18 +159,18 @@ function healthPage(source: HealthSource): Page {
     const wait = source.clientWait?.();
 
     if (isolationReason !== undefined) {
-      response(`HISTORY DIFFERS: ${isolationReason}`);
+      sendResult(`HISTORY DIFFERS: ${isolationReason}`);
     } else if (wait !== undefined) {
-      response(`WAITING: ${wait}`);
+      sendResult(`WAITING: ${wait}`);
     } else if (alarm !== undefined) {
-      response(`ALARM ${alarm}`);
+      sendResult(`ALARM ${alarm}`);
     } else if (!isLocal && source.member.status().leader === noMember) {
-      response("RAFT NO LEADER");
+      sendResult("RAFT NO LEADER");
     } else if (obstacle !== undefined && !isTolerated) {
-      response(obstacle.toUpperCase());
+      sendResult(obstacle.toUpperCase());
     } else {
       const read = isLocal ? serializableRead : linearizableRead;
-      read(source, (reason) => response(reason === undefined ? "" : `RANGE ERROR:${reason}`));
+      read(source, (reason) => sendResult(reason === undefined ? "" : `RANGE ERROR:${reason}`));
     }
   };
 }

@@ -5,11 +5,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { MemberId, Term } from "../../base/brand.ts";
 import { systemClock } from "../../base/system.ts";
 import { ExcludedError } from "../../member/agreement/handshakes.ts";
-import { engineChoiceOf } from "../../storage/lmdb/engineChoice.ts";
+import { tryChooseEngine } from "../../storage/lmdb/engineChoice.ts";
 import { overMessagePort } from "../listener/sessionPort.ts";
 import type { FromMember, MemberThreadData, ToMember } from "./control.ts";
 import { DiskFaults } from "./diskFaults.ts";
-import { isEnvironmentError, messageOf } from "./failure.ts";
+import { describeMemberFailure, isEnvironmentError } from "./failure.ts";
 import { MemberProxy } from "./listeners/memberProxy.ts";
 import { blockOn } from "./pauseGate.ts";
 import { isPermanent } from "./permanent.ts";
@@ -85,7 +85,7 @@ export class MemberHost implements Lifecycle {
         embedded.attach(overMessagePort(message.port, message.clientKind === "owner"));
         break;
       case "chooseEngine":
-        post({ kind: "engineChosen", choice: engineChoiceOf(message.request) });
+        post({ kind: "engineChosen", choice: tryChooseEngine(message.request) });
         break;
       case "campaign":
         running?.member.handle({ kind: "campaign" });
@@ -157,7 +157,7 @@ export class MemberHost implements Lifecycle {
 
   fail(error: unknown, options: { permanent: boolean }): void {
     if (this.#isClosed) return;
-    const message = messageOf(error, this.#host.data);
+    const message = describeMemberFailure(error, this.#host.data);
     // The main thread prints errors that the user has to fix outside of the server.
     const level = isEnvironmentError(error) ? "debug" : "error";
     this.#host.log[level]("member is stopping", { why: message });
@@ -251,7 +251,7 @@ export class MemberHost implements Lifecycle {
       return close();
     } catch (error) {
       this.#host.log.error("failed to close a resource during shutdown", {
-        why: messageOf(error, this.#host.data),
+        why: describeMemberFailure(error, this.#host.data),
       });
       return undefined;
     }

@@ -6,7 +6,7 @@ import type { ColdReadsOptions } from "../../storage/lmdb/coldReads.ts";
 import { openLmdbBackend } from "../../storage/lmdb/lmdbBackend.ts";
 import { hasIncomingStore, recoverStoreFiles, storeFileIn } from "../../storage/lmdb/lmdbBoot.ts";
 import { defaultMapBytes } from "../../storage/lmdb/lmdbEngine.ts";
-import { faultOf } from "../../storage/lmdb/lmdbFault.ts";
+import { toEngineFault } from "../../storage/lmdb/lmdbFault.ts";
 import type { StoreOwner } from "../../storage/lmdb/lmdbOwner.ts";
 import { MemoryBackend } from "../../storage/memory/memoryBackend.ts";
 import type { StoreBackend } from "../../storage/storeBackend.ts";
@@ -28,7 +28,7 @@ export function largeStoreFile(directory: string, raftLog?: RaftLog): string | u
       : storeFileIn(directory);
     return bytes >= surveyedBytesMin ? file : undefined;
   } catch (error) {
-    throw faultOf(error, directory);
+    throw toEngineFault(error, directory);
   }
 }
 

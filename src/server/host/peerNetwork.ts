@@ -29,7 +29,7 @@ import { PeerTls } from "../tls/peerTls.ts";
 import { withOwnCertificate } from "../tls/selfSigned.ts";
 import { ConnectionLimit } from "../transport/connectionLimit.ts";
 import { fetchMembers } from "../transport/fetchMembers.ts";
-import { type PeerIdentity, type PeerStatusOf, senderIn } from "../transport/handshake.ts";
+import { type DecidePeerStatus, type PeerIdentity, senderIn } from "../transport/handshake.ts";
 import { PeerInstances } from "../transport/instances.ts";
 import { LoopbackNetwork, type LoopbackOptions } from "../transport/loopbackNetwork.ts";
 import {
@@ -63,7 +63,7 @@ const unlistedPeersMax = 16;
 export interface MeshOptions {
   readonly self: PeerIdentity;
   readonly electionTicks: number;
-  readonly peerStatus: PeerStatusOf;
+  readonly peerStatus: DecidePeerStatus;
   readonly acceptsRelayed: RelayOptions["accepts"];
   readonly isRemoved?: (peer: MemberId) => boolean;
   /** JSON for members that want to join. */
@@ -274,7 +274,7 @@ export class PeerNetwork {
     for (const [id, own] of this.#unlistedPeers) urls.set(id, own);
 
     for (const id of [...this.#remotes.keys()]) {
-      if (!urls.has(id)) this.#leave(id);
+      if (!urls.has(id)) this.#removePeer(id);
     }
     for (const [id, own] of urls) this.#dial(id, own);
 
@@ -356,7 +356,7 @@ export class PeerNetwork {
 
   readonly #mayDial = (url: string): boolean => !this.#requiresTls || isTlsUrl(url);
 
-  #leave(id: MemberId): void {
+  #removePeer(id: MemberId): void {
     this.#remotes.delete(id);
     this.#foundUrls.delete(id);
     this.#sockets?.removePeer(id);
@@ -370,7 +370,7 @@ export class PeerNetwork {
     const [oldest] = this.#unlistedPeers.keys();
     if (this.#unlistedPeers.size >= unlistedPeersMax && oldest !== undefined) {
       this.#unlistedPeers.delete(oldest);
-      this.#leave(oldest);
+      this.#removePeer(oldest);
     }
 
     this.#unknownPeerLog.warn(

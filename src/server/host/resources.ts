@@ -18,7 +18,7 @@ import { Listener } from "../listener/listener.ts";
 import { feedWriter } from "../logging/outputs.ts";
 import type { FromMember, MemberThreadData } from "./control.ts";
 import { EventLoop } from "./eventLoop.ts";
-import { bindClientListeners, http2LimitsOf } from "./listeners/clientListeners.ts";
+import { bindClientListeners, toHttp2Limits } from "./listeners/clientListeners.ts";
 import { MemberPages } from "./memberPages.ts";
 import { GarbageLimit } from "./memory/garbageLimit.ts";
 import { MovableClock } from "./movableClock.ts";
@@ -81,7 +81,7 @@ export class HostResources {
       write: data.logFeed && feedWriter(data.logFeed),
     });
 
-    const files = fileBudgetOf(data, this.log);
+    const files = createFileBudget(data, this.log);
     const enrollment = data.mesh?.enrollment;
     this.trust =
       enrollment &&
@@ -114,7 +114,7 @@ export class HostResources {
       onInternalError,
       log: this.log,
       stats,
-      http2: { ...http2, ...http2LimitsOf(data.listeners) },
+      http2: { ...http2, ...toHttp2Limits(data.listeners) },
       grpc,
       connectionsMax: () => this.connectionsMax,
       memoryLimits,
@@ -167,7 +167,7 @@ export class HostResources {
   };
 }
 
-function fileBudgetOf(
+function createFileBudget(
   { files, mesh, usesLoopback, listeners }: MemberThreadData,
   log: Log,
 ): FileBudget | undefined {

@@ -6,7 +6,7 @@ import type { MemberId } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { MemberTiming } from "../../member/events.ts";
 import type { Member } from "../../member/member.ts";
-import { voterIdsOf } from "../../member/membership/memberInfo.ts";
+import { listVoterIds } from "../../member/membership/memberInfo.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import { areMajority } from "../../raft/quorum.ts";
 import type { HostResources } from "./resources.ts";
@@ -125,7 +125,7 @@ export class Shutdown {
     const { link } = this.#host.peers;
     const deadlineMs = this.#clock.nowMs() + handOverMsMax;
     const hasMajority = (): boolean => {
-      const voters = voterIdsOf(member.service.members());
+      const voters = listVoterIds(member.service.members());
       return areMajority(
         voters.filter((id) => id === member.id || link.connected(id)),
         voters,
@@ -175,7 +175,7 @@ export class Shutdown {
 
   get #dependents(): readonly MemberId[] {
     return (
-      this.#host.peers.relay?.dependents(voterIdsOf(this.#running.member.service.members())) ?? []
+      this.#host.peers.relay?.dependents(listVoterIds(this.#running.member.service.members())) ?? []
     );
   }
 

@@ -1,7 +1,7 @@
 // Reports the progress of a member's start to the main thread. The event loop may be blocked until
 // the start is over, but posted messages still arrive.
 import type { Clock, OnProgress } from "../../base/ports.ts";
-import { remainingMsOf } from "../../base/time/remainingTime.ts";
+import { estimateRemainingMs } from "../../base/time/remainingTime.ts";
 import type { StartProgress, StartStep } from "./startProgress.ts";
 
 /** Interval between two reports of one step. */
@@ -26,7 +26,7 @@ export class StartReports {
       dueMs = nowMs + reportEveryMs;
 
       startMs ??= nowMs;
-      const remainingMs = remainingMsOf({ done, total }, nowMs - startMs);
+      const remainingMs = estimateRemainingMs({ done, total }, nowMs - startMs);
       this.#post({ step, done, total, ...(remainingMs !== undefined && { remainingMs }) });
     };
   }

@@ -7,7 +7,7 @@ import { systemClock, systemRandom } from "../../base/system.ts";
 import { bootMember } from "../../member/boot.ts";
 import type { Member } from "../../member/member.ts";
 import type { MemberPorts } from "../../member/ports.ts";
-import { userKeyOf } from "../../member/requester.ts";
+import { formatUserKey } from "../../member/requester.ts";
 import type { MemberSettings } from "../../member/settings.ts";
 import type { IndexBuilder } from "../../state/mvcc/index/indexBuilder.ts";
 import { recordForced, wasForced } from "../../storage/directory/forcedFile.ts";
@@ -35,12 +35,12 @@ import { ownRelease } from "../metrics/hostFamilies.ts";
 import { StageStreams } from "../tracing/stageStreams.ts";
 import { startTracing } from "../tracing/tracing.ts";
 import { AccessFile } from "./accessFile.ts";
-import { authOptionsOf } from "./authOptions.ts";
+import { createAuthOptions } from "./authOptions.ts";
 import { describeClientWait, reportClientWait } from "./clientWait.ts";
 import type { ToMember } from "./control.ts";
 import { DashboardRoutes } from "./dashboardRoutes.ts";
 import { checkForce } from "./forceCheck.ts";
-import { accessOf } from "./listeners/clientListeners.ts";
+import { toAccessRules } from "./listeners/clientListeners.ts";
 import { MembershipLog } from "./membershipLog.ts";
 import { IdleMemory } from "./memory/idleMemory.ts";
 import { logMemoryBudget } from "./memory/memoryLimit.ts";
@@ -157,7 +157,7 @@ function openUserLimits({ host, lifecycle }: Start, { internals }: Member): User
   const { userLimitsFile } = host.data.settings;
   const limits = new UserLimits(
     systemClock,
-    (user) => internals.slowedClients.add(userKeyOf(user), "user limit"),
+    (user) => internals.slowedClients.add(formatUserKey(user), "user limit"),
     () => internals.applier.config.values.userLimits,
   );
   if (userLimitsFile !== undefined) {
@@ -296,7 +296,11 @@ function openMember(start: Start, opened: OpenData): Member {
     onRemoved: lifecycle.onRemoved,
   };
 
-  const member: Member = bootMember({ identity, settings: settingsOf(start) }, ports, builder);
+  const member: Member = bootMember(
+    { identity, settings: resolveMemberSettings(start) },
+    ports,
+    builder,
+  );
   if (directory && message.forceAlone !== undefined) recordForced(directory, message.forceAlone);
   if (directory && message.forceAlone) recordSuperseded(directory, undefined);
 
@@ -310,7 +314,7 @@ function openMember(start: Start, opened: OpenData): Member {
   return member;
 }
 
-function settingsOf({ host, message }: Start): MemberSettings {
+function resolveMemberSettings({ host, message }: Start): MemberSettings {
   const { settings } = host.data;
   if (message.folders !== undefined || message.members.length > 1) return settings;
   // Without a disk, a lone member rebuilds its state from the log alone, so it keeps all of it.
@@ -348,7 +352,7 @@ function serve(
 ): Pick<RunningMember, "claims" | "dashboard" | "frontend"> {
   const { host, lifecycle } = start;
   const { settings, listeners } = host.data;
-  const auth = authOptionsOf(settings.auth, lifecycle.crash, host.memory.limits);
+  const auth = createAuthOptions(settings.auth, lifecycle.crash, host.memory.limits);
   lifecycle.onClose(() => auth.passwords.close());
   const bound = bindMethods(member.service, settings.requests, {
     ...auth,
@@ -390,7 +394,7 @@ function serve(
     pages: new Map([...pages, ...(site?.pages ?? [])]),
     stats: host.pages.stats,
     upgrades: new Map([...host.sockets.upgrades, ...(site?.upgrades ?? [])]),
-    access: accessOf(listeners),
+    access: toAccessRules(listeners),
     onInternalError: lifecycle.crash,
     limits: host.limits.gateway,
     memory: host.socketMemory,

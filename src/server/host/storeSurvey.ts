@@ -27,7 +27,7 @@ export async function surveyStore(
   const request: CheckRequest = { file, unread: new Int32Array(new SharedArrayBuffer(4)) };
   try {
     const options = { name: "check", workerData: request, execArgv: [] };
-    return await follow(new Worker(workerFile("storeCheck"), options), request, onProgress);
+    return await buildIndex(new Worker(workerFile("storeCheck"), options), request, onProgress);
   } catch (error) {
     if (error instanceof AssertionFailure) throw error;
     log.warn("could not check the store in another thread", { why: String(error) });
@@ -35,7 +35,7 @@ export async function surveyStore(
   }
 }
 
-async function follow(
+async function buildIndex(
   worker: Worker,
   { unread }: CheckRequest,
   onProgress: OnProgress,

@@ -49,16 +49,16 @@ export function readUserLimits(file: string): ReadonlyMap<string, UserLimit> {
     if (statSync(file).size > fileBytesMax) {
       throw new Error(`it must have at most ${fileBytesMax} bytes`);
     }
-    const users = entriesOf(JSON.parse(decodeText(readFileSync(file))), "the file");
-    return new Map(users.map(([user, limit]) => [user, limitOf(user, limit)]));
+    const users = requireEntries(JSON.parse(decodeText(readFileSync(file))), "the file");
+    return new Map(users.map(([user, limit]) => [user, parseLimit(user, limit)]));
   } catch (cause) {
     throw new UserLimitsError(`--user-limits-file ${file}: ${fileErrorReason(cause)}`, { cause });
   }
 }
 
-function limitOf(user: string, limit: unknown): UserLimit {
+function parseLimit(user: string, limit: unknown): UserLimit {
   const subject = `user ${JSON.stringify(user)}`;
-  const entries = entriesOf(limit, `the limits of ${subject}`).map(([field, value]) => {
+  const entries = requireEntries(limit, `the limits of ${subject}`).map(([field, value]) => {
     if (!fields.includes(field)) {
       throw new Error(
         `${subject} has the unknown limit ${JSON.stringify(field)}; expected one of ${fields.join(", ")}`,
@@ -74,7 +74,7 @@ function limitOf(user: string, limit: unknown): UserLimit {
   return Object.fromEntries(entries);
 }
 
-function entriesOf(value: unknown, subject: string): readonly (readonly [string, unknown])[] {
+function requireEntries(value: unknown, subject: string): readonly (readonly [string, unknown])[] {
   if (typeof value === "object" && value !== null && !Array.isArray(value)) {
     return Object.entries(value);
   }

@@ -1,7 +1,7 @@
 // Streams a member's activity as samples of bounded size at a fixed interval, regardless of load.
 // Without a reader there is no timer and no observer.
 
-import { latin1Of, utf8Bytes } from "../../base/bytes.ts";
+import { sliceToLatin1, utf8Bytes } from "../../base/bytes.ts";
 import type { Histogram } from "../../base/collections/histogram.ts";
 import { type EtcdError, errTooManyRequests } from "../../base/errors.ts";
 import { type Account, SharedBudget } from "../../base/memory/sharedBudget.ts";
@@ -13,7 +13,7 @@ import { clientOf } from "../../member/requester.ts";
 import type { Access } from "../../state/auth/access.ts";
 import { isTombstone, StoredHead } from "../../state/mvcc/rows/row.ts";
 import type { StreamCall, StreamHandler } from "../api/call.ts";
-import { Probe, raftViewOf } from "./probe.ts";
+import { buildRaftView, Probe } from "./probe.ts";
 import { type ActivitySample, type KeyChange, type Sum, sampleMs } from "./protocol.ts";
 
 /** The limit of open dashboards per member. Beyond it, the client with the most loses one. */
@@ -133,7 +133,7 @@ export class Activity {
         quotaBytes: Number.isFinite(bytes) ? bytes : undefined,
       },
       routes: Object.fromEntries(peers.map(({ id }) => [id.toString(16), link.route?.(id)])),
-      raft: raftViewOf(member),
+      raft: buildRaftView(member),
       revision: member.internals.applier.revision,
       roster: member.service
         .members()
@@ -173,7 +173,11 @@ export class Activity {
       head.read(stored);
       const { bytes, from, to } = head.key;
       if (to - from <= sampledKeyBytesMax) {
-        changes.push({ key: latin1Of(bytes, from, to), revision, isDeleted: isTombstone(stored) });
+        changes.push({
+          key: sliceToLatin1(bytes, from, to),
+          revision,
+          isDeleted: isTombstone(stored),
+        });
       }
       rows++;
       return rows < changesPerSampleMax;

@@ -20,11 +20,13 @@ export async function sendFile(
   request: Pick<HttpRequest, "header">,
   reply: Pick<HttpReply, "respond">,
 ): Promise<void> {
-  const isPacked = acceptsGzip(request.header("accept-encoding") ?? "");
+  const isCompressed = acceptsGzip(request.header("accept-encoding") ?? "");
   let body: Buffer;
   try {
-    body = await readFile(new URL(`${folderOf(import.meta.url)}${file.name}.gz`, import.meta.url));
-    if (!isPacked) body = await promisify(gunzip)(body);
+    body = await readFile(
+      new URL(`${findUiFolder(import.meta.url)}${file.name}.gz`, import.meta.url),
+    );
+    if (!isCompressed) body = await promisify(gunzip)(body);
   } catch {
     reply.respond(
       503,
@@ -39,11 +41,11 @@ export async function sendFile(
     ["Content-Type", contentTypes[extname(file.name)] ?? "application/octet-stream"],
     ["Cache-Control", "no-store"],
   ];
-  reply.respond(200, isPacked ? [...fields, ["Content-Encoding", "gzip"]] : fields, body);
+  reply.respond(200, isCompressed ? [...fields, ["Content-Encoding", "gzip"]] : fields, body);
 }
 
 /** @param here the URL of this module, which may be source, compiled or bundled. */
-function folderOf(here: string): string {
+function findUiFolder(here: string): string {
   if (here.endsWith(".ts")) return "../../../.build/bundle/ui/";
   return here.endsWith("/src/server/inspect/files.js") ? "../../../bundle/ui/" : "./ui/";
 }

@@ -19,12 +19,12 @@ export function listKeys(context: QueryContext, request: RequestOf<"List">): Res
   while (from !== undefined) {
     let folder: string | undefined;
     const next = walk(context, { from, to }, (key, version) => {
-      folder = folderOf(key, request);
+      folder = findFolder(key, request);
       if (folder !== undefined) return false;
-      if (version !== undefined || withDeleted) items.push(entryOf(context, key, version));
+      if (version !== undefined || withDeleted) items.push(createEntry(context, key, version));
       return true;
     });
-    if (folder === undefined) return { items, next: next && (folderOf(next, request) ?? next) };
+    if (folder === undefined) return { items, next: next && (findFolder(next, request) ?? next) };
 
     const count = countKeys(context, withPrefix(folder), withDeleted);
     if (count > 0) items.push({ kind: "folder", key: folder, count });
@@ -53,14 +53,14 @@ export function searchKeys(
       version === undefined
         ? withDeleted && key.includes(text)
         : key.includes(text) || (inValues && isInValue(version));
-    if (matches) items.push(entryOf(context, key, version));
+    if (matches) items.push(createEntry(context, key, version));
     return true;
   });
   return { items, next };
 }
 
 /** The puts and deletions of a key, over all of its generations, since the last compaction. */
-export function historyOf(
+export function listKeyHistory(
   context: QueryContext,
   { key, from }: RequestOf<"History">,
 ): ResponseOf<"History"> {
@@ -92,21 +92,21 @@ function walk(
   visit: (key: string, version: KeyVersion | undefined) => boolean,
 ): string | undefined {
   let next: string | undefined;
-  let goesOn = true;
+  let continues = true;
   for (const interval of clip(access.readable(), bounds)) {
-    applier.store.read.visitKeys(boundsOf(interval), (key, version) => {
+    applier.store.read.visitKeys(toKeyBounds(interval), (key, version) => {
       if (budget.isSpent) next = key;
       budget.onStep(key.length);
-      goesOn = next === undefined && visit(key, version);
-      return goesOn;
+      continues = next === undefined && visit(key, version);
+      return continues;
     });
-    if (!goesOn) break;
+    if (!continues) break;
   }
   return next;
 }
 
 /** The folder directly below the prefix that holds a key, if there is one. */
-function folderOf(key: string, { prefix, separator }: RequestOf<"List">): string | undefined {
+function findFolder(key: string, { prefix, separator }: RequestOf<"List">): string | undefined {
   const at = separator === "" ? -1 : key.indexOf(separator, prefix.length);
   return at < 0 ? undefined : key.slice(0, at + separator.length);
 }
@@ -118,17 +118,21 @@ function countKeys(
 ): number {
   let count = 0;
   for (const interval of clip(access.readable(), bounds)) {
-    const { all, dead } = applier.store.read.countDead(boundsOf(interval));
+    const { all, dead } = applier.store.read.countDead(toKeyBounds(interval));
     count += withDeleted ? all : all - dead;
   }
   return count;
 }
 
-function entryOf({ budget }: QueryContext, key: string, version: KeyVersion | undefined): KeyEntry {
+function createEntry(
+  { budget }: QueryContext,
+  key: string,
+  version: KeyVersion | undefined,
+): KeyEntry {
   budget.onItem(key.length);
   return { kind: version === undefined ? "deleted" : "key", key };
 }
 
-function boundsOf({ from, to }: Interval): KeyBounds {
+function toKeyBounds({ from, to }: Interval): KeyBounds {
   return { from: fromLatin1(from), to: to === undefined ? undefined : fromLatin1(to) };
 }

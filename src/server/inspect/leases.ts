@@ -22,7 +22,7 @@ export function listLeases(
   const next = walk(context, from, ({ id, ttlSec }, keyCount) => {
     if (!isRoot && (keyCount > checkedKeysMax || access.readLease(id) !== undefined)) return;
 
-    const { count, at } = applier.lessor.listOf(id);
+    const { count, at } = applier.lessor.listKeysLazily(id);
     const keys: string[] = [];
     let bytes = 0;
     while (keys.length < Math.min(count, shownKeysMax) && bytes < shownBytesMax) {
@@ -48,7 +48,7 @@ export function listQueues(
     if (keyCount > checkedKeysMax) return;
 
     const ending = `/${id.toString(16)}`;
-    for (const key of context.applier.lessor.unsortedKeysOf(id)) {
+    for (const key of context.applier.lessor.listUnsortedKeys(id)) {
       const name = key.slice(0, -ending.length);
       if (!key.endsWith(ending) || names.has(name) || guard(withPrefix(`${name}/`))) continue;
       names.add(name);

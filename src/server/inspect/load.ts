@@ -87,8 +87,8 @@ export function loadReport(sources: LoadSources, request: LoadRequest): MemberLo
 
   return {
     member: sources.member,
-    clients: view.clients.first().map(([client, load]) => ({ client, ...load })),
-    prefixes: view.prefixes.first().map(([prefix, load]) => ({ prefix, ...load })),
+    clients: view.clients.topRows().map(([client, load]) => ({ client, ...load })),
+    prefixes: view.prefixes.topRows().map(([prefix, load]) => ({ prefix, ...load })),
     slowest: slowestRequests(view, sources),
     lagging: laggingWatchers(view, sources),
     heldLeases,
@@ -111,15 +111,15 @@ class LoadTable {
     this.#rows.set(name, row);
   }
 
-  first(): readonly (readonly [string, Load])[] {
+  topRows(): readonly (readonly [string, Load])[] {
     const rows = [...this.#rows];
-    const first = measures.flatMap((measure) =>
+    const topRows = measures.flatMap((measure) =>
       rows
         .filter(([, load]) => load[measure] > 0)
         .sort(([, a], [, b]) => b[measure] - a[measure])
         .slice(0, rowsPerMeasureMax),
     );
-    return [...new Set(first)].map(([name, load]) => [
+    return [...new Set(topRows)].map(([name, load]) => [
       name,
       { ...load, watchers: Math.round(load.watchers), leases: Math.round(load.leases) },
     ]);
@@ -145,7 +145,7 @@ class LoadView {
 
   clientName({ user, address }: ClientId, groupBy = this.#request.groupBy): string | undefined {
     if (!this.isRoot && user !== this.#user) return undefined;
-    if (groupBy === "host") return hostOf(address);
+    if (groupBy === "host") return stripPort(address);
     if (groupBy === "user") return user || address;
     return user === "" ? address : `${user}@${address}`;
   }
@@ -177,7 +177,7 @@ class LoadView {
   }
 }
 
-const hostOf = (address: string): string => address.replace(/:(\d+|\*)$/, "");
+const stripPort = (address: string): string => address.replace(/:(\d+|\*)$/, "");
 
 const rateMeasures = {
   read: "readsPerSec",
@@ -219,8 +219,8 @@ function briefConnections(sampler: LoadSampler): ReadonlyMap<string, string> {
   const byHost = new Map<string, string[]>();
   for (const [address, { samples, bytesPerSec }] of connections) {
     if (samples > 1 || bytesPerSec > allBytesPerSec / 3) continue;
-    const addresses = byHost.get(hostOf(address)) ?? [];
-    byHost.set(hostOf(address), addresses);
+    const addresses = byHost.get(stripPort(address)) ?? [];
+    byHost.set(stripPort(address), addresses);
     addresses.push(address);
   }
 
@@ -259,7 +259,7 @@ function addLeasePrefixes(view: LoadView, { applier: { lessor } }: LoadSources):
     if (!isSampled) continue;
 
     const prefixes = lessor
-      .unsortedKeysOf(id, keysPerLeaseMax)
+      .listUnsortedKeys(id, keysPerLeaseMax)
       .map((key) => view.prefixName(shortened({ from: key, to: `${key}\0` })));
     for (const prefix of new Set(prefixes)) view.prefixes.add(prefix, "leases", stride);
   }

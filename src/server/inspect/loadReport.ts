@@ -136,10 +136,11 @@ export function mergeLoad(memberLoads: readonly MemberLoad[]): ClusterLoad {
   };
 }
 
-const requestsOf = (row: Load): number => row.readsPerSec + row.writesPerSec + row.rejectedPerSec;
+const requestsPerSec = (row: Load): number =>
+  row.readsPerSec + row.writesPerSec + row.rejectedPerSec;
 
 const hasLoad = (row: Load): boolean =>
-  requestsOf(row) + row.bytesPerSec + row.watchers + row.leases > 0;
+  requestsPerSec(row) + row.bytesPerSec + row.watchers + row.leases > 0;
 
 function sumBy<Row extends Load>(rows: readonly Row[], nameOf: (row: Row) => string): Row[] {
   const sums = new Map<string, Row>();
@@ -175,11 +176,11 @@ function leasesByClient(reports: readonly MemberLoad[]): ReadonlyMap<string, num
 }
 
 function byShare<Row extends Load>(rows: readonly Row[]): Row[] {
-  const requests = rows.reduce((sum, row) => sum + requestsOf(row), 0) || 1;
+  const requests = rows.reduce((sum, row) => sum + requestsPerSec(row), 0) || 1;
   const bytes = rows.reduce((sum, row) => sum + row.bytesPerSec, 0) || 1;
-  const shareOf = (row: Load): number =>
-    Math.max(requestsOf(row) / requests, row.bytesPerSec / bytes);
+  const largestShare = (row: Load): number =>
+    Math.max(requestsPerSec(row) / requests, row.bytesPerSec / bytes);
   return rows.toSorted(
-    (a, b) => shareOf(b) - shareOf(a) || b.watchers + b.leases - (a.watchers + a.leases),
+    (a, b) => largestShare(b) - largestShare(a) || b.watchers + b.leases - (a.watchers + a.leases),
   );
 }

@@ -48,7 +48,7 @@ interface Slice {
   readonly slowest: SlowSample[];
 }
 
-const costOf = (bytes: number): number => 1 + bytes / bytesPerCost;
+const requestCost = (bytes: number): number => 1 + bytes / bytesPerCost;
 
 export class LoadSampler implements LoadObserver {
   readonly #clock: Clock;
@@ -72,7 +72,7 @@ export class LoadSampler implements LoadObserver {
     const bytes = request.requestBytes + request.responseBytes;
     this.#advance(endMs);
 
-    const priority = this.#priorityOf(bytes);
+    const priority = this.#drawPriority(bytes);
     const isSampled = priority >= this.#current.threshold;
     const isSlow = endMs - startMs > (this.#current.slowest[listedMax - 1]?.durationMs ?? -1);
     if (!isSampled && !isSlow) return;
@@ -81,7 +81,7 @@ export class LoadSampler implements LoadObserver {
     if (summary === undefined || isProbe(summary)) return;
 
     const { keys } = summary;
-    const kind = kindOf(summary, request);
+    const kind = classify(summary, request);
     const client = request.client();
     if (isSampled) this.#keep({ client, kind, keys, bytes, priority });
     // Waiting for a lock is not slowness.
@@ -109,7 +109,7 @@ export class LoadSampler implements LoadObserver {
     const sec = Math.max(1, nowMs - (slices[0]?.startMs ?? nowMs)) / 1_000;
     for (const { samples, threshold } of slices) {
       for (const sample of samples) {
-        visit(sample, Math.max(1, threshold / costOf(sample.bytes)) / sec);
+        visit(sample, Math.max(1, threshold / requestCost(sample.bytes)) / sec);
       }
     }
   }
@@ -130,7 +130,7 @@ export class LoadSampler implements LoadObserver {
     keys: Interval | undefined,
     bytes: number,
   ): void {
-    const priority = this.#priorityOf(bytes);
+    const priority = this.#drawPriority(bytes);
     if (priority < this.#current.threshold) return;
 
     // A new slice can have a higher threshold.
@@ -139,8 +139,8 @@ export class LoadSampler implements LoadObserver {
     this.#keep({ client, kind, keys: keys && shortened(keys), bytes, priority });
   }
 
-  #priorityOf(bytes: number): number {
-    return costOf(bytes) / (1 - this.#random());
+  #drawPriority(bytes: number): number {
+    return requestCost(bytes) / (1 - this.#random());
   }
 
   #keep(sample: Slice["samples"][number]): void {
@@ -179,7 +179,7 @@ export class LoadSampler implements LoadObserver {
   }
 }
 
-function kindOf({ kind }: RequestSummary, { error }: EndedRequest): Sample["kind"] {
+function classify({ kind }: RequestSummary, { error }: EndedRequest): Sample["kind"] {
   if (error === errTooManyRequests) return "rejected";
   // The write of a canceled request is still applied.
   return kind === "write" && error !== undefined && error !== errCanceled ? "failed" : kind;

@@ -12,7 +12,7 @@ import { JsonRequest } from "../api/jsonRequest.ts";
 import type { BoundMethods } from "../api/methods.ts";
 import { Activity, type ActivityParts } from "./activity.ts";
 import { Budget } from "./budget.ts";
-import { historyOf, listKeys, searchKeys } from "./keys.ts";
+import { listKeyHistory, listKeys, searchKeys } from "./keys.ts";
 import { listLeases, listQueues } from "./leases.ts";
 import { LoadMonitor, loadReport } from "./load.ts";
 import { clientGroupings } from "./loadReport.ts";
@@ -56,7 +56,7 @@ export function pageMethods(parts: InspectParts): MethodTable {
   const own = methods.bindMore(({ access }) => {
     const stream: StreamMethod = (call) => activity.open(call, access);
     return {
-      unary: callsOf(parts, access, queue, load),
+      unary: createUnaryMethods(parts, access, queue, load),
       stream: new Map([[inspectPath("Activity"), stream]]),
     };
   });
@@ -69,7 +69,7 @@ export function pageMethods(parts: InspectParts): MethodTable {
   return { unary, stream: new Map([...[...methods.stream].filter(isOffered), ...own.stream]) };
 }
 
-function callsOf(
+function createUnaryMethods(
   parts: InspectParts,
   access: Access,
   queue: QueryQueue,
@@ -84,12 +84,12 @@ function callsOf(
     return method(name, async (request, call) => {
       // An unknown user must not take a place in the queue. The check is repeated afterwards, since
       // a user may be deleted while its call waits.
-      reject(access.existingUser());
+      throwIfError(access.existingUser());
       await queue.turn(clientOf({ call, user: access.userName }), request.bytes);
 
       // The member may have closed its listeners and its store meanwhile.
       if (call.cancelled) throw errCanceled;
-      reject(
+      throwIfError(
         access.existingUser() ?? (member.service.status().isRepairing ? errNoLeader : undefined),
       );
 
@@ -99,7 +99,7 @@ function callsOf(
   }
 
   function runAction(action: DashboardAction | undefined): Promise<ActiveFaults> {
-    reject(access.existingUser());
+    throwIfError(access.existingUser());
     if (requestAction === undefined) throw errNoFaults;
     return requestAction(action);
   }
@@ -148,7 +148,7 @@ function callsOf(
       }),
     ),
     queryMethod("History", (context, request) =>
-      historyOf(context, { key: request.latin1("key"), from: request.natural("from") }),
+      listKeyHistory(context, { key: request.latin1("key"), from: request.natural("from") }),
     ),
     queryMethod("Leases", (context, request) =>
       listLeases(context, { from: request.natural("from") }),
@@ -158,7 +158,7 @@ function callsOf(
     ),
     queryMethod("Watchers", listWatchers),
     method("Load", async (request, call) => {
-      reject(access.existingUser());
+      throwIfError(access.existingUser());
       const options = {
         depth: request.natural("depth"),
         groupBy: request.choice("groupBy", clientGroupings),
@@ -167,7 +167,7 @@ function callsOf(
       const sampler = await load.sampler();
       await queue.turn(clientOf({ call, user: access.userName }), request.bytes);
       if (call.cancelled) throw errCanceled;
-      reject(access.existingUser());
+      throwIfError(access.existingUser());
 
       const { applier, hub } = member.internals;
       const { leaseHolders: holders, clock } = parts.methods.observers;
@@ -181,6 +181,6 @@ function callsOf(
   ]);
 }
 
-function reject(error: EtcdError | undefined): void {
+function throwIfError(error: EtcdError | undefined): void {
   if (error !== undefined) throw error;
 }

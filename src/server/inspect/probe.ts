@@ -79,7 +79,7 @@ export class Probe implements MemberObserver {
   }
 }
 
-export function raftViewOf(member: Member): RaftView {
+export function buildRaftView(member: Member): RaftView {
   const { role, isLearner, term, commit, applied } = member.service.status();
   const { raftLog } = member.internals;
   const last = raftLog.lastIndex();

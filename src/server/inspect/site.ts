@@ -27,14 +27,14 @@ export class Site {
   }
 
   async serve(name: string, request: HttpRequest, reply: HttpReply): Promise<void> {
-    const site = this.#rules.siteOf(request.header("host"), request.isSecure);
+    const site = this.#rules.resolveSite(request.header("host"), request.isSecure);
     if (site === undefined) reply.respond(421, plainType, disallowedHostText);
     else await sendFile({ name, fields: this.#rules.fields(site) }, request, reply);
   }
 
   /** Whether this request may open the page's WebSocket. */
   admits({ headers, socket }: IncomingMessage): boolean {
-    const site = this.#rules.siteOf(headers.host, "encrypted" in socket);
+    const site = this.#rules.resolveSite(headers.host, "encrypted" in socket);
     return site !== undefined && this.#rules.admits(site, headers.origin);
   }
 }

@@ -29,7 +29,7 @@ export class SiteRules {
    *
    * @returns the site that the browser has asked for; undefined if it is rejected.
    */
-  siteOf(host: string | undefined, isSecure: boolean): URL | undefined {
+  resolveSite(host: string | undefined, isSecure: boolean): URL | undefined {
     const text = `${isSecure ? "https" : "http"}://${host}`;
     if (!plainHost.test(host ?? "") || !URL.canParse(text)) return undefined;
 

@@ -1,7 +1,7 @@
 // Lists users and roles: all of them for root, and only their own for other users.
 
 import { type Permission, PermissionKind } from "../../protocol/proto/auth.ts";
-import { intervalOf } from "../../state/auth/keySet.ts";
+import { spanToInterval } from "../../state/auth/keySet.ts";
 import type { Grant, UserList } from "./protocol.ts";
 import type { QueryContext } from "./view.ts";
 
@@ -13,14 +13,14 @@ export function listUsers({ applier: { auth }, access }: QueryContext): UserList
       .map(({ name, roles }) => ({ name, roles })),
     roles: [...auth.roles.values()]
       .filter(({ name }) => access.role(name) === undefined)
-      .map(({ name, permissions }) => ({ name, grants: permissions.map(grantOf) })),
+      .map(({ name, permissions }) => ({ name, grants: permissions.map(toGrant) })),
   };
 }
 
-function grantOf(permission: Permission): Grant {
+function toGrant(permission: Permission): Grant {
   const isBoth = permission.kind === PermissionKind.readWrite;
   return {
-    keys: intervalOf(permission),
+    keys: spanToInterval(permission),
     mayRead: isBoth || permission.kind === PermissionKind.read,
     mayWrite: isBoth || permission.kind === PermissionKind.write,
   };

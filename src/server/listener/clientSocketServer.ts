@@ -170,7 +170,7 @@ function overSocket(
   request: IncomingMessage,
   memory: SocketMemory,
 ): SessionPort {
-  let hasSpace = (): void => {};
+  let notifyCapacity = (): void => {};
   let isThrottled = false;
 
   const resumeIfIdle = (): void => {
@@ -180,7 +180,7 @@ function overSocket(
   };
   const onSent = (): void => {
     memory.update();
-    if (socket.bufferedAmount <= postedBytesMax) hasSpace();
+    if (socket.bufferedAmount <= postedBytesMax) notifyCapacity();
     resumeIfIdle();
   };
 
@@ -202,7 +202,7 @@ function overSocket(
       socket.on("close", closed);
     },
     onCapacity: (listener) => {
-      hasSpace = listener;
+      notifyCapacity = listener;
     },
     post: (batch) => {
       socket.send(batch, { binary: true, compress: false }, onSent);

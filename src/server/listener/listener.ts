@@ -226,7 +226,7 @@ export class Listener {
       limits: { ...defaultGrpcLimits, ...this.#options.grpc },
       timers,
       stats: this.#options.stats ?? new GrpcStats(),
-      onInternalError: this.#options.onInternalError ?? throwOn,
+      onInternalError: this.#options.onInternalError ?? rethrow,
     });
 
     this.#http2 = new Http2Server({
@@ -413,7 +413,7 @@ export class Listener {
     let first = Buffer.alloc(0);
     const onData = (chunk: Buffer): void => {
       first = Buffer.concat([first, chunk]);
-      const kind = kindOf(first);
+      const kind = detectProtocol(first);
       if (kind === "unknown") return;
 
       cancelDeadline();
@@ -485,7 +485,7 @@ function isServed(kind: "http2" | "http1" | "garbage", { serves }: ConnectionSet
   return kind !== "http1" || serves !== "grpc";
 }
 
-function kindOf(first: Buffer): "http2" | "http1" | "garbage" | "unknown" {
+function detectProtocol(first: Buffer): "http2" | "http1" | "garbage" | "unknown" {
   const known = first.subarray(0, http2Mark.length);
   if (known.equals(http2Mark.subarray(0, known.length))) {
     return known.length === http2Mark.length ? "http2" : "unknown";
@@ -527,6 +527,6 @@ function grpcOrGateway(grpc: GrpcServer, gateway: Gateway): RequestHandler {
 
 const tooManyRequests = literalFields([[":status", "429"]]);
 
-function throwOn(error: unknown): never {
+function rethrow(error: unknown): never {
   throw error;
 }

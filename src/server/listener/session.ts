@@ -177,7 +177,7 @@ export class Session implements CallVisitor, CallOwner {
 
   onDefine(method: number, path: string): void {
     if (method >= this.#limits.methodsMax || this.#table === undefined) this.close();
-    else this.#routes[method] = routeOf(path, this.#table);
+    else this.#routes[method] = findRoute(path, this.#table);
   }
 
   onHeader(name: string, value: string): void {
@@ -482,7 +482,7 @@ export class Session implements CallVisitor, CallOwner {
   }
 }
 
-function routeOf(path: string, table: MethodTable): Route {
+function findRoute(path: string, table: MethodTable): Route {
   const unary = table.unary.get(path);
   if (unary !== undefined) return { kind: "unary", method: unary, isFinite: isFiniteMethod(path) };
 

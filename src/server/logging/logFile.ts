@@ -28,7 +28,7 @@ export interface AsyncOutput extends Output {
   close?(): Promise<void>;
 }
 
-export function outputOf(target: LogTarget): AsyncOutput {
+export function createLogOutput(target: LogTarget): AsyncOutput {
   if ("path" in target) return new RotatedFile(target.path, target.rotation);
   const fd = target.stream === "stdout" ? 1 : 2;
   return {
@@ -121,7 +121,7 @@ export class RotatedFile implements AsyncOutput {
     this.#checkedMs = nowMs;
 
     const { ino } = await promisify(fs.fstat)(this.#fd);
-    if ((await inodeOf(this.#path)) === ino) return;
+    if ((await readInode(this.#path)) === ino) return;
 
     const moved = this.#fd;
     const isOpen = await this.#openPath().then(
@@ -155,11 +155,11 @@ export class RotatedFile implements AsyncOutput {
     await this.#close();
 
     const { dir, name, ext } = path.parse(this.#path);
-    const asideAt = (ms: number): string =>
+    const rotatedPathAt = (ms: number): string =>
       path.join(dir, `${name}-${timeText(new Date(ms), rotation.localtime)}${ext}`);
     let nowMs = Date.now();
-    while ((await inodeOf(asideAt(nowMs))) !== undefined) nowMs++;
-    await rename(this.#path, asideAt(nowMs));
+    while ((await readInode(rotatedPathAt(nowMs))) !== undefined) nowMs++;
+    await rename(this.#path, rotatedPathAt(nowMs));
 
     this.#pruning = this.#pruning.then(() => this.#prune(rotation)).catch(() => undefined);
   }
@@ -183,15 +183,15 @@ export class RotatedFile implements AsyncOutput {
 
     for (const [i, file] of rotated.entries()) {
       const fullPath = path.join(dir, file);
-      const isSpare = file < oldest || (maxbackups > 0 && i >= maxbackups);
-      if (isSpare || file.endsWith(partialSuffix)) await rm(fullPath);
+      const isObsolete = file < oldest || (maxbackups > 0 && i >= maxbackups);
+      if (isObsolete || file.endsWith(partialSuffix)) await rm(fullPath);
       else if (compress && !file.endsWith(".gz")) await compressFile(fullPath);
     }
   }
 }
 
 /** @returns undefined if the file is missing or cannot be examined. */
-const inodeOf = (file: string): Promise<number | undefined> =>
+const readInode = (file: string): Promise<number | undefined> =>
   stat(file).then(
     ({ ino }) => ino,
     () => undefined,
@@ -203,13 +203,13 @@ const rotatedSuffix = /-\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}[^/]*$/;
 const partialSuffix = ".gz.half";
 
 async function compressFile(file: string): Promise<void> {
-  const half = `${file}${partialSuffix}`;
+  const partialFile = `${file}${partialSuffix}`;
   await pipeline(
     fs.createReadStream(file),
     createGzip(),
-    fs.createWriteStream(half, { mode: fileMode }),
+    fs.createWriteStream(partialFile, { mode: fileMode }),
   );
-  await rename(half, `${file}.gz`);
+  await rename(partialFile, `${file}.gz`);
   await rm(file);
 }
 

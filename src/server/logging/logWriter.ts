@@ -3,7 +3,7 @@
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import { type Attempt, type Attempts, attemptSync, lineAttempts } from "../../base/lineWriter.ts";
 import { formatLine, type LogFormat } from "../../base/system.ts";
-import { type AsyncOutput, outputOf } from "./logFile.ts";
+import { type AsyncOutput, createLogOutput } from "./logFile.ts";
 import { droppedLinesAt, type LogFeed, type LogOutputs, waitingBytesAt } from "./outputs.ts";
 
 /**
@@ -30,7 +30,7 @@ export class LogWriter {
   #isStopped = false;
 
   constructor({ targets, format }: LogOutputs) {
-    this.#outputs = targets.map(outputOf);
+    this.#outputs = targets.map(createLogOutput);
     this.#sinks = this.#outputs.map((output) => new Sink(output, format));
   }
 

@@ -1,7 +1,7 @@
 // Metrics for the space on the file systems of a member's log and store.
 import { statfs } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { spaceOf } from "../../storage/fileSystemSpace.ts";
+import { computeFileSystemSpace } from "../../storage/fileSystemSpace.ts";
 import type { MetricsText, Series } from "./text.ts";
 
 /** A disk that hangs must not prevent the scrape, which then reports the previous values. */
@@ -38,7 +38,7 @@ export class DiskUsage {
     for (const directory of ["log", "store"] as const) {
       const stats = await statfs(this.#paths[directory]).catch(() => undefined);
       if (!stats?.blocks) continue;
-      usages.push({ directory, ...spaceOf(this.#paths[directory], stats) });
+      usages.push({ directory, ...computeFileSystemSpace(this.#paths[directory], stats) });
     }
     this.latest = usages;
     this.#measuring = undefined;

@@ -1,5 +1,5 @@
 // Metrics for `quorlet doctor`: the settings, instances and long operations of a member.
-import { remainingMsOf } from "../../base/time/remainingTime.ts";
+import { estimateRemainingMs } from "../../base/time/remainingTime.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
 import type { ExpiringClient } from "../enrollment/expiringClients.ts";
 import type { ServerSettings } from "../host/settings.ts";
@@ -89,7 +89,7 @@ export function writeOperations(text: MetricsText, { operations, nowMs }: Member
   const remaining: Series[] = [];
   for (const one of operations.filter(({ total }) => total > 0)) {
     const labels = { operation: one.kind, peer: one.peer?.toString(16) ?? "" };
-    const remainingMs = remainingMsOf(one, nowMs - one.startMs);
+    const remainingMs = estimateRemainingMs(one, nowMs - one.startMs);
     shares.push([labels, Math.min(1, one.done / one.total)]);
     if (remainingMs !== undefined) remaining.push([labels, remainingMs / 1_000]);
   }

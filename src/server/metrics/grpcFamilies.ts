@@ -10,13 +10,13 @@ export function writeGrpc(text: MetricsText, stats: GrpcStats): void {
       name,
       "counter",
       help,
-      methods.map((one) => [labelsOf(one), one[field]]),
+      methods.map((one) => [methodLabels(one), one[field]]),
     );
 
   count("grpc_server_started_total", "RPCs started on the server.", "started");
   const handled = methods.flatMap((one) =>
     statusNames.map(
-      (name, code): Series => [{ grpc_code: name, ...labelsOf(one) }, one.handled[code] ?? 0],
+      (name, code): Series => [{ grpc_code: name, ...methodLabels(one) }, one.handled[code] ?? 0],
     ),
   );
   const help = "RPCs completed on the server, by status code.";
@@ -31,7 +31,7 @@ export function writeGrpc(text: MetricsText, stats: GrpcStats): void {
     "grpc_server_handling_seconds",
     "histogram",
     "Latency of unary RPCs in seconds.",
-    methods.filter(({ type }) => type === "unary").map((one) => [labelsOf(one), one.handling]),
+    methods.filter(({ type }) => type === "unary").map((one) => [methodLabels(one), one.handling]),
   );
 }
 
@@ -73,6 +73,6 @@ const streamFaults = [
   ["send", StatusCode.resourceExhausted],
 ] as const;
 
-function labelsOf({ method, service, type }: MethodStats): Labels {
+function methodLabels({ method, service, type }: MethodStats): Labels {
   return { grpc_method: method, grpc_service: service, grpc_type: type };
 }

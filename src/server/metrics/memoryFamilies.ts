@@ -19,7 +19,7 @@ export function writeMemory(
     ["queued_writes", memory.queuedWriteBytes, memoryLimits.queuedWriteBytes],
     ["unwritten_rows", memory.storeBacklogBytes, memoryLimits.storeBacklogBytes],
   ];
-  if (clients !== undefined) shares.push(...sharesOf(clients));
+  if (clients !== undefined) shares.push(...clientShares(clients));
 
   const used = shares.map(([share, bytes]): Series => [{ share }, bytes]);
   text.gauges("quorlet_memory_used_bytes", "Use of each account of the memory budget.", used);
@@ -36,7 +36,11 @@ export function writeMemory(
   );
 }
 
-const sharesOf = ({ unfinishedRequests, openCalls, responses }: ClientMemory): readonly Share[] => [
+const clientShares = ({
+  unfinishedRequests,
+  openCalls,
+  responses,
+}: ClientMemory): readonly Share[] => [
   ["unfinished_requests", unfinishedRequests.used, unfinishedRequests.usedMax],
   ["unread_responses", responses.budget.used, responses.budget.usedMax],
   ["open_calls", openCalls.used, openCalls.usedMax],

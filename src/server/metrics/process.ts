@@ -35,8 +35,8 @@ export function readProcess(): ProcessNumbers | undefined {
       virtualBytes,
       startSec: bootSec() + startTicks / ticksPerSec,
       openFds: readdirSync("/proc/self/fd").length,
-      maxFds: limitOf("Max open files") ?? 0,
-      virtualBytesMax: limitOf("Max address space") ?? -1,
+      maxFds: readLimit("Max open files") ?? 0,
+      virtualBytesMax: readLimit("Max address space") ?? -1,
       ...network(),
     };
   } catch {
@@ -99,7 +99,7 @@ function bootSec(): number {
 }
 
 /** @returns undefined without a limit. */
-function limitOf(name: string): number | undefined {
+function readLimit(name: string): number | undefined {
   const limits = readFileSync("/proc/self/limits", "latin1").split("\n");
   const line = limits.find((each) => each.startsWith(name)) ?? "";
   const limit = Number(line.slice(name.length).trim().split(/\s+/)[0]);

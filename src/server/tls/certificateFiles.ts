@@ -41,7 +41,7 @@ export function readBytes(path: string): Buffer {
  * @throws {CertificateFileError} for a block without an end, as in a partly written file.
  */
 export function pemBlocks(path: string, bytes: Buffer): readonly PemBlock[] {
-  const text = textOf(path, bytes);
+  const text = decodeFile(path, bytes);
   const blocks = completeBlocks(text);
   if (blocks.length < text.split("-----BEGIN ").length - 1) {
     throw new CertificateFileError(path, "a PEM block has no END line");
@@ -58,7 +58,7 @@ export function completeBlocks(text: string): readonly PemBlock[] {
   }));
 }
 
-function textOf(path: string, bytes: Buffer): string {
+function decodeFile(path: string, bytes: Buffer): string {
   try {
     return decodeText(bytes, "latin1");
   } catch (error) {

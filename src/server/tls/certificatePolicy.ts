@@ -45,7 +45,7 @@ export function certificateError(
   // Parsing is expensive, and most connections do not need it.
   const parsed = (): X509Certificate => new X509Certificate(fields.raw);
   if (!socket.authorized && !isAcceptedByGo(socket, parsed(), files.issuers)) {
-    const reason = reasonOf(socket);
+    const reason = describeAuthorizationError(socket);
     const detail = validityDetail(socket.getPeerCertificate());
     return `failed to verify client certificate: ${reason}${detail}`;
   }
@@ -54,9 +54,11 @@ export function certificateError(
   if (revocationFault !== undefined) return revocationFault;
 
   const notAllowed = "client certificate authentication failed";
-  if (allowedCn !== undefined && !hasCommonName(socket, partsOf(allowedCn))) return notAllowed;
+  if (allowedCn !== undefined && !hasCommonName(socket, splitNames(allowedCn))) return notAllowed;
   if (allowedHostname === undefined) return undefined;
-  return partsOf(allowedHostname).some((host) => isFor(parsed(), host)) ? undefined : notAllowed;
+  return splitNames(allowedHostname).some((host) => coversHost(parsed(), host))
+    ? undefined
+    : notAllowed;
 }
 
 function checkRevocation(
@@ -123,7 +125,7 @@ function isValidNow({ validFrom, validTo }: X509Certificate): boolean {
   return Date.parse(validFrom) <= now && now <= Date.parse(validTo);
 }
 
-function reasonOf({ authorizationError }: TLSSocket): string {
+function describeAuthorizationError({ authorizationError }: TLSSocket): string {
   return `${authorizationError}` === invalidPurpose
     ? "INVALID_PURPOSE: the extended key usage must include clientAuth; if the key usage omits digitalSignature, the trusted CA file must contain the direct issuer"
     : `${authorizationError}`;
@@ -135,7 +137,7 @@ function hasCommonName(socket: TLSSocket, allowed: readonly string[]): boolean {
 }
 
 /** As in Go, the common name does not count as a host name, and `*` matches a whole label. */
-function isFor(certificate: X509Certificate, host: string): boolean {
+function coversHost(certificate: X509Certificate, host: string): boolean {
   // Certificates have no zones, as in fe80::1%eth0; Node throws for them.
   return isIP(host) === 0 || host.includes("%")
     ? certificate.checkHost(host, { subject: "never", partialWildcards: false }) !== undefined
@@ -143,7 +145,7 @@ function isFor(certificate: X509Certificate, host: string): boolean {
 }
 
 // The whole text is included too, since a common name may itself contain a comma.
-const partsOf = (names: string): readonly string[] => [
+const splitNames = (names: string): readonly string[] => [
   names,
   ...names.split(",").map((name) => name.trim()),
 ];

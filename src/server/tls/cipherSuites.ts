@@ -43,7 +43,7 @@ const suites: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** The suites of TLS 1.3, whose names have no "WITH". */
-const newest = [...suites.keys()].filter((name) => !name.includes("_WITH_"));
+const tls13Suites = [...suites.keys()].filter((name) => !name.includes("_WITH_"));
 
 /**
  * Translates Go's names into OpenSSL's list. If no suite of TLS 1.3 is named, all of them stay, as
@@ -51,7 +51,7 @@ const newest = [...suites.keys()].filter((name) => !name.includes("_WITH_"));
  * @throws {RangeError} with etcd's text for an unknown name.
  */
 export function opensslCiphers(names: readonly string[]): string {
-  const isNewestNamed = names.some((name) => newest.includes(name));
+  const namesTls13Suite = names.some((name) => tls13Suites.includes(name));
   const found = names.map((name) => {
     const openssl = suites.get(name);
     if (openssl === undefined) {
@@ -60,6 +60,6 @@ export function opensslCiphers(names: readonly string[]): string {
     return openssl;
   });
 
-  const all = isNewestNamed ? found : [...newest, ...found];
+  const all = namesTls13Suite ? found : [...tls13Suites, ...found];
   return all.join(":");
 }

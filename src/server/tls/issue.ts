@@ -70,7 +70,7 @@ export function certify(
   const signatureAlgorithm = new x509.AlgorithmIdentifier({ algorithm: ecdsaWithSha256Oid });
   const spki = publicKey.export({ type: "spki", format: "der" });
   const subjectPublicKeyInfo = AsnConvert.parse(spki, x509.SubjectPublicKeyInfo);
-  const subject = nameOf(request.commonName);
+  const subject = buildSubject(request.commonName);
   const parent = issuer && parsedIssuer(issuer);
 
   const tbsCertificate = new x509.TBSCertificate({
@@ -81,8 +81,8 @@ export function certify(
     subject,
     validity: Object.assign(new x509.Validity(), {
       // A CA is valid from 1970, so that a wrong clock at its creation cannot delay its validity.
-      notBefore: timeOf(request.isCa ? 0 : nowMs - backdateMs),
-      notAfter: timeOf(nowMs + validMs),
+      notBefore: toX509Time(request.isCa ? 0 : nowMs - backdateMs),
+      notAfter: toX509Time(nowMs + validMs),
     }),
     subjectPublicKeyInfo,
     extensions: new x509.Extensions(extensionsFor(request, subjectPublicKeyInfo, parent)),
@@ -110,10 +110,10 @@ function parsedIssuer(issuer: CertificatePair): TBSCertificate {
  * RFC 5280 forbids fractions of a second. The library gets text, because it does not recognize a
  * Date from a test runner's sandbox.
  */
-const timeOf = (ms: number): Time =>
+const toX509Time = (ms: number): Time =>
   new (loadX509().Time)(new Date(ms - (ms % 1000)).toISOString());
 
-function nameOf(commonName: string | undefined): Name {
+function buildSubject(commonName: string | undefined): Name {
   const x509 = loadX509();
   const part = (type: string, utf8String: string): Name[number] =>
     new x509.RelativeDistinguishedName([

@@ -27,8 +27,8 @@ export async function callerAddressFault(
 ): Promise<string | undefined> {
   // Remove the IPv6 prefix of an IPv4 address, and the zone of a link-local one.
   const address = from.replace(/^::ffff:(?=\d+\.)|%.*$/gi, "");
-  const hosts = alternatives(certificate, "DNS:");
-  const addresses = alternatives(certificate, "IP Address:");
+  const hosts = listAltNames(certificate, "DNS:");
+  const addresses = listAltNames(certificate, "IP Address:");
 
   if (hosts.length === 0 && addresses.length === 0) return undefined;
   if (certificate.checkIP(address) !== undefined) return undefined;
@@ -52,7 +52,7 @@ function isOneOf(address: string, hosts: readonly string[], names: NameService):
   return Promise.any(matches).catch(() => false);
 }
 
-function alternatives(
+function listAltNames(
   { subjectAltName = "" }: Pick<X509Certificate, "subjectAltName">,
   kind: string,
 ): readonly string[] {

@@ -28,7 +28,7 @@ export class RevocationLists {
 
     try {
       const found = blocks.length === 0 ? [bytes] : blocks.map(pemBytes);
-      return new RevocationLists(found.map(listOf));
+      return new RevocationLists(found.map(parseList));
     } catch (error) {
       throw new CertificateFileError(
         path,
@@ -42,29 +42,29 @@ export class RevocationLists {
    * @param chain the other side's certificate, then those of its issuers, if any.
    * @returns the first revoked one.
    */
-  revokedOf(chain: readonly X509Certificate[]): X509Certificate | undefined {
+  findRevoked(chain: readonly X509Certificate[]): X509Certificate | undefined {
     return chain.find((certificate, at) => this.#isRevoked(certificate, at === 0));
   }
 
   // Serials are unique only for one issuer, so its own lists decide if there are any. Otherwise any
   // list with the serial revokes the certificate itself, as in etcd.
   #isRevoked(certificate: X509Certificate, isFirst: boolean): boolean {
-    const serial = serialOf(certificate);
+    const serial = normalizeSerial(certificate);
     const matches = this.#lists.filter(({ serials }) => serials.has(serial));
     if (matches.length === 0) return false;
 
-    const issuer = issuerOf(certificate);
+    const issuer = parseIssuer(certificate);
     const isOwn = (list: RevocationList): boolean => list.issuer === issuer;
     return issuer === undefined || matches.some(isOwn) || (isFirst && !this.#lists.some(isOwn));
   }
 }
 
 /** Returns signed lower-case hexadecimal without leading zeros, as the lists have it. */
-const serialOf = ({ serialNumber }: X509Certificate): string =>
+const normalizeSerial = ({ serialNumber }: X509Certificate): string =>
   serialNumber.toLowerCase().replace(/^(-?)0+(?=.)/, "$1");
 
 /** @returns undefined for a certificate that OpenSSL accepts although it is malformed. */
-function issuerOf({ raw }: X509Certificate): string | undefined {
+function parseIssuer({ raw }: X509Certificate): string | undefined {
   const { AsnConvert, Certificate } = loadX509();
   try {
     return nameKey(AsnConvert.parse(raw, Certificate).tbsCertificate.issuer);
@@ -77,7 +77,7 @@ function issuerOf({ raw }: X509Certificate): string | undefined {
  * Uses a streaming reader. The schema parser needs over a second for 10,000 entries, and a reload
  * runs on the member's thread.
  */
-function listOf(der: Buffer): RevocationList {
+function parseList(der: Buffer): RevocationList {
   const { AsnConvert, Ber, BerReader, Name } = loadX509();
   const sequence = Ber.Constructor | Ber.Sequence;
   const read = (reader: BerReader, tag: number): Buffer => {

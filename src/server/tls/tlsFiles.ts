@@ -41,9 +41,9 @@ export class TlsFiles {
   constructor(source: TlsSource, log: Log) {
     this.#source = source;
     this.#log = log;
-    this.#stamp = stampOf(source);
+    this.#stamp = readStamp(source);
     this.#contents = read(source);
-    this.#revoked = listsOf(source);
+    this.#revoked = readRevocationLists(source);
     if (this.#revoked instanceof CertificateFileError) throw this.#revoked;
   }
 
@@ -72,18 +72,18 @@ export class TlsFiles {
    */
   revocationFault(shown: readonly X509Certificate[]): string | undefined {
     if (this.#revoked instanceof CertificateFileError) return this.#revoked.message;
-    const revoked = this.#revoked?.revokedOf(shown);
+    const revoked = this.#revoked?.findRevoked(shown);
     return revoked && `transport: certificate serial ${revoked.serialNumber.toLowerCase()} revoked`;
   }
 
   /** Reads changed files. Checking a few timestamps costs nothing beside a handshake. */
   refresh(): void {
-    const stamp = stampOf(this.#source);
+    const stamp = readStamp(this.#source);
     if (stamp === this.#stamp) return;
     this.#stamp = stamp;
     this.#generation++;
 
-    this.#revoked = listsOf(this.#source);
+    this.#revoked = readRevocationLists(this.#source);
     if (this.#revoked instanceof CertificateFileError) {
       const reason = this.#revoked.message;
       this.#log.error(
@@ -105,7 +105,9 @@ export class TlsFiles {
   }
 }
 
-function listsOf({ crlFile }: TlsSource): RevocationLists | CertificateFileError | undefined {
+function readRevocationLists({
+  crlFile,
+}: TlsSource): RevocationLists | CertificateFileError | undefined {
   try {
     return crlFile === undefined ? undefined : RevocationLists.read(crlFile);
   } catch (error) {
@@ -117,7 +119,7 @@ function listsOf({ crlFile }: TlsSource): RevocationLists | CertificateFileError
 function read(source: TlsSource): Contents {
   const { certFile, keyFile, own, verifiesRemote, trustedCaFile, cipherSuites = [] } = source;
   const pair = certFile !== undefined && keyFile !== undefined ? readPair(certFile, keyFile) : own;
-  const issuers = verifiesRemote ? issuersOf(trustedCaFile) : [];
+  const issuers = verifiesRemote ? readIssuers(trustedCaFile) : [];
 
   const settings: SecureContextOptions = {
     ...pair,
@@ -136,18 +138,18 @@ function read(source: TlsSource): Contents {
   return { settings, context: createSecureContext(settings), issuers };
 }
 
-function issuersOf(trustedCaFile: string | undefined): readonly X509Certificate[] {
+function readIssuers(trustedCaFile: string | undefined): readonly X509Certificate[] {
   return trustedCaFile === undefined ? issuersOfSystem(process.env) : issuersOfFile(trustedCaFile);
 }
 
 // Identifies the files' present state; "missing" for an absent one.
-function stampOf({ certFile, keyFile, trustedCaFile, crlFile }: TlsSource): string {
+function readStamp({ certFile, keyFile, trustedCaFile, crlFile }: TlsSource): string {
   return [certFile, keyFile, trustedCaFile, crlFile]
-    .map((file) => (file === undefined ? "" : stampOfFile(file)))
+    .map((file) => (file === undefined ? "" : readFileStamp(file)))
     .join();
 }
 
-function stampOfFile(path: string): string {
+function readFileStamp(path: string): string {
   try {
     const { ino, mtimeMs, size } = statSync(path);
     return `${ino} ${mtimeMs} ${size}`;

@@ -47,7 +47,7 @@ export class BatchTimes implements MemberObserver {
   /** Times the saves of the log until the returned function is called. */
   timeSaves(log: Pick<RaftLog, "save">): () => void {
     return replaceMethod(log, "save", (save) => (write, mustSync, done) => {
-      const batches = write.entries.flatMap((entry) => this.#batchOf(entry) ?? []);
+      const batches = write.entries.flatMap((entry) => this.#findOwnBatch(entry) ?? []);
       if (batches.length === 0) return save(write, mustSync, done);
 
       const onSynced = (): void => {
@@ -92,7 +92,7 @@ export class BatchTimes implements MemberObserver {
     });
   }
 
-  #batchOf({ kind, data }: Entry): BatchTime | undefined {
+  #findOwnBatch({ kind, data }: Entry): BatchTime | undefined {
     if (kind !== EntryKind.normal) return undefined;
     const { member, incarnation, sequence } = batchOrigin(data);
     const isOwn = member === this.#self.id && incarnation === this.#self.incarnation;

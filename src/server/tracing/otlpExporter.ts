@@ -49,7 +49,7 @@ export function openExporter(
   data: ExporterData,
   post: (message: FromExporter) => void,
 ): (message: ToExporter) => void {
-  const provider = providerOf(data, (error) => post({ kind: "exported", error }));
+  const provider = createProvider(data, (error) => post({ kind: "exported", error }));
   const tracer = provider.getTracer("quorlet");
   const onFlushed = (): void => post({ kind: "flushed" });
 
@@ -63,7 +63,7 @@ export function openExporter(
   };
 }
 
-function providerOf(
+function createProvider(
   { url, serviceName, instanceId, memberId }: ExporterData,
   onExported: (error: string | undefined) => void,
 ): TracerProvider {
@@ -111,7 +111,7 @@ function addSpans(tracer: Tracer, record: TraceRecord): void {
       traceFlags: TraceFlags.SAMPLED,
       isRemote: true,
     });
-  const options = { kind: SpanKind.SERVER, startTime: start, attributes: attributesOf(record) };
+  const options = { kind: SpanKind.SERVER, startTime: start, attributes: buildAttributes(record) };
   const span = tracer.startSpan(path.slice(1), options, caller ?? ROOT_CONTEXT);
 
   const context = trace.setSpan(ROOT_CONTEXT, span);
@@ -125,7 +125,7 @@ function addSpans(tracer: Tracer, record: TraceRecord): void {
   span.end(after(record.durationMs));
 }
 
-function attributesOf(record: TraceRecord): Attributes {
+function buildAttributes(record: TraceRecord): Attributes {
   const { path, user, address, error } = record;
   const status = statusNames[error?.code ?? StatusCode.ok] ?? "Unknown";
   const client = parseAddress(address);

@@ -55,7 +55,7 @@ export abstract class RequestProgress implements CallTrace {
  * The phases follow each other without gaps, and their times count from the start of the request.
  * The first step without an end lasts to the response.
  */
-export function phasesOf<Name>(
+export function computePhases<Name>(
   steps: Steps<Name>,
   { startMs, endMs }: EndedRequest,
 ): readonly { readonly name: Name; readonly fromMs: number; readonly toMs: number }[] {

@@ -20,7 +20,7 @@ import type {
 } from "../api/observers/callObservers.ts";
 import { BatchTimes } from "./batchTimes.ts";
 import { replaceMethod } from "./replaceMethod.ts";
-import { phasesOf, RequestProgress, type Steps } from "./requestProgress.ts";
+import { computePhases, RequestProgress, type Steps } from "./requestProgress.ts";
 
 /** A recording drops what exceeds these between two reports. A report then has less than 2 MB. */
 export const pendingSamplesMax = 5_000;
@@ -74,7 +74,7 @@ export class StageRecorder implements CallTracer {
 
     const mark = call.metadata(markHeader);
     for (const recording of this.#recordings) {
-      const id = recording.isFull ? undefined : idOf(mark, recording);
+      const id = recording.isFull ? undefined : chooseSampleId(mark, recording);
       if (id !== undefined) {
         return new RecordedRequest(this.#parts.observers.clock, batches, recording, id);
       }
@@ -125,7 +125,7 @@ export class StageRecorder implements CallTracer {
 }
 
 /** @returns undefined if the request is not for this recording. */
-function idOf(mark: string | undefined, recording: Recording): number | undefined {
+function chooseSampleId(mark: string | undefined, recording: Recording): number | undefined {
   const { name, samplesPerMillion } = recording;
   if (mark === undefined) {
     const draw = samplesPerMillion > 0 ? Math.floor(Math.random() * 1e6) : 0;
@@ -152,14 +152,14 @@ class RecordedRequest extends RequestProgress {
     if (error !== undefined || !isLoad || this.#recording.isFull) return;
 
     const stages: Partial<Record<MemberStage, number>> = {};
-    for (const { name, fromMs, toMs } of phasesOf(this.#stepsOf(request), request)) {
+    for (const { name, fromMs, toMs } of computePhases(this.#listSteps(request), request)) {
       stages[name] = rounded(toMs - fromMs);
     }
     const durationMs = rounded(endMs - startMs);
     this.#recording.samples.push({ id: this.#id, startMs: rounded(startMs), durationMs, stages });
   }
 
-  #stepsOf(request: EndedRequest): Steps<MemberStage> {
+  #listSteps(request: EndedRequest): Steps<MemberStage> {
     if (!isFiniteMethod(request.path)) return [["lock wait", undefined]];
     if (request.summary()?.kind === "read") {
       return [

@@ -13,7 +13,7 @@ import {
   type StreamHandler,
 } from "../api/call.ts";
 import { JsonRequest } from "../api/jsonRequest.ts";
-import { rejectionOf } from "../api/reads/readDriver.ts";
+import { etcdErrorOrRethrow } from "../api/reads/readDriver.ts";
 import type { DiskCounters } from "../metrics/diskCounters.ts";
 import { type RecorderParts, Recording, StageRecorder } from "./stageRecorder.ts";
 import { threadTotals } from "./threadTotals.ts";
@@ -97,7 +97,7 @@ export class StageStreams {
         try {
           if (this.#streams.has(fail)) respond(message);
         } catch (error) {
-          fail(rejectionOf(error));
+          fail(etcdErrorOrRethrow(error));
         }
       },
       onHalfClose: () => {

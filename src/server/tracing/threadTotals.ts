@@ -4,10 +4,10 @@ import { readFileSync } from "node:fs";
 import type { ThreadTotals } from "../../protocol/stages.ts";
 
 export function threadTotals(read: (path: string) => string = readOrEmpty): ThreadTotals {
-  const [cpuNs, runQueueNs] = numbersOf(read("/proc/thread-self/schedstat"));
+  const [cpuNs, runQueueNs] = parseNumbers(read("/proc/thread-self/schedstat"));
   // The name in parentheses may contain spaces. Major faults are field 12.
   const stat = read("/proc/thread-self/stat");
-  const majorFaults = numbersOf(stat.slice(stat.lastIndexOf(")") + 1))[9];
+  const majorFaults = parseNumbers(stat.slice(stat.lastIndexOf(")") + 1))[9];
   const [, diskReadBytes] = /^read_bytes: (\d+)/m.exec(read("/proc/self/io")) ?? [];
 
   return {
@@ -16,7 +16,7 @@ export function threadTotals(read: (path: string) => string = readOrEmpty): Thre
     ...(runQueueNs !== undefined && { runQueueMs: runQueueNs / 1e6 }),
     ...(majorFaults !== undefined && { majorFaults }),
     ...(diskReadBytes !== undefined && { diskReadBytes: Number(diskReadBytes) }),
-    ...throttlingOf(read),
+    ...readThrottling(read),
   };
 }
 
@@ -24,7 +24,7 @@ export function threadTotals(read: (path: string) => string = readOrEmpty): Thre
  * Reads the throttling of the nearest control group that has a CPU limit. In a container, that is
  * the root of the mount.
  */
-function throttlingOf(
+function readThrottling(
   read: (path: string) => string,
 ): Pick<ThreadTotals, "periods" | "throttledPeriods"> {
   const groups = read("/proc/self/cgroup");
@@ -43,7 +43,7 @@ function throttlingOf(
   return {};
 }
 
-const numbersOf = (text: string): readonly number[] => text.match(/\S+/g)?.map(Number) ?? [];
+const parseNumbers = (text: string): readonly number[] => text.match(/\S+/g)?.map(Number) ?? [];
 
 function readOrEmpty(path: string): string {
   try {

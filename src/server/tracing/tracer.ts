@@ -5,7 +5,7 @@ import { isFiniteMethod } from "../../protocol/methods.ts";
 import type { CallMetadata } from "../api/call.ts";
 import type { CallTrace, CallTracer, EndedRequest } from "../api/observers/callObservers.ts";
 import type { BatchTime, BatchTimes } from "./batchTimes.ts";
-import { phasesOf, RequestProgress, type Steps } from "./requestProgress.ts";
+import { computePhases, RequestProgress, type Steps } from "./requestProgress.ts";
 import type { Phase, TraceParent, TraceRecord } from "./traceRecord.ts";
 
 export interface TracerParts {
@@ -70,7 +70,7 @@ class RequestTrace extends RequestProgress {
       parent: this.#parent,
       startMs: epochMs() - (endMs - startMs),
       durationMs: endMs - startMs,
-      phases: phasesOf(this.#stepsOf(request), request),
+      phases: computePhases(this.#listSteps(request), request),
       ...request.client(),
       requestBytes,
       responseBytes,
@@ -78,7 +78,7 @@ class RequestTrace extends RequestProgress {
     });
   }
 
-  #stepsOf(request: EndedRequest): Steps<Phase["name"]> {
+  #listSteps(request: EndedRequest): Steps<Phase["name"]> {
     // A lock takes several writes, and mostly waits for another client.
     if (!this.hasWaited || !isFiniteMethod(request.path)) return [];
     if (request.summary()?.kind === "write") return writeSteps(this.batch());

@@ -71,10 +71,10 @@ export class ConnectionLimit {
    */
   #evictionCandidate(): Socket | undefined {
     const untrusted = [...this.#open.values()].filter(({ state }) => state !== "trusted");
-    const ofHost = findLargestGroup(untrusted, ({ address }) => address);
+    const hostEntries = findLargestGroup(untrusted, ({ address }) => address);
 
     const findLargest = (wanted: State): readonly Entry[] => {
-      const entries = ofHost.filter(({ state }) => state === wanted);
+      const entries = hostEntries.filter(({ state }) => state === wanted);
       return findLargestGroup(entries, ({ caller }) => caller);
     };
     const silent = findLargest("silent");
@@ -83,7 +83,7 @@ export class ConnectionLimit {
 
     const others = idle.length >= advancing.length ? idle : advancing;
     const [oldest] = silentWeight * silent.length >= others.length ? silent : others;
-    return (oldest ?? ofHost[0])?.socket;
+    return (oldest ?? hostEntries[0])?.socket;
   }
 }
 

@@ -26,7 +26,7 @@ const maskBytes = 4;
 const length16 = 126;
 const length64 = 127;
 
-const open = 1;
+const openState = 1;
 const sendOptions = { binary: true, compress: false } as const;
 
 /** The message that is being sent. */
@@ -60,7 +60,7 @@ interface Parser {
 
 /** Reads a private field of ws. If that field is missing, ws sends and receives every frame. */
 const isOpen = (socket: WebSocket): boolean =>
-  (socket as { readonly _readyState?: number })._readyState === open;
+  (socket as { readonly _readyState?: number })._readyState === openState;
 
 /** @param mayFree must be false if the caller still uses the frame. */
 export function sendFrame(connection: FrameConnection, frame: Uint8Array, mayFree: boolean): void {

@@ -7,7 +7,7 @@ import { isIP } from "node:net";
 const queryMsMax = 1_000;
 
 export async function lookupDirectly(host: string): Promise<readonly LookupAddress[]> {
-  const listed = addressesInHostsFile(host, await textOf("/etc/hosts"));
+  const listed = addressesInHostsFile(host, await readTextOrEmpty("/etc/hosts"));
   const addresses = listed.length > 0 ? listed : await queryDns(host);
   return addresses.map((address) => ({ address, family: isIP(address) }));
 }
@@ -20,7 +20,7 @@ async function queryDns(host: string): Promise<readonly string[]> {
     return [];
   };
 
-  for (const name of searchNames(host, await textOf("/etc/resolv.conf"))) {
+  for (const name of searchNames(host, await readTextOrEmpty("/etc/resolv.conf"))) {
     const queries = [resolver.resolve4(name), resolver.resolve6(name)];
     const addresses = (await Promise.all(queries.map((query) => query.catch(onError)))).flat();
     if (addresses.length > 0) return addresses;
@@ -63,4 +63,4 @@ const wordsByLine = (text: string): string[][] =>
   );
 
 /** Not every system has these files. */
-const textOf = (file: string): Promise<string> => readFile(file, "utf8").catch(() => "");
+const readTextOrEmpty = (file: string): Promise<string> => readFile(file, "utf8").catch(() => "");

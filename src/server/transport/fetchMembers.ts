@@ -4,9 +4,9 @@ import { supportedLevel } from "../../base/features.ts";
 import { httpRequest } from "../../protocol/net/httpRequest.ts";
 import { innerUrl, tunnelTo } from "../../protocol/net/tunnelUrl.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
-import { levelHeader, membersPath, protocolHeader, rejectionOf } from "./handshake.ts";
+import { describeErrorResponse, levelHeader, membersPath, protocolHeader } from "./handshake.ts";
 import { peerNames } from "./nameResolver.ts";
-import { ownVersions, versionsText } from "./protocolVersion.ts";
+import { formatVersions, ownVersions } from "./protocolVersion.ts";
 import { parseUnixUrl } from "./unixSocket.ts";
 
 /** The time limit for each peer's response. */
@@ -36,7 +36,10 @@ export function fetchMembers(
       onStep: (message) => {
         timeoutMessage = message;
       },
-      headers: { [protocolHeader]: versionsText(ownVersions), [levelHeader]: `${supportedLevel}` },
+      headers: {
+        [protocolHeader]: formatVersions(ownVersions),
+        [levelHeader]: `${supportedLevel}`,
+      },
     });
 
     request.on("response", (response) => {
@@ -51,7 +54,7 @@ export function fetchMembers(
       });
       response.on("end", () => {
         if (response.statusCode === 200) resolve(text);
-        else reject(new Error(rejectionOf(response)));
+        else reject(new Error(describeErrorResponse(response)));
       });
     });
 

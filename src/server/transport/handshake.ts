@@ -44,10 +44,10 @@ import { historyOrigins, memberNamesLengthMax } from "../../protocol/historyConf
 import { instanceHeader, ownInstance } from "./instances.ts";
 import {
   commonVersion,
+  formatVersions,
   ownVersions,
   type ProtocolVersions,
   parseVersions,
-  versionsText,
 } from "./protocolVersion.ts";
 
 /** Path of the peer endpoint on a member's peer address. */
@@ -84,7 +84,7 @@ export const levelIn = (headers: IncomingHttpHeaders): number => Number(headers[
 export const protocolHeader = header.protocol;
 
 /** Describes an error response from a peer or a proxy. */
-export function rejectionOf(response: IncomingMessage): string {
+export function describeErrorResponse(response: IncomingMessage): string {
   const given = response.headers[rejectionHeader];
   const reason = typeof given === "string" ? given : "no reason given";
   return `refused with ${response.statusCode}: ${reason}`;
@@ -145,7 +145,7 @@ export function handshakeHeaders(
   connectionKind: PeerConnectionKind = "main",
 ): Record<string, string> {
   const headers: Record<string, string> = {
-    [header.protocol]: versionsText(self.versions ?? ownVersions),
+    [header.protocol]: formatVersions(self.versions ?? ownVersions),
     [levelHeader]: `${supportedLevel}`,
     [header.cluster]: self.clusterId.toString(16),
     [header.from]: self.id.toString(16),
@@ -199,11 +199,11 @@ function parseDescription(text: unknown): Description | undefined {
 }
 
 /** A malformed statement counts as missing, and a malformed log ID as 0. */
-function greetingIn(headers: IncomingHttpHeaders): Greeting {
+function parseGreeting(headers: IncomingHttpHeaders): Greeting {
   const standing = standings.find((one) => one === headers[header.standing]);
   const statement = standing && {
     standing,
-    knownLogId: logIdOf(headers[header.knownLogId]),
+    knownLogId: parseLogId(headers[header.knownLogId]),
     historyIds: `${headers[header.historyIds]}`.match(/\b[0-9a-f]{16}\b/g) ?? [],
     hasLeader: headers[header.hasLeader] === "1",
     origin: origins.find((one) => one === headers[header.origin]),
@@ -212,14 +212,14 @@ function greetingIn(headers: IncomingHttpHeaders): Greeting {
     knowsEtcdLog: headers[header.knowsEtcdLog] === "1",
     description: parseDescription(headers[header.description]),
   };
-  return { logId: logIdOf(headers[header.logId]), statement };
+  return { logId: parseLogId(headers[header.logId]), statement };
 }
 
 /** The acceptor's side: decides on a request to connect. */
 export function checkHandshake(
   request: { readonly url?: string | undefined; readonly headers: IncomingHttpHeaders },
   self: PeerIdentity,
-  peerStatus: PeerStatusOf,
+  peerStatus: DecidePeerStatus,
 ): HandshakeResult {
   const { url, headers } = request;
   if (url !== peerPath) return rejected(404, "no such path");
@@ -227,13 +227,13 @@ export function checkHandshake(
   const fault = checkCommonHeaders(headers, self);
   if (fault !== undefined) return fault;
 
-  const from = memberIdOf(headers[header.from]);
+  const from = parseMemberId(headers[header.from]);
   if (from === undefined) return rejected(400, "the sender's id is missing or malformed");
   if (from === self.id) {
     return rejected(403, "the sender is not a member: it has the ID of this one");
   }
 
-  const status = peerStatus(from, { ...greetingIn(headers), peerUrls: peerUrlsIn(headers) });
+  const status = peerStatus(from, { ...parseGreeting(headers), peerUrls: parsePeerUrls(headers) });
   if (status === "removed") return rejected(410, "the sender was removed from the cluster");
   if (status === "logReplaced") {
     return rejected(409, "the sender lost the data directory with which it joined");
@@ -241,27 +241,27 @@ export function checkHandshake(
   if (status === "undecided") return rejected(503, undecided);
   if (status === "unknown") return rejected(403, "the sender is not a member");
 
-  const tooOld = levelRejectionOf(headers, self);
+  const tooOld = checkFeatureLevel(headers, self);
   if (tooOld !== undefined) return rejected(412, tooOld);
   const version = versionWith(headers, self) ?? 0;
   if (version === 1 && from > self.id) return rejected(403, wrongDialler);
-  const connectionKind = connectionKindIn(headers);
+  const connectionKind = parseConnectionKind(headers);
   if (connectionKind === undefined) return rejected(400, "unknown lane");
 
   return { kind: "accepted", from, connectionKind, version };
 }
 
 /** @param reported what the member reports about itself. */
-export type PeerStatusOf = (
+export type DecidePeerStatus = (
   id: MemberId,
   reported: Greeting & { readonly peerUrls: readonly string[] },
 ) => PeerStatus;
 
-const logIdOf = (text: unknown): number =>
+const parseLogId = (text: unknown): number =>
   typeof text === "string" && /^[0-9a-f]{1,12}$/.test(text) ? Number(`0x${text}`) : 0;
 
 /** @returns undefined for a connection kind that this release does not know. */
-function connectionKindIn(headers: IncomingHttpHeaders): PeerConnectionKind | undefined {
+function parseConnectionKind(headers: IncomingHttpHeaders): PeerConnectionKind | undefined {
   const text = headers[header.connectionKind] ?? "main";
   return text === "main" || text === "bulk" ? text : undefined;
 }
@@ -274,18 +274,18 @@ export function versionWith(headers: IncomingHttpHeaders, self: PeerIdentity): n
 
 /** Returns the ID that the sender claims, or "" if it is missing or malformed. */
 export const senderIn = (headers: IncomingHttpHeaders): string =>
-  memberIdOf(headers[header.from])?.toString(16) ?? "";
+  parseMemberId(headers[header.from])?.toString(16) ?? "";
 
 /** The cluster ID in hexadecimal and the peer URLs that a request names. */
 export const callerIn = (
   headers: IncomingHttpHeaders,
 ): { readonly clusterId: string; readonly peerUrls: readonly string[] } => ({
-  clusterId: memberIdOf(headers[header.cluster])?.toString(16) ?? "",
-  peerUrls: peerUrlsIn(headers),
+  clusterId: parseMemberId(headers[header.cluster])?.toString(16) ?? "",
+  peerUrls: parsePeerUrls(headers),
 });
 
 /** Returns an empty list if one of the URLs is malformed. */
-function peerUrlsIn(headers: IncomingHttpHeaders): readonly string[] {
+function parsePeerUrls(headers: IncomingHttpHeaders): readonly string[] {
   const text = headers[header.peerUrl];
   if (typeof text !== "string" || text.length > peerUrlLengthMax) return [];
 
@@ -298,16 +298,16 @@ function peerUrlsIn(headers: IncomingHttpHeaders): readonly string[] {
 export function reportRejection(
   { statusCode, headers }: Pick<IncomingMessage, "statusCode" | "headers">,
   self: PeerIdentity,
-  { peer, peerStatus }: { readonly peer: MemberId; readonly peerStatus: PeerStatusOf },
+  { peer, peerStatus }: { readonly peer: MemberId; readonly peerStatus: DecidePeerStatus },
 ): void {
   const isPeer =
     hasOwnKey(headers, self) &&
     headers[header.cluster] === self.clusterId.toString(16) &&
-    memberIdOf(headers[header.from]) === peer;
+    parseMemberId(headers[header.from]) === peer;
   if (!isPeer || (statusCode !== 409 && statusCode !== 410 && statusCode !== 503)) return;
 
   const rejection = ({ 409: "logReplaced", 410: "removed", 503: undefined } as const)[statusCode];
-  peerStatus(peer, { ...greetingIn(headers), rejection, peerUrls: [] });
+  peerStatus(peer, { ...parseGreeting(headers), rejection, peerUrls: [] });
 }
 
 /** Header lines by which the acceptor of a request identifies itself. */
@@ -315,7 +315,7 @@ export function responseHeaders(
   self: PeerIdentity,
   request: IncomingHttpHeaders,
 ): readonly string[] {
-  const from = memberIdOf(request[header.from]);
+  const from = parseMemberId(request[header.from]);
   // The response contains the key of the member that the sender claims to be.
   if (from === undefined || !hasOwnKey(request, self)) return [];
   return Object.entries(handshakeHeaders(self, from)).map(([name, value]) => `${name}: ${value}`);
@@ -328,19 +328,19 @@ export function responseHeaders(
 export function checkResponse(
   headers: IncomingHttpHeaders,
   self: PeerIdentity,
-  { peer, peerStatus }: { readonly peer: MemberId; readonly peerStatus: PeerStatusOf },
+  { peer, peerStatus }: { readonly peer: MemberId; readonly peerStatus: DecidePeerStatus },
 ): string | undefined {
   const fault = checkCommonHeaders(headers, self);
   if (fault !== undefined) return fault.reason;
-  if (memberIdOf(headers[header.from]) !== peer) return "another member responded";
+  if (parseMemberId(headers[header.from]) !== peer) return "another member responded";
 
-  const status = peerStatus(peer, { ...greetingIn(headers), peerUrls: [] });
+  const status = peerStatus(peer, { ...parseGreeting(headers), peerUrls: [] });
   if (status === "logReplaced") return "the peer lost the data directory with which it joined";
   if (status === "undecided") return "the peer seems to belong to another history of this cluster";
-  return levelRejectionOf(headers, self);
+  return checkFeatureLevel(headers, self);
 }
 
-const levelRejectionOf = (headers: IncomingHttpHeaders, self: PeerIdentity): string | undefined =>
+const checkFeatureLevel = (headers: IncomingHttpHeaders, self: PeerIdentity): string | undefined =>
   levelRejection(self.requiredLevel?.() ?? 0, levelIn(headers));
 
 function checkCommonHeaders(
@@ -353,15 +353,15 @@ function checkCommonHeaders(
   const theirs = parseVersions(headers[header.protocol]);
   if (theirs === undefined) return rejected(400, "unknown protocol version");
   if (commonVersion(versions, theirs) === undefined) {
-    const own = versionsText(versions);
-    const other = versionsText(theirs);
+    const own = formatVersions(versions);
+    const other = formatVersions(theirs);
     return rejected(400, `unknown protocol version: ${other}, this member supports ${own}`);
   }
 
   if (headers[header.cluster] !== self.clusterId.toString(16)) {
     return rejected(412, "cluster ID mismatch");
   }
-  if (memberIdOf(headers[header.to]) !== self.id) {
+  if (parseMemberId(headers[header.to]) !== self.id) {
     return rejected(412, "the request is addressed to another member");
   }
   return undefined;
@@ -375,7 +375,7 @@ function hasOwnKey(headers: IncomingHttpHeaders, { keys }: PeerIdentity): boolea
   return given.length === own.length && timingSafeEqual(given, own);
 }
 
-function memberIdOf(text: string | readonly string[] | undefined): MemberId | undefined {
+function parseMemberId(text: string | readonly string[] | undefined): MemberId | undefined {
   if (typeof text !== "string" || !/^[0-9a-f]{1,16}$/.test(text)) return undefined;
   return MemberId(BigInt(`0x${text}`));
 }

@@ -14,14 +14,14 @@ import { userAgentHeader } from "../../protocol/net/userAgent.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import {
   checkResponse,
+  type DecidePeerStatus,
+  describeErrorResponse,
   handshakeHeaders,
   isRoutine,
   type PeerConnectionKind,
   type PeerIdentity,
-  type PeerStatusOf,
   peerPath,
   rejectionHeader,
-  rejectionOf,
   reportRejection,
 } from "./handshake.ts";
 import { peerNames } from "./nameResolver.ts";
@@ -38,7 +38,7 @@ export interface DialTarget {
   readonly tls: PeerTls | undefined;
   /** See `SocketLinkOptions`. */
   readonly isEnrolled?: boolean | undefined;
-  readonly peerStatus: PeerStatusOf;
+  readonly peerStatus: DecidePeerStatus;
 }
 
 export interface DialOptions {
@@ -125,15 +125,15 @@ export class PeerDialler {
 
     let reason: string | undefined;
     let isExpected = false;
-    let answer: IncomingMessage | undefined;
+    let upgradeResponse: IncomingMessage | undefined;
     socket.on("upgrade", (response) => {
-      answer = response;
+      upgradeResponse = response;
       const tlsFault = usesTls(url) ? tls?.admitOutgoing(response.socket) : undefined;
       reason = tlsFault ?? checkResponse(response.headers, self, { peer, peerStatus });
       if (reason !== undefined) socket.terminate();
     });
     socket.on("unexpected-response", (_request, response) => {
-      reason = rejectionOf(response);
+      reason = describeErrorResponse(response);
       obeyRetryAfter(url.href, reason, response);
       isExpected = isRoutine(response.headers[rejectionHeader]);
       socket.terminate();
@@ -145,7 +145,7 @@ export class PeerDialler {
       if (this.#closed || !this.#options.isWanted()) return;
 
       if (!isExpected) this.#onFailure(address, reason ?? error.message);
-      this.#rejections = isRejected(error) ? this.#rejections + 1 : 0;
+      this.#rejections = isConnectionRefused(error) ? this.#rejections + 1 : 0;
       if (this.#rejections >= addresses.length) this.#options.onRejected();
       this.dialLater();
     };
@@ -153,7 +153,7 @@ export class PeerDialler {
     socket.on("open", () => {
       socket.off("error", onError);
       this.#attempt = undefined;
-      if (answer !== undefined) this.#options.onOpen(socket, answer);
+      if (upgradeResponse !== undefined) this.#options.onOpen(socket, upgradeResponse);
     });
   }
 
@@ -212,7 +212,7 @@ export class PeerDialler {
 }
 
 /** An address that timed out may belong to a running peer, whatever the others report. */
-function isRejected(error: Error): boolean {
+function isConnectionRefused(error: Error): boolean {
   const causes: NodeJS.ErrnoException[] = isAggregateError(error) ? error.errors : [error];
   const codes = causes.map(({ code }) => code);
   return codes.includes("ECONNREFUSED") && !codes.includes("ETIMEDOUT");

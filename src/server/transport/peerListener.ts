@@ -90,7 +90,7 @@ export async function listenForPeers(
   const handshakes = new HandshakeLimits(limit, options.timers ?? systemTimers);
   const ALPNProtocols = link.enroll === undefined ? ["http/1.1"] : ["http/1.1", joinProtocol];
 
-  const server = serverOf(tls, ALPNProtocols, async (request, response) => {
+  const server = createPeerServer(tls, ALPNProtocols, async (request, response) => {
     handshakes.onRequest(request);
     removePathPrefix(request);
 
@@ -149,7 +149,7 @@ export async function listenForPeers(
   server.on("error", () => {});
 
   const port = path === undefined ? (server.address() as AddressInfo).port : 0;
-  return { port, close: () => closed(server) };
+  return { port, close: () => closeServer(server) };
 }
 
 /** Limits the number and the lifetime of connections until the link has accepted them. */
@@ -289,7 +289,7 @@ function respond(link: PeerAcceptor, request: IncomingMessage, response: ServerR
   else response.writeHead(200, { "content-type": "application/json" }).end(members);
 }
 
-function serverOf(
+function createPeerServer(
   tls: PeerListenerOptions["tls"],
   ALPNProtocols: string[],
   onRequest: RequestListener,
@@ -307,7 +307,7 @@ function admitJoiner(socket: TLSSocket): boolean {
   return true;
 }
 
-function closed(server: Server): Promise<void> {
+function closeServer(server: Server): Promise<void> {
   return new Promise((resolve) => {
     server.close(() => resolve());
     server.closeAllConnections();

@@ -14,7 +14,7 @@ export interface ProtocolVersions {
 export const ownVersions: ProtocolVersions = { min: 1, max: peerProtocolVersion };
 
 /** Formats the versions for the header: "1-3", or "1" for a single version. */
-export const versionsText = ({ min, max }: ProtocolVersions): string =>
+export const formatVersions = ({ min, max }: ProtocolVersions): string =>
   min === max ? `${min}` : `${min}-${max}`;
 
 /** @returns undefined for text that no member sends. */

@@ -111,7 +111,7 @@ const joining: Hints = [
 
 type Hint = { readonly hint?: string };
 
-function find(hints: Hints, error: string, isEnrolled = false): Hint {
+function findHint(hints: Hints, error: string, isEnrolled = false): Hint {
   // These errors state their own cause, which is neither the peer nor its certificate.
   if (error.includes(tunnelErrorText) || error.includes(proxyErrorText)) return {};
 
@@ -122,9 +122,9 @@ function find(hints: Hints, error: string, isEnrolled = false): Hint {
 }
 
 export const outgoingHint = (url: string, error: string, isEnrolled?: boolean): Hint =>
-  find(outgoing, `${url} ${error}`, isEnrolled);
+  findHint(outgoing, `${url} ${error}`, isEnrolled);
 
-export const joinHint = (error: string): Hint => find(joining, error);
+export const joinHint = (error: string): Hint => findHint(joining, error);
 
 export const incomingHint = (error: string, isEnrolled?: boolean): Hint =>
-  find(incoming, error, isEnrolled);
+  findHint(incoming, error, isEnrolled);

@@ -16,10 +16,10 @@ import type { PeerTls } from "../tls/peerTls.ts";
 import { type FrameConnection, sendFrame } from "./directFrames.ts";
 import {
   checkHandshake,
+  type DecidePeerStatus,
   duplicateConnection,
   isRoutine,
   type PeerIdentity,
-  type PeerStatusOf,
   rejectionHeader,
   responseHeaders,
   senderIn,
@@ -82,7 +82,7 @@ export interface SocketLinkOptions {
   /** Whether `init` or `join` has set up this member. It selects the hints in the log. */
   readonly isEnrolled?: boolean;
   /** Decides on a peer's handshake. By default, the peers given to `setPeer` are members. */
-  readonly peerStatus?: PeerStatusOf;
+  readonly peerStatus?: DecidePeerStatus;
 }
 
 export class SocketLink implements PeerLink {
@@ -101,7 +101,7 @@ export class SocketLink implements PeerLink {
   readonly #server: WebSocketServer;
   #heartbeatDueMs = 0;
   #closed = false;
-  readonly #peerStatus: PeerStatusOf;
+  readonly #peerStatus: DecidePeerStatus;
   readonly #rejections: RejectionLog;
   readonly #errors: RateLimitedLog;
 

@@ -6,7 +6,7 @@ import { createServer, type TLSSocket } from "node:tls";
 import { StartError } from "../../base/startError.ts";
 import { dial } from "../../protocol/net/dial.ts";
 import { listenOn } from "../../protocol/net/listen.ts";
-import { type Json, readBody, reasonOf } from "../../server/enrollment/protocol.ts";
+import { errorReason, type Json, readBody } from "../../server/enrollment/protocol.ts";
 import { readTextFile } from "../../storage/jsonFile.ts";
 import { httpsUrl, listenHost } from "../hostName.ts";
 
@@ -59,7 +59,7 @@ export class Coordination {
         if (!text.endsWith("\n") && text.length < requestLengthMax) return;
 
         socket.off("data", onData);
-        const json = await respond(text.trim()).catch((error) => ({ error: reasonOf(error) }));
+        const json = await respond(text.trim()).catch((error) => ({ error: errorReason(error) }));
         socket.end(JSON.stringify(json));
       });
     };
@@ -92,7 +92,10 @@ export class Coordination {
       if (json.error !== undefined) throw new Error(`${json.error}`);
       return json;
     } catch (cause) {
-      const reason = reasonOf(cause).replace(/^.*bad record mac.*$/s, "it has a different secret");
+      const reason = errorReason(cause).replace(
+        /^.*bad record mac.*$/s,
+        "it has a different secret",
+      );
       throw new Error(`${host}: ${reason}`, { cause });
     }
   }

@@ -1,7 +1,7 @@
 // Decides from a container's volume, the other containers and the platform's records whether it
 // restarts its member, joins, or creates the cluster (docs/guide/containers.md).
 import { saveCommand } from "../../protocol/agreementText.ts";
-import { type Json, reasonOf, textField } from "../../server/enrollment/protocol.ts";
+import { errorReason, type Json, textField } from "../../server/enrollment/protocol.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
 import type { DataMarker } from "../../storage/directory/markerFile.ts";
 import { differ } from "../clusterIds.ts";
@@ -23,14 +23,14 @@ type Step =
   | { readonly kind: "restart" | "create" }
   | { readonly kind: "join"; readonly token: string; readonly listed: Json };
 
-async function markerOf(local: LocalMember): Promise<DataMarker | undefined> {
+async function readOwnMarker(local: LocalMember): Promise<DataMarker | undefined> {
   const found = isInUse(local.dataDir) ? await local.inspect() : undefined;
   return found?.kind === "ours" ? found.marker : undefined;
 }
 
 /** The response to the question `state`. Releases before 0.5.0 send no cluster ID. */
-export async function stateOf(local: LocalMember): Promise<Json> {
-  const marker = await markerOf(local);
+export async function readContainerState(local: LocalMember): Promise<Json> {
+  const marker = await readOwnMarker(local);
   return { isEmpty: marker === undefined, clusterId: marker?.clusterId.toString(16) };
 }
 
@@ -65,7 +65,7 @@ export async function nextStep(container: Container): Promise<Step> {
 /** A restart needs neither the other members nor the platform. `Resizer` repeats the comparison. */
 async function restart({ local, group: { platform } }: Container): Promise<Step> {
   const recorded = await recordedCluster(platform).catch(() => undefined);
-  const { clusterId } = await stateOf(local);
+  const { clusterId } = await readContainerState(local);
   const own = { clusterId: `${clusterId}`, historyId: (await local.record()).historyId };
   if (recorded && differ(own, recorded)) throw new OtherClusterError(platform, own, recorded);
   return { kind: "restart" };
@@ -89,7 +89,9 @@ async function askOthers(group: Group, size: number): Promise<Others> {
     const hasData = state?.status === "fulfilled" && state.value.isEmpty !== true;
     return hasData ? [[host, state.value.clusterId] as const] : [];
   });
-  const reasons = states.flatMap((one) => (one.status === "rejected" ? reasonOf(one.reason) : []));
+  const reasons = states.flatMap((one) =>
+    one.status === "rejected" ? errorReason(one.reason) : [],
+  );
   return { withData: new Map(withData), reasons };
 }
 
@@ -104,7 +106,7 @@ async function join(
       const listed = await group.coordination.ask(host, "token");
       return { kind: "join", token: textField(listed, "token"), listed };
     } catch (error) {
-      reasons.push(reasonOf(error));
+      reasons.push(errorReason(error));
     }
   }
   throw new Error(`other members have data, but none can add this one: ${reasons.join("; ")}`);
@@ -114,7 +116,7 @@ async function checkNoOtherCluster(
   local: LocalMember,
   withData: Others["withData"],
 ): Promise<void> {
-  const { clusterId, peers = [] } = (await markerOf(local)) ?? {};
+  const { clusterId, peers = [] } = (await readOwnMarker(local)) ?? {};
   // Two restores with the same flags have the same cluster ID. An equal ID therefore counts as the
   // same cluster only if the snapshot was restored for several members.
   const others = [...withData].filter(

@@ -1,7 +1,7 @@
 // Runs beside a member of `autojoin`, and removes the members that the wanted size excludes. It
 // stops a member that does not belong to the recorded cluster.
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Json, reasonOf } from "../../server/enrollment/protocol.ts";
+import { errorReason, type Json } from "../../server/enrollment/protocol.ts";
 import { inspectDataDir } from "../../storage/directory/dataDir.ts";
 import { differ, idsIn } from "../clusterIds.ts";
 import type { LocalMember } from "../localMember.ts";
@@ -151,7 +151,7 @@ export class Resizer {
 
   #warn(error: unknown): void {
     const effect = this.#isOtherCluster ? "stopping" : "cannot adjust the membership yet";
-    this.#warning.failed(`${effect}: ${reasonOf(error)}`);
+    this.#warning.failed(`${effect}: ${errorReason(error)}`);
   }
 }
 

@@ -80,7 +80,7 @@ function settle(cluster: SimCluster, random: Prng): Roles {
 function checkPair(cluster: SimCluster, { leader, follower, others }: Roles): void {
   const { members, config, faults, queue, workload } = cluster;
   // Leadership is not transferred to an arbiter for the sake of latency.
-  const healthy = others.find((each) => each !== arbiterOf(cluster)) ?? leader;
+  const healthy = others.find((each) => each !== findVotingArbiter(cluster)) ?? leader;
   const linked = others.filter((each) => each !== healthy);
   const name = config.faultPair.join(" and ");
   const termBefore = highestTerm(members);
@@ -105,9 +105,9 @@ function checkPair(cluster: SimCluster, { leader, follower, others }: Roles): vo
     cluster.run(writeGapUs - normalLatencyUs);
   }
 
-  const held = highestTerm(members) - termBefore;
-  const electionsMax = arbiterOf(cluster) ? 2 * pairElectionsMax : pairElectionsMax;
-  check(held <= electionsMax, "churn", () => `${name}: ${held} elections`);
+  const electionCount = highestTerm(members) - termBefore;
+  const electionsMax = findVotingArbiter(cluster) ? 2 * pairElectionsMax : pairElectionsMax;
+  check(electionCount <= electionsMax, "churn", () => `${name}: ${electionCount} elections`);
   checkService(cluster, name, [healthy]);
 }
 
@@ -122,7 +122,7 @@ function checkScenario(cluster: SimCluster, scenario: Scenario, roles: Roles): v
   scenario.inject({ ...roles, faults: faults.partial, all: members, run: (us) => cluster.run(us) });
   if (largeWrites) cluster.workload.probe(roles[largeWrites], () => {}, { isLarge: true });
 
-  const mayArbiterLead = unavailable === "leader" && arbiterOf(cluster) !== undefined;
+  const mayArbiterLead = unavailable === "leader" && findVotingArbiter(cluster) !== undefined;
   const delayMs = mayArbiterLead ? arbiterDelayMs : 0;
   const recoveredUs = queue.nowUs + 1_000 * (delayMs + (recoveryMs ?? Number.POSITIVE_INFINITY));
   const endUs = recoveryMs === undefined ? queue.nowUs + observeUs : recoveredUs + afterRecoveryUs;
@@ -131,11 +131,12 @@ function checkScenario(cluster: SimCluster, scenario: Scenario, roles: Roles): v
     cluster.run(writeGapUs);
   }
 
-  const held = highestTerm(members) - termBefore;
+  const electionCount = highestTerm(members) - termBefore;
   const electionsMax = elections + moreElections + (mayArbiterLead ? 1 : 0);
-  const describe = (): string => `${config.scenario}: ${held} elections, expected ${elections}`;
-  check(held <= electionsMax, "churn", describe);
-  check(held >= elections, "liveness", describe);
+  const describe = (): string =>
+    `${config.scenario}: ${electionCount} elections, expected ${elections}`;
+  check(electionCount <= electionsMax, "churn", describe);
+  check(electionCount >= elections, "liveness", describe);
 
   if (recoveryMs !== undefined) {
     checkService(cluster, config.scenario, serving);
@@ -158,14 +159,14 @@ function checkPreferredLeads(cluster: SimCluster): void {
   }
 }
 
-function arbiterOf({ members, config, checkers }: SimCluster): SimMember | undefined {
+function findVotingArbiter({ members, config, checkers }: SimCluster): SimMember | undefined {
   const { voters } = checkers.membership;
   return members.find(({ id }) => isArbiterIn(config.features, id) && voters.includes(id));
 }
 
 function checkArbiterFollows(cluster: SimCluster): void {
   const { queue } = cluster;
-  const arbiter = arbiterOf(cluster);
+  const arbiter = findVotingArbiter(cluster);
   const endUs = queue.nowUs + preferredLeadsUs;
   while (arbiter?.member?.service.status().role === "leader") {
     check(queue.nowUs < endUs, "liveness", () => `m${arbiter.id} is an arbiter but leads`);

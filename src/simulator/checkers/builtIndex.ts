@@ -3,17 +3,17 @@
 import type { MemberId } from "../../base/brand.ts";
 import { Applier } from "../../state/apply/applier.ts";
 import type { Engine } from "../../storage/engine.ts";
-import { rangeOf } from "../clients/requests.ts";
+import { rangeRequestAt } from "../clients/requests.ts";
 import { check } from "./violation.ts";
 
-const everyKey = { ...rangeOf(Uint8Array.of(0), Uint8Array.of(0), 0), keysOnly: true };
+const everyKey = { ...rangeRequestAt(Uint8Array.of(0), Uint8Array.of(0), 0), keysOnly: true };
 
 export function checkBuiltIndex(id: MemberId, applier: Applier, engine: Engine): void {
-  const [built, read] = [applier, Applier.open(engine)].map(textOf);
+  const [built, read] = [applier, Applier.open(engine)].map(describeState);
   check(built === read, "builtIndex", () => `m${id} built ${built}, but its rows say ${read}`);
 }
 
-function textOf(applier: Applier): string {
+function describeState(applier: Applier): string {
   const { store, lessor } = applier;
   const keysAt = (revision: number) => applier.range({ ...everyKey, revision }).rows.join(" ");
   return JSON.stringify({
@@ -22,6 +22,6 @@ function textOf(applier: Applier): string {
     leftovers: store.waitingRows,
     newest: keysAt(0),
     oldest: keysAt(Math.max(1, store.compactedRevision)),
-    leases: Array.from(lessor.all(), ({ id }) => `${id}: ${lessor.keysOf(id)}`),
+    leases: Array.from(lessor.all(), ({ id }) => `${id}: ${lessor.listKeys(id)}`),
   });
 }

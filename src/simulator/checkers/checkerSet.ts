@@ -166,8 +166,8 @@ export class CheckerSet {
   }
 
   afterTurn(status: MemberStatus, log: RaftLog, applier: Applier): void {
-    const isNew = this.#oneLeader.afterTurn(status);
-    if (isNew) this.#committed.onLeader(status, log);
+    const isNewLeader = this.#oneLeader.afterTurn(status);
+    if (isNewLeader) this.#committed.onLeader(status, log);
     this.#committed.afterTurn(status, log);
 
     this.#compareStates(status.id, applier);
@@ -175,7 +175,7 @@ export class CheckerSet {
     this.locks.afterTurn(applier);
     this.#quotaLimits.afterTurn(status.id, applier);
 
-    if (isNew) this.#onLeader(status.id);
+    if (isNewLeader) this.#onLeader(status.id);
   }
 
   #compareStates(id: MemberId, applier: Applier): void {

@@ -7,7 +7,7 @@ import { applyChange, decodeChange } from "../../raft/membership.ts";
 import { type Entry, EntryKind, type Membership } from "../../raft/types.ts";
 import type { RaftLog } from "../../storage/wal/log.ts";
 import type { DurableRecord } from "../storage/durableRecord.ts";
-import { isSame } from "./logMatching.ts";
+import { hasSameContent } from "./logMatching.ts";
 import { check, Violation } from "./violation.ts";
 
 const name = "committed";
@@ -70,7 +70,7 @@ export class Committed {
       if (entry.kind !== EntryKind.membership) continue;
       // A later leader may append the same change at another index.
       const isKnown = (known: Entry): boolean =>
-        known.index === entry.index && isSame(known, entry);
+        known.index === entry.index && hasSameContent(known, entry);
       if (!this.#changes.some(isKnown)) this.#changes.push(entry);
     }
   }
@@ -174,7 +174,7 @@ export class Committed {
     const { index, term } = entry;
     const known = this.#entries[index - 1];
     if (known !== undefined) {
-      const agrees = known.term === term && isSame(known, entry);
+      const agrees = known.term === term && hasSameContent(known, entry);
       check(agrees, name, () => `m${id} commits ${index}@${term}, it was ${index}@${known.term}`);
       return;
     }
@@ -185,10 +185,12 @@ export class Committed {
     const after = entry.kind === EntryKind.membership ? afterChange(before, entry) : before;
     this.#membership = after;
 
-    const mayCount = [after, ...this.#laterThan(index, after)];
+    const possibleMemberships = [after, ...this.#membershipsAfter(index, after)];
     // The second voter is added by the first alone (raft/leader.ts says why that is safe).
-    if (before.voters.length === 1 && after.voters.length === 2) mayCount.push(before);
-    const isHeld = mayCount.some((membership) => this.#isOnQuorum(membership, index, term));
+    if (before.voters.length === 1 && after.voters.length === 2) possibleMemberships.push(before);
+    const isHeld = possibleMemberships.some((membership) =>
+      this.#isOnQuorum(membership, index, term),
+    );
     check(
       isHeld,
       name,
@@ -200,7 +202,7 @@ export class Committed {
   }
 
   /** A leader's quorum follows the last membership change in its log, even for earlier entries. */
-  #laterThan(index: LogIndex, membership: Membership): readonly Membership[] {
+  #membershipsAfter(index: LogIndex, membership: Membership): readonly Membership[] {
     return this.#changes
       .filter((change) => change.index > index)
       .map((change) => afterChange(membership, change));

@@ -28,8 +28,8 @@ function checkMessage(message: Message, disk: DurableRecord): void {
   if (hardState.term > term) return;
 
   if (message.kind === "voteReply" && message.granted && !message.pre) {
-    const isKept = hardState.term === term && hardState.vote === to;
-    if (isKept) return;
+    const isDurable = hardState.term === term && hardState.vote === to;
+    if (isDurable) return;
     throw new Violation(name, `m${from} votes for m${to} in term ${term} before it is durable`);
   } else if (message.kind === "appendReply" && !message.rejected) {
     const { index } = message;

@@ -5,7 +5,12 @@
 // The history ID and the times of revisions have their own checkers.
 import type { MemberId } from "../../base/brand.ts";
 import type { Applier } from "../../state/apply/applier.ts";
-import { finished, mixInteger, mixWord, recordDigest } from "../../state/mvcc/checksums/digest.ts";
+import {
+  finalizeDigest,
+  mixInteger,
+  mixWord,
+  recordDigest,
+} from "../../state/mvcc/checksums/digest.ts";
 import { Violation } from "./violation.ts";
 
 const name = "equalState";
@@ -16,38 +21,38 @@ const parts = {
   keys: ({ store }) => store.stateHash(),
   compaction: ({ store }) => store.compactedRevision,
   leases: ({ lessor }) =>
-    digestOfAll(lessor.all(), ({ id, ttlSec, remainingSec, changedIndex }) =>
+    sumDigests(lessor.all(), ({ id, ttlSec, remainingSec, changedIndex }) =>
       numbersDigest(id, ttlSec, remainingSec, changedIndex, lessor.keyCountOf(id)),
     ),
   members: ({ members }) =>
-    digestOfAll(members.all(), ({ id, logId, name, peerUrls, clientUrls }) =>
+    sumDigests(members.all(), ({ id, logId, name, peerUrls, clientUrls }) =>
       recordDigest(`${id}`, logId, name, `${peerUrls}`, `${clientUrls}`),
     ),
-  "removed members": ({ members }) => digestOfAll(members.removedIds(), numbersDigest),
+  "removed members": ({ members }) => sumDigests(members.removedIds(), numbersDigest),
   memberships: ({ members }) =>
-    digestOfAll(members.configurations, ({ index, membership: { voters, outgoing, learners } }) =>
+    sumDigests(members.configurations, ({ index, membership: { voters, outgoing, learners } }) =>
       [voters, outgoing, learners].reduce<number>(
-        (digest, ids) => mixWord(digest, digestOfAll(ids, numbersDigest)),
+        (digest, ids) => mixWord(digest, sumDigests(ids, numbersDigest)),
         index,
       ),
     ),
   "last membership changes": ({ members }) =>
-    digestOfAll(members.all(), ({ id }) => {
+    sumDigests(members.all(), ({ id }) => {
       const { incarnation = 0, sequence = 0 } = members.lastChange(id) ?? {};
       return numbersDigest(id, incarnation, sequence);
     }),
   "last batches": (state) =>
-    digestOfAll(state.lastBatches(), ({ member, incarnation, sequence }) =>
+    sumDigests(state.lastBatches(), ({ member, incarnation, sequence }) =>
       numbersDigest(member, incarnation, sequence),
     ),
   alarms: ({ alarms }) =>
-    digestOfAll(alarms.list(), ({ memberId, kind }) => numbersDigest(memberId, kind)),
+    sumDigests(alarms.list(), ({ memberId, kind }) => numbersDigest(memberId, kind)),
   "users and roles": ({ auth }) =>
     numbersDigest(0n, Number(auth.isEnabled), auth.revision, auth.digest, auth.tokens.count),
   settings: ({ config, store }) =>
     numbersDigest(0n, store.featureLevel, config.version, config.digest),
   "quota use": ({ store }) =>
-    digestOfAll(store.quotas.all, ({ prefix, keys, usedBytes, countedEpoch }) =>
+    sumDigests(store.quotas.all, ({ prefix, keys, usedBytes, countedEpoch }) =>
       recordDigest(prefix, keys, usedBytes, countedEpoch),
     ),
 } satisfies Record<string, (state: Applier) => number>;
@@ -55,15 +60,15 @@ const parts = {
 const partList = Object.entries(parts);
 
 /** The result does not depend on the order, which a restart can change. */
-function digestOfAll<T>(records: Iterable<T>, digestOf: (record: T) => number): number {
+function sumDigests<T>(records: Iterable<T>, computeDigest: (record: T) => number): number {
   let sum = 0;
-  for (const record of records) sum = (sum + digestOf(record)) >>> 0;
+  for (const record of records) sum = (sum + computeDigest(record)) >>> 0;
   return sum;
 }
 
 function numbersDigest(id: bigint, ...values: readonly number[]): number {
-  const ofId = mixWord(mixWord(0, Number(id >> 32n)), Number(BigInt.asIntN(32, id)));
-  return finished(values.reduce(mixInteger, ofId));
+  const idDigest = mixWord(mixWord(0, Number(id >> 32n)), Number(BigInt.asIntN(32, id)));
+  return finalizeDigest(values.reduce(mixInteger, idDigest));
 }
 
 export class EqualState {

@@ -126,7 +126,10 @@ export class History {
 
   #record(revision: number, changes: readonly Change[]): void {
     this.#changes.push(changes.map(({ kind, key, row }) => ({ kind, key, row: row.slice() })));
-    const applied = changes.map((change) => ({ key: change.key, state: this.#stateOf(change) }));
+    const applied = changes.map((change) => ({
+      key: change.key,
+      state: this.#decodeState(change),
+    }));
 
     for (const { key, state } of applied) {
       check(
@@ -144,7 +147,7 @@ export class History {
     this.#onRevision(revision, applied);
   }
 
-  #stateOf({ kind, row }: Change): KeyState | undefined {
+  #decodeState({ kind, row }: Change): KeyState | undefined {
     if (kind === "delete") return undefined;
     return decodeRow(row).state;
   }
@@ -182,10 +185,10 @@ export function decodeRow(row: Uint8Array): { readonly key: string; readonly sta
   if (kv instanceof Malformed) {
     throw new Violation(name, `a row is not a valid key-value: ${kv.reason}`);
   }
-  return keyAndStateOf(kv);
+  return splitKeyValue(kv);
 }
 
-export function keyAndStateOf(kv: KeyValue): { readonly key: string; readonly state: KeyState } {
+export function splitKeyValue(kv: KeyValue): { readonly key: string; readonly state: KeyState } {
   const { createRevision: created, modRevision: modified, version } = kv;
   const value = toLatin1(kv.value);
   return { key: toLatin1(kv.key), state: { value, created, modified, version } };

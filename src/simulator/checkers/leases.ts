@@ -90,13 +90,13 @@ export class HeldLease {
 
     const us = (ttlSec * 1_000_000) / (1 + this.#driftMax / 1000);
     this.#validUntilUs = Math.max(this.#validUntilUs, callUs + us);
-    this.#check();
+    this.#checkExpiry();
   }
 
   /** The cluster reports that the lease no longer exists. */
   onExpired(): void {
     this.#expiredUs ??= this.#nowUs();
-    this.#check();
+    this.#checkExpiry();
   }
 
   onKeyPut(version: number): void {
@@ -115,7 +115,7 @@ export class HeldLease {
     this.onExpired();
   }
 
-  #check(): void {
+  #checkExpiry(): void {
     const expiredUs = this.#expiredUs;
     if (expiredUs === undefined || this.#isRevokeRequested) return;
     check(

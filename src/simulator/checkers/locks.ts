@@ -123,7 +123,7 @@ export class LockChecker {
     const hasCause = ({ causes, hasLeaseAfterDeletion }: Waiter): boolean =>
       causes.length > 0 || !hasLeaseAfterDeletion;
     check(
-      this.#requestsOf(call.key).isAbandoned || this.#deletedSince(call).some(hasCause),
+      this.#requireRequests(call.key).isAbandoned || this.#deletedSince(call).some(hasCause),
       name,
       () =>
         `a call for ${call.key} fails although neither a client nor its lease has removed the key`,
@@ -131,16 +131,16 @@ export class LockChecker {
   }
 
   onWrite(key: string): void {
-    this.#requestsOf(key).isWritten = true;
+    this.#requireRequests(key).isWritten = true;
   }
 
   onAbandoned({ key }: LockCall): void {
-    this.#requestsOf(key).isAbandoned = true;
+    this.#requireRequests(key).isAbandoned = true;
   }
 
   /** The call has ended, and its member has nothing left to do for it. */
   onCleanedUp({ key }: LockCall): void {
-    const requests = this.#requestsOf(key);
+    const requests = this.#requireRequests(key);
     requests.openCalls--;
     if (requests.openCalls > 0) return;
 
@@ -158,19 +158,19 @@ export class LockChecker {
   onRelease(key: string, connection: string): LockRequest {
     this.#requestCount++;
     const release = { key, connection, number: this.#requestCount };
-    this.#requestsOf(key).releases.add(release);
+    this.#requireRequests(key).releases.add(release);
     return release;
   }
 
   /** The release has been applied, or never will be. */
   onReleaseEnded(release: LockRequest): void {
-    this.#requestsOf(release.key).releases.delete(release);
+    this.#requireRequests(release.key).releases.delete(release);
   }
 
   onRevision(revision: number, changes: readonly AppliedChange[]): void {
     this.#revision = revision;
     for (const { key, state } of changes) {
-      const { calls, releases, isWritten } = this.#requestsOf(key);
+      const { calls, releases, isWritten } = this.#requireRequests(key);
       const live = this.#waiters.findLast(
         (waiter) => waiter.key === key && waiter.deleted === Infinity,
       );
@@ -196,7 +196,7 @@ export class LockChecker {
     if (this.#deleted.length === 0) return;
 
     for (const waiter of this.#deleted.filter(({ deleted }) => deleted <= revision)) {
-      waiter.hasLeaseAfterDeletion = lessor.exists(this.#requestsOf(waiter.key).lease);
+      waiter.hasLeaseAfterDeletion = lessor.exists(this.#requireRequests(waiter.key).lease);
       checkDeletion(waiter);
     }
     this.#deleted = this.#deleted.filter(({ deleted }) => deleted > revision);
@@ -204,7 +204,7 @@ export class LockChecker {
 
   /** The call's error has promised that it has no effect. */
   onRejected({ key }: LockRequest): void {
-    const requests = this.#requestsOf(key);
+    const requests = this.#requireRequests(key);
     requests.calls--;
 
     const wasQueued = this.#waiters.some((waiter) => waiter.key === key);
@@ -245,7 +245,7 @@ export class LockChecker {
     );
   }
 
-  #requestsOf(key: string): KeyRequests {
+  #requireRequests(key: string): KeyRequests {
     const requests = this.#keys.get(key);
     check(requests !== undefined, name, () => `${key} changes, which no client requested`);
     return requests;

@@ -11,7 +11,7 @@ const name = "logMatching";
 
 interface Known {
   readonly entry: Entry;
-  readonly before: Term | undefined;
+  readonly previousTerm: Term | undefined;
   /** Another entry at the same index, with a different term. */
   readonly other: Known | undefined;
 }
@@ -24,29 +24,29 @@ export class LogMatching {
     const [first] = entries;
     if (first === undefined) return;
 
-    let before = log.term(LogIndex(first.index - 1));
+    let previousTerm = log.term(LogIndex(first.index - 1));
     for (const entry of entries) {
-      this.#record(id, entry, before);
-      before = entry.term;
+      this.#record(id, entry, previousTerm);
+      previousTerm = entry.term;
     }
   }
 
-  #record(id: MemberId, entry: Entry, before: Term | undefined): void {
+  #record(id: MemberId, entry: Entry, previousTerm: Term | undefined): void {
     const newest = this.#known[entry.index];
     let known = newest;
     while (known !== undefined && known.entry.term !== entry.term) known = known.other;
     if (known === undefined) {
-      this.#known[entry.index] = { entry, before, other: newest };
+      this.#known[entry.index] = { entry, previousTerm, other: newest };
       return;
     }
 
-    if (known.before === before && isSame(known.entry, entry)) return;
+    if (known.previousTerm === previousTerm && hasSameContent(known.entry, entry)) return;
     const place = `${entry.index}@${entry.term}`;
     throw new Violation(name, `m${id} differs from other members at entry ${place}`);
   }
 }
 
 /** Compares only the contents of two entries, not their indexes and terms. */
-export function isSame(a: Entry, b: Entry): boolean {
+export function hasSameContent(a: Entry, b: Entry): boolean {
   return a === b || (a.kind === b.kind && equalBytes(a.data, b.data));
 }

@@ -16,8 +16,12 @@ export class OneLeader {
   afterTurn({ id, role, term }: MemberStatus): boolean {
     if (role !== "leader") return false;
 
-    const kept = this.#votes.get(id);
-    if (kept === undefined || kept.term < term || (kept.term === term && kept.vote !== id)) {
+    const durableVote = this.#votes.get(id);
+    if (
+      durableVote === undefined ||
+      durableVote.term < term ||
+      (durableVote.term === term && durableVote.vote !== id)
+    ) {
       throw new Violation(name, `m${id} leads term ${term}, its own vote is not durable`);
     }
 
@@ -40,8 +44,8 @@ export class OneLeader {
 
     if (last !== undefined) {
       check(term >= last.term, name, () => `m${id} went from term ${last.term} back to ${term}`);
-      const keeps = term > last.term || last.vote === noMember || vote === last.vote;
-      check(keeps, name, () => `m${id} votes for m${last.vote} and m${vote} in term ${term}`);
+      const keepsVote = term > last.term || last.vote === noMember || vote === last.vote;
+      check(keepsVote, name, () => `m${id} votes for m${last.vote} and m${vote} in term ${term}`);
     }
     this.#votes.set(id, { term, vote });
   }

@@ -14,7 +14,7 @@ export interface StoreCall {
 }
 
 /** @returns why the order of the revisions is not a valid witness, or undefined if it is. */
-export function orderFault(calls: readonly StoreCall[]): string | undefined {
+export function findOrderViolation(calls: readonly StoreCall[]): string | undefined {
   const store = new Map<string, string | undefined>();
   let callUsMax = 0;
   for (const { op, found, wrote } of [...calls].sort(compareCalls)) {

@@ -17,7 +17,7 @@ import { check, Violation } from "./violation.ts";
 const name = "permissions";
 
 /** The prefix of the keys that only user clients touch. */
-export const guardedFrom = "g/";
+export const guardedPrefix = "g/";
 
 /** A read, or an event of a watch, as a member let a user see it. */
 export interface ReadAttempt {
@@ -53,7 +53,7 @@ export class PermissionChecker {
   readonly #written: string[] = [];
 
   owns(changes: readonly AppliedChange[]): boolean {
-    return changes.every(({ key }) => key.startsWith(guardedFrom));
+    return changes.every(({ key }) => key.startsWith(guardedPrefix));
   }
 
   onRevision(changes: readonly AppliedChange[]): void {
@@ -129,7 +129,7 @@ class PermissionModel {
   /** The permission of each role for each key: 0 to read, 1 to write, 2 for both. */
   readonly #roles = new Map<string, Map<string, number>>();
   /** The incarnation and sequence number of each member's last batch. */
-  readonly #last = new Map<MemberId, readonly [number, number]>();
+  readonly #lastBatches = new Map<MemberId, readonly [number, number]>();
 
   get version(): number {
     return authVersionOf({ revision: this.#revision, isEnabled: this.#isEnabled });
@@ -140,12 +140,12 @@ class PermissionModel {
 
     const { data } = entry;
     const { member, incarnation, sequence } = batchOrigin(data);
-    const [lastIncarnation, last] = this.#last.get(member) ?? [0, 0];
+    const [lastIncarnation, last] = this.#lastBatches.get(member) ?? [0, 0];
     // A batch that was proposed twice is applied only once.
     if (incarnation < lastIncarnation || (incarnation === lastIncarnation && sequence <= last)) {
       return;
     }
-    this.#last.set(member, [incarnation, sequence]);
+    this.#lastBatches.set(member, [incarnation, sequence]);
 
     forEachCommand(data, (kind, from, to) => {
       beforeCommand();
@@ -171,10 +171,12 @@ class PermissionModel {
     if (!this.#isEnabled) return "allowed";
     if (user === "") return emptyUser;
 
-    const other = right === "read" ? 1 : 0;
+    const insufficientKind = right === "read" ? 1 : 0;
     const roles = [...(this.#users.get(user) ?? [])];
     const kinds = roles.map((role) => this.#roles.get(role)?.get(key));
-    return kinds.some((kind) => kind !== undefined && kind !== other) ? "allowed" : denied;
+    return kinds.some((kind) => kind !== undefined && kind !== insufficientKind)
+      ? "allowed"
+      : denied;
   }
 
   #run(
@@ -193,7 +195,7 @@ class PermissionModel {
       const put = decodePutRequest(body);
       if (put instanceof Malformed) return;
       const key = Buffer.from(put.key).toString();
-      if (!key.startsWith(guardedFrom)) return;
+      if (!key.startsWith(guardedPrefix)) return;
 
       const isOld = !isUnrestricted && by.user !== "" && by.authRevision < this.#revision;
       const decision = isUnrestricted ? "allowed" : this.decide(by.user, key, "write");
@@ -265,7 +267,7 @@ class PermissionModel {
 }
 
 /** Runs `read`, and returns the error message that a client would receive, if any. */
-export const rejectionOf = (read: () => unknown): string | undefined => {
+export const catchRejection = (read: () => unknown): string | undefined => {
   try {
     read();
     return undefined;

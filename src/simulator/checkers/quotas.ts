@@ -19,11 +19,11 @@ export function checkQuotaUse(id: MemberId, { store }: Applier, history: History
   );
   for (const { prefix, keys, rows, dataBytes } of counted) {
     const sum = { keys: 0, rows: 0, dataBytes: 0 };
-    for (const [key, ofKey] of counts) {
+    for (const [key, keyCounts] of counts) {
       if (!key.startsWith(prefix)) continue;
-      sum.keys += ofKey.keys;
-      sum.rows += ofKey.revisions;
-      sum.dataBytes += ofKey.liveBytes + ofKey.historyBytes;
+      sum.keys += keyCounts.keys;
+      sum.rows += keyCounts.revisions;
+      sum.dataBytes += keyCounts.liveBytes + keyCounts.historyBytes;
     }
 
     const [found, expected] = [{ keys, rows, dataBytes }, sum].map((one) => JSON.stringify(one));

@@ -1,7 +1,7 @@
 // Converts the operations of a run into calls on registers, one register for each key.
 
 import { type Guard, markerKey, type Operation } from "../clients/operation.ts";
-import { orderFault, type StoreCall } from "./order.ts";
+import { findOrderViolation, type StoreCall } from "./order.ts";
 import { checkRegister, type RegisterCall } from "./registers.ts";
 import { Violation } from "./violation.ts";
 
@@ -23,16 +23,21 @@ export function checkRegisters(
   const counted: [Operation, PartsByKey][] = [];
   for (const op of operations) {
     if (op.state === "failed" || op.state === "open") continue;
-    const parts = partsOf(op, keys);
-    const made = revisionOf?.(op);
-    const revision = op.state === "done" ? op.revision : made;
+    const parts = splitByKey(op, keys);
+    const writeRevision = revisionOf?.(op);
+    const revision = op.state === "done" ? op.revision : writeRevision;
     if (revision !== undefined && parts.length > 0) {
-      storeCalls.push({ op, revision, madeRevision: made !== undefined, ...effectsOf(parts) });
+      storeCalls.push({
+        op,
+        revision,
+        madeRevision: writeRevision !== undefined,
+        ...collectEffects(parts),
+      });
     }
     counted.push([op, parts]);
   }
 
-  const fault = revisionOf === undefined ? "no revisions" : orderFault(storeCalls);
+  const fault = revisionOf === undefined ? "no revisions" : findOrderViolation(storeCalls);
   if (fault === undefined) return;
 
   for (const [key, calls] of callsByKey(counted)) checkRegister(key, calls);
@@ -55,7 +60,7 @@ function callsByKey(
   return byKey;
 }
 
-function effectsOf(parts: PartsByKey): Pick<StoreCall, "found" | "wrote"> {
+function collectEffects(parts: PartsByKey): Pick<StoreCall, "found" | "wrote"> {
   const found = new Map<string, string | undefined>();
   const wrote = new Map<string, string | undefined>();
   for (const [key, part] of parts) {
@@ -65,7 +70,7 @@ function effectsOf(parts: PartsByKey): Pick<StoreCall, "found" | "wrote"> {
   return { found, wrote };
 }
 
-function partsOf(op: Operation, keys: readonly string[]): PartsByKey {
+function splitByKey(op: Operation, keys: readonly string[]): PartsByKey {
   const { action, state, seen } = op;
   const found = (key: string): Part => ({ found: { value: seen?.get(key) } });
   const wrote = (value: string | undefined): Part => ({ wrote: { value } });

@@ -125,8 +125,8 @@ class Search {
 
   #takeIndeterminate(prefix: Prefix, bit: number, call: RegisterCall): void {
     const mask = 1n << BigInt(bit);
-    const isIn = (prefix.indeterminate & mask) !== 0n;
-    if (isIn || call.wrote?.value === prefix.value || !fits(call, prefix.value)) return;
+    const isPlaced = (prefix.indeterminate & mask) !== 0n;
+    if (isPlaced || call.wrote?.value === prefix.value || !fits(call, prefix.value)) return;
     this.#push({ ...prefix, indeterminate: prefix.indeterminate | mask, value: call.wrote?.value });
   }
 

@@ -15,7 +15,7 @@ import {
   keysTo,
   type Operation,
 } from "../clients/operation.ts";
-import { type History, type KeyState, keyAndStateOf } from "./history.ts";
+import { type History, type KeyState, splitKeyValue } from "./history.ts";
 import { check, Violation } from "./violation.ts";
 import type { Writes } from "./writes.ts";
 
@@ -85,7 +85,7 @@ export class ResponseChecker {
     const { revision } = header;
     const kvs = first?.kind === "deleteRange" ? first.response.prevKvs : [];
     const range = { header, kvs, count: kvs.length, more: false };
-    this.#rows(op, this.#liveKeys(revision - 1).sort(), range, revision - 1);
+    this.#checkRows(op, this.#liveKeys(revision - 1).sort(), range, revision - 1);
   }
 
   /** @returns what the failed swap read. */
@@ -113,7 +113,7 @@ export class ResponseChecker {
       throw new Violation(name, `${describeOperation(op)} reads nothing`);
     }
     this.#checkFresh(op, revision);
-    return this.#rows(op, [key], first.response, revision);
+    return this.#checkRows(op, [key], first.response, revision);
   }
 
   /** Checks a read of one key or all, linearizable unless `stale`. @returns the values by key. */
@@ -132,7 +132,7 @@ export class ResponseChecker {
 
     const revision = at > 0 ? at : result.header.revision;
     const keys = key === undefined ? this.#liveKeys(revision).sort() : [key];
-    return this.#rows(op, keys, result, revision);
+    return this.#checkRows(op, keys, result, revision);
   }
 
   #checkFresh(op: Operation, revision: number): void {
@@ -148,7 +148,7 @@ export class ResponseChecker {
   }
 
   /** The rows must be exactly the existing ones of `keys`, in this order. */
-  #rows(
+  #checkRows(
     op: Operation,
     keys: readonly string[],
     result: RangeResponse,
@@ -177,7 +177,7 @@ export class ResponseChecker {
     revision: number,
   ): string | undefined {
     const want = this.#history.at(key, revision);
-    const found = row === undefined ? undefined : keyAndStateOf(row);
+    const found = row === undefined ? undefined : splitKeyValue(row);
 
     const matches =
       found === undefined

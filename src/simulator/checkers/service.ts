@@ -17,7 +17,7 @@ import { putRequest } from "../clients/requests.ts";
 import { WatchClient } from "../clients/watchClient.ts";
 import type { SimCluster } from "../cluster.ts";
 import { slowStoreUs } from "../faults/scenarios.ts";
-import { revisionBytesOf } from "../features.ts";
+import { computeRevisionBytes } from "../features.ts";
 import type { SimMember } from "../simMember.ts";
 import { anyOf } from "../world.ts";
 import { bulkKeysFrom, bulkKeysTo, copiedKey, copiedValue } from "./copies.ts";
@@ -173,7 +173,7 @@ class ServiceCheck {
     const isByLease = features.largeDeletion === 2;
     // The budget applies to revisions of more than 256 rows, unless the seed lowers that limit.
     const countMin = features.memoryBytes > 0 && features.watchRows === 0 ? 270 : 20;
-    const bytes = 1.1 * revisionBytesOf(features);
+    const bytes = 1.1 * computeRevisionBytes(features);
     const count = Math.max(countMin, Math.ceil(bytes / txnBytesMax));
     const keyBytes = Math.ceil(bytes / count);
 
@@ -328,8 +328,12 @@ class ServiceCheck {
 
     this.#term = term;
     this.#restartedUs = Math.max(this.#restartedUs, this.#cluster.queue.nowUs);
-    const held = term - this.#termBefore;
-    check(held <= electionsMax, "churn", () => `${this.#fault}: ${held} further elections`);
+    const electionCount = term - this.#termBefore;
+    check(
+      electionCount <= electionsMax,
+      "churn",
+      () => `${this.#fault}: ${electionCount} further elections`,
+    );
   }
 
   #anyMember(): SimMember {

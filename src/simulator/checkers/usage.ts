@@ -17,8 +17,8 @@ export function checkUsage(result: ScanResult, history: History): void {
   const expect = (subject: string, found: UsageCounts, has: (key: string) => boolean): void => {
     for (const field of ["keys", "liveBytes", "historyBytes", "revisions"] as const) {
       let sum = 0;
-      for (const [key, ofKey] of counts) {
-        if (has(key)) sum += ofKey[field];
+      for (const [key, keyCounts] of counts) {
+        if (has(key)) sum += keyCounts[field];
       }
       check(
         found[field] === sum,

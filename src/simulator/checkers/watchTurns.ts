@@ -10,7 +10,7 @@ import { check } from "./violation.ts";
  * watcher in it may be overtaken by all others, and each turn may follow a message sent out of
  * turn.
  */
-const fillsMaxOf = (watchers: number): number => 2 * watchers * watchers * 2;
+const computeFillsMax = (watchers: number): number => 2 * watchers * watchers * 2;
 
 /** Observes one stream on the member's side. */
 export class WatchTurns {
@@ -38,7 +38,7 @@ export class WatchTurns {
       this.#waits.set(other, { next, fills });
       this.#sites.count("watch.turnAwaited");
       check(
-        fills <= fillsMaxOf(this.#watchersMax),
+        fills <= computeFillsMax(this.#watchersMax),
         "watches",
         () =>
           `m${this.#member} lets watcher ${other} wait while others fill its stream ${fills} times`,

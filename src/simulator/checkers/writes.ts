@@ -66,13 +66,13 @@ export class Writes {
   }
 
   #claim(op: Operation, revision: number): void {
-    const reason = this.#conflictOf(op, revision);
+    const reason = this.#findConflict(op, revision);
     if (reason !== undefined) throw new Violation(name, reason);
     this.#revisions[op.id] = revision;
     this.#operations[revision] = op;
   }
 
-  #conflictOf(op: Operation, revision: number): string | undefined {
+  #findConflict(op: Operation, revision: number): string | undefined {
     const before = this.#revisions[op.id];
     if (before !== undefined && before !== revision) {
       return `${describeOperation(op)} happens at ${before} and at ${revision}`;

@@ -84,8 +84,8 @@ export class ActionGenerator {
 
     const keys = "key" in action ? [action.key] : this.keys;
     for (const key of keys) {
-      const pair = this.#history.at(key, revision);
-      const observation = { value: pair?.value, modified: pair?.modified ?? 0 };
+      const state = this.#history.at(key, revision);
+      const observation = { value: state?.value, modified: state?.modified ?? 0 };
       this.#observations.set(`${client} ${key}`, observation);
     }
   }

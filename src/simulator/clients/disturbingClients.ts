@@ -13,7 +13,7 @@ import { copiedKey, copiedValue } from "../checkers/copies.ts";
 import type { SimMember } from "../simMember.ts";
 import type { World } from "../world.ts";
 import { callHandler } from "./handlerCall.ts";
-import { kvPaths, putRequest, rangeOf } from "./requests.ts";
+import { kvPaths, putRequest, rangeRequestAt } from "./requests.ts";
 
 const burstPuts = 12;
 const burstGapUs = 400_000;
@@ -25,7 +25,7 @@ const copy = encodePutRequest(new Writer(), {
 });
 const range = encodeRangeRequest(
   new Writer(),
-  rangeOf(Buffer.from(copiedKey), Buffer.from(`${copiedKey}~`), 0),
+  rangeRequestAt(Buffer.from(copiedKey), Buffer.from(`${copiedKey}~`), 0),
 );
 const wants = { prevKv: false, noPut: false, noDelete: false, fragment: false, progress: false };
 

@@ -12,10 +12,10 @@ import type { MemberService, ReadCompletion } from "../../member/service.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import {
   noopStreamHandler,
-  responseBytesOf,
   type StreamCall,
   type StreamedParts,
   type StreamMethod,
+  sumResponseBytes,
   type UnaryCall,
   type UnaryMethod,
 } from "../../server/api/call.ts";
@@ -132,7 +132,7 @@ class SimCall implements UnaryCall, StreamCall {
       rest.close();
     } else {
       this.#onCancel = () => rest.close();
-      this.#readPart(rest, responseBytesOf(parts, rest));
+      this.#readPart(rest, sumResponseBytes(parts, rest));
     }
   }
 

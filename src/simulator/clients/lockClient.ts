@@ -124,10 +124,10 @@ export class LockClient {
     );
 
     // The member may notice a timeout only after the client has repeated its call.
-    this.#holder.later(session.isPatient ? timeoutUsMax : this.#anyScale(timeoutUsMax), () =>
+    this.#holder.later(session.isPatient ? timeoutUsMax : this.#shortenRandomly(timeoutUsMax), () =>
       first(() => {
         if (random.oneIn(2)) cancel();
-        else this.#holder.later(this.#anyScale(holdUsMax), cancel);
+        else this.#holder.later(this.#shortenRandomly(holdUsMax), cancel);
 
         const next = random.oneIn(2) ? member : this.#holder.anyMember();
         // Only a pause shows whether the cleanup leaves the key.
@@ -140,9 +140,9 @@ export class LockClient {
     );
 
     if (!random.oneIn(duplicateOneIn)) return;
-    this.#holder.later(this.#anyScale(holdUsMax), () => {
+    this.#holder.later(this.#shortenRandomly(holdUsMax), () => {
       const cancelDuplicate = this.#sendLock(session, this.#holder.anyMember(), () => {});
-      this.#holder.later(this.#anyScale(holdUsMax), cancelDuplicate);
+      this.#holder.later(this.#shortenRandomly(holdUsMax), cancelDuplicate);
     });
   }
 
@@ -160,7 +160,7 @@ export class LockClient {
 
   #hold(session: Session, member: SimMember): void {
     const { random } = this.#world;
-    this.#holder.later(random.oneIn(4) ? holdUsMax : this.#anyScale(holdUsMax), () => {
+    this.#holder.later(random.oneIn(4) ? holdUsMax : this.#shortenRandomly(holdUsMax), () => {
       if (random.oneIn(abandonOneIn)) this.#restart();
       else this.#release(session, member);
     });
@@ -178,7 +178,7 @@ export class LockClient {
       );
     });
 
-    this.#holder.later(this.#anyScale(pipelineUsMax), () =>
+    this.#holder.later(this.#shortenRandomly(pipelineUsMax), () =>
       first(() => {
         if (random.oneIn(3)) cancel();
         this.#continue(session, member);
@@ -227,7 +227,7 @@ export class LockClient {
   /**
    * Divides a time by up to 256, so that delays both shorter and longer than a commit are common.
    */
-  #anyScale(us: number): number {
+  #shortenRandomly(us: number): number {
     return us >> this.#world.random.integer(9);
   }
 

@@ -73,8 +73,8 @@ class ObservedQueue extends WaitQueue {
     this.onCleanedUp(waiter.call);
   }
 
-  override positionOf(waiter: Waiter, place: QueuePlace): QueuePosition | undefined {
-    const position = super.positionOf(waiter, place);
+  override findPosition(waiter: Waiter, place: QueuePlace): QueuePosition | undefined {
+    const position = super.findPosition(waiter, place);
     if (position !== "first") this.waitedPlaces.add(place);
     return position;
   }

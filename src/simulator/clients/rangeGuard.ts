@@ -15,13 +15,13 @@ import { describeOperation, type Operation } from "./operation.ts";
 const name = "rangeGuard";
 
 /** Later puts make the first kind fail, and may make the second one hold. */
-const guardOf = ({ id, floor }: Operation) =>
+const chooseGuard = ({ id, floor }: Operation) =>
   id % 2 === 0
     ? { result: CompareResult.less, value: floor + (id % 5) }
     : { result: CompareResult.greater, value: floor - (id % 5) };
 
 export function guardedRead(op: Operation, list: RangeRequest): TxnRequest {
-  const { result, value } = guardOf(op);
+  const { result, value } = chooseGuard(op);
   const { key, rangeEnd } = list;
   const operand = { kind: "mod", value } as const;
   const compare = [{ key, rangeEnd, target: CompareTarget.mod, result, operand }];
@@ -37,7 +37,7 @@ export function checkRangeGuard(op: Operation, { responses }: TxnResponse): void
 }
 
 export function checkCompare(op: Operation, kvs: readonly KeyValue[], succeeded: boolean): void {
-  const { result, value } = guardOf(op);
+  const { result, value } = chooseGuard(op);
   const revisions = kvs.length === 0 ? [0] : kvs.map((kv) => kv.modRevision);
   const holds = revisions.every((at) => (result === CompareResult.less ? at < value : at > value));
   check(holds === succeeded, name, () => `${describeOperation(op)}: wrong for ${revisions}`);

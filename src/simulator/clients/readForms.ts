@@ -15,7 +15,7 @@ import { check, Violation } from "../checkers/violation.ts";
 import { anyOf, type World } from "../world.ts";
 import { describeOperation, type Operation } from "./operation.ts";
 import { checkCompare, guardedRead } from "./rangeGuard.ts";
-import { rangeRequestOf } from "./requests.ts";
+import { buildReadRequest } from "./requests.ts";
 
 const name = "responses";
 
@@ -25,7 +25,7 @@ export interface ReadForm {
 }
 
 export function drawReadForm(world: World, { action }: Operation): ReadForm {
-  const request = rangeRequestOf(action);
+  const request = buildReadRequest(action);
   if (world.config.features.readForms === 0) return { method: "range", request };
 
   const method = anyOf(world, ["range", "txn", "rangeStream"] as const);
@@ -43,7 +43,7 @@ export const encodeRead = (writer: Writer, op: Operation, form: ReadForm): Uint8
 
 /** Checks what is particular to the form. @returns the response that a plain Range would have. */
 export function decodeRead(op: Operation, form: ReadForm, bytes: Uint8Array): RangeResponse {
-  const response = rangeResponseOf(op, form, bytes);
+  const response = extractRangeResponse(op, form, bytes);
   const { sortOrder, sortTarget } = form.request;
   if (sortOrder === SortOrder.none) return response;
 
@@ -63,7 +63,7 @@ export function wellFormed<T>(response: T | Malformed): T {
   return response;
 }
 
-function rangeResponseOf(op: Operation, form: ReadForm, bytes: Uint8Array): RangeResponse {
+function extractRangeResponse(op: Operation, form: ReadForm, bytes: Uint8Array): RangeResponse {
   if (form.method === "range") return wellFormed(decodeRangeResponse(bytes));
 
   if (form.method === "rangeStream") {

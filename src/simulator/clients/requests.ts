@@ -36,7 +36,7 @@ export interface KvRequest {
   readonly message: Uint8Array;
 }
 
-const bytesOf = (text: string): Uint8Array => Buffer.from(text, "latin1");
+const encodeLatin1 = (text: string): Uint8Array => Buffer.from(text, "latin1");
 
 export class Requests {
   readonly #writer = new Writer();
@@ -56,7 +56,7 @@ export class Requests {
           message: encodePutRequest(writer, putRequest(action.key, action.value)),
         };
       case "delete": {
-        const request = { key: bytesOf(action.key), rangeEnd: emptyBytes, prevKv: true };
+        const request = { key: encodeLatin1(action.key), rangeEnd: emptyBytes, prevKv: true };
         return { method: "deleteRange", message: encodeDeleteRangeRequest(writer, request) };
       }
       case "clear":
@@ -71,7 +71,7 @@ export class Requests {
         const otherwise: RequestOp = { kind: "range", request: rangeRequest(action.key) };
         const { key, guard, value } = action;
         return this.#txn(
-          [compareOf(key, guard)],
+          [buildCompare(key, guard)],
           [...more, putOp(key, value)],
           [otherwise, ...more],
         );
@@ -98,20 +98,24 @@ export class Requests {
 }
 
 function rangeRequest(key: string, revision = 0): RangeRequest {
-  return rangeOf(bytesOf(key), emptyBytes, revision);
+  return rangeRequestAt(encodeLatin1(key), emptyBytes, revision);
 }
 
-export const rangeOf = (key: Uint8Array, rangeEnd: Uint8Array, revision: number): RangeRequest => ({
+export const rangeRequestAt = (
+  key: Uint8Array,
+  rangeEnd: Uint8Array,
+  revision: number,
+): RangeRequest => ({
   ...requestFor({ key, rangeEnd }),
   revision,
 });
 
 /** Builds a request for all keys of the workload, in ascending order. */
 export const listRequest = (revision = 0): RangeRequest =>
-  rangeOf(bytesOf(keysFrom), bytesOf(keysTo), revision);
+  rangeRequestAt(encodeLatin1(keysFrom), encodeLatin1(keysTo), revision);
 
 /** Builds the request for an action that only reads. */
-export function rangeRequestOf(action: Action): RangeRequest {
+export function buildReadRequest(action: Action): RangeRequest {
   switch (action.kind) {
     case "get":
       return { ...rangeRequest(action.key), serializable: action.serializable };
@@ -126,8 +130,8 @@ export function rangeRequestOf(action: Action): RangeRequest {
 
 export function putRequest(key: string, value: string, prevKv = true): PutRequest {
   return {
-    key: bytesOf(key),
-    value: bytesOf(value),
+    key: encodeLatin1(key),
+    value: encodeLatin1(value),
     lease: noLease,
     prevKv,
     ignoreValue: false,
@@ -142,18 +146,24 @@ const putOp = (key: string, value: string): RequestOp => ({
 
 const clearOp = (prevKv: boolean): RequestOp => ({
   kind: "deleteRange",
-  request: { key: bytesOf(keysFrom), rangeEnd: bytesOf(keysTo), prevKv },
+  request: { key: encodeLatin1(keysFrom), rangeEnd: encodeLatin1(keysTo), prevKv },
 });
 
-function compareOf(key: string, guard: Guard): Compare {
-  const [target, operand] = operandOf(guard);
-  return { result: CompareResult.equal, target, key: bytesOf(key), rangeEnd: emptyBytes, operand };
+function buildCompare(key: string, guard: Guard): Compare {
+  const [target, operand] = buildOperand(guard);
+  return {
+    result: CompareResult.equal,
+    target,
+    key: encodeLatin1(key),
+    rangeEnd: emptyBytes,
+    operand,
+  };
 }
 
-function operandOf(guard: Guard): readonly [number, Compare["operand"]] {
+function buildOperand(guard: Guard): readonly [number, Compare["operand"]] {
   switch (guard.kind) {
     case "value":
-      return [CompareTarget.value, { kind: "value", value: bytesOf(guard.value) }];
+      return [CompareTarget.value, { kind: "value", value: encodeLatin1(guard.value) }];
     case "mod":
       return [CompareTarget.mod, { kind: "mod", value: guard.revision }];
     case "absent":

@@ -75,7 +75,7 @@ export function requestUsage({ random, sites, config }: World, parts: UsageCallP
 function withSmallScanSteps(service: MemberService, onScan: (store: Store) => void): MemberService {
   // A task restarts if it is given another object as its store.
   const views = new Map<Store, Store>();
-  const viewOf = (store: Store): Store => {
+  const wrapStore = (store: Store): Store => {
     const usage: Store["read"]["usage"] = (request) => {
       onScan(store);
       return store.read.usage(request, usageBounds);
@@ -86,7 +86,9 @@ function withSmallScanSteps(service: MemberService, onScan: (store: Store) => vo
   };
 
   const step: StateReader["step"] = (read) =>
-    service.state.step(override(read, { step: (store, size) => read.step(viewOf(store), size) }));
+    service.state.step(
+      override(read, { step: (store, size) => read.step(wrapStore(store), size) }),
+    );
   return override(service, {
     rejectsClients: false,
     get state() {

@@ -10,17 +10,17 @@ import { AuthAction, encodeAuthChange } from "../../state/auth/changes.ts";
 import type { WatchSink } from "../../state/watch/stream.ts";
 import {
   authVersionOf,
-  guardedFrom,
+  catchRejection,
+  guardedPrefix,
   type PermissionChecker,
-  rejectionOf,
 } from "../checkers/permissions.ts";
 import type { SimMember } from "../simMember.ts";
 import { anyOf, type World } from "../world.ts";
-import { putRequest, rangeRequestOf } from "./requests.ts";
+import { buildReadRequest, putRequest } from "./requests.ts";
 
 const users = ["ann", "bob"] as const;
 const roles = ["r1", "r2"] as const;
-const keys = ["1", "2"].map((key) => `${guardedFrom}${key}`);
+const keys = ["1", "2"].map((key) => `${guardedPrefix}${key}`);
 const pauseUsMax = 60_000;
 /** Interval between setup steps, each of which is retried until it succeeds. */
 const stepUs = 100_000;
@@ -36,7 +36,7 @@ export class UserClient {
   readonly #world: World;
   readonly #parts: UserClientParts;
   readonly #writer = new Writer();
-  #values = 0;
+  #valueCount = 0;
   #isRunning = true;
 
   constructor(world: World, parts: UserClientParts) {
@@ -55,10 +55,10 @@ export class UserClient {
   }
 
   *#setupChanges(): Generator<Uint8Array> {
-    for (const name of ["root", ...users]) yield this.#change(AuthAction.userAdd, name);
-    yield this.#change(AuthAction.userGrant, "root", "root");
-    for (const name of roles) yield this.#change(AuthAction.roleAdd, name);
-    yield this.#change(AuthAction.enable);
+    for (const name of ["root", ...users]) yield this.#encodeChange(AuthAction.userAdd, name);
+    yield this.#encodeChange(AuthAction.userGrant, "root", "root");
+    for (const name of roles) yield this.#encodeChange(AuthAction.roleAdd, name);
+    yield this.#encodeChange(AuthAction.enable);
   }
 
   /** A change without a response is retried; a duplicate is rejected or has no effect. */
@@ -95,8 +95,8 @@ export class UserClient {
   }
 
   #put(user: string, key: string): void {
-    this.#values++;
-    const value = `${this.#parts.id}-${this.#values}`;
+    this.#valueCount++;
+    const value = `${this.#parts.id}-${this.#valueCount}`;
     const body = encodePutRequest(this.#writer, putRequest(key, value, false)).slice();
 
     this.#withService((service) =>
@@ -117,8 +117,8 @@ export class UserClient {
     this.#withService((service) => {
       if (service.status().isRepairing) return;
       const { state } = service.as({ user, authRevision: undefined });
-      const rejection = rejectionOf(() =>
-        state.range(rangeRequestOf({ kind: "get", key, serializable: true })),
+      const rejection = catchRejection(() =>
+        state.range(buildReadRequest({ kind: "get", key, serializable: true })),
       );
       this.#parts.checker.onRead({ user, key, applied: service.status().applied, rejection });
     });
@@ -141,11 +141,11 @@ export class UserClient {
         onStopped: () => {},
       };
 
-      const as = service.as({ user, authRevision: undefined });
+      const asUser = service.as({ user, authRevision: undefined });
       const span = { key: Buffer.from(key), rangeEnd: emptyBytes };
-      if (as.access.read(span) !== undefined) return;
+      if (asUser.access.read(span) !== undefined) return;
 
-      const stream = as.watches.open(sink);
+      const stream = asUser.watches.open(sink);
       const wants = {
         prevKv: false,
         noPut: false,
@@ -165,12 +165,12 @@ export class UserClient {
     const role = anyOf(this.#world, roles);
     const kind = random.integer(3);
     const change = anyOf(this.#world, [
-      () => this.#change(AuthAction.userGrant, user, role),
-      () => this.#change(AuthAction.userGrant, user, role),
-      () => this.#change(AuthAction.userRevoke, user, role),
-      () => this.#permission(role, key, kind),
-      () => this.#permission(role, key, kind),
-      () => this.#change(AuthAction.roleRevoke, role, key),
+      () => this.#encodeChange(AuthAction.userGrant, user, role),
+      () => this.#encodeChange(AuthAction.userGrant, user, role),
+      () => this.#encodeChange(AuthAction.userRevoke, user, role),
+      () => this.#encodeRoleGrant(role, key, kind),
+      () => this.#encodeRoleGrant(role, key, kind),
+      () => this.#encodeChange(AuthAction.roleRevoke, role, key),
     ])();
 
     this.#withService((service) =>
@@ -181,14 +181,14 @@ export class UserClient {
   }
 
   /** Encodes one of etcd's auth requests that consist of at most two strings. */
-  #change(action: AuthAction, first = "", second = ""): Uint8Array {
+  #encodeChange(action: AuthAction, first = "", second = ""): Uint8Array {
     this.#writer.string(0x12, second);
     this.#writer.string(0x0a, first);
     return encodeAuthChange(action, this.#writer.finish());
   }
 
   /** Encodes an AuthRoleGrantPermissionRequest. */
-  #permission(role: string, key: string, kind: number): Uint8Array {
+  #encodeRoleGrant(role: string, key: string, kind: number): Uint8Array {
     const permission = new Writer();
     permission.string(0x12, key);
     permission.integer(0x08, kind);

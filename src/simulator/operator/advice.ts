@@ -3,7 +3,7 @@
 
 import type { Prng } from "../../base/prng.ts";
 import type { Observation } from "./hosts.ts";
-import { allHosts, isServing, type Operator, resultOf, type Steps } from "./operator.ts";
+import { allHosts, awaitResult, isServing, type Operator, type Steps } from "./operator.ts";
 
 /** After so many election timeouts, every member has met its peers and acted on the result. */
 const settleTimeouts = 8;
@@ -17,7 +17,7 @@ export function* followAdvice(operator: Operator, random: Prng): Steps {
       if (!stopped.includes(host)) yield* operator.stop(host);
     }
     for (const host of stopped) {
-      yield* resultOf(operator.hosts.resume(host));
+      yield* awaitResult(operator.hosts.resume(host));
       yield* operator.start(host);
     }
     observations = yield* settled(operator);
@@ -77,7 +77,7 @@ export function* settled(operator: Operator): Steps<readonly Observation[]> {
     const states = observations.map(({ state }) => state).join();
     if (states === before) return observations;
     before = states;
-    yield* resultOf(operator.hosts.pause(settleTimeouts));
+    yield* awaitResult(operator.hosts.pause(settleTimeouts));
   }
 }
 

@@ -4,9 +4,9 @@
 import { settled } from "./advice.ts";
 import {
   allHosts,
+  awaitResult,
   isServing,
   type Operator,
-  resultOf,
   type Serving,
   type Steps,
 } from "./operator.ts";
@@ -21,7 +21,7 @@ export function* checkConflictsAreReported(operator: Operator): Steps {
     const names = yield* findUnreportedConflict(operator);
     if (names === undefined) return;
     operator.expect(round < roundsMax, `${names} silently accept writes in two histories`);
-    yield* resultOf(operator.hosts.pause(3));
+    yield* awaitResult(operator.hosts.pause(3));
   }
 }
 

@@ -9,7 +9,7 @@ import type { Hosts, Observation, Result, SnapshotFile } from "./hosts.ts";
  */
 export type Steps<T = void> = Generator<Promise<unknown>, T, unknown>;
 
-export function* resultOf<T>(result: Result<T>): Steps<T> {
+export function* awaitResult<T>(result: Result<T>): Steps<T> {
   const isPromise = typeof result === "object" && result !== null && "then" in result;
   return (isPromise ? yield Promise.resolve(result) : result) as T;
 }
@@ -65,19 +65,19 @@ export class Operator {
   *start(host: number): Steps {
     this.note(`start h${host}`);
     this.startedDisks[host]?.add(this.diskOf(host));
-    yield* resultOf(this.hosts.start(host, { force: false }));
+    yield* awaitResult(this.hosts.start(host, { force: false }));
   }
 
   /** Checks first why the member has exited, if it has. */
   *stop(host: number): Steps {
     yield* this.observe(host);
     this.note(`stop h${host}`);
-    yield* resultOf(this.hosts.stop(host));
+    yield* awaitResult(this.hosts.stop(host));
   }
 
   *freeze(host: number): Steps {
     this.note(`freeze h${host}`);
-    yield* resultOf(this.hosts.freeze(host));
+    yield* awaitResult(this.hosts.freeze(host));
   }
 
   /** @returns whether the member serves afterwards. */
@@ -89,7 +89,7 @@ export class Operator {
     this.#hasForced = true;
     const disk = this.diskOf(host);
     this.startedDisks[host]?.add(disk);
-    yield* resultOf(this.hosts.start(host, { force: true }));
+    yield* awaitResult(this.hosts.start(host, { force: true }));
 
     const [result] = yield* this.until([host], ([one]) => one?.state !== "waiting");
     disk.isForced ||= result?.state === "serving";
@@ -101,14 +101,14 @@ export class Operator {
     if (!this.etcdHosts.has(host)) return;
     yield* this.stop(host);
     this.note(`convert h${host}`);
-    yield* resultOf(this.hosts.convert(host));
+    yield* awaitResult(this.hosts.convert(host));
     this.etcdHosts.delete(host);
   }
 
   *copy(host: number): Steps {
     yield* this.stop(host);
     this.note(`copy the disk of h${host}`);
-    yield* resultOf(this.hosts.copy(host));
+    yield* awaitResult(this.hosts.copy(host));
     this.wipedHosts.add(host);
     this.#wipedDisks.set(host, { ...this.diskOf(host) });
   }
@@ -117,7 +117,7 @@ export class Operator {
     yield* this.stop(host);
     yield* this.convert(host);
     this.note(`wipe h${host}`);
-    yield* resultOf(this.hosts.wipe(host));
+    yield* awaitResult(this.hosts.wipe(host));
     this.wipedHosts.add(host);
     this.#wipedDisks.set(host, this.diskOf(host));
     this.disks[host] = { origin: "empty" };
@@ -129,7 +129,7 @@ export class Operator {
 
     yield* this.stop(host);
     this.note(`put back the previous disk of h${host}`);
-    yield* resultOf(this.hosts.putBack(host));
+    yield* awaitResult(this.hosts.putBack(host));
     this.#wipedDisks.delete(host);
     this.disks[host] = disk;
   }
@@ -137,20 +137,20 @@ export class Operator {
   *restore(host: number, file: SnapshotFile): Steps {
     yield* this.wipe(host);
     this.note(`restore h${host} from the ${file} file`);
-    yield* resultOf(this.hosts.restore(host, file));
+    yield* awaitResult(this.hosts.restore(host, file));
     this.disks[host] = { origin: file };
   }
 
   *remove(host: number, via: number): Steps<boolean> {
     this.note(`remove h${host} through h${via}`);
     this.removedHosts.add(host);
-    return yield* resultOf(this.hosts.remove(host, via));
+    return yield* awaitResult(this.hosts.remove(host, via));
   }
 
   *join(host: number, via: number): Steps<boolean> {
     yield* this.wipe(host);
     this.note(`join h${host} through h${via}`);
-    if (!(yield* resultOf(this.hosts.join(host, via)))) return false;
+    if (!(yield* awaitResult(this.hosts.join(host, via)))) return false;
 
     this.disks[host] = { origin: "joined" };
     yield* this.start(host);
@@ -161,7 +161,7 @@ export class Operator {
   *put(host: number): Steps<string | undefined> {
     this.attemptedPuts.push(this.diskOf(host));
     const key = `key${this.attemptedPuts.length}`;
-    const isAcknowledged = yield* resultOf(this.hosts.put(host, key));
+    const isAcknowledged = yield* awaitResult(this.hosts.put(host, key));
     this.note(`put ${key} through h${host}: ${isAcknowledged ? "acknowledged" : "failed"}`);
     if (!isAcknowledged) return undefined;
 
@@ -172,7 +172,7 @@ export class Operator {
 
   /** Also checks the invariants that hold at every moment. */
   *observe(host: number): Steps<Observation> {
-    const observation = yield* resultOf(this.hosts.observe(host));
+    const observation = yield* awaitResult(this.hosts.observe(host));
     const disk = this.diskOf(host);
     if (isServing(observation)) {
       disk.hasServed = true;
@@ -230,7 +230,7 @@ export class Operator {
         this.note(hosts.map((host, at) => `h${host} is ${observations[at]?.state}`).join(", "));
         return observations;
       }
-      yield* resultOf(this.hosts.pause(0.5));
+      yield* awaitResult(this.hosts.pause(0.5));
     }
   }
 
@@ -249,7 +249,7 @@ export class Operator {
   *retry(name: string, action: () => Steps<unknown>): Steps {
     for (let timeouts = 0; !(yield* action()); timeouts += 2) {
       this.expect(timeouts < timeoutsMax, `${name} keeps failing`);
-      yield* resultOf(this.hosts.pause(2));
+      yield* awaitResult(this.hosts.pause(2));
     }
   }
 

@@ -10,7 +10,7 @@ import {
   checkFormerMembersStayDown,
   checkKeepServing,
 } from "./invariants.ts";
-import { allHosts, type Disk, isServing, Operator, resultOf, type Steps } from "./operator.ts";
+import { allHosts, awaitResult, type Disk, isServing, Operator, type Steps } from "./operator.ts";
 
 export interface SequenceOptions {
   readonly hosts: Hosts;
@@ -98,25 +98,25 @@ class Sequence {
 
   *create(): Steps {
     const { operator } = this;
-    yield* resultOf(this.#hosts.create());
+    yield* awaitResult(this.#hosts.create());
     if (this.#hosts.isGrown) yield* this.#grow();
     yield* operator.expectSoon(allHosts, "the cluster forms", (all) => all.every(isServing));
     for (const host of allHosts) operator.startedDisks[host]?.add(operator.diskOf(host));
 
     for (const file of ["wrong", "right", undefined] as const) {
       if (!this.#beginsUnused) yield* operator.retry("a put", () => operator.put(0));
-      if (file !== undefined) yield* resultOf(this.#hosts.save(0, file));
+      if (file !== undefined) yield* awaitResult(this.#hosts.save(0, file));
     }
 
     // A member stores its commit index with a delay.
-    yield* resultOf(this.#hosts.pause(1));
+    yield* awaitResult(this.#hosts.pause(1));
   }
 
   *#grow(): Steps {
     const { operator } = this;
     for (const host of [1, 2]) {
       yield* operator.expectSoon([host - 1], "the cluster grows", (all) => all.every(isServing));
-      yield* operator.retry("a join", () => resultOf(this.#hosts.join(host, 0)));
+      yield* operator.retry("a join", () => awaitResult(this.#hosts.join(host, 0)));
       yield* operator.start(host);
     }
   }
@@ -129,7 +129,7 @@ class Sequence {
       const action = i === 0 ? first : this.#pick<Action>(choices);
       yield* this.#perform(action, this.#pick(allHosts));
       this.#isFirstAction = false;
-      if (!this.#random.oneIn(3)) yield* resultOf(this.#hosts.pause(this.#random.integer(5)));
+      if (!this.#random.oneIn(3)) yield* awaitResult(this.#hosts.pause(this.#random.integer(5)));
     }
   }
 
@@ -140,7 +140,7 @@ class Sequence {
       const host = (first + offset) % allHosts.length;
       yield* operator.convert(host);
       yield* operator.start(host);
-      yield* resultOf(this.#hosts.pause(this.#random.integer(4)));
+      yield* awaitResult(this.#hosts.pause(this.#random.integer(4)));
     }
 
     if (operator.removedHosts.size > 0) return;
@@ -285,7 +285,7 @@ class Sequence {
     for (const one of others) {
       if (!(yield* operator.remove(one, host))) return;
     }
-    yield* resultOf(this.#hosts.pause(1));
+    yield* awaitResult(this.#hosts.pause(1));
     yield* operator.copy(host);
     yield* operator.start(host);
 
@@ -356,7 +356,7 @@ class Sequence {
 
     yield* operator.stop(host);
     operator.note(`force a clone of h${host}`);
-    yield* resultOf(this.#hosts.runClone(host));
+    yield* awaitResult(this.#hosts.runClone(host));
     yield* operator.start(host);
     if (!isHealthy) return;
 

@@ -55,13 +55,13 @@ export class SimulatedEtcd {
 
   /**
    * Fills the log and the store as restore/convertEtcd.ts does. The last entry stays uncommitted.
-   * @param putOf encodes the request that puts a key.
+   * @param encodeKeyPut encodes the request that puts a key.
    */
-  convert(directory: DataDirectory, putOf: (key: string) => Uint8Array): void {
+  convert(directory: DataDirectory, encodeKeyPut: (key: string) => Uint8Array): void {
     const entries = (this.#logs.get(directory) ?? []).map((key, at): Entry => {
       const index = LogIndex(logStart.index + 1 + at);
       const batch = new BatchBuilder();
-      batch.add(CommandKind.put, putOf(key));
+      batch.add(CommandKind.put, encodeKeyPut(key));
       const data = batch.finish({ member: MemberId(1n), incarnation: 1, sequence: index });
       return { kind: EntryKind.normal, term: etcdTerm, index, data };
     });

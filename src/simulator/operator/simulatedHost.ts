@@ -83,14 +83,14 @@ export class SimulatedHost {
           backend: directory.backend,
           peerLogIds: directory.peerLogIds,
           requestTurn: () => this.#requestTurn(),
-          onLinks: (links) => this.#follow(links),
+          onLinks: (links) => this.#updateLinks(links),
           onRemoved: () => this.#exitSoon("removed"),
-          fail: (error) => this.#exitSoon(exitOf(error)),
+          fail: (error) => this.#exitSoon(classifyExit(error)),
         },
       );
     } catch (error) {
       this.stop();
-      this.exit = exitOf(error);
+      this.exit = classifyExit(error);
       return;
     }
 
@@ -151,7 +151,7 @@ export class SimulatedHost {
   }
 
   /** Closes the connections of former members. One that is not listed yet stays connected. */
-  #follow(links: readonly LinkInfo[]): void {
+  #updateLinks(links: readonly LinkInfo[]): void {
     const former = this.links.filter(({ id }) => !links.some((link) => link.id === id));
     this.links = links;
     for (const { id } of former) this.#disconnect(id);
@@ -194,7 +194,7 @@ export class SimulatedHost {
 }
 
 /** @throws the error, unless it is one that tells the operator what to do. */
-function exitOf(error: unknown): Exit {
+function classifyExit(error: unknown): Exit {
   if (error instanceof ExcludedError) return error.reason;
   if (error instanceof RestoreMismatchError) return "otherFile";
   if (error instanceof NotForcedError) return "refused";

@@ -18,7 +18,7 @@ import { MemoryBackend } from "../../storage/memory/memoryBackend.ts";
 import { MemoryLog } from "../../storage/wal/memoryLog.ts";
 import { check } from "../checkers/violation.ts";
 import { EventQueue } from "../eventQueue.ts";
-import { copyOf } from "../storage/disk.ts";
+import { cloneEngine } from "../storage/disk.ts";
 import type { World } from "../world.ts";
 import type { ClusterKind, Hosts, Observation, SnapshotFile } from "./hosts.ts";
 import { allHosts } from "./operator.ts";
@@ -44,7 +44,7 @@ export function checkOperatorSequence(world: Pick<World, "sites" | "trace">, see
   check(done === true, "operator", () => "a simulated host has returned a promise");
 }
 
-function putOf(key: string): Uint8Array {
+function encodeKeyPut(key: string): Uint8Array {
   const flags = { prevKv: false, ignoreValue: false, ignoreLease: false };
   const request = { key: utf8Bytes(key), value: emptyBytes, lease: noLease, ...flags };
   return encodePutRequest(new Writer(), request);
@@ -99,7 +99,7 @@ export class SimulatedHosts implements Hosts {
         this.#etcd.start(host.directory);
         return;
       }
-      this.#etcd.convert(host.directory, putOf);
+      this.#etcd.convert(host.directory, encodeKeyPut);
     }
 
     if (host.directory === undefined && this.#joined.has(index)) {
@@ -130,7 +130,7 @@ export class SimulatedHosts implements Hosts {
 
   copy(index: number): void {
     const { directory } = this.#host(index);
-    this.#wiped.set(index, directory && this.#copyOf(directory));
+    this.#wiped.set(index, directory && this.#copyDirectory(directory));
   }
 
   wipe(index: number): void {
@@ -153,7 +153,7 @@ export class SimulatedHosts implements Hosts {
     const { directory } = this.#host(index);
     if (directory === undefined) return;
 
-    this.#boot(this.#spare, this.#copyOf(directory), true);
+    this.#boot(this.#spare, this.#copyDirectory(directory), true);
     this.#put(this.#spare, "clone");
     this.pause(2);
     this.#spare.stop();
@@ -179,7 +179,7 @@ export class SimulatedHosts implements Hosts {
 
     const { clusterId } = member.service;
     const members = member.service.members();
-    host.directory = this.#directory({ clusterId, id, members }, []);
+    host.directory = this.#newDirectory({ clusterId, id, members }, []);
     this.#joined.add(index);
     return true;
   }
@@ -281,7 +281,7 @@ export class SimulatedHosts implements Hosts {
     });
     const members = all.filter((_, host) => !this.isGrown || host === index);
     const voters = members.map(({ id }) => id);
-    const directory = this.#directory({ clusterId, id: idOf(index), members }, voters);
+    const directory = this.#newDirectory({ clusterId, id: idOf(index), members }, voters);
     if (file === undefined) return directory;
 
     const rows = [restoredRow({ revision: 1, isProvisional: false }), fingerprintRow(file)];
@@ -289,7 +289,7 @@ export class SimulatedHosts implements Hosts {
     return { ...directory, isImported: file === "etcd" };
   }
 
-  #directory(
+  #newDirectory(
     identity: Pick<DataDirectory, "clusterId" | "id" | "members">,
     voters: readonly MemberId[],
   ): DataDirectory {
@@ -299,23 +299,23 @@ export class SimulatedHosts implements Hosts {
       isImported: false,
       peerLogIds: new Map(),
       log: new MemoryLog({ membership: { voters, outgoing: [], learners: [] } }),
-      backend: this.#backend(),
+      backend: this.#newBackend(),
     };
   }
 
-  #copyOf(directory: DataDirectory): DataDirectory {
+  #copyDirectory(directory: DataDirectory): DataDirectory {
     const { log, backend, peerLogIds } = directory;
     directory.log = log.afterCrash();
     const copy = {
       log: log.afterCrash(),
-      backend: this.#backend(),
+      backend: this.#newBackend(),
       peerLogIds: new Map(peerLogIds),
     };
-    copy.backend.engine.adopt(copyOf(backend.engine));
+    copy.backend.engine.adopt(cloneEngine(backend.engine));
     return { ...directory, ...copy };
   }
 
-  #backend(): MemoryBackend {
+  #newBackend(): MemoryBackend {
     return new MemoryBackend({ defer: (run) => this.#queue.after(0, run) });
   }
 
@@ -323,7 +323,7 @@ export class SimulatedHosts implements Hosts {
     this.#keys.push(key);
     if (this.#etcd.runs(directory)) return this.#etcd.append([key]);
     return this.#call(member, ({ service }, end) =>
-      service.propose(CommandKind.put, putOf(key), {
+      service.propose(CommandKind.put, encodeKeyPut(key), {
         onOutcome: ({ kind }) => end(kind === "put"),
         onRejected: () => end(false),
       }),

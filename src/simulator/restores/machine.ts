@@ -159,9 +159,9 @@ export class Machine {
 
   #newDisk(): Disk {
     const { members, rows } = this.#parts;
-    const idsOf = (isLearner: boolean): readonly MemberId[] =>
+    const selectIds = (isLearner: boolean): readonly MemberId[] =>
       members.filter((one) => one.isLearner === isLearner).map(({ id }) => id);
-    const membership = { voters: idsOf(false), outgoing: [], learners: idsOf(true) };
+    const membership = { voters: selectIds(false), outgoing: [], learners: selectIds(true) };
 
     const defer = (run: () => void): void => {
       this.#work.push(run);

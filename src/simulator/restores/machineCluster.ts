@@ -135,7 +135,7 @@ export class MachineCluster {
   }
 
   /** The keys in the member's state, by revision. It works for a member that serves no data. */
-  historyOf({ member }: Machine): readonly string[] {
+  readHistory({ member }: Machine): readonly string[] {
     const keys: string[] = [];
     for (let number = 1; number <= this.#putCount; number++) {
       const key = `key${number}`;

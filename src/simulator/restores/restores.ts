@@ -115,7 +115,7 @@ class Restores {
     const cluster = this.#cluster;
     cluster.start(...cluster.machines);
     const images = this.#takeImages();
-    this.#live();
+    this.#restartAndWrite();
 
     let order = this.#shuffled();
     // A minority that returns to an image while the others have a leader has only fallen behind.
@@ -159,14 +159,14 @@ class Restores {
   #takeImages(): ReadonlyMap<Machine, Image> {
     const isAtOnce = this.#random.oneIn(2);
     const images = this.#shuffled().map((machine, i) => {
-      if (i === 0 || !isAtOnce) this.#live();
+      if (i === 0 || !isAtOnce) this.#restartAndWrite();
       return [machine, machine.image] as const;
     });
     return new Map(images);
   }
 
   /** Runs some restarts of the whole cluster, and some writes. */
-  #live(): void {
+  #restartAndWrite(): void {
     const cluster = this.#cluster;
     for (let odds = 2; this.#random.oneIn(odds); odds++) {
       cluster.runUntil(() => cluster.leader !== undefined, electionUsMax);
@@ -218,7 +218,7 @@ class Restores {
   /** A resumed member must not mistake one of its forgotten batches for that of this put. */
   #checkPutThrough(machine: Machine): void {
     const key = this.#cluster.put(machine, secondUs);
-    const isStored = key === undefined || this.#cluster.historyOf(machine).includes(key);
+    const isStored = key === undefined || this.#cluster.readHistory(machine).includes(key);
     check(isStored, name, () => `m${machine.id} has acknowledged ${key} without storing it`);
   }
 
@@ -227,7 +227,7 @@ class Restores {
     const cluster = this.#cluster;
     const serving = (): readonly Machine[] => cluster.machines.filter(servesData);
     const agree = (): boolean => {
-      const histories = serving().map((machine) => cluster.historyOf(machine));
+      const histories = serving().map((machine) => cluster.readHistory(machine));
       return histories.every((a) =>
         histories.every((b) => isPrefix(a, b) || (!isWritable && isPrefix(b, a))),
       );
@@ -287,7 +287,7 @@ class Restores {
     const before = this.#applied.get(machine);
     if (index === undefined || index === before?.index) return;
 
-    const keys = this.#cluster.historyOf(machine);
+    const keys = this.#cluster.readHistory(machine);
     check(
       isPrefix(before?.keys ?? [], keys),
       name,
@@ -338,7 +338,7 @@ class Restores {
       const { raftStatus, divergence } = machine.member.internals;
       const { role, term, commit, lastIndex } = raftStatus;
       const others = [...divergence.differences.keys()];
-      const keys = this.#cluster.historyOf(machine);
+      const keys = this.#cluster.readHistory(machine);
       return `m${machine.id} ${role} term=${term} commit=${commit} last=${lastIndex} differs=${others} keys=${keys}`;
     });
     return ["", ...lines].join("\n  ");

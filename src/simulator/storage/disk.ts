@@ -158,7 +158,7 @@ export class SimDisk {
 
     const { durable, sites, mayDamage, onRollback, onDurable } = this.#parts;
     const restoreLog = this.#store.saveImage();
-    const engine = copyOf(this.#backend.engine);
+    const engine = cloneEngine(this.#backend.engine);
 
     return () => {
       // No leader could reveal a term in which the member has acknowledged nothing.
@@ -344,7 +344,7 @@ export class SimDisk {
   }
 }
 
-export function copyOf(engine: Engine): MemoryEngine {
+export function cloneEngine(engine: Engine): MemoryEngine {
   const puts: TableRow[] = [];
   for (const table of Object.values(Table)) {
     engine.scan({ table, from: emptyBytes }, (key, value) => {

@@ -42,7 +42,7 @@ export class Alarms {
     const alarms = new Alarms();
     const found: AlarmRecord[] = [];
     engine.scan({ table: Table.alarm, from: lowestKey }, (key, value) => {
-      found.push(alarmOfRow(key, value));
+      found.push(decodeAlarmRow(key, value));
       return true;
     });
 
@@ -81,29 +81,29 @@ export class Alarms {
     if (alarm === AlarmKind.none) return [];
 
     const others = this.#all.filter((one) => one.kind !== alarm || one.memberId !== memberId);
-    const isOn = others.length < this.#all.length;
-    const concerned: AlarmRecord = { memberId, kind: alarm };
+    const isActive = others.length < this.#all.length;
+    const affected: AlarmRecord = { memberId, kind: alarm };
     if (action === AlarmAction.deactivate) {
-      if (!isOn) return [];
+      if (!isActive) return [];
       this.#replace(others);
-      stage(Table.alarm, rowKey(concerned), undefined);
-    } else if (!isOn) {
+      stage(Table.alarm, rowKey(affected), undefined);
+    } else if (!isActive) {
       if (others.length >= alarmsMax) return errTooManyAlarms;
-      this.#replace([...others, concerned]);
-      const { key, value } = alarmRow(concerned);
+      this.#replace([...others, affected]);
+      const { key, value } = alarmRow(affected);
       stage(Table.alarm, key, value);
     }
 
-    return [concerned];
+    return [affected];
   }
 
   #replace(all: readonly AlarmRecord[]): void {
     this.#all = [...all].sort(compareAlarms);
 
-    const isOn = (kind: number): boolean => all.some((one) => one.kind === kind);
+    const isActive = (kind: number): boolean => all.some((one) => one.kind === kind);
     const gates: { corrupt?: Gate; quota?: Gate } = {};
-    if (isOn(AlarmKind.corrupt)) gates.corrupt = whileCorrupt;
-    if (isOn(AlarmKind.noSpace)) gates.quota = withoutSpace;
+    if (isActive(AlarmKind.corrupt)) gates.corrupt = whileCorrupt;
+    if (isActive(AlarmKind.noSpace)) gates.quota = withoutSpace;
     this.#gates = gates;
   }
 }
@@ -133,14 +133,14 @@ function takesSpace(command: Command): boolean {
 /** Whether a command that is about to enter the log may need more space. */
 export function wouldTakeSpace(kind: CommandKind, body: Uint8Array): boolean {
   const command = withoutCaller(kind, body);
-  const request = txnOf(command);
+  const request = decodeIfTxn(command);
   if (request !== undefined) return hasPuts(request, { isDeep: true });
   return command.kind === CommandKind.put || command.kind === CommandKind.leaseGrant;
 }
 
 /** Whether a command needs space, although an alarm would not stop it once it is in the log. */
 export function hasOnlyNestedPuts(kind: CommandKind, body: Uint8Array): boolean {
-  const request = txnOf(withoutCaller(kind, body));
+  const request = decodeIfTxn(withoutCaller(kind, body));
   if (request === undefined) return false;
   return hasPuts(request, { isDeep: true }) && !hasPuts(request, { isDeep: false });
 }
@@ -156,7 +156,7 @@ function withoutCaller(kind: CommandKind, body: Uint8Array): EncodedCommand {
   return { kind: inner.kind, body: body.subarray(inner.from) };
 }
 
-function txnOf({ kind, body }: EncodedCommand): TxnRequest | undefined {
+function decodeIfTxn({ kind, body }: EncodedCommand): TxnRequest | undefined {
   const request = kind === CommandKind.txn ? decodeTxnRequest(body) : undefined;
   return request instanceof Malformed ? undefined : request;
 }
@@ -169,7 +169,7 @@ function hasPuts({ success, failure }: TxnRequest, depth: { readonly isDeep: boo
 }
 
 /** @throws {AssertionFailure} for an unknown format. */
-export function alarmOfRow(key: Uint8Array, value: Uint8Array): AlarmRecord {
+export function decodeAlarmRow(key: Uint8Array, value: Uint8Array): AlarmRecord {
   assert(key.length === 9 && value[0] === formatVersion, "unknown format of an alarm");
   return { kind: asBuffer(key).readUInt8(0), memberId: asBuffer(key).readBigUInt64BE(1) };
 }

@@ -8,7 +8,7 @@
 // Members may know different parts of one history, so applying a command must not depend on these
 // rows. Releases before 0.9.0 keep them and send them in snapshots, but add nothing.
 import { asBuffer } from "../../base/bytes.ts";
-import { noMark, termMarkOf } from "../../raft/termMark.ts";
+import { decodeTermMark, noMark } from "../../raft/termMark.ts";
 import type { Entry } from "../../raft/types.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
 import type { Applied } from "../mvcc/savedState.ts";
@@ -61,7 +61,7 @@ export class AppliedTerms {
   /** Call it for the first applied entry of each term. */
   begin(entry: Entry): void {
     const { term, index } = entry;
-    const span = { term, first: index, last: index, mark: termMarkOf(entry) };
+    const span = { term, first: index, last: index, mark: decodeTermMark(entry) };
     this.#spans = [...this.spansUpTo(index - 1), span].slice(-termsMax);
     this.#hasNewTerm = true;
   }

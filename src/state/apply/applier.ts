@@ -9,7 +9,7 @@ import { assert } from "../../base/assert.ts";
 import type { LogIndex, MemberId, Revision, Term } from "../../base/brand.ts";
 import type { RangeRequest, TxnRequest } from "../../protocol/proto/kv.ts";
 import { sendBytesMax } from "../../protocol/proto/writer.ts";
-import { timestampOf } from "../../raft/timestamp.ts";
+import { decodeEntryTimestamp } from "../../raft/timestamp.ts";
 import { type Entry, EntryKind, type Membership } from "../../raft/types.ts";
 import { type Engine, type EngineBatch, Table } from "../../storage/engine.ts";
 import { AuthState } from "../auth/authState.ts";
@@ -229,7 +229,7 @@ export class Applier {
   /** Records an entry that has no commands. */
   skip(entry: Entry): void {
     if (this.#advance(entry) && entry.kind === EntryKind.barrier) {
-      this.revisionTimes.onBarrier(timestampOf(entry));
+      this.revisionTimes.onBarrier(decodeEntryTimestamp(entry));
     }
   }
 

@@ -14,7 +14,7 @@ import type { CommandKind } from "./command.ts";
 
 const headBytes = 10;
 /** Longer commands get a buffer of their own. */
-const keptBytesMax = 4_096;
+const reusedBytesMax = 4_096;
 
 export interface AuthenticatedCommand {
   readonly kind: CommandKind;
@@ -43,7 +43,7 @@ export class AuthenticatedCommandWriter {
   write(kind: CommandKind, body: Uint8Array, authRevision: number): Uint8Array {
     const head = this.#head;
     const length = head.length + body.length;
-    const buffer = length > keptBytesMax ? Buffer.allocUnsafe(length) : this.#kept(length);
+    const buffer = length > reusedBytesMax ? Buffer.allocUnsafe(length) : this.#reuseBuffer(length);
 
     head[0] = kind;
     head.writeUIntLE(this.#authRevision ?? authRevision, 2, 6);
@@ -52,14 +52,14 @@ export class AuthenticatedCommandWriter {
     return buffer.length === length ? buffer : buffer.subarray(0, length);
   }
 
-  #kept(length: number): Buffer {
+  #reuseBuffer(length: number): Buffer {
     if (this.#buffer.length < length) this.#buffer = Buffer.allocUnsafeSlow(2 * length);
     return this.#buffer;
   }
 }
 
 /** @returns the offset of the body in the command that starts at `from`. */
-export const bodyOfAuthenticated = (data: Uint8Array, from: number): number =>
+export const findAuthenticatedBody = (data: Uint8Array, from: number): number =>
   from + headBytes + (data[from + 8] ?? 0) + 0x100 * (data[from + 9] ?? 0);
 
 /** @param from offset of the head in `data`. */

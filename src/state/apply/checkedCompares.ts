@@ -12,10 +12,10 @@ import { fromLatin1 } from "../../base/bytes.ts";
 import { contains } from "../../base/collections/intervals.ts";
 import { decodeCompareResults } from "../../protocol/proto/compareResults.ts";
 import type { Compare, TxnRequest } from "../../protocol/proto/kv.ts";
-import { intervalOf } from "../auth/keySet.ts";
+import { spanToInterval } from "../auth/keySet.ts";
 import { keyRange } from "../mvcc/queries/rangeQuery.ts";
 import type { Store } from "../mvcc/store.ts";
-import { comparesOf, holds, holdsFor, holdsForNone } from "./compare.ts";
+import { collectCompares, holds, holdsFor, holdsForMissingKey } from "./compare.ts";
 
 /** After more changes than this, the index is searched for changed keys instead of the history. */
 export const changedRowsMax = 16_384;
@@ -33,7 +33,7 @@ export function byCompareResults(store: Store, request: TxnRequest): Decide | un
   if (!results || results.revision > store.revision) return undefined;
 
   const { revision, compares } = results;
-  const byGuard = new Map(comparesOf(request).map((guard, i) => [guard, compares[i]]));
+  const byGuard = new Map(collectCompares(request).map((guard, i) => [guard, compares[i]]));
   // The index is faster for single keys.
   const hasRanges = [...byGuard.keys()].some(({ rangeEnd }) => rangeEnd.length > 0);
   const keys = hasRanges
@@ -48,14 +48,14 @@ export function byCompareResults(store: Store, request: TxnRequest): Decide | un
     const checked = byGuard.get(guard);
     if (checked?.failed.some(isUnchanged)) return false;
     const { all, dead } = store.read.countDead(keyRange(guard.key, guard.rangeEnd));
-    if (all === dead) return holdsForNone(guard);
+    if (all === dead) return holdsForMissingKey(guard);
     if (checked?.isComplete !== true) return holds(store, guard);
     return keys ? holdsForKeys(store, guard, keys) : holdsForNewer(store, guard, revision);
   };
 }
 
 function holdsForKeys(store: Store, guard: Compare, keys: Iterable<string>): boolean {
-  const interval = intervalOf(guard);
+  const interval = spanToInterval(guard);
   for (const key of keys) {
     const version = contains(interval, key) ? store.read.version(fromLatin1(key)) : undefined;
     if (version !== undefined && !holdsFor(store, guard, version)) return false;

@@ -167,7 +167,7 @@ export function restampBatch(
 
 /** Reads the origin of a batch without decoding its commands. */
 export function batchOrigin(data: Uint8Array): BatchOrigin {
-  const view = viewOf(data);
+  const view = createBatchView(data);
   const version = view.getUint8(0);
   assert(
     version >= formatVersion && version <= formatVersionMax,
@@ -212,7 +212,7 @@ function setUint48(view: DataView, at: number, value: number): void {
   view.setUint16(at + 4, Math.floor(value / 0x1_0000_0000), true);
 }
 
-function viewOf(data: Uint8Array): DataView {
+function createBatchView(data: Uint8Array): DataView {
   assert(data.length >= headerBytes, "a batch has a header");
   return new DataView(data.buffer, data.byteOffset, data.byteLength);
 }

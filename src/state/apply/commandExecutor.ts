@@ -1,7 +1,7 @@
 // Executes the commands of a committed batch: decodes each one, checks it against alarms,
 // permissions and quotas, and applies it to the part of the state that it concerns.
 
-import { latin1Of } from "../../base/bytes.ts";
+import { sliceToLatin1 } from "../../base/bytes.ts";
 import {
   EtcdError,
   errCompacted,
@@ -45,7 +45,7 @@ import type { Store } from "../mvcc/store.ts";
 import { defaultReadBounds, type ReadBounds } from "../read/readBounds.ts";
 import type { Alarms } from "./alarms.ts";
 import { ApplyCounters } from "./applyCounters.ts";
-import { bodyOfAuthenticated } from "./authenticatedCommand.ts";
+import { findAuthenticatedBody } from "./authenticatedCommand.ts";
 import type { ClientWrites } from "./clientWrites.ts";
 import { CommandKind, forEachCommand } from "./command.ts";
 import type { Downgrade } from "./downgrade.ts";
@@ -165,7 +165,7 @@ export class CommandExecutor {
     to: number,
     needsOutcome: boolean,
   ): Outcome | undefined {
-    const bodyFrom = bodyOfAuthenticated(data, from);
+    const bodyFrom = findAuthenticatedBody(data, from);
     this.#permission.enter(data, from, bodyFrom);
     const outcome = this.#run(data[from] as CommandKind, data, bodyFrom, to, needsOutcome);
     this.#permission.leave();
@@ -198,7 +198,7 @@ export class CommandExecutor {
   #putPlain(needsOutcome: boolean): Outcome | undefined {
     if (this.#plainPutCheck === "permission") {
       const { bytes, from, to } = this.#plainPut.key;
-      const rejection = this.#permission.access.writeKey(latin1Of(bytes, from, to));
+      const rejection = this.#permission.access.writeKey(sliceToLatin1(bytes, from, to));
       if (rejection !== undefined) return rejected(rejection);
     }
 

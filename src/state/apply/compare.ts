@@ -46,7 +46,7 @@ export function* allHoldAt(
       isEmpty &&= versions.length === 0;
       from = next;
     }
-    if (isEmpty && !holdsForNone(guard)) return false;
+    if (isEmpty && !holdsForMissingKey(guard)) return false;
   }
   return true;
 }
@@ -77,40 +77,41 @@ function* holdsForAll(
 export function holds(store: Store, guard: Compare): boolean {
   if (guard.rangeEnd.length === 0) {
     const version = store.read.version(guard.key);
-    return version === undefined ? holdsForNone(guard) : holdsFor(store, guard, version);
+    return version === undefined ? holdsForMissingKey(guard) : holdsFor(store, guard, version);
   }
 
   const range = keyRange(guard.key, guard.rangeEnd);
   return (
-    store.read.every(range, (version) => holdsFor(store, guard, version)) ?? holdsForNone(guard)
+    store.read.every(range, (version) => holdsFor(store, guard, version)) ??
+    holdsForMissingKey(guard)
   );
 }
 
 /** Attributes of a missing key are 0. It has no value, so no compare with a value holds. */
-export function holdsForNone(guard: Compare): boolean {
+export function holdsForMissingKey(guard: Compare): boolean {
   switch (guard.target) {
     case CompareTarget.value:
       return false;
     case CompareTarget.lease:
-      return verdict(guard.result, order(noLease, leaseOperand(guard)));
+      return satisfiesOperator(guard.result, order(noLease, leaseOperand(guard)));
     default:
-      return verdict(guard.result, order(0, numberOperand(guard)));
+      return satisfiesOperator(guard.result, order(0, numberOperand(guard)));
   }
 }
 
 export function holdsFor(store: Store, guard: Compare, version: KeyVersion): boolean {
   switch (guard.target) {
     case CompareTarget.version:
-      return verdict(guard.result, order(version.version, numberOperand(guard)));
+      return satisfiesOperator(guard.result, order(version.version, numberOperand(guard)));
     case CompareTarget.create:
-      return verdict(guard.result, order(version.created, numberOperand(guard)));
+      return satisfiesOperator(guard.result, order(version.created, numberOperand(guard)));
     case CompareTarget.mod:
-      return verdict(guard.result, order(version.modified, numberOperand(guard)));
+      return satisfiesOperator(guard.result, order(version.modified, numberOperand(guard)));
     case CompareTarget.value:
     case CompareTarget.lease:
       return holdsForRow(guard, store.read.rowOf(version));
     default:
-      return verdict(guard.result, 0);
+      return satisfiesOperator(guard.result, 0);
   }
 }
 
@@ -124,24 +125,24 @@ export function holdsForRow(guard: Compare, row: Uint8Array): boolean {
     guard.target === CompareTarget.value
       ? compareBytes(rowValue(row), valueOperand(guard))
       : order(rowLease(row), leaseOperand(guard));
-  return verdict(guard.result, ordered);
+  return satisfiesOperator(guard.result, ordered);
 }
 
 /**
  * Lists the compares of a txn, then those nested in its branches. Compare results in the log have
  * this order.
  */
-export function comparesOf(request: TxnRequest, guards: Compare[] = []): readonly Compare[] {
+export function collectCompares(request: TxnRequest, guards: Compare[] = []): readonly Compare[] {
   for (const guard of request.compare) guards.push(guard);
   for (const op of [...request.success, ...request.failure]) {
-    if (op.kind === "txn") comparesOf(op.request, guards);
+    if (op.kind === "txn") collectCompares(op.request, guards);
   }
   return guards;
 }
 
 /** The keys whose rows the compares of a txn read, for `StateReader.wantRows`. */
 export const comparedRanges = (request: TxnRequest): readonly RangeRequest[] =>
-  comparesOf(request).filter(readsRows).map(requestFor);
+  collectCompares(request).filter(readsRows).map(requestFor);
 
 /** Returns the operand, or 0 if its kind does not match the target. */
 function numberOperand({ target, operand }: Compare): number {
@@ -169,7 +170,7 @@ function order<T extends number | bigint>(a: T, b: T): number {
 }
 
 /** A compare with an unknown operator (`result`) always holds. */
-function verdict(result: number, ordered: number): boolean {
+function satisfiesOperator(result: number, ordered: number): boolean {
   switch (result) {
     case CompareResult.equal:
       return ordered === 0;

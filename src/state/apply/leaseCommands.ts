@@ -29,14 +29,14 @@ export interface Checkpoints extends LeaseCommandHeader {
 }
 
 export function encodeExpiry({ ids, ...head }: Expiry): Uint8Array {
-  const body = bodyOf(head, ids.length, idBytes);
+  const body = allocateBody(head, ids.length, idBytes);
   for (const [i, id] of ids.entries()) body.writeBigInt64LE(id, headBytes + i * idBytes);
   return body;
 }
 
 /** @returns undefined for invalid bytes. */
 export function decodeExpiry(body: Uint8Array): Expiry | undefined {
-  const head = headOf(body, idBytes);
+  const head = decodeHead(body, idBytes);
   if (head === undefined) return undefined;
 
   const ids = Array.from({ length: head.count }, (_, i) =>
@@ -46,7 +46,7 @@ export function decodeExpiry(body: Uint8Array): Expiry | undefined {
 }
 
 export function encodeCheckpoints({ checkpoints, ...head }: Checkpoints): Uint8Array {
-  const body = bodyOf(head, checkpoints.length, checkpointBytes);
+  const body = allocateBody(head, checkpoints.length, checkpointBytes);
   for (const [i, { id, remainingSec }] of checkpoints.entries()) {
     const at = headBytes + i * checkpointBytes;
     body.writeBigInt64LE(id, at);
@@ -57,7 +57,7 @@ export function encodeCheckpoints({ checkpoints, ...head }: Checkpoints): Uint8A
 
 /** @returns undefined for invalid bytes. */
 export function decodeCheckpoints(body: Uint8Array): Checkpoints | undefined {
-  const head = headOf(body, checkpointBytes);
+  const head = decodeHead(body, checkpointBytes);
   if (head === undefined) return undefined;
 
   const checkpoints = Array.from({ length: head.count }, (_, i) => {
@@ -70,7 +70,11 @@ export function decodeCheckpoints(body: Uint8Array): Checkpoints | undefined {
   return { term: head.term, seen: head.seen, checkpoints };
 }
 
-function bodyOf({ term, seen }: LeaseCommandHeader, count: number, recordBytes: number): Buffer {
+function allocateBody(
+  { term, seen }: LeaseCommandHeader,
+  count: number,
+  recordBytes: number,
+): Buffer {
   const body = Buffer.allocUnsafeSlow(headBytes + count * recordBytes);
   body.writeUIntLE(term, 0, 6);
   body.writeUIntLE(seen, 6, 6);
@@ -78,7 +82,7 @@ function bodyOf({ term, seen }: LeaseCommandHeader, count: number, recordBytes: 
   return body;
 }
 
-function headOf(
+function decodeHead(
   body: Uint8Array,
   recordBytes: number,
 ): (LeaseCommandHeader & { readonly view: DataView; readonly count: number }) | undefined {

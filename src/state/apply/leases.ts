@@ -53,7 +53,7 @@ export function grant(
  * exist.
  */
 export function revoke({ store, lessor }: LeaseState, id: LeaseId): LeaseRevokeResult {
-  const slots = lessor.slotsOf(id);
+  const slots = lessor.copySlots(id);
   if (slots.length > 0) {
     store.write.begin();
     store.write.deleteSlots(slots);
@@ -80,13 +80,13 @@ export function expire(state: LeaseState, expiry: Expiry): LeaseCommandResult {
 }
 
 /** Records the remaining time of leases, unless the term has changed since the proposal. */
-export function checkpoint(state: LeaseState, noted: Checkpoints): LeaseCommandResult {
+export function checkpoint(state: LeaseState, proposal: Checkpoints): LeaseCommandResult {
   const { store, lessor, applied: index } = state;
   const { revision } = store;
-  if (noted.term !== state.appliedTerm) return { kind: "leaseDuty", revision, inTerm: false };
+  if (proposal.term !== state.appliedTerm) return { kind: "leaseDuty", revision, inTerm: false };
 
-  for (const { id, remainingSec } of noted.checkpoints) {
-    if (!isUnchangedSinceProposal(state, noted, id)) continue;
+  for (const { id, remainingSec } of proposal.checkpoints) {
+    if (!isUnchangedSinceProposal(state, proposal, id)) continue;
     const lease = lessor.checkpoint(id, { remainingSec, index });
     store.stage(Table.lease, leaseRowKey(id), leaseRow(lease));
   }

@@ -167,7 +167,7 @@ export class Members {
     const [oldest] = this.#removed.keys();
     if (this.#removed.size <= removedIdsMax || oldest === undefined) return;
     this.#removed.delete(oldest);
-    stage(Table.members, keyOf(oldest), undefined);
+    stage(Table.members, encodeRowKey(oldest), undefined);
   }
 
   #restore(id: MemberId, value: Uint8Array): void {
@@ -175,13 +175,13 @@ export class Members {
       this.#removed.set(id, LogIndex(asBuffer(value).readUIntBE(1, 6)));
       return;
     }
-    this.#members.set(id, presentMember(value));
+    this.#members.set(id, decodeCurrentMember(value));
   }
 }
 
 /** Encodes the row of a current member. */
 export const memberRow = (member: MemberAttributes): EngineRow => ({
-  key: keyOf(member.id),
+  key: encodeRowKey(member.id),
   value: Buffer.concat([Buffer.of(Row.member), encodeAttributes(member)]),
 });
 
@@ -189,24 +189,24 @@ export function removedRow(id: MemberId, index: LogIndex): EngineRow {
   const value = Buffer.alloc(7);
   value[0] = Row.removed;
   value.writeUIntBE(index, 1, 6);
-  return { key: keyOf(id), value };
+  return { key: encodeRowKey(id), value };
 }
 
 /**
  * Decodes a row of Table.members; undefined for a removed member.
  * @throws {AssertionFailure} for an unknown format.
  */
-export function memberOfRow(value: Uint8Array): MemberAttributes | undefined {
-  return value[0] === Row.removed ? undefined : presentMember(value);
+export function decodeMemberRow(value: Uint8Array): MemberAttributes | undefined {
+  return value[0] === Row.removed ? undefined : decodeCurrentMember(value);
 }
 
-function presentMember(value: Uint8Array): MemberAttributes {
+function decodeCurrentMember(value: Uint8Array): MemberAttributes {
   const member = value[0] === Row.member ? decodeAttributes(value.subarray(1)) : undefined;
   assert(member !== undefined, `unknown format ${value[0]} of a member`);
   return member;
 }
 
-function keyOf(id: MemberId): Uint8Array {
+function encodeRowKey(id: MemberId): Uint8Array {
   const key = Buffer.alloc(8);
   key.writeBigUInt64BE(id);
   return key;

@@ -64,7 +64,7 @@ export class Origins {
   /** Removes the row of a member that was removed. */
   forget(member: MemberId, unstage: (key: Uint8Array) => void): void {
     this.#changed.delete(member);
-    if (this.#last.delete(member)) unstage(this.#keyOf(member));
+    if (this.#last.delete(member)) unstage(this.#encodeKey(member));
   }
 
   /** Passes the rows that changed since the last call to `stage`, which then owns the arrays. */
@@ -75,14 +75,14 @@ export class Origins {
       const value = Buffer.alloc(valueBytes);
       value.writeUIntBE(origin.incarnation, 0, 6);
       value.writeUIntBE(origin.sequence, 6, 6);
-      stage(this.#keyOf(member), value);
+      stage(this.#encodeKey(member), value);
     }
 
     // Clearing allocates, and an idle member comes here in every turn.
     if (this.#changed.size > 0) this.#changed.clear();
   }
 
-  #keyOf(member: MemberId): Uint8Array {
+  #encodeKey(member: MemberId): Uint8Array {
     const key = Buffer.alloc(this.#prefix.length + 8);
     key.write(this.#prefix, "latin1");
     key.writeBigUInt64BE(member, this.#prefix.length);

@@ -129,11 +129,11 @@ export type Outcome =
 
 /** Call it for an outcome that gets no response. */
 export function releaseRows(outcome: Outcome): void {
-  for (const held of heldRowsOf(outcome)?.values() ?? []) held.release();
+  for (const held of collectHeldRows(outcome)?.values() ?? []) held.release();
 }
 
 /** @returns the rows that must be read before the outcome can be encoded; undefined without any. */
-export function heldRowsOf(
+export function collectHeldRows(
   outcome: Outcome | OpOutcome,
   found?: Map<OpOutcome, HeldRows>,
 ): Map<OpOutcome, HeldRows> | undefined {
@@ -146,13 +146,13 @@ export function heldRowsOf(
 
   let all = found;
   if (outcome.kind === "txn") {
-    for (const op of outcome.results) all = heldRowsOf(op, all);
+    for (const op of outcome.results) all = collectHeldRows(op, all);
   }
   return all;
 }
 
 /** Size of all rows in the response. */
-export function rowBytesOf(result: OpOutcome): number {
+export function sumRowBytes(result: OpOutcome): number {
   switch (result.kind) {
     case "range":
       return totalBytes(result.rows);
@@ -161,7 +161,7 @@ export function rowBytesOf(result: OpOutcome): number {
     case "put":
       return result.prevRow?.length ?? 0;
     case "txn":
-      return result.results.reduce((sum, inner) => sum + rowBytesOf(inner), 0);
+      return result.results.reduce((sum, inner) => sum + sumRowBytes(inner), 0);
   }
 }
 

@@ -1,6 +1,6 @@
 // Checks every command against the permissions of its caller while authentication is enabled.
 
-import { latin1Of } from "../../base/bytes.ts";
+import { sliceToLatin1 } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import { Access, anonymous } from "../auth/access.ts";
 import type { AuthState } from "../auth/authState.ts";
@@ -26,7 +26,7 @@ export class PermissionGate implements Gate {
   constructor(state: AuthState, lessor: Lessor) {
     this.#state = state;
     this.#lessor = lessor;
-    this.#anonymousAccess = this.#accessOf(anonymous);
+    this.#anonymousAccess = this.#createAccess(anonymous);
     this.#access = this.#anonymousAccess;
     this.#lastAccess = this.#anonymousAccess;
   }
@@ -37,7 +37,7 @@ export class PermissionGate implements Gate {
    */
   enter(data: Uint8Array, from: number, to: number): void {
     if (!equalsLatin1(this.#lastCallerHeader, data, from + 1, to)) {
-      const head = latin1Of(data, from + 1, to);
+      const head = sliceToLatin1(data, from + 1, to);
       this.#lastCallerHeader = head;
       this.#lastAccess =
         this.#accessByCaller.get(head) ??
@@ -52,7 +52,7 @@ export class PermissionGate implements Gate {
   }
 
   #cacheAccess(head: string, caller: Caller): Access {
-    const access = this.#accessOf(caller);
+    const access = this.#createAccess(caller);
     if (this.#accessByCaller.size >= callersMax) this.#accessByCaller.clear();
     this.#accessByCaller.set(head, access);
     return access;
@@ -81,7 +81,7 @@ export class PermissionGate implements Gate {
     }
   }
 
-  #accessOf(caller: Caller): Access {
+  #createAccess(caller: Caller): Access {
     return new Access(
       () => this.#state,
       caller,

@@ -48,13 +48,13 @@ export class RequestCounters {
     forEachCommand(data, (outer, from) => {
       const kind = outer === CommandKind.authenticated ? (data[from] ?? 0) : outer;
       if (kind !== runKind && runCount > 0) {
-        this.#commandsOf(runKind).observe(tookMs, isApplied, runCount);
+        this.#getOrAddDurations(runKind).observe(tookMs, isApplied, runCount);
         runCount = 0;
       }
       runKind = kind;
       runCount++;
     });
-    this.#commandsOf(runKind).observe(tookMs, isApplied, runCount);
+    this.#getOrAddDurations(runKind).observe(tookMs, isApplied, runCount);
   }
 
   onEventsSent(count: number, tookMs: number): void {
@@ -62,7 +62,7 @@ export class RequestCounters {
     this.watchSec.event.observe(tookMs / 1_000 / count);
   }
 
-  #commandsOf(kind: number): Durations {
+  #getOrAddDurations(kind: number): Durations {
     let durations = this.commands.get(kind);
     if (durations === undefined) {
       durations = new Durations();

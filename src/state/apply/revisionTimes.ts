@@ -91,11 +91,11 @@ export function lookUpTime(
   timeMs: number,
   nowMs: number,
 ): TimeLookup {
-  const { befores, afters, future } = neighbours(revisionTimes, timeMs, nowMs);
+  const { befores, afters, future } = findNearestSpans(revisionTimes, timeMs, nowMs);
   const before = befores.at(-1);
   const after = afters[0];
   if (timeMs > Math.max(nowMs, before?.timeMs ?? 0) + clockSkewMsMax) return { kind: "future" };
-  const conflict = conflictAround(befores, afters);
+  const conflict = findConflict(befores, afters);
   if (conflict !== undefined) return conflict;
 
   const next = future.find(
@@ -117,7 +117,7 @@ export function lookUpTime(
 }
 
 /** Returns the spans of each series that are nearest to a time, in the order of revisions. */
-function neighbours(
+function findNearestSpans(
   { series }: RevisionTimes,
   timeMs: number,
   nowMs: number,
@@ -142,7 +142,7 @@ function neighbours(
  * A lookup relies on the last span before a time and the first one after it. Nothing may contradict
  * them.
  */
-function conflictAround(befores: readonly Span[], afters: readonly Span[]): TimeLookup | undefined {
+function findConflict(befores: readonly Span[], afters: readonly Span[]): TimeLookup | undefined {
   const all = [...befores, ...afters];
   for (const span of [...befores.slice(-1), ...afters.slice(0, 1)]) {
     for (const other of all) {

@@ -24,7 +24,7 @@ import {
 } from "../../protocol/proto/requestText.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { CommandKind } from "./command.ts";
-import { type Outcome, rowBytesOf } from "./outcome.ts";
+import { type Outcome, sumRowBytes } from "./outcome.ts";
 
 export interface ApplyTimes {
   readonly clock: Clock;
@@ -43,22 +43,22 @@ export interface SlowCommand {
 }
 
 /** Formats the request without its values. */
-export function requestTextOf({ kind, body }: SlowCommand): string {
+export function formatSlowRequest({ kind, body }: SlowCommand): string {
   switch (kind) {
     case CommandKind.put:
-      return textOf(decodePutRequest(body), putText);
+      return formatDecoded(decodePutRequest(body), putText);
     case CommandKind.deleteRange:
-      return textOf(decodeDeleteRangeRequest(body), deleteRangeText);
+      return formatDecoded(decodeDeleteRangeRequest(body), deleteRangeText);
     case CommandKind.txn:
-      return textOf(decodeTxnRequest(body), changingTxnText);
+      return formatDecoded(decodeTxnRequest(body), changingTxnText);
     case CommandKind.compact:
-      return textOf(decodeCompactionRequest(body), compactionText);
+      return formatDecoded(decodeCompactionRequest(body), compactionText);
     case CommandKind.leaseGrant:
-      return textOf(decodeLeaseGrantRequest(body), leaseGrantText);
+      return formatDecoded(decodeLeaseGrantRequest(body), leaseGrantText);
     case CommandKind.leaseRevoke:
-      return textOf(decodeLeaseIdRequest(body), leaseRevokeText);
+      return formatDecoded(decodeLeaseIdRequest(body), leaseRevokeText);
     default:
-      return nameOf(kind);
+      return formatKind(kind);
   }
 }
 
@@ -69,7 +69,7 @@ export function requestTextOf({ kind, body }: SlowCommand): string {
 const encodedBytesMax = 1_048_576;
 
 /** Formats the size of the response, without the header's IDs, which are added later. */
-export function responseTextOf({ outcome }: SlowCommand): string {
+export function formatSlowResponse({ outcome }: SlowCommand): string {
   if (outcome === undefined || outcome.kind === "rejected") return "";
 
   const header = { ids: new Uint8Array(0), revision: outcome.revision, raftTerm: 0 };
@@ -80,7 +80,7 @@ export function responseTextOf({ outcome }: SlowCommand): string {
     case "deleteRange":
       return `size:${encodeDeleteRangeResponse(writer, header, outcome).length}`;
     case "txn": {
-      const rowBytes = rowBytesOf(outcome);
+      const rowBytes = sumRowBytes(outcome);
       if (rowBytes > encodedBytesMax) return `size:${rowBytes}`;
       return `size:${encodeTxnResponse(writer, header, outcome).length}`;
     }
@@ -89,10 +89,13 @@ export function responseTextOf({ outcome }: SlowCommand): string {
   }
 }
 
-function textOf<T extends object>(request: T | Malformed, toText: (request: T) => string): string {
+function formatDecoded<T extends object>(
+  request: T | Malformed,
+  toText: (request: T) => string,
+): string {
   return request instanceof Malformed ? "malformed" : toText(request);
 }
 
-function nameOf(kind: CommandKind): string {
+function formatKind(kind: CommandKind): string {
   return Object.entries(CommandKind).find(([, value]) => value === kind)?.[0] ?? `command ${kind}`;
 }

@@ -58,7 +58,7 @@ export function txn(
   bounds: ReadBounds,
 ): TxnOutcome | RejectedResult | undefined {
   const needsOutcome = budget !== undefined;
-  const plan = planOf(store, request, byCompareResults(store, request));
+  const plan = buildPlan(store, request, byCompareResults(store, request));
   const error =
     putRejection(store, plan) ?? rangeRejection(store, plan) ?? spaceRejection(store, plan);
   if (error !== undefined) return needsOutcome ? { kind: "rejected", error } : undefined;
@@ -80,21 +80,21 @@ export function readTxn(
   request: TxnRequest,
   responseBytes: ResponseBytes,
 ): TxnOutcome {
-  const plan = planOf(store, request);
+  const plan = buildPlan(store, request);
   const error = rangeRejection(store, plan);
   if (error !== undefined) throw error;
   const results = execute(store, plan, { needsOutcome: true, responseBytes });
   return { kind: "txn", revision: store.revision, succeeded: plan.succeeded, results };
 }
 
-function planOf(store: Store, request: TxnRequest, decide?: Decide): Plan {
+function buildPlan(store: Store, request: TxnRequest, decide?: Decide): Plan {
   const succeeded = decide ? request.compare.every(decide) : allHold(store, request.compare);
   const ops = succeeded ? request.success : request.failure;
-  return { succeeded, steps: ops.map((op) => stepOf(store, op, decide)) };
+  return { succeeded, steps: ops.map((op) => buildStep(store, op, decide)) };
 }
 
-function stepOf(store: Store, op: RequestOp, decide: Decide | undefined): Step {
-  return op.kind === "txn" ? { kind: "txn", plan: planOf(store, op.request, decide) } : op;
+function buildStep(store: Store, op: RequestOp, decide: Decide | undefined): Step {
+  return op.kind === "txn" ? { kind: "txn", plan: buildPlan(store, op.request, decide) } : op;
 }
 
 /** As in etcd, all puts are checked before any range, and the key before the lease. */

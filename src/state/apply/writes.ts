@@ -5,7 +5,7 @@ import { emptyBytes } from "../../base/bytes.ts";
 import { type EtcdError, errKeyNotFound, errLeaseNotFound } from "../../base/errors.ts";
 import type { DeleteRangeRequest, PutRequest } from "../../protocol/proto/kv.ts";
 import type { PlainPut } from "../../protocol/proto/plainPut.ts";
-import { pairOf } from "../../protocol/proto/row.ts";
+import { toKeyValueSpans } from "../../protocol/proto/row.ts";
 import { PreviousRows } from "../mvcc/queries/previousRows.ts";
 import { keyRange } from "../mvcc/queries/rangeQuery.ts";
 import type { ReadBudget } from "../mvcc/queries/readBudget.ts";
@@ -37,10 +37,10 @@ export function put(
   // and it must not stop the member.
   const version = ignoreValue || ignoreLease ? store.read.version(key) : undefined;
   let { lease } = request;
-  if (ignoreLease) lease = version === undefined ? noLease : store.read.leaseOf(version);
+  if (ignoreLease) lease = version === undefined ? noLease : store.read.readLease(version);
 
   if (ignoreValue && version !== undefined) store.write.copy(key, version, lease);
-  else store.write.put(pairOf(key, ignoreValue ? emptyBytes : request.value), lease);
+  else store.write.put(toKeyValueSpans(key, ignoreValue ? emptyBytes : request.value), lease);
   return needsOutcome ? { kind: "put", revision: store.revision, prevRow: undefined } : undefined;
 }
 

@@ -20,7 +20,7 @@ import type {
 } from "../../protocol/proto/kv.ts";
 import type { AuthState } from "./authState.ts";
 import type { Caller } from "./caller.ts";
-import { intervalOf, KeySet } from "./keySet.ts";
+import { KeySet, spanToInterval } from "./keySet.ts";
 
 export const anonymous: Caller = { user: "", authRevision: undefined };
 /** The member's own commands need no permission. */
@@ -126,9 +126,9 @@ export class Access {
   /** Checks both branches and all comparisons, since the response reveals their result. */
   txn({ compare, success, failure }: TxnRequest): EtcdError | undefined {
     return (
-      first(compare, (one) => this.read(one)) ??
-      first(success, (op) => this.#op(op)) ??
-      first(failure, (op) => this.#op(op))
+      firstRejection(compare, (one) => this.read(one)) ??
+      firstRejection(success, (op) => this.#opRejection(op)) ??
+      firstRejection(failure, (op) => this.#opRejection(op))
     );
   }
 
@@ -153,7 +153,7 @@ export class Access {
       this.isOpen ? undefined : (this.#rangeError(interval, "read") ?? this.#revocation());
   }
 
-  #op(op: RequestOp): EtcdError | undefined {
+  #opRejection(op: RequestOp): EtcdError | undefined {
     switch (op.kind) {
       case "range":
         return this.read(op.request);
@@ -171,7 +171,7 @@ export class Access {
   #rejection(span: KeySpan, right: Right): EtcdError | undefined {
     // Almost all spans are single keys.
     if (span.rangeEnd.length === 0) return this.#keyRejection(toLatin1(span.key), right);
-    return this.#credentialError() ?? this.#rangeError(intervalOf(span), right);
+    return this.#credentialError() ?? this.#rangeError(spanToInterval(span), right);
   }
 
   /** Every user may access a lease that has no keys. */
@@ -221,12 +221,12 @@ export class Access {
   }
 }
 
-function first<T>(
+function firstRejection<T>(
   items: readonly T[],
-  rejectionOf: (item: T) => EtcdError | undefined,
+  check: (item: T) => EtcdError | undefined,
 ): EtcdError | undefined {
   for (const item of items) {
-    const rejection = rejectionOf(item);
+    const rejection = check(item);
     if (rejection !== undefined) return rejection;
   }
   return undefined;

@@ -22,9 +22,9 @@ const formatVersion = 1;
 const switchBytes = 10;
 
 export const switchKey: Uint8Array = Buffer.from("s");
-export const userKey = (name: string): Uint8Array => keyOf("u", utf8Bytes(name));
-export const roleKey = (name: string): Uint8Array => keyOf("r", utf8Bytes(name));
-export const tokenKey = (hash: Uint8Array): Uint8Array => keyOf("t", hash);
+export const userKey = (name: string): Uint8Array => encodeKey("u", utf8Bytes(name));
+export const roleKey = (name: string): Uint8Array => encodeKey("r", utf8Bytes(name));
+export const tokenKey = (hash: Uint8Array): Uint8Array => encodeKey("t", hash);
 
 export function switchRow(isEnabled: boolean, revision: number): Uint8Array {
   const bytes = Buffer.alloc(switchBytes);
@@ -51,9 +51,9 @@ export function readAuthRow(key: Uint8Array, value: Uint8Array): AuthRow {
       assert(bytes[0] === formatVersion, `unknown auth record format ${bytes[0]}`);
       return { kind: "switch", isEnabled: bytes[1] === 1, revision: bytes.readDoubleBE(2) };
     case "u":
-      return { kind: "user", user: wellFormed(decodeUser(Buffer.from(value))) };
+      return { kind: "user", user: assertWellFormed(decodeUser(Buffer.from(value))) };
     case "r":
-      return { kind: "role", role: wellFormed(decodeRole(value)) };
+      return { kind: "role", role: assertWellFormed(decodeRole(value)) };
     case "t": {
       const hash = Uint8Array.from(key.subarray(1));
       const token = { hash, endsMs: bytes.readDoubleBE(0), user: utf8Text(bytes.subarray(8)) };
@@ -64,10 +64,10 @@ export function readAuthRow(key: Uint8Array, value: Uint8Array): AuthRow {
   }
 }
 
-function wellFormed<T extends object>(message: T | Malformed): T {
+function assertWellFormed<T extends object>(message: T | Malformed): T {
   assert(!(message instanceof Malformed), "malformed auth record");
   return message as T;
 }
 
-const keyOf = (kind: string, name: Uint8Array): Uint8Array =>
+const encodeKey = (kind: string, name: Uint8Array): Uint8Array =>
   Buffer.concat([Buffer.from(kind), name]);

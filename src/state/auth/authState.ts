@@ -1,7 +1,7 @@
 // Users, roles, tokens, and whether authentication is enabled. This state is replicated and applied
 // in the order of the log.
 
-import { latin1Of } from "../../base/bytes.ts";
+import { sliceToLatin1 } from "../../base/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { PermissionKind, type Role, type User } from "../../protocol/proto/auth.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
@@ -18,7 +18,7 @@ import {
   userRow,
 } from "./authRows.ts";
 import type { AuthChange, TokenRecord } from "./changes.ts";
-import { type AuthTables, type Edit, editOf, rootName } from "./edit.ts";
+import { type AuthTables, computeEdit, type Edit, rootName } from "./edit.ts";
 import { KeySet } from "./keySet.ts";
 import { type StageToken, TokenTable } from "./tokens.ts";
 
@@ -137,7 +137,7 @@ export class AuthState implements AuthTables {
 
     const user = this.#users.get(name);
     if (user === undefined) return undefined;
-    const rights = this.#rightsOfRoles(user.roles);
+    const rights = this.#combineRights(user.roles);
     this.#rights.set(name, rights);
     return rights;
   }
@@ -165,12 +165,12 @@ export class AuthState implements AuthTables {
 
   /** Computes the effect of a change without applying it. */
   prepare(change: AuthChange): Edit | EtcdError {
-    return editOf(this, change);
+    return computeEdit(this, change);
   }
 
   /** @returns the error if the change is rejected. */
   apply(change: AuthChange, stage: StageAuthRow): EtcdError | undefined {
-    const edit = editOf(this, change);
+    const edit = computeEdit(this, change);
     if (edit instanceof EtcdError) return edit;
 
     const { users = [], roles = [], isEnabled = this.#isEnabled } = edit;
@@ -178,15 +178,15 @@ export class AuthState implements AuthTables {
     for (const [name, user] of users) {
       if (name === edit.loggedOutUser || !this.#users.has(name)) {
         const passwordRevision = user === undefined ? undefined : this.#revision + 1;
-        replace(this.#passwordRevisions, name, passwordRevision);
+        setOrDelete(this.#passwordRevisions, name, passwordRevision);
       }
       this.#digest ^= userDigest(this.#users.get(name)) ^ userDigest(user);
-      replace(this.#users, name, user);
+      setOrDelete(this.#users, name, user);
       stage(Table.auth, userKey(name), user && userRow(user));
     }
     for (const [name, role] of roles) {
       this.#digest ^= roleDigest(this.#roles.get(name)) ^ roleDigest(role);
-      replace(this.#roles, name, role);
+      setOrDelete(this.#roles, name, role);
       stage(Table.auth, roleKey(name), role && roleRow(role));
     }
 
@@ -194,11 +194,11 @@ export class AuthState implements AuthTables {
       stage(Table.auth, tokenKey(hash), token && tokenRow(token));
     if (edit.token !== undefined) this.#tokens.apply(edit.token, stageToken);
     if (edit.loggedOutUser !== undefined) this.#tokens.drop(edit.loggedOutUser, stageToken);
-    const isOff = this.#isEnabled && !isEnabled;
-    if (isOff) this.#tokens.drop(undefined, stageToken);
+    const isBeingDisabled = this.#isEnabled && !isEnabled;
+    if (isBeingDisabled) this.#tokens.drop(undefined, stageToken);
 
     // As in etcd, enabling authentication does not change the revision.
-    const isRevised = users.length > 0 || roles.length > 0 || isOff;
+    const isRevised = users.length > 0 || roles.length > 0 || isBeingDisabled;
     if (!isRevised && isEnabled === this.#isEnabled) return undefined;
 
     if (isRevised) this.#revision++;
@@ -209,7 +209,7 @@ export class AuthState implements AuthTables {
     return undefined;
   }
 
-  #rightsOfRoles(names: readonly string[]): Rights {
+  #combineRights(names: readonly string[]): Rights {
     const permissions = names.flatMap((name) => this.#roles.get(name)?.permissions ?? []);
     const { read, write, readWrite } = PermissionKind;
     const allowing = (kind: number): KeySet =>
@@ -223,7 +223,7 @@ const userDigest = (user: User | undefined): number =>
 
 function roleDigest(role: Role | undefined): number {
   if (role === undefined) return 0;
-  const text = (bytes: Uint8Array): string => latin1Of(bytes, 0, bytes.length);
+  const text = (bytes: Uint8Array): string => sliceToLatin1(bytes, 0, bytes.length);
   return role.permissions.reduce(
     (digest, { kind, key, rangeEnd }) =>
       digest ^ recordDigest(role.name, kind, text(key), text(rangeEnd)),
@@ -243,7 +243,7 @@ const roleBytes = (role: Role | undefined): number =>
     recordBytes + role.name.length,
   ) ?? 0;
 
-function replace<T>(table: Map<string, T>, name: string, item: T | undefined): void {
+function setOrDelete<T>(table: Map<string, T>, name: string, item: T | undefined): void {
   if (item === undefined) table.delete(name);
   else table.set(name, item);
 }

@@ -93,35 +93,38 @@ export function readChange(action: AuthAction, message: Uint8Array): AuthChange 
     case AuthAction.disable:
       return decodeEmptyRequest(message) ?? { kind: "disable" };
     case AuthAction.userAdd:
-      return made(decodeUserAddRequest(message), (request) => ({ kind: "userAdd", request }));
+      return mapDecoded(decodeUserAddRequest(message), (request) => ({ kind: "userAdd", request }));
     case AuthAction.userDelete:
-      return made(decodeNameRequest(message), (name) => ({ kind: "userDelete", name }));
+      return mapDecoded(decodeNameRequest(message), (name) => ({ kind: "userDelete", name }));
     case AuthAction.userPassword:
-      return made(decodePairRequest(message), ([name, passwordHash]) => ({
+      return mapDecoded(decodePairRequest(message), ([name, passwordHash]) => ({
         kind: "userPassword",
         name,
         passwordHash,
       }));
     case AuthAction.userGrant:
-      return made(decodePairRequest(message), ([name, role]) => ({
+      return mapDecoded(decodePairRequest(message), ([name, role]) => ({
         kind: "userGrant",
         name,
         role,
       }));
     case AuthAction.userRevoke:
-      return made(decodePairRequest(message), ([name, role]) => ({
+      return mapDecoded(decodePairRequest(message), ([name, role]) => ({
         kind: "userRevoke",
         name,
         role,
       }));
     case AuthAction.roleAdd:
-      return made(decodeNameRequest(message), (name) => ({ kind: "roleAdd", name }));
+      return mapDecoded(decodeNameRequest(message), (name) => ({ kind: "roleAdd", name }));
     case AuthAction.roleDelete:
-      return made(decodeNameRequest(message), (name) => ({ kind: "roleDelete", name }));
+      return mapDecoded(decodeNameRequest(message), (name) => ({ kind: "roleDelete", name }));
     case AuthAction.roleGrant:
-      return made(decodeGrantRequest(message), (request) => ({ kind: "roleGrant", request }));
+      return mapDecoded(decodeGrantRequest(message), (request) => ({ kind: "roleGrant", request }));
     case AuthAction.roleRevoke:
-      return made(decodeRevokeRequest(message), (request) => ({ kind: "roleRevoke", request }));
+      return mapDecoded(decodeRevokeRequest(message), (request) => ({
+        kind: "roleRevoke",
+        request,
+      }));
     case AuthAction.logIn:
       return readTokenChange("logIn", message);
     case AuthAction.renew:
@@ -131,7 +134,10 @@ export function readChange(action: AuthAction, message: Uint8Array): AuthChange 
   }
 }
 
-function made<T>(request: T | Malformed, make: (request: T) => AuthChange): AuthChange | Malformed {
+function mapDecoded<T>(
+  request: T | Malformed,
+  make: (request: T) => AuthChange,
+): AuthChange | Malformed {
   return request instanceof Malformed ? request : make(request);
 }
 

@@ -28,7 +28,7 @@ import type {
   UserAddRequest,
 } from "../../protocol/proto/auth.ts";
 import type { AuthChange, TokenChange } from "./changes.ts";
-import { intervalOf } from "./keySet.ts";
+import { spanToInterval } from "./keySet.ts";
 
 /** The user and the role that may do everything. */
 export const rootName = "root";
@@ -56,7 +56,7 @@ export interface Edit {
 /** The change has no effect. */
 export const nothingToDo: Edit = {};
 
-export function editOf(tables: AuthTables, change: AuthChange): Edit | EtcdError {
+export function computeEdit(tables: AuthTables, change: AuthChange): Edit | EtcdError {
   switch (change.kind) {
     case "enable":
       return enable(tables);
@@ -142,7 +142,7 @@ function revokeRole(
   const user = users.get(name);
   if (user === undefined) return errUserNotFound;
   if (!user.roles.includes(role)) return errRoleNotGranted;
-  return { users: [[name, without(user, role)]] };
+  return { users: [[name, withoutRole(user, role)]] };
 }
 
 function addRole({ roles }: AuthTables, name: string): Edit | EtcdError {
@@ -160,7 +160,7 @@ function deleteRole({ isEnabled, users, roles }: AuthTables, name: string): Edit
   const holders = [...users.values()].filter((user) => user.roles.includes(name));
   return {
     roles: [[name, undefined]],
-    users: holders.map((user) => [user.name, without(user, name)]),
+    users: holders.map((user) => [user.name, withoutRole(user, name)]),
   };
 }
 
@@ -169,7 +169,7 @@ function grantPermission(
   { role: name, permission }: GrantRequest,
 ): Edit | EtcdError {
   if (permission === undefined) return errPermissionNotGiven;
-  if (!isRange(permission)) return errInvalidAuthManagement;
+  if (!isValidRange(permission)) return errInvalidAuthManagement;
   const role = roles.get(name);
   if (role === undefined) return errRoleNotFound;
 
@@ -197,7 +197,7 @@ function storeToken({ isEnabled, users, revision }: AuthTables, change: TokenCha
   return { token: change };
 }
 
-const without = (user: User, role: string): User => ({
+const withoutRole = (user: User, role: string): User => ({
   ...user,
   roles: user.roles.filter((held) => held !== role),
 });
@@ -207,8 +207,8 @@ const isTooLong = (name: string): boolean => utf8Bytes(name).length > nameBytesM
 const isSameSpan = (a: KeySpan, b: KeySpan): boolean =>
   equalBytes(a.key, b.key) && equalBytes(a.rangeEnd, b.rangeEnd);
 
-function isRange(span: KeySpan): boolean {
-  const { from, to } = intervalOf(span);
+function isValidRange(span: KeySpan): boolean {
+  const { from, to } = spanToInterval(span);
   return from !== "" && (to === undefined || from < to);
 }
 

@@ -12,13 +12,13 @@ export class KeySet {
   }
 
   static of(spans: readonly KeySpan[]): KeySet {
-    const sorted = spans.map(intervalOf).sort((a, b) => (a.from < b.from ? -1 : 1));
+    const sorted = spans.map(spanToInterval).sort((a, b) => (a.from < b.from ? -1 : 1));
     const merged: Interval[] = [];
     for (const next of sorted) {
       const last = merged.at(-1);
-      if (last === undefined || isBehind(next.from, last)) {
+      if (last === undefined || isAfterEnd(next.from, last)) {
         merged.push(next);
-      } else if (isBehind(next.to, last)) {
+      } else if (isAfterEnd(next.to, last)) {
         merged[merged.length - 1] = { from: last.from, to: next.to };
       }
     }
@@ -56,7 +56,7 @@ export class KeySet {
 }
 
 /** Converts keys to latin1, which has the same order as the bytes. */
-export function intervalOf({ key, rangeEnd }: KeySpan): Interval {
+export function spanToInterval({ key, rangeEnd }: KeySpan): Interval {
   const from = toLatin1(key);
   if (rangeEnd.length === 0) return { from, to: `${from}\0` };
   const isUnbounded = rangeEnd.length === 1 && rangeEnd[0] === 0;
@@ -64,6 +64,6 @@ export function intervalOf({ key, rangeEnd }: KeySpan): Interval {
 }
 
 /** Whether a position is after the interval's end. An open end follows every other position. */
-function isBehind(at: string | undefined, { to }: Interval): boolean {
+function isAfterEnd(at: string | undefined, { to }: Interval): boolean {
   return to !== undefined && (at === undefined || at > to);
 }

@@ -106,13 +106,13 @@ export class ClusterConfig {
 
   /** The object is replaced when a setting changes. */
   get values(): ConfigValues {
-    this.#values ??= valuesOf(this.#settings);
+    this.#values ??= parseSettings(this.#settings);
     return this.#values;
   }
 
   /** Returns the quotas in the order of their prefixes. */
   quotas(): readonly QuotaStatus[] {
-    return this.#store.quotas.all.map(statusOf);
+    return this.#store.quotas.all.map(buildQuotaStatus);
   }
 
   /** An empty text unsets the setting. The proposer has validated the name and the text. */
@@ -155,8 +155,8 @@ export class ClusterConfig {
         `quotas must not overlap, but ${prefixText(prefix)} overlaps the quota of ${prefixText(found.prefix)}`,
       );
     }
-    const bytesMax = limitOf(request.bytesMax, found?.bytesMax);
-    const keysMax = limitOf(request.keysMax, found?.keysMax);
+    const bytesMax = resolveLimit(request.bytesMax, found?.bytesMax);
+    const keysMax = resolveLimit(request.keysMax, found?.keysMax);
     if (!Number.isFinite(Math.min(bytesMax, keysMax))) return errNoLimit;
     if (found === undefined && quotas.all.length >= quotasMax) {
       return errConflict(`a cluster can have at most ${quotasMax} quotas`);
@@ -210,19 +210,19 @@ function whenCompacted(values: ConfigValues): string {
   return `after about ${retention.format(kept)} (${setting})`;
 }
 
-function limitOf(requested: number, before = Number.POSITIVE_INFINITY): number {
+function resolveLimit(requested: number, before = Number.POSITIVE_INFINITY): number {
   if (requested === QuotaLimit.unchanged) return before;
   return requested === QuotaLimit.none ? Number.POSITIVE_INFINITY : requested;
 }
 
-function statusOf(quota: PrefixQuota): QuotaStatus {
+function buildQuotaStatus(quota: PrefixQuota): QuotaStatus {
   const { prefix, usedBytes, dataBytes, keys } = quota;
   const bytesMax = Number.isFinite(quota.bytesMax) ? quota.bytesMax : 0;
   const keysMax = Number.isFinite(quota.keysMax) ? quota.keysMax : 0;
   return { prefix, bytesMax, keysMax, usedBytes, dataBytes, keys, isCounting: !quota.isCounted };
 }
 
-function valuesOf(settings: ReadonlyMap<string, string>): ConfigValues {
+function parseSettings(settings: ReadonlyMap<string, string>): ConfigValues {
   type Table = typeof settingTable;
   const read = <Name extends keyof Table>(name: Name, user = "") => {
     const { type, fallback } = settingTable[name];
@@ -231,7 +231,7 @@ function valuesOf(settings: ReadonlyMap<string, string>): ConfigValues {
   };
 
   const users = new Set([...settings.keys()].flatMap((name) => userOfSetting(name) ?? []));
-  const limitOfUser = (user: string): UserLimit => ({
+  const readUserLimit = (user: string): UserLimit => ({
     requestsPerSecond: read("user.NAME.requests-per-second", user),
     bytesPerSecond: read("user.NAME.bytes-per-second", user),
     watchers: read("user.NAME.watchers", user),
@@ -241,6 +241,6 @@ function valuesOf(settings: ReadonlyMap<string, string>): ConfigValues {
     retention: read("retention"),
     retentionMin: read("retention-min"),
     storageQuota: read("storage-quota"),
-    userLimits: new Map([...users].map((user) => [user, limitOfUser(user)])),
+    userLimits: new Map([...users].map((user) => [user, readUserLimit(user)])),
   };
 }

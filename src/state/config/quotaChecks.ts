@@ -5,7 +5,7 @@ import { size } from "../../protocol/config/values.ts";
 import type { DeleteRangeRequest, PutRequest } from "../../protocol/proto/kv.ts";
 import type { KeyValueSpans } from "../../protocol/proto/row.ts";
 import type { KeyBounds } from "../mvcc/index/sortedKeys.ts";
-import { chargeOf, type PrefixQuota } from "../mvcc/prefixQuotas.ts";
+import { computeCharge, type PrefixQuota } from "../mvcc/prefixQuotas.ts";
 import { keyRange } from "../mvcc/queries/rangeQuery.ts";
 import type { Store } from "../mvcc/store.ts";
 
@@ -23,12 +23,12 @@ export function plainPutRejection(
   const keyBytes = key.to - key.from;
   const valueBytes = value.to - value.from;
   // Far from the limits, it does not matter whether the key exists.
-  const fits = quota.usedBytes + chargeOf(keyBytes, valueBytes, true) <= quota.bytesMax;
+  const fits = quota.usedBytes + computeCharge(keyBytes, valueBytes, true) <= quota.bytesMax;
   if (fits && quota.keys < quota.keysMax) return undefined;
 
   const isNew = store.read.version(key.bytes.subarray(key.from, key.to)) === undefined;
-  const growth = { bytes: chargeOf(keyBytes, valueBytes, isNew), keys: isNew ? 1 : 0 };
-  return rejectionOf(store, quota, growth);
+  const growth = { bytes: computeCharge(keyBytes, valueBytes, isNew), keys: isNew ? 1 : 0 };
+  return checkGrowth(store, quota, growth);
 }
 
 interface Growth {
@@ -55,14 +55,15 @@ export function quotaRejection(
     const isNew = version === undefined || deleted.some((range) => contains(range, key));
 
     const growth = growths.get(quota) ?? { bytes: 0, keys: 0 };
-    growth.bytes += chargeOf(key.length, length, isNew);
+    growth.bytes += computeCharge(key.length, length, isNew);
     if (isNew) growth.keys++;
     growths.set(quota, growth);
   }
 
   for (const [quota, growth] of growths) {
-    if (quota.keys + growth.keys > quota.keysMax) growth.keys -= deletedKeys(store, quota, deleted);
-    const error = rejectionOf(store, quota, growth);
+    if (quota.keys + growth.keys > quota.keysMax)
+      growth.keys -= countDeletedKeys(store, quota, deleted);
+    const error = checkGrowth(store, quota, growth);
     if (error !== undefined) return error;
   }
   return undefined;
@@ -75,7 +76,7 @@ const contains = ({ from, to }: KeyBounds, key: Uint8Array): boolean =>
   !isBefore(key, from) && isBefore(key, to);
 
 /** @param ranges sorted by their start. They may overlap. */
-function deletedKeys(store: Store, quota: PrefixQuota, ranges: readonly KeyBounds[]): number {
+function countDeletedKeys(store: Store, quota: PrefixQuota, ranges: readonly KeyBounds[]): number {
   let count = 0;
   let next = quota.range.from;
   for (const range of ranges) {
@@ -89,7 +90,7 @@ function deletedKeys(store: Store, quota: PrefixQuota, ranges: readonly KeyBound
   return count;
 }
 
-function rejectionOf(
+function checkGrowth(
   store: Store,
   quota: PrefixQuota,
   { bytes, keys }: Growth,

@@ -3,7 +3,7 @@
 import type { Task } from "../../base/task.ts";
 import { prefixField } from "../../protocol/proto/configCodec.ts";
 import { integer, message, repeated, type ValueOf } from "../../protocol/proto/schema.ts";
-import { chargeOf, type PrefixQuota, type PrefixQuotas } from "../mvcc/prefixQuotas.ts";
+import { computeCharge, type PrefixQuota, type PrefixQuotas } from "../mvcc/prefixQuotas.ts";
 import type { UsageBounds } from "../mvcc/queries/usageScan.ts";
 import type { Store } from "../mvcc/store.ts";
 
@@ -36,7 +36,7 @@ export function* countQuota(
   const onRow = (keyBytes: number, valueBytes: number, isLive: boolean): void => {
     rows++;
     dataBytes += keyBytes + valueBytes;
-    usedBytes += chargeOf(keyBytes, valueBytes, isLive);
+    usedBytes += computeCharge(keyBytes, valueBytes, isLive);
   };
 
   yield* store.read.usage(totalsOnly, { ...bounds, onRow }).run([quota.range]);

@@ -68,7 +68,13 @@ export class EtcdDatabase {
     for (const { key, value } of rows) {
       const isDeletion = key.length === revisionBytes + 1 && key[revisionBytes] === tombstoneMark;
       if (key.length !== revisionBytes && !isDeletion) throw damaged("invalid revision length");
-      yield { key, value, revision: integerOf(key, 0), subRevision: integerOf(key, 9), isDeletion };
+      yield {
+        key,
+        value,
+        revision: readInteger(key, 0),
+        subRevision: readInteger(key, 9),
+        isDeletion,
+      };
     }
   }
 
@@ -91,7 +97,7 @@ export class EtcdDatabase {
     }
     const integer = (name: string, fallback: number): number => {
       const value = values.get(name);
-      return value === undefined ? fallback : integerOf(value, 0);
+      return value === undefined ? fallback : readInteger(value, 0);
     };
 
     const sweptRevision = integer("finishedCompactRev", -1);
@@ -106,7 +112,7 @@ export class EtcdDatabase {
 }
 
 /** Reads a big-endian u64, which must be a safe integer. */
-function integerOf(bytes: Uint8Array, at: number): number {
+function readInteger(bytes: Uint8Array, at: number): number {
   const value = bytes.length < at + 8 ? -1 : Number(asBuffer(bytes).readBigUInt64BE(at));
   if (!Number.isSafeInteger(value) || value < 0) throw damaged("invalid integer");
   return value;

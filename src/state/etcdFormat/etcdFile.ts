@@ -23,20 +23,20 @@ import type { Membership } from "../../raft/types.ts";
 import type { BucketWriter } from "../../storage/bolt/bucketWriter.ts";
 import type { DbFileWriter } from "../../storage/bolt/dbFile.ts";
 import { type PinnedRows, Table, type TableRow } from "../../storage/engine.ts";
-import { alarmOfRow } from "../apply/alarms.ts";
+import { decodeAlarmRow } from "../apply/alarms.ts";
 import { configurationsKey, decodeConfigurations } from "../apply/configurationRecord.ts";
 import type { MemberAttributes } from "../apply/memberRecord.ts";
-import { memberOfRow } from "../apply/members.ts";
+import { decodeMemberRow } from "../apply/members.ts";
 import { readAuthRow } from "../auth/authRows.ts";
 import { firstAuthRevision } from "../auth/authState.ts";
 import { configBucket, isConfigKey } from "../config/configRows.ts";
-import { leaseOfRow } from "../lease/lessor.ts";
+import { decodeLeaseRow } from "../lease/lessor.ts";
 import { mainOfKey, subOfKey } from "../mvcc/revision.ts";
 import {
   EtcdKeyWriter,
-  etcdRevisionOf,
+  encodeEtcdRevision,
   etcdValueBytes,
-  etcdValueOf,
+  toEtcdValue,
 } from "../mvcc/rows/etcdRow.ts";
 import { decodeSavedState, freshState, savedStateKey } from "../mvcc/savedState.ts";
 
@@ -75,14 +75,14 @@ export class EtcdFile {
    */
   step(hasSpace: () => boolean): boolean {
     const more = this.#rows.next((row) => {
-      this.#take(row);
+      this.#convertRow(row);
       return hasSpace();
     });
     if (!more) this.#writeRest();
     return more;
   }
 
-  #take({ table, key, value }: TableRow): void {
+  #convertRow({ table, key, value }: TableRow): void {
     switch (table) {
       case Table.meta:
         if (isConfigKey(key)) this.#config.push(row(key, value));
@@ -91,13 +91,13 @@ export class EtcdFile {
         this.#addRevision(key, value);
         break;
       case Table.lease:
-        this.#bucketOf(table, "lease").add(key, this.#lease(key, value));
+        this.#openBucket(table, "lease").add(key, this.#encodeLease(key, value));
         break;
       case Table.members:
         this.#gatherMember(key, value);
         break;
       case Table.alarm:
-        this.#alarms.push(row(this.#alarm(key, value), ""));
+        this.#alarms.push(row(this.#encodeAlarm(key, value), ""));
         break;
       case Table.auth:
         this.#gatherAuth(key, value);
@@ -106,15 +106,15 @@ export class EtcdFile {
   }
 
   #addRevision(key: Uint8Array, stored: Uint8Array): void {
-    const bucket = this.#bucketOf(Table.key, "key");
+    const bucket = this.#openBucket(Table.key, "key");
     const revision = this.#keys.write(mainOfKey(key), subOfKey(key), stored);
     if (this.#file.isMeasuring) bucket.measure(revision, etcdValueBytes(stored));
-    else bucket.add(revision, etcdValueOf(stored));
+    else bucket.add(revision, toEtcdValue(stored));
   }
 
   /** Encodes a leasepb.Lease: the ID, and the TTL and remaining time in seconds. */
-  #lease(key: Uint8Array, value: Uint8Array): Uint8Array {
-    const { id, ttlSec, remainingSec } = leaseOfRow(key, value);
+  #encodeLease(key: Uint8Array, value: Uint8Array): Uint8Array {
+    const { id, ttlSec, remainingSec } = decodeLeaseRow(key, value);
     this.#writer.integer(0x18, Math.ceil(remainingSec));
     this.#writer.integer(0x10, ttlSec);
     this.#writer.id(0x08, id);
@@ -122,14 +122,14 @@ export class EtcdFile {
   }
 
   /** Encodes an AlarmMember: the member and the kind. */
-  #alarm(key: Uint8Array, value: Uint8Array): Uint8Array {
-    const { memberId, kind } = alarmOfRow(key, value);
+  #encodeAlarm(key: Uint8Array, value: Uint8Array): Uint8Array {
+    const { memberId, kind } = decodeAlarmRow(key, value);
     this.#writer.integer(0x10, kind);
     this.#writer.id(0x08, memberId);
     return this.#writer.finish();
   }
 
-  #bucketOf(table: Table, name: string): BucketWriter {
+  #openBucket(table: Table, name: string): BucketWriter {
     if (this.#bucket === undefined || this.#table !== table) {
       this.#table = table;
       this.#bucket = this.#file.bucket(name);
@@ -138,7 +138,7 @@ export class EtcdFile {
   }
 
   #gatherMember(key: Uint8Array, value: Uint8Array): void {
-    const member = memberOfRow(value);
+    const member = decodeMemberRow(value);
     if (member === undefined) this.#removed.push(MemberId(asBuffer(key).readBigUInt64BE(0)));
     else this.#members.push(member);
   }
@@ -209,8 +209,8 @@ export class EtcdFile {
       row("confState", confStateJson(membership)),
     ];
     // A server that loads the file completes an unfinished compaction at its start.
-    if (compacted >= 0) rows.push(row("scheduledCompactRev", etcdRevisionOf(compacted)));
-    if (swept >= 0) rows.push(row("finishedCompactRev", etcdRevisionOf(swept)));
+    if (compacted >= 0) rows.push(row("scheduledCompactRev", encodeEtcdRevision(compacted)));
+    if (swept >= 0) rows.push(row("finishedCompactRev", encodeEtcdRevision(swept)));
     return rows;
   }
 }

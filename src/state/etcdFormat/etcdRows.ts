@@ -27,7 +27,7 @@ import { roleKey, switchKey, switchRow, userKey } from "../auth/authRows.ts";
 import { firstAuthRevision } from "../auth/authState.ts";
 import { type ConfigRow, configBucket, readConfigRow } from "../config/configRows.ts";
 import { leaseRow, leaseRowKey } from "../lease/lessor.ts";
-import { revisionKeyBytes, writeKeyOf } from "../mvcc/revision.ts";
+import { revisionKeyBytes, writeRevisionKey } from "../mvcc/revision.ts";
 import { RowFlag, StoredHead } from "../mvcc/rows/row.ts";
 import { type Applied, encodeSavedState, savedStateKey } from "../mvcc/savedState.ts";
 import { damaged, type EtcdChange, type EtcdDatabase, type EtcdMeta } from "./etcdDatabase.ts";
@@ -144,7 +144,7 @@ export class EtcdRows {
 
     for (const { key } of database.rows("alarm")) {
       this.#leaseAndAlarmDigest = crc32c(key, 0, key.length, this.#leaseAndAlarmDigest);
-      const alarm = alarmOf(key, this.#cluster);
+      const alarm = convertAlarm(key, this.#cluster);
       this.#hasCorruptAlarm ||= alarm.kind === AlarmKind.corrupt;
       yield { table: Table.alarm, ...alarmRow(alarm) };
     }
@@ -191,11 +191,11 @@ export class EtcdRows {
     if (!isComplete) throw damaged(`revision ${main} without its key`);
 
     const revision = Buffer.allocUnsafeSlow(revisionKeyBytes);
-    writeKeyOf(revision, 0, main, sub);
+    writeRevisionKey(revision, 0, main, sub);
     return {
       table: Table.key,
       key: revision,
-      value: isTombstone ? tombstoneOf(head, main) : stored,
+      value: isTombstone ? encodeTombstone(head, main) : stored,
     };
   }
 
@@ -293,14 +293,14 @@ export class EtcdRows {
   }
 }
 
-function tombstoneOf({ key }: StoredHead, main: number): Uint8Array {
+function encodeTombstone({ key }: StoredHead, main: number): Uint8Array {
   const bytes = Buffer.allocUnsafe(1 + rowFieldBytesMax + key.to - key.from);
   bytes[0] = RowFlag.tombstone;
   return copyBytes(bytes.subarray(0, writeTombstone(bytes, 1, key, main)));
 }
 
 /** Converts an etcdserverpb.AlarmMember: the member and the kind. */
-function alarmOf(key: Uint8Array, { members, continuation }: NewCluster): AlarmRecord {
+function convertAlarm(key: Uint8Array, { members, continuation }: NewCluster): AlarmRecord {
   const reader = new Reader(key);
   let memberId = 0n;
   let kind = 0;

@@ -29,7 +29,7 @@ export class Attachments<Lease extends Holder> {
 
   /** @param slot must not be attached. */
   attach(lease: Lease, slot: number): void {
-    const page = this.#pageOf(slot);
+    const page = this.#getOrAddPage(slot);
     if (lease.slots === undefined) lease.slots = slot;
     else if (typeof lease.slots === "number") lease.slots = [lease.slots, slot];
     else lease.slots.push(slot);
@@ -43,12 +43,12 @@ export class Attachments<Lease extends Holder> {
     const lease = this.leaseOf(slot);
     if (lease === undefined) return;
 
-    const page = this.#pageOf(slot);
+    const page = this.#getOrAddPage(slot);
     if (typeof lease.slots === "object" && lease.slots.length > 1) {
       const position = page.positions[slot & pageMask] ?? 0;
       const last = lease.slots.pop() ?? slot;
       if (last !== slot) lease.slots[position] = last;
-      this.#pageOf(last).positions[last & pageMask] = position;
+      this.#getOrAddPage(last).positions[last & pageMask] = position;
     } else {
       lease.slots = undefined;
     }
@@ -62,7 +62,7 @@ export class Attachments<Lease extends Holder> {
     this.#sparePage = page;
   }
 
-  #pageOf(slot: number): Page<Lease> {
+  #getOrAddPage(slot: number): Page<Lease> {
     const found = this.#pages.get(slot >>> pageBits);
     if (found !== undefined) return found;
 

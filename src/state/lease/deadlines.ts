@@ -42,7 +42,7 @@ export class Deadlines {
     slot.endMs = endMs;
     if (slot.heapIndex === taken || endMs >= slot.heapKeyMs) return;
     slot.heapKeyMs = endMs;
-    this.#rise(slot);
+    this.#siftUp(slot);
   }
 
   remove(id: LeaseId): void {
@@ -63,7 +63,7 @@ export class Deadlines {
       if (first.heapKeyMs > nowMs || due.length >= countMax) break;
       if (first.endMs > first.heapKeyMs) {
         first.heapKeyMs = first.endMs;
-        this.#sink(first);
+        this.#siftDown(first);
       } else {
         this.#removeFromHeap(first);
         due.push(first.id);
@@ -83,7 +83,7 @@ export class Deadlines {
   #push(slot: Slot): void {
     slot.heapIndex = this.#heap.length;
     this.#heap.push(slot);
-    this.#rise(slot);
+    this.#siftUp(slot);
   }
 
   #removeFromHeap(slot: Slot): void {
@@ -94,11 +94,11 @@ export class Deadlines {
 
     last.heapIndex = place;
     this.#heap[place] = last;
-    this.#rise(last);
-    this.#sink(last);
+    this.#siftUp(last);
+    this.#siftDown(last);
   }
 
-  #rise(slot: Slot): void {
+  #siftUp(slot: Slot): void {
     while (slot.heapIndex > 0) {
       const parent = this.#heap[(slot.heapIndex - 1) >> 1];
       if (parent === undefined || parent.heapKeyMs <= slot.heapKeyMs) return;
@@ -106,7 +106,7 @@ export class Deadlines {
     }
   }
 
-  #sink(slot: Slot): void {
+  #siftDown(slot: Slot): void {
     for (;;) {
       const left = this.#heap[2 * slot.heapIndex + 1];
       const right = this.#heap[2 * slot.heapIndex + 2];

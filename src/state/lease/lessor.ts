@@ -10,7 +10,7 @@ import { assert } from "../../base/assert.ts";
 import { LeaseId, LogIndex } from "../../base/brand.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
-import { finished, mixInteger, mixWord } from "../mvcc/checksums/digest.ts";
+import { finalizeDigest, mixInteger, mixWord } from "../mvcc/checksums/digest.ts";
 import { Attachments, type Holder } from "./attachments.ts";
 import { Coverage, coveredKeysMin, type KeyFilter } from "./coverage.ts";
 
@@ -96,8 +96,8 @@ export class Lessor {
 
   /** @throws {AssertionFailure} for an unknown format. */
   loadRow(key: Uint8Array, value: Uint8Array): void {
-    const { id, ttlSec, remainingSec, changedIndex } = leaseOfRow(key, value);
-    const owner = this.#addTo("");
+    const { id, ttlSec, remainingSec, changedIndex } = decodeLeaseRow(key, value);
+    const owner = this.#addToOwner("");
     this.#leases.set(id, { id, ttlSec, remainingSec, changedIndex, slots: undefined, owner });
     this.#digest ^= leaseDigest(id, ttlSec);
   }
@@ -150,7 +150,7 @@ export class Lessor {
     const lease = this.#leases.get(id);
     if (lease?.owner !== this.#unknownOwner) return;
     lease.owner.count--;
-    lease.owner = this.#addTo(client);
+    lease.owner = this.#addToOwner(client);
   }
 
   /** Sets the only receiver of changes; undefined for none. */
@@ -164,7 +164,7 @@ export class Lessor {
    */
   grant(id: LeaseId, ttlSec: number, index: LogIndex): GrantedLease {
     assert(!this.#leases.has(id), "a lease is granted once");
-    const owner = this.#addTo("");
+    const owner = this.#addToOwner("");
     const lease = { id, ttlSec, remainingSec: 0, changedIndex: index, slots: undefined, owner };
     this.#leases.set(id, lease);
     this.#digest ^= leaseDigest(id, ttlSec);
@@ -205,13 +205,13 @@ export class Lessor {
    * The keys of a lease (latin1), sorted. With `countMax`, they are an arbitrary subset. Empty for
    * an unknown lease.
    */
-  keysOf(id: LeaseId, countMax?: number): readonly string[] {
-    return this.unsortedKeysOf(id, countMax).toSorted();
+  listKeys(id: LeaseId, countMax?: number): readonly string[] {
+    return this.listUnsortedKeys(id, countMax).toSorted();
   }
 
-  /** Like `keysOf`, without sorting. */
-  unsortedKeysOf(id: LeaseId, countMax = Number.POSITIVE_INFINITY): readonly string[] {
-    const { count, at } = this.listOf(id);
+  /** Like `listKeys`, without sorting. */
+  listUnsortedKeys(id: LeaseId, countMax = Number.POSITIVE_INFINITY): readonly string[] {
+    const { count, at } = this.listKeysLazily(id);
     return Array.from({ length: Math.min(count, countMax) }, (_, i) => at(i));
   }
 
@@ -235,19 +235,19 @@ export class Lessor {
   }
 
   /** The current keys; each one is read on request, which works while their revision is held. */
-  listOf(id: LeaseId): { readonly count: number; readonly at: (i: number) => string } {
-    const slots = this.slotsOf(id);
+  listKeysLazily(id: LeaseId): { readonly count: number; readonly at: (i: number) => string } {
+    const slots = this.copySlots(id);
     return { count: slots.length, at: (i) => this.#keys.text(slots[i] ?? 0) };
   }
 
   /** Slots of the attached keys, in no order. */
-  slotsOf(id: LeaseId): Uint32Array {
+  copySlots(id: LeaseId): Uint32Array {
     const slots = new Uint32Array(this.#slotsOf(id));
     return this.#keys.isSettled ? slots : slots.filter((slot) => this.#keys.isAlive(slot));
   }
 
   keyCountOf(id: LeaseId): number {
-    return this.#keys.isSettled ? this.#attachedCountOf(id) : this.slotsOf(id).length;
+    return this.#keys.isSettled ? this.#attachedCountOf(id) : this.copySlots(id).length;
   }
 
   /**
@@ -272,7 +272,7 @@ export class Lessor {
     this.#attachedCount = this.#attached.count;
   }
 
-  #addTo(client: string): Owner {
+  #addToOwner(client: string): Owner {
     const owner = this.#owners.get(client) ?? { client, count: 0 };
     if (owner.count === 0) this.#owners.set(client, owner);
     owner.count++;
@@ -291,8 +291,8 @@ export class Lessor {
 }
 
 function leaseDigest(id: LeaseId, ttlSec: number): number {
-  const ofId = mixWord(mixWord(0, Number(id >> 32n)), Number(BigInt.asIntN(32, id)));
-  return finished(mixInteger(ofId, ttlSec));
+  const idDigest = mixWord(mixWord(0, Number(id >> 32n)), Number(BigInt.asIntN(32, id)));
+  return finalizeDigest(mixInteger(idDigest, ttlSec));
 }
 
 export function leaseRowKey(id: LeaseId): Uint8Array {
@@ -311,7 +311,7 @@ export function leaseRow({ ttlSec, remainingSec, changedIndex }: GrantedLease): 
 }
 
 /** @throws {AssertionFailure} for an unknown format. */
-export function leaseOfRow(key: Uint8Array, value: Uint8Array): GrantedLease {
+export function decodeLeaseRow(key: Uint8Array, value: Uint8Array): GrantedLease {
   const row = asBuffer(value);
   assert(row.length === rowBytes && row[0] === formatVersion, "unknown format of a lease");
   return {

@@ -1,6 +1,6 @@
 // Visits all rows in the order of revisions: first those in the engine, then the recent ones.
 import { type Engine, Table } from "../../storage/engine.ts";
-import { mainOfKey, revisionKeyBytes, subOfKey, writeKeyOf } from "./revision.ts";
+import { mainOfKey, revisionKeyBytes, subOfKey, writeRevisionKey } from "./revision.ts";
 import type { RecentRows } from "./rows/recentRows.ts";
 
 /**
@@ -22,8 +22,8 @@ export function visitHistory(
     let stopped = false;
     const range = {
       table: Table.key,
-      from: keyOf(from.main, from.sub),
-      to: keyOf(recent.first, 0),
+      from: encodeKey(from.main, from.sub),
+      to: encodeKey(recent.first, 0),
     };
     engine.scan(range, (key, stored) => {
       stopped = !visit(mainOfKey(key), subOfKey(key), stored);
@@ -35,8 +35,8 @@ export function visitHistory(
   recent.visit(from, visit);
 }
 
-function keyOf(main: number, sub: number): Buffer {
+function encodeKey(main: number, sub: number): Buffer {
   const key = Buffer.alloc(revisionKeyBytes);
-  writeKeyOf(key, 0, main, sub);
+  writeRevisionKey(key, 0, main, sub);
   return key;
 }

@@ -22,15 +22,15 @@ const summedKeysMax = 10_000;
  * The space that a row with so many bytes of key and value can take in the store. A small row may
  * leave up to its own size empty in the previous page, and a large one has pages of its own.
  */
-function storedBytesOf(dataBytes: number): number {
+function estimateStoredBytes(dataBytes: number): number {
   const bytes = dataBytes + rowOverheadBytes;
   if (2 * bytes <= pageDataBytes) return Math.ceil((bytes * pageBytes) / (pageDataBytes - bytes));
   return Math.ceil((bytes + pageHeadBytes) / pageBytes) * pageBytes + rowOverheadBytes;
 }
 
 /** A new key also pays for the row of its deletion, so that no deletion can exceed a quota. */
-export const chargeOf = (keyBytes: number, valueBytes: number, isNewKey: boolean): number =>
-  storedBytesOf(keyBytes + valueBytes) + (isNewKey ? storedBytesOf(keyBytes) : 0);
+export const computeCharge = (keyBytes: number, valueBytes: number, isNewKey: boolean): number =>
+  estimateStoredBytes(keyBytes + valueBytes) + (isNewKey ? estimateStoredBytes(keyBytes) : 0);
 
 export class PrefixQuota {
   /** The prefix in latin1. */
@@ -95,7 +95,7 @@ export class PrefixQuotas {
   find(key: ByteSpan): PrefixQuota | undefined {
     const prefixes = this.#prefixes;
     if (prefixes.compare(key, this.#recent) !== 0) {
-      this.#recent = prefixes.positionOf(key);
+      this.#recent = prefixes.findPosition(key);
       if (prefixes.compare(key, this.#recent) !== 0) return undefined;
     }
     return this.all[this.#recent];
@@ -103,7 +103,7 @@ export class PrefixQuotas {
 
   /** The first quota whose prefix begins with this one, or with whose prefix this one begins. */
   overlapping(prefix: string): PrefixQuota | undefined {
-    const quota = this.all[this.#prefixes.positionOf(spanOf(fromLatin1(prefix)))];
+    const quota = this.all[this.#prefixes.findPosition(spanOf(fromLatin1(prefix)))];
     if (quota === undefined) return undefined;
     return quota.prefix.startsWith(prefix) || prefix.startsWith(quota.prefix) ? quota : undefined;
   }
@@ -165,7 +165,7 @@ export class PrefixQuotas {
     if (isNewKey) quota.keys++;
     quota.rows++;
     quota.dataBytes += keyBytes + valueBytes;
-    quota.usedBytes += chargeOf(keyBytes, valueBytes, isNewKey);
+    quota.usedBytes += computeCharge(keyBytes, valueBytes, isNewKey);
     this.hasChanged = true;
   }
 
@@ -195,7 +195,7 @@ export class PrefixQuotas {
     };
 
     for (let next = 0; next < slots.length; ) {
-      const position = prefixes.positionOf(keyAt(next));
+      const position = prefixes.findPosition(keyAt(next));
       const quota = this.all[position];
       if (quota === undefined) return;
 

@@ -12,7 +12,7 @@ export const revisionKeyBytes = 12;
 const two32 = 0x1_0000_0000;
 
 /** Writes `revisionKeyBytes` bytes to `target` at `offset`. */
-export function writeKeyOf(target: Buffer, offset: number, main: number, sub: number): void {
+export function writeRevisionKey(target: Buffer, offset: number, main: number, sub: number): void {
   setUint32Be(target, offset, Math.floor(main / two32));
   setUint32Be(target, offset + 4, main);
   setUint32Be(target, offset + 8, sub);

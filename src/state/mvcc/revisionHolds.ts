@@ -18,7 +18,7 @@ interface ResponseHold {
 export class RevisionHolds {
   /** Number of holds for each revision. */
   readonly #counts = new Map<number, number>();
-  readonly #ofResponses = new Set<ResponseHold>();
+  readonly #responseHolds = new Set<ResponseHold>();
 
   /** The lowest held revision, or Infinity if nothing is held. */
   get lowest(): number {
@@ -34,12 +34,12 @@ export class RevisionHolds {
   hold(revision: number, response?: HoldingResponse): () => void {
     this.#counts.set(revision, (this.#counts.get(revision) ?? 0) + 1);
     const hold = response && { revision, response, delayTicks: 0 };
-    if (hold) this.#ofResponses.add(hold);
+    if (hold) this.#responseHolds.add(hold);
 
     let isHeld = true;
     return () => {
       if (isHeld) this.#release(revision);
-      if (hold) this.#ofResponses.delete(hold);
+      if (hold) this.#responseHolds.delete(hold);
       isHeld = false;
     };
   }
@@ -53,7 +53,7 @@ export class RevisionHolds {
   tick(compacted: number, ticksMax: number, needed = (): number => compacted): number {
     let neededRevision: number | undefined;
     let expiredCount = 0;
-    for (const hold of this.#ofResponses) {
+    for (const hold of this.#responseHolds) {
       if (hold.revision >= compacted || !hold.response.waitsForClient) continue;
       hold.delayTicks++;
       if (hold.delayTicks <= ticksMax) continue;

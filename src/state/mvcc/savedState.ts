@@ -50,9 +50,9 @@ export const freshState: SavedState = {
 const formatVersion = 1;
 const formatVersionWithUsers = 2;
 /** This is added to the version while a change is partly written. */
-const aheadVersions = 2;
+const partlyWrittenOffset = 2;
 /** This is added to the version if the feature level is above 0. */
-const levelVersions = 4;
+const featureLevelOffset = 4;
 const savedBytes = 49;
 
 const encodedLength = (featureLevel: number): number =>
@@ -61,9 +61,9 @@ const encodedLength = (featureLevel: number): number =>
 export function encodeSavedState(state: SavedState): Buffer {
   const bytes = Buffer.allocUnsafeSlow(encodedLength(state.featureLevel));
   bytes[0] = state.hasUsers ? formatVersionWithUsers : formatVersion;
-  if (state.isPartlyWritten) bytes[0] += aheadVersions;
+  if (state.isPartlyWritten) bytes[0] += partlyWrittenOffset;
   if (state.featureLevel > 0) {
-    bytes[0] += levelVersions;
+    bytes[0] += featureLevelOffset;
     bytes[savedBytes] = state.featureLevel;
   }
 
@@ -80,8 +80,9 @@ export function encodeSavedState(state: SavedState): Buffer {
 export function decodeSavedState(bytes: Uint8Array): SavedState {
   const featureLevel = bytes[savedBytes] ?? 0;
   checkLevel(featureLevel);
-  const version = (bytes[0] ?? 0) - (featureLevel > 0 ? levelVersions : 0);
-  const isKnown = version >= formatVersion && version <= formatVersionWithUsers + aheadVersions;
+  const version = (bytes[0] ?? 0) - (featureLevel > 0 ? featureLevelOffset : 0);
+  const isKnown =
+    version >= formatVersion && version <= formatVersionWithUsers + partlyWrittenOffset;
   const isComplete = bytes.length === encodedLength(featureLevel);
   assert(isComplete && isKnown, `unknown store format ${bytes[0]}`);
 
@@ -93,7 +94,7 @@ export function decodeSavedState(bytes: Uint8Array): SavedState {
     compacted: view.getFloat64(25),
     swept: view.getFloat64(33),
     digest: view.getFloat64(41),
-    hasUsers: version - (isPartlyWritten ? aheadVersions : 0) === formatVersionWithUsers,
+    hasUsers: version - (isPartlyWritten ? partlyWrittenOffset : 0) === formatVersionWithUsers,
     featureLevel,
     isPartlyWritten,
   };

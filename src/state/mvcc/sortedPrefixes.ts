@@ -25,7 +25,7 @@ export class SortedPrefixes {
   }
 
   /** The position of the key's prefix, or else of the first later one. */
-  positionOf(key: ByteSpan): number {
+  findPosition(key: ByteSpan): number {
     let low = 0;
     let high = this.#offsets.length - 1;
     while (low < high) {
@@ -40,7 +40,7 @@ export class SortedPrefixes {
 
   /** @returns the position of the new prefix. */
   add(prefix: Uint8Array): number {
-    const position = this.positionOf({ bytes: prefix, from: 0, to: prefix.length });
+    const position = this.findPosition({ bytes: prefix, from: 0, to: prefix.length });
     const from = this.#offsets[position] ?? 0;
     const length = (this.#offsets.at(-1) ?? 0) + prefix.length;
     if (length > this.#bytes.length) {

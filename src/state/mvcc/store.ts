@@ -10,7 +10,7 @@ import { checkLevel } from "../../base/features.ts";
 import { fullMemoryLimits } from "../../base/memory/memoryLimits.ts";
 import type { OnProgress } from "../../base/ports.ts";
 import { type Engine, type EngineBatch, Table } from "../../storage/engine.ts";
-import { finished } from "./checksums/digest.ts";
+import { finalizeDigest } from "./checksums/digest.ts";
 import { type HashKind, HashRun } from "./checksums/hash.ts";
 import { KeyDigestRun } from "./checksums/keyDigest.ts";
 import { Compaction } from "./compaction.ts";
@@ -22,7 +22,7 @@ import type { HashSeed } from "./index/keyHash.ts";
 import { type LeaseIndex, noLeases } from "./leases.ts";
 import type { PrefixQuotas } from "./prefixQuotas.ts";
 import { ReadView } from "./queries/readView.ts";
-import { revisionKeyBytes, writeKeyOf } from "./revision.ts";
+import { revisionKeyBytes, writeRevisionKey } from "./revision.ts";
 import type { HoldingResponse } from "./revisionHolds.ts";
 import { RecentRows } from "./rows/recentRows.ts";
 import { RowWriter } from "./rows/row.ts";
@@ -121,12 +121,12 @@ export class Store {
   /** The count of puts at the last `settle`, if that left work. */
   #putCountAtLastSettle: number | undefined;
 
-  private constructor(state: StoreState, saved: SavedState, leftovers: number[]) {
+  private constructor(state: StoreState, saved: SavedState, uncommitted: number[]) {
     this.#state = state;
     this.#saved = saved;
     this.#featureLevel = saved.featureLevel;
     this.isPartlyWritten = saved.isPartlyWritten;
-    this.#uncommittedRevisions = leftovers;
+    this.#uncommittedRevisions = uncommitted;
     this.#partialBatchRowsMax = state.longDeletes.batchRowsMax;
     this.#sweptRevisionInBatch = state.swept;
     this.#sweptRevisionInEngine = state.swept;
@@ -248,7 +248,7 @@ export class Store {
    */
   stateHash(): number {
     assert(this.#state.hasDigest, "the store has a digest");
-    return finished(this.#state.digest);
+    return finalizeDigest(this.#state.digest);
   }
 
   /**
@@ -496,7 +496,7 @@ export class Store {
   #takeDeletions(pairs: readonly number[], deletes: EngineBatch["deletes"][number][]): void {
     const keys = Buffer.allocUnsafeSlow((pairs.length / 2) * revisionKeyBytes);
     for (let i = 0, at = 0; i < pairs.length; i += 2, at += revisionKeyBytes) {
-      writeKeyOf(keys, at, pairs[i] ?? 0, pairs[i + 1] ?? 0);
+      writeRevisionKey(keys, at, pairs[i] ?? 0, pairs[i + 1] ?? 0);
       deletes.push({ table: Table.key, key: keys.subarray(at, at + revisionKeyBytes) });
     }
   }

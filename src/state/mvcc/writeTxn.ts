@@ -5,7 +5,7 @@
 import { assert } from "../../base/assert.ts";
 import { type LeaseId, noLease, Revision } from "../../base/brand.ts";
 import { type ByteSpan, spanOf } from "../../base/bytes.ts";
-import { type KeyValueSpans, pairOf, rowValue } from "../../protocol/proto/row.ts";
+import { type KeyValueSpans, rowValue, toKeyValueSpans } from "../../protocol/proto/row.ts";
 import type { SlotList } from "./deletedKeys.ts";
 import type { KeyVersion } from "./index/keyHistory.ts";
 import { noKey } from "./index/keyTable.ts";
@@ -61,7 +61,7 @@ export class WriteTxn {
     const state = this.#state;
     const { index } = state;
     const sub = this.#nextSubRevision;
-    const slot = this.#enter(pair.key, pair.value.to - pair.value.from, lease);
+    const slot = this.#recordPut(pair.key, pair.value.to - pair.value.from, lease);
 
     const place = state.writer.put(index.lastPut, pair, lease);
     state.rows.recent.append(state.revision, sub, place);
@@ -77,14 +77,14 @@ export class WriteTxn {
     const state = this.#state;
     const { index, rows } = state;
     const isBehind = rows.recent.pendingBytes > state.copyBytesMax();
-    const source = isBehind ? rows.sourceOf(modified, fromSub) : undefined;
+    const source = isBehind ? rows.findValueSource(modified, fromSub) : undefined;
     if (source === undefined || source.valueBytes <= copyOverheadBytes) {
-      this.put(pairOf(key, rowValue(rows.read(modified, fromSub))), lease);
+      this.put(toKeyValueSpans(key, rowValue(rows.read(modified, fromSub))), lease);
       return;
     }
 
     const sub = this.#nextSubRevision;
-    const slot = this.#enter(spanOf(key), source.valueBytes, lease);
+    const slot = this.#recordPut(spanOf(key), source.valueBytes, lease);
     const text = index.text(slot);
     const copy = new RowCopy({ head: index.lastPut, sub, key: text, lease, source });
     rows.recent.appendCopy(state.revision, sub, copy);
@@ -93,7 +93,7 @@ export class WriteTxn {
   }
 
   /** Records a put everywhere except in the rows, and returns the slot of its key. */
-  #enter(key: ByteSpan, valueBytes: number, lease: LeaseId): number {
+  #recordPut(key: ByteSpan, valueBytes: number, lease: LeaseId): number {
     const state = this.#state;
     const { index, leases, quotas } = state;
     const main = this.#revisionAtBegin + 1;
@@ -141,13 +141,13 @@ export class WriteTxn {
       return this.#deleteLong(index.endAll(range, first, count), deleted);
     }
 
-    const doomed: number[] = [];
+    const liveSlots: number[] = [];
     index.visit(range, (slot) => {
-      if (index.isAlive(slot)) doomed.push(slot);
-      return doomed.length < count;
+      if (index.isAlive(slot)) liveSlots.push(slot);
+      return liveSlots.length < count;
     });
-    for (const slot of doomed) this.#delete(slot, deleted);
-    return doomed.length;
+    for (const slot of liveSlots) this.#delete(slot, deleted);
+    return liveSlots.length;
   }
 
   /**

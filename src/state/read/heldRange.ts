@@ -12,9 +12,9 @@ export function heldRange(
   work: Pick<HeldRows, "keysPerStep" | "keysToVisit">,
 ): RangeOutcome {
   const { read, write, revision } = store;
-  const isOfNow = request.revision <= 0;
-  const subEnd = isOfNow && write.changed ? write.nextSub : undefined;
-  const source = read.source(request, isOfNow ? revision : request.revision, subEnd);
+  const isCurrent = request.revision <= 0;
+  const subEnd = isCurrent && write.changed ? write.nextSub : undefined;
+  const source = read.source(request, isCurrent ? revision : request.revision, subEnd);
   const steps = source.open();
 
   return {

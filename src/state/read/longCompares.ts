@@ -7,8 +7,8 @@ import { contains } from "../../base/collections/intervals.ts";
 import type { Interval } from "../../base/collections/rangeTree.ts";
 import type { CompareResult, CompareResults } from "../../protocol/proto/compareResults.ts";
 import type { Compare, RequestOp, TxnRequest } from "../../protocol/proto/kv.ts";
-import { comparesOf, holdsFor, holdsForRow, readsRows } from "../apply/compare.ts";
-import { intervalOf } from "../auth/keySet.ts";
+import { collectCompares, holdsFor, holdsForRow, readsRows } from "../apply/compare.ts";
+import { spanToInterval } from "../auth/keySet.ts";
 import type { KeyVersion } from "../mvcc/index/keyHistory.ts";
 import { keyRange } from "../mvcc/queries/rangeQuery.ts";
 import type { ListRow, RowCursor, StepBounds } from "../mvcc/rows/rowCursor.ts";
@@ -42,7 +42,7 @@ const addNestedRows = (rows: number, op: RequestOp): number =>
 
 /** Whether the compares of all branches need too many keys, bytes or disk reads for one turn. */
 export function hasLongCompares(store: Store, request: TxnRequest, bounds: ReadBounds): boolean {
-  const guards = comparesOf(request);
+  const guards = collectCompares(request);
   let keys = 0;
   let rows = 0;
   for (const guard of guards) {
@@ -78,7 +78,7 @@ export class LongCompares {
   /** @param hasWantedRows the compares are short, and their rows were asked for. */
   constructor(request: TxnRequest, hasWantedRows = false) {
     this.#hasWantedRows = hasWantedRows;
-    this.#guards = comparesOf(request);
+    this.#guards = collectCompares(request);
   }
 
   /**
@@ -165,7 +165,7 @@ class Scan {
     this.#cursor = cursor;
     this.#store = store;
     this.#guard = guard;
-    this.#interval = intervalOf(guard);
+    this.#interval = spanToInterval(guard);
     this.nextKey = this.#interval.from;
   }
 

@@ -11,7 +11,7 @@ import { isByKey, keyRange, Order, Target } from "../mvcc/queries/rangeQuery.ts"
 import { errNeedsSteps, ResponseBytes } from "../mvcc/queries/responseBytes.ts";
 import type { Store } from "../mvcc/store.ts";
 import { range } from "./range.ts";
-import { bytesOfAttempt, defaultReadBounds, type ReadBounds } from "./readBounds.ts";
+import { beginReadAttempt, defaultReadBounds, type ReadBounds } from "./readBounds.ts";
 import { type ReadProgress, ReadTask } from "./readTask.ts";
 import { ResponseRows } from "./responseRows.ts";
 
@@ -103,7 +103,7 @@ export function beginRange(
   if (isLong) return startLongRange(store, request, parts, keys);
 
   try {
-    return range(store, request, bytesOfAttempt(parts.bytesMax, bounds));
+    return range(store, request, beginReadAttempt(parts.bytesMax, bounds));
   } catch (error) {
     if (error !== errNeedsSteps) throw error;
     return startLongRange(store, request, parts, keys);
@@ -134,11 +134,11 @@ function startLongRange(
 export function keysToScan(store: Store, request: RangeRequest): number {
   const { key, rangeEnd, revision, limit, countOnly, sortTarget } = request;
   if (rangeEnd.length === 0) return 1;
-  const isOfNow = revision <= 0 || revision >= store.revision;
-  if (countOnly && isOfNow) return 0;
+  const isCurrent = revision <= 0 || revision >= store.revision;
+  if (countOnly && isCurrent) return 0;
   if (sortTarget === Target.value && !countOnly) return Number.POSITIVE_INFINITY;
 
   const { dead, all } = store.read.countDead(keyRange(key, rangeEnd));
-  const stopsAtLimit = limit > 0 && isOfNow && isByKey(request);
+  const stopsAtLimit = limit > 0 && isCurrent && isByKey(request);
   return stopsAtLimit ? Math.min(all, limit + dead) : all;
 }

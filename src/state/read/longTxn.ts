@@ -12,12 +12,12 @@ import { errNeedsSteps, ResponseBytes } from "../mvcc/queries/responseBytes.ts";
 import type { Store } from "../mvcc/store.ts";
 import { hasLongCompares, mayHaveLongCompares } from "./longCompares.ts";
 import { keysToScan, type LongReadLimits, readRange } from "./longRange.ts";
-import { bytesOfAttempt, defaultReadBounds, type ReadBounds } from "./readBounds.ts";
+import { beginReadAttempt, defaultReadBounds, type ReadBounds } from "./readBounds.ts";
 import { type ReadProgress, ReadTask } from "./readTask.ts";
 
 export type LongTxn = ReadTask<LongTxnOutcome>;
 
-const taskOf = (request: TxnRequest, limits: LongReadLimits, keys: number): LongTxn =>
+const createTask = (request: TxnRequest, limits: LongReadLimits, keys: number): LongTxn =>
   new ReadTask(
     (store, progress) => longTxn(store, request, limits, progress),
     (access) => access.rejection ?? access.txn(request),
@@ -31,14 +31,14 @@ function* longTxn(
   progress: ReadProgress,
 ): Task<LongTxnOutcome> {
   const { revision, compactedRevision } = store;
-  const requested = rangesOf([...success, ...failure])
+  const requested = selectRanges([...success, ...failure])
     .map((range) => range.revision)
     .filter((at) => at > 0 && at >= compactedRevision);
   const release = store.hold(minOf([revision, ...requested]));
 
   try {
     const succeeded = yield* allHoldAt(store, compare, { revision, step: bounds.step });
-    const ranges = rangesOf(succeeded ? success : failure);
+    const ranges = selectRanges(succeeded ? success : failure);
     for (const range of ranges) {
       const error = revisionRejection({ revision, compactedRevision }, range.revision);
       if (error !== undefined) throw error;
@@ -70,27 +70,27 @@ export function beginTxn(
   const isLong =
     keys >= bounds.singleStepKeysMax ||
     (mayHaveLongCompares(request) && hasLongCompares(store, request, bounds));
-  if (isLong) return taskOf(request, parts, keys);
+  if (isLong) return createTask(request, parts, keys);
 
   try {
-    return readTxn(store, request, bytesOfAttempt(parts.bytesMax, bounds));
+    return readTxn(store, request, beginReadAttempt(parts.bytesMax, bounds));
   } catch (error) {
     if (error !== errNeedsSteps) throw error;
-    return taskOf(request, parts, keys);
+    return createTask(request, parts, keys);
   }
 }
 
 /** Number of keys to visit for the compares and the longer branch. */
 function txnKeysToScan(store: Store, { compare, success, failure }: TxnRequest): number {
-  const keysOf = (ops: readonly RequestOp[]): number =>
-    rangesOf(ops).reduce((sum, request) => sum + keysToScan(store, request), 0);
+  const countKeys = (ops: readonly RequestOp[]): number =>
+    selectRanges(ops).reduce((sum, request) => sum + keysToScan(store, request), 0);
   const guarded = compare.reduce((sum, guard) => sum + guardedKeys(store, guard), 0);
-  return guarded + Math.max(keysOf(success), keysOf(failure));
+  return guarded + Math.max(countKeys(success), countKeys(failure));
 }
 
 function guardedKeys(store: Store, { key, rangeEnd }: Compare): number {
   return rangeEnd.length === 0 ? 1 : store.read.countDead(keyRange(key, rangeEnd)).all;
 }
 
-const rangesOf = (ops: readonly RequestOp[]): readonly RangeRequest[] =>
+const selectRanges = (ops: readonly RequestOp[]): readonly RangeRequest[] =>
   ops.flatMap((op) => (op.kind === "range" ? [op.request] : []));

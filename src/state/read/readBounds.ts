@@ -30,7 +30,7 @@ export const defaultReadBounds: ReadBounds = {
 };
 
 /** Measures a read that is tried at once, for a response of at most `bytesMax`. */
-export const bytesOfAttempt = (
+export const beginReadAttempt = (
   bytesMax: number,
   { singleStepBytesMax }: ReadBounds,
 ): ResponseBytes =>

@@ -57,7 +57,7 @@ export class WatchCapacity {
     if (stream.idCount >= this.#limits.watchersPerStreamMax) return false;
     while (this.#isFull(interval)) {
       const { watcherCount } = this;
-      const hasAsked = this.#holderOf(stream).account.reclaimFromOthers(weightOf(interval));
+      const hasAsked = this.#getOrAddHolder(stream).account.reclaimFromOthers(weightOf(interval));
       if (!hasAsked || this.watcherCount === watcherCount) return false;
     }
     return true;
@@ -74,12 +74,12 @@ export class WatchCapacity {
 
   /** @param isAlone whether its range has no other watcher. */
   add({ stream, span: { interval } }: Watcher, isAlone: boolean): void {
-    this.#holderOf(stream).account.take(weightOf(interval));
+    this.#getOrAddHolder(stream).account.take(weightOf(interval));
     this.#count(interval, isAlone, 1);
   }
 
   remove({ stream, span: { interval } }: Watcher, isAlone: boolean): void {
-    this.#holderOf(stream).account.release(weightOf(interval));
+    this.#getOrAddHolder(stream).account.release(weightOf(interval));
     this.#count(interval, isAlone, -1);
   }
 
@@ -110,7 +110,7 @@ export class WatchCapacity {
     );
   }
 
-  #holderOf(stream: WatchStream): Holder {
+  #getOrAddHolder(stream: WatchStream): Holder {
     const { group, connection } = stream.queueClient;
     let holder = this.#holders.get(connection);
     if (holder === undefined) {
@@ -129,8 +129,8 @@ export class WatchCapacity {
   #evictFrom(streams: ReadonlySet<WatchStream>, weight: number): void {
     let left = weight;
     // The member's own watchers, such as those of waiting locks, are never cancelled.
-    const ofClients = [...streams].filter(({ sink }) => sink.client !== undefined);
-    for (const stream of ofClients.sort((a, b) => b.watchers.size - a.watchers.size)) {
+    const clientStreams = [...streams].filter(({ sink }) => sink.client !== undefined);
+    for (const stream of clientStreams.sort((a, b) => b.watchers.size - a.watchers.size)) {
       for (const watcher of [...stream.watchers.values()].reverse()) {
         if (left <= 0) return;
         left -= weightOf(watcher.span.interval);

@@ -180,7 +180,7 @@ export class CatchUp {
         cost += this.#sendLong(store, watcher);
         continue;
       }
-      if (this.#finish(store, watcher)) continue;
+      if (this.#finishIfDone(store, watcher)) continue;
 
       const cursor = store.rows.cursor((list) => {
         cost += this.#listRows(store, watcher, list);
@@ -211,7 +211,7 @@ export class CatchUp {
   }
 
   /** @returns false if the watcher has revisions to read; otherwise it is now live or cancelled. */
-  #finish({ revision, compactedRevision: floor }: Store, watcher: Watcher): boolean {
+  #finishIfDone({ revision, compactedRevision: floor }: Store, watcher: Watcher): boolean {
     if (watcher.next < floor) return this.#host.onCompacted(watcher, floor);
     if (watcher.next <= revision) return false;
     this.#host.onCaughtUp(watcher);
@@ -244,7 +244,7 @@ export class CatchUp {
       if (stream === undefined) break;
       // The stream may have stalled, or its watcher may have been served, since it was queued.
       const watcher = watcherInTurn(stream);
-      if (watcher && this.#historyReaders.has(watcher) && !this.#finish(store, watcher)) {
+      if (watcher && this.#historyReaders.has(watcher) && !this.#finishIfDone(store, watcher)) {
         const chunk = new HistoryChunk(store, this.#host.tree, watcher.next, this.#options);
         return { chunk, watcher };
       }
@@ -261,7 +261,7 @@ export class CatchUp {
     } else if (chunk instanceof HistoryChunk) {
       this.#readChunk(store, chunk, watcher);
     } else if (chunk.step()) {
-      for (const each of this.#readersOf(chunk.ranges, watcher)) {
+      for (const each of this.#listReaders(chunk.ranges, watcher)) {
         if (each.next === chunk.revision) this.#assign(each, chunk, store.revision);
       }
       this.#endScan(scan);
@@ -272,7 +272,7 @@ export class CatchUp {
     // A compaction may have overtaken the chunk while its rows were fetched.
     const isOvertaken = chunk.from < store.compactedRevision;
     const isNeeded =
-      !isOvertaken || (this.#historyReaders.has(watcher) && !this.#finish(store, watcher));
+      !isOvertaken || (this.#historyReaders.has(watcher) && !this.#finishIfDone(store, watcher));
     if (isNeeded) {
       this.#ahead ??= store.rows.readAhead();
       if (!chunk.step(this.#ahead)) return;
@@ -281,13 +281,13 @@ export class CatchUp {
         chunk.release();
         return;
       }
-      this.#distribute(chunk, this.#readersOf(chunk.backlogs.keys(), watcher), store.revision);
+      this.#distribute(chunk, this.#listReaders(chunk.backlogs.keys(), watcher), store.revision);
     }
     this.#endScan({ chunk, watcher });
   }
 
   /** The watchers for which the scan has collected all events, starting with `first`. */
-  #readersOf(ranges: Iterable<WatchedRange>, first: Watcher): readonly Watcher[] {
+  #listReaders(ranges: Iterable<WatchedRange>, first: Watcher): readonly Watcher[] {
     const watchers = [first, ...this.#historyReaders];
     for (const { behind } of ranges) {
       for (const each of behind) watchers.push(each);
@@ -304,7 +304,7 @@ export class CatchUp {
 
     if (message === undefined) {
       watcher.next = long.revision + 1;
-      this.#endTurnOf(watcher, revision);
+      this.#endWatcherTurn(watcher, revision);
       return;
     }
     this.#longMessages.set(watcher, message);
@@ -322,7 +322,7 @@ export class CatchUp {
     this.#forgetLongMessage(watcher);
     if (isAvailable && watcher.stream.lagging.has(watcher)) {
       watcher.next++;
-      this.#endTurnOf(watcher, store.revision);
+      this.#endWatcherTurn(watcher, store.revision);
     }
     return cost;
   }
@@ -361,11 +361,11 @@ export class CatchUp {
     const allBytes = messages.reduce((sum, { bytes }) => sum + bytes, 0);
     if (sentBytes === allBytes) watcher.next = last + 1;
     if (stream.stalled && watcher !== stream.lagging.first) stream.lagging.isFirstOverdue = true;
-    this.#endTurnOf(watcher, revision);
+    this.#endWatcherTurn(watcher, revision);
     return sentBytes;
   }
 
-  #endTurnOf(watcher: Watcher, revision: number): void {
+  #endWatcherTurn(watcher: Watcher, revision: number): void {
     this.#fetchedUpTo.delete(watcher);
     if (watcher.next > revision) this.#host.onCaughtUp(watcher);
     else watcher.stream.lagging.moveToEnd(watcher);

@@ -20,7 +20,7 @@ export interface EventCoding {
 }
 
 /** Creates the event for a row of the history, with a copy of the row. */
-export const eventOfStored = (revision: number, key: string, stored: Uint8Array): KeyEvent =>
+export const createEventFromRow = (revision: number, key: string, stored: Uint8Array): KeyEvent =>
   new KeyEvent({
     revision,
     kind: isTombstone(stored) ? "delete" : "put",
@@ -61,8 +61,8 @@ export class KeyEvent {
   }
 
   #encodeWithPrev(coding: EventCoding): Uint8Array {
-    const creation = this.kind === "put" && rowCreateRevision(this.row) === this.revision;
-    const prevRow = creation ? undefined : coding.readRow(this.key, this.revision - 1);
+    const isCreation = this.kind === "put" && rowCreateRevision(this.row) === this.revision;
+    const prevRow = isCreation ? undefined : coding.readRow(this.key, this.revision - 1);
     if (prevRow === undefined) return this.encoded(false, coding);
     return coding.encode(this.kind, this.row, prevRow);
   }

@@ -20,7 +20,7 @@ export const sharedWants: number = Want.prevKv | Want.noPut | Want.noDelete | Wa
 export const wantsKind = (wants: number, kind: "put" | "delete"): boolean =>
   (wants & (kind === "put" ? Want.noPut : Want.noDelete)) === 0;
 
-export function bitsOf(wants: WatchFlags): number {
+export function packWatchFlags(wants: WatchFlags): number {
   return (
     (wants.prevKv ? Want.prevKv : 0) |
     (wants.noPut ? Want.noPut : 0) |

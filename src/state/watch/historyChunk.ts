@@ -7,7 +7,7 @@ import type { ReadAhead } from "../mvcc/rows/readAhead.ts";
 import { rowOfStored } from "../mvcc/rows/row.ts";
 import type { ListRow, RowCursor } from "../mvcc/rows/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
-import { type EventCoding, eventOfStored, type KeyEvent } from "./event.ts";
+import { createEventFromRow, type EventCoding, type KeyEvent } from "./event.ts";
 import { Backlog, messageRevisionsMax } from "./message.ts";
 import type { WatchedRange } from "./stream.ts";
 
@@ -152,7 +152,7 @@ export class HistoryChunk implements Chunk {
       if (span.behind.length === 0) return;
       if (event === undefined) {
         this.#bytes += stored.length;
-        event = eventOfStored(revision, key, stored);
+        event = createEventFromRow(revision, key, stored);
       }
 
       let backlog = this.backlogs.get(span);

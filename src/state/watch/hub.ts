@@ -21,7 +21,7 @@ import { defaultWatchLimits, WatchCapacity, type WatchLimits } from "./capacity.
 import { CatchUp, roundRowsMax, stepRowsMax } from "./catchUp.ts";
 import { Deferrals, progressRequestsMax } from "./deferrals.ts";
 import { type EncodeEvent, type EventCoding, KeyEvent } from "./event.ts";
-import { bitsOf, Want } from "./flags.ts";
+import { packWatchFlags, Want } from "./flags.ts";
 import { bytesAtOnceMax } from "./historyChunk.ts";
 import { isUnchangedKey } from "./indexedCatchUp.ts";
 import { LongDeliveries } from "./longDeliveries.ts";
@@ -270,7 +270,7 @@ export class WatchHub implements WatchStreamHost {
 
   /** @see WatchStream.create */
   create(stream: WatchStream, spec: WatchSpec): CreateResult {
-    const interval = intervalOf(spec);
+    const interval = toInterval(spec);
     if (interval.to !== undefined && interval.to <= interval.from) return "emptyRange";
     if (spec.id !== 0 && stream.isUsed(spec.id)) return "duplicateId";
     if (!this.#capacity.makeSpace(stream, interval)) return "tooMany";
@@ -281,8 +281,8 @@ export class WatchHub implements WatchStreamHost {
     const next = startsNow ? Math.max(spec.start, revision + 1) : spec.start;
     const id = spec.id === 0 ? stream.pickId() : spec.id;
     assert(!stream.watchers.has(id), "the watchers of a stream have different IDs");
-    const wants = bitsOf(spec.wants);
-    const watcher = new Watcher({ id, stream, span: this.#spanOf(interval), wants, next });
+    const wants = packWatchFlags(spec.wants);
+    const watcher = new Watcher({ id, stream, span: this.#getOrAddRange(interval), wants, next });
 
     stream.watchers.set(id, watcher);
     stream.startRevisionMax = Math.max(stream.startRevisionMax, next);
@@ -374,7 +374,7 @@ export class WatchHub implements WatchStreamHost {
     watcher.stream.sink.onDenied(watcher.id, error);
   }
 
-  #spanOf(interval: Interval): WatchedRange {
+  #getOrAddRange(interval: Interval): WatchedRange {
     const known = this.#tree.get(interval);
     if (known !== undefined) return known;
     const span = new WatchedRange(interval);
@@ -396,7 +396,7 @@ export class WatchHub implements WatchStreamHost {
 
   #onChanges(revision: number, changes: readonly Change[]): void {
     // A short transaction can copy many large values.
-    if (changes.length > 1 && rowBytesOf(changes) > bytesAtOnceMax) {
+    if (changes.length > 1 && sumRowBytes(changes) > bytesAtOnceMax) {
       this.#onLongChange(revision, { changes, unlisted: [] });
       return;
     }
@@ -486,15 +486,15 @@ export class WatchHub implements WatchStreamHost {
   #send(watcher: Watcher, messages: readonly EventMessage[]): number {
     const { stream } = watcher;
     let bytes = 0;
-    let within = false;
+    let isBetweenFragments = false;
     for (const message of messages) {
-      if (!within && !stream.stalled) this.#postponeIfShort(watcher, message);
-      if (stream.stalled && !within) {
+      if (!isBetweenFragments && !stream.stalled) this.#postponeIfLowOnMemory(watcher, message);
+      if (stream.stalled && !isBetweenFragments) {
         this.#fallBehind(watcher, message.first);
         return bytes;
       }
       this.#sendOne(watcher, message);
-      within = message.fragment;
+      isBetweenFragments = message.fragment;
       bytes += message.bytes;
     }
     return bytes;
@@ -533,7 +533,7 @@ export class WatchHub implements WatchStreamHost {
   /**
    * The client is not at fault if memory is short, so a live watcher's events count as deferred.
    */
-  #postponeIfShort({ stream, pace }: Watcher, { bytes }: EventMessage): void {
+  #postponeIfLowOnMemory({ stream, pace }: Watcher, { bytes }: EventMessage): void {
     if (stream.sink.mustPostpone?.(bytes) !== true) return;
     stream.stalled = true;
     if (pace === Pace.live) this.#beginDeferral(stream);
@@ -601,13 +601,13 @@ export class WatchHub implements WatchStreamHost {
 
 const allowAll: WatchGuard = () => undefined;
 
-function rowBytesOf(changes: readonly Change[]): number {
+function sumRowBytes(changes: readonly Change[]): number {
   let bytes = 0;
   for (const { row } of changes) bytes += row.length;
   return bytes;
 }
 
-function intervalOf({ key, rangeEnd }: WatchSpec): Interval {
+function toInterval({ key, rangeEnd }: WatchSpec): Interval {
   const { from, to } = keyRange(key, rangeEnd);
   return { from: toLatin1(from), to: to && toLatin1(to) };
 }

@@ -51,7 +51,7 @@ export class IndexReader {
     from: number,
     lastMax: number = store.revision,
   ): IndexedRead {
-    const { list, visited } = this.#listOf(store, span, from);
+    const { list, visited } = this.#listChanges(store, span, from);
     if (list === undefined) return { chunk: undefined, cost: visited };
 
     const last = Math.min(list.last, lastMax);
@@ -63,7 +63,7 @@ export class IndexReader {
 
   /** Lists the rows that `read` needs, and returns the work done, in rows of history. */
   listRows(store: Store, span: WatchedRange, from: number, listRow: ListRow): number {
-    const { list, visited } = this.#listOf(store, span, from);
+    const { list, visited } = this.#listChanges(store, span, from);
     const { needsPrevKv } = span;
     let events = 0;
     for (const { key, main, sub } of list?.changes ?? []) {
@@ -88,7 +88,7 @@ export class IndexReader {
   }
 
   /** @returns no list if the range has too many keys or changes. */
-  #listOf(
+  #listChanges(
     store: Store,
     span: WatchedRange,
     from: number,
@@ -104,7 +104,7 @@ export class IndexReader {
     const revisions = store.revision - from + 1;
     // Reading the history is cheaper than visiting many keys, or than finding most of its rows.
     const { changes, visited } = store.read.keyChanges({
-      keys: keysOf(span.interval),
+      keys: toQueryKeys(span.interval),
       from,
       keysMax: Math.min(Math.ceil(rowsMax / 8), revisions),
       changesMax: Math.min(32 * stepRowsMax, Math.max(4 * stepRowsMax, revisions / seekRows)),
@@ -139,7 +139,7 @@ export class IndexReader {
       }
 
       cursor.advance();
-      const event = eventOf(store, change);
+      const event = readEvent(store, change);
       events.push(event);
       bytes += event.encoded(needsPrevKv, coding).length;
     }
@@ -167,7 +167,7 @@ export function isUnchangedKey(store: Store, interval: Interval, from: number): 
 
 const isOneKey = ({ from, to }: Interval): boolean => to === `${from}\0`;
 
-function keysOf(interval: Interval): string | KeyBounds {
+function toQueryKeys(interval: Interval): string | KeyBounds {
   const { from, to } = interval;
   if (isOneKey(interval)) return from;
   return {
@@ -176,7 +176,7 @@ function keysOf(interval: Interval): string | KeyBounds {
   };
 }
 
-function eventOf(store: Store, change: KeyChange): KeyEvent {
+function readEvent(store: Store, change: KeyChange): KeyEvent {
   const { key, main, sub, isDeletion } = change;
   let row: Uint8Array | undefined;
   store.history(change, (foundMain, foundSub, stored) => {

@@ -3,10 +3,16 @@
 // nothing else meanwhile, so it counts as stalled until the last part.
 import { FairQueue } from "../../base/collections/fairQueue.ts";
 import type { Store } from "../mvcc/store.ts";
-import { eventOfStored } from "./event.ts";
+import { createEventFromRow } from "./event.ts";
 import { Want, wantsKind } from "./flags.ts";
 import { costOfBytes, seekRows } from "./indexedCatchUp.ts";
-import { eventPartBytesMin, eventsOf, type LongMessage, type Part, partOf } from "./longMessage.ts";
+import {
+  eventPartBytesMin,
+  type LongMessage,
+  type Part,
+  packEvents,
+  unpackEvents,
+} from "./longMessage.ts";
 import type { EventMessage } from "./message.ts";
 import { RevisionRows } from "./revisionRows.ts";
 import type { Watcher, WatchStream } from "./stream.ts";
@@ -47,7 +53,7 @@ interface Delivery {
   nextSub: number;
   partCount: number;
   fragmentIndex: number;
-  sentBytes: number;
+  fragmentBytesSent: number;
   /** Whether it waits for `onDrained`. If not, it is queued. */
   isWaiting: boolean;
 }
@@ -87,7 +93,7 @@ export class LongDeliveries {
       nextSub: message.firstSub,
       partCount: 0,
       fragmentIndex: 0,
-      sentBytes: 0,
+      fragmentBytesSent: 0,
       isWaiting: false,
     };
     this.#open.set(watcher.stream, delivery);
@@ -168,7 +174,8 @@ export class LongDeliveries {
       return seekRows;
     }
 
-    const unsentBytes = (message.fragmentLengths[delivery.fragmentIndex] ?? 0) - delivery.sentBytes;
+    const unsentBytes =
+      (message.fragmentLengths[delivery.fragmentIndex] ?? 0) - delivery.fragmentBytesSent;
     const bytesMax = Math.min(unsentBytes, eventPartBytesMin);
     if (watcher.stream.sink.mustPostpone?.(bytesMax) === true) {
       delivery.isWaiting = true;
@@ -195,7 +202,8 @@ export class LongDeliveries {
   #send(delivery: Delivery, part: Part, laterBytes: number): void {
     const { watcher, message, revision } = delivery;
     const fragment = delivery.fragmentIndex + 1 < message.fragmentLengths.length;
-    delivery.sentBytes = laterBytes > 0 ? delivery.sentBytes + part.bytes.length : 0;
+    delivery.fragmentBytesSent =
+      laterBytes > 0 ? delivery.fragmentBytesSent + part.bytes.length : 0;
     if (laterBytes === 0) delivery.fragmentIndex++;
     delivery.partCount++;
     delivery.nextSub = part.lastSub + 1;
@@ -204,7 +212,7 @@ export class LongDeliveries {
       revision,
       first: message.source.revision,
       last: message.source.revision,
-      events: { [Symbol.iterator]: () => eventsOf(part) },
+      events: { [Symbol.iterator]: () => unpackEvents(part) },
       parts: [part.bytes],
       count: part.lengths.length,
       bytes: part.bytes.length,
@@ -243,12 +251,12 @@ function readPart(
   const rowCount = rows.step(bytesMax, (key, stored, sub) => {
     lastSub = sub;
     if (!contains(message, key)) return 0;
-    const event = eventOfStored(source.revision, key, stored);
+    const event = createEventFromRow(source.revision, key, stored);
     if (!wantsKind(wants, event.kind)) return 0;
 
     const encoded = event.encoded((wants & Want.prevKv) !== 0, source.coding);
     events.push(encoded);
     return encoded.length;
   });
-  return { part: events.length > 0 ? partOf(events, lastSub) : undefined, rowCount };
+  return { part: events.length > 0 ? packEvents(events, lastSub) : undefined, rowCount };
 }

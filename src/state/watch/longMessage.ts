@@ -18,13 +18,13 @@ export interface Part {
   readonly lastSub: number;
 }
 
-export const partOf = (events: readonly Uint8Array[], lastSub: number): Part => ({
+export const packEvents = (events: readonly Uint8Array[], lastSub: number): Part => ({
   lastSub,
   bytes: joinBytes(events),
   lengths: new Uint32Array(events.map(({ length }) => length)),
 });
 
-export function* eventsOf({ bytes, lengths }: Part): Generator<Uint8Array> {
+export function* unpackEvents({ bytes, lengths }: Part): Generator<Uint8Array> {
   let at = 0;
   for (const length of lengths) {
     yield bytes.subarray(at, at + length);
@@ -96,7 +96,8 @@ export class LongMessage {
 
   /** Ends the current part. Call it after the last event. */
   pack(): void {
-    if (this.#unpacked.length > 0) this.parts?.push(partOf(this.#unpacked.splice(0), this.lastSub));
+    if (this.#unpacked.length > 0)
+      this.parts?.push(packEvents(this.#unpacked.splice(0), this.lastSub));
     this.#unpackedBytes = 0;
   }
 

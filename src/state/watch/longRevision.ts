@@ -3,7 +3,7 @@
 import { Revision } from "../../base/brand.ts";
 import type { RangeTree } from "../../base/collections/rangeTree.ts";
 import type { Store } from "../mvcc/store.ts";
-import { eventOfStored, type KeyEvent } from "./event.ts";
+import { createEventFromRow, type KeyEvent } from "./event.ts";
 import { sharedWants, Want, wantsKind } from "./flags.ts";
 import type { ChunkOptions } from "./historyChunk.ts";
 import { LongMessage, type LongSource } from "./longMessage.ts";
@@ -84,7 +84,7 @@ export class LongRevision {
   #needsPrevKv(key: string): boolean {
     let isNeeded = false;
     this.#options.tree.visit(key, (span) => {
-      isNeeded ||= this.#messagesOf(span).some(({ wants }) => (wants & Want.prevKv) !== 0);
+      isNeeded ||= this.#getOrAddMessages(span).some(({ wants }) => (wants & Want.prevKv) !== 0);
     });
     return isNeeded;
   }
@@ -95,8 +95,8 @@ export class LongRevision {
     let event: KeyEvent | undefined;
     let bytes = 0;
     this.#options.tree.visit(key, (span) => {
-      for (const message of this.#messagesOf(span)) {
-        event ??= eventOfStored(this.revision, key, stored);
+      for (const message of this.#getOrAddMessages(span)) {
+        event ??= createEventFromRow(this.revision, key, stored);
         if (!wantsKind(message.wants, event.kind)) continue;
         const encoded = event.encoded((message.wants & Want.prevKv) !== 0, this.#source.coding);
         bytes = Math.max(bytes, encoded.length);
@@ -107,7 +107,7 @@ export class LongRevision {
     return bytes;
   }
 
-  #messagesOf(span: WatchedRange): readonly LongMessage[] {
+  #getOrAddMessages(span: WatchedRange): readonly LongMessage[] {
     const known = this.#messages.get(span);
     if (known !== undefined) return known;
     if (span.behind.length === 0) return [];

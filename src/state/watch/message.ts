@@ -59,7 +59,7 @@ export class Backlog {
   ): boolean {
     // Another watcher with the same options has its messages already.
     if (this.#shared.has(wants & sharedWants)) return true;
-    for (const event of wanted(this.events, { wants, next: 0 })) {
+    for (const event of selectWanted(this.events, { wants, next: 0 })) {
       if (!mayRead(event)) return false;
       event.encoded(true, coding);
     }
@@ -68,30 +68,33 @@ export class Backlog {
 
   /** @param revision goes into the headers. If undefined, each message uses its last revision. */
   messages(
-    wishes: MessageOptions,
+    options: MessageOptions,
     coding: EventCoding,
     revision: number | undefined,
   ): readonly EventMessage[] {
     const [oldest] = this.events;
     // Watchers with the same options and position share their messages. The position is relative,
     // since a multiple of a restored revision may not be a safe integer.
-    const skipped = oldest === undefined ? 0 : Math.max(0, wishes.next - oldest.revision);
-    const name = skipped * (sharedWants + 1) + (wishes.wants & sharedWants);
+    const skipped = oldest === undefined ? 0 : Math.max(0, options.next - oldest.revision);
+    const cacheKey = skipped * (sharedWants + 1) + (options.wants & sharedWants);
 
-    let messages = this.#shared.get(name);
+    let messages = this.#shared.get(cacheKey);
     if (messages === undefined) {
-      messages = cut(wanted(this.events, wishes), wishes.wants, coding, revision);
-      this.#shared.set(name, messages);
+      messages = buildMessages(selectWanted(this.events, options), options.wants, coding, revision);
+      this.#shared.set(cacheKey, messages);
     }
     return messages;
   }
 }
 
-function wanted(events: readonly KeyEvent[], { wants, next }: MessageOptions): readonly KeyEvent[] {
+function selectWanted(
+  events: readonly KeyEvent[],
+  { wants, next }: MessageOptions,
+): readonly KeyEvent[] {
   return events.filter(({ revision, kind }) => revision >= next && wantsKind(wants, kind));
 }
 
-function cut(
+function buildMessages(
   events: readonly KeyEvent[],
   wants: number,
   coding: EventCoding,
@@ -131,7 +134,7 @@ function cut(
       fragment: false,
     };
     if ((wants & Want.fragment) !== 0 && bytes >= coding.fragmentBytesMax) {
-      for (const fragment of fragments(unfragmented, coding)) messages.push(fragment);
+      for (const fragment of splitIntoFragments(unfragmented, coding)) messages.push(fragment);
     } else {
       messages.push(unfragmented);
     }
@@ -146,7 +149,7 @@ function cut(
 export const startsFragment = (event: Uint8Array, bytes: number, coding: EventCoding): boolean =>
   bytes > 0 && bytes + event.length >= coding.fragmentBytesMax;
 
-function fragments(unfragmented: EventMessage, coding: EventCoding): EventMessage[] {
+function splitIntoFragments(unfragmented: EventMessage, coding: EventCoding): EventMessage[] {
   const groups: Uint8Array[][] = [];
   let bytes = 0;
   for (const event of unfragmented.parts) {

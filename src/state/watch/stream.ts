@@ -230,20 +230,20 @@ export class WatchedRange {
   }
 
   remove(watcher: Watcher): void {
-    const among = watcher.pace === Pace.live ? this.live : this.behind;
-    const last = among.at(-1);
+    const list = watcher.pace === Pace.live ? this.live : this.behind;
+    const last = list.at(-1);
     if (last === undefined) return;
-    among[watcher.slot] = last;
+    list[watcher.slot] = last;
     last.slot = watcher.slot;
-    among.length--;
+    list.length--;
   }
 }
 
 const noWatchers: Watcher[] = [];
 
-function withWatcher(among: Watcher[], watcher: Watcher): Watcher[] {
-  watcher.slot = among.length;
-  if (among === noWatchers) return [watcher];
-  among.push(watcher);
-  return among;
+function withWatcher(list: Watcher[], watcher: Watcher): Watcher[] {
+  watcher.slot = list.length;
+  if (list === noWatchers) return [watcher];
+  list.push(watcher);
+  return list;
 }

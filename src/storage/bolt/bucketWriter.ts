@@ -62,8 +62,9 @@ export class BucketWriter {
   /** @returns the value of this bucket's entry: the bucket itself if small, else its root page. */
   endNested(): Uint8Array {
     const { draft } = this.#level(0);
-    if (this.#levels.length > 1 || draft.bytes > inlineBytesMax) return bucketHead(this.end());
-    return Buffer.concat([bucketHead(0), draft.take(0)]);
+    if (this.#levels.length > 1 || draft.bytes > inlineBytesMax)
+      return encodeBucketHead(this.end());
+    return Buffer.concat([encodeBucketHead(0), draft.take(0)]);
   }
 
   /**
@@ -115,7 +116,7 @@ export class BucketWriter {
 }
 
 /** Layout: | root page u64, or 0 if the page follows inline | sequence u64, unused | */
-function bucketHead(rootPage: number): Buffer {
+function encodeBucketHead(rootPage: number): Buffer {
   const head = Buffer.alloc(bucketHeadBytes);
   writeU64(head, 0, rootPage);
   return head;

@@ -83,11 +83,11 @@ export class BoltFile {
     descending = false,
   } = {}): Generator<{ readonly name: Buffer; readonly rows: Iterable<BoltEntry> }, void> {
     this.#visitedPages = new Uint8Array(Math.ceil(this.#pages / 8));
-    for (const { key, value, flag } of this.#entries(this.#page(this.#root), 0)) {
+    for (const { key, value, flag } of this.#entries(this.#readPage(this.#root), 0)) {
       if (flag !== LeafFlag.bucket) throw new BoltFileError("a row outside of all buckets");
       if (value.length < bucketHeadBytes) throw new BoltFileError("a bucket without a root");
       const root = Number(value.readBigUInt64LE(0));
-      const page = root === 0 ? value.subarray(bucketHeadBytes) : this.#page(root);
+      const page = root === 0 ? value.subarray(bucketHeadBytes) : this.#readPage(root);
       yield { name: key, rows: this.#entries(page, 0, descending) };
     }
   }
@@ -107,7 +107,7 @@ export class BoltFile {
       const at = descending ? end - entryBytes - offset : pageHeadBytes + offset;
       if (kind === BoltPageFlag.branch) {
         const child = Number(page.readBigUInt64LE(at + 8));
-        yield* this.#entries(this.#page(child), depth + 1, descending);
+        yield* this.#entries(this.#readPage(child), depth + 1, descending);
       } else if (kind === BoltPageFlag.leaf) {
         const keyAt = at + page.readUInt32LE(at + 4);
         const valueAt = keyAt + page.readUInt32LE(at + 8);
@@ -124,9 +124,9 @@ export class BoltFile {
     }
   }
 
-  #page(id: number): Buffer {
+  #readPage(id: number): Buffer {
     if (id < 2 || id >= this.#pages) throw new BoltFileError(`page ${id} is outside of the file`);
-    this.#reach(id);
+    this.#markVisited(id);
 
     const at = id * this.#pageBytes;
     const page = this.#source.read(at, this.#pageBytes);
@@ -135,10 +135,10 @@ export class BoltFile {
       throw new BoltFileError(`page ${id} has a different page number in its header`);
     }
 
-    const more = page.readUInt32LE(12);
-    if (more === 0) return page;
+    const overflowPages = page.readUInt32LE(12);
+    if (overflowPages === 0) return page;
 
-    const length = (1 + more) * this.#pageBytes;
+    const length = (1 + overflowPages) * this.#pageBytes;
     if (at + length > this.bytes || length > runBytesMax) {
       throw new BoltFileError(`page ${id} has an invalid size of ${length} bytes`);
     }
@@ -148,7 +148,7 @@ export class BoltFile {
     return run;
   }
 
-  #reach(id: number): void {
+  #markVisited(id: number): void {
     const at = Math.floor(id / 8);
     const bit = 1 << (id % 8);
     const before = this.#visitedPages[at] ?? 0;

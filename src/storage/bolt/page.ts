@@ -158,9 +158,9 @@ export class PageDraft {
     const at = this.#count * entryBytes;
     this.#count++;
 
-    if (at + entryBytes > this.#entries.length) this.#entries = grown(this.#entries, 0);
+    if (at + entryBytes > this.#entries.length) this.#entries = growBuffer(this.#entries, 0);
     if (this.#dataBytes + dataBytes > this.#data.length) {
-      this.#data = grown(this.#data, this.#dataBytes + dataBytes);
+      this.#data = growBuffer(this.#data, this.#dataBytes + dataBytes);
     }
     return at;
   }
@@ -171,7 +171,7 @@ export class PageDraft {
   }
 }
 
-function grown(bytes: Buffer, lengthMin: number): Buffer {
+function growBuffer(bytes: Buffer, lengthMin: number): Buffer {
   const larger = Buffer.allocUnsafeSlow(Math.max(2 * bytes.length, lengthMin));
   bytes.copy(larger);
   return larger;

@@ -70,7 +70,7 @@ export async function claimDataDir(
     if (root !== absolute) {
       await syncDirectoryAsync(absolute);
       // After a rollback, a release before 0.3.0 uses the inner directory as its data directory.
-      lock = bothLocks(lock, await acquire(root));
+      lock = combineLocks(lock, await acquire(root));
     }
 
     // Another process may have claimed it between the check and the lock.
@@ -92,7 +92,7 @@ export async function claimDataDir(
   }
 }
 
-const bothLocks = (outer: DataDirLock, inner: DataDirLock): DataDirLock => ({
+const combineLocks = (outer: DataDirLock, inner: DataDirLock): DataDirLock => ({
   isVisibleToAll: inner.isVisibleToAll,
   release: () => inner.release().finally(() => outer.release()),
 });
@@ -129,14 +129,14 @@ function checkMarker(directory: string, state: DataDirState, want: DataMarker): 
   }
 
   // Compare ids only: a member may have a new name.
-  if (idsOf(members) !== idsOf(want.members)) {
+  if (formatSortedIds(members) !== formatSortedIds(want.members)) {
     const found = describeMembers(members);
     const wanted = describeMembers(want.members);
     throw new DataDirError({ kind: "otherMembers", directory, found, want: wanted });
   }
 }
 
-const idsOf = (members: readonly DataMember[]): string =>
+const formatSortedIds = (members: readonly DataMember[]): string =>
   members
     .map(({ id }) => formatId(id))
     .sort()

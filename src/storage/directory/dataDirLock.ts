@@ -59,7 +59,7 @@ export async function isLocked(directory: string): Promise<boolean> {
     await shared.release();
   }
 
-  const socket = net.connect(await socketNameOf(directory));
+  const socket = net.connect(await deriveSocketName(directory));
   return once(socket, "connect")
     .then(
       () => true,
@@ -190,7 +190,7 @@ async function flock(
 // Binding is atomic, and the kernel frees the name with the process. Device and inode make the
 // name, so that all paths to a directory share one. Linux keeps such names per network namespace.
 async function lockByName(directory: string, isThisProcess = false): Promise<DataDirLock> {
-  const name = await socketNameOf(directory);
+  const name = await deriveSocketName(directory);
   const server = net.createServer((socket) => socket.destroy());
   await new Promise<void>((resolve, reject) => {
     server.once("error", (error) => {
@@ -208,7 +208,7 @@ async function lockByName(directory: string, isThisProcess = false): Promise<Dat
   };
 }
 
-async function socketNameOf(directory: string): Promise<string> {
+async function deriveSocketName(directory: string): Promise<string> {
   const { dev, ino } = await fs.stat(directory, { bigint: true });
   const prefix = process.platform === "win32" ? "\\\\.\\pipe\\" : "\0";
   return `${prefix}quorlet-${dev}-${ino}`;
@@ -225,7 +225,7 @@ async function lockByFile(directory: string): Promise<DataDirLock> {
   const unique = `${process.pid}.${randomBytes(6).toString("hex")}`;
   const own = path.join(directory, `${lockName}.${unique}.tmp`);
   const lock = path.join(directory, lockName);
-  await fs.writeFile(own, `${unique}.${startTimeOf(process.pid)}`, { mode: 0o600 });
+  await fs.writeFile(own, `${unique}.${queryStartTime(process.pid)}`, { mode: 0o600 });
 
   try {
     const isAcquired = (await link(own, lock)) || (await takeStale(own, lock));
@@ -283,7 +283,7 @@ async function isHeld(file: string): Promise<boolean> {
   // Another process may have been given the same ID.
   const recordedStart = text.split(".")[2];
   if (recordedStart) {
-    const actualStart = startTimeOf(pid);
+    const actualStart = queryStartTime(pid);
     if (actualStart !== "" && actualStart !== recordedStart) return false;
   }
 
@@ -297,7 +297,7 @@ async function isHeld(file: string): Promise<boolean> {
 }
 
 /** @returns "" if it is unknown. */
-function startTimeOf(pid: number): string {
+function queryStartTime(pid: number): string {
   const env = { LC_ALL: "C", TZ: "UTC" };
   const { status, stdout } = spawnSync("/bin/ps", ["-o", "lstart=", "-p", `${pid}`], {
     env,

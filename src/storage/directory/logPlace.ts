@@ -129,7 +129,7 @@ const isOwn = (note: LogOwnership | undefined, { id, birth }: LogOwnership): boo
   note !== undefined && note.id === id && note.birth === birth;
 
 /** Removes the log in a directory if it belongs to this member, and otherwise changes nothing. */
-export async function discardLogOf(id: MemberId, directory: string): Promise<void> {
+export async function discardMemberLog(id: MemberId, directory: string): Promise<void> {
   if ((await readOwnerFile(directory))?.id === id) await removeLogs(directory);
 }
 

@@ -41,7 +41,7 @@ export interface EngineRequest {
 export type EngineChoice = { readonly name: EngineName } | { readonly error: string };
 
 /** `chooseAddon` with a result that can be sent to another thread. */
-export function engineChoiceOf({ wanted, found }: EngineRequest): EngineChoice {
+export function tryChooseEngine({ wanted, found }: EngineRequest): EngineChoice {
   try {
     return { name: chooseAddon(wanted, found).name };
   } catch (error) {

@@ -109,7 +109,7 @@ function findPageStarts(puts: readonly PackedRow[], leaf: LastLeaf): Set<PackedR
 
 /** A spacer must never replace a stored row. */
 const mayAddSpacer = (reader: LmdbReader, { lastKey }: LastLeaf): boolean =>
-  lastKey.length < engineKeyBytesMax && !hasRowFrom(reader, Table.key, successorOf(lastKey));
+  lastKey.length < engineKeyBytesMax && !hasRowFrom(reader, Table.key, buildSuccessorKey(lastKey));
 
 /** The rows of the key table that will start a page, each with the key of the spacer before it. */
 function placeSpacers(puts: readonly PackedRow[], leaf: LastLeaf): Map<PackedRow, Uint8Array> {
@@ -122,7 +122,7 @@ function placeSpacers(puts: readonly PackedRow[], leaf: LastLeaf): Map<PackedRow
     const bytes = rowBytes(leaf, row);
     const spacerBytes = leafBytes(leaf, lastKey.length + 1, 0);
     if (bytes + spacerBytes > freeBytes) {
-      const spacer = successorOf(lastKey);
+      const spacer = buildSuccessorKey(lastKey);
       if (spacer.length <= engineKeyBytesMax && precedes(spacer, key)) spacers.set(row, spacer);
       freeBytes = leaf.capacityBytes - spacerBytes;
     }
@@ -145,7 +145,7 @@ function leafBytes(leaf: LastLeaf, keyBytes: number, dataBytes: number): number 
 }
 
 /** The lowest key above `key`. */
-function successorOf(key: Uint8Array): Uint8Array {
+function buildSuccessorKey(key: Uint8Array): Uint8Array {
   // Allocate from Node's pool: the addon would have to move a small array out of the heap.
   const successor = Buffer.allocUnsafe(key.length + 1);
   successor.set(key);

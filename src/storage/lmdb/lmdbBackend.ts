@@ -13,7 +13,7 @@ import { assert } from "../../base/assert.ts";
 import type { ThreadGate } from "../../base/threadGate.ts";
 import type { EngineBatch } from "../engine.ts";
 import type { EngineName, StoreEngine } from "../engineNames.ts";
-import { spaceOf } from "../fileSystemSpace.ts";
+import { computeFileSystemSpace } from "../fileSystemSpace.ts";
 import { IncomingSteps, type SwapKind } from "../incomingSteps.ts";
 import { writeJsonFile } from "../jsonFile.ts";
 import type { IncomingStore, StoreBackend, StorePosition } from "../storeBackend.ts";
@@ -35,9 +35,9 @@ import {
 } from "./lmdbBoot.ts";
 import { type ConvertOptions, clearConverted, convertStore } from "./lmdbConvert.ts";
 import { LmdbEngine } from "./lmdbEngine.ts";
-import { faultOf } from "./lmdbFault.ts";
+import { toEngineFault } from "./lmdbFault.ts";
 import type { StoreOwner } from "./lmdbOwner.ts";
-import { dataVersionOf } from "./lmdbPages.ts";
+import { readDataVersion } from "./lmdbPages.ts";
 import { framedBytes } from "./lmdbRows.ts";
 
 /** Points at which tests kill the process, in this order. */
@@ -67,7 +67,7 @@ export function openLmdbBackend(options: LmdbBackendOptions): LmdbBackend {
     let isChecked = prepareStore(options);
     clearConverted(directory);
 
-    const found = dataVersionOf(path.join(directory, dataName));
+    const found = readDataVersion(path.join(directory, dataName));
     const addon = chooseAddon(options.engine ?? "auto", found);
     if (found !== undefined && found !== addon.dataVersion) {
       convertStore(addon, options);
@@ -87,7 +87,7 @@ export function openLmdbBackend(options: LmdbBackendOptions): LmdbBackend {
     }
     return new LmdbBackend(chosen, engine);
   } catch (error) {
-    throw faultOf(error, directory);
+    throw toEngineFault(error, directory);
   }
 }
 
@@ -96,7 +96,7 @@ export class LmdbBackend implements StoreBackend {
   #engine: LmdbEngine;
   #incoming: LmdbIncoming | undefined;
   #nextNumber = 1;
-  #dead = false;
+  #isClosed = false;
   /** Unfinished removals of abandoned stores and replaced files, on libuv's pool. */
   readonly #pendingRemovals = new Set<Promise<void>>();
 
@@ -113,7 +113,10 @@ export class LmdbBackend implements StoreBackend {
   freeBytes(): number {
     const { directory } = this.#options;
     try {
-      const { sizeBytes, availableBytes } = spaceOf(directory, fs.statfsSync(directory));
+      const { sizeBytes, availableBytes } = computeFileSystemSpace(
+        directory,
+        fs.statfsSync(directory),
+      );
       return sizeBytes > 0 ? availableBytes : Number.POSITIVE_INFINITY;
     } catch {
       return Number.POSITIVE_INFINITY;
@@ -133,7 +136,7 @@ export class LmdbBackend implements StoreBackend {
         swap: (kind, done) => this.#swap(incoming, kind, done),
         onAbandon: () => {
           this.#incoming = undefined;
-          this.#await(incoming.remove());
+          this.#trackRemoval(incoming.remove());
         },
       },
     );
@@ -143,7 +146,7 @@ export class LmdbBackend implements StoreBackend {
   }
 
   async close(): Promise<void> {
-    this.#dead = true;
+    this.#isClosed = true;
     await this.#incoming?.close();
     await this.#engine.close();
     await Promise.all(this.#pendingRemovals);
@@ -155,7 +158,7 @@ export class LmdbBackend implements StoreBackend {
 
   // Runs in one turn, so that no caller finds the old engine closed and the new one missing.
   #swapNow(incoming: LmdbIncoming, kind: SwapKind, done: Done): void {
-    if (this.#dead) return;
+    if (this.#isClosed) return;
 
     const { directory, onStep } = this.#options;
     const rename = (): void => {
@@ -178,16 +181,16 @@ export class LmdbBackend implements StoreBackend {
       this.#incoming = undefined;
       removeQuietly(incoming.directory);
       onStep?.("removed");
-      this.#await(incoming.close());
+      this.#trackRemoval(incoming.close());
     } catch (error) {
-      done(faultOf(error, directory));
+      done(toEngineFault(error, directory));
       return;
     }
     done(undefined);
   }
 
   // The next start removes what cannot be removed now.
-  #await(ending: Promise<void>): void {
+  #trackRemoval(ending: Promise<void>): void {
     const forget = (): void => {
       this.#pendingRemovals.delete(ended);
     };
@@ -270,7 +273,7 @@ class LmdbIncoming {
     const notify = (error?: Error): void => process.nextTick(done, error);
     return operation.then(
       () => notify(),
-      (error: unknown) => notify(faultOf(error, this.directory)),
+      (error: unknown) => notify(toEngineFault(error, this.directory)),
     );
   }
 

@@ -43,7 +43,7 @@ type StoreLocation = Pick<StoreBootOptions, "directory" | "logBase">;
 
 /** Whether `recoverStoreFiles` may replace the file of the store. */
 export const hasIncomingStore = (directory: string): boolean =>
-  siblings(directory, "incoming").length > 0;
+  listSiblings(directory, "incoming").length > 0;
 
 /** Cleans up after the last run. */
 export function recoverStoreFiles(place: StoreLocation): StoreFile {
@@ -54,7 +54,7 @@ export function recoverStoreFiles(place: StoreLocation): StoreFile {
 
 export function storeFileIn(directory: string): StoreFile {
   const file = path.join(directory, dataName);
-  return { file, bytes: bytesOf(file) };
+  return { file, bytes: readFileSize(file) };
 }
 
 /**
@@ -88,12 +88,13 @@ export function prepareStore(options: StoreBootOptions): boolean {
   return false;
 }
 
-const bytesOf = (file: string): number => fs.statSync(file, { throwIfNoEntry: false })?.size ?? 0;
+const readFileSize = (file: string): number =>
+  fs.statSync(file, { throwIfNoEntry: false })?.size ?? 0;
 
 /** @returns the new path. */
 function setAside(directory: string): string {
-  const earlier = siblings(directory, "damaged");
-  const number = numberOf(earlier.at(-1) ?? "") + 1;
+  const earlier = listSiblings(directory, "damaged");
+  const number = parseTrailingNumber(earlier.at(-1) ?? "") + 1;
   const aside = `${directory}.damaged-${number}`;
   fs.renameSync(directory, aside);
   syncDirectory(path.dirname(directory));
@@ -106,7 +107,7 @@ function setAside(directory: string): string {
 
 /** Completes or removes incoming stores that an earlier start left behind. */
 function settleIncoming({ directory, logBase }: StoreLocation): void {
-  for (const incoming of siblings(directory, "incoming")) {
+  for (const incoming of listSiblings(directory, "incoming")) {
     if (isAccepted(incoming, logBase)) replaceStoreFile(incoming, directory);
     fs.rmSync(incoming, { recursive: true, force: true });
   }
@@ -119,7 +120,7 @@ function isAccepted(incoming: string, logBase: StorePosition): boolean {
 
 /** The file that `recoverStoreFiles` would put in use. Changes nothing. */
 export function currentStoreFile({ directory, logBase }: StoreLocation): StoreFile {
-  const accepted = siblings(directory, "incoming").findLast((one) => isAccepted(one, logBase));
+  const accepted = listSiblings(directory, "incoming").findLast((one) => isAccepted(one, logBase));
   return storeFileIn(accepted ?? directory);
 }
 
@@ -133,18 +134,18 @@ export function replaceStoreFile(incoming: string, directory: string): void {
 }
 
 /** Directories beside the store's, in ascending order of their numbers. */
-function siblings(directory: string, kind: "incoming" | "damaged"): readonly string[] {
+function listSiblings(directory: string, kind: "incoming" | "damaged"): readonly string[] {
   const prefix = `${path.basename(directory)}.${kind}-`;
   const parent = path.dirname(directory);
   if (!fs.existsSync(parent)) return [];
   return fs
     .readdirSync(parent)
     .filter((name) => name.startsWith(prefix))
-    .sort((a, b) => numberOf(a) - numberOf(b))
+    .sort((a, b) => parseTrailingNumber(a) - parseTrailingNumber(b))
     .map((name) => path.join(parent, name));
 }
 
-const numberOf = (name: string): number => Number(/\d+$/.exec(name)?.[0] ?? 0);
+const parseTrailingNumber = (name: string): number => Number(/\d+$/.exec(name)?.[0] ?? 0);
 
 /** @returns undefined if the store was never finished. */
 function readMarker(incoming: string): StorePosition | undefined {
@@ -153,8 +154,8 @@ function readMarker(incoming: string): StorePosition | undefined {
     if (typeof json !== "object" || json === null) return undefined;
 
     const { index, term } = { index: undefined, term: undefined, ...json };
-    const isMoment = Number.isSafeInteger(index) && Number.isSafeInteger(term);
-    return isMoment ? { index: LogIndex(Number(index)), term: Term(Number(term)) } : undefined;
+    const isValid = Number.isSafeInteger(index) && Number.isSafeInteger(term);
+    return isValid ? { index: LogIndex(Number(index)), term: Term(Number(term)) } : undefined;
   } catch {
     return undefined;
   }

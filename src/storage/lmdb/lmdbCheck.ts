@@ -14,6 +14,7 @@ import {
   type Database,
   dataBytesMax,
   databaseBytes,
+  decodeTableName,
   depthMax,
   integerKeys,
   type Meta,
@@ -24,7 +25,6 @@ import {
   readDatabase,
   readMeta,
   readNumber,
-  tableNameOf,
 } from "./lmdbPages.ts";
 import { isIntactRow } from "./lmdbRows.ts";
 import { PageReader } from "./pageReader.ts";
@@ -128,7 +128,7 @@ class Check {
     this.#reader = new PageReader(fd);
     this.#pageBytes = 4096;
 
-    this.#meta = this.#newestMeta();
+    this.#meta = this.#readNewestMeta();
     this.#layout = this.#meta.layout;
     this.#pageBytes = this.#meta.pageBytes;
     this.#checksums = new PageChecksums(this.#pageBytes);
@@ -142,7 +142,7 @@ class Check {
   run(keyRows: RowSink | undefined): void {
     const { free, names } = this.#meta;
     this.#walk(free, freePages, (page) => {
-      for (const node of page.nodes()) this.#takeFree(node, page);
+      for (const node of page.nodes()) this.#checkFreeList(node, page);
     });
     // The file may be shorter than its meta page says if only free pages are missing at the end.
     if (this.#meta.lastPage + 1 > this.#filePages + this.#freePagesPastEnd) {
@@ -155,7 +155,7 @@ class Check {
         const isRecord = node.flags === NodeFlag.database && node.dataBytes === databaseBytes;
         if (!isRecord) this.#fail(page.number, "invalid record of a table");
         tables.push({
-          name: tableNameOf(node.key, this.#layout),
+          name: decodeTableName(node.key, this.#layout),
           record: readDatabase(page.bytes, node.dataOffset),
         });
       }
@@ -181,11 +181,13 @@ class Check {
     }
 
     const missing = known.find((name) => tables.every((table) => table.name !== name));
-    const isMade = tables.some(({ name, record }) => name === ownerTableName || record.rows > 0);
-    if (missing !== undefined && isMade) this.#fail(page, `table ${missing} is missing`);
+    const isInitialized = tables.some(
+      ({ name, record }) => name === ownerTableName || record.rows > 0,
+    );
+    if (missing !== undefined && isInitialized) this.#fail(page, `table ${missing} is missing`);
   }
 
-  #newestMeta(): Meta {
+  #readNewestMeta(): Meta {
     const first = readMeta(this.#reader.read(0, this.#pageBytes));
     if (first === undefined) return this.#fail(0, "invalid meta page");
 
@@ -197,8 +199,8 @@ class Check {
 
     // The two meta pages alternate; in a new file both have transaction 0.
     for (const [page, { transaction }] of [first, second].entries()) {
-      const isTurn = transaction === 0 || transaction % 2 === page;
-      if (!isTurn || !Number.isSafeInteger(transaction)) {
+      const isOnExpectedPage = transaction === 0 || transaction % 2 === page;
+      if (!isOnExpectedPage || !Number.isSafeInteger(transaction)) {
         this.#fail(page, "invalid transaction number");
       }
     }
@@ -215,7 +217,7 @@ class Check {
     if (!isDepthValid) this.#fail(0, `${name}: invalid depth`);
 
     if (root !== noRoot) {
-      this.#page(
+      this.#checkSubtree(
         root,
         { level: depth, isIndexed, bounds: { from: undefined, to: undefined } },
         onLeaf,
@@ -223,17 +225,17 @@ class Check {
     }
 
     const { branchPages, leafPages, overflowPages, rows } = this.#counts;
-    const isRight =
+    const countsMatch =
       branchPages === database.branchPages &&
       leafPages === database.leafPages &&
       overflowPages === database.overflowPages &&
       rows === database.rows;
-    if (!isRight) {
+    if (!countsMatch) {
       this.#fail(root === noRoot ? 0 : root, `${name}: the number of pages or rows is wrong`);
     }
   }
 
-  #page(
+  #checkSubtree(
     number: number,
     at: { level: number; isIndexed: boolean; bounds: Bounds },
     onLeaf: OnLeaf,
@@ -243,7 +245,7 @@ class Check {
     const page = this.#levels[level];
     const isLeaf = level === 1;
 
-    this.#take(number, 1, page.bytes);
+    this.#readPages(number, 1, page.bytes);
     const damage = page.load(number, isLeaf);
     if (damage !== undefined) this.#fail(number, damage);
     // The first key of a branch is ignored: that child holds everything below the second key.
@@ -260,7 +262,11 @@ class Check {
     let { from } = at.bounds;
     for (let i = 0; i < page.count; i++) {
       const to = i + 1 < page.count ? page.key(i + 1) : at.bounds.to;
-      this.#page(page.child(i), { level: level - 1, isIndexed, bounds: { from, to } }, onLeaf);
+      this.#checkSubtree(
+        page.child(i),
+        { level: level - 1, isIndexed, bounds: { from, to } },
+        onLeaf,
+      );
       from = to;
     }
   }
@@ -290,11 +296,11 @@ class Check {
    * A list of page numbers: the count, then each number. In version 2, a negative number -n means
    * that n pages follow each other, starting at the next number; zeros are unused slots.
    */
-  #takeFree(node: Node, page: NodePage): void {
+  #checkFreeList(node: Node, page: NodePage): void {
     // The keys are the transactions that freed the pages.
     if (readNumber(node.key, 0) > this.#meta.transaction) this.#fail(page.number, "invalid key");
 
-    const list = this.#dataOf(node, page);
+    const list = this.#readData(node, page);
     const count = list.length >= 8 ? readNumber(list, 0) : -1;
     if (count < 0 || 8 * (count + 1) > list.length) {
       this.#fail(page.number, "invalid list of free pages");
@@ -348,7 +354,7 @@ class Check {
   }
 
   #checkedRow(node: Node, page: NodePage): Buffer {
-    const data = this.#dataOf(node, page);
+    const data = this.#readData(node, page);
     if (isIntactRow(data, node.key)) return data;
     const key = node.key.subarray(0, 32).toString("hex");
     this.#fail(page.number, `row ${key} fails its checksum`);
@@ -360,7 +366,7 @@ class Check {
     return flags === 0;
   }
 
-  #dataOf(node: Node, page: NodePage): Buffer {
+  #readData(node: Node, page: NodePage): Buffer {
     const { dataBytes: length, dataOffset } = node;
     if (this.#isInline(node, page.number)) {
       return page.bytes.subarray(dataOffset, dataOffset + length);
@@ -370,16 +376,17 @@ class Check {
     const first = readNumber(page.bytes, dataOffset);
     const { headBytes, flagsOffset } = this.#layout;
     const count = Math.floor((headBytes - 1 + length) / this.#pageBytes) + 1;
-    const head = this.#take(first, count);
+    const head = this.#readPages(first, count);
 
     const isOverflow = head.readUInt16LE(flagsOffset) === PageFlag.overflow;
-    const isAsLong = head.readUInt32LE(flagsOffset + 2) === count;
-    if (!isOverflow || !isAsLong) this.#fail(first, "invalid overflow page");
+    const hasExpectedLength = head.readUInt32LE(flagsOffset + 2) === count;
+    if (!isOverflow || !hasExpectedLength) this.#fail(first, "invalid overflow page");
     if (this.#layout.version === 2) {
       // LMDB uses these numbers to free or rewrite the pages when the row changes.
-      const isNamed = readNumber(page.bytes, dataOffset + 16) === count;
-      const isOfState = readNumber(page.bytes, dataOffset + 8) === readNumber(head, 8);
-      if (!isNamed || !isOfState) this.#fail(page.number, "wrong reference to an overflow page");
+      const hasSameCount = readNumber(page.bytes, dataOffset + 16) === count;
+      const hasSameTransaction = readNumber(page.bytes, dataOffset + 8) === readNumber(head, 8);
+      if (!hasSameCount || !hasSameTransaction)
+        this.#fail(page.number, "wrong reference to an overflow page");
     }
 
     this.#counts.overflowPages += count;
@@ -390,7 +397,7 @@ class Check {
    * Reads `count` pages, and marks them as used.
    * @returns `target`, or else a buffer that is valid until the next call.
    */
-  #take(first: number, count: number, target?: Buffer): Buffer {
+  #readPages(first: number, count: number, target?: Buffer): Buffer {
     if (first < metaPages || first + count - 1 > this.#meta.lastPage) {
       this.#fail(0, `no page ${first}`);
     }

@@ -12,7 +12,7 @@ import { inheritOwner } from "../fileOwner.ts";
 import { syncFile } from "../syncDirectory.ts";
 import type { LmdbAddon, LmdbEnv } from "./lmdbAddon.ts";
 import { dataName, replaceStoreFile } from "./lmdbBoot.ts";
-import { faultOf, freeBytes } from "./lmdbFault.ts";
+import { freeBytes, toEngineFault } from "./lmdbFault.ts";
 import { checkOwner, checkOwnerRow, type StoreOwner } from "./lmdbOwner.ts";
 import { frameRow, RowPacker } from "./lmdbRows.ts";
 import { withLmdbTrees } from "./lmdbScan.ts";
@@ -45,7 +45,7 @@ export function convertStore(addon: LmdbAddon, options: ConvertOptions): void {
   try {
     withLmdbTrees(path.join(directory, dataName), (trees) => writeConverted(trees, addon, options));
     // The file is closed by now, since Windows cannot replace an open file.
-    replaceStoreFile(convertedPathOf(directory), directory);
+    replaceStoreFile(convertedDirectory(directory), directory);
     onConvertStep?.("replaced");
   } finally {
     clearConverted(directory);
@@ -55,10 +55,10 @@ export function convertStore(addon: LmdbAddon, options: ConvertOptions): void {
 
 /** Removes what an interrupted conversion left behind. */
 export function clearConverted(directory: string): void {
-  fs.rmSync(convertedPathOf(directory), { recursive: true, force: true });
+  fs.rmSync(convertedDirectory(directory), { recursive: true, force: true });
 }
 
-const convertedPathOf = (directory: string): string => `${directory}.converted`;
+const convertedDirectory = (directory: string): string => `${directory}.converted`;
 
 /** Writes the new file beside the old one; durable on return. */
 function writeConverted(trees: LmdbTrees, addon: LmdbAddon, options: ConvertOptions): void {
@@ -68,16 +68,16 @@ function writeConverted(trees: LmdbTrees, addon: LmdbAddon, options: ConvertOpti
     return true;
   });
 
-  const beside = convertedPathOf(directory);
-  fs.mkdirSync(beside, { recursive: true, mode: 0o700 });
+  const newDirectory = convertedDirectory(directory);
+  fs.mkdirSync(newDirectory, { recursive: true, mode: 0o700 });
   // The member must be able to remove what a crash leaves here.
-  inheritOwner({ file: beside, reference: directory });
+  inheritOwner({ file: newDirectory, reference: directory });
 
   const usedBytes = trees.usedBytes();
   const space = {
     folder: path.dirname(directory),
     needBytes: usedBytes,
-    freeBytes: freeBytes(beside),
+    freeBytes: freeBytes(newDirectory),
   };
   if (space.freeBytes < usedBytes) throw new EngineFault({ kind: "noSpace", space });
 
@@ -87,7 +87,7 @@ function writeConverted(trees: LmdbTrees, addon: LmdbAddon, options: ConvertOpti
   });
   try {
     const mapBytes = mapPerByte * usedBytes + mapSlackBytes;
-    const env = addon.open({ directory: beside, mapBytes });
+    const env = addon.open({ directory: newDirectory, mapBytes });
     try {
       openTables(env);
       let doneBytes = 0;
@@ -102,12 +102,12 @@ function writeConverted(trees: LmdbTrees, addon: LmdbAddon, options: ConvertOpti
     }
     onConvertStep?.("copied");
 
-    inheritOwner({ file: path.join(beside, dataName), reference: directory });
-    syncFile(path.join(beside, dataName));
+    inheritOwner({ file: path.join(newDirectory, dataName), reference: directory });
+    syncFile(path.join(newDirectory, dataName));
     onConvertStep?.("synced");
   } catch (error) {
     // Check the free space before removing the new file; afterwards the disk would not look full.
-    throw withSpaceDetails(faultOf(error, beside), space);
+    throw withSpaceDetails(toEngineFault(error, newDirectory), space);
   }
 }
 

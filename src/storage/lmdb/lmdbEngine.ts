@@ -32,11 +32,11 @@ import {
 } from "./lmdbAddon.ts";
 import { planBatch } from "./lmdbAppend.ts";
 import { storeFileIn } from "./lmdbBoot.ts";
-import { faultOf, freeBytes, fullBelowBytes } from "./lmdbFault.ts";
+import { freeBytes, fullBelowBytes, toEngineFault } from "./lmdbFault.ts";
 import { LmdbFile } from "./lmdbFile.ts";
 import { LmdbLookup } from "./lmdbLookup.ts";
 import { checkOwner, type StoreOwner } from "./lmdbOwner.ts";
-import { dataVersionOf } from "./lmdbPages.ts";
+import { readDataVersion } from "./lmdbPages.ts";
 import { LmdbPin } from "./lmdbPin.ts";
 import { framedBytes, RowPacker, unframeRow, unframeValue } from "./lmdbRows.ts";
 import { scanLmdbFile } from "./lmdbScan.ts";
@@ -118,7 +118,7 @@ export class LmdbEngine implements Engine {
     this.#checked = new Set(options.isChecked === true ? Object.values(Table) : []);
 
     makeDirectory(options.directory);
-    this.#addon = chooseAddon(options.engine ?? "auto", dataVersionOf(this.#file));
+    this.#addon = chooseAddon(options.engine ?? "auto", readDataVersion(this.#file));
     const { env, reader, mapBytes, pageBytes } = openStore(this.#addon, options);
     this.#env = env;
     this.#reader = reader;
@@ -364,7 +364,7 @@ export class LmdbEngine implements Engine {
 
     try {
       if (error instanceof AssertionFailure) throw error;
-      const fault = error === null ? undefined : faultOf(error, this.#directory);
+      const fault = error === null ? undefined : toEngineFault(error, this.#directory);
       this.#wasFull = fault?.failure.kind === "noSpace";
       done(fault);
     } finally {
@@ -461,7 +461,7 @@ function openStore(addon: LmdbAddon, { directory, owner, ...options }: LmdbOptio
     return { env, reader: env.read(), mapBytes, pageBytes: env.pageBytes() };
   } catch (error) {
     closeQuietly(env);
-    throw faultOf(error, directory);
+    throw toEngineFault(error, directory);
   }
 }
 
@@ -469,6 +469,6 @@ function makeDirectory(directory: string): void {
   try {
     fs.mkdirSync(directory, { recursive: true, mode: 0o700 });
   } catch (error) {
-    throw faultOf(error, path.dirname(directory));
+    throw toEngineFault(error, path.dirname(directory));
   }
 }

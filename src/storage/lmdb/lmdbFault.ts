@@ -2,13 +2,13 @@
 import fs from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
 import { EngineFault } from "../engineFault.ts";
-import { spaceOf } from "../fileSystemSpace.ts";
+import { computeFileSystemSpace } from "../fileSystemSpace.ts";
 
 /** If LMDB cannot write and less than this is free, the disk counts as full. */
 export const fullBelowBytes = 1024 * 1024;
 
 // LMDB reports an incomplete write, the sign of a full disk, as EIO.
-export function faultOf(error: unknown, directory: string): EngineFault {
+export function toEngineFault(error: unknown, directory: string): EngineFault {
   if (error instanceof EngineFault) return error;
 
   const reason = errorMessage(error);
@@ -18,5 +18,5 @@ export function faultOf(error: unknown, directory: string): EngineFault {
 }
 
 export function freeBytes(directory: string): number {
-  return spaceOf(directory, fs.statfsSync(directory)).availableBytes;
+  return computeFileSystemSpace(directory, fs.statfsSync(directory)).availableBytes;
 }

@@ -101,7 +101,7 @@ export function lmdbJsAddon(): LmdbAddon {
 const tablesMax = 16;
 const binary: DatabaseOptions = { encoding: "binary", keyEncoding: "binary" };
 const append = { append: true } as const;
-const notLast = (): Error => new Error("MDB_KEYEXIST: an appended row is not last");
+const notLastError = (): Error => new Error("MDB_KEYEXIST: an appended row is not last");
 const ignore = (): void => {};
 
 interface Table {
@@ -159,7 +159,7 @@ class LmdbJsEnv implements LmdbEnv {
     written.then(
       () => setImmediate(() => done(this.#failure ?? null)),
       async (error: unknown) => {
-        this.#failure = await causeOf(error);
+        this.#failure = await resolveCause(error);
         setImmediate(done, this.#failure);
       },
     );
@@ -168,7 +168,8 @@ class LmdbJsEnv implements LmdbEnv {
   writeNow(fill: (put: LmdbWriter["put"]) => void): void {
     this.#root.transactionSync(() =>
       fill((table, key, value, appends) => {
-        if (!this.#table(table).putSync(key, value, appends ? append : undefined)) throw notLast();
+        if (!this.#table(table).putSync(key, value, appends ? append : undefined))
+          throw notLastError();
       }),
     );
   }
@@ -199,7 +200,7 @@ class LmdbJsEnv implements LmdbEnv {
   };
 
   readonly #onAppended = (isWritten: boolean): void => {
-    if (!isWritten) this.#failure ??= notLast();
+    if (!isWritten) this.#failure ??= notLastError();
   };
 
   #table(table: number): Database {
@@ -261,7 +262,7 @@ class LmdbJsReader implements LmdbReader {
 }
 
 /** The error of a rejected batch only refers to its cause, which a promise provides. */
-async function causeOf(error: unknown): Promise<Error> {
+async function resolveCause(error: unknown): Promise<Error> {
   const reported = isError(error) ? error : new Error(String(error));
   if (!("commitError" in reported)) return reported;
 

@@ -22,14 +22,14 @@ const ownerBytes = 16;
 export function checkOwner(env: LmdbEnv, owner: StoreOwner): void {
   const table = env.openTable(ownerTableName);
   const reader = env.read();
-  const signed = reader.get(table, key);
+  const stored = reader.get(table, key);
   reader.close();
 
-  if (signed === undefined) env.writeNow((put) => put(table, key, frameOf(owner)));
-  else checkOwnerRow(key, unframeValue(Table.meta, key, signed), owner);
+  if (stored === undefined) env.writeNow((put) => put(table, key, frameOwnerRow(owner)));
+  else checkOwnerRow(key, unframeValue(Table.meta, key, stored), owner);
 }
 
-function frameOf({ clusterId, memberId }: StoreOwner): Buffer {
+function frameOwnerRow({ clusterId, memberId }: StoreOwner): Buffer {
   const value = Buffer.alloc(ownerBytes);
   value.writeBigUInt64LE(clusterId);
   value.writeBigUInt64LE(memberId, 8);
@@ -42,14 +42,14 @@ function frameOf({ clusterId, memberId }: StoreOwner): Buffer {
  */
 export function checkOwnerRow(
   row: Uint8Array,
-  signed: Uint8Array,
+  stored: Uint8Array,
   { clusterId, memberId }: StoreOwner,
 ): void {
-  if (!equalBytes(row, key) || signed.length !== ownerBytes) {
+  if (!equalBytes(row, key) || stored.length !== ownerBytes) {
     throw new EngineFault({ kind: "damaged", table: Table.meta, key: copyBytes(row) });
   }
 
-  const value = asBuffer(signed);
+  const value = asBuffer(stored);
   const cluster = value.readBigUInt64LE();
   const member = value.readBigUInt64LE(8);
   if (cluster !== clusterId) {

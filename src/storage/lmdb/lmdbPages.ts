@@ -111,8 +111,8 @@ export function readMeta(bytes: Buffer): Meta | undefined {
     if (bytes.readUInt32LE(at + 4) !== layout.version) continue;
 
     const pageBytes = bytes.readUInt32LE(at + 24);
-    const isPower = (pageBytes & (pageBytes - 1)) === 0;
-    if (!isPower || pageBytes < pageBytesMin || pageBytes > pageBytesMax) continue;
+    const isPowerOfTwo = (pageBytes & (pageBytes - 1)) === 0;
+    if (!isPowerOfTwo || pageBytes < pageBytesMin || pageBytes > pageBytesMax) continue;
 
     return {
       layout,
@@ -127,7 +127,7 @@ export function readMeta(bytes: Buffer): Meta | undefined {
 }
 
 /** Data version of a file; undefined if it is missing, empty, or not LMDB's. */
-export function dataVersionOf(file: string): DataVersion | undefined {
+export function readDataVersion(file: string): DataVersion | undefined {
   if (!fs.existsSync(file)) return undefined;
 
   const fd = fs.openSync(file, "r");
@@ -140,9 +140,9 @@ export function dataVersionOf(file: string): DataVersion | undefined {
 }
 
 /** The table's name from the key of its record; version 2 appends a zero byte. */
-export function tableNameOf(key: Buffer, { version }: PageLayout): string {
-  const isEnded = version === 2 && key.at(-1) === 0;
-  return key.toString("latin1", 0, isEnded ? key.length - 1 : key.length);
+export function decodeTableName(key: Buffer, { version }: PageLayout): string {
+  const hasTerminator = version === 2 && key.at(-1) === 0;
+  return key.toString("latin1", 0, hasTerminator ? key.length - 1 : key.length);
 }
 
 /** Reads a u64. It is inexact from 2^53 on, but only damaged files contain such numbers. */

@@ -30,7 +30,7 @@ export class LmdbPin implements PinnedRows {
 
   constructor(parts: LmdbPinParts) {
     this.#parts = parts;
-    this.#file = parts.file === undefined ? undefined : opened(parts.file);
+    this.#file = parts.file === undefined ? undefined : openTrees(parts.file);
   }
 
   get isOpen(): boolean {
@@ -57,7 +57,9 @@ export class LmdbPin implements PinnedRows {
     while (this.#table < tableCount) {
       const table = this.#table as Table;
       const trees = this.#file?.trees;
-      const more = trees ? this.#read(trees, table, visit) : this.#step(table, visit);
+      const more = trees
+        ? this.#visitFromFile(trees, table, visit)
+        : this.#visitFromCursor(table, visit);
       if (more) return true;
 
       this.#table++;
@@ -81,13 +83,13 @@ export class LmdbPin implements PinnedRows {
     this.#parts.onClose(this);
   }
 
-  #read(trees: LmdbTrees, table: Table, visit: (row: TableRow) => boolean): boolean {
+  #visitFromFile(trees: LmdbTrees, table: Table, visit: (row: TableRow) => boolean): boolean {
     // `isChecked` skips the checksums. The pass after the measurement verifies them.
     this.#rows ??= trees.rows(table, { isChecked: this.#isMeasuring && table === Table.key });
     return this.#rows.next((key, value) => visit({ table, key, value }));
   }
 
-  #step(table: Table, visit: (row: TableRow) => boolean): boolean {
+  #visitFromCursor(table: Table, visit: (row: TableRow) => boolean): boolean {
     this.#cursor ??= this.#parts.reader.cursor(table);
     for (let row = this.#cursor.next(); row !== undefined; row = this.#cursor.next()) {
       if (!visit({ table, ...unframeRow(table, row) })) return true;
@@ -106,7 +108,7 @@ export class LmdbPin implements PinnedRows {
  * Reads the root at once, since it is soon overwritten.
  * @returns undefined if the rows must be read through LMDB instead.
  */
-function opened(file: string): { readonly fd: number; readonly trees: LmdbTrees } | undefined {
+function openTrees(file: string): { readonly fd: number; readonly trees: LmdbTrees } | undefined {
   let fd: number | undefined;
   try {
     fd = fs.openSync(file, "r");

@@ -10,13 +10,13 @@ import { rowHeadBytes } from "../tables.ts";
 const keptBytesMax = 4 * 1024 * 1024;
 const arenaBytesMin = 64 * 1024;
 
-const framedBytesOf = (row: TableRow): number =>
+const framedRowBytes = (row: TableRow): number =>
   row instanceof PackedRow ? row.to - row.from : rowHeadBytes + row.key.length + row.value.length;
 
 /** Bytes of all framed values of a batch. */
 export function framedBytes(batch: EngineBatch): number {
   let bytes = 0;
-  for (const row of batch.puts) bytes += framedBytesOf(row);
+  for (const row of batch.puts) bytes += framedRowBytes(row);
   return bytes;
 }
 
@@ -28,14 +28,14 @@ export class RowPacker {
   packAll(rows: readonly TableRow[]): PackedRow[] {
     let bytes = 0;
     for (const row of rows) {
-      if (!(row instanceof PackedRow)) bytes += framedBytesOf(row);
+      if (!(row instanceof PackedRow)) bytes += framedRowBytes(row);
     }
     this.#start(bytes);
     return rows.map((row) => (row instanceof PackedRow ? row : this.#copy(row)));
   }
 
   pack(row: TableRow): PackedRow {
-    this.#start(framedBytesOf(row));
+    this.#start(framedRowBytes(row));
     return this.#copy(row);
   }
 

@@ -13,6 +13,7 @@ import {
   type Database,
   dataBytesMax,
   databaseBytes,
+  decodeTableName,
   depthMax,
   type Meta,
   NodeFlag,
@@ -23,7 +24,6 @@ import {
   readDatabase,
   readMeta,
   readNumber,
-  tableNameOf,
 } from "./lmdbPages.ts";
 import type { PageReader } from "./pageReader.ts";
 
@@ -61,29 +61,29 @@ export class LmdbTrees {
    * @throws {EngineFault} damaged; reading the rows may throw it, too.
    */
   rows(table: Table, { isChecked } = { isChecked: false }): TreeRows {
-    return this.#rowsOf(tableNames[table], table, isChecked);
+    return this.#openRows(tableNames[table], table, isChecked);
   }
 
   /** The rows of a table at or above a key. @throws as `rows`. */
   rowsFrom(table: Table, from: Uint8Array, options?: RowOptions): TreeRows {
-    return new TreeRows({ ...this.#treeOf(table), ...options }, from);
+    return new TreeRows({ ...this.#findTree(table), ...options }, from);
   }
 
   /** @returns undefined for an empty table. @throws {EngineFault} damaged. */
   lastLeaf(table: Table): LastLeaf | undefined {
-    return new TreeNodes(this.#treeOf(table)).lastLeaf();
+    return new TreeNodes(this.#findTree(table)).lastLeaf();
   }
 
   /** Where a table's tree starts. @throws {EngineFault} damaged. */
   layout(table: Table): TreeLayout {
     const { layout, pageBytes, fileBytes } = this.#parts(table, false);
-    const { root, depth } = this.#recordOf(tableNames[table], table);
+    const { root, depth } = this.#findRecord(tableNames[table], table);
     return { layout, pageBytes, fileBytes, root, depth };
   }
 
   /** Rows of the owner's table (lmdbOwner.ts). */
   ownerRows(): TreeRows {
-    return this.#rowsOf(ownerTableName, Table.meta, false);
+    return this.#openRows(ownerTableName, Table.meta, false);
   }
 
   /**
@@ -101,15 +101,18 @@ export class LmdbTrees {
   }
 
   /** @param table the table that a fault names. */
-  #rowsOf(name: string, table: Table, isChecked: boolean): TreeRows {
-    return new TreeRows({ ...this.#parts(table, isChecked), record: this.#recordOf(name, table) });
+  #openRows(name: string, table: Table, isChecked: boolean): TreeRows {
+    return new TreeRows({
+      ...this.#parts(table, isChecked),
+      record: this.#findRecord(name, table),
+    });
   }
 
-  #treeOf(table: Table): TreeParts {
-    return { ...this.#parts(table, false), record: this.#recordOf(tableNames[table], table) };
+  #findTree(table: Table): TreeParts {
+    return { ...this.#parts(table, false), record: this.#findRecord(tableNames[table], table) };
   }
 
-  #recordOf(name: string, table: Table): Database {
+  #findRecord(name: string, table: Table): Database {
     let record: Database | undefined;
     this.#eachTable(table, (found, itsRecord) => {
       if (found === name) record = itsRecord;
@@ -126,7 +129,7 @@ export class LmdbTrees {
       const dataOffset = at + nodeHeadBytes + readU16(page, at + 6);
       const isRecord = readU16(page, at + 4) === NodeFlag.database;
       if (!isRecord || dataOffset + databaseBytes > pageBytes) nodes.fail();
-      const name = tableNameOf(page.subarray(at + nodeHeadBytes, dataOffset), layout);
+      const name = decodeTableName(page.subarray(at + nodeHeadBytes, dataOffset), layout);
       return visit(name, readDatabase(page, dataOffset));
     });
   }
@@ -347,15 +350,15 @@ export class TreeRows {
       const flags = readU16(page, at + 4);
       if (flags !== 0 && flags !== NodeFlag.big) this.#nodes.fail();
       return flags === 0
-        ? this.#row(page, dataOffset, dataOffset + length, visit)
-        : this.#row(this.#overflow(page, dataOffset, length), 0, length, visit);
+        ? this.#visitRow(page, dataOffset, dataOffset + length, visit)
+        : this.#visitRow(this.#readOverflow(page, dataOffset, length), 0, length, visit);
     });
 
     if (!more && this.#isFromFirst && this.#count !== this.#parts.record.rows) this.#nodes.fail();
     return more;
   }
 
-  #overflow(page: Buffer, dataOffset: number, length: number): Buffer {
+  #readOverflow(page: Buffer, dataOffset: number, length: number): Buffer {
     const { fileBytes, layout, pageBytes, reader } = this.#parts;
     if (dataOffset + layout.overflowReferenceBytes > pageBytes) this.#nodes.fail();
     const first = readNumber(page, dataOffset) * pageBytes + layout.headBytes;
@@ -366,7 +369,7 @@ export class TreeRows {
     return this.#data;
   }
 
-  #row(bytes: Buffer, from: number, to: number, visit: VisitRow): boolean {
+  #visitRow(bytes: Buffer, from: number, to: number, visit: VisitRow): boolean {
     if (to > bytes.length || to - from < rowHeadBytes) this.#nodes.fail();
     const keyFrom = from + rowHeadBytes;
     const keyTo = keyFrom + readU16(bytes, from + 4);

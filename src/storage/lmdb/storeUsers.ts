@@ -1,7 +1,7 @@
 // Checks whether another process has a store open. Every process start loads this file, so it
 // imports little.
 import path from "node:path";
-import { dataVersionOf } from "./lmdbPages.ts";
+import { readDataVersion } from "./lmdbPages.ts";
 import { countReaders } from "./nodeLmdb.ts";
 
 /**
@@ -14,7 +14,7 @@ import { countReaders } from "./nodeLmdb.ts";
  */
 export function isStoreOpen(directory: string): boolean {
   try {
-    const canQuery = dataVersionOf(path.join(directory, "data.mdb")) === 1;
+    const canQuery = readDataVersion(path.join(directory, "data.mdb")) === 1;
     return canQuery && countReaders(directory) > 0;
   } catch {
     return false;

@@ -143,12 +143,12 @@ export class MemoryEngine implements Engine {
     for (const { table, key, value } of batch.puts) {
       const row = { key: pooledCopy(key), value: pooledCopy(value) };
       const replaced = this.#rows(table).put(row);
-      this.#inUseBytes += costOf(row) - costOf(replaced);
+      this.#inUseBytes += estimateRowBytes(row) - estimateRowBytes(replaced);
     }
 
     for (const { table, key } of batch.deletes) {
       const deleted = this.#rows(table).delete(key);
-      this.#inUseBytes -= costOf(deleted);
+      this.#inUseBytes -= estimateRowBytes(deleted);
     }
   }
 }
@@ -160,6 +160,6 @@ function pooledCopy(bytes: Uint8Array): Uint8Array {
   return copy;
 }
 
-function costOf(row: EngineRow | undefined): number {
+function estimateRowBytes(row: EngineRow | undefined): number {
   return row ? row.key.length + row.value.length + rowOverheadBytes : 0;
 }

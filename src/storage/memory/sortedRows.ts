@@ -27,7 +27,7 @@ export class SortedRows {
     if (this.#append(row)) return undefined;
 
     const position = Math.min(this.#chunkFor(row.key), this.#chunks.length - 1);
-    const chunk = this.#ownChunk(position);
+    const chunk = this.#makeWritable(position);
     if (chunk === undefined) {
       this.#chunks.push([row]);
       return undefined;
@@ -48,7 +48,7 @@ export class SortedRows {
   /** @returns the removed row, if any. */
   delete(key: Uint8Array): EngineRow | undefined {
     const position = this.#chunkFor(key);
-    const chunk = this.#ownChunk(position);
+    const chunk = this.#makeWritable(position);
     if (chunk === undefined) return undefined;
 
     const at = lowerBound(chunk, key);
@@ -83,13 +83,13 @@ export class SortedRows {
     const last = this.#chunks[position]?.at(-1);
     if (last === undefined || compareBytes(last.key, row.key) >= 0) return false;
 
-    const chunk = this.#ownChunk(position);
+    const chunk = this.#makeWritable(position);
     if (chunk === undefined || chunk.length >= chunkRowsMax) this.#chunks.push([row]);
     else chunk.push(row);
     return true;
   }
 
-  #ownChunk(position: number): EngineRow[] | undefined {
+  #makeWritable(position: number): EngineRow[] | undefined {
     const chunk = this.#chunks[position];
     if (chunk === undefined || !this.#shared.delete(chunk)) return chunk;
     const copy = [...chunk];

@@ -12,7 +12,7 @@ import fs from "node:fs";
 import path from "node:path";
 import { promisify } from "node:util";
 import type { Log } from "../../base/ports.ts";
-import { spaceOf } from "../fileSystemSpace.ts";
+import { computeFileSystemSpace } from "../fileSystemSpace.ts";
 import { syncDirectory, syncDirectoryAsync } from "../syncDirectory.ts";
 import { allocate } from "./allocate.ts";
 import { DiskQueue, type Finish } from "./diskQueue.ts";
@@ -128,11 +128,14 @@ export class FsLogDisk implements LogDisk {
 
     // A file that grows until the disk is full would make other writers fail too.
     fs.statfs(this.#directory, (failed, space) => {
-      if (failed === null && spaceOf(this.#directory, space).availableBytes < bytes) {
+      if (
+        failed === null &&
+        computeFileSystemSpace(this.#directory, space).availableBytes < bytes
+      ) {
         const error = Object.assign(new Error("ENOSPC: not enough space for a log segment"), {
           code: "ENOSPC",
         });
-        this.#prepared(error, undefined, done);
+        this.#onPrepared(error, undefined, done);
       } else {
         // The previous spare file may not have been renamed yet.
         this.#queue.after(() => this.#createSpare(bytes, needsZeros, done));
@@ -228,7 +231,7 @@ export class FsLogDisk implements LogDisk {
   #createSpare(bytes: number, needsZeros: boolean, done: (error: Error | undefined) => void): void {
     fs.open(this.#path(this.#spareName), "w+", 0o600, async (error, fd) => {
       if (error) {
-        this.#prepared(error, undefined, done);
+        this.#onPrepared(error, undefined, done);
         return;
       }
 
@@ -238,13 +241,13 @@ export class FsLogDisk implements LogDisk {
       };
       const isUnfilled = !needsZeros && (await allocate(fd, bytes));
       const finish: Finish = (failed) =>
-        this.#prepared(failed ?? undefined, { fd, bytes, isUnfilled }, done);
+        this.#onPrepared(failed ?? undefined, { fd, bytes, isUnfilled }, done);
       if (isUnfilled) fs.fdatasync(fd, finish);
       else fillAhead(fd, bytes, log, finish);
     });
   }
 
-  #prepared(
+  #onPrepared(
     error: Error | undefined,
     spare: Spare | undefined,
     done: (error: Error | undefined) => void,

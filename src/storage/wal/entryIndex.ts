@@ -75,7 +75,7 @@ export class EntryIndex {
   /** Adds the entry with index `next`. */
   push(term: number, place: EntryLocation): void {
     const count = this.next - this.first;
-    if (this.#head + count === this.#slots.length) this.#prepareTarget(count);
+    if (this.#head + count === this.#slots.length) this.#makeSpace(count);
     this.#slots[this.#head + count] = place.offset / 8;
     this.terms.push(this.next, term);
     this.#sequences.push(this.next, place.sequence);
@@ -124,7 +124,7 @@ export class EntryIndex {
 
   // Moves the used slots to the front: of this array if more than half of it is unused, else of one
   // twice as long.
-  #prepareTarget(count: number): void {
+  #makeSpace(count: number): void {
     const live = this.#slots.subarray(this.#head, this.#head + count);
     const length = this.#slots.length;
     if (this.#head > length / 2) {

@@ -4,7 +4,7 @@ import type { EntryIndex, EntryLocation } from "./entryIndex.ts";
 import { LogFault } from "./log.ts";
 import {
   dataViewOf,
-  entryOf,
+  entryFromRecord,
   payloadPasses,
   type RecordHead,
   RecordType,
@@ -60,7 +60,7 @@ export class EntryReader {
       if (index > range.from && end > bytes.length) break;
 
       const term = this.#index.terms.at(index);
-      entries.push(checked({ bytes, at, head, segment, place, index, term }));
+      entries.push(verifyEntry({ bytes, at, head, segment, place, index, term }));
     }
     return entries;
   }
@@ -76,7 +76,7 @@ interface Found {
   readonly term: number;
 }
 
-function checked({ bytes, at, head, segment, place, index, term }: Found): Entry {
+function verifyEntry({ bytes, at, head, segment, place, index, term }: Found): Entry {
   // Check the term, too: a misplaced record may have the same index from another term.
   const isEntry = head?.type === RecordType.entry && head.index === index && head.term === term;
   if (!isEntry || !payloadPasses(bytes, at, head, segment.seed)) {
@@ -85,7 +85,7 @@ function checked({ bytes, at, head, segment, place, index, term }: Found): Entry
   }
 
   const from = at + recordHeadBytes;
-  return entryOf(head, bytes.subarray(from, from + head.payloadBytes));
+  return entryFromRecord(head, bytes.subarray(from, from + head.payloadBytes));
 }
 
 function readAt(segment: OpenSegment, offset: number, count: number): Uint8Array {

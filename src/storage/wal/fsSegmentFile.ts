@@ -143,7 +143,7 @@ export class FsSegmentFile implements SegmentFile {
 
   /** @returns an error if another process owns the files. */
   #checkOwnership(): Error | undefined {
-    return this.#check && failureOf(this.#check);
+    return this.#check && catchError(this.#check);
   }
 
   get #mayBlock(): boolean {
@@ -186,7 +186,7 @@ export class FsSegmentFile implements SegmentFile {
       const lost = this.#checkOwnership();
       if (lost !== undefined) done(lost);
       else if (!this.#isResponsive) writeAsync(this.fd, parts, offset, done);
-      else done(failureOf(() => writeAllParts(this.fd, parts, offset)));
+      else done(catchError(() => writeAllParts(this.fd, parts, offset)));
     };
 
     const write = { offset, end, parts, run };
@@ -195,7 +195,7 @@ export class FsSegmentFile implements SegmentFile {
   }
 }
 
-function failureOf(run: () => void): Error | undefined {
+function catchError(run: () => void): Error | undefined {
   try {
     run();
     return undefined;

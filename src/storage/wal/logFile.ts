@@ -73,7 +73,7 @@ export class LogFile {
   #syncedBatchNumber: number;
   #waiters: { readonly number: number; readonly done: Done }[] = [];
   /** A sync on the pool is in progress, or its callbacks are running. */
-  #busy = false;
+  #isSyncing = false;
   /** The last batch that this sync covers, and when it began. */
   #syncingBatchNumber = 0;
   #syncStartMs = 0;
@@ -89,7 +89,7 @@ export class LogFile {
     this.#mode = new SyncMode(options.sync);
     this.#fill = new FillPolicy(options.largeSyncBytes);
     this.#segments = [...tail.segments];
-    this.#active = lastOf(this.#segments);
+    this.#active = requireLastSegment(this.#segments);
     this.#offset = tail.offset;
     this.#nextBatchNumber = tail.nextBatchNumber;
     this.#syncedBatchNumber = 0;
@@ -142,7 +142,7 @@ export class LogFile {
     const offset = this.#offset;
     const { clock, counters } = this.#options;
     const startMs = clock.nowMs();
-    const zeroBytes = this.#fill.onAppend(offset, batch.length, this.#busy);
+    const zeroBytes = this.#fill.onAppend(offset, batch.length, this.#isSyncing);
 
     try {
       if (zeroBytes > 0) {
@@ -225,7 +225,7 @@ export class LogFile {
     if (this.#fault) return this.#reject(done);
 
     const mayBlock = this.#options.disk.isBackground !== true;
-    if (this.#busy) {
+    if (this.#isSyncing) {
       this.#wait(done);
       if (mayBlock && this.#waiters.length >= syncWaitersMax) this.syncNow();
       return false;
@@ -244,7 +244,7 @@ export class LogFile {
   /** Like `sync`, for a save without a write: it only waits for earlier ones. */
   afterEarlier(done: Done): boolean {
     if (this.#fault) return this.#reject(done);
-    if (!this.#busy) return true;
+    if (!this.#isSyncing) return true;
     this.#wait(done);
     return false;
   }
@@ -265,7 +265,7 @@ export class LogFile {
       } catch (error) {
         this.#options.log.warn("could not remove a log segment", {
           file: file.name,
-          why: codeOf(error),
+          why: describeErrorCode(error),
         });
       }
     }
@@ -289,7 +289,7 @@ export class LogFile {
   }
 
   #startSync(): void {
-    this.#busy = true;
+    this.#isSyncing = true;
     this.#syncingBatchNumber = this.#nextBatchNumber - 1;
     this.#syncStartMs = this.#options.clock.nowMs();
     this.#fill.onSync();
@@ -308,7 +308,7 @@ export class LogFile {
       return;
     }
 
-    this.#busy = false;
+    this.#isSyncing = false;
     if (this.#waiters.length > 0) this.#startSync();
   };
 
@@ -339,14 +339,14 @@ export class LogFile {
 
   #failWaiters(): void {
     const fault = this.#fault;
-    this.#busy = false;
+    this.#isSyncing = false;
     for (const { done } of this.#waiters.splice(0)) done(fault);
   }
 
   #reject(done: Done): false {
     const fault = this.#fault;
     // Keep the order: waiters of the sync in progress fail first, when it ends.
-    if (this.#busy) this.#wait(done);
+    if (this.#isSyncing) this.#wait(done);
     else this.#options.defer(() => done(fault));
     return false;
   }
@@ -354,7 +354,7 @@ export class LogFile {
   // A write may be incomplete, and after a failed sync the page cache may show data that the disk
   // lost. Write nothing after either.
   #fail(error: unknown, file: string = this.#active.file.name): void {
-    const code = codeOf(error);
+    const code = describeErrorCode(error);
     const failure =
       code === "ENOSPC"
         ? ({ kind: "noSpace", file } as const)
@@ -383,26 +383,26 @@ export class LogFile {
     disk.prepare(this.#nextBytes(), this.#fill.needsZeros, (error) => {
       this.#isPreparing = false;
       const wasOutOfSpace = this.#isOutOfSpace;
-      this.#isOutOfSpace = error !== undefined && codeOf(error) === "ENOSPC";
+      this.#isOutOfSpace = error !== undefined && describeErrorCode(error) === "ENOSPC";
 
       if (this.#isOutOfSpace && !wasOutOfSpace) {
         log.warn("no space left on the disk for the log");
       } else if (error === undefined && wasOutOfSpace) {
         log.info("disk space for the log is available again");
       } else if (error !== undefined && !this.#isOutOfSpace) {
-        log.warn("the next log segment could not be prepared", { why: codeOf(error) });
+        log.warn("the next log segment could not be prepared", { why: describeErrorCode(error) });
       }
     });
   }
 }
 
 /** The code of a system error, or its message. */
-export function codeOf(error: unknown): string {
+export function describeErrorCode(error: unknown): string {
   const code = errorCode(error);
   return typeof code === "string" ? code : errorMessage(error);
 }
 
-function lastOf(segments: readonly OpenSegment[]): OpenSegment {
+function requireLastSegment(segments: readonly OpenSegment[]): OpenSegment {
   const last = segments.at(-1);
   if (last === undefined) throw new LogFault({ kind: "missing" });
   return last;

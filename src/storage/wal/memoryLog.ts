@@ -60,7 +60,7 @@ export class MemoryLog implements RaftLog {
     const base = { index: LogIndex(0), term: Term(0), membership: options.membership };
     this.#options = options;
     this.#current = contents ?? { hardState: noHardState, base, entries: [] };
-    this.#durable = options.delay ? copyOf(this.#current) : this.#current;
+    this.#durable = options.delay ? copyContents(this.#current) : this.#current;
   }
 
   /**
@@ -69,7 +69,7 @@ export class MemoryLog implements RaftLog {
    */
   afterCrash(unsyncedKept = 0): MemoryLog {
     this.#hasCrashed = true;
-    const contents = copyOf(this.#durable);
+    const contents = copyContents(this.#durable);
     for (const { write } of this.#pending.slice(0, unsyncedKept)) apply(contents, write);
 
     const { base, entries, hardState, repair } = contents;
@@ -168,7 +168,7 @@ export class MemoryLog implements RaftLog {
   // As on disk, everything is durable on return, but completions are still called one by one.
   #settle(): void {
     if (this.#durable === this.#current) return;
-    this.#durable = copyOf(this.#current);
+    this.#durable = copyContents(this.#current);
     this.#pending = this.#pending.map(({ done }) => ({ write: { entries: [] }, done }));
   }
 
@@ -182,7 +182,7 @@ export class MemoryLog implements RaftLog {
 }
 
 // List the fields: an object made by a spread has another hidden class, which is slow.
-const copyOf = ({ hardState, base, entries, repair }: Contents): Contents => ({
+const copyContents = ({ hardState, base, entries, repair }: Contents): Contents => ({
   hardState,
   base,
   entries: [...entries],

@@ -6,17 +6,17 @@ import type { OnProgress } from "../../base/ports.ts";
 import type { Membership } from "../../raft/types.ts";
 import { LogFault } from "./log.ts";
 import type { LogDisk, SegmentFile } from "./logDisk.ts";
-import { codeOf, firstSegmentBytes } from "./logFile.ts";
-import { type RepairOptions, repairOf, setAside } from "./repairLog.ts";
+import { describeErrorCode, firstSegmentBytes } from "./logFile.ts";
+import { planLogRepair, type RepairOptions, setAside } from "./repairLog.ts";
 import { type OpenSegment, type Recovered, replay } from "./replay.ts";
 import {
   checkSegmentHead,
   encodeSegmentHead,
+  parseSegmentSequence,
   repairSegmentHead,
   segmentHeadBytes,
   segmentName,
   segmentSeed,
-  sequenceOf,
 } from "./segment.ts";
 
 export interface RaftLogOptions extends RepairOptions {
@@ -52,7 +52,7 @@ export function openLog(options: RaftLogOptions): OpenedLog {
     for (const { file } of opened) file.close();
     if (error instanceof LogFault || error instanceof AssertionFailure) throw error;
     const file = opened.at(-1)?.file.name ?? segmentName(1);
-    throw new LogFault({ kind: "io", file, code: codeOf(error) }, { cause: error });
+    throw new LogFault({ kind: "io", file, code: describeErrorCode(error) }, { cause: error });
   }
 }
 
@@ -68,7 +68,7 @@ function openSegments(options: RaftLogOptions, opened: OpenSegment[]): void {
 // Segments are removed oldest first, and a crash may bring some back: use the run of consecutive
 // sequences up to the newest. If more is missing, the entries show a gap.
 function newestRun(names: readonly string[]): number[] {
-  const sequences = names.map(sequenceOf).filter((sequence) => sequence !== undefined);
+  const sequences = names.map(parseSegmentSequence).filter((sequence) => sequence !== undefined);
   sequences.sort((a, b) => a - b);
 
   let from = sequences.length - 1;
@@ -107,7 +107,7 @@ function createFirst(options: RaftLogOptions): OpenSegment {
     const file = options.disk.create(name, head, bytes);
     return { sequence: 1, file, seed: segmentSeed(head), isNew: true };
   } catch (error) {
-    if (codeOf(error) !== "ENOSPC") throw error;
+    if (describeErrorCode(error) !== "ENOSPC") throw error;
     throw new LogFault({ kind: "noSpace", file: name }, { cause: error });
   }
 }
@@ -116,7 +116,7 @@ function recover(options: RaftLogOptions, opened: readonly OpenSegment[]): Opene
   const { membership, mayCreate, disk } = options;
   const emptyBase = { index: LogIndex(0), term: Term(0), membership };
   const replayed = replay(opened, emptyBase, options.onRead);
-  const recovered = repairOf(options, replayed);
+  const recovered = planLogRepair(options, replayed);
 
   const segments = opened.slice(0, recovered.tail + 1);
   const rest = opened.slice(recovered.tail + 1);
@@ -144,7 +144,7 @@ function removeClosed(disk: LogDisk, file: SegmentFile): void {
 function removeStrays(options: RaftLogOptions, segments: readonly OpenSegment[]): void {
   const oldest = segments[0]?.sequence ?? 0;
   for (const name of options.disk.list()) {
-    const sequence = sequenceOf(name);
+    const sequence = parseSegmentSequence(name);
     if (sequence !== undefined && sequence < oldest) options.disk.remove(name);
   }
 }

@@ -268,9 +268,9 @@ export class DiskRaftLog implements RaftLog {
   // older ones can be removed.
   #begin(bytes: number, entries?: readonly Entry[]): void {
     if (!this.#file.fits(batchHeadBytes + bytes)) {
-      const roomBytes =
+      const neededBytes =
         padToSector(batchHeadBytes + this.#checkpointBytes()) + batchHeadBytes + bytes;
-      if (this.#file.rotate(roomBytes)) this.#checkpoint();
+      if (this.#file.rotate(neededBytes)) this.#checkpoint();
     }
     this.#batch.start(bytes, this.#file.active.seed, entries);
   }

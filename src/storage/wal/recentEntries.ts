@@ -24,7 +24,7 @@ export class RecentEntries {
   push(entry: Entry, cacheAfter: number = entry.index): void {
     if (entry.index <= (this.#entries.at(-1)?.index ?? 0)) this.truncateFrom(entry.index);
     this.#entries.push(entry);
-    this.#bytes += costOf(entry);
+    this.#bytes += estimateEntryBytes(entry);
 
     // Always keep the newest entry, whatever its size.
     while (this.#bytes > this.#bytesMax && this.#entries.length - this.#head > 1) {
@@ -53,7 +53,7 @@ export class RecentEntries {
   truncateFrom(index: number): void {
     for (let last = this.#last(); last && last.index >= index; last = this.#last()) {
       this.#entries.pop();
-      this.#bytes -= costOf(last);
+      this.#bytes -= estimateEntryBytes(last);
     }
   }
 
@@ -78,7 +78,7 @@ export class RecentEntries {
     const first = this.#entries[this.#head];
     if (first === undefined) return;
 
-    this.#bytes -= costOf(first);
+    this.#bytes -= estimateEntryBytes(first);
     this.#entries[this.#head] = undefined;
     this.#head++;
 
@@ -90,4 +90,4 @@ export class RecentEntries {
   }
 }
 
-const costOf = (entry: Entry): number => entry.data.length + entryOverheadBytes;
+const estimateEntryBytes = (entry: Entry): number => entry.data.length + entryOverheadBytes;

@@ -218,9 +218,10 @@ export class RecordBuilder {
       }
     }
 
-    const have = this.bytes.length;
+    const capacity = this.bytes.length;
     // A rare huge buffer is released with the next batch of ordinary size.
-    if (bytes > have || (have > keptBytesMax && bytes <= keptBytesMax)) this.#allocate(bytes);
+    if (bytes > capacity || (capacity > keptBytesMax && bytes <= keptBytesMax))
+      this.#allocate(bytes);
 
     this.length = batchHeadBytes;
     this.#end = batchHeadBytes;
@@ -364,7 +365,7 @@ function membershipBytes(membership: Membership): number {
 }
 
 /** Builds an entry from its record; `data` is not copied. */
-export function entryOf(head: RecordHead, data: Uint8Array): Entry {
+export function entryFromRecord(head: RecordHead, data: Uint8Array): Entry {
   const kind = head.entryKind as Entry["kind"];
   return { term: Term(head.term), index: LogIndex(head.index), kind, data };
 }

@@ -60,7 +60,7 @@ export interface RepairOptions extends LogFileOptions {
  * @throws {LogFault} if the log is damaged and may not be repaired, or if nothing shows what it had
  * acknowledged.
  */
-export function repairOf(options: RepairOptions, recovered: Recovered): RecoveredForRepair {
+export function planLogRepair(options: RepairOptions, recovered: Recovered): RecoveredForRepair {
   const { disk, log } = options;
   const { damage, state, nextBatchNumber: nextNumber } = recovered;
   const found = readNote(disk);
@@ -68,7 +68,7 @@ export function repairOf(options: RepairOptions, recovered: Recovered): Recovere
   if (damage === undefined && !isUnfinished) return recovered;
   if (damage !== undefined && !isRepairable(options, recovered)) throw new LogFault(damage.failure);
 
-  const note = isUnfinished ? found : noteOf(recovered);
+  const note = isUnfinished ? found : buildNote(recovered);
   if (damage !== undefined) {
     const reason = new LogFault(damage.failure).message;
     log.warn("the log is damaged: this member will not vote until a leader has repaired it", {
@@ -103,7 +103,7 @@ function committedMembership({ state, changes = [] }: Recovered): Membership {
   return membership;
 }
 
-function noteOf({ damage, state, nextBatchNumber: nextNumber }: Recovered): RepairNote {
+function buildNote({ damage, state, nextBatchNumber: nextNumber }: Recovered): RepairNote {
   const summary = damage?.summary;
   if (summary === undefined) throw new LogFault(damage?.failure ?? { kind: "missing" });
 

@@ -243,13 +243,13 @@ class Walk {
         this.#applyHardState(record, inWindow);
         break;
       case RecordType.snapshot:
-        this.#state.reset(this.#metaOf(record, inWindow));
+        this.#state.reset(this.#readSnapshotMeta(record, inWindow));
         break;
       case RecordType.repair:
         this.#state.repair = record.index === 0 ? undefined : floorOf(record);
         break;
       case RecordType.base:
-        this.#state.trim(this.#metaOf(record, inWindow));
+        this.#state.trim(this.#readSnapshotMeta(record, inWindow));
         break;
       default:
         // The record is intact, but a release with a new type would have raised the format version.
@@ -285,7 +285,7 @@ class Walk {
     this.#state.hardState = { term, vote, commit: LogIndex(record.index) };
   }
 
-  #metaOf(record: RecordHead, inWindow: number): SnapshotMeta {
+  #readSnapshotMeta(record: RecordHead, inWindow: number): SnapshotMeta {
     const membership = readMembership(this.#window.view, inWindow);
     return { index: LogIndex(record.index), term: Term(record.term), membership };
   }
@@ -362,7 +362,7 @@ class Walk {
         ? (this.#firstBadRecord(head) ?? this.#offset)
         : this.#offset;
 
-    const record = this.#identityNear(offset);
+    const record = this.#findEntryHead(offset);
     const identity = record ? { index: record.index, term: record.term } : {};
     const index = this.#state.lastIndex;
     const saved = { index, term: this.#state.term(index) ?? 0 };
@@ -370,7 +370,7 @@ class Walk {
   }
 
   // The head of the entry at `offset`, or of the first one in the batch there.
-  #identityNear(offset: number): RecordHead | undefined {
+  #findEntryHead(offset: number): RecordHead | undefined {
     for (const at of [offset, offset + batchHeadBytes]) {
       const window = this.#window;
       if (!window.cover(at, recordHeadBytes)) continue;

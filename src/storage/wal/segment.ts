@@ -38,7 +38,7 @@ export const segmentName = (sequence: number): string =>
   `${sequence.toString().padStart(10, "0")}.log`;
 
 /** Sequence from a segment's name; undefined for other files. */
-export function sequenceOf(name: string): number | undefined {
+export function parseSegmentSequence(name: string): number | undefined {
   const match = /^(\d{10,15})\.log$/.exec(name);
   return match ? Number(match[1]) : undefined;
 }

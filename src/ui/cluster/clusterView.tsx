@@ -5,7 +5,7 @@ import type { Id } from "../../server/inspect/scene.ts";
 import { Events } from "../drawing/events.tsx";
 import { Logs } from "../drawing/logs.tsx";
 import { Ring } from "../drawing/ring.tsx";
-import { eventsOf, leaderTermsOf, positionAt } from "../drawing/story.ts";
+import { collectLeaderTerms, deriveClusterEvents, positionAt } from "../drawing/story.ts";
 import { Timeline } from "../drawing/timeline.tsx";
 import { Card, Empty, KeyLink, Scroller } from "../kit/parts.tsx";
 import type { LiveScene } from "../live/history.ts";
@@ -97,7 +97,7 @@ export function ClusterView({ session }: ViewProps) {
         {session.isDevelopment && <SampleLoadButton load={session.sampleLoad} />}
         <Timeline
           span={span}
-          leaderTerms={leaderTermsOf(scenes)}
+          leaderTerms={collectLeaderTerms(scenes)}
           atMs={scene.atMs}
           atText={past ? clockText(scene.atMs) : "now"}
           onSeek={(atMs) => goTo(positionAt(scenes, atMs))}
@@ -105,7 +105,7 @@ export function ClusterView({ session }: ViewProps) {
         />
         <Plots scenes={scenes} span={span} atMs={scene.atMs} />
       </Card>
-      <Events events={eventsOf(scenes)} timeText={clockText} onSeek={goTo} />
+      <Events events={deriveClusterEvents(scenes)} timeText={clockText} onSeek={goTo} />
       <Changes changes={scene.changes} />
       <SlowedClients session={session} />
       <Storage scene={scene} historyId={session.historyId.value} />

@@ -34,9 +34,9 @@ export function FaultButtons({
   const peer = peers.find((id) => id === chosenPeer) ?? peers[0];
   const nameOf = (id: Id): string => scene.members.find((each) => each.id === id)?.name ?? id;
 
-  const give = (order: DashboardAction): void => action.run(() => session.order(order));
+  const send = (order: DashboardAction): void => action.run(() => session.order(order));
   const button = (label: string, order: DashboardAction, isPossible = true) => (
-    <button type="button" disabled={!isPossible} onClick={() => give(order)}>
+    <button type="button" disabled={!isPossible} onClick={() => send(order)}>
       {label}
     </button>
   );
@@ -58,7 +58,7 @@ export function FaultButtons({
           : button("Kill", { kind: "kill", member })}
         {button("Pause", { kind: "pause", member }, health === "up")}
         {button("Isolate", { kind: "isolate", member }, peer !== undefined)}
-        <Confirm key={member} label="Remove" onConfirm={() => give({ kind: "remove", member })} />
+        <Confirm key={member} label="Remove" onConfirm={() => send({ kind: "remove", member })} />
       </Group>
       {peer !== undefined && (
         <Group label="Network">

@@ -1,7 +1,7 @@
 // Small plots of what all members do together, with one point for each second.
 import { useMemo } from "preact/hooks";
 import type { Work } from "../../server/inspect/protocol.ts";
-import { percentOf, type TimeSpan } from "../drawing/timeline.tsx";
+import { percentInSpan, type TimeSpan } from "../drawing/timeline.tsx";
 import type { LiveScene } from "../live/history.ts";
 import { numberText } from "../text/numbers.ts";
 
@@ -61,7 +61,7 @@ interface PlotsProps {
 
 export function Plots({ scenes, span, atMs }: PlotsProps) {
   const plots = useMemo(() => {
-    const seconds = secondsOf(scenes);
+    const seconds = groupBySecond(scenes);
     const hasSampleLoad = seconds.some(({ sampleWritesMs }) => sampleWritesMs.length > 0);
     const shown = hasSampleLoad ? [...measures, sampleLatency] : measures;
     return shown.map((measure) => (
@@ -85,7 +85,7 @@ function Plot({ measure, seconds, span, atMs }: PlotProps) {
   // The line has gaps where nothing was observed. A lone point is a line of no length.
   const line = points.map((point, i) => {
     if (Number.isNaN(point.value)) return "";
-    const x = percentOf(span, point.atMs).toFixed(2);
+    const x = percentInSpan(span, point.atMs).toFixed(2);
     const y = (100 - (92 * point.value) / (peak || 1)).toFixed(1);
     return Number.isFinite(points[i - 1]?.value) ? `L${x} ${y}` : `M${x} ${y}h0`;
   });
@@ -101,14 +101,14 @@ function Plot({ measure, seconds, span, atMs }: PlotProps) {
       </figcaption>
       <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
         <path d={line.join("")} />
-        {atMs < span.toMs && <path class="cursor" d={`M${percentOf(span, atMs)} 0v100`} />}
+        {atMs < span.toMs && <path class="cursor" d={`M${percentInSpan(span, atMs)} 0v100`} />}
       </svg>
     </figure>
   );
 }
 
 /** Omits the last second, because it is not over yet. */
-function secondsOf(scenes: readonly LiveScene[]): readonly Second[] {
+function groupBySecond(scenes: readonly LiveScene[]): readonly Second[] {
   const seconds = new Map<number, Second>();
   for (const { atMs, spanMs, works, sampleWritesMs } of scenes) {
     const initial = seconds.get(secondOf(atMs)) ?? { spanMs: 0, works: [], sampleWritesMs: [] };

@@ -3,7 +3,7 @@
 import { sizeText } from "../../base/text/sizeText.ts";
 import { nearlyFullShare } from "../../protocol/usage/advice.ts";
 import type { Scene, StorageView } from "../../server/inspect/scene.ts";
-import { diskFaultOf } from "../drawing/story.ts";
+import { describeDiskFault } from "../drawing/story.ts";
 import { Card, Scroller, Table } from "../kit/parts.tsx";
 
 export function Storage({
@@ -41,7 +41,7 @@ export function Storage({
 }
 
 function Cells({ obstacle, usedBytes, quotaBytes }: StorageView) {
-  const fault = diskFaultOf(obstacle);
+  const fault = describeDiskFault(obstacle);
   return (
     <>
       <td>

@@ -22,7 +22,7 @@ const trackOffset = 1.3;
 
 export const seatRadius = ({ members }: Scene): number => (members.length <= 5 ? 12 : 10.5);
 
-export function seatsOf({ members }: Scene): readonly Seat[] {
+export function layOutSeats({ members }: Scene): readonly Seat[] {
   const radius = members.length === 1 ? 0 : ringRadius;
   // An odd number of members leaves the bottom of the circle empty.
   const lift = members.length % 2 === 1 ? (1 - Math.cos(Math.PI / members.length)) / 2 : 0;
@@ -32,19 +32,19 @@ export function seatsOf({ members }: Scene): readonly Seat[] {
   });
 }
 
-export function tracksOf(scene: Scene): readonly Track[] {
-  const seats = seatsOf(scene);
+export function layOutTracks(scene: Scene): readonly Track[] {
+  const seats = layOutSeats(scene);
   return seats.flatMap((a) =>
     seats.filter((b) => b !== a).map((b) => trackBetween(a, b, seatRadius(scene))),
   );
 }
 
 /** @param share 0 at the start, 1 at the end. */
-export function along({ start, end }: Track, share: number): Point {
+export function pointAlong({ start, end }: Track, share: number): Point {
   return { x: start.x + (end.x - start.x) * share, y: start.y + (end.y - start.y) * share };
 }
 
-export const headingOf = ({ start, end }: Track): number =>
+export const computeHeading = ({ start, end }: Track): number =>
   Math.atan2(end.y - start.y, end.x - start.x);
 
 function trackBetween(a: Seat, b: Seat, rim: number): Track {
@@ -52,9 +52,9 @@ function trackBetween(a: Seat, b: Seat, rim: number): Track {
   const dx = (b.x - a.x) / length;
   const dy = (b.y - a.y) / length;
 
-  const at = (way: number): Point => ({
-    x: a.x + dx * way - dy * trackOffset,
-    y: a.y + dy * way + dx * trackOffset,
+  const at = (distance: number): Point => ({
+    x: a.x + dx * distance - dy * trackOffset,
+    y: a.y + dy * distance + dx * trackOffset,
   });
   return { from: a.member.id, to: b.member.id, start: at(rim), end: at(length - rim) };
 }

@@ -1,7 +1,14 @@
 // The members in a ring, with the links between them.
 import type { Id, Scene } from "../../server/inspect/scene.ts";
-import { along, type Seat, seatRadius, seatsOf, type Track, tracksOf } from "./geometry.ts";
-import { cutsText, isCut, statusOf } from "./story.ts";
+import {
+  layOutSeats,
+  layOutTracks,
+  pointAlong,
+  type Seat,
+  seatRadius,
+  type Track,
+} from "./geometry.ts";
+import { cutsText, describeMemberStatus, isCut } from "./story.ts";
 import { cutShare, families, Traffic, type TrafficProps } from "./traffic.tsx";
 
 interface RingProps extends TrafficProps {
@@ -20,12 +27,12 @@ export function Ring(props: RingProps) {
           role="img"
           aria-label={cuts ? `Partition: ${cuts}` : "Links between the members"}
         >
-          {tracksOf(scene).map((track) => (
+          {layOutTracks(scene).map((track) => (
             <Wire key={`${track.from} ${track.to}`} track={track} scene={scene} />
           ))}
         </svg>
         <Traffic {...props} />
-        {seatsOf(scene).map((seat) => (
+        {layOutSeats(scene).map((seat) => (
           <Member key={seat.member.id} {...props} seat={seat} />
         ))}
       </div>
@@ -48,17 +55,17 @@ export function Ring(props: RingProps) {
 function Wire({ track, scene }: { readonly track: Track; readonly scene: Scene }) {
   const { start, end } = track;
   if (!isCut(scene, track)) return <path d={`M${start.x} ${start.y}L${end.x} ${end.y}`} />;
-  const { x, y } = along(track, cutShare);
+  const { x, y } = pointAlong(track, cutShare);
   return <path class="cut" d={`M${start.x} ${start.y}L${x} ${y}m-1 -1l2 2m0 -2l-2 2`} />;
 }
 
 function Member({ scene, seat: { member, x, y }, choice }: RingProps & { readonly seat: Seat }) {
-  const status = statusOf(member);
-  const classes = {
+  const status = describeMemberStatus(member);
+  const attributes = {
     class: `seat ${status}`,
     style: { left: `${x}%`, top: `${y}%`, width: `${2 * seatRadius(scene)}%` },
   };
-  const words = (
+  const caption = (
     <>
       <b title={member.name}>{member.name}</b> <span>{status}</span>{" "}
       {member.raft && <small>term {member.raft.term}</small>}
@@ -66,15 +73,15 @@ function Member({ scene, seat: { member, x, y }, choice }: RingProps & { readonl
     </>
   );
 
-  if (choice === undefined) return <div {...classes}>{words}</div>;
+  if (choice === undefined) return <div {...attributes}>{caption}</div>;
   return (
     <button
       type="button"
-      {...classes}
+      {...attributes}
       aria-pressed={choice.id === member.id}
       onClick={() => choice.choose(member.id)}
     >
-      {words}
+      {caption}
     </button>
   );
 }

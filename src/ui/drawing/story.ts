@@ -34,11 +34,11 @@ const obstacleTexts: Readonly<Record<string, { disk?: string; long: string } | u
   "commit stalled": { long: "has writes that do not commit" },
 };
 
-export const diskFaultOf = (obstacle: string | undefined): string | undefined =>
+export const describeDiskFault = (obstacle: string | undefined): string | undefined =>
   obstacle && (obstacleTexts[obstacle] ?? { disk: obstacle }).disk;
 
 /** Returns a phrase such as "has a full disk", or undefined if nothing prevents writes. */
-export const obstacleOf = ({ storage }: SceneMember): string | undefined =>
+export const describeWriteObstacle = ({ storage }: SceneMember): string | undefined =>
   storage?.obstacle && (obstacleTexts[storage.obstacle]?.long ?? `reports: ${storage.obstacle}`);
 
 /** The term in which the member is the leader, by its own report or by that of a peer. */
@@ -53,14 +53,14 @@ const healthTexts = {
 } as const;
 
 /** A leader that is partitioned may not know of its successor yet: the highest term counts. */
-export function leaderOf({ members }: Scene): SceneMember | undefined {
+export function findSceneLeader({ members }: Scene): SceneMember | undefined {
   return members
     .filter((member) => member.health === "up" && leaderTermOf(member) !== undefined)
     .sort((a, b) => (leaderTermOf(b) ?? 0) - (leaderTermOf(a) ?? 0))[0];
 }
 
 /** One word for a member: its role, or why it has none. */
-export function statusOf({ health, raft, indirect, isIsolated }: SceneMember): string {
+export function describeMemberStatus({ health, raft, indirect, isIsolated }: SceneMember): string {
   if (health === "silent") return "unreachable";
   if (indirect?.leaderInTerm !== undefined) return "leader";
   if (health !== "up" || raft === undefined) return health;
@@ -78,11 +78,11 @@ export const positionAt = (scenes: readonly Scene[], atMs: number): number =>
     scenes.findLastIndex((scene) => scene.atMs <= atMs),
   );
 
-export function leaderTermsOf(scenes: readonly Scene[]): readonly LeaderTerm[] {
+export function collectLeaderTerms(scenes: readonly Scene[]): readonly LeaderTerm[] {
   const leaderTerms: LeaderTerm[] = [];
   let open: (Omit<LeaderTerm, "toMs"> & { toMs: number }) | undefined;
   for (const scene of scenes) {
-    const leader = leaderOf(scene);
+    const leader = findSceneLeader(scene);
     if (open !== undefined) open.toMs = scene.atMs;
     const term = leader && leaderTermOf(leader);
     if (leader === undefined || term === undefined) {
@@ -98,7 +98,7 @@ export function leaderTermsOf(scenes: readonly Scene[]): readonly LeaderTerm[] {
 /** Scenes never change, so each is compared with the one before it only once. */
 const cachedEvents = new WeakMap<Scene, readonly EventSummary[]>();
 
-export function eventsOf(scenes: readonly Scene[]): readonly ClusterEvent[] {
+export function deriveClusterEvents(scenes: readonly Scene[]): readonly ClusterEvent[] {
   // Only the leader knows when it was elected, and its report may arrive after that of a peer.
   const electedAtMs = new Map<number | undefined, number>();
   for (const member of scenes.flatMap(({ members }) => members)) {
@@ -185,8 +185,8 @@ function memberEvents(before: SceneMember | undefined, member: SceneMember): Eve
     added.push({ text: `is leader in term ${term}`, tone: "good", term });
   }
 
-  const obstacle = obstacleOf(member);
-  if (storage !== undefined && obstacle !== obstacleOf(before)) {
+  const obstacle = describeWriteObstacle(member);
+  if (storage !== undefined && obstacle !== describeWriteObstacle(before)) {
     const isTimeUpperBound = before.storage === undefined;
     added.push(
       obstacle

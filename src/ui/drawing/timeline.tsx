@@ -8,7 +8,7 @@ export interface TimeSpan {
 }
 
 /** Where a time lies in a span, from 0 to 100. */
-export const percentOf = ({ fromMs, toMs }: TimeSpan, atMs: number): number =>
+export const percentInSpan = ({ fromMs, toMs }: TimeSpan, atMs: number): number =>
   (100 * (atMs - fromMs)) / Math.max(1, toMs - fromMs);
 
 interface TimelineProps {
@@ -48,8 +48,8 @@ export function Timeline({ span, leaderTerms, atMs, atText, onSeek, onStep }: Ti
             key={fromMs}
             class={termClass(term)}
             style={{
-              left: `${percentOf(span, fromMs)}%`,
-              right: `${100 - percentOf(span, toMs)}%`,
+              left: `${percentInSpan(span, fromMs)}%`,
+              right: `${100 - percentInSpan(span, toMs)}%`,
             }}
           >
             {name} · term {term}
@@ -61,7 +61,7 @@ export function Timeline({ span, leaderTerms, atMs, atText, onSeek, onStep }: Ti
         step="any"
         aria-label="Time"
         aria-valuetext={atText}
-        value={percentOf(span, atMs)}
+        value={percentInSpan(span, atMs)}
         onInput={(event) => onSeek(timeAt(event.currentTarget.valueAsNumber))}
         onKeyDown={onKeyDown}
       />

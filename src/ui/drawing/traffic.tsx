@@ -2,13 +2,13 @@
 // browser's compositor moves the marks, so no script runs for a frame.
 import { useLayoutEffect, useRef } from "preact/hooks";
 import type { Flight, Scene } from "../../server/inspect/scene.ts";
-import { along, headingOf, type Track, tracksOf } from "./geometry.ts";
+import { computeHeading, layOutTracks, pointAlong, type Track } from "./geometry.ts";
 import { isCut } from "./story.ts";
 
 /** The families of messages, rarest first. A track shows the rarest one that it carries. */
 export const families = ["vote", "snapshot", "entries", "heartbeat"] as const;
 
-const familyOf: Readonly<Record<Flight["kind"], (typeof families)[number]>> = {
+const familyByKind: Readonly<Record<Flight["kind"], (typeof families)[number]>> = {
   vote: "vote",
   voteReply: "vote",
   timeoutNow: "vote",
@@ -43,16 +43,16 @@ export function Traffic({ scene, isMoving, travelMs = 700 }: TrafficProps) {
     if (marks === null || (moves && document.hidden)) return undefined;
 
     if (!moves) marks.replaceChildren();
-    for (const track of tracksOf(scene)) {
-      const mark = markOf(scene, track);
+    for (const track of layOutTracks(scene)) {
+      const mark = createMark(scene, track);
       if (mark === undefined || marks.childElementCount >= marksMax) continue;
 
       const reach = isCut(scene, track) ? cutShare : 1;
       marks.append(mark);
-      mark.style.transform = placed(track, moves ? reach : reach / 2);
+      mark.style.transform = transformAt(track, moves ? reach : reach / 2);
       if (!moves) continue;
 
-      const transform = [placed(track, 0), placed(track, reach)];
+      const transform = [transformAt(track, 0), transformAt(track, reach)];
       mark.animate({ transform }, travelMs * reach).onfinish = () => mark.remove();
     }
     return moves ? undefined : () => marks.replaceChildren();
@@ -61,22 +61,24 @@ export function Traffic({ scene, isMoving, travelMs = 700 }: TrafficProps) {
   return <div class="traffic" ref={layer} aria-hidden="true" />;
 }
 
-function markOf({ flights }: Scene, track: Track): HTMLElement | undefined {
+function createMark({ flights }: Scene, track: Track): HTMLElement | undefined {
   const onTrack = flights.filter(({ from, to }) => from === track.from && to === track.to);
-  const rarest = families.find((family) => onTrack.some(({ kind }) => familyOf[kind] === family));
+  const rarest = families.find((family) =>
+    onTrack.some(({ kind }) => familyByKind[kind] === family),
+  );
   const [flight] = onTrack
-    .filter(({ kind }) => familyOf[kind] === rarest)
+    .filter(({ kind }) => familyByKind[kind] === rarest)
     .sort((a, b) => b.count - a.count);
   if (flight === undefined) return undefined;
 
   const mark = document.createElement("i");
-  mark.classList.add("mark", familyOf[flight.kind]);
+  mark.classList.add("mark", familyByKind[flight.kind]);
   mark.classList.toggle("reply", flight.kind.endsWith("Reply"));
   return mark;
 }
 
-function placed(track: Track, share: number): string {
-  const { x, y } = along(track, share);
+function transformAt(track: Track, share: number): string {
+  const { x, y } = pointAlong(track, share);
   // A mark has its point at the upper right.
-  return `translate(${x}cqw, ${y}cqw) rotate(${headingOf(track) + Math.PI / 4}rad)`;
+  return `translate(${x}cqw, ${y}cqw) rotate(${computeHeading(track) + Math.PI / 4}rad)`;
 }

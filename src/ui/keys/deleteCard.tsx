@@ -3,12 +3,12 @@
 import { useState } from "preact/hooks";
 import { fromLatin1 } from "../../base/bytes.ts";
 import type { Client } from "../../client/client.ts";
-import { rangeOf } from "../../client/kv/requests.ts";
+import { parseKeyRange } from "../../client/kv/requests.ts";
 import { compare, op } from "../../client/kv/txn.ts";
 import { Confirm, Field, Form } from "../kit/inputs.tsx";
 import { Card, Problem } from "../kit/parts.tsx";
 import { useAction } from "../kit/tasks.ts";
-import { typed } from "../text/byteText.ts";
+import { unescapeBytes } from "../text/byteText.ts";
 import { counted } from "../text/numbers.ts";
 
 interface Preview {
@@ -22,7 +22,7 @@ export function DeleteCard({ client }: { readonly client: Client }) {
   const [preview, setPreview] = useState<Preview>();
   const [status, setStatus] = useState("");
   const action = useAction();
-  const range = { prefix: fromLatin1(typed(prefix)) };
+  const range = { prefix: fromLatin1(unescapeBytes(prefix)) };
 
   async function countKeys(): Promise<void> {
     const { count, header } = await client.getAll(range, { countOnly: true });
@@ -35,7 +35,7 @@ export function DeleteCard({ client }: { readonly client: Client }) {
 
     const hasNoNewKeys = {
       ...compare(range.prefix).createRevision("<", revision + 1),
-      ...rangeOf(range),
+      ...parseKeyRange(range),
     };
     const {
       results: [result],

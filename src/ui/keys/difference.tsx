@@ -2,7 +2,7 @@
 import { diffLines } from "diff";
 import { useMemo } from "preact/hooks";
 import { Scroller } from "../kit/parts.tsx";
-import { formsOf, textIn } from "../text/valueText.ts";
+import { detectForms, textIn } from "../text/valueText.ts";
 
 /** Values that take longer to compare are shown as replaced. */
 const compareMsMax = 200;
@@ -15,7 +15,7 @@ interface Sides {
 }
 
 export function Difference({ label, before, after }: Sides & { readonly label: string }) {
-  const parts = useMemo(() => partsOf({ before, after }), [before, after]);
+  const parts = useMemo(() => renderChanges({ before, after }), [before, after]);
   return (
     <Scroller label={label}>
       <pre class="value difference">{parts}</pre>
@@ -23,16 +23,16 @@ export function Difference({ label, before, after }: Sides & { readonly label: s
   );
 }
 
-function partsOf({ before, after }: Sides) {
-  const [ofOne = [], ofOther = ofOne] = [before, after]
+function renderChanges({ before, after }: Sides) {
+  const [firstForms = [], secondForms = firstForms] = [before, after]
     .filter(({ length }) => length > 0)
-    .map(formsOf);
-  const form = ofOne.find((each) => ofOther.includes(each)) ?? "Bytes";
+    .map(detectForms);
+  const form = firstForms.find((each) => secondForms.includes(each)) ?? "Bytes";
 
-  const linesOf = (bytes: Uint8Array): string =>
+  const formatLines = (bytes: Uint8Array): string =>
     bytes.length === 0 ? "" : `${textIn(form, bytes)}\n`;
-  const old = linesOf(before);
-  const now = linesOf(after);
+  const old = formatLines(before);
+  const now = formatLines(after);
   const changes = diffLines(old, now, { timeout: compareMsMax }) ?? [
     { value: old, added: false, removed: true },
     { value: now, added: true, removed: false },
@@ -42,25 +42,25 @@ function partsOf({ before, after }: Sides) {
     if (added) {
       return (
         <ins key={i} class="good">
-          {cut(value)}
+          {truncate(value)}
         </ins>
       );
     }
     if (removed) {
       return (
         <del key={i} class="bad">
-          {cut(value)}
+          {truncate(value)}
         </del>
       );
     }
-    return <span key={i}>{cut(folded(value))}</span>;
+    return <span key={i}>{truncate(foldUnchanged(value))}</span>;
   });
 }
 
-const cut = (text: string): string =>
+const truncate = (text: string): string =>
   text.length > partCharsMax ? `${text.slice(0, partCharsMax)}…\n` : text;
 
-function folded(text: string): string {
+function foldUnchanged(text: string): string {
   const lines = text.split("\n");
   if (lines.length <= 3 * contextLines) return text;
   return [...lines.slice(0, contextLines), "⋮", ...lines.slice(-contextLines - 1)].join("\n");

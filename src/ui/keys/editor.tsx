@@ -5,7 +5,7 @@ import type { Client } from "../../client/client.ts";
 import { Form } from "../kit/inputs.tsx";
 import { Problem } from "../kit/parts.tsx";
 import { useAction } from "../kit/tasks.ts";
-import { bytesOfDraft, draftOf, indented, isJson } from "../text/valueText.ts";
+import { createDraft, encodeDraft, indented, isJson } from "../text/valueText.ts";
 import { Difference } from "./difference.tsx";
 import { type Seen, writeIfUnchanged } from "./guardedWrite.ts";
 import { discardEdit, unsavedEdit } from "./unsavedEdit.ts";
@@ -20,7 +20,7 @@ interface EditorProps {
 export function Editor({ client, seen, onDone }: EditorProps) {
   const [initial] = useState(unsavedEdit.peek()?.initial ?? seen);
   const before = initial.pair?.value ?? emptyBytes;
-  const original = useMemo(() => draftOf(before), []);
+  const original = useMemo(() => createDraft(before), []);
   const [draft, setDraft] = useState(unsavedEdit.peek()?.draft ?? original);
   const wasJson = useMemo(() => isJson(original.text), []);
   const [conflict, setConflict] = useState<Seen>();
@@ -42,7 +42,7 @@ export function Editor({ client, seen, onDone }: EditorProps) {
   }
 
   async function save(): Promise<void> {
-    const other = await writeIfUnchanged(client, conflict ?? initial, bytesOfDraft(draft));
+    const other = await writeIfUnchanged(client, conflict ?? initial, encodeDraft(draft));
     if (other !== undefined) {
       setConflict(other);
       return;

@@ -5,7 +5,7 @@ import { fromLatin1 } from "../../base/bytes.ts";
 import type { Pair } from "../../client/kv/results.ts";
 import { Confirm } from "../kit/inputs.tsx";
 import { Card, Empty, Problem } from "../kit/parts.tsx";
-import { hrefOf } from "../kit/route.ts";
+import { formatHref } from "../kit/route.ts";
 import { refreshMs, useAction, useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
 import { shownKey } from "../text/byteText.ts";
@@ -64,8 +64,8 @@ export function KeyPanel({ session, name, isPrefix }: KeyPanelProps) {
     : "This key does not exist.";
   const buttons = (
     <>
-      {isPrefix && <a href={hrefOf("usage", name)}>Usage</a>}
-      <a href={hrefOf("watch", name)}>Watch</a>
+      {isPrefix && <a href={formatHref("usage", name)}>Usage</a>}
+      <a href={formatHref("watch", name)}>Watch</a>
       {mayWrite && (
         <button type="button" onClick={() => setEditing(true)}>
           {pair ? "Edit" : "Create"}

@@ -29,7 +29,7 @@ export class KeyTree {
   readonly #read: ReadFolder;
   /** The open folders, by prefix. */
   readonly #folders = signal<ReadonlyMap<string, Listing>>(new Map([["", unread]]));
-  readonly rows = computed(() => this.#rowsOf("", 0));
+  readonly rows = computed(() => this.#buildRows("", 0));
 
   constructor(read: ReadFolder) {
     this.#read = read;
@@ -73,17 +73,17 @@ export class KeyTree {
     const known = this.#folders.value.get(prefix);
     // The folder was closed or shortened meanwhile: what was read would follow a gap.
     if (known === undefined || (known.next !== undefined && from > known.next)) return;
-    this.#folders.value = new Map(this.#folders.value).set(prefix, spliced(known, from, read));
+    this.#folders.value = new Map(this.#folders.value).set(prefix, mergeListing(known, from, read));
   }
 
-  #rowsOf(prefix: string, depth: number): readonly Row[] {
+  #buildRows(prefix: string, depth: number): readonly Row[] {
     const folders = this.#folders.value;
     const { items, next } = folders.get(prefix) ?? unread;
     const rows = items.flatMap((entry, i): readonly Row[] => {
       const isOpen = entry.kind === "folder" && folders.has(entry.key);
       const from = i === 0 ? "" : entry.key;
       const row = { id: `${depth} ${entry.key}`, prefix, from, depth, entry, isOpen };
-      return isOpen ? [row, ...this.#rowsOf(entry.key, depth + 1)] : [row];
+      return isOpen ? [row, ...this.#buildRows(entry.key, depth + 1)] : [row];
     });
 
     if (next === undefined) return rows;
@@ -95,7 +95,7 @@ export class KeyTree {
 }
 
 /** Merges a new read into a listing. Later entries are kept only if they follow without a gap. */
-function spliced(known: Listing, from: string, read: Listing): Listing {
+function mergeListing(known: Listing, from: string, read: Listing): Listing {
   const items = [...known.items.filter(({ key }) => key < from), ...read.items];
   const joint = known.items.findIndex(({ key }) => key === read.next);
   if (joint < 0) return { items, next: read.next };

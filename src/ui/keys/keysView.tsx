@@ -2,11 +2,11 @@
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { Check, Field, Form } from "../kit/inputs.tsx";
 import { Card } from "../kit/parts.tsx";
-import { hrefOf } from "../kit/route.ts";
+import { formatHref } from "../kit/route.ts";
 import { useLoaded } from "../kit/tasks.ts";
 import { gather } from "../live/inspect.ts";
 import type { Session, ViewProps } from "../live/session.ts";
-import { typed } from "../text/byteText.ts";
+import { unescapeBytes } from "../text/byteText.ts";
 import { DeleteCard } from "./deleteCard.tsx";
 import { KeyPanel } from "./keyPanel.tsx";
 import { KeyTree, type ReadFolder } from "./keyTree.ts";
@@ -33,10 +33,10 @@ export function KeysView({ session, subject }: ViewProps) {
   });
   const change = (part: Partial<Query>): void => setQuery((old) => ({ ...old, ...part }));
 
-  const tree = useMemo(() => new KeyTree(readerOf(session, query)), [session, query]);
+  const tree = useMemo(() => new KeyTree(createFolderReader(session, query)), [session, query]);
   useLoaded(
     async (signal) => {
-      tree.reveal(subject, typed(query.separator));
+      tree.reveal(subject, unescapeBytes(query.separator));
       if (subject !== "" && query.text === "") await tree.loadUpTo(subject, signal);
     },
     [tree, subject],
@@ -58,7 +58,9 @@ export function KeysView({ session, subject }: ViewProps) {
         title="Keys"
         aside={
           subject && (
-            <a href={hrefOf("keys", "")}>{session.mayWrite ? "New, import, export" : "Export"}</a>
+            <a href={formatHref("keys", "")}>
+              {session.mayWrite ? "New, import, export" : "Export"}
+            </a>
           )
         }
       >
@@ -108,7 +110,7 @@ export function KeysView({ session, subject }: ViewProps) {
             key={subject}
             session={session}
             name={subject}
-            isPrefix={query.separator !== "" && subject.endsWith(typed(query.separator))}
+            isPrefix={query.separator !== "" && subject.endsWith(unescapeBytes(query.separator))}
           />
         )}
       </div>
@@ -120,7 +122,7 @@ function OpenCard({ title }: { readonly title: string }) {
   const [name, setName] = useState("");
   return (
     <Card title={title}>
-      <Form class="row" onSubmit={() => location.assign(hrefOf("keys", typed(name)))}>
+      <Form class="row" onSubmit={() => location.assign(formatHref("keys", unescapeBytes(name)))}>
         <Field label="Key" value={name} onInput={setName} required />
         <button type="submit">Open</button>
       </Form>
@@ -129,9 +131,12 @@ function OpenCard({ title }: { readonly title: string }) {
 }
 
 /** The results of a search are a tree without folders. They show as soon as there is one. */
-function readerOf(session: Session, { inValues, withDeleted, ...query }: Query): ReadFolder {
-  const text = typed(query.text);
-  const separator = typed(query.separator);
+function createFolderReader(
+  session: Session,
+  { inValues, withDeleted, ...query }: Query,
+): ReadFolder {
+  const text = unescapeBytes(query.text);
+  const separator = unescapeBytes(query.separator);
 
   return ({ prefix, from }, signal) => {
     const list = (from: string) =>

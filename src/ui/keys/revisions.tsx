@@ -67,7 +67,7 @@ export function Revisions(props: RevisionsProps) {
               <small class="muted">
                 {item.timeMs === undefined ? "time unknown" : clockText(item.timeMs)}
               </small>{" "}
-              <span class="muted">{changeLabelOf(item)}</span>
+              <span class="muted">{describeChange(item)}</span>
             </button>
           ))}
         </Scroller>
@@ -77,7 +77,7 @@ export function Revisions(props: RevisionsProps) {
   );
 }
 
-function changeLabelOf({ version }: KeyRevision): string {
+function describeChange({ version }: KeyRevision): string {
   if (version === 0) return "deleted";
   if (version === 1) return "created";
   return `version ${numberText(version)}`;

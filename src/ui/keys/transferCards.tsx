@@ -13,7 +13,7 @@ import { Card, Problem } from "../kit/parts.tsx";
 import { useUnloadWarning } from "../kit/route.ts";
 import { useAction, useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
-import { typed } from "../text/byteText.ts";
+import { unescapeBytes } from "../text/byteText.ts";
 import { counted, numberText } from "../text/numbers.ts";
 import { type ParsedLines, parseLines } from "./transfer.ts";
 
@@ -32,7 +32,7 @@ export function ExportCard({ session }: { readonly session: Session }) {
     setNotice("");
     const lines: string[] = [];
     let chars = 0;
-    for await (const { line } of exportLines(session.client, fromLatin1(typed(prefix)))) {
+    for await (const { line } of exportLines(session.client, fromLatin1(unescapeBytes(prefix)))) {
       chars += line.length;
       if (chars > fileMiBMax << 20) throw new RangeError(tooLarge);
       lines.push(line);

@@ -2,7 +2,7 @@
 // them fresh. The keyboard follows the tree pattern of WAI-ARIA.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Empty, Problem } from "../kit/parts.tsx";
-import { hrefOf } from "../kit/route.ts";
+import { formatHref } from "../kit/route.ts";
 import { refreshMs, useLoaded } from "../kit/tasks.ts";
 import { shownKey } from "../text/byteText.ts";
 import { numberText } from "../text/numbers.ts";
@@ -50,7 +50,7 @@ export function TreeList({ tree, isLive, chosenKey, emptyText }: TreeProps) {
   function choose({ id, entry }: Row): void {
     setCursorId(id);
     if (entry?.kind === "folder") tree.toggle(entry.key);
-    else if (entry !== undefined) location.hash = hrefOf("keys", entry.key);
+    else if (entry !== undefined) location.hash = formatHref("keys", entry.key);
   }
 
   function moveTo(wanted: number): void {
@@ -68,7 +68,7 @@ export function TreeList({ tree, isLive, chosenKey, emptyText }: TreeProps) {
 
   function onKeyDown(event: KeyboardEvent): void {
     const row = rows[cursor];
-    const move = moveOf(event.key, rows, cursor);
+    const move = interpretKey(event.key, rows, cursor);
     if (row === undefined || move === undefined || event.altKey) return;
 
     event.preventDefault();
@@ -156,7 +156,11 @@ function useRows(tree: KeyTree, drawn: readonly Row[], isLive: boolean): string 
 }
 
 /** @returns the row to which a key moves the cursor, or that it chooses the cursor's row. */
-function moveOf(key: string, rows: readonly Row[], cursor: number): number | "choose" | undefined {
+function interpretKey(
+  key: string,
+  rows: readonly Row[],
+  cursor: number,
+): number | "choose" | undefined {
   const { entry, isOpen, depth = 0 } = rows[cursor] ?? {};
   const parent = rows.findLastIndex((row, i) => i < cursor && row.depth < depth);
   const parentOrSelf = parent < 0 ? cursor : parent;

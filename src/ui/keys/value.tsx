@@ -2,7 +2,7 @@
 import { useMemo, useState } from "preact/hooks";
 import { Choice } from "../kit/inputs.tsx";
 import { Scroller } from "../kit/parts.tsx";
-import { formsOf, textIn, type ValueForm } from "../text/valueText.ts";
+import { detectForms, textIn, type ValueForm } from "../text/valueText.ts";
 
 /** A browser needs seconds to lay out a megabyte of text. */
 const charsAtOnce = 100_000;
@@ -10,7 +10,7 @@ const charsAtOnce = 100_000;
 export function Value({ bytes }: { readonly bytes: Uint8Array }) {
   const [picked, pick] = useState<ValueForm>();
   const [charsMax, setCharsMax] = useState(charsAtOnce);
-  const form = useMemo(() => picked ?? formsOf(bytes)[0] ?? "Bytes", [picked, bytes]);
+  const form = useMemo(() => picked ?? detectForms(bytes)[0] ?? "Bytes", [picked, bytes]);
   const text = useMemo(() => textIn(form, bytes), [form, bytes]);
 
   return (

@@ -1,7 +1,7 @@
 // The components that all views share.
 import type { ComponentChildren } from "preact";
 import { shownKey } from "../text/byteText.ts";
-import { hrefOf } from "./route.ts";
+import { formatHref } from "./route.ts";
 
 export interface Parent {
   readonly children: ComponentChildren;
@@ -68,7 +68,7 @@ export function Table({ columns, children }: Parent & { readonly columns: readon
 /** @param name the key as a latin1 string. */
 export function KeyLink({ name }: { readonly name: string }) {
   return (
-    <a class="code" href={hrefOf("keys", name)}>
+    <a class="code" href={formatHref("keys", name)}>
       {shownKey(name)}
     </a>
   );

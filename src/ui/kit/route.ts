@@ -7,7 +7,7 @@ export interface Route {
   readonly subject: string;
 }
 
-export function hrefOf(view: string, subject: string): string {
+export function formatHref(view: string, subject: string): string {
   const percent = (char: string): string => `%${char.charCodeAt(0).toString(16).padStart(2, "0")}`;
   return `#/${view}/${subject.replace(/[^\w./:-]/g, percent)}`;
 }
@@ -24,8 +24,8 @@ export function useRoute(mayLeave: () => boolean): Route {
       const position: number = history.state ?? shown.position + 1;
       history.replaceState(position, "");
 
-      const from = routeOf(shown.hash);
-      const to = routeOf(location.hash);
+      const from = parseRoute(shown.hash);
+      const to = parseRoute(location.hash);
       if ((from.view === to.view && from.subject === to.subject) || mayLeave()) {
         shown = { hash: location.hash, position };
         setHash(shown.hash);
@@ -39,7 +39,7 @@ export function useRoute(mayLeave: () => boolean): Route {
     return () => removeEventListener("hashchange", onChange);
   }, []);
 
-  return routeOf(hash);
+  return parseRoute(hash);
 }
 
 /**
@@ -55,7 +55,7 @@ export function useUnloadWarning(isNeeded: () => boolean): void {
   }, [isNeeded]);
 }
 
-function routeOf(hash: string): Route {
+function parseRoute(hash: string): Route {
   const [, view = "", escaped = ""] = /^#\/(\w+)\/?(.*)$/.exec(hash) ?? [];
   const subject = escaped.replace(/%([\da-f]{2})/gi, (_, hex: string) =>
     String.fromCharCode(Number.parseInt(hex, 16)),

@@ -5,7 +5,7 @@ import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
 import { pause } from "../../client/connection/retry.ts";
 import type { RangeResult } from "../../client/kv/results.ts";
 import { Card, Empty, Problem } from "../kit/parts.tsx";
-import { hrefOf } from "../kit/route.ts";
+import { formatHref } from "../kit/route.ts";
 import { refreshMs, useLoaded } from "../kit/tasks.ts";
 import { gather } from "../live/inspect.ts";
 import type { Session, ViewProps } from "../live/session.ts";
@@ -80,7 +80,7 @@ function QueueCard({ queue: { name, pairs, count } }: { readonly queue: Queue })
             {isQueue && (
               <span class={i === 0 ? "tag good" : "tag"}>{i === 0 ? first : "waiting"}</span>
             )}
-            <a class="code" href={hrefOf("keys", toLatin1(key))}>
+            <a class="code" href={formatHref("keys", toLatin1(key))}>
               {shownValue(value) || lease.toString(16)}
             </a>
             <small class="muted apart">revision {numberText(createRevision)}</small>

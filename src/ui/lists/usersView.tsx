@@ -6,7 +6,7 @@ import { Field } from "../kit/inputs.tsx";
 import { Card, Empty, Problem, Table } from "../kit/parts.tsx";
 import { refreshMs, useLoaded } from "../kit/tasks.ts";
 import type { ViewProps } from "../live/session.ts";
-import { shownInterval, typed } from "../text/byteText.ts";
+import { shownInterval, unescapeBytes } from "../text/byteText.ts";
 
 /** A permission, and the role that gives it. */
 interface Right extends Grant {
@@ -63,7 +63,7 @@ export function UsersView({ session }: ViewProps) {
         {user && (
           <UserPermissions
             name={user.name}
-            rights={user.roles.flatMap((role) => rightsOf(list, role))}
+            rights={user.roles.flatMap((role) => collectRights(list, role))}
           />
         )}
         <Card title="Roles">
@@ -77,7 +77,7 @@ export function UsersView({ session }: ViewProps) {
                 <tr key={name}>
                   <td>{name}</td>
                   <td>
-                    <Rights rights={rightsOf(list, name)} />
+                    <Rights rights={collectRights(list, name)} />
                   </td>
                 </tr>
               ))}
@@ -97,15 +97,15 @@ function UserPermissions({
   readonly rights: readonly Right[];
 }) {
   const [key, setKey] = useState("");
-  const onKey = rights.filter(({ keys }) => contains(keys, typed(key)));
+  const onKey = rights.filter(({ keys }) => contains(keys, unescapeBytes(key)));
   const readRight = onKey.find(({ mayRead }) => mayRead);
   const writeRight = onKey.find(({ mayWrite }) => mayWrite);
 
-  const verdict = (deed: string, right: Right | undefined) => (
+  const verdict = (action: string, right: Right | undefined) => (
     <p class={`status ${right ? "good" : "bad"}`}>
       {right
-        ? `${name} can ${deed} this key through the role ${right.role}.`
-        : `${name} cannot ${deed} this key.`}
+        ? `${name} can ${action} this key through the role ${right.role}.`
+        : `${name} cannot ${action} this key.`}
     </p>
   );
 
@@ -136,7 +136,7 @@ function Rights({ rights }: { readonly rights: readonly Right[] }) {
   );
 }
 
-function rightsOf({ roles }: UserList, role: string): readonly Right[] {
+function collectRights({ roles }: UserList, role: string): readonly Right[] {
   const grants = role === "root" ? [rootGrant] : roles.find(({ name }) => name === role)?.grants;
   return grants?.map((grant) => ({ ...grant, role })) ?? [];
 }

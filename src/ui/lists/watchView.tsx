@@ -8,7 +8,7 @@ import { Field, Form } from "../kit/inputs.tsx";
 import { Card, Empty, KeyLink, Problem, Scroller, Table } from "../kit/parts.tsx";
 import { useLoaded } from "../kit/tasks.ts";
 import type { ViewProps } from "../live/session.ts";
-import { escaped, shownValue, typed } from "../text/byteText.ts";
+import { escapeBytes, shownValue, unescapeBytes } from "../text/byteText.ts";
 import { counted, numberText } from "../text/numbers.ts";
 import { Watchers } from "./watchers.tsx";
 
@@ -23,11 +23,11 @@ interface Feed {
 }
 
 export function WatchView({ session, subject }: ViewProps) {
-  const [text, setText] = useState(escaped(subject));
+  const [text, setText] = useState(escapeBytes(subject));
   const [prefix, setPrefix] = useState(subject || undefined);
   useEffect(() => {
     if (subject === "") return;
-    setText(escaped(subject));
+    setText(escapeBytes(subject));
     setPrefix(subject);
   }, [subject]);
 
@@ -38,12 +38,12 @@ export function WatchView({ session, subject }: ViewProps) {
     },
     [session, prefix],
   );
-  const isWatching = prefix === typed(text);
+  const isWatching = prefix === unescapeBytes(text);
 
   return (
     <>
       <Card title="Changes" class="changes" aside={feed && summarizeFeed(feed)}>
-        <Form class="row" onSubmit={() => setPrefix(isWatching ? undefined : typed(text))}>
+        <Form class="row" onSubmit={() => setPrefix(isWatching ? undefined : unescapeBytes(text))}>
           <Field label="Prefix" placeholder="All keys" value={text} onInput={setText} />
           <button type="submit" class="primary">
             {isWatching ? "Stop" : "Watch"}

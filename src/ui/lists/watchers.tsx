@@ -6,7 +6,11 @@ import type { Session } from "../live/session.ts";
 import { shownInterval } from "../text/byteText.ts";
 
 export function Watchers({ session }: { readonly session: Session }) {
-  const { value: lists, problem } = useLoaded(() => listsOf(session), [session], refreshMs);
+  const { value: lists, problem } = useLoaded(
+    () => fetchWatcherLists(session),
+    [session],
+    refreshMs,
+  );
   const rows = lists?.flatMap(({ name, watchers }) =>
     watchers.map((watcher) => ({ ...watcher, name })),
   );
@@ -40,7 +44,7 @@ export function Watchers({ session }: { readonly session: Session }) {
   );
 }
 
-function listsOf({ directory, links }: Session) {
+function fetchWatcherLists({ directory, links }: Session) {
   const requests = directory.flatMap(({ id, name }) => {
     const link = links.of(id);
     return link?.isResponsive

@@ -57,15 +57,15 @@ export class Links implements Channel {
       if (avoided.includes(id) || sample?.raft.role === "learner") return -1;
       return sample?.raft.role === "leader" ? sample.raft.term : 0;
     };
-    const heard = this.#all().filter(({ isResponsive }) => isResponsive);
-    return heard.sort((a, b) => rankOf(b) - rankOf(a))[0] ?? this.home;
+    const responsiveLinks = this.#all().filter(({ isResponsive }) => isResponsive);
+    return responsiveLinks.sort((a, b) => rankOf(b) - rankOf(a))[0] ?? this.home;
   }
 
   /** Connects to new members, and leaves those that are gone. */
   follow(directory: readonly MemberDirectoryEntry[], isProxy: boolean): void {
     const urls = isProxy
       ? directory.map(({ id }) => new URL(`members/${id}/`, location.href).href)
-      : directory.filter(({ id }) => id !== this.home.id).flatMap(pageUrlOf);
+      : directory.filter(({ id }) => id !== this.home.id).flatMap(choosePageUrl);
 
     for (const url of urls) {
       if (!this.#others.has(url)) this.#others.set(url, this.#open(url));
@@ -100,7 +100,7 @@ export class Links implements Channel {
 }
 
 /** Returns at most one URL. A page that was loaded over TLS may only connect over TLS. */
-function pageUrlOf({ clientUrls }: MemberDirectoryEntry): string[] {
+function choosePageUrl({ clientUrls }: MemberDirectoryEntry): string[] {
   return clientUrls
     .flatMap((text) => memberOrigin(text, location.hostname) ?? [])
     .filter(({ protocol }) => protocol === location.protocol || protocol === "https:")

@@ -1,6 +1,6 @@
 // The page's connection to one member. It reopens the stream of activity samples whenever it ends.
 import { utf8Text } from "../../base/bytes.ts";
-import { asUser, type HeadedChannel } from "../../client/connection/authChannel.ts";
+import { asUser, type ChannelWithHeaders } from "../../client/connection/authChannel.ts";
 import { dialWith, type WebSocketClass } from "../../client/connection/browserSocket.ts";
 import type { Channel, Credentials } from "../../client/connection/channel.ts";
 import { pause } from "../../client/connection/retry.ts";
@@ -51,7 +51,7 @@ export class MemberLink {
     const socket = new SocketChannel([url], dialWith(WebSocket as WebSocketClass));
     const socketFor = (path: string): Channel =>
       path.endsWith("/Authenticate") ? (issuer() ?? this).#socket : socket;
-    const routed: HeadedChannel = {
+    const routed: ChannelWithHeaders = {
       get closed() {
         return socket.closed;
       },

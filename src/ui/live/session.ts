@@ -174,9 +174,9 @@ export class Session {
     while (!signal.aborted) {
       const known = this.#activeFaults;
       const { channel } = this.links.best(known.paused);
-      const harm = await inspect(channel, "Harm", {}).catch(() => known);
+      const reportedFaults = await inspect(channel, "Harm", {}).catch(() => known);
       // The response to an action sent in the meantime is newer.
-      if (this.#activeFaults === known) this.#activeFaults = harm;
+      if (this.#activeFaults === known) this.#activeFaults = reportedFaults;
       await pause(refreshMs, signal);
     }
   }
@@ -189,7 +189,7 @@ export class Session {
     const members = this.#directory.map(({ id, name }) => ({
       id,
       name: name || id.slice(0, 6),
-      ...this.#stateOf(id),
+      ...this.#deriveState(id),
     }));
     this.slowedClients.value = members.flatMap(({ id, name }) =>
       (this.links.of(id)?.sample?.slowedClients ?? []).map((slowed) => ({
@@ -222,7 +222,7 @@ export class Session {
     }
   }
 
-  #stateOf(id: Id): Omit<SceneMember, "id" | "name"> {
+  #deriveState(id: Id): Omit<SceneMember, "id" | "name"> {
     const { sample: own, isResponsive = false, electedAtMs, sampleAtMs } = this.links.of(id) ?? {};
     if (this.#activeFaults.down.includes(id)) {
       return { health: "down", raft: own?.raft, lastSeenAtMs: sampleAtMs };

@@ -4,7 +4,7 @@ import type { Chapter, Recording, Step } from "../../server/inspect/scene.ts";
 import { Events } from "../drawing/events.tsx";
 import { Logs } from "../drawing/logs.tsx";
 import { Ring } from "../drawing/ring.tsx";
-import { eventsOf, leaderTermsOf, positionAt } from "../drawing/story.ts";
+import { collectLeaderTerms, deriveClusterEvents, positionAt } from "../drawing/story.ts";
 import { Timeline } from "../drawing/timeline.tsx";
 import { Choice, Select } from "../kit/inputs.tsx";
 import { Card, Problem, Scroller } from "../kit/parts.tsx";
@@ -33,7 +33,7 @@ export function Player({
   const playback = usePlayback(steps, { start: failure === undefined ? 0 : last, speed });
   const { position, from, atMs, isPlaying, go } = playback;
   const [leaderTerms, events] = useMemo(
-    () => [leaderTermsOf(steps), eventsOf(steps)] as const,
+    () => [collectLeaderTerms(steps), deriveClusterEvents(steps)] as const,
     [steps],
   );
   const step = steps[position];

@@ -3,24 +3,24 @@ import { useState } from "preact/hooks";
 import type { RunName } from "../../server/inspect/scene.ts";
 import { Field, Form } from "../kit/inputs.tsx";
 import { Empty, Problem } from "../kit/parts.tsx";
-import { hrefOf } from "../kit/route.ts";
+import { formatHref } from "../kit/route.ts";
 import { useLoaded } from "../kit/tasks.ts";
 import { Player } from "./player.tsx";
 import { record } from "./record.ts";
 
 export function SimulatorView({ subject }: { readonly subject: string }) {
   const { value, problem, reload } = useLoaded(
-    async (signal) => record(runNamed(subject), signal),
+    async (signal) => record(parseRunName(subject), signal),
     [subject],
   );
   const [seed, setSeed] = useState("");
 
   return (
     <>
-      <Form class="row runs" onSubmit={() => location.assign(hrefOf("simulator", seed.trim()))}>
+      <Form class="row runs" onSubmit={() => location.assign(formatHref("simulator", seed.trim()))}>
         <p class="muted">
           The server's Raft code runs in your browser on a simulated network.{" "}
-          {subject !== "" && <a href={hrefOf("simulator", "")}>Take the tour</a>}
+          {subject !== "" && <a href={formatHref("simulator", "")}>Take the tour</a>}
         </p>
         <Field
           label="Seed"
@@ -48,7 +48,7 @@ export function SimulatorView({ subject }: { readonly subject: string }) {
   );
 }
 
-function runNamed(subject: string): RunName {
+function parseRunName(subject: string): RunName {
   if (subject === "") return "tour";
   if (/^\d+$/.test(subject) && Number.isSafeInteger(Number(subject))) return Number(subject);
   throw new RangeError("The seed must be a non-negative integer.");

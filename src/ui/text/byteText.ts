@@ -9,7 +9,7 @@ const encoder = new TextEncoder();
 const shownCharsMax = 500;
 
 /** @returns undefined unless the bytes are UTF-8. */
-export function utf8Of(bytes: Uint8Array): string | undefined {
+export function decodeStrictUtf8(bytes: Uint8Array): string | undefined {
   try {
     return strictUtf8.decode(bytes);
   } catch {
@@ -17,23 +17,23 @@ export function utf8Of(bytes: Uint8Array): string | undefined {
   }
 }
 
-export const hexOf = (byte: number): string => byte.toString(16).padStart(2, "0");
+export const formatHexByte = (byte: number): string => byte.toString(16).padStart(2, "0");
 
 const escapeAll = (bytes: Uint8Array): string =>
-  Array.from(bytes, (byte) => `\\x${hexOf(byte)}`).join("");
+  Array.from(bytes, (byte) => `\\x${formatHexByte(byte)}`).join("");
 
 /** Returns a single line, which `unescapeBytes` converts back. */
-export function escaped(latin1: string): string {
+export function escapeBytes(latin1: string): string {
   const plain = latin1.replace(/\\(?=x[\da-fA-F]{2})/g, "\\x5c");
   if (/^[ -~]*$/.test(plain)) return plain;
 
-  const text = utf8Of(fromLatin1(plain));
+  const text = decodeStrictUtf8(fromLatin1(plain));
   if (text === undefined) return plain.replace(/[^ -~]/g, (char) => escapeAll(fromLatin1(char)));
   return text.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (char) => escapeAll(encoder.encode(char)));
 }
 
 /** Returns the bytes that a typed text stands for, as a latin1 string. */
-export function typed(text: string): string {
+export function unescapeBytes(text: string): string {
   return toLatin1(encoder.encode(text)).replace(/\\x([\da-fA-F]{2})/g, (_, hex: string) =>
     String.fromCharCode(Number.parseInt(hex, 16)),
   );
@@ -41,11 +41,11 @@ export function typed(text: string): string {
 
 /** Escapes a key and shortens it for a list. A space at either end is made visible. */
 export function shownKey(latin1: string): string {
-  if (latin1.length <= shownCharsMax) return escaped(latin1).replace(/^ | $/g, "\\x20");
+  if (latin1.length <= shownCharsMax) return escapeBytes(latin1).replace(/^ | $/g, "\\x20");
 
   // Do not cut within a character.
   const head = latin1.slice(0, shownCharsMax).replace(/[\xc0-\xff][\x80-\xbf]*$/, "");
-  return `${escaped(head)}…`;
+  return `${escapeBytes(head)}…`;
 }
 
 /** The beginning of a value, in one line. */

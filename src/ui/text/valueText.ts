@@ -1,6 +1,6 @@
 // The forms in which a value is read and edited. None of them changes a byte or rounds a number.
 import { fromLatin1, toLatin1, utf8Bytes } from "../../base/bytes.ts";
-import { escaped, hexOf, typed, utf8Of } from "./byteText.ts";
+import { decodeStrictUtf8, escapeBytes, formatHexByte, unescapeBytes } from "./byteText.ts";
 
 export type ValueForm = "JSON" | "Text" | "Bytes";
 
@@ -15,27 +15,27 @@ const bytesPerLine = 16;
 const indentsMax = 16;
 
 /** The forms that suit a value, the best first. */
-export function formsOf(bytes: Uint8Array): readonly ValueForm[] {
-  const text = utf8Of(bytes);
+export function detectForms(bytes: Uint8Array): readonly ValueForm[] {
+  const text = decodeStrictUtf8(bytes);
   if (text === undefined || /[^\P{Cc}\t\r\n]/u.test(text)) return ["Bytes"];
   return isJson(text) ? ["JSON", "Text", "Bytes"] : ["Text", "Bytes"];
 }
 
 export function textIn(form: ValueForm, bytes: Uint8Array): string {
   if (form === "Bytes") return hexDump(bytes);
-  const text = utf8Of(bytes) ?? "";
-  return form === "JSON" && isJson(text) ? indented(text) : draftOf(bytes).text;
+  const text = decodeStrictUtf8(bytes) ?? "";
+  return form === "JSON" && isJson(text) ? indented(text) : createDraft(bytes).text;
 }
 
 /** A text area would drop carriage returns, so they are escaped like other control characters. */
-export function draftOf(bytes: Uint8Array): Draft {
-  const text = utf8Of(bytes);
+export function createDraft(bytes: Uint8Array): Draft {
+  const text = decodeStrictUtf8(bytes);
   if (text !== undefined && !/[^\P{Cc}\t\n]/u.test(text)) return { text, isEscaped: false };
-  return { text: toLatin1(bytes).split("\n").map(escaped).join("\n"), isEscaped: true };
+  return { text: toLatin1(bytes).split("\n").map(escapeBytes).join("\n"), isEscaped: true };
 }
 
-export const bytesOfDraft = ({ text, isEscaped }: Draft): Uint8Array =>
-  isEscaped ? fromLatin1(typed(text)) : utf8Bytes(text);
+export const encodeDraft = ({ text, isEscaped }: Draft): Uint8Array =>
+  isEscaped ? fromLatin1(unescapeBytes(text)) : utf8Bytes(text);
 
 /** Whether the text is an object or an array in JSON. */
 export function isJson(text: string): boolean {
@@ -64,7 +64,7 @@ export function indented(json: string): string {
 }
 
 function hexDump(bytes: Uint8Array): string {
-  const hexes = Array.from({ length: 256 }, (_, byte) => `${hexOf(byte)} `);
+  const hexes = Array.from({ length: 256 }, (_, byte) => `${formatHexByte(byte)} `);
   const letters = toLatin1(bytes).replace(/[^ -~]/g, ".");
 
   const lines: string[] = [];

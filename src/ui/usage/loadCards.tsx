@@ -35,12 +35,12 @@ export function LoadCards({ session }: { readonly session: Session }) {
   const [groupBy, setGroupBy] = useState<ClientGrouping>(defaultLoadRequest.groupBy);
   const [depth, setDepth] = useState(defaultLoadRequest.depth);
   const { value: load, problem } = useLoaded(
-    () => surveyOf(session, { depth, groupBy }),
+    () => fetchSurvey(session, { depth, groupBy }),
     [session, depth, groupBy],
     refreshMs,
   );
   const waiting = !load && !problem && <Empty>Sampling…</Empty>;
-  const clientOf = (client: string | undefined): string =>
+  const formatClient = (client: string | undefined): string =>
     escapeControls(client ?? "another client");
 
   return (
@@ -64,8 +64,8 @@ export function LoadCards({ session }: { readonly session: Session }) {
           emptyText="No requests."
         >
           {load?.clients.slice(0, rowsMax).map((row) => (
-            <FigureRow key={row.client} figures={figuresOf(row)}>
-              <code>{clientOf(row.client)}</code>
+            <FigureRow key={row.client} figures={formatFigures(row)}>
+              <code>{formatClient(row.client)}</code>
             </FigureRow>
           ))}
         </Figures>
@@ -93,7 +93,7 @@ export function LoadCards({ session }: { readonly session: Session }) {
           emptyText="No requests."
         >
           {load?.prefixes.slice(0, rowsMax).map((row) => (
-            <FigureRow key={row.prefix} figures={figuresOf(row)}>
+            <FigureRow key={row.prefix} figures={formatFigures(row)}>
               {row.prefix === "" ? "all keys" : <KeyLink name={row.prefix} />}
             </FigureRow>
           ))}
@@ -113,7 +113,7 @@ export function LoadCards({ session }: { readonly session: Session }) {
             >
               {method} {keys && <code>{shownInterval(keys)}</code>}
               <div class="muted">
-                {clientOf(client)} {error && <span class="danger">{error}</span>}
+                {formatClient(client)} {error && <span class="danger">{error}</span>}
               </div>
             </FigureRow>
           ))}
@@ -136,7 +136,7 @@ export function LoadCards({ session }: { readonly session: Session }) {
               ]}
             >
               <code>{shownInterval(keys)}</code>
-              <div class="muted">{clientOf(client)}</div>
+              <div class="muted">{formatClient(client)}</div>
             </FigureRow>
           ))}
         </Figures>
@@ -145,7 +145,7 @@ export function LoadCards({ session }: { readonly session: Session }) {
   );
 }
 
-const figuresOf = (load: Load): string[] => [
+const formatFigures = (load: Load): string[] => [
   numberText(load.readsPerSec),
   numberText(load.writesPerSec),
   numberText(load.rejectedPerSec),
@@ -157,7 +157,7 @@ const figuresOf = (load: Load): string[] => [
 const nameOf = ({ directory }: Session, id: string): string =>
   directory.find((member) => member.id === id)?.name || id;
 
-async function surveyOf(session: Session, request: LoadRequest): Promise<Survey> {
+async function fetchSurvey(session: Session, request: LoadRequest): Promise<Survey> {
   const missing: string[] = [];
   const reports = session.directory.map(async ({ id }) => {
     const link = session.links.of(id);

@@ -8,7 +8,7 @@ import {
   type SpaceAdvice,
   spaceAdvice,
 } from "../../protocol/usage/advice.ts";
-import { hrefOf } from "../kit/route.ts";
+import { formatHref } from "../kit/route.ts";
 import { useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
 import { shownKey } from "../text/byteText.ts";
@@ -43,7 +43,7 @@ export function NoSpaceAdvice({ session }: { readonly session: Session }) {
   return (
     <p class="note">
       {text} {nextSteps[step]}{" "}
-      <a href={hrefOf("usage", largest?.isPrefix ? largest.name : "")}>Show usage</a>
+      <a href={formatHref("usage", largest?.isPrefix ? largest.name : "")}>Show usage</a>
     </p>
   );
 }

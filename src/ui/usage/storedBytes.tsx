@@ -12,10 +12,10 @@ import {
 } from "../../protocol/usage/report.ts";
 import { Field } from "../kit/inputs.tsx";
 import { Card, Empty, KeyLink, type Parent, Problem } from "../kit/parts.tsx";
-import { hrefOf } from "../kit/route.ts";
+import { formatHref } from "../kit/route.ts";
 import { useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
-import { shownKey, typed } from "../text/byteText.ts";
+import { shownKey, unescapeBytes } from "../text/byteText.ts";
 import { numberText } from "../text/numbers.ts";
 import { FigureRow, Figures } from "./figures.tsx";
 import { Quotas } from "./quotas.tsx";
@@ -33,7 +33,7 @@ export function StoredBytes({
 }) {
   const [separatorText, setSeparatorText] = useState("/");
   const [refreshes, setRefreshes] = useState(0);
-  const separator = typed(separatorText);
+  const separator = unescapeBytes(separatorText);
 
   async function count(signal: AbortSignal): Promise<UsageReport> {
     const request = { prefix, separator, depth: 1, limit: prefixesListed, serializable: true };
@@ -99,9 +99,9 @@ function Parents({ prefix, separator }: { readonly prefix: string; readonly sepa
 
   return (
     <p class="parents">
-      <a href={hrefOf("usage", "")}>All keys</a>
+      <a href={formatHref("usage", "")}>All keys</a>
       {levels.map((name, at) => (
-        <a key={at} class="code" href={hrefOf("usage", levels.slice(0, at + 1).join(""))}>
+        <a key={at} class="code" href={formatHref("usage", levels.slice(0, at + 1).join(""))}>
           {shownKey(name)}
         </a>
       ))}
@@ -115,7 +115,7 @@ function Prefixes({ report }: { readonly report: UsageReport }) {
   const rows = prefixes.map((prefix) => (
     <PrefixRow key={prefix.name} counts={prefix} total={total}>
       <KeyLink name={prefix.name} />
-      <a href={hrefOf("usage", prefix.name)} aria-label={`Break down ${shownKey(prefix.name)}`}>
+      <a href={formatHref("usage", prefix.name)} aria-label={`Break down ${shownKey(prefix.name)}`}>
         Break down
       </a>
     </PrefixRow>
@@ -152,7 +152,7 @@ const counted = (prefixes: number): string =>
 
 function PrefixRow({ counts, total, children }: Parent & Record<"counts" | "total", UsageCounts>) {
   const { keys, liveBytes, historyBytes, revisions } = counts;
-  const widthOf = (bytes: number) => ({ width: `${(100 * bytes) / storedBytes(total)}%` });
+  const barStyle = (bytes: number) => ({ width: `${(100 * bytes) / storedBytes(total)}%` });
 
   return (
     <FigureRow
@@ -165,8 +165,8 @@ function PrefixRow({ counts, total, children }: Parent & Record<"counts" | "tota
     >
       <div class="row">{children}</div>
       <div class="share" aria-hidden="true">
-        <i class="good" style={widthOf(liveBytes)} />
-        <i class="warn" style={widthOf(historyBytes)} />
+        <i class="good" style={barStyle(liveBytes)} />
+        <i class="warn" style={barStyle(historyBytes)} />
       </div>
     </FigureRow>
   );

@@ -7,7 +7,7 @@ import { createServer, type RequestListener } from "node:http";
 import { test } from "node:test";
 import { readObject } from "../../../src/backup/archive.ts";
 import { S3Bucket } from "../../../src/backup/destination/s3Bucket.ts";
-import { s3SettingsOf } from "../../../src/backup/destination/s3Settings.ts";
+import { parseS3Settings } from "../../../src/backup/destination/s3Settings.ts";
 import { namesIn, readAll } from "./contract.ts";
 import {
   disconnect,
@@ -39,7 +39,7 @@ const cutAfter =
 
 test("settings come from the URL and the variables", () => {
   const of = (location: string, variables = {}) =>
-    s3SettingsOf(location, { ...keys, ...variables });
+    parseS3Settings(location, { ...keys, ...variables });
   const settings = of("s3://b//x/y/", { AWS_DEFAULT_REGION: "eu-west-1" });
   assert.deepEqual(
     [settings.bucket, settings.folder, settings.region, settings.keys?.secretAccessKey],
@@ -107,7 +107,7 @@ test("settings that the SDK rejects are not treated as a temporary failure", asy
   const fips = { AWS_REGION: "fips-us-east-1" };
   await assert.rejects(s3.open([], { variables: fips }), { kind, message: /FIPS/ });
   // Creating the bucket's client sends no request.
-  const settings = s3SettingsOf("s3://b", { ...keys, AWS_REGION: "us_east_1" });
+  const settings = parseS3Settings("s3://b", { ...keys, AWS_REGION: "us_east_1" });
   const message = /but is "us_east_1"/;
   await assert.rejects(S3Bucket.create(settings, { write: false }), { kind, message });
 });

@@ -6,7 +6,7 @@ import { buffer } from "node:stream/consumers";
 import { after } from "node:test";
 import { S3Destination } from "../../../src/backup/destination/s3.ts";
 import type { S3Options } from "../../../src/backup/destination/s3Bucket.ts";
-import { type Environment, s3SettingsOf } from "../../../src/backup/destination/s3Settings.ts";
+import { type Environment, parseS3Settings } from "../../../src/backup/destination/s3Settings.ts";
 
 // Also when a test file runs without the test runner.
 process.env.AWS_EC2_METADATA_DISABLED = "true";
@@ -68,7 +68,7 @@ export class ScriptedS3 {
     this.requests.length = 0;
     const environment = { ...keys, AWS_ENDPOINT_URL: this.url, ...variables };
     const limits = { idleTimeoutMs, retryDelaysMs: [0, 0, 0] };
-    const settings = s3SettingsOf("s3://backups", environment);
+    const settings = parseS3Settings("s3://backups", environment);
     return S3Destination.open(settings, { write: false, limits, ...others });
   }
 }

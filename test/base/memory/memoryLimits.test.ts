@@ -3,16 +3,16 @@ import { test } from "node:test";
 import { MemoryAccounts } from "../../../src/base/memory/memoryAccounts.ts";
 import { unlimitedMemory } from "../../../src/base/memory/memoryBudget.ts";
 import {
+  computeMemoryLimits,
   fullMemoryLimits,
   type MemoryLimits,
   type MemoryUse,
-  memoryLimitsOf,
   noMemoryUse,
 } from "../../../src/base/memory/memoryLimits.ts";
 
 const mib = 2 ** 20;
 const limitsOf = (budgetMib: number, heapMib = Math.max(256, budgetMib / 2)) =>
-  memoryLimitsOf({ bytes: budgetMib * mib, heapBytes: heapMib * mib });
+  computeMemoryLimits({ bytes: budgetMib * mib, heapBytes: heapMib * mib });
 
 const borrowers = [
   "watcherBytes",

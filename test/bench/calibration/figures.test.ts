@@ -1,9 +1,9 @@
 // The figures of a run agree with what follows from the settings of the server.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { outcomeOf, searchRate } from "../../../bench/capacity.ts";
+import { classifyStep, searchRate } from "../../../bench/capacity.ts";
 import { sizeClients } from "../../../bench/clients.ts";
-import { failedShareOf, stallsOf } from "../../../bench/failures.ts";
+import { computeFailedShare, findStalls } from "../../../bench/failures.ts";
 import { mergeResults } from "../../../bench/merge.ts";
 import { type Behaviour, ServerModel } from "./server.ts";
 import { buildTask, type Load, measure, runVirtually, summarizeVirtually } from "./virtualRun.ts";
@@ -74,13 +74,13 @@ test("the latencies include a response that the rate excludes", async () => {
 test("a stall delays every request that was due in it, also with one client", async () => {
   const stall = { fromMs: 2_000, toMs: 4_000 };
   const result = await measure({ stall }, { rate: 50, clients: 1, duration: 10_000 });
-  assert.deepEqual(stallsOf(result), [stall]);
+  assert.deepEqual(findStalls(result), [stall]);
   assertNear(result.latencyMs.p90, 1_050);
   assertNear(result.perSec, 50);
 });
 
 test("the share of errors is that of the server", async () => {
-  assert.equal(failedShareOf(await measure({ errorShare: 0.25 }, { total: 400 })), 0.25);
+  assert.equal(computeFailedShare(await measure({ errorShare: 0.25 }, { total: 400 })), 0.25);
 });
 
 test("a capacity search finds the capacity of a distant server", async () => {
@@ -88,7 +88,7 @@ test("a capacity search finds the capacity of a distant server", async () => {
   await searchRate(40, 15, async (rate) => {
     const load = { rate, clients: sizeClients(rate, 2_000) };
     const result = await measure({ capacityPerSec: 130, delayMs: 400 }, load);
-    const isMet = outcomeOf(result, rate, { p99: 2_000 }) === "met";
+    const isMet = classifyStep(result, rate, { p99: 2_000 }) === "met";
     if (isMet) capacity = rate;
     return isMet;
   });

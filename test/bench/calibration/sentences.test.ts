@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { readResults, sidesOfFiles } from "../../../bench/compare.ts";
+import { readResults, readSides } from "../../../bench/compare.ts";
 import { drawFiles } from "../../../bench/draw.ts";
 import { markUnfinished } from "../../../bench/failedPoints.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { answerLines, answerOf } from "../../../bench/report/answer.ts";
-import { csvOf } from "../../../bench/report/csv.ts";
+import { answerLines, buildAnswer } from "../../../bench/report/answer.ts";
+import { formatCsv } from "../../../bench/report/csv.ts";
 import { ratioPicture } from "../../../bench/report/picture.ts";
 import type { BenchResult } from "../../../bench/result.ts";
 import type { Side } from "../../../bench/sides.ts";
@@ -19,7 +19,7 @@ import type { Behaviour } from "./server.ts";
 import { type Load, measure } from "./virtualRun.ts";
 
 const answer = (results: Side): string =>
-  answerLines(answerOf(results)).join(" ").replace(/ +/g, " ");
+  answerLines(buildAnswer(results)).join(" ").replace(/ +/g, " ");
 const recorded = (name: string): string => join(projectRoot, "bench/results", `${name}.jsonl`);
 
 function repeat(run: BenchResult, noise = 0.01): Side {
@@ -98,13 +98,13 @@ const trends: Readonly<Record<string, readonly [Side, RegExp]>> = {
 for (const [name, [results, sentence]] of Object.entries(trends)) {
   test(`the answer for ${name} makes the true claim, and no other`, () => {
     assert.match(answer(results), sentence);
-    assert.equal(answerOf(results).sentences.join().match(claims)?.length, 1, answer(results));
+    assert.equal(buildAnswer(results).sentences.join().match(claims)?.length, 1, answer(results));
   });
 }
 
 test("a failed point has no latency, is never the fastest, and is a cross in the chart", async () => {
   assert.match(answer(failing), /model completed no operation/);
-  assert.match(csvOf(failing), /,3,0,0,0,,,/);
+  assert.match(formatCsv(failing), /,3,0,0,0,,,/);
 
   const fast = await sweep({ delayMs: 100, errorShare: 0.1 }, byClients(30));
   assert.match(answer(fast), /270 per second .* but requests failed/);
@@ -194,11 +194,11 @@ test("compare pairs a rate with that of 0.11.0, and warns of the other definitio
   const after = save("after", { row: "put 40/s", options: { ...run.options, clientsForRate: 40 } });
 
   assert.match(
-    answer(sidesOfFiles(before, after)),
+    answer(readSides(before, after)),
     /inconclusive.* Warning: the definitions of the rate differ/,
   );
   for (const file of [before, after]) {
-    assert.doesNotMatch(answer(sidesOfFiles(file, file)), /definitions/);
+    assert.doesNotMatch(answer(readSides(file, file)), /definitions/);
   }
 });
 
@@ -224,8 +224,8 @@ test("draw adds a single rate to the curve of a list of rates", async () => {
 test("the CSV file has no settings of a new cluster for an existing one", () => {
   const runs = change(saturated, { options: { members: 3, transport: "port" } });
   const setup = startedSetup("", { members: 3 }, "threads");
-  assert.match(csvOf(runs), /"put x 2",{8}3,/);
-  assert.match(csvOf(change(runs, { setup })), /,0,3,"port",/);
+  assert.match(formatCsv(runs), /"put x 2",{8}3,/);
+  assert.match(formatCsv(change(runs, { setup })), /,0,3,"port",/);
 });
 
 test("the published curve has a colour for each server and a line style for each size", () => {

@@ -4,7 +4,7 @@ import type { Caller } from "../../../bench/load/caller.ts";
 import { type LoadClock, runLoad } from "../../../bench/load/generator.ts";
 import type { LoadResult, LoadTask } from "../../../bench/load/loadTask.ts";
 import { newScope } from "../../../bench/load/scope.ts";
-import { type BenchOptions, defaultsOf } from "../../../bench/options.ts";
+import { type BenchOptions, collectDefaults } from "../../../bench/options.ts";
 import type { BenchResult } from "../../../bench/result.ts";
 import { summarize } from "../../../bench/summary.ts";
 import type { Target } from "../../../bench/targets/target.ts";
@@ -13,7 +13,7 @@ import { type Behaviour, plannedError, ServerModel } from "./server.ts";
 
 export type Load = Partial<Pick<BenchOptions, "clients" | "rate" | "total" | "duration">>;
 
-const defaults = defaultsOf() as BenchOptions;
+const defaults = collectDefaults() as BenchOptions;
 
 /** Without a total, the load lasts three seconds by default. */
 export function buildTask({ clients = 100, rate = 0, total, duration = 3_000 }: Load): LoadTask {

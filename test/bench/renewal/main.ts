@@ -15,7 +15,7 @@ import { silentLog } from "../../../src/base/ports.ts";
 import { RemoteCredentials } from "../../../src/cli/setup/remoteCredentials.ts";
 import { provenBytes } from "../../../src/protocol/credentials.ts";
 import { hostsFor } from "../../../src/server/enrollment/clientCertificate.ts";
-import { reasonOf } from "../../../src/server/enrollment/protocol.ts";
+import { errorReason } from "../../../src/server/enrollment/protocol.ts";
 import { TrustStore } from "../../../src/server/enrollment/trustStore.ts";
 import { certify, newPrivateKey, privateKeyText, yearMs } from "../../../src/server/tls/issue.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";
@@ -154,7 +154,7 @@ async function renewAll(remotes: readonly RemoteCredentials[]): Promise<void> {
   const keepTrying = async (remote: RemoteCredentials): Promise<void> => {
     // As the daemon retries.
     for (; ; await sleep(5_000 + 5_000 * Math.random())) {
-      const error = await remote.call("Renew", request).then(() => undefined, reasonOf);
+      const error = await remote.call("Renew", request).then(() => undefined, errorReason);
       if (error === undefined) return;
       errors.set(error, (errors.get(error) ?? 0) + 1);
     }

@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { commandDetails } from "../../../src/cli/catalog/commandDetails.ts";
-import { treeOf } from "../../../src/cli/catalog/commandTree.ts";
+import { buildCommandTree } from "../../../src/cli/catalog/commandTree.ts";
 import { overview } from "../../../src/cli/catalog/help.ts";
 import { serverCommands } from "../../../src/cli/catalog/serverCommands.ts";
-import { helpOf } from "../../../src/cli/serve/help.ts";
+import { formatServerHelp } from "../../../src/cli/serve/help.ts";
 import { setupCommands } from "../../../src/cli/setup/commandTable.ts";
 import { runSetup } from "../../../src/cli/setup/run.ts";
 import { serverEntry } from "../../support/paths.ts";
@@ -44,19 +44,21 @@ test("an unknown flag fails even if no command is recognized", async () => {
 
 test("every setup command has help that fits 80 columns, and a group lists its commands", () => {
   for (const [name, { summary }] of Object.entries(setupCommands)) {
-    const help = helpOf([...name.split(" "), "--help"]);
+    const help = formatServerHelp([...name.split(" "), "--help"]);
     assert.ok(help.startsWith(summary), name);
     assert.doesNotMatch(help, /^.{81}/m);
-    assert.ok(helpOf([name.split(" ")[0] ?? "", "--help"]).includes(name), name);
+    assert.ok(formatServerHelp([name.split(" ")[0] ?? "", "--help"]).includes(name), name);
   }
 });
 
 test("the details of each command appear in its help, which fits 80 columns", async () => {
   for (const [name, details] of Object.entries(commandDetails)) {
-    assert.ok(name in treeOf("quorlet"), name);
+    assert.ok(name in buildCommandTree("quorlet"), name);
     const args = [...name.split(" "), "--help"];
     const help =
-      name in serverCommands ? helpOf(args) : (await ownCtl({ tool: "quorlet", args })).stdout;
+      name in serverCommands
+        ? formatServerHelp(args)
+        : (await ownCtl({ tool: "quorlet", args })).stdout;
     assert.doesNotMatch(help, /^.{81}/m);
     for (const text of details.flat(2)) assert.ok(help.replace(/\s+/g, " ").includes(text), text);
   }
@@ -86,7 +88,7 @@ test("the help fits on one screen and lists every command", () => {
   assert.ok(help.split("\n").length <= 24);
   assert.doesNotMatch(help, /^.{81}/m);
   const listed = help.match(/(?<=^ {2}|^ {2}[A-Z]\w+ +|^ {2}[A-Z].*, )[a-z-]+/gm);
-  const names = Object.keys(treeOf("quorlet"));
+  const names = Object.keys(buildCommandTree("quorlet"));
   const words = new Set(names.map((name) => name.split(" ")[0]));
   assert.deepEqual(new Set(listed), words);
 });

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { reasonIndexFull } from "../../../src/base/errors.ts";
 import { diagnose } from "../../../src/cli/doctor/diagnosis.ts";
 import type { MemberState } from "../../../src/cli/doctor/memberState.ts";
-import { memoryNotes, memoryOf } from "../../../src/cli/doctor/memory.ts";
+import { memoryNotes, parseMemoryState } from "../../../src/cli/doctor/memory.ts";
 import { metricValues } from "../../../src/cli/metrics/metricValues.ts";
 
 const mib = 2 ** 20;
@@ -48,7 +48,9 @@ test("doctor names the client of a flood of leases, and the command that removes
   const page = 'quorlet_memory_budget_bytes 9\nquorlet_client_leases{client="a\\"b"} 180000\n';
   const members = clusterOf([1024]).map((member) => ({
     ...member,
-    ...(member.status && { status: { ...member.status, memory: memoryOf(metricValues(page)) } }),
+    ...(member.status && {
+      status: { ...member.status, memory: parseMemoryState(metricValues(page)) },
+    }),
   }));
   const { problem = "", remedy = "" } = diagnose(members).problems.at(-1) ?? {};
   assert.match(problem, /the client a"b holds 180,000/);
@@ -58,7 +60,7 @@ test("doctor names the client of a flood of leases, and the command that removes
 test("doctor reports a response that has waited longer than a stalled client can cause", () => {
   const problemsAfter = (sec: number): readonly string[] => {
     const page = `quorlet_memory_budget_bytes 9\nquorlet_memory_response_wait_seconds ${sec}\n`;
-    const memory = { ...memoryOf(metricValues(page)), indexBytesMax: mib };
+    const memory = { ...parseMemoryState(metricValues(page)), indexBytesMax: mib };
     return problemsOf(
       clusterOf([1024]).map((member) => ({
         ...member,

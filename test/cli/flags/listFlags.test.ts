@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseLine } from "../../../src/cli/flags/clientSyntax.ts";
-import { globalFlags, globalsOf } from "../../../src/cli/globals.ts";
+import { globalFlags, parseGlobals } from "../../../src/cli/globals.ts";
 
 const fromFlags = (...values: string[]): readonly string[] => {
   const args = values.map((value) => `--endpoints=${value}`);
-  return globalsOf(parseLine(args, globalFlags).given, {}, { isStrict: true }).endpoints;
+  return parseGlobals(parseLine(args, globalFlags).given, {}, { isStrict: true }).endpoints;
 };
 
 test("a list in a flag or variable is the first record of a CSV text", () => {
@@ -20,7 +20,7 @@ test("a list in a flag or variable is the first record of a CSV text", () => {
     ["a:1\nb:2", ["a:1"]],
   ] as const) {
     assert.deepEqual(fromFlags(text), expected);
-    const globals = globalsOf(new Map(), { ETCDCTL_ENDPOINTS: text }, { isStrict: true });
+    const globals = parseGlobals(new Map(), { ETCDCTL_ENDPOINTS: text }, { isStrict: true });
     assert.deepEqual(globals.endpoints, expected);
   }
   assert.deepEqual(fromFlags("a:1\n", '"b:2"', "c:3"), ["a:1", "b:2", "c:3"]);

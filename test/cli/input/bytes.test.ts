@@ -4,9 +4,9 @@ import { execFile } from "node:child_process";
 import { after, test } from "node:test";
 import { promisify } from "node:util";
 import fc from "fast-check";
-import { bytesOf, stringOf } from "../../../src/cli/input/byteStrings.ts";
+import { bytesToString, stringToBytes } from "../../../src/cli/input/byteStrings.ts";
 import { LineReader } from "../../../src/cli/input/lineReader.ts";
-import { wordsOf } from "../../../src/cli/input/words.ts";
+import { splitWords } from "../../../src/cli/input/words.ts";
 import { quoted } from "../../../src/cli/output/goText.ts";
 import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/clients/etcdctl.ts";
 import { serverEntry } from "../../support/paths.ts";
@@ -39,9 +39,9 @@ test(`any bytes survive decoding, quoting and splitting (seed ${seed})`, () => {
   );
   fc.assert(
     fc.property(fc.array(fc.oneof(fc.nat(255), boundaries)), (bytes) => {
-      const text = stringOf(Buffer.from(bytes));
-      assert.deepEqual([...bytesOf(text)], bytes);
-      assert.deepEqual(wordsOf(quoted(text)), [text]);
+      const text = bytesToString(Buffer.from(bytes));
+      assert.deepEqual([...stringToBytes(text)], bytes);
+      assert.deepEqual(splitWords(quoted(text)), [text]);
     }),
     { seed, numRuns: 2_000 },
   );
@@ -49,7 +49,7 @@ test(`any bytes survive decoding, quoting and splitting (seed ${seed})`, () => {
 
 test("lines keep their bytes across chunks, except for a leading byte order mark", async () => {
   async function* chunks(): AsyncGenerator<Uint8Array> {
-    for (const byte of bytesOf("\ufeff山\udcfc\n\ufeffb")) yield Uint8Array.of(byte);
+    for (const byte of stringToBytes("\ufeff山\udcfc\n\ufeffb")) yield Uint8Array.of(byte);
   }
   const reader = new LineReader(chunks());
   assert.deepEqual([await reader.next(), await reader.next()], ["山\udcfc\n", "\ufeffb"]);

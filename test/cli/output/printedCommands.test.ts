@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { commandsOf, treeOf } from "../../../src/cli/catalog/commandTree.ts";
+import { buildCommandTree, commandsOf } from "../../../src/cli/catalog/commandTree.ts";
 import { findCommand } from "../../../src/cli/catalog/findCommand.ts";
 import { dataDirHint } from "../../../src/cli/connection/dataDirHint.ts";
 import { parseLine } from "../../../src/cli/flags/clientSyntax.ts";
-import { clientFlagsOf, globalFlags } from "../../../src/cli/globals.ts";
+import { addClientFlags, globalFlags } from "../../../src/cli/globals.ts";
 import { flagsOfCommand } from "../../../src/cli/serve/commandFlags.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { projectRoot } from "../../support/paths.ts";
@@ -18,7 +18,7 @@ import { ownCtl, runPrinted } from "../testEnvironment.ts";
 
 /** Many messages are in modules that cannot import the tree of commands. */
 test("each command in a message or an example exists and has the flags shown", async () => {
-  const tree = treeOf("quorlet");
+  const tree = buildCommandTree("quorlet");
   const source = join(projectRoot, "src");
   const texts = readdirSync(source, { recursive: true, encoding: "utf8" })
     .filter((name) => /\.tsx?$/.test(name))
@@ -39,7 +39,7 @@ test("each command in a message or an example exists and has the flags shown", a
     const known =
       row.syntax === "server"
         ? flagsOfCommand(name)
-        : { ...globalFlags, ...clientFlagsOf("quorlet", (await row.load()).flags) };
+        : { ...globalFlags, ...addClientFlags("quorlet", (await row.load()).flags) };
     for (const flag of flags) assert.ok(flag in known, text);
     checked++;
   }

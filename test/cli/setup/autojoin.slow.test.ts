@@ -7,7 +7,7 @@ import { after, test } from "node:test";
 import type { Child } from "../../../bench/harness/child.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { groupOf } from "../../../src/cli/setup/groupFlags.ts";
+import { readGroup } from "../../../src/cli/setup/groupFlags.ts";
 import { reporter } from "../../../src/cli/setup/reporter.ts";
 import { runSetup } from "../../../src/cli/setup/run.ts";
 import { parseSetupLine } from "../../../src/cli/setup/setupLine.ts";
@@ -89,7 +89,7 @@ test("--production configures a new cluster, and an existing one after a warning
 
 test("a surplus member that is running does not delay the removal of one that is down", async () => {
   const line = ["--hosts=m{}", "--advertise=m0", "--size=1", `--shared-dir=${tempDir()}`];
-  const group = groupOf(parseSetupLine("autojoin", line, {}).settings);
+  const group = readGroup(parseSetupLine("autojoin", line, {}).settings);
   group.platform.size = async () => 1;
   const members = [0, 1, 2].map((n) => ({ id: `${n}`, peerUrls: [`https://m${n}:2380`] }));
   const removed: unknown[] = [];

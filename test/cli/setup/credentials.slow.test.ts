@@ -10,7 +10,7 @@ import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { localAccess } from "../../../src/cli/setup/localAccess.ts";
 import { runSetup } from "../../../src/cli/setup/run.ts";
-import { fingerprintOf } from "../../../src/server/enrollment/pkiDirectory.ts";
+import { computeFingerprint } from "../../../src/server/enrollment/pkiDirectory.ts";
 import { Phase } from "../../../src/server/enrollment/trustState.ts";
 import { verifyMember } from "../../../src/setup/enroll.ts";
 import { parseToken } from "../../../src/setup/joinToken.ts";
@@ -192,7 +192,7 @@ test("a rotation rejects old peer keys and tokens at once, and old clients after
   const ca = local.pki.read("peer-ca").cert;
   await assert.rejects(send({ url, ca, ...oldPeer }, "members"));
   await assert.rejects(verifyMember(url, token.fingerprint), /predates a CA rotation/);
-  const joiner = await verifyMember(url, fingerprintOf(ca));
+  const joiner = await verifyMember(url, computeFingerprint(ca));
   await assert.rejects(send(joiner, "resolve", { secret: token.secret, name: "x" }), /revoked/);
   const renewed = issue("root");
   const closed = closing(await open(old));

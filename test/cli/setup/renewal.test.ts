@@ -11,7 +11,11 @@ import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { RemoteCredentials } from "../../../src/cli/setup/remoteCredentials.ts";
 import { runSetup } from "../../../src/cli/setup/run.ts";
 import { provenBytes } from "../../../src/protocol/credentials.ts";
-import { hostsFor, serialOf, termsOf } from "../../../src/server/enrollment/clientCertificate.ts";
+import {
+  hostsFor,
+  parseClientTerms,
+  serialOf,
+} from "../../../src/server/enrollment/clientCertificate.ts";
 import { originsMax } from "../../../src/server/enrollment/clientIssuer.ts";
 import { isTrustState } from "../../../src/server/enrollment/trustState.ts";
 import { issueCertificate, yearMs } from "../../../src/server/tls/issue.ts";
@@ -120,7 +124,10 @@ test("a renewal has a new key and the same name and lifetime, and is logged", as
   assert.notEqual(files.read().key, before.key);
   const old = new X509Certificate(before.cert);
   const renewed = certificateIn(files);
-  assert.deepEqual([renewed.subject, termsOf(renewed)], [old.subject, termsOf(old)]);
+  assert.deepEqual(
+    [renewed.subject, parseClientTerms(renewed)],
+    [old.subject, parseClientTerms(old)],
+  );
   await retryTransient(async () => {
     assert.match(member.output, new RegExp(`${serialOf(old)}.*issued client certificate`));
     assert.match(member.output, new RegExp(`${serialOf(renewed)}.*renewed client certificate`));

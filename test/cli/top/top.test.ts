@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { loadLines } from "../../../src/cli/top/loadScreen.ts";
 import type { MemberStatus } from "../../../src/cli/top/member.ts";
-import { samplesOf, Trend } from "../../../src/cli/top/samples.ts";
+import { parseSamples, Trend } from "../../../src/cli/top/samples.ts";
 import { type Row, screenLines } from "../../../src/cli/top/screen.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { mergeLoad, noLoad } from "../../../src/server/inspect/loadReport.ts";
@@ -26,8 +26,8 @@ test("top shows a learner, and a member without a quorum", async () => {
 });
 
 test("top computes rates and means between two samples", () => {
-  const before = samplesOf('a{b="1"} 5\na{b="} 2"} 5\nh_sum 1\nh_count 1\nback 9\n', 1_000);
-  const now = samplesOf(
+  const before = parseSamples('a{b="1"} 5\na{b="} 2"} 5\nh_sum 1\nh_count 1\nback 9\n', 1_000);
+  const now = parseSamples(
     '# a 7\na{b="1"} 1e+01\na{b="} 2"} 20\nh_sum 13\nh_count 4\nback 1\n',
     3_000,
   );
@@ -60,7 +60,7 @@ const idleStatus = {
 };
 
 test("top names the members whose load is missing", () => {
-  const samples = samplesOf("", 0);
+  const samples = parseSamples("", 0);
   const rowOf = (endpoint: string, load: object | undefined): Row => ({
     endpoint,
     status: { ...idleStatus, endpoint, samples, load } as MemberStatus,

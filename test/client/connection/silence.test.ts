@@ -8,7 +8,7 @@ import type { CallError } from "../../../src/client/callError.ts";
 import { BatchChannel } from "../../../src/client/connection/batchChannel.ts";
 import { SocketChannel } from "../../../src/client/connection/socketChannel.ts";
 import { realTime } from "../../../src/client/platform.ts";
-import { portOfEmbedded } from "../../../src/cluster/embeddedPort.ts";
+import { embeddedTransport } from "../../../src/cluster/embeddedPort.ts";
 import { turnsUntil } from "../../support/turns.ts";
 import {
   attach,
@@ -144,7 +144,7 @@ test("after a pause of the program, calls use a new connection and earlier ones 
     members.push(member);
     member.serve();
     t.after(() => member.server.close());
-    setImmediate(() => portOfEmbedded(member.channel())(listener));
+    setImmediate(() => embeddedTransport(member.channel())(listener));
   });
   t.after(() => client.close());
   const pending = client.unary(put, bytes("before"));

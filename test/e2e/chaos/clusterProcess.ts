@@ -12,7 +12,7 @@ import {
   type MemberHandle,
   type MemberNotice,
 } from "../../../src/quorlet.ts";
-import { storeEngineOf } from "../../../src/storage/engineNames.ts";
+import { findStoreEngine } from "../../../src/storage/engineNames.ts";
 import {
   type ControlCommand,
   chaosTiming,
@@ -36,7 +36,7 @@ const cluster = await Cluster.start({
   // A restart may have more members, because added members return.
   ...(isNew && { members: memberNames.length }),
   dataDir,
-  storeEngine: storeEngineOf(engine) ?? "auto",
+  storeEngine: findStoreEngine(engine) ?? "auto",
   timing: chaosTiming,
   onMember: onNotice,
 });

@@ -1,9 +1,9 @@
 // The tables of the published figures, computed from the committed results.
 import { readRecords, readResults } from "../../../bench/compare.ts";
 import { faults } from "../../../bench/failover/faults.ts";
-import { isTrial, seconds } from "../../../bench/failover/report.ts";
-import { figures, ratioOf } from "../../../bench/pairs.ts";
-import { spreadOf } from "../../../bench/ratio.ts";
+import { formatTrialTimes, isTrial } from "../../../bench/failover/report.ts";
+import { computeRatio, figures } from "../../../bench/pairs.ts";
+import { computeSpread } from "../../../bench/ratio.ts";
 import type { BenchResult } from "../../../bench/result.ts";
 import { groupsOf, table } from "../markdown.ts";
 import { type MeasurementName, resultPath } from "./measurements.ts";
@@ -23,8 +23,8 @@ function formatNumber(value: number): string {
   return value.toLocaleString("en-US", { maximumSignificantDigits: 3 });
 }
 
-function measureSpread(runs: Runs, figure: Figure): ReturnType<typeof spreadOf> {
-  return spreadOf(runs.flatMap((run) => figure(run) ?? []));
+function measureSpread(runs: Runs, figure: Figure): ReturnType<typeof computeSpread> {
+  return computeSpread(runs.flatMap((run) => figure(run) ?? []));
 }
 
 function formatMedian(runs: Runs, figure: Figure): string {
@@ -46,7 +46,7 @@ function formatBoth(runs: Runs, figure: Figure): string {
 }
 
 function formatRatio(runs: Runs, figure: Figure): string {
-  const ratio = ratioOf(runs.filter(isQuorlet), runs.filter(isEtcd), figure);
+  const ratio = computeRatio(runs.filter(isQuorlet), runs.filter(isEtcd), figure);
   if (ratio?.interval === undefined) return "";
 
   const [low, high] = ratio.interval;
@@ -143,8 +143,8 @@ function failoverTable(): string {
   const trials = readRecords(resultPath("failover"), isTrial);
   const rows = groupsOf(trials, ({ fault }) => fault).map(([fault, own]) => [
     faults.get(fault)?.description ?? fault,
-    seconds(own.filter(isQuorlet), "outageMs"),
-    seconds(own.filter(isEtcd), "outageMs"),
+    formatTrialTimes(own.filter(isQuorlet), "outageMs"),
+    formatTrialTimes(own.filter(isEtcd), "outageMs"),
   ]);
   return table(
     ["Fault", "Quorlet's outage, median / worst", "etcd's outage, median / worst"],

@@ -6,7 +6,7 @@ import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
 import { errNoLeader } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { waitingFramesMax } from "../../../src/member/agreement/historyChecks.ts";
-import { encodeMessage, frameKind, messageIn } from "../../../src/member/peer/messageFrame.ts";
+import { decodeIfKind, encodeMessage, frameKind } from "../../../src/member/peer/messageFrame.ts";
 import { EventQueue } from "../../../src/simulator/eventQueue.ts";
 import { Sites } from "../../../src/simulator/faults/sites.ts";
 import { SimulatedHosts } from "../../../src/simulator/operator/simulatedHosts.ts";
@@ -75,7 +75,7 @@ for (const [name, options, peers] of rows) {
     assert.equal(service?.status().isolationReason, reason);
     const request = requestFor({ key: Buffer.from("key1"), rangeEnd: Buffer.alloc(0) });
     assert.throws(() => service?.state.range(request), errNoLeader);
-    assert.deepEqual(cluster.historyOf(missed), ["key1", "key2", "key3"]);
+    assert.deepEqual(cluster.readHistory(missed), ["key1", "key2", "key3"]);
     assert.equal(cluster.leader?.member?.service.term, term);
   });
 }
@@ -88,7 +88,7 @@ test("an isolated member catches up when it returns to a state that the others s
   missed.restore([]);
   cluster.start(missed);
   write(cluster, 1);
-  assert.equal(cluster.historyOf(missed).length, 22);
+  assert.equal(cluster.readHistory(missed).length, 22);
   for (const { member } of cluster.machines) {
     assert.equal(member?.internals.divergence.differences.size, 0);
   }
@@ -119,7 +119,7 @@ test("a difference within one term is still found after a compaction and a resta
   cluster.powerOff(...machines);
   cluster.start(...machines);
   write(cluster, 1);
-  assert.deepEqual(cluster.historyOf(missed), ["key1", "key2"]);
+  assert.deepEqual(cluster.readHistory(missed), ["key1", "key2"]);
   assert.equal(missed.member?.service.isIsolated, true);
 });
 
@@ -140,7 +140,7 @@ test("followers accept a new leader without a further round trip", () => {
     random: new Prng(1),
     voters: 3,
     delayUsOf: (_from, _to, frame) => {
-      if (messageIn(frame, ["historySummary"])?.request) requests++;
+      if (decodeIfKind(frame, ["historySummary"])?.request) requests++;
       return 40_000;
     },
   });
@@ -177,7 +177,7 @@ test("the appends of a leader whose release sends no summaries are compared with
 function recordHashResponses(cluster: LocalCluster): readonly number[] {
   const responses: number[] = [];
   cluster.isLost = ({ bytes }) => {
-    const response = messageIn(bytes, ["hashResponse"]);
+    const response = decodeIfKind(bytes, ["hashResponse"]);
     if (response !== undefined) responses.push(response.request);
     return false;
   };

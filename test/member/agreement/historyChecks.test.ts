@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogIndex, type MemberId, Term } from "../../../src/base/brand.ts";
 import { decodeFrame, FrameWriter } from "../../../src/member/peer/frame.ts";
-import { encodeMessage, messageIn } from "../../../src/member/peer/messageFrame.ts";
+import { decodeIfKind, encodeMessage } from "../../../src/member/peer/messageFrame.ts";
 import type { PeerMessage } from "../../../src/member/peer/messages.ts";
 import type { Frame, LocalCluster } from "../../support/localCluster.ts";
 import { change, followerOf, started, transfer } from "../membership/changeSupport.ts";
@@ -84,7 +84,7 @@ class ScriptedPeer {
 }
 
 function historyIn(frames: readonly Frame[]): Summary {
-  const [summary] = frames.flatMap(({ bytes }) => messageIn(bytes, ["historySummary"]) ?? []);
+  const [summary] = frames.flatMap(({ bytes }) => decodeIfKind(bytes, ["historySummary"]) ?? []);
   return summary ?? assert.fail("no history was sent");
 }
 

@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  determineStanding,
   type Listing,
   type Party,
   type Peer,
   type Self,
   type Standing,
-  standingOf,
   standings,
   type Verdict,
   verdictOn,
@@ -205,7 +205,7 @@ test("of an earlier release, only a rejection shows that it has another history"
 
 test("a quorum establishes an import only towards the peers that it has included", () => {
   const table: readonly (readonly [
-    Parameters<typeof standingOf>[0]["origin"],
+    Parameters<typeof determineStanding>[0]["origin"],
     string,
     Standing,
   ])[] = [
@@ -223,7 +223,7 @@ test("a quorum establishes an import only towards the peers that it has included
     const isLogCommitted = facts.includes("committed");
     const includesPeer = facts.includes("peer");
     const hasWrites = facts.includes("writes");
-    const actual = standingOf({ origin, isLogCommitted, includesPeer, hasWrites });
+    const actual = determineStanding({ origin, isLogCommitted, includesPeer, hasWrites });
     assert.equal(actual, standing, `${origin}: ${facts}`);
   }
 });

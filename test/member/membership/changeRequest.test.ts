@@ -6,7 +6,7 @@ import { MemberId } from "../../../src/base/brand.ts";
 import { errMemberBadUrls, errPeerUrlWithoutTls, errUnhealthy } from "../../../src/base/errors.ts";
 import {
   type ClusterView,
-  changeRejectionOf,
+  findChangeRejection,
   shapeRejection,
 } from "../../../src/member/membership/changeRequest.ts";
 import { defaultMemberSettings } from "../../../src/member/settings.ts";
@@ -32,7 +32,7 @@ test("a member is added if the active voters are a quorum of the enlarged cluste
         isInSync: () => true,
       };
       for (const kind of ["addVoter", "addLearner"] as const) {
-        const error = changeRejectionOf(
+        const error = findChangeRejection(
           { kind, id: MemberId(99n), peerUrls: ["http://a:1"] },
           view,
         );
@@ -61,10 +61,10 @@ test("with mutual TLS, both the receiving member and the leader reject other pee
     });
     for (const urls of [[], ["http://a:1"], ["ws://a:1"], ["unix://a:1"], ["https://a:1", "a:2"]]) {
       assert.equal(shapeRejection(request(urls), policy), errPeerUrlWithoutTls);
-      assert.equal(changeRejectionOf(request(urls), view), errMemberBadUrls);
+      assert.equal(findChangeRejection(request(urls), view), errMemberBadUrls);
       assert.equal(shapeRejection(request(urls), defaultMemberSettings.changePolicy), undefined);
     }
     const secure = request(["https://a:1", "wss://a:2/path", "unixs://a:3"]);
-    assert.equal(shapeRejection(secure, policy) ?? changeRejectionOf(secure, view), undefined);
+    assert.equal(shapeRejection(secure, policy) ?? findChangeRejection(secure, view), undefined);
   }
 });

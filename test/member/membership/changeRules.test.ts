@@ -11,7 +11,7 @@ import {
   errTooManyLearners,
   errUnhealthy,
 } from "../../../src/base/errors.ts";
-import { changeRejectionOf } from "../../../src/member/membership/changeRequest.ts";
+import { findChangeRejection } from "../../../src/member/membership/changeRequest.ts";
 import type { MemberInfo } from "../../../src/member/membership/memberInfo.ts";
 import { type ChangePolicy, defaultMemberSettings } from "../../../src/member/settings.ts";
 
@@ -67,7 +67,7 @@ type Expectation = (
 ) => EtcdError | undefined;
 
 function checkAll(
-  kind: Parameters<typeof changeRejectionOf>[0]["kind"],
+  kind: Parameters<typeof findChangeRejection>[0]["kind"],
   expected: Expectation,
 ): void {
   const added = member(Number(newId), { isLearner: false, condition: "never started" });
@@ -83,7 +83,7 @@ function checkAll(
         isInSync: (id: MemberId) => members[Number(id) - 1]?.condition === "healthy",
       };
       for (const target of kind.startsWith("add") ? [added] : members) {
-        const actual = changeRejectionOf({ kind, id: target.id, peerUrls: ["http://a:1"] }, view);
+        const actual = findChangeRejection({ kind, id: target.id, peerUrls: ["http://a:1"] }, view);
         if (actual === expected(members, policy, target)) continue;
         const list = members.map(
           (one) => `${one.condition} ${one.isLearner ? "learner" : "voter"}`,

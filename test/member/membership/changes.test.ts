@@ -288,20 +288,24 @@ test("a peer is rejected if its log ID changes", () => {
   const { directory } = cluster.leader().internals;
   const newcomer = memberId(4);
   directory.rememberLogId(newcomer, 7);
-  assert.equal(directory.listingOf(newcomer, 7), "unknown");
+  assert.equal(directory.determineListing(newcomer, 7), "unknown");
   change(cluster.leader(), addVoter(4));
   cluster.settle();
-  assert.equal(directory.listingOf(newcomer, 5), "unseen");
+  assert.equal(directory.determineListing(newcomer, 5), "unseen");
   directory.rememberLogId(newcomer, 4);
   directory.rememberLogId(newcomer, 5);
-  assert.equal(directory.listingOf(newcomer, 0), "sameLog", "it reports no log ID");
-  assert.equal(directory.listingOf(newcomer, 4), "sameLog");
-  assert.equal(directory.listingOf(newcomer, 5), "otherLog", "it was emptied before it published");
+  assert.equal(directory.determineListing(newcomer, 0), "sameLog", "it reports no log ID");
+  assert.equal(directory.determineListing(newcomer, 4), "sameLog");
+  assert.equal(
+    directory.determineListing(newcomer, 5),
+    "otherLog",
+    "it was emptied before it published",
+  );
   cluster.join(newcomer);
   cluster.tick(30);
   assertLists(cluster, "m1 m2 m3 m4");
   assert.equal(directory.get(newcomer)?.logId, 4);
-  assert.equal(directory.listingOf(newcomer, 5), "otherLog");
+  assert.equal(directory.determineListing(newcomer, 5), "otherLog");
 });
 
 test("a removed member does not fall back to the initial member list", () => {

@@ -44,7 +44,7 @@ test("a follower forced into a new cluster keeps all acknowledged writes and rem
   assertAlone(cluster, id);
   assert.equal(cluster.member(id).service.status().revision, before + 1);
   for (const other of cluster.ids.filter((one) => one !== id)) {
-    assert.equal(cluster.member(id).internals.directory.listingOf(other, 0), "removed");
+    assert.equal(cluster.member(id).internals.directory.determineListing(other, 0), "removed");
   }
 });
 

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
 import { silentLog } from "../../../src/base/ports.ts";
 import { FrameWriter } from "../../../src/member/peer/frame.ts";
-import { encodeMessage, frameKind, messageIn } from "../../../src/member/peer/messageFrame.ts";
+import { decodeIfKind, encodeMessage, frameKind } from "../../../src/member/peer/messageFrame.ts";
 import { messageTypes } from "../../../src/member/peer/messages.ts";
 import { RelayLink } from "../../../src/member/peer/relay.ts";
 import { relayedMsMax } from "../../../src/member/peer/relayedPairs.ts";
@@ -31,7 +31,7 @@ function network(count: number, { old = 0, lostData = 0, unmarked = 0 } = {}) {
       assert.ok(to !== idOf(old) || !isRelayFrame, "version 1 gets no relay frames");
       if (isRelayFrame) sent.push(`${id}>${to}`);
       // Release 0.4.0 neither sets nor reads `confirms`.
-      const ping = [id, to].includes(idOf(unmarked)) && messageIn(bytes, ["ping"]);
+      const ping = [id, to].includes(idOf(unmarked)) && decodeIfKind(bytes, ["ping"]);
       const frame = ping ? encodeMessage({ ...ping, confirms: false }) : bytes;
       if (!dropped.has(`${id}>${to}`) && !closed.has(`${id}>${to}`)) link(to).receive(id, frame);
       return true;

@@ -10,7 +10,7 @@ import {
   errTooManyRequests,
 } from "../../../src/base/errors.ts";
 import { silentLog } from "../../../src/base/ports.ts";
-import { operationsOf } from "../../../src/cli/metrics/operations.ts";
+import { parseOperations } from "../../../src/cli/metrics/operations.ts";
 import type { Member } from "../../../src/member/member.ts";
 import { Scheduler } from "../../../src/member/scheduler.ts";
 import {
@@ -85,14 +85,14 @@ test("the metrics show the progress of a compaction and a defragmentation", () =
   const cluster = started(1);
   const leader = cluster.leader();
   putMany(cluster, 4 * copyRowsMax);
-  const operations = (): ReturnType<typeof operationsOf> => {
+  const operations = (): ReturnType<typeof parseOperations> => {
     const text = new MetricsText();
     // Later, so that there is an estimate.
     const numbers = leader.internals.numbers();
     writeOperations(text, { ...numbers, nowMs: numbers.nowMs + 10_000 });
-    return operationsOf(text.take());
+    return parseOperations(text.take());
   };
-  const seen: ReturnType<typeof operationsOf>[number][] = [];
+  const seen: ReturnType<typeof parseOperations>[number][] = [];
   cluster.onStep = () => void seen.push(...operations());
   ask(leader);
   cluster.tick(20);

@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errAuthTooLarge } from "../../../src/base/errors.ts";
 import { unlimitedMemory } from "../../../src/base/memory/memoryBudget.ts";
-import { memoryLimitsOf } from "../../../src/base/memory/memoryLimits.ts";
+import { computeMemoryLimits } from "../../../src/base/memory/memoryLimits.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import { Applier } from "../../../src/state/apply/applier.ts";
 import { LocalServer, message } from "./localServer.ts";
 
 const memory = { ...unlimitedMemory, bytes: 256 << 20 };
-const limits = memoryLimitsOf(memory);
+const limits = computeMemoryLimits(memory);
 const value = "v".repeat(1_000_000);
 const kv = "/etcdserverpb.KV";
 

@@ -4,7 +4,11 @@ import { createPublicKey, generateKeyPairSync, sign, X509Certificate } from "nod
 import { type TestContext, test } from "node:test";
 import { silentLog } from "../../../src/base/ports.ts";
 import { provenBytes } from "../../../src/protocol/credentials.ts";
-import { hostsFor, serialOf, termsOf } from "../../../src/server/enrollment/clientCertificate.ts";
+import {
+  hostsFor,
+  parseClientTerms,
+  serialOf,
+} from "../../../src/server/enrollment/clientCertificate.ts";
 import { ClientIssuer } from "../../../src/server/enrollment/clientIssuer.ts";
 import type { Json } from "../../../src/server/enrollment/protocol.ts";
 import { TrustController } from "../../../src/server/enrollment/trustController.ts";
@@ -113,7 +117,11 @@ test("a certificate serves only a client, and a renewal cannot change its name o
       [one.subject, one.ca, one.keyUsage],
       ["O=quorlet\nCN=bob", false, ["1.3.6.1.5.5.7.3.2"]],
     );
-    assert.deepEqual(termsOf(one), { ...termsOf(issued), lifetimeMs: 1_000, isRenewable: true });
+    assert.deepEqual(parseClientTerms(one), {
+      ...parseClientTerms(issued),
+      lifetimeMs: 1_000,
+      isRenewable: true,
+    });
     assert.ok(pki.readTrust().certificates.some(({ serial }) => serial === serialOf(one)));
   }
   await assert.rejects(

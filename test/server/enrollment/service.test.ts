@@ -12,14 +12,14 @@ import {
 } from "../../../src/server/enrollment/protocol.ts";
 import { EnrollmentService } from "../../../src/server/enrollment/service.ts";
 import { TokenExchange } from "../../../src/server/enrollment/tokenExchange.ts";
-import { hashOf, TokenStore, tokenId } from "../../../src/server/enrollment/tokenStore.ts";
+import { hashSecret, TokenStore, tokenId } from "../../../src/server/enrollment/tokenStore.ts";
 import { Phase } from "../../../src/server/enrollment/trustState.ts";
 import { LocalCluster } from "../../support/localCluster.ts";
 import { turnsUntil } from "../../support/turns.ts";
 import { hourMs, stoppedClock, subject, trustedMember } from "./trustedMember.ts";
 
 const joiner = { secret: "secret", name: "new", id: "a", peerUrls: ["https://127.0.0.1:2380"] };
-const token = { id: tokenId(hashOf("secret")) };
+const token = { id: tokenId(hashSecret("secret")) };
 
 /** One member with a join token that is valid for an hour. */
 async function start(t: TestContext) {
@@ -60,7 +60,7 @@ async function start(t: TestContext) {
   const peer = caller(true);
   const anonymous = caller(false);
   const create = (secret: string): Promise<Json> =>
-    peer("token-create", { hash: hashOf(secret), expiresMs: Date.now() + hourMs });
+    peer("token-create", { hash: hashSecret(secret), expiresMs: Date.now() + hourMs });
   assert.equal((await create("secret")).status, 200);
   const size = (): number => member.service.members().length;
   return { clock, pki, store, cluster, peer, anonymous, create, size };
@@ -98,7 +98,7 @@ for (const cause of ["unknown", "expired", "revoked", "rotated"]) {
     if (cause === "rotated") await peer("ca-rotate", { overlapMs: 0 });
     await create("other");
     if (cause === "revoked") await peer("token-revoke", token);
-    const request = { ...joiner, secret: cause === "unknown" ? hashOf("secret") : "secret" };
+    const request = { ...joiner, secret: cause === "unknown" ? hashSecret("secret") : "secret" };
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const { error, ...rest } = await anonymous(attempt % 2 ? "join" : "resolve", request);
       assert.deepEqual([rest, size()], [{ status: 403 }, 1]);
@@ -180,8 +180,8 @@ test("invalid requests, and those for another member, change nothing", async (t)
     ["ca-rotate", { overlapMs: 0, forMember: "2" }, 409],
     ["ca-rotate", { overlapMs: 0, forCluster: "8" }, 409],
     ["health", { forMember: "1", forCluster: "9" }, 200],
-    ["token-create", { hash: `${hashOf("")}0`, expiresMs: 1 }, 400],
-    ["token-create", { hash: hashOf(""), expiresMs: "1" }, 400],
+    ["token-create", { hash: `${hashSecret("")}0`, expiresMs: 1 }, 400],
+    ["token-create", { hash: hashSecret(""), expiresMs: "1" }, 400],
     ["token-revoke", { id: "0" }, 404],
     ["leave", {}, 409],
     ["remove-stopped", { id: "1" }, 409],

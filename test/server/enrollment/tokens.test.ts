@@ -6,23 +6,23 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { MemberId } from "../../../src/base/brand.ts";
-import { messageIn } from "../../../src/member/peer/messageFrame.ts";
+import { decodeIfKind } from "../../../src/member/peer/messageFrame.ts";
 import {
   AttemptLimiter,
   attemptAddressesMax,
   attemptWindowMs,
 } from "../../../src/server/enrollment/attemptLimiter.ts";
 import { TokenExchange } from "../../../src/server/enrollment/tokenExchange.ts";
-import { hashOf, TokenStore } from "../../../src/server/enrollment/tokenStore.ts";
+import { hashSecret, TokenStore } from "../../../src/server/enrollment/tokenStore.ts";
 import { TrustIndex } from "../../../src/server/enrollment/trustIndex.ts";
 import { emptyTrust } from "../../../src/server/enrollment/trustState.ts";
 
-const record = { hash: hashOf("secret"), expiresMs: Date.now() + 3_600_000, revoked: false };
+const record = { hash: hashSecret("secret"), expiresMs: Date.now() + 3_600_000, revoked: false };
 const revoked = { ...record, revoked: true };
 const newFile = (): string => join(tempDir(), "tokens.json");
 
 test("a revocation is stored regardless of merge order, and old records are dropped", async () => {
-  const old = { ...record, hash: hashOf("old"), expiresMs: 0 };
+  const old = { ...record, hash: hashSecret("old"), expiresMs: 0 };
   for (const records of [
     [record, revoked, old],
     [revoked, record],
@@ -57,7 +57,7 @@ test("a member that missed a revocation learns it from any majority", async (t) 
       if (id === isolated || to === isolated) return false;
       void nodes[Number(to) - 1]?.exchange.onMessage(
         id,
-        messageIn(frame, ["tokens"]) ?? assert.fail(),
+        decodeIfKind(frame, ["tokens"]) ?? assert.fail(),
       );
       return true;
     };

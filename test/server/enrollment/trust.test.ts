@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { MemberId } from "../../../src/base/brand.ts";
 import { silentLog } from "../../../src/base/ports.ts";
-import { messageIn } from "../../../src/member/peer/messageFrame.ts";
+import { decodeIfKind } from "../../../src/member/peer/messageFrame.ts";
 import { PkiDirectory } from "../../../src/server/enrollment/pkiDirectory.ts";
 import { TokenExchange } from "../../../src/server/enrollment/tokenExchange.ts";
 import { TokenStore } from "../../../src/server/enrollment/tokenStore.ts";
@@ -60,7 +60,7 @@ async function clusterOf(size: number, listed = size) {
     const store = new TrustStore(pki, subject, silentLog);
     const member = { id, members: () => (id > listed ? list : list.slice(0, listed)) };
     const send = (to: MemberId, frame: Uint8Array): boolean => {
-      const message = messageIn(frame, ["tokens"]) ?? assert.fail();
+      const message = decodeIfKind(frame, ["tokens"]) ?? assert.fail();
       frames.push(JSON.stringify(message));
       void exchanges.get(to)?.onMessage(id, message);
       return true;

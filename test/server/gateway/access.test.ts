@@ -100,11 +100,11 @@ test("the dashboard accepts only names that cannot be rebound, and only the memb
     undefined,
   ];
   assert.deepEqual(
-    hosts.filter((host) => rules.siteOf(host, false)),
+    hosts.filter((host) => rules.resolveSite(host, false)),
     known,
   );
   assert.deepEqual(
-    hosts.filter((host) => rules.siteOf(host, true)),
+    hosts.filter((host) => rules.resolveSite(host, true)),
     [...known, "other"],
   );
   const site = new URL("http://listed:5");

@@ -74,7 +74,7 @@ test("an index built by the check thread gives the same results after crashes du
     crashing.applier = Applier.open(crashing.disk.engine, { ...built, longDeletes, onProgress });
     for (const entry of crashing.log) crashing.applier.apply(entry, false);
     for (const { id } of running.applier.lessor.all()) {
-      assert.deepEqual(crashing.applier.lessor.keysOf(id), running.applier.lessor.keysOf(id));
+      assert.deepEqual(crashing.applier.lessor.listKeys(id), running.applier.lessor.listKeys(id));
     }
   }
 });

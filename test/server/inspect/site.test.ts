@@ -147,7 +147,7 @@ test("advertised and allow-listed hosts are served, and a host name cannot exten
     undefined,
   ];
   assert.deepEqual(
-    hosts.filter((host) => rules.siteOf(host, false)),
+    hosts.filter((host) => rules.resolveSite(host, false)),
     hosts.slice(0, 3),
   );
   assert.match(

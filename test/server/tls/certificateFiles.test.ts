@@ -170,7 +170,7 @@ test("a revocation list with 20,000 entries is read, and a truncated one is not"
   folder.openssl("crl -in pem -outform DER -out der");
   const lists = RevocationLists.read(folder.file("der"));
   const isRevoked = (at: number): boolean =>
-    lists.revokedOf(readCertificates(folder.issue("leaf", { serial: 0x1000 + at }).cert)) !==
+    lists.findRevoked(readCertificates(folder.issue("leaf", { serial: 0x1000 + at }).cert)) !==
     undefined;
   assert.deepEqual([19_999, 20_000].map(isRevoked), [true, false]);
   const truncated = folder.write("truncated", readFileSync(folder.file("der")).subarray(0, -200));

@@ -184,11 +184,15 @@ test("the lists of a certificate's issuer decide, and without one, any list does
     [[listOf(ca, middle)], middle],
     [[listOf(unrelated, middle)], undefined],
   ] as const) {
-    assert.equal(read(ca.cert + lists.map(pem).join("")).revokedOf([bob, middle]), expected);
+    assert.equal(read(ca.cert + lists.map(pem).join("")).findRevoked([bob, middle]), expected);
   }
   for (const serialPrefix of ["01", "0080", "80", "f1", "1001"]) {
     const certificate = issue("x", { issuer: ca, serialPrefix });
-    assert.equal(read(listOf(ca, certificate)).revokedOf([certificate]), certificate, serialPrefix);
+    assert.equal(
+      read(listOf(ca, certificate)).findRevoked([certificate]),
+      certificate,
+      serialPrefix,
+    );
   }
   for (const content of ["", ca.cert, ca.raw, listOf(ca, ann).subarray(0, -30)]) {
     assert.throws(() => read(content), /revocation list|empty/);

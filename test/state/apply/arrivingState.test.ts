@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { noLease } from "../../../src/base/brand.ts";
 import { emptyBytes, spanOf } from "../../../src/base/bytes.ts";
 import { ArrivingState } from "../../../src/state/apply/arrivingState.ts";
-import { revisionKeyBytes, writeKeyOf } from "../../../src/state/mvcc/revision.ts";
+import { revisionKeyBytes, writeRevisionKey } from "../../../src/state/mvcc/revision.ts";
 import { RowWriter, storedAt } from "../../../src/state/mvcc/rows/row.ts";
 import { encodeSavedState, freshState, savedStateKey } from "../../../src/state/mvcc/savedState.ts";
 import { Table, type TableRow } from "../../../src/storage/engine.ts";
@@ -24,7 +24,7 @@ function* rows(): Generator<TableRow> {
     if (i < keys) writer.put(head, { key: name, value: name }, noLease);
     else writer.tombstone(name, main);
     const key = Buffer.alloc(revisionKeyBytes);
-    writeKeyOf(key, 0, main, 0);
+    writeRevisionKey(key, 0, main, 0);
     yield { table: Table.key, key, value: storedAt(writer) };
   }
 }

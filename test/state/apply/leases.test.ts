@@ -14,7 +14,7 @@ const leasesOf = (machine: Machine): string =>
     .map(({ id, ttlSec, remainingSec }) => `${id}:${ttlSec}/${remainingSec}`)
     .join(" ");
 const keysOf = (machine: Machine, id: bigint): string =>
-  machine.applier.lessor.keysOf(LeaseId(id)).join(" ");
+  machine.applier.lessor.listKeys(LeaseId(id)).join(" ");
 const ids = (...list: bigint[]): LeaseId[] => list.map(LeaseId);
 const duty = (machine: Machine, term = 1) => ({ term: Term(term), seen: machine.applier.applied });
 

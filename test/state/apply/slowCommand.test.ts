@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Revision } from "../../../src/base/brand.ts";
 import { CommandKind } from "../../../src/state/apply/command.ts";
 import type { RangeOutcome } from "../../../src/state/apply/outcome.ts";
-import { responseTextOf } from "../../../src/state/apply/slowCommand.ts";
+import { formatSlowResponse } from "../../../src/state/apply/slowCommand.ts";
 
 test("the logged size of a very large response is the size of its rows", () => {
   const row = new Uint8Array(1_000_000);
@@ -23,5 +23,5 @@ test("the logged size of a very large response is the size of its rows", () => {
     results: [reported, reported],
   } as const;
   const slow = { kind: CommandKind.txn, body: new Uint8Array(0), tookMs: 200, outcome };
-  assert.equal(responseTextOf(slow), "size:4000000");
+  assert.equal(formatSlowResponse(slow), "size:4000000");
 });

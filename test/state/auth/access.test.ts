@@ -12,7 +12,7 @@ import {
 import { type KeySpan, PermissionKind } from "../../../src/protocol/proto/auth.ts";
 import {
   AuthenticatedCommandWriter,
-  bodyOfAuthenticated,
+  findAuthenticatedBody,
   readAuthenticated,
 } from "../../../src/state/apply/authenticatedCommand.ts";
 import { CommandKind } from "../../../src/state/apply/command.ts";
@@ -276,7 +276,7 @@ test("each command in the log has the rights of its own caller, not those of the
       0,
       ...new AuthenticatedCommandWriter(caller).write(CommandKind.put, Buffer.of(7), revision),
     );
-    const body = bodyOfAuthenticated(data, 1);
+    const body = findAuthenticatedBody(data, 1);
     assert.deepEqual(
       [body, readAuthenticated(data, 1).from, data[body]],
       [data.length - 1, body, 7],

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { KeySpan } from "../../../src/protocol/proto/auth.ts";
-import { intervalOf, KeySet } from "../../../src/state/auth/keySet.ts";
+import { KeySet, spanToInterval } from "../../../src/state/auth/keySet.ts";
 
 const span = (key: string, rangeEnd = ""): KeySpan => ({
   key: Buffer.from(key),
@@ -33,9 +33,10 @@ test("a range is covered only if the union of the permissions has no gap in it",
     { of: span("m", "\0"), want: false, reason: "an end is no open one" },
     { of: span("0"), want: false, reason: "before the first" },
   ];
-  for (const { of, want, reason } of rows) assert.equal(set.covers(intervalOf(of)), want, reason);
+  for (const { of, want, reason } of rows)
+    assert.equal(set.covers(spanToInterval(of)), want, reason);
 });
 
 test("an empty permission set covers no key", () => {
-  assert.equal(KeySet.of([]).covers(intervalOf(span("a"))), false);
+  assert.equal(KeySet.of([]).covers(spanToInterval(span("a"))), false);
 });

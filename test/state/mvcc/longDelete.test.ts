@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId, LogIndex } from "../../../src/base/brand.ts";
-import { pairOf } from "../../../src/protocol/proto/row.ts";
+import { toKeyValueSpans } from "../../../src/protocol/proto/row.ts";
 import { changesAt } from "../../../src/simulator/checkers/changes.ts";
 import { Lessor } from "../../../src/state/lease/lessor.ts";
 import { PreviousRows } from "../../../src/state/mvcc/queries/previousRows.ts";
@@ -168,7 +168,7 @@ test("the previous values of a large deletion are read incrementally despite lat
   harness.put("b", "second");
   const deleted = new PreviousRows();
   store.write.begin();
-  store.write.put(pairOf(bytes("d"), bytes("of its own txn")), LeaseId(0n));
+  store.write.put(toKeyValueSpans(bytes("d"), bytes("of its own txn")), LeaseId(0n));
   store.write.deleteRange({ from: bytes("b"), to: bytes("g") }, deleted);
   const held = deleted.hold() ?? assert.fail("the rows were read at once");
   store.write.end();
@@ -199,23 +199,23 @@ test("a key of a revoked large lease can be attached to another lease immediatel
   const { write } = harness.store;
   const put = (key: string, lease: LeaseId): void => {
     write.begin();
-    write.put(pairOf(bytes(key), bytes("")), lease);
+    write.put(toKeyValueSpans(bytes(key), bytes("")), lease);
     write.end();
   };
   for (const key of "dbaec") put(key, first);
   put("x", second);
   write.begin();
-  write.deleteSlots(lessor.slotsOf(first));
+  write.deleteSlots(lessor.copySlots(first));
   write.end();
   lessor.remove(first);
   const changes = changesAt(harness.store, harness.store.revision).map(({ key }) => key);
   assert.deepEqual(changes, ["a", "b", "c", "d", "e"]);
   put("c", second);
-  assert.deepEqual(lessor.keysOf(second), ["c", "x"]);
+  assert.deepEqual(lessor.listKeys(second), ["c", "x"]);
   lessor.grant(first, 10, LogIndex(2));
   put("d", first);
   while (harness.store.settle());
-  assert.deepEqual([lessor.keysOf(first), lessor.keysOf(second)], [["d"], ["c", "x"]]);
+  assert.deepEqual([lessor.listKeys(first), lessor.listKeys(second)], [["d"], ["c", "x"]]);
   assert.equal(lessor.attachedCount, 3);
 });
 

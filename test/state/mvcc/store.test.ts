@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId, noLease } from "../../../src/base/brand.ts";
 import { errCompacted, errFutureRevision } from "../../../src/base/errors.ts";
-import { pairOf, rowValue } from "../../../src/protocol/proto/row.ts";
+import { rowValue, toKeyValueSpans } from "../../../src/protocol/proto/row.ts";
 import { deletionsMax } from "../../../src/state/mvcc/compaction.ts";
 import type { KeysOfSlots } from "../../../src/state/mvcc/leases.ts";
 import type { Change } from "../../../src/state/mvcc/state.ts";
@@ -32,8 +32,8 @@ test("a transaction with changes creates one revision, and one without creates n
   assert.equal(store.write.deleteKey(bytes("a")), 0);
   assert.equal(store.write.end(), 1);
   store.write.begin();
-  store.write.put(pairOf(bytes("a"), bytes("1")), noLease);
-  store.write.put(pairOf(bytes("b"), bytes("2")), noLease);
+  store.write.put(toKeyValueSpans(bytes("a"), bytes("1")), noLease);
+  store.write.put(toKeyValueSpans(bytes("b"), bytes("2")), noLease);
   assert.equal(store.write.deleteRange({ from: bytes("a"), to: bytes("b") }), 1);
   assert.equal(keys(store), "b", "its own writes are visible inside");
   assert.equal(keys(store, 1), "", "and the state before is, too");
@@ -137,7 +137,7 @@ test("a reopened store has the same history, generations and leases", () => {
   const putLeased = (key: string, lease: bigint) => {
     harness.applied++;
     harness.store.write.begin();
-    harness.store.write.put(pairOf(bytes(key), bytes("x")), LeaseId(lease));
+    harness.store.write.put(toKeyValueSpans(bytes(key), bytes("x")), LeaseId(lease));
     harness.store.write.end();
   };
   putLeased("a", 7n);

@@ -3,7 +3,7 @@
 import { LogIndex, noLease, Term } from "../../../src/base/brand.ts";
 import type { ByteSpan } from "../../../src/base/bytes.ts";
 import { toLatin1 } from "../../../src/base/bytes.ts";
-import { pairOf, rowKeyText } from "../../../src/protocol/proto/row.ts";
+import { rowKeyText, toKeyValueSpans } from "../../../src/protocol/proto/row.ts";
 import type { Index } from "../../../src/state/mvcc/index/index.ts";
 import type { RangeQuery } from "../../../src/state/mvcc/queries/rangeQuery.ts";
 import { Store, type StoreOptions } from "../../../src/state/mvcc/store.ts";
@@ -57,7 +57,7 @@ export class StoreHarness {
   put(key: string, value = "v"): void {
     this.applied++;
     this.store.write.begin();
-    this.store.write.put(pairOf(bytes(key), bytes(value)), noLease);
+    this.store.write.put(toKeyValueSpans(bytes(key), bytes(value)), noLease);
     this.store.write.end();
   }
 
@@ -76,7 +76,7 @@ export class StoreHarness {
     for (const change of changes) {
       const [key = "", value = ""] = change.split("=");
       if (change.startsWith("-")) this.store.write.deleteKey(bytes(change.slice(1)));
-      else this.store.write.put(pairOf(bytes(key), bytes(value)), noLease);
+      else this.store.write.put(toKeyValueSpans(bytes(key), bytes(value)), noLease);
     }
     this.store.write.end();
   }

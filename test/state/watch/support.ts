@@ -7,7 +7,12 @@ import { fromLatin1 } from "../../../src/base/bytes.ts";
 import type { EtcdError } from "../../../src/base/errors.ts";
 import { fullMemoryLimits, type MemoryLimits } from "../../../src/base/memory/memoryLimits.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { pairOf, rowKeyText, rowModRevision, rowValue } from "../../../src/protocol/proto/row.ts";
+import {
+  rowKeyText,
+  rowModRevision,
+  rowValue,
+  toKeyValueSpans,
+} from "../../../src/protocol/proto/row.ts";
 import type { LongDeleteBounds } from "../../../src/state/mvcc/state.ts";
 import { Store } from "../../../src/state/mvcc/store.ts";
 import type { WatchLimits } from "../../../src/state/watch/capacity.ts";
@@ -168,7 +173,8 @@ export class WatchHarness {
     const { write } = this.store;
     write.begin();
     for (const step of steps) {
-      if ("put" in step) write.put(pairOf(fromLatin1(step.put), fromLatin1(step.value)), noLease);
+      if ("put" in step)
+        write.put(toKeyValueSpans(fromLatin1(step.put), fromLatin1(step.value)), noLease);
       else write.deleteKey(fromLatin1(step.del));
     }
     return write.end();

@@ -12,7 +12,7 @@ import { EngineFault } from "../../../src/storage/engineFault.ts";
 import type { EngineName } from "../../../src/storage/engineNames.ts";
 import { openLmdbBackend } from "../../../src/storage/lmdb/lmdbBackend.ts";
 import type { ConvertStep } from "../../../src/storage/lmdb/lmdbConvert.ts";
-import { dataVersionOf } from "../../../src/storage/lmdb/lmdbPages.ts";
+import { readDataVersion } from "../../../src/storage/lmdb/lmdbPages.ts";
 import { nodeArgs } from "../../support/paths.ts";
 import { backendOptions, numbered, oneEngineReason, submit } from "./storeFixture.ts";
 
@@ -59,17 +59,17 @@ for (const [from, to] of ways) {
     const directory = path.join(folder, `${from}-${to}`, "store");
     const file = dataOf(directory);
     const rows = await makeStore(directory, from, numbered(0, 6, 3_000_000));
-    assert.equal(dataVersionOf(file), versions[from]);
+    assert.equal(readDataVersion(file), versions[from]);
 
     const foreign = backendOptions(directory, {
       engine: to,
       owner: { clusterId: 1n, memberId: 2n },
     });
     assert.throws(() => openLmdbBackend(foreign), EngineFault);
-    assert.equal(dataVersionOf(file), versions[from], "a foreign store is left unchanged");
+    assert.equal(readDataVersion(file), versions[from], "a foreign store is left unchanged");
 
     const backend = openLmdbBackend(backendOptions(directory, { engine: to, mayRebuild: false }));
-    assert.equal(dataVersionOf(file), versions[to]);
+    assert.equal(readDataVersion(file), versions[to]);
     assert.deepEqual(rowsOf(backend.engine), rows);
     await submit(backend.engine, { puts: numbered(90_000, 90_001, 5) });
     await backend.close();
@@ -77,7 +77,7 @@ for (const [from, to] of ways) {
 
     // The store names its package where none is asked for.
     const again = openLmdbBackend(backendOptions(directory, { mayRebuild: false }));
-    assert.equal(dataVersionOf(file), versions[to]);
+    assert.equal(readDataVersion(file), versions[to]);
     assert.equal(rowsOf(again.engine).length, rows.length + 1);
     await again.close();
     assert.throws(
@@ -106,7 +106,7 @@ for (const [from, to] of ways) {
         });
         assert.equal(await child.ended({ timeoutMs: 60_000 }), "ended with SIGKILL", child.output);
         const isReplaced = step === "replaced" || step === "cleared";
-        assert.equal(dataVersionOf(dataOf(directory)), versions[isReplaced ? to : from], step);
+        assert.equal(readDataVersion(dataOf(directory)), versions[isReplaced ? to : from], step);
         // By the package of the file, then by the other one.
         for (const engine of ["auto", from, to] as const) {
           const backend = openLmdbBackend(backendOptions(directory, { engine, mayRebuild: false }));

@@ -3,14 +3,14 @@
 //   storeCrashChild.ts DIRECTORY ENGINE STEP [defragment]
 import { LogIndex, Term } from "../../../src/base/brand.ts";
 import { Table, type TableRow } from "../../../src/storage/engine.ts";
-import { storeEngineOf } from "../../../src/storage/engineNames.ts";
+import { findStoreEngine } from "../../../src/storage/engineNames.ts";
 import { openLmdbBackend } from "../../../src/storage/lmdb/lmdbBackend.ts";
 import { backendOptions, finished } from "./storeFixture.ts";
 
 const [, , directory = "", name = "", step = "", what = "snapshot"] = process.argv;
 const backend = openLmdbBackend(
   backendOptions(directory, {
-    engine: storeEngineOf(name) ?? "auto",
+    engine: findStoreEngine(name) ?? "auto",
     onStep: (reached) => {
       if (reached === step) process.kill(process.pid, "SIGKILL");
     },

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { S3Bucket } from "../../../src/backup/destination/s3Bucket.ts";
-import { s3SettingsOf } from "../../../src/backup/destination/s3Settings.ts";
+import { parseS3Settings } from "../../../src/backup/destination/s3Settings.ts";
 import type { Issued } from "../certificates.ts";
 import { retryTransient } from "../turns.ts";
 
@@ -65,7 +65,9 @@ export async function startSeaweed(tls?: Issued, s3Address = "127.0.0.1"): Promi
     AWS_SECRET_ACCESS_KEY: secretAccessKey,
     AWS_EC2_METADATA_DISABLED: "true",
   };
-  const bucket = await S3Bucket.create(s3SettingsOf("s3://backups", environment), { write: true });
+  const bucket = await S3Bucket.create(parseS3Settings("s3://backups", environment), {
+    write: true,
+  });
   await retryTransient(async () => {
     // SeaweedFS creates the bucket at an administrator's first write.
     await bucket.put("ready", Buffer.from("x"));

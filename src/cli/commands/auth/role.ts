@@ -6,7 +6,7 @@ import { command } from "../../command.ts";
 import { callMethod, changeAuth, headerOf } from "../../connection/callMethod.ts";
 import { badArguments, onlyArgument } from "../../failure.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
-import { bytesOf, stringOf } from "../../input/byteStrings.ts";
+import { bytesToString, stringToBytes } from "../../input/byteStrings.ts";
 import { headerLines } from "../../output/fieldLines.ts";
 import { quoted } from "../../output/goText.ts";
 import { roleReport } from "../../output/roleReport.ts";
@@ -63,7 +63,7 @@ export const grantPermission = command(rangeFlags, async ({ flags, words, ...cal
   const permType = permissionTypes[type.toUpperCase()];
   if (permType === undefined) throw badArguments(`invalid permission type: ${type}`);
 
-  const { key, rangeEnd } = rangeOf(keys, flags);
+  const { key, rangeEnd } = parseRange(keys, flags);
   const perm = { permType, key, range_end: rangeEnd };
   await changeAuth(call, "RoleGrantPermission", { name, perm }, `Role ${name} updated`);
 });
@@ -76,8 +76,8 @@ export const revokePermission = command(rangeFlags, async ({ flags, words, ...ca
     );
   }
 
-  const { key, rangeEnd } = rangeOf(keys, flags);
-  const end = stringOf(rangeEnd);
+  const { key, rangeEnd } = parseRange(keys, flags);
+  const end = bytesToString(rangeEnd);
   const range = end === "\0" ? `[${keys[0]}, <open ended>` : `[${keys[0]}, ${end})`;
   const subject = end === "" ? `key ${keys[0]}` : `range ${range}`;
   const confirmation = `Permission of ${subject} is revoked from role ${role}`;
@@ -86,7 +86,7 @@ export const revokePermission = command(rangeFlags, async ({ flags, words, ...ca
 
 const zeroByte = Uint8Array.of(0);
 
-function rangeOf(
+function parseRange(
   [key = "", end]: readonly string[],
   { prefix, "from-key": isFromKey }: { readonly prefix: boolean; readonly "from-key": boolean },
 ): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
@@ -96,7 +96,7 @@ function rangeOf(
   // An empty key means the first possible one.
   if (key === "") return { key: zeroByte, rangeEnd: prefix || isFromKey ? zeroByte : emptyBytes };
 
-  const bytes = bytesOf(key);
+  const bytes = stringToBytes(key);
   if (end === undefined) {
     if (prefix) return { key: bytes, rangeEnd: prefixEnd(bytes) };
     return { key: bytes, rangeEnd: isFromKey ? zeroByte : emptyBytes };
@@ -104,5 +104,5 @@ function rangeOf(
 
   if (prefix) throw badArguments("unexpected endkey argument with --prefix flag");
   if (isFromKey) throw badArguments("unexpected endkey argument with --from-key flag");
-  return { key: bytes, rangeEnd: bytesOf(end) };
+  return { key: bytes, rangeEnd: stringToBytes(end) };
 }

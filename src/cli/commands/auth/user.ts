@@ -29,12 +29,12 @@ export const add = command(addFlags, async ({ flags, words, io, ...call }) => {
   const noPassword = flags["no-password"];
 
   // Unless a flag decides the password, the argument may have the form NAME:PASSWORD.
-  const at = noPassword || given !== "" ? -1 : typed.indexOf(":");
-  const name = at === -1 ? typed : typed.slice(0, at);
-  if (at === 0) throw badArguments("empty user name is not allowed");
+  const colon = noPassword || given !== "" ? -1 : typed.indexOf(":");
+  const name = colon === -1 ? typed : typed.slice(0, colon);
+  if (colon === 0) throw badArguments("empty user name is not allowed");
 
-  let password = at === -1 ? given : typed.slice(at + 1);
-  if (!noPassword && at === -1 && given === "") {
+  let password = colon === -1 ? given : typed.slice(colon + 1);
+  if (!noPassword && colon === -1 && given === "") {
     password = await readPassword(name, flags.interactive, io);
   }
 

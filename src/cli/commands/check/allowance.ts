@@ -1,6 +1,6 @@
 // Counts the writes of a load test, and stops them at its limits. It is plain data that all threads
 // share.
-import { type Footprint, footprintOf, type Resource, resources } from "./footprint.ts";
+import { buildFootprint, type Footprint, type Resource, resources } from "./footprint.ts";
 
 const compact = "compact the history";
 
@@ -51,8 +51,8 @@ export const newAllowance = (): Allowance => ({
   ceilings: new Float64Array(new SharedArrayBuffer(8 * limitNames.length)).fill(Infinity),
 });
 
-export const spentOf = ({ spent }: Allowance): Footprint =>
-  footprintOf((name) => Number(Atomics.load(spent, resources.indexOf(name))));
+export const readSpent = ({ spent }: Allowance): Footprint =>
+  buildFootprint((name) => Number(Atomics.load(spent, resources.indexOf(name))));
 
 /** Counts a write whatever the limits are. */
 export function record({ spent }: Allowance, write: Footprint): void {

@@ -3,14 +3,14 @@
 import { randomUUID } from "node:crypto";
 import { sizeText } from "../../../base/text/sizeText.ts";
 import type { Client } from "../../../client/client.ts";
-import { rangeOf } from "../../../client/kv/requests.ts";
+import { parseKeyRange } from "../../../client/kv/requests.ts";
 import { type Call, command } from "../../command.ts";
 import { callMethod } from "../../connection/callMethod.ts";
 import type { ClusterConnection } from "../../connection/clusterConnection.ts";
 import type { CommandIo } from "../../environment.ts";
 import { badFeature, ExitCode, Failure } from "../../failure.ts";
 import type { FlagTable, FlagValues } from "../../flags/clientSyntax.ts";
-import { bytesOf } from "../../input/byteStrings.ts";
+import { stringToBytes } from "../../input/byteStrings.ts";
 import { metricValues } from "../../metrics/metricValues.ts";
 import { quoted } from "../../output/goText.ts";
 import { ProgressLine } from "../../output/progressLine.ts";
@@ -66,7 +66,7 @@ const perfBytes = { key: 256, value: 1_024 };
 const scaleBytes = { key: 512, value: 512 };
 
 export const perf = command(perfFlags, async ({ flags, io, ...call }) => {
-  const { rate, clients } = perfLoads[loadOf(flags.load)];
+  const { rate, clients } = perfLoads[parseLoad(flags.load)];
   const opened = await open(call, flags.prefix);
 
   const total = rate * Math.max(1, flags.seconds);
@@ -86,9 +86,9 @@ export const perf = command(perfFlags, async ({ flags, io, ...call }) => {
 });
 
 export const datascale = command(scaleFlags, async ({ flags, io, ...call }) => {
-  const { total, clients } = scales[loadOf(flags.load)];
+  const { total, clients } = scales[parseLoad(flags.load)];
   const opened = await open(call, flags.prefix);
-  const before = await memoryOf(opened.cluster, "before");
+  const before = await fetchMemoryBytes(opened.cluster, "before");
 
   const size = scaleBytes.key + scaleBytes.value;
   io.write(
@@ -100,7 +100,9 @@ export const datascale = command(scaleFlags, async ({ flags, io, ...call }) => {
     keyBytes: scaleBytes.key - runIdBytes,
     value: new Uint8Array(scaleBytes.value),
   });
-  const after = await memoryOf(opened.cluster, "after").finally(() => cleanUp(opened, flags));
+  const after = await fetchMemoryBytes(opened.cluster, "after").finally(() =>
+    cleanUp(opened, flags),
+  );
   if (io.interrupted().aborted) throw new Failure("interrupted", ExitCode.interrupted);
 
   const failures = errorLines(errors);
@@ -111,7 +113,7 @@ export const datascale = command(scaleFlags, async ({ flags, io, ...call }) => {
   if (failures.length > 0) throw new Failure("", ExitCode.error);
 });
 
-function loadOf(text: string): LoadName {
+function parseLoad(text: string): LoadName {
   const load = loadNamed(text);
   if (load === undefined) throw badFeature(`unknown load option ${text}`);
   return load;
@@ -130,7 +132,7 @@ async function open(
   prefix: string,
 ): Promise<Opened> {
   const cluster = await call.cluster();
-  const { key, rangeEnd } = rangeOf({ prefix: bytesOf(prefix) });
+  const { key, rangeEnd } = parseKeyRange({ prefix: stringToBytes(prefix) });
   const { message } = await callMethod(cluster, "/etcdserverpb.KV/Range", {
     key,
     range_end: rangeEnd,
@@ -171,12 +173,16 @@ async function runLoad(
     metrics: async (url) => (await memberAt(url).page("/metrics"))?.text,
   };
 
-  const guard = new LoadGuard(guarded, { prefix: bytesOf(prefix), mayCompact }, "--auto-compact");
+  const guard = new LoadGuard(
+    guarded,
+    { prefix: stringToBytes(prefix), mayCompact },
+    "--auto-compact",
+  );
   const progress = new ProgressLine(io, "check");
   try {
     for (const note of await guard.start()) io.writeError(note);
 
-    const put = putFootprint(bytesOf(prefix).length + keyBytes, value.length, true);
+    const put = putFootprint(stringToBytes(prefix).length + keyBytes, value.length, true);
     const { rejection, available } = await guard.admit(times(total, put));
     if (rejection !== undefined) throw new Failure(`the check ${rejection}`);
     io.writeError(`The check writes about ${sizeText(total * put.storeBytes)}; ${available}.`);
@@ -195,7 +201,7 @@ async function cleanUp(
   { cluster, client, prefix }: Opened,
   flags: FlagValues<typeof scaleFlags>,
 ): Promise<void> {
-  const { header } = await client.delete({ prefix: bytesOf(prefix) });
+  const { header } = await client.delete({ prefix: stringToBytes(prefix) });
   if (flags["auto-compact"]) {
     const revision = BigInt(header.revision);
     await callMethod(cluster, "/etcdserverpb.KV/Compact", { revision, physical: true });
@@ -209,7 +215,7 @@ async function cleanUp(
 }
 
 /** Memory in bytes of the process that serves the first endpoint. */
-async function memoryOf(cluster: ClusterConnection, when: string): Promise<number> {
+async function fetchMemoryBytes(cluster: ClusterConnection, when: string): Promise<number> {
   const page = (await cluster.page("/metrics"))?.text;
   const bytes = metricValues(page).get("process_resident_memory_bytes") ?? 0;
   if (bytes > 0) return bytes;

@@ -4,7 +4,7 @@ import { storedLeaseBytes } from "../../../member/store/capacity.ts";
 import { attachmentBytes, leaseBytes } from "../../../member/store/memoryAlarm.ts";
 import { slotBytes } from "../../../state/mvcc/index/index.ts";
 import { runPlacesMin } from "../../../state/mvcc/index/numberRuns.ts";
-import { chargeOf } from "../../../state/mvcc/prefixQuotas.ts";
+import { computeCharge } from "../../../state/mvcc/prefixQuotas.ts";
 
 /** A new key also pays for its deletion. `deletionBytes` is that part of `storeBytes`. */
 export const resources = [
@@ -23,7 +23,7 @@ export type Footprint = Readonly<Record<Resource, number>>;
  */
 const indexedChangeBytes = runPlacesMin * Float64Array.BYTES_PER_ELEMENT;
 
-export const footprintOf = (amountOf: (resource: Resource) => number): Footprint => ({
+export const buildFootprint = (amountOf: (resource: Resource) => number): Footprint => ({
   storeBytes: amountOf("storeBytes"),
   prefixBytes: amountOf("prefixBytes"),
   indexBytes: amountOf("indexBytes"),
@@ -32,22 +32,22 @@ export const footprintOf = (amountOf: (resource: Resource) => number): Footprint
   revisions: amountOf("revisions"),
 });
 
-export const noFootprint = footprintOf(() => 0);
+export const noFootprint = buildFootprint(() => 0);
 
 export const plus = (a: Footprint, b: Footprint): Footprint =>
-  footprintOf((name) => a[name] + b[name]);
+  buildFootprint((name) => a[name] + b[name]);
 
 /** Zero stays zero, even if `count` is infinite. */
 export const times = (count: number, each: Footprint): Footprint =>
-  footprintOf((name) => (each[name] === 0 ? 0 : count * each[name]));
+  buildFootprint((name) => (each[name] === 0 ? 0 : count * each[name]));
 
 export function putFootprint(keyBytes: number, valueBytes: number, isNewKey: boolean): Footprint {
-  const bytes = chargeOf(keyBytes, valueBytes, isNewKey);
+  const bytes = computeCharge(keyBytes, valueBytes, isNewKey);
   return {
     storeBytes: bytes,
     prefixBytes: bytes,
     indexBytes: indexedChangeBytes + (isNewKey ? slotBytes + keyBytes + attachmentBytes : 0),
-    deletionBytes: isNewKey ? chargeOf(keyBytes, 0, false) : 0,
+    deletionBytes: isNewKey ? computeCharge(keyBytes, 0, false) : 0,
     keys: isNewKey ? 1 : 0,
     revisions: 1,
   };
@@ -55,7 +55,7 @@ export function putFootprint(keyBytes: number, valueBytes: number, isNewKey: boo
 
 export const deletionFootprint = (keyBytes: number): Footprint => ({
   ...noFootprint,
-  deletionBytes: -chargeOf(keyBytes, 0, false),
+  deletionBytes: -computeCharge(keyBytes, 0, false),
   keys: -1,
   revisions: 1,
 });

@@ -10,9 +10,9 @@ import {
   limitNames,
   limits,
   newAllowance,
-  spentOf,
+  readSpent,
 } from "./allowance.ts";
-import { type Footprint, footprintOf, type Resource } from "./footprint.ts";
+import { buildFootprint, type Footprint, type Resource } from "./footprint.ts";
 import { MemberCeilings } from "./memberCeilings.ts";
 import { isEtcd, type LoadScope } from "./thresholds.ts";
 
@@ -88,10 +88,10 @@ export class LoadGuard implements Disposable {
   /** Returns the amounts that may still be written. */
   async free(): Promise<Footprint> {
     await this.#refresh();
-    return footprintOf((resource) =>
+    return buildFootprint((resource) =>
       minOf(
         limitNames.map((name) =>
-          limits[name].resource === resource ? this.#freeOf(name) : Infinity,
+          limits[name].resource === resource ? this.#computeFree(name) : Infinity,
         ),
       ),
     );
@@ -103,7 +103,7 @@ export class LoadGuard implements Disposable {
     const [closest] = limitNames
       .map((name) => {
         const needed = plan[limits[name].resource];
-        const free = this.#freeOf(name);
+        const free = this.#computeFree(name);
         return { name, needed, free, share: needed === 0 ? 0 : needed / free };
       })
       .filter(({ free }) => free < Infinity)
@@ -124,12 +124,15 @@ export class LoadGuard implements Disposable {
     clearInterval(this.#timer);
   }
 
-  #ceilingOf(name: LimitName): number {
+  #lowestCeiling(name: LimitName): number {
     return minOf(this.#members.map(({ ceilings }) => ceilings.get(name) ?? Infinity));
   }
 
-  #freeOf(name: LimitName): number {
-    return Math.max(0, this.#ceilingOf(name) - spentOf(this.allowance)[limits[name].resource]);
+  #computeFree(name: LimitName): number {
+    return Math.max(
+      0,
+      this.#lowestCeiling(name) - readSpent(this.allowance)[limits[name].resource],
+    );
   }
 
   async #refresh(): Promise<void> {
@@ -148,7 +151,7 @@ export class LoadGuard implements Disposable {
       this.#updates.get(member) ??
       member.update(performance.now(), mustScrape).then(() => {
         this.#updates.delete(member);
-        this.allowance.ceilings.set(limitNames.map((name) => this.#ceilingOf(name)));
+        this.allowance.ceilings.set(limitNames.map((name) => this.#lowestCeiling(name)));
       });
     this.#updates.set(member, update);
     return update;

@@ -1,9 +1,9 @@
 // Tracks one member's headroom, and converts it into the total that a load test may spend.
 import type { Message } from "../../message.ts";
 import { metricValues } from "../../metrics/metricValues.ts";
-import { type Allowance, type LimitName, limits, spentOf } from "./allowance.ts";
+import { type Allowance, type LimitName, limits, readSpent } from "./allowance.ts";
 import { beforeDeletion, type Footprint, noFootprint } from "./footprint.ts";
-import { type Headroom, headroomOf, type LoadScope, type Reading } from "./thresholds.ts";
+import { computeHeadroom, type Headroom, type LoadScope, type Reading } from "./thresholds.ts";
 
 export interface MemberSource {
   /** Sends an empty request. @returns undefined after an error. */
@@ -46,7 +46,7 @@ export class MemberCeilings {
   }
 
   async update(ms: number, mustScrape: boolean): Promise<void> {
-    const spent = spentOf(this.#allowance);
+    const spent = readSpent(this.#allowance);
     this.#recent.push({ ms, spent });
     while (ms - (this.#recent[0]?.ms ?? ms) >= lagMs) {
       this.#settled = this.#recent.shift()?.spent ?? spent;
@@ -67,8 +67,8 @@ export class MemberCeilings {
     this.isUnreachable = status === undefined && metrics.size === 0 && quotas === undefined;
     this.reading = { ...this.reading, status };
 
-    const headroom = headroomOf(this.reading, this.#scope);
-    const sent = beforeDeletion(spentOf(this.#allowance));
+    const headroom = computeHeadroom(this.reading, this.#scope);
+    const sent = beforeDeletion(readSpent(this.#allowance));
     for (const [name, free] of headroom) {
       const { resource } = limits[name];
       const previous = this.ceilings.get(name);

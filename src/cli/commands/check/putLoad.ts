@@ -3,7 +3,7 @@
 import { EtcdError } from "../../../base/errors.ts";
 import type { Client } from "../../../client/client.ts";
 import { pause } from "../../../client/connection/retry.ts";
-import { bytesOf } from "../../input/byteStrings.ts";
+import { stringToBytes } from "../../input/byteStrings.ts";
 import { failingMsMax, isPersistent } from "./loadErrors.ts";
 import type { Measured } from "./perfVerdict.ts";
 
@@ -31,7 +31,7 @@ export async function putAll(client: Client, load: PutLoad): Promise<Measured> {
   let next = 0;
   let done = 0;
   let sumMs = 0;
-  let squares = 0;
+  let sumOfSquares = 0;
   let max = 0;
   let failingSinceMs: number | undefined;
 
@@ -41,7 +41,7 @@ export async function putAll(client: Client, load: PutLoad): Promise<Measured> {
     if (isPersistent(reason) || performance.now() - failingSinceMs > failingMsMax) next = total;
   };
 
-  const call = async (): Promise<void> => {
+  const runClient = async (): Promise<void> => {
     while (next < total && !signal.aborted) {
       const index = next;
       next++;
@@ -54,7 +54,7 @@ export async function putAll(client: Client, load: PutLoad): Promise<Measured> {
 
       const sentMs = performance.now();
       try {
-        await client.put(bytesOf(prefix + `${index}`.padEnd(keyBytes, "-")), value);
+        await client.put(stringToBytes(prefix + `${index}`.padEnd(keyBytes, "-")), value);
         failingSinceMs = undefined;
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
@@ -63,19 +63,19 @@ export async function putAll(client: Client, load: PutLoad): Promise<Measured> {
 
       const ms = performance.now() - sentMs;
       sumMs += ms;
-      squares += ms * ms;
+      sumOfSquares += ms * ms;
       max = Math.max(max, ms);
       done++;
       onPut(done);
     }
   };
 
-  await Promise.all(Array.from({ length: clients }, call));
+  await Promise.all(Array.from({ length: clients }, runClient));
   const count = Math.max(1, done);
   const mean = sumMs / count;
   return {
     perSec: (done * 1_000) / (performance.now() - startMs),
-    latencyMs: { max, stddev: Math.sqrt(Math.max(0, squares / count - mean * mean)) },
+    latencyMs: { max, stddev: Math.sqrt(Math.max(0, sumOfSquares / count - mean * mean)) },
     errors,
   };
 }

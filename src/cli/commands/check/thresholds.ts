@@ -34,10 +34,10 @@ const copiesOnDisk = 2;
 export const isEtcd = (metrics: MetricValues): boolean =>
   metrics.size > 0 && !metrics.has("quorlet_build_info");
 
-const below = (threshold: number, used: number): number =>
+const headroomBelow = (threshold: number, used: number): number =>
   threshold > 0 ? (1 - reservedShare) * threshold - used : Infinity;
 
-export function headroomOf(reading: Reading, { prefix, mayCompact }: LoadScope): Headroom {
+export function computeHeadroom(reading: Reading, { prefix, mayCompact }: LoadScope): Headroom {
   const { status, metrics } = reading;
   const metric = (name: string): number => metrics.get(name) ?? 0;
   // etcd acts only when its quota is reached.
@@ -49,20 +49,21 @@ export function headroomOf(reading: Reading, { prefix, mayCompact }: LoadScope):
     metric("quorlet_quota_used_bytes"),
   );
   const indexBytesMax = metric('quorlet_memory_limit_bytes{share="index"}');
-  const ofPrefix = prefixQuotaOf(reading, prefix);
+  const prefixQuota = findPrefixQuota(reading, prefix);
 
   const headroom = new Map<LimitName, number>([
-    ["storage", below(share * quota, usedBytes)],
+    ["storage", headroomBelow(share * quota, usedBytes)],
     [
       "index",
-      below(shortShare * indexBytesMax, metric('quorlet_memory_used_bytes{share="index"}')),
+      headroomBelow(shortShare * indexBytesMax, metric('quorlet_memory_used_bytes{share="index"}')),
     ],
-    ["prefixBytes", below(share * ofPrefix("bytes_max"), ofPrefix("used_bytes"))],
-    ["prefixKeys", below(ofPrefix("keys_max"), ofPrefix("keys"))],
+    ["prefixBytes", headroomBelow(share * prefixQuota("bytes_max"), prefixQuota("used_bytes"))],
+    ["prefixKeys", headroomBelow(prefixQuota("keys_max"), prefixQuota("keys"))],
     ["retention", mayCompact ? Infinity : revisionsLeft(metrics)],
   ]);
   // etcd's quota includes free pages, and a large value may not fit into them.
-  if (isEtcd(metrics) && below(quota, fileBytes) < 0) headroom.set("file", below(quota, fileBytes));
+  if (isEtcd(metrics) && headroomBelow(quota, fileBytes) < 0)
+    headroom.set("file", headroomBelow(quota, fileBytes));
 
   const diskBytes = metrics.get('quorlet_disk_available_bytes{directory="store"}');
   if (diskBytes !== undefined || metrics.has("quorlet_in_memory_info")) {
@@ -72,7 +73,7 @@ export function headroomOf(reading: Reading, { prefix, mayCompact }: LoadScope):
     );
     headroom.set(
       "capacity",
-      below(shortShare * capacity, usedBytes) / (diskBytes ? copiesOnDisk : 1),
+      headroomBelow(shortShare * capacity, usedBytes) / (diskBytes ? copiesOnDisk : 1),
     );
   }
 
@@ -87,7 +88,7 @@ const quotaMetrics = {
 };
 
 /** The fields of the quota that covers `prefix`; all 0 if there is none. */
-function prefixQuotaOf(
+function findPrefixQuota(
   { metrics, quotas }: Reading,
   prefix: Uint8Array,
 ): (field: keyof typeof quotaMetrics) => number {
@@ -97,7 +98,7 @@ function prefixQuotaOf(
   if (listed !== undefined) return (field) => listed.number(field);
 
   const starts = new Set(Array.from(prefix, (_, at) => keyText(prefix.subarray(0, at + 1))));
-  const label = labelsOf(metrics, 'quorlet_prefix_quota_used_keys{prefix="').find((text) =>
+  const label = findLabelValues(metrics, 'quorlet_prefix_quota_used_keys{prefix="').find((text) =>
     starts.has(labelValue(text)),
   );
   return (field) =>
@@ -111,20 +112,20 @@ function prefixQuotaOf(
  */
 function revisionsLeft(metrics: MetricValues): number {
   const setting = (flag: string) =>
-    labelsOf(metrics, `quorlet_setting_info{flag="${flag}",value="`)[0];
+    findLabelValues(metrics, `quorlet_setting_info{flag="${flag}",value="`)[0];
   if (setting("auto-compaction-mode") !== "revision") return Infinity;
 
   const retained = Number(setting("auto-compaction-retention"));
   const revision = (kind: string): number =>
     metrics.get(`etcd_debugging_mvcc_${kind}_revision`) ?? 0;
   return Math.max(
-    below(retained, revision("current") - revision("compact")),
+    headroomBelow(retained, revision("current") - revision("compact")),
     reservedShare * retained,
   );
 }
 
 /** The last label's values, in the series whose text up to that value is `start`. */
-const labelsOf = (metrics: MetricValues, start: string): readonly string[] =>
+const findLabelValues = (metrics: MetricValues, start: string): readonly string[] =>
   [...metrics.keys()]
     .filter((name) => name.startsWith(start))
     .map((name) => name.slice(start.length, -'"}'.length));

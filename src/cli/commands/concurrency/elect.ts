@@ -2,15 +2,15 @@
 
 import { errStreamEnded, retryTransient } from "../../../client/connection/retry.ts";
 import { parsed } from "../../../client/kv/results.ts";
-import { messagesOf } from "../../../client/messages.ts";
+import { readServerStream } from "../../../client/messages.ts";
 import { decodeRangeResponse } from "../../../protocol/proto/decodeResponses.ts";
 import { type Call, command } from "../../command.ts";
 import { badArguments, Failure } from "../../failure.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
-import { bytesOf } from "../../input/byteStrings.ts";
+import { stringToBytes } from "../../input/byteStrings.ts";
 import { encode } from "../../message.ts";
 import { rangeReport } from "../../output/keyValues.ts";
-import { firstOf, showHeld, whileHeld } from "./holding.ts";
+import { showHeld, waitForAnyAbort, whileHeld } from "./holding.ts";
 
 const electFlags = {
   listen: { kind: "bool", short: "l", help: "print each leader instead of campaigning" },
@@ -35,11 +35,11 @@ export const elect = command(electFlags, async ({ flags, words, io, ...call }) =
   const client = await call.client();
   const signal = io.interrupted();
   const leadership = await client
-    .election(bytesOf(name))
-    .campaign(bytesOf(proposal), { ttl: ttlSec, signal });
+    .election(stringToBytes(name))
+    .campaign(stringToBytes(proposal), { ttl: ttlSec, signal });
   await whileHeld(call, leadership, async () => {
     await showHeld(call, leadership.key);
-    await firstOf(signal, leadership.lost);
+    await waitForAnyAbort(signal, leadership.lost);
     if (!signal.aborted) throw new Failure("elect: session expired");
   });
 });
@@ -50,11 +50,11 @@ async function observe(name: string, call: Pick<Call, "cluster" | "globals" | "p
   const signal = call.io.interrupted();
   let printedRevision = 0;
   const path = "/v3electionpb.Election/Observe";
-  const request = encode("v3electionpb.LeaderRequest", { name: bytesOf(name) });
+  const request = encode("v3electionpb.LeaderRequest", { name: stringToBytes(name) });
 
   const listen = async (): Promise<never> => {
     const options = { signal, followsLeader: true };
-    for await (const bytes of messagesOf(channel, { path, request, options })) {
+    for await (const bytes of readServerStream(channel, { path, request, options })) {
       // The leader's key-value has the same field number as the key-values of a range.
       const response = parsed(decodeRangeResponse(bytes));
       const revision = response.kvs[0]?.modRevision ?? 0;

@@ -41,7 +41,7 @@ export async function whileHeld(
 }
 
 /** Resolves when one of the signals is aborted. */
-export function firstOf(...signals: readonly AbortSignal[]): Promise<void> {
+export function waitForAnyAbort(...signals: readonly AbortSignal[]): Promise<void> {
   return new Promise((resolve) => {
     for (const signal of signals) {
       if (signal.aborted) resolve();

@@ -23,12 +23,12 @@ import { command } from "../../command.ts";
 import type { ClusterConnection } from "../../connection/clusterConnection.ts";
 import { badArguments, ExitCode, Failure, onlyArgument } from "../../failure.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
-import { stringOf } from "../../input/byteStrings.ts";
-import { leaseIdOf, leaseIdText } from "../../input/leaseId.ts";
+import { bytesToString } from "../../input/byteStrings.ts";
+import { leaseIdText, parseLeaseId } from "../../input/leaseId.ts";
 import { fieldLine, headerLines } from "../../output/fieldLines.ts";
 import { parseInt64 } from "../../output/goText.ts";
 import type { EncodedResponse, Report } from "../../output/report.ts";
-import { firstOf } from "./holding.ts";
+import { waitForAnyAbort } from "./holding.ts";
 
 const send = (
   cluster: ClusterConnection,
@@ -49,7 +49,7 @@ export const grant = command({}, async ({ words, ...call }) => {
     ...ttlReport(response),
     simple: () => [`lease ${leaseIdText(id)} granted with TTL(${ttlSec}s)`],
     json: () => ({ ...headerJson(header), ID: id, TTL: ttlSec, Error: "" }),
-    encoded: headerOf(bytes),
+    encoded: extractHeader(bytes),
   });
 });
 
@@ -123,7 +123,7 @@ export const timeToLive = command(timeToLiveFlags, async ({ flags, words, ...cal
   await call.print({
     simple: () => {
       if (ttlSec === -1 && grantedTtlSec === 0) return [`lease ${leaseIdText(id)} already expired`];
-      const attached = flags.keys ? `, attached keys([${keys.map(stringOf).join(" ")}])` : "";
+      const attached = flags.keys ? `, attached keys([${keys.map(bytesToString).join(" ")}])` : "";
       return [
         `lease ${leaseIdText(id)} granted with TTL(${grantedTtlSec}s), remaining(${ttlSec}s)${attached}`,
       ];
@@ -142,7 +142,7 @@ export const timeToLive = command(timeToLiveFlags, async ({ flags, words, ...cal
       "granted-ttl": grantedTtlSec,
       keys: keys.length === 0 ? null : keys,
     }),
-    encoded: headerOf(bytes),
+    encoded: extractHeader(bytes),
   });
 });
 
@@ -153,7 +153,7 @@ export const list = command({}, async (call) => {
     simple: () => [`found ${leases.length} leases`, ...leases.map(leaseIdText)],
     fields: () => [...headerLines(header), ...leases.map((id) => fieldLine("ID", id))],
     json: () => ({ ...headerJson(header), leases: leases.map((id) => ({ id })) }),
-    encoded: headerOf(bytes),
+    encoded: extractHeader(bytes),
   });
 });
 
@@ -171,7 +171,7 @@ export const keepAlive = command(keepAliveFlags, async ({ flags, words, ...call 
       ...ttlReport(response),
       simple: () => [`lease ${leaseIdText(id)} keepalived with TTL(${ttlSec})`],
       json: () => ({ ...headerJson(header), ID: id, TTL: ttlSec }),
-      encoded: headerOf(bytes),
+      encoded: extractHeader(bytes),
     });
   };
 
@@ -202,7 +202,7 @@ async function keepUntilLost(
     // Renew first, since a lease in its last second cannot be adopted.
     if ((await keeper.renewOnce(id, undefined)) <= 0) return;
     const lease = await keeper.adopt(id, {});
-    await firstOf(lease.lost, failed.signal);
+    await waitForAnyAbort(lease.lost, failed.signal);
     failed.signal.throwIfAborted();
   } finally {
     keeper.close();
@@ -210,7 +210,7 @@ async function keepUntilLost(
 }
 
 const onlyLease = (words: readonly string[], needs: string): LeaseId =>
-  LeaseId(leaseIdOf(onlyArgument(words, needs)));
+  LeaseId(parseLeaseId(onlyArgument(words, needs)));
 
 const failedTo =
   (what: string) =>
@@ -240,7 +240,7 @@ const headerJson = ({ clusterId, memberId, revision, raftTerm }: ResponseHeader)
 });
 
 /** etcdctl's protobuf format contains only the header of these responses. */
-function headerOf(encoded: Uint8Array): EncodedResponse {
+function extractHeader(encoded: Uint8Array): EncodedResponse {
   const reader = new Reader(encoded);
   reader.tag();
   return { type: "etcdserverpb.ResponseHeader", bytes: reader.bytes() };

@@ -3,9 +3,9 @@
 import { command } from "../../command.ts";
 import { badArguments, Failure } from "../../failure.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
-import { bytesOf, stringOf } from "../../input/byteStrings.ts";
+import { bytesToString, stringToBytes } from "../../input/byteStrings.ts";
 import { quoted } from "../../output/goText.ts";
-import { firstOf, showHeld, whileHeld } from "./holding.ts";
+import { showHeld, waitForAnyAbort, whileHeld } from "./holding.ts";
 
 const lockFlags = {
   ttl: {
@@ -23,11 +23,14 @@ export const lock = command(lockFlags, async ({ flags, words, io, ...call }) => 
 
   const client = await call.client();
   const interrupted = io.interrupted();
-  const held = await client.lock(bytesOf(name), { ttl: flags.ttl, signal: interrupted });
+  const held = await client.lock(stringToBytes(name), { ttl: flags.ttl, signal: interrupted });
 
   await whileHeld(call, held, async () => {
     if (program !== undefined) {
-      const variables = { ETCD_LOCK_KEY: stringOf(held.key), ETCD_LOCK_REV: `${held.revision}` };
+      const variables = {
+        ETCD_LOCK_KEY: bytesToString(held.key),
+        ETCD_LOCK_REV: `${held.revision}`,
+      };
       // As in etcdctl, the program continues and determines the exit code.
       const warn = (): void =>
         io.writeError(`Warning: the lock was lost while ${quoted(program)} was running`);
@@ -41,7 +44,7 @@ export const lock = command(lockFlags, async ({ flags, words, io, ...call }) => 
     }
 
     await showHeld(call, held.key);
-    await firstOf(interrupted, held.lost);
+    await waitForAnyAbort(interrupted, held.lost);
     if (!interrupted.aborted) throw new Failure("session expired");
   });
 });

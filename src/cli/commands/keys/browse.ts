@@ -2,16 +2,16 @@
 
 import { formatPointInTime } from "../../../base/time/pointInTime.ts";
 import type { Client } from "../../../client/client.ts";
-import { prefixEnd, rangeOf } from "../../../client/kv/requests.ts";
+import { parseKeyRange, prefixEnd } from "../../../client/kv/requests.ts";
 import { type Call, command } from "../../command.ts";
 import { badArguments, onlyArgument } from "../../failure.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
-import { bytesOf } from "../../input/byteStrings.ts";
+import { stringToBytes } from "../../input/byteStrings.ts";
 import { quoted } from "../../output/goText.ts";
 
 const pageSize = 1_000;
 
-async function connected(call: Pick<Call, "cluster" | "globals" | "client">): Promise<Client> {
+async function connectClient(call: Pick<Call, "cluster" | "globals" | "client">): Promise<Client> {
   await (await call.cluster()).connect(call.globals()["command-timeout"]);
   return call.client();
 }
@@ -26,11 +26,11 @@ const lsFlags = {
 
 export const ls = command(lsFlags, async ({ flags, words, ...call }) => {
   if (words.length > 1) throw badArguments(`ls takes at most one prefix, got ${words.length}`);
-  const prefix = bytesOf(words[0] ?? "");
-  const separator = bytesOf(flags.separator);
-  const client = await connected(call);
+  const prefix = stringToBytes(words[0] ?? "");
+  const separator = stringToBytes(flags.separator);
+  const client = await connectClient(call);
 
-  let { key, rangeEnd } = rangeOf({ prefix });
+  let { key, rangeEnd } = parseKeyRange({ prefix });
   let revision = 0;
   for (;;) {
     const page = await client.getAll(
@@ -39,7 +39,7 @@ export const ls = command(lsFlags, async ({ flags, words, ...call }) => {
     );
     revision ||= page.header.revision;
 
-    const entries = page.pairs.map((pair) => entryOf(pair.key, prefix.length, separator));
+    const entries = page.pairs.map((pair) => toListEntry(pair.key, prefix.length, separator));
     await call.print({
       simple: () => [...new Set(entries.map(({ name }) => quotedIfNeeded(name)))],
     });
@@ -52,7 +52,7 @@ export const ls = command(lsFlags, async ({ flags, words, ...call }) => {
   }
 });
 
-function entryOf(
+function toListEntry(
   key: Uint8Array,
   from: number,
   separator: Uint8Array,
@@ -72,11 +72,11 @@ const historyFlags = {
 } as const satisfies FlagTable;
 
 export const history = command(historyFlags, async ({ flags: { limit }, words, io, ...call }) => {
-  const key = bytesOf(onlyArgument(words, "history needs one key"));
+  const key = stringToBytes(onlyArgument(words, "history needs one key"));
   if (limit < 0) throw badArguments(`--limit must not be negative, got ${limit}`);
 
   const { "command-timeout": timeoutMs, "write-out": format } = call.globals();
-  const client = await connected(call);
+  const client = await connectClient(call);
   const events = await client.history(key, {
     timeoutMs,
     ...(limit > 0 && { limit }),

@@ -31,14 +31,17 @@ export const compaction = command(compactionFlags, async ({ flags, words, io, ..
 
   if (!call.line.given.has("to-time")) {
     if (dryRun) throw badArguments("--dry-run requires --to-time");
-    return await compact(revisionOf(words, call.tool));
+    return await compact(parseRevision(words, call.tool));
   }
 
   if (words.length > 0) throw badArguments("a revision and --to-time must not be combined");
   // Two cutoffs in one line are a mistake, and a compaction cannot be undone.
   if (call.line.repeated.has("to-time")) throw badArguments("--to-time must be given only once");
 
-  const { revision, summary } = await resolveTime(call, await cutoffOf(call, flags["to-time"]));
+  const { revision, summary } = await resolveTime(
+    call,
+    await resolveCutoff(call, flags["to-time"]),
+  );
   io.writeError(summary);
   if (dryRun) {
     return io.write(`would compact revision ${revision} (dry run: nothing was changed)\n`);
@@ -52,14 +55,14 @@ export const compaction = command(compactionFlags, async ({ flags, words, io, ..
 });
 
 /** A time is never accepted here: "5m" could also mean five million. */
-function revisionOf(words: readonly string[], tool: Call["tool"]): bigint {
+function parseRevision(words: readonly string[], tool: Call["tool"]): bigint {
   const text = onlyArgument(words, "compaction command needs 1 argument");
   const hint = tool === "quorlet" ? "; to give a time, use --to-time" : "";
   return parseInt64(text, 10, (reason) => new Failure(reason + hint));
 }
 
 /** @returns a full second, because any other time can select writes that are later than it. */
-async function cutoffOf(call: Pick<Call, "cluster">, text: string): Promise<number> {
+async function resolveCutoff(call: Pick<Call, "cluster">, text: string): Promise<number> {
   const nowMs = Date.now();
   const timeMs = parseTimeFlag("to-time", text, nowMs);
   const isRelative = parsePointInTime(text, nowMs + 7 * dayMs) !== timeMs;

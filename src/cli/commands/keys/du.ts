@@ -2,8 +2,8 @@
 import { isError } from "../../../base/builtins.ts";
 import {
   countUsage,
+  decodeUsageReport,
   encodeUsage,
-  reportIn,
   toUsageResult,
   usageRequest,
 } from "../../../client/kv/usage.ts";
@@ -16,7 +16,7 @@ import {
 import { type Call, command } from "../../command.ts";
 import { badArguments } from "../../failure.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
-import { bytesOf } from "../../input/byteStrings.ts";
+import { stringToBytes } from "../../input/byteStrings.ts";
 import { quoted } from "../../output/goText.ts";
 import { prefixTable, usageLines } from "../../usage/usageText.ts";
 
@@ -48,7 +48,7 @@ type DuCall = Call<typeof duFlags>;
 
 export const du = command(duFlags, async (call) => {
   const { io, line } = call;
-  const request = requestOf(call);
+  const request = parseRequest(call);
   const readUsage = line.given.has("from-snapshot") ? fromFile : fromCluster;
   const report = await readUsage(call, request);
 
@@ -60,7 +60,7 @@ export const du = command(duFlags, async (call) => {
   });
 });
 
-function requestOf({ words, flags }: DuCall): UsageRequest {
+function parseRequest({ words, flags }: DuCall): UsageRequest {
   const { consistency, depth, limit, separator } = flags;
   if (words.length > 1) throw badArguments(`du takes at most one prefix, got ${words.length}`);
   if (consistency !== "l" && consistency !== "s") {
@@ -70,11 +70,11 @@ function requestOf({ words, flags }: DuCall): UsageRequest {
   const options = {
     depth,
     limit,
-    separator: bytesOf(separator),
+    separator: stringToBytes(separator),
     serializable: consistency === "s",
   };
   try {
-    return usageRequest(bytesOf(words[0] ?? ""), options);
+    return usageRequest(stringToBytes(words[0] ?? ""), options);
   } catch (error) {
     if (!isError(error)) throw error;
     throw badArguments(error.message.replace(/^(?!prefix)/, "--"));
@@ -83,7 +83,7 @@ function requestOf({ words, flags }: DuCall): UsageRequest {
 
 async function fromCluster(call: DuCall, request: UsageRequest): Promise<UsageReport> {
   const cluster = await call.cluster();
-  const report = await reportIn(cluster.download(usagePath, encodeUsage(request)));
+  const report = await decodeUsageReport(cluster.download(usagePath, encodeUsage(request)));
   if (report !== undefined) return report;
 
   call.io.writeError(

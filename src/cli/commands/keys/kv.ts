@@ -26,8 +26,8 @@ import { command } from "../../command.ts";
 import type { ClusterConnection } from "../../connection/clusterConnection.ts";
 import { badArguments, badFeature } from "../../failure.ts";
 import type { FlagTable, FlagValues } from "../../flags/clientSyntax.ts";
-import { bytesOf } from "../../input/byteStrings.ts";
-import { leaseIdOf } from "../../input/leaseId.ts";
+import { stringToBytes } from "../../input/byteStrings.ts";
+import { parseLeaseId } from "../../input/leaseId.ts";
 import { resolveTimeFlag, timeForms } from "../../input/timeFlag.ts";
 import { quoted } from "../../output/goText.ts";
 import {
@@ -195,7 +195,7 @@ export function getRequest(
       "get command needs one argument as key and an optional argument as range_end",
     );
   }
-  const range = rangeOf(flags, words);
+  const range = parseRange(flags, words);
   if (flags["keys-only"] && flags["count-only"]) {
     throw badArguments(
       "`--keys-only` and `--count-only` cannot be set at the same time, choose one",
@@ -241,16 +241,16 @@ export async function putRequest(
     throw badArguments("put command needs only 1 argument when 'ignore-value' is set");
   }
 
-  let value: Uint8Array = typed === undefined ? emptyBytes : bytesOf(typed);
+  let value: Uint8Array = typed === undefined ? emptyBytes : stringToBytes(typed);
   if (typed === undefined && !ignoreValue) {
-    value = await wholeInput(input);
+    value = await readAllInput(input);
     if (value.length === 0) throw badArguments(needs);
   }
 
   return {
-    key: bytesOf(key),
+    key: stringToBytes(key),
     value,
-    lease: LeaseId(leaseIdOf(flags.lease, "bad lease ID")),
+    lease: LeaseId(parseLeaseId(flags.lease, "bad lease ID")),
     prevKv: flags["prev-kv"],
     ignoreValue,
     ignoreLease: flags["ignore-lease"],
@@ -266,12 +266,12 @@ export function deleteRequest(
       "del command needs one argument as key and an optional argument as range_end",
     );
   }
-  return { ...rangeOf(flags, words), prevKv: flags["prev-kv"] };
+  return { ...parseRange(flags, words), prevKv: flags["prev-kv"] };
 }
 
 const zeroByte = Uint8Array.of(0);
 
-function rangeOf(
+function parseRange(
   flags: { readonly prefix: boolean; readonly "from-key": boolean },
   [key = "", end]: readonly string[],
 ): Pick<RangeRequest, "key" | "rangeEnd"> {
@@ -281,7 +281,10 @@ function rangeOf(
   }
 
   if (!flags.prefix && !isFromKey) {
-    return { key: bytesOf(key), rangeEnd: end === undefined ? emptyBytes : bytesOf(end) };
+    return {
+      key: stringToBytes(key),
+      rangeEnd: end === undefined ? emptyBytes : stringToBytes(end),
+    };
   }
   if (end !== undefined) {
     throw badArguments(
@@ -290,10 +293,13 @@ function rangeOf(
   }
 
   if (key === "") return { key: zeroByte, rangeEnd: zeroByte };
-  return { key: bytesOf(key), rangeEnd: isFromKey ? zeroByte : prefixEnd(bytesOf(key)) };
+  return {
+    key: stringToBytes(key),
+    rangeEnd: isFromKey ? zeroByte : prefixEnd(stringToBytes(key)),
+  };
 }
 
-async function wholeInput(input: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+async function readAllInput(input: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
   const parts: Uint8Array[] = [];
   for await (const part of input) parts.push(part);
   return Buffer.concat(parts);

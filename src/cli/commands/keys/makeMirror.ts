@@ -9,7 +9,7 @@ import type { WatchEvent } from "../../../client/watch/watchEvent.ts";
 import { command } from "../../command.ts";
 import { badArguments, onlyArgument } from "../../failure.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
-import { bytesOf } from "../../input/byteStrings.ts";
+import { stringToBytes } from "../../input/byteStrings.ts";
 import { ProgressLine } from "../../output/progressLine.ts";
 
 const mirrorFlags = {
@@ -63,7 +63,7 @@ export const makeMirror = command(mirrorFlags, async ({ flags, words, io, ...cal
   });
   const source = await call.client();
 
-  const from = bytesOf(flags.prefix);
+  const from = stringToBytes(flags.prefix);
   const to = flags["no-dest-prefix"] ? "" : flags["dest-prefix"] || flags.prefix;
   if (to.startsWith(flags.prefix) && (await isSameCluster(source, destination))) {
     throw badArguments(
@@ -71,8 +71,8 @@ export const makeMirror = command(mirrorFlags, async ({ flags, words, io, ...cal
     );
   }
 
-  const moved = (key: Uint8Array): Uint8Array =>
-    joinBytes([bytesOf(to), key.subarray(from.length)]);
+  const toDestinationKey = (key: Uint8Array): Uint8Array =>
+    joinBytes([stringToBytes(to), key.subarray(from.length)]);
   const range = flags.prefix === "" ? ({ all: true } as const) : { prefix: from };
 
   let total = 0;
@@ -82,12 +82,14 @@ export const makeMirror = command(mirrorFlags, async ({ flags, words, io, ...cal
   }, reportIntervalMs);
 
   const write = async (events: readonly WatchEvent[]): Promise<void> => {
-    const most = Math.max(1, flags["max-txn-ops"]);
-    for (let at = 0; at < events.length; at += most) {
+    const opsMax = Math.max(1, flags["max-txn-ops"]);
+    for (let at = 0; at < events.length; at += opsMax) {
       const ops = events
-        .slice(at, at + most)
+        .slice(at, at + opsMax)
         .map(({ kind, pair }) =>
-          kind === "put" ? op.put(moved(pair.key), pair.value) : op.delete(moved(pair.key)),
+          kind === "put"
+            ? op.put(toDestinationKey(pair.key), pair.value)
+            : op.delete(toDestinationKey(pair.key)),
         );
       await destination
         .txn()
@@ -99,15 +101,15 @@ export const makeMirror = command(mirrorFlags, async ({ flags, words, io, ...cal
   };
 
   try {
-    let next = flags.rev;
-    if (next === 0) {
+    let nextRevision = flags.rev;
+    if (nextRevision === 0) {
       for await (const { header, pairs } of source.pages(range)) {
-        next ||= header.revision + 1;
+        nextRevision ||= header.revision + 1;
         await write(pairs.map((pair) => ({ kind: "put", pair, previous: undefined })));
       }
     }
 
-    for await (const { events } of source.watch(range, { from: next }).batches()) {
+    for await (const { events } of source.watch(range, { from: nextRevision }).batches()) {
       await write(events);
     }
   } finally {

@@ -1,12 +1,12 @@
 // The command revert: puts keys back as they were at an earlier revision or time.
 
-import { rangeOf } from "../../../client/kv/requests.ts";
+import { parseKeyRange } from "../../../client/kv/requests.ts";
 import type { RevertChange } from "../../../client/kv/revert.ts";
 import { command } from "../../command.ts";
 import { callMethod } from "../../connection/callMethod.ts";
 import { badArguments, ExitCode, Failure } from "../../failure.ts";
 import { type FlagTable, UsageError } from "../../flags/clientSyntax.ts";
-import { bytesOf } from "../../input/byteStrings.ts";
+import { stringToBytes } from "../../input/byteStrings.ts";
 import { resolveTimeFlag, timeForms } from "../../input/timeFlag.ts";
 import { hexId, quoted } from "../../output/goText.ts";
 import { ProgressLine } from "../../output/progressLine.ts";
@@ -50,9 +50,9 @@ export const revert = command(revertFlags, async ({ flags, line, words, io, ...c
   if (at !== undefined) io.writeError(at.summary);
   const revision = at?.revision ?? flags["to-revision"];
 
-  const range = { prefix: bytesOf(flags.prefix) };
+  const range = { prefix: stringToBytes(flags.prefix) };
   // The typed client would wait for an unresponsive cluster. This call fails with the reason.
-  const { key, rangeEnd } = rangeOf(range);
+  const { key, rangeEnd } = parseKeyRange(range);
   const fields = { key, range_end: rangeEnd, revision, count_only: true };
   await callMethod(await call.cluster(), "/etcdserverpb.KV/Range", fields);
 
@@ -63,7 +63,7 @@ export const revert = command(revertFlags, async ({ flags, line, words, io, ...c
   const lines: string[] = [];
   const onChange = (change: RevertChange): void => {
     counts[change.kind]++;
-    lines.push(lineFor(change));
+    lines.push(formatChange(change));
     progress.show(`${lines.length} keys`);
   };
 
@@ -81,13 +81,13 @@ export const revert = command(revertFlags, async ({ flags, line, words, io, ...c
 
   // The lines are printed last, because the process exits when a reader such as `head` does.
   if (failure === undefined || lines.length > 0) {
-    io.write(`${[...lines, sumOf(counts, dryRun)].join("\n")}\n`);
+    io.write(`${[...lines, formatTotals(counts, dryRun)].join("\n")}\n`);
   }
   if (counts.skipped > 0) io.writeError(skippedAdvice);
   if (failure !== undefined) throw failure;
 });
 
-function lineFor(change: RevertChange): string {
+function formatChange(change: RevertChange): string {
   const key = quoted(change.key);
   if (change.kind === "delete") return `delete ${key}`;
   if (change.kind === "skipped") {
@@ -104,7 +104,7 @@ function lineFor(change: RevertChange): string {
   return `keep ${key} ${pair === undefined ? "deleted" : shownValue(pair.value)}, written meanwhile`;
 }
 
-function sumOf(
+function formatTotals(
   { put, delete: deleted, kept, skipped }: Readonly<Record<RevertChange["kind"], number>>,
   dryRun: boolean,
 ): string {

@@ -14,7 +14,7 @@ import { badArguments, ExitCode, Failure, onlyArgument } from "../../failure.ts"
 import type { FlagTable } from "../../flags/clientSyntax.ts";
 import { formatNames } from "../../import/formatNames.ts";
 import { importKeyFile, readKeyFile } from "../../import/keyFile.ts";
-import { bytesOf } from "../../input/byteStrings.ts";
+import { stringToBytes } from "../../input/byteStrings.ts";
 import { resolveTimeFlag, timeForms } from "../../input/timeFlag.ts";
 
 const outputCharactersMax = 1 << 16;
@@ -35,7 +35,7 @@ export const exportKeys = command(exportFlags, async ({ flags, words, io, ...cal
   if (words.length > 0) {
     throw badArguments("export takes no arguments; use export --prefix PREFIX > FILE");
   }
-  const prefix = bytesOf(flags.prefix);
+  const prefix = stringToBytes(flags.prefix);
   const print = (lines: Lines): Promise<void> => printLines(lines, io, flags["skip-leased"]);
   const sources = ["at", "rev", "from-snapshot"].filter((name) => call.line.given.has(name));
   if (sources.length > 1) throw badArguments(`--${sources.join(" and --")} must not be combined`);
@@ -44,7 +44,7 @@ export const exportKeys = command(exportFlags, async ({ flags, words, io, ...cal
   if (call.line.given.has("from-snapshot")) {
     const { withSnapshot } = await import("../../import/snapshot.ts");
     return await withSnapshot(flags["from-snapshot"], io.writeError, (snapshot) =>
-      print(linesOf(snapshot.current(prefix))),
+      print(toExportLines(snapshot.current(prefix))),
     );
   }
 
@@ -64,7 +64,7 @@ export const exportKeys = command(exportFlags, async ({ flags, words, io, ...cal
 
 type Lines = Iterable<ExportLine> | AsyncIterable<ExportLine>;
 
-function* linesOf(keyValues: Iterable<KeyValueMessage>): Generator<ExportLine, void> {
+function* toExportLines(keyValues: Iterable<KeyValueMessage>): Generator<ExportLine, void> {
   for (const keyValue of keyValues) yield exportLine(new KeyValue(keyValue));
 }
 
@@ -115,7 +115,7 @@ export const importKeys = command(importFlags, async ({ flags, words, io, ...cal
   if (given.get("prefix") === "") throw badArguments("--prefix must not be empty");
   if (repeated.has("prefix")) throw badArguments("--prefix must be given only once");
 
-  const options = { force, skipLeased, format, prefix: bytesOf(flags.prefix) };
+  const options = { force, skipLeased, format, prefix: stringToBytes(flags.prefix) };
   const file = await readKeyFile(path === "-" ? io.input : path, options);
   for (const warning of file.warnings) io.writeError(`Warning: ${warning}`);
 

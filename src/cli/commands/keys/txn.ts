@@ -16,12 +16,12 @@ import { command } from "../../command.ts";
 import { badArguments, ExitCode, Failure } from "../../failure.ts";
 import {
   type FlagTable,
+  parseFlagValues,
   parseLine,
   UsageError,
-  valuesOf,
   warnOfRepeated,
 } from "../../flags/clientSyntax.ts";
-import { trimSpace, wordsOf } from "../../input/words.ts";
+import { splitWords, trimSpace } from "../../input/words.ts";
 import { parseInt64, quoted, unquoted } from "../../output/goText.ts";
 import { txnReport } from "../../output/keyValues.ts";
 import { deleteRequest, delFlags, getFlags, getRequest, putFlags, putRequest } from "./kv.ts";
@@ -34,7 +34,10 @@ export const txn = command(flags, async ({ flags, words, io, ...call }) => {
   if (words.length > 0) throw badArguments("txn command does not accept argument");
   const cluster = await call.cluster();
 
-  const part = async <T>(title: string, read: (line: string) => T | Promise<T>): Promise<T[]> => {
+  const readSection = async <T>(
+    title: string,
+    read: (line: string) => T | Promise<T>,
+  ): Promise<T[]> => {
     if (flags.interactive) io.write(`${title}:\n`);
     const found: T[] = [];
     for (;;) {
@@ -46,12 +49,12 @@ export const txn = command(flags, async ({ flags, words, io, ...call }) => {
     }
   };
 
-  const compare = await part("compares", compareOf);
-  const success = await part("success requests (get, put, del)", (line) =>
-    operationOf(line, io.writeError),
+  const compare = await readSection("compares", parseCompare);
+  const success = await readSection("success requests (get, put, del)", (line) =>
+    parseOperation(line, io.writeError),
   );
-  const failure = await part("failure requests (get, put, del)", (line) =>
-    operationOf(line, io.writeError),
+  const failure = await readSection("failure requests (get, put, del)", (line) =>
+    parseOperation(line, io.writeError),
   );
 
   const message = encodeTxnRequest(new Writer(), { compare, success, failure });
@@ -87,7 +90,7 @@ const targets: Readonly<Record<string, keyof typeof CompareTarget>> = {
  * Parses a comparison: `mod("key") > "5"`
  * @throws {Failure}
  */
-function compareOf(line: string): Compare {
+function parseCompare(line: string): Compare {
   const [, name, rest] = /^([^(]*)\((.*)$/s.exec(line) ?? [];
   if (name === undefined || rest === undefined) throw invalid(`malformed comparison: ${line}`);
 
@@ -116,11 +119,11 @@ function compareOf(line: string): Compare {
     target: CompareTarget[target],
     key: keyBytes,
     rangeEnd: emptyBytes,
-    operand: operandOf(target, operandBytes, line),
+    operand: parseOperand(target, operandBytes, line),
   };
 }
 
-function operandOf(
+function parseOperand(
   target: keyof typeof CompareTarget,
   bytes: Uint8Array,
   line: string,
@@ -136,14 +139,14 @@ function operandOf(
  * Parses an operation: `put key "a value"`
  * @throws {Failure}
  */
-async function operationOf(line: string, warn: (text: string) => void): Promise<RequestOp> {
-  const [name = "", ...args] = wordsOf(line);
+async function parseOperation(line: string, warn: (text: string) => void): Promise<RequestOp> {
+  const [name = "", ...args] = splitWords(line);
   if (args.length === 0) throw invalid(`invalid txn compare request: ${line}`);
 
   const read = <Table extends FlagTable>(table: Table) => {
     const operation = parseLine(args, table);
     warnOfRepeated(operation, warn);
-    return { values: valuesOf(table, operation.given), words: operation.words };
+    return { values: parseFlagValues(table, operation.given), words: operation.words };
   };
 
   try {

@@ -8,7 +8,7 @@ import type { Channel, ClientStream } from "../../../client/connection/channel.t
 import { errStreamEnded, isTransient, pause } from "../../../client/connection/retry.ts";
 import { prefixEnd } from "../../../client/kv/requests.ts";
 import { parsed } from "../../../client/kv/results.ts";
-import { messagesOf } from "../../../client/messages.ts";
+import { readServerStream } from "../../../client/messages.ts";
 import {
   EventType,
   type WatchCreateRequest,
@@ -24,13 +24,13 @@ import {
   type FlagTable,
   type FlagValues,
   type ParsedLine,
+  parseFlagValues,
   parseLine,
   UsageError,
-  valuesOf,
   warnOfRepeated,
 } from "../../flags/clientSyntax.ts";
-import { bytesOf } from "../../input/byteStrings.ts";
-import { wordsOf } from "../../input/words.ts";
+import { stringToBytes } from "../../input/byteStrings.ts";
+import { splitWords } from "../../input/words.ts";
 import { Message } from "../../message.ts";
 import { headerLines } from "../../output/fieldLines.ts";
 import { quoted } from "../../output/goText.ts";
@@ -98,14 +98,18 @@ function parseWatch(
   if (end !== undefined && flags.prefix) {
     throw badArguments("`range_end` and `--prefix` are mutually exclusive");
   }
-  return { create: createOf(key, end, flags), program };
+  return { create: buildCreateRequest(key, end, flags), program };
 }
 
-function createOf(key: string, end: string | undefined, flags: WatchFlags): WatchCreateRequest {
+function buildCreateRequest(
+  key: string,
+  end: string | undefined,
+  flags: WatchFlags,
+): WatchCreateRequest {
   const first = key === "" && flags.prefix ? "\0" : key;
-  const rangeEnd = flags.prefix ? prefixEnd(bytesOf(key)) : bytesOf(end ?? "");
+  const rangeEnd = flags.prefix ? prefixEnd(stringToBytes(key)) : stringToBytes(end ?? "");
   return {
-    key: bytesOf(first),
+    key: stringToBytes(first),
     rangeEnd: rangeEnd.length === 0 ? emptyBytes : rangeEnd,
     startRevision: Math.max(0, flags.rev),
     progressNotify: flags["progress-notify"],
@@ -177,7 +181,7 @@ class Watch {
     };
     const fragments: Uint8Array[] = [];
     let stream: ClientStream | undefined;
-    const responses = messagesOf(channel, {
+    const responses = readServerStream(channel, {
       path: "/etcdserverpb.Watch/Watch",
       request: encodeWatchRequest(new Writer(), { kind: "create", create }),
       options: { followsLeader: true },
@@ -211,7 +215,7 @@ class Watch {
       }
 
       if (canceled) {
-        this.#output.io.writeError(`watch was canceled (${reasonOf(response)})`);
+        this.#output.io.writeError(`watch was canceled (${describeCancellation(response)})`);
       } else {
         for (const each of fragments.splice(0)) {
           await this.#print(parsed(decodeWatchResponse(each)), each);
@@ -282,7 +286,7 @@ class Watch {
 
 const nameOf = (type: number): string => (type === EventType.delete ? "DELETE" : "PUT");
 
-function reasonOf({ compactRevision, cancelReason }: WatchResponse): string {
+function describeCancellation({ compactRevision, cancelReason }: WatchResponse): string {
   if (compactRevision > 0) return errCompacted.message;
   return cancelReason || "etcdserver: mvcc: required revision is a future revision";
 }
@@ -306,7 +310,7 @@ async function runInteractive(
       throw new Failure("error reading watch request line: EOF", ExitCode.invalidInput);
     }
 
-    const [first, ...args] = wordsOf(line);
+    const [first, ...args] = splitWords(line);
     if (first === undefined) {
       io.writeError(`Invalid command: ${line} (watch and progress supported)`);
     } else if (first === "progress") {
@@ -316,7 +320,7 @@ async function runInteractive(
     } else if (args.length === 0 && named.length === 0) {
       io.writeError(`Invalid command ${line} (command type or key is not provided)`);
     } else {
-      const wanted = typedWatch(args, named, io);
+      const wanted = parseTypedWatch(args, named, io);
       const watch = new Watch(cluster, wanted, call);
       watches.push(watch);
       watch.run().catch(fail);
@@ -325,11 +329,15 @@ async function runInteractive(
 }
 
 /** @throws {Failure} */
-function typedWatch(args: readonly string[], named: readonly string[], io: CommandIo): WatchSpec {
+function parseTypedWatch(
+  args: readonly string[],
+  named: readonly string[],
+  io: CommandIo,
+): WatchSpec {
   try {
     const line = parseLine(args, watchFlags);
     warnOfRepeated(line, io.writeError);
-    return parseWatch(line, { flags: valuesOf(watchFlags, line.given), named });
+    return parseWatch(line, { flags: parseFlagValues(watchFlags, line.given), named });
   } catch (error) {
     if (error instanceof UsageError) throw badArguments(error.message);
     throw error;

@@ -20,12 +20,15 @@ const checksum = ["index", "term", "checksum"] as const;
 export const historyCodec: LegacyCodec = {
   encode(message) {
     if (message.kind !== "historySummary") return undefined;
-    const lists = [...listOf(span, message.spans), ...listOf(checksum, message.checksums)];
-    return frameOf([...recordOf(history, message), ...lists, message.membershipIndex]);
+    const lists = [
+      ...flattenList(span, message.spans),
+      ...flattenList(checksum, message.checksums),
+    ];
+    return packFrame([...flattenRecord(history, message), ...lists, message.membershipIndex]);
   },
 
   decode(reader) {
-    const counters = countersIn(reader);
+    const counters = readCounters(reader);
     return {
       kind: "historySummary",
       ...takeRecord(history, counters),
@@ -43,12 +46,12 @@ const scan = ["index", "revision", "firstRevision", "keys", "values"] as const;
 export const stateCodec: LegacyCodec = {
   encode(message) {
     if (message.kind !== "stateDigests") return undefined;
-    const digests = [...listOf(sample, message.samples), ...recordOf(scan, message.scan)];
-    return frameOf([message.isRequest ? 1 : 0, ...digests]);
+    const digests = [...flattenList(sample, message.samples), ...flattenRecord(scan, message.scan)];
+    return packFrame([message.isRequest ? 1 : 0, ...digests]);
   },
 
   decode(reader) {
-    const counters = countersIn(reader);
+    const counters = readCounters(reader);
     return {
       kind: "stateDigests",
       isRequest: take(counters) !== 0,
@@ -60,20 +63,22 @@ export const stateCodec: LegacyCodec = {
 
 type Counters<Name extends string> = Readonly<Record<Name, number>>;
 
-const recordOf = <Name extends string>(names: readonly Name[], record: Counters<Name>): number[] =>
-  names.map((name) => record[name]);
+const flattenRecord = <Name extends string>(
+  names: readonly Name[],
+  record: Counters<Name>,
+): number[] => names.map((name) => record[name]);
 
-const listOf = <Name extends string>(
+const flattenList = <Name extends string>(
   names: readonly Name[],
   list: readonly Counters<Name>[],
-): number[] => [list.length, ...list.flatMap((record) => recordOf(names, record))];
+): number[] => [list.length, ...list.flatMap((record) => flattenRecord(names, record))];
 
-function frameOf(counters: readonly number[]): readonly Uint8Array[] {
+function packFrame(counters: readonly number[]): readonly Uint8Array[] {
   const { bytes, from, to } = packCounters(counters);
   return [bytes.subarray(from, to)];
 }
 
-function countersIn(reader: Reader): number[] {
+function readCounters(reader: Reader): number[] {
   const bytes = reader.readRest();
   return unpackCounters({ bytes, from: 0, to: bytes.length }, countersMax);
 }

@@ -24,7 +24,7 @@ const diskFaultSequence = 0;
 const indexLimitSequence = 0xffff_ffff;
 const padding = new Uint8Array(paddingBytes);
 
-const frameOf = (
+const packFrame = (
   name: ReturnType<typeof type.read>,
   { flags = 0, sequence = 0, delay = noDelay } = {},
 ): readonly Uint8Array[] => [pack(layout, { type: name, flags, sequence, delay })];
@@ -33,35 +33,35 @@ export const probeCodec: LegacyCodec = {
   encode(message) {
     switch (message.kind) {
       case "probe":
-        return frameOf("probe", {
+        return packFrame("probe", {
           sequence: message.sequence,
           flags: message.large ? Flag.large : 0,
         });
       case "echo": {
         const { sequence, large, slowDisk, delayMs: delay = noDelay } = message;
         const flags = (large ? Flag.large : 0) | (slowDisk ? Flag.slowDisk : 0);
-        return frameOf("echo", { flags, sequence, delay });
+        return packFrame("echo", { flags, sequence, delay });
       }
       case "largeProbe":
       case "largeEcho":
-        return [...frameOf(message.kind, { flags: message.urgent ? Flag.urgent : 0 }), padding];
+        return [...packFrame(message.kind, { flags: message.urgent ? Flag.urgent : 0 }), padding];
       case "writesStalled":
       case "readReplica":
       case "indexFull":
-        return frameOf(message.kind);
+        return packFrame(message.kind);
       case "diskFault":
-        return frameOf("echo", { sequence: diskFaultSequence });
+        return packFrame("echo", { sequence: diskFaultSequence });
       case "indexLimit":
-        return frameOf("echo", { sequence: indexLimitSequence, delay: message.limitKib });
+        return packFrame("echo", { sequence: indexLimitSequence, delay: message.limitKib });
       case "leadershipOffer":
-        return frameOf("offer", { sequence: message.priority, delay: message.diskLatencyMs });
+        return packFrame("offer", { sequence: message.priority, delay: message.diskLatencyMs });
       case "arbiter":
-        return frameOf("offer", { flags: Flag.arbiter });
+        return packFrame("offer", { flags: Flag.arbiter });
       case "localClients":
-        return frameOf("watchers");
+        return packFrame("watchers");
       case "backlogSpace": {
         const { windowBytes: sequence, freeBytes: delay } = message;
-        return frameOf("watchers", { flags: Flag.backlog, sequence, delay });
+        return packFrame("watchers", { flags: Flag.backlog, sequence, delay });
       }
       default:
         return undefined;

@@ -15,7 +15,7 @@ const type = oneOf(
   "snapshotRejection",
   "snapshotAbort",
 );
-const seal = { crc: u32 };
+const crcField = { crc: u32 };
 const head = { kind: type, zero: u8, transfer: u64, sequence: u32 };
 /** The voters, the outgoing voters and the learners follow, each as a count and IDs. */
 const offer = { index: u64, term: u64, leaderTerm: u64 };
@@ -33,29 +33,34 @@ export const snapshotCodec: LegacyCodec = {
         const { meta, leaderTerm } = message;
         const { voters, outgoing, learners } = meta.membership;
         const lists = [voters, outgoing, learners].flatMap(packIds);
-        return sealed(message, 0, Buffer.concat([pack(offer, { ...meta, leaderTerm }), ...lists]));
+        return packWithCrc(
+          message,
+          0,
+          Buffer.concat([pack(offer, { ...meta, leaderTerm }), ...lists]),
+        );
       }
       case "snapshotChunk":
-        return sealed(message, message.sequence, message.payload, message.checksum);
+        return packWithCrc(message, message.sequence, message.payload, message.checksum);
       case "snapshotEnd":
-        return sealed(message, message.sequence, pack(end, message));
+        return packWithCrc(message, message.sequence, pack(end, message));
       case "snapshotAck":
-        return sealed(message, message.next, pack(ack, message));
+        return packWithCrc(message, message.next, pack(ack, message));
       case "snapshotRejection":
-        return sealed(message, 0, pack(rejection, message));
+        return packWithCrc(message, 0, pack(rejection, message));
       case "snapshotAbort":
-        return sealed(message, 0, emptyBytes);
+        return packWithCrc(message, 0, emptyBytes);
       default:
         return undefined;
     }
   },
 
   decode(reader) {
-    const { crc } = reader.read(seal);
+    const { crc } = reader.read(crcField);
     const fields = reader.read(head);
     const body = reader.readRest();
     const checksum = crc32c(body);
-    if (crc !== crcOf(pack(head, fields), body, checksum)) rejectFrame("the checksum is wrong");
+    if (crc !== computeCrc(pack(head, fields), body, checksum))
+      rejectFrame("the checksum is wrong");
 
     const { kind, transfer, sequence } = fields;
     if (kind === "snapshotChunk") return { kind, transfer, sequence, checksum, payload: body };
@@ -96,18 +101,18 @@ function decodeBody(
   }
 }
 
-function sealed(
+function packWithCrc(
   { kind, transfer }: Place,
   sequence: number,
   body: Uint8Array,
   checksum = crc32c(body),
 ): readonly Uint8Array[] {
   const first = pack(head, { kind, zero: 0, transfer, sequence });
-  return [pack(seal, { crc: crcOf(first, body, checksum) }), first, body];
+  return [pack(crcField, { crc: computeCrc(first, body, checksum) }), first, body];
 }
 
 /** Uses the checksum of the body, so that a chunk is read only once. */
-const crcOf = (first: Uint8Array, body: Uint8Array, checksumOfBody: number): number =>
+const computeCrc = (first: Uint8Array, body: Uint8Array, checksumOfBody: number): number =>
   joinedCrc32c(crc32c(first), checksumOfBody, body.length);
 
 const packIds = (ids: readonly MemberId[]): readonly Buffer[] => [

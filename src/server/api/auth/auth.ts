@@ -42,7 +42,7 @@ import { isBcryptHash, type Passwords } from "./passwords.ts";
 import type { Tokens } from "./tokens.ts";
 
 /** The maximum number of password checks per login, if users or roles change during each check. */
-const loginsMax = 10;
+const loginAttemptsMax = 10;
 
 export interface AuthParts {
   readonly passwords: Passwords;
@@ -162,7 +162,7 @@ export class AuthService {
   readonly authenticate: UnaryMethod = (call, message) => {
     const request = decodePairRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-    this.#logIn(call, request, loginsMax);
+    this.#logIn(call, request, loginAttemptsMax);
   };
 
   get #access(): MemberService["access"] {
@@ -193,9 +193,9 @@ export class AuthService {
         call.fail(errNoPasswordUser);
       } else {
         const hash = user && isBcryptHash(user.passwordHash) ? user.passwordHash : undefined;
-        this.#parts.passwords.check({ password, hash }, call, (isRight) => {
-          if (isRight instanceof EtcdError) call.fail(isRight);
-          else if (isRight && hash !== undefined) issue(revision);
+        this.#parts.passwords.check({ password, hash }, call, (isCorrect) => {
+          if (isCorrect instanceof EtcdError) call.fail(isCorrect);
+          else if (isCorrect && hash !== undefined) issue(revision);
           else call.fail(errAuthFailed);
         });
       }
@@ -249,17 +249,17 @@ export class AuthService {
 
   #list(call: UnaryCall, message: Uint8Array, names: () => Iterable<string>): void {
     const fault = decodeEmptyRequest(message);
-    const responseOf = (): Uint8Array | EtcdError =>
+    const buildResponse = (): Uint8Array | EtcdError =>
       this.#access.root() ?? this.#encodeNames([...names()].sort(byBytes));
     if (fault !== undefined) call.fail(errMalformed(fault.reason));
-    else this.#read(call, responseOf);
+    else this.#read(call, buildResponse);
   }
 
   /** Responds from a state that is at least as new as the call. */
-  #read(call: UnaryCall, responseOf: () => Uint8Array | EtcdError): void {
+  #read(call: UnaryCall, buildResponse: () => Uint8Array | EtcdError): void {
     this.#member.readIndex({
       onReady: () => {
-        const response = responseOf();
+        const response = buildResponse();
         if (response instanceof EtcdError) call.fail(response);
         else call.respond(response);
       },

@@ -36,7 +36,7 @@ const publicPaths: ReadonlySet<string> = new Set(pathsWhere(({ access }) => acce
 export class Callers {
   readonly #member: MemberService;
   readonly #tokens: Tokens;
-  readonly #methodsOf: (member: MemberService) => MethodTable;
+  readonly #createMethods: (member: MemberService) => MethodTable;
   readonly #observers: CallObservers;
   readonly #requiresKnownUser: boolean;
 
@@ -49,7 +49,7 @@ export class Callers {
   constructor(
     member: MemberService,
     tokens: Tokens,
-    methodsOf: (member: MemberService) => MethodTable,
+    createMethods: (member: MemberService) => MethodTable,
     observers: CallObservers,
     requiresKnownUser = false,
   ) {
@@ -57,7 +57,7 @@ export class Callers {
     this.#requiresKnownUser = requiresKnownUser;
     this.#member = member;
     this.#tokens = tokens;
-    this.#methodsOf = methodsOf;
+    this.#createMethods = createMethods;
   }
 
   /** Returns the same methods, each acting for its caller and visible to the observers. */
@@ -81,50 +81,50 @@ export class Callers {
     return (call, message) => method(this.#observers.unary(path, call, message), message);
   }
 
-  #unary(path: string, open: UnaryMethod): UnaryMethod {
+  #unary(path: string, anonymousMethod: UnaryMethod): UnaryMethod {
     const observers = this.#observers;
     const forCaller: UnaryMethod = (call, message) => {
-      if (this.#needsNoUser(call)) return open(call, message);
+      if (this.#needsNoUser(call)) return anonymousMethod(call, message);
 
-      const table = this.#tableOf(call);
-      if (table !== "later") return (table?.unary.get(path) ?? open)(call, message);
+      const table = this.#selectTable(call);
+      if (table !== "later") return (table?.unary.get(path) ?? anonymousMethod)(call, message);
 
       const kept = Buffer.from(message);
       this.#whenCurrent(call, () => {
         // The client may have sent its next request already.
         if (call.cancelled) call.fail(errCanceled);
-        else (this.#tableNow(call)?.unary.get(path) ?? open)(call, kept);
+        else (this.#selectTableOrReject(call)?.unary.get(path) ?? anonymousMethod)(call, kept);
       });
     };
 
     return (received, message) => {
       const call = observers.isActive ? observers.unary(path, received, message) : received;
-      if (this.#involvesNoAuth(call)) open(call, message);
+      if (this.#involvesNoAuth(call)) anonymousMethod(call, message);
       else new ConfirmingCall(this.#member, call, forCaller, message).start();
     };
   }
 
-  #stream(path: string, open: StreamMethod): StreamMethod {
+  #stream(path: string, anonymousMethod: StreamMethod): StreamMethod {
     const forCaller: StreamMethod = (call) => {
       // Only a stream with an invalid token starts anonymously while authentication is disabled.
       // The others act for their user even now, since they continue once it is enabled.
       if (!call.isOwner && tokenOf(call) !== undefined && this.#needsNoUser(call)) {
-        return open(call);
+        return anonymousMethod(call);
       }
 
       const start = (table: MethodTable | undefined): StreamHandler =>
-        this.#validateMessages(call, (table?.stream.get(path) ?? open)(call));
-      const table = this.#tableOf(call);
+        this.#validateMessages(call, (table?.stream.get(path) ?? anonymousMethod)(call));
+      const table = this.#selectTable(call);
       if (table !== "later") return start(table);
 
-      const early = new BufferedStream(call, errInvalidAuthToken);
-      this.#whenCurrent(call, () => early.start(() => start(this.#tableNow(call))));
-      return early;
+      const buffer = new BufferedStream(call, errInvalidAuthToken);
+      this.#whenCurrent(call, () => buffer.start(() => start(this.#selectTableOrReject(call))));
+      return buffer;
     };
 
     return (call) =>
       this.#involvesNoAuth(call)
-        ? open(call)
+        ? anonymousMethod(call)
         : new ConfirmingStream(this.#member, call, forCaller).start();
   }
 
@@ -140,19 +140,19 @@ export class Callers {
     const token = tokenOf(call);
     if (call.isOwner || (token === undefined && !this.#requiresKnownUser)) return handler;
 
-    const errorNow = (): EtcdError | undefined => {
+    const checkCredentials = (): EtcdError | undefined => {
       if (token === undefined) return this.#hasUnknownUser(call) ? errPermissionDenied : undefined;
       const result = this.#member.auth.isEnabled ? this.#validate(token) : undefined;
       if (result === "later") return errInvalidAuthToken;
       return result instanceof EtcdError ? result : undefined;
     };
     // If the credentials are invalid from the start, the handler already rejects every request.
-    if (errorNow() !== undefined) return handler;
+    if (checkCredentials() !== undefined) return handler;
 
     let activeHandler: StreamHandler | undefined = handler;
     return {
       onMessage: (message) => {
-        const error = errorNow();
+        const error = checkCredentials();
         if (error === undefined) {
           activeHandler?.onMessage(message);
         } else if (
@@ -172,7 +172,7 @@ export class Callers {
 
   /** @returns "later" if this member may not know the token yet. */
   #validate(token: string): Caller | EtcdError | "later" {
-    const caller = this.#tokens.callerOf(token);
+    const caller = this.#tokens.lookUpCaller(token);
     if (caller === undefined) return errInvalidAuthToken;
     if (caller === "later" || caller.authRevision === undefined) return caller;
 
@@ -187,7 +187,7 @@ export class Callers {
   #needsNoUser(call: CallMetadata): boolean {
     if (this.#member.auth.isEnabled) return false;
     const token = tokenOf(call);
-    return token === undefined || this.#tokens.callerOf(token) === undefined;
+    return token === undefined || this.#tokens.lookUpCaller(token) === undefined;
   }
 
   /**
@@ -198,8 +198,8 @@ export class Callers {
     this.#member.readIndex({ onReady, onRejected: (error) => call.fail(error) });
   }
 
-  #tableNow(call: CallMetadata): MethodTable | undefined {
-    const table = this.#tableOf(call);
+  #selectTableOrReject(call: CallMetadata): MethodTable | undefined {
+    const table = this.#selectTable(call);
     if (table !== "later") return table;
     return this.#rejecting(tokenOf(call) === undefined ? errPermissionDenied : errInvalidAuthToken);
   }
@@ -215,9 +215,9 @@ export class Callers {
    * @returns undefined for an unidentified caller; "later" if this member may not know the token
    * or the user yet.
    */
-  #tableOf(call: CallMetadata): MethodTable | "later" | undefined {
+  #selectTable(call: CallMetadata): MethodTable | "later" | undefined {
     if (call.isOwner) {
-      this.#ownerTable ??= this.#methodsOf(this.#member.as(internalCaller));
+      this.#ownerTable ??= this.#createMethods(this.#member.as(internalCaller));
       return this.#ownerTable;
     }
 
@@ -238,7 +238,7 @@ export class Callers {
   #rejecting(rejection: EtcdError): MethodTable {
     const table =
       this.#rejectingTables.get(rejection) ??
-      this.#methodsOf(this.#member.as({ ...anonymous, rejection }));
+      this.#createMethods(this.#member.as({ ...anonymous, rejection }));
     this.#rejectingTables.set(rejection, table);
     return table;
   }
@@ -263,16 +263,16 @@ export class Callers {
       if (oldest !== undefined) this.#tables.delete(oldest);
     }
 
-    const table = this.#methodsOf(this.#member.as(caller));
+    const table = this.#createMethods(this.#member.as(caller));
     this.#tables.set(name, table);
     return table;
   }
 }
 
 /** @returns the user's name; empty if the caller is not identified. */
-export function userOf(call: CallMetadata, member: MemberService, tokens: Tokens): string {
+export function identifyUser(call: CallMetadata, member: MemberService, tokens: Tokens): string {
   const token = member.auth.isEnabled ? tokenOf(call) : undefined;
   if (token === undefined) return call.commonName?.() ?? "";
-  const caller = tokens.callerOf(token);
+  const caller = tokens.lookUpCaller(token);
   return caller === undefined || caller === "later" ? "" : caller.user;
 }

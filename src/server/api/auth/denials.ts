@@ -41,7 +41,7 @@ export function needsConfirmation(
 }
 
 /** The result changes with the users and roles, and when authentication is enabled or disabled. */
-const authVersionOf = ({ auth }: MemberService): number =>
+const computeAuthVersion = ({ auth }: MemberService): number =>
   2 * auth.revision + (auth.isEnabled ? 1 : 0);
 
 /** Repeats a denied request if the users, roles or `auth enable` have changed since it began. */
@@ -57,7 +57,7 @@ export class ConfirmingCall extends ForwardingCall {
     this.#member = member;
     this.#method = method;
     this.#message = Buffer.from(message);
-    this.#authVersion = authVersionOf(member);
+    this.#authVersion = computeAuthVersion(member);
   }
 
   start(): void {
@@ -67,7 +67,7 @@ export class ConfirmingCall extends ForwardingCall {
 
   override fail(error: EtcdError): void {
     const { call } = this;
-    const hasChanged = (): boolean => authVersionOf(this.#member) !== this.#authVersion;
+    const hasChanged = (): boolean => computeAuthVersion(this.#member) !== this.#authVersion;
     // A request that has waited was denied after its own quorum round, or at its place in the log.
     const isFinal = this.#hasWaited && !hasChanged();
 

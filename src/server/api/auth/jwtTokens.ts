@@ -21,7 +21,7 @@ export interface JwtOptions {
 const tokenCharsMax = 4_096;
 
 /** The maximum number of tokens whose verified signature is cached. */
-const knownMax = 10_000;
+const verifiedTokensMax = 10_000;
 /** The log has six bytes for a revision. External issuers use a huge one that never becomes old. */
 const revisionMax = 2 ** 48 - 1;
 
@@ -42,16 +42,16 @@ export class JwtTokens implements Tokens {
   /** @throws {Error} if a key is invalid or does not fit the method. */
   constructor(options: JwtOptions) {
     const { method: algorithm } = options;
-    const { signing, verifying } = keysOf(options);
+    const { signing, verifying } = convertKeys(options);
     this.#options = options;
 
     if (hasNonstandardCurve(algorithm, verifying)) {
-      this.#sign = signing && anyCurveSigner(algorithm, signing);
-      this.#verify = lenientVerifier(algorithm, verifying);
+      this.#sign = signing && createAnyCurveSigner(algorithm, signing);
+      this.#verify = createLenientVerifier(algorithm, verifying);
     } else {
       this.#sign =
         signing && loadJwt().createSigner({ key: signing, algorithm, noTimestamp: true });
-      this.#verify = verifierOf(algorithm, verifying);
+      this.#verify = createStandardVerifier(algorithm, verifying);
     }
 
     // Detect mismatched keys now, not at the first login.
@@ -66,7 +66,7 @@ export class JwtTokens implements Tokens {
     else onToken(this.#sign({ exp, revision, username }));
   }
 
-  callerOf(text: string): TokenLookup {
+  lookUpCaller(text: string): TokenLookup {
     const token = this.#verified.get(text) ?? this.#read(text);
     const nowMs = this.#nowMs();
     const isValid = token !== undefined && token.notBeforeMs <= nowMs && nowMs < token.expiresMs;
@@ -83,7 +83,7 @@ export class JwtTokens implements Tokens {
 
     const caller = { user: username, authRevision: Math.min(Math.floor(revision), revisionMax) };
     const token = { caller, notBeforeMs: nbf * 1000, expiresMs: exp * 1000 };
-    if (this.#verified.size >= knownMax) this.#verified.clear();
+    if (this.#verified.size >= verifiedTokensMax) this.#verified.clear();
     this.#verified.set(text, token);
     return token;
   }
@@ -96,7 +96,7 @@ export class JwtTokens implements Tokens {
 /**
  * Converts any PEM that OpenSSL reads, including a certificate, to the forms that fast-jwt reads.
  */
-function keysOf({ method, privateKey, publicKey }: JwtOptions): {
+function convertKeys({ method, privateKey, publicKey }: JwtOptions): {
   readonly signing: Buffer | undefined;
   readonly verifying: Buffer;
 } {
@@ -123,7 +123,10 @@ function keysOf({ method, privateKey, publicKey }: JwtOptions): {
 }
 
 /** The verifier ignores `nbf` and `exp`, since these are checked at each use of a cached token. */
-function verifierOf(method: JwtMethod, key: Buffer): (token: string) => Claims | undefined {
+function createStandardVerifier(
+  method: JwtMethod,
+  key: Buffer,
+): (token: string) => Claims | undefined {
   const { createVerifier, TokenError } = loadJwt();
   const verifyStrictly = createVerifier({
     key,
@@ -131,7 +134,7 @@ function verifierOf(method: JwtMethod, key: Buffer): (token: string) => Claims |
     ignoreExpiration: true,
     ignoreNotBefore: true,
   });
-  const verifyLeniently = lenientVerifier(method, key);
+  const verifyLeniently = createLenientVerifier(method, key);
 
   return (token) => {
     try {
@@ -164,7 +167,7 @@ const pss = {
   saltLength: constants.RSA_PSS_SALTLEN_AUTO,
 };
 
-function anyCurveSigner(method: JwtMethod, key: Buffer): (claims: Claims) => string {
+function createAnyCurveSigner(method: JwtMethod, key: Buffer): (claims: Claims) => string {
   return (claims) => {
     const input = [{ alg: method, typ: "JWT" }, claims]
       .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
@@ -175,7 +178,10 @@ function anyCurveSigner(method: JwtMethod, key: Buffer): (claims: Claims) => str
 }
 
 /** Verifies PS signatures with any salt length, and ES signatures on any curve. */
-function lenientVerifier(method: JwtMethod, key: Buffer): (token: string) => Claims | undefined {
+function createLenientVerifier(
+  method: JwtMethod,
+  key: Buffer,
+): (token: string) => Claims | undefined {
   const decode = loadJwt().createDecoder({ complete: true });
   const options = { key, ...(method.startsWith("PS") ? pss : ecdsa) };
 

@@ -17,7 +17,7 @@ export interface Passwords {
    * the client has disconnected.
    */
   hash(password: string, by: Requester, done: (hash: string | EtcdError) => void): void;
-  check(asked: PasswordCheck, by: Requester, done: (isRight: boolean | EtcdError) => void): void;
+  check(asked: PasswordCheck, by: Requester, done: (isCorrect: boolean | EtcdError) => void): void;
 }
 
 /** The implementation for a server that has no hashing thread. */

@@ -21,7 +21,7 @@ const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 const secretLetters = 16;
 /** The size of the cache that avoids computing a hash for each call. */
 const hashesMax = 10_000;
-const tokenText = /^([A-Za-z]{16})\.(\d{1,16})$/;
+const tokenPattern = /^([A-Za-z]{16})\.(\d{1,16})$/;
 
 export interface SimpleTokenOptions {
   readonly ttlSec?: number;
@@ -47,7 +47,7 @@ export class SimpleTokens implements Tokens {
     const secret = Array.from({ length: secretLetters }, () => letters[randomInt(letters.length)]);
     const text = secret.join("");
     const nowMs = this.#nowMs();
-    const token = { user, hash: hashOf(text), endsMs: nowMs + this.#ttlMs * lifetimeFactor };
+    const token = { user, hash: hashSecret(text), endsMs: nowMs + this.#ttlMs * lifetimeFactor };
     const body = encodeTokenChange({ kind: "logIn", token, nowMs, authRevision });
 
     this.#member.propose(CommandKind.auth, body, {
@@ -60,12 +60,12 @@ export class SimpleTokens implements Tokens {
     });
   }
 
-  callerOf(text: string): TokenLookup {
+  lookUpCaller(text: string): TokenLookup {
     const known = this.#hashes.get(text);
-    const [, secret, index] = known === undefined ? (tokenText.exec(text) ?? []) : [];
+    const [, secret, index] = known === undefined ? (tokenPattern.exec(text) ?? []) : [];
     if (known === undefined && secret === undefined) return undefined;
 
-    const hash = known ?? toLatin1(hashOf(secret ?? ""));
+    const hash = known ?? toLatin1(hashSecret(secret ?? ""));
     const token = this.#member.auth.tokens.get(hash);
     if (token === undefined) {
       return Number(index) > this.#member.status().applied ? "later" : undefined;
@@ -103,4 +103,4 @@ export class SimpleTokens implements Tokens {
   }
 }
 
-const hashOf = (secret: string): Uint8Array => createHash("sha256").update(secret).digest();
+const hashSecret = (secret: string): Uint8Array => createHash("sha256").update(secret).digest();

@@ -16,5 +16,5 @@ export interface Tokens {
   /** @param authRevision the revision of users and roles at which the password was checked. */
   issue(user: string, authRevision: number, completion: TokenCompletion): void;
   /** @returns undefined if the token is invalid. */
-  callerOf(token: string): TokenLookup;
+  lookUpCaller(token: string): TokenLookup;
 }

@@ -12,7 +12,7 @@ import type {
   UnaryCall,
   UnaryMethod,
 } from "../call.ts";
-import { noopStreamHandler, responseBytesOf } from "../call.ts";
+import { noopStreamHandler, sumResponseBytes } from "../call.ts";
 import { StreamWrapper, UnaryWrapper } from "../callWrappers.ts";
 
 /** What a user may still use. It can be overdrawn, since a response's size is known only later. */
@@ -76,7 +76,7 @@ export class UserLimits {
 
   /** @param count the user's watchers on this member. */
   allowsWatcher(user: string, count: number): boolean {
-    if (count < (this.#accountOf(user)?.limit.watchers ?? Number.POSITIVE_INFINITY)) return true;
+    if (count < (this.#findAccount(user)?.limit.watchers ?? Number.POSITIVE_INFINITY)) return true;
     this.#onExceeded(user);
     return false;
   }
@@ -107,7 +107,7 @@ export class UserLimits {
     return { unary, stream };
   }
 
-  #accountOf(user: string): Account | undefined {
+  #findAccount(user: string): Account | undefined {
     const limits = this.file === undefined ? this.#replicated?.() : undefined;
     if (limits !== undefined && limits !== this.#limits) this.set(limits);
     return this.#accounts.get(user);
@@ -119,7 +119,7 @@ export class UserLimits {
     isRelease: (message: Uint8Array) => boolean,
   ): UnaryMethod {
     return (call, message) => {
-      const account = this.#accountOf(user);
+      const account = this.#findAccount(user);
       if (account === undefined || isRelease(message)) return method(call, message);
       if (!this.#admits(user, account)) return call.fail(errTooManyRequests);
 
@@ -130,7 +130,7 @@ export class UserLimits {
 
   #stream(user: string, method: StreamMethod): StreamMethod {
     return (call) => {
-      const account = this.#accountOf(user);
+      const account = this.#findAccount(user);
       if (account === undefined) return method(call);
       if (this.#admits(user, account)) return new MeteredStream(call, account).start(method);
       call.fail(errTooManyRequests);
@@ -159,7 +159,7 @@ class MeteredCall extends UnaryWrapper {
   }
 
   respondInParts(parts: readonly Uint8Array[], later?: StreamedParts): void {
-    this.#account.bytes -= responseBytesOf(parts, later);
+    this.#account.bytes -= sumResponseBytes(parts, later);
     this.call.respondInParts(parts, later);
   }
 }

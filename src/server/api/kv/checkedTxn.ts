@@ -32,11 +32,11 @@ export function* checkedTxn(
 
   // Only a read at the head of its queue gets a step in every turn, so this first attempt keeps no
   // partial results.
-  let results = hasWantedRows ? member.state.step(longComparesOf(message, true)) : undefined;
+  let results = hasWantedRows ? member.state.step(createLongCompares(message, true)) : undefined;
   let compares: LongCompares | undefined;
   while (results === undefined) {
     yield "step";
-    compares ??= longComparesOf(message, hasWantedRows);
+    compares ??= createLongCompares(message, hasWantedRows);
     results = member.state.step(compares);
   }
 
@@ -51,7 +51,7 @@ export function* checkedTxn(
 export const wantComparedRows = (state: StateReader, request: TxnRequest): boolean =>
   state.wantRows?.({ ranges: () => comparedRanges(request) }) === true;
 
-function longComparesOf(message: Uint8Array, hasWantedRows: boolean): LongCompares {
+function createLongCompares(message: Uint8Array, hasWantedRows: boolean): LongCompares {
   const request = decodeTxnRequest(message);
   if (request instanceof Malformed) return unreachable("it was checked");
   return new LongCompares(request, hasWantedRows);

@@ -32,15 +32,15 @@ import { Malformed, nestedTooDeep } from "../../../protocol/proto/reader.ts";
 import type { Writer } from "../../../protocol/proto/writer.ts";
 import { CommandKind } from "../../../state/apply/command.ts";
 import {
-  heldRowsOf,
+  collectHeldRows,
   type Outcome,
   type RejectedResult,
-  rowBytesOf,
+  sumRowBytes,
 } from "../../../state/apply/outcome.ts";
 import { mayHaveLongCompares } from "../../../state/read/longCompares.ts";
 import type { StreamMethod, UnaryCall, UnaryMethod } from "../call.ts";
 import type { Headers } from "../header.ts";
-import { ReadDriver, rejectionOf } from "../reads/readDriver.ts";
+import { etcdErrorOrRethrow, ReadDriver } from "../reads/readDriver.ts";
 import type { ReadContext } from "../reads/unaryRead.ts";
 import { WriteCall } from "../writeCall.ts";
 import { checkedTxn, wantComparedRows } from "./checkedTxn.ts";
@@ -98,7 +98,7 @@ export class KvService {
     const rejection = checkPut(request);
     if (rejection !== undefined) return call.fail(rejection);
 
-    const copiedKeys = withCopiedKeys({ kind: "put", request });
+    const copiedKeys = collectCopiedKeys({ kind: "put", request });
     this.#propose(new WriteCall(call, false), CommandKind.put, message, copiedKeys);
   };
 
@@ -157,7 +157,7 @@ export class KvService {
     const completion = new Proposal(
       this.#responses,
       call,
-      withCopiedKeys({ kind: "txn", request }),
+      collectCopiedKeys({ kind: "txn", request }),
     );
 
     const rejection = checkSize(message, this.#limits.requestBytesMax);
@@ -226,7 +226,7 @@ class ResponseEncoder {
   outcome(call: UnaryCall, outcome: Outcome): void {
     const isWrite =
       outcome.kind === "put" || outcome.kind === "deleteRange" || outcome.kind === "txn";
-    const held = heldRowsOf(outcome);
+    const held = collectHeldRows(outcome);
 
     if (isWrite && held !== undefined) {
       const read = new ReadDriver(this.#context.member, call);
@@ -244,14 +244,14 @@ class ResponseEncoder {
       }
 
       // The command is already executed, since the log does not know the listener's limit.
-      const rowBytes = outcome.kind === "txn" ? rowBytesOf(outcome) : 0;
+      const rowBytes = outcome.kind === "txn" ? sumRowBytes(outcome) : 0;
       if (rowBytes > 0 && rowBytes > call.responseBytesMax) {
         call.fail(errResponseTooLarge(rowBytes, call.responseBytesMax));
       } else {
         call.respond(this.#encode(outcome));
       }
     } catch (error) {
-      call.fail(rejectionOf(error));
+      call.fail(etcdErrorOrRethrow(error));
     }
   }
 
@@ -277,11 +277,11 @@ class ResponseEncoder {
  * Adds the keys of the puts with `ignore_value` in all branches.
  * @returns undefined if there are none.
  */
-function withCopiedKeys(op: RequestOp, found?: Uint8Array[]): Uint8Array[] | undefined {
+function collectCopiedKeys(op: RequestOp, found?: Uint8Array[]): Uint8Array[] | undefined {
   let keys = found;
   if (op.kind === "txn") {
-    for (const each of op.request.success) keys = withCopiedKeys(each, keys);
-    for (const each of op.request.failure) keys = withCopiedKeys(each, keys);
+    for (const each of op.request.success) keys = collectCopiedKeys(each, keys);
+    for (const each of op.request.failure) keys = collectCopiedKeys(each, keys);
   } else if (op.kind === "put" && op.request.ignoreValue) {
     keys ??= [];
     keys.push(Buffer.from(op.request.key));

@@ -26,7 +26,7 @@ interface Span {
 
 /** Whether the operations of one branch conflict, including nested ones. */
 export function writesCollide(ops: readonly RequestOp[]): boolean {
-  return mayCollide(ops) && writesOf(ops) === undefined;
+  return mayCollide(ops) && collectWrites(ops) === undefined;
 }
 
 /**
@@ -44,13 +44,13 @@ function mayCollide(ops: readonly RequestOp[]): boolean {
 }
 
 /** @returns undefined if the writes conflict. */
-function writesOf(ops: readonly RequestOp[]): Writes | undefined {
+function collectWrites(ops: readonly RequestOp[]): Writes | undefined {
   const deletes = new Deletes(ownDeletes(ops));
   let puts = new Set<string>();
 
   for (const op of ops) {
     if (op.kind !== "txn") continue;
-    const nested = writesOfTxn(op.request);
+    const nested = collectTxnWrites(op.request);
     if (nested === undefined) return undefined;
     for (const key of nested.puts) {
       if (puts.has(key) || deletes.cover(key)) return undefined;
@@ -87,7 +87,7 @@ class Deletes {
     let list = spans;
     for (let last = this.#lists.at(-1); last !== undefined; last = this.#lists.at(-1)) {
       if (last.length > 2 * list.length) break;
-      list = merged(last, list);
+      list = mergeSpans(last, list);
       this.#lists.pop();
     }
     this.#lists.push(list);
@@ -98,32 +98,32 @@ class Deletes {
   }
 
   all(): readonly Span[] {
-    return this.#lists.reduceRight<readonly Span[]>((all, list) => merged(list, all), []);
+    return this.#lists.reduceRight<readonly Span[]>((all, list) => mergeSpans(list, all), []);
   }
 }
 
 /**
  * The writes of both branches. They cannot conflict with each other, since only one branch runs.
  */
-function writesOfTxn(request: TxnRequest): Writes | undefined {
-  const success = writesOf(request.success);
+function collectTxnWrites(request: TxnRequest): Writes | undefined {
+  const success = collectWrites(request.success);
   if (success === undefined) return undefined;
-  const failure = writesOf(request.failure);
+  const failure = collectWrites(request.failure);
   if (failure === undefined) return undefined;
 
   return {
     puts: union(success.puts, failure.puts),
-    deletes: merged(success.deletes, failure.deletes),
+    deletes: mergeSpans(success.deletes, failure.deletes),
   };
 }
 
 function ownDeletes(ops: readonly RequestOp[]): readonly Span[] {
   const spans: Span[] = [];
   for (const op of ops) {
-    if (op.kind === "deleteRange") spans.push(spanOf(op.request));
+    if (op.kind === "deleteRange") spans.push(toSpan(op.request));
   }
   spans.sort(byStart);
-  return joined(spans);
+  return joinSpans(spans);
 }
 
 function byStart(a: Span, b: Span): number {
@@ -136,7 +136,7 @@ function byStart(a: Span, b: Span): number {
  * key before all others. Such a delete therefore conflicts with nothing, like one whose end is not
  * after its key.
  */
-function spanOf(request: DeleteRangeRequest): Span {
+function toSpan(request: DeleteRangeRequest): Span {
   const from = toLatin1(request.key);
   return { from, to: request.rangeEnd.length === 0 ? `${from}\0` : toLatin1(request.rangeEnd) };
 }
@@ -145,7 +145,7 @@ function spanOf(request: DeleteRangeRequest): Span {
  * Removes empty spans and joins those that touch.
  * @param spans sorted by `from`.
  */
-function joined(spans: readonly Span[]): readonly Span[] {
+function joinSpans(spans: readonly Span[]): readonly Span[] {
   const result: Span[] = [];
   for (const span of spans) {
     const last = result.at(-1);
@@ -159,7 +159,7 @@ function joined(spans: readonly Span[]): readonly Span[] {
   return result;
 }
 
-function merged(a: readonly Span[], b: readonly Span[]): readonly Span[] {
+function mergeSpans(a: readonly Span[], b: readonly Span[]): readonly Span[] {
   if (a.length === 0) return b;
   if (b.length === 0) return a;
 
@@ -176,7 +176,7 @@ function merged(a: readonly Span[], b: readonly Span[]): readonly Span[] {
       both.push(right);
       j++;
     } else {
-      return joined(both);
+      return joinSpans(both);
     }
   }
 }

@@ -25,7 +25,7 @@ export const rangeStream = (context: ReadContext, call: StreamCall): StreamHandl
     if (context.member.rejectsClients) throw errLearnerRejectsStream;
     const request = decodeRangeRequest(Buffer.from(message));
     if (request instanceof Malformed) throw errMalformed(request.reason);
-    const rejection = rejectionOfStream(request);
+    const rejection = checkRangeStream(request);
     if (rejection !== undefined) throw rejection;
 
     // Little is held between two parts, so each is queued as a small read of its own.
@@ -64,7 +64,7 @@ function sendPart(
 }
 
 /** Checks the request in etcd's order. */
-function rejectionOfStream(request: RangeRequest): EtcdError | undefined {
+function checkRangeStream(request: RangeRequest): EtcdError | undefined {
   const { sortOrder, sortTarget } = request;
   const rejection = checkRange(request);
   if (rejection !== undefined) return rejection;

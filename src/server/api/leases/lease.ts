@@ -31,10 +31,10 @@ import {
   type UnaryMethod,
 } from "../call.ts";
 import type { Headers } from "../header.ts";
-import { type CallObservers, clientOf } from "../observers/callObservers.ts";
+import { type CallObservers, identifyClient } from "../observers/callObservers.ts";
 import type { ClientId } from "../observers/clientId.ts";
 import type { ReadContext } from "../reads/unaryRead.ts";
-import { LeaseKeysRead, LeaseListRead, rejectBeforeRead } from "./leaseReads.ts";
+import { LeaseKeysRead, LeaseListRead, requireReadableLeases } from "./leaseReads.ts";
 
 export class LeaseService {
   readonly #member: MemberService;
@@ -114,20 +114,20 @@ export class LeaseService {
 
     respond(call, () => {
       const ids = leases.list();
-      rejectBeforeRead(access, ids);
+      requireReadableLeases(access, ids);
       return encodeLeaseLeasesResponse(this.#writer, this.#headers.current(), ids);
     });
   };
 
   readonly keepAlive: StreamMethod = (call) => {
     if (!this.#member.rejectsClients) {
-      return new KeepAliveCall(call, this.#member, this.#respondToRenewal, this.#observers);
+      return new KeepAliveCall(call, this.#member, this.#encodeRenewal, this.#observers);
     }
     call.fail(errLearnerRejects);
     return noopStreamHandler;
   };
 
-  readonly #respondToRenewal: EncodeRenewal = (id, { ttlSec, revision }) =>
+  readonly #encodeRenewal: EncodeRenewal = (id, { ttlSec, revision }) =>
     encodeLeaseTtlResponse(this.#writer, this.#headers.at(revision), { id, ttlSec });
 
   #propose(call: UnaryCall, kind: CommandKind, body: Uint8Array): void {
@@ -136,7 +136,7 @@ export class LeaseService {
       user: this.#member.access.userName,
       onOutcome: (outcome) => {
         if (outcome.kind === "leaseGrant") {
-          const client = clientOf(call, this.#member.access);
+          const client = identifyClient(call, this.#member.access);
           this.#observers.leaseHolders.hold(outcome.id, outcome.ttlSec, client, "grant");
         }
         if (outcome.kind === "rejected") call.fail(outcome.error);
@@ -193,7 +193,7 @@ class KeepAliveCall implements StreamHandler, RenewSink {
     observers: CallObservers,
   ) {
     this.#observers = observers;
-    this.#client = clientOf(call, member.access);
+    this.#client = identifyClient(call, member.access);
     this.#call = call;
     this.#member = member;
     this.#encode = encode;

@@ -21,7 +21,7 @@ import { type LongRead, type ReadContext, type ReadReply, UnaryRead } from "../r
 const listedPerStep = 1_024;
 
 /** @throws {EtcdError} if the caller may not read the keys of all these leases. */
-export function rejectBeforeRead(access: Access, ids: readonly LeaseId[]): void {
+export function requireReadableLeases(access: Access, ids: readonly LeaseId[]): void {
   if (access.isOpen) return;
   for (const id of ids) {
     const denied = access.readLease(id);
@@ -85,7 +85,7 @@ export class LeaseListRead extends ListRead<LeaseEnd> {
   protected override part(items: readonly LeaseEnd[]): Uint8Array {
     const { writer, member } = this.readContext;
     const ids = items.map(({ id }) => id);
-    rejectBeforeRead(member.access, ids);
+    requireReadableLeases(member.access, ids);
     return encodeLeases(writer, ids);
   }
 }

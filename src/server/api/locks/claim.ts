@@ -67,7 +67,9 @@ export class Claim {
    */
   surrender(): Uint8Array | undefined {
     this.#allowsAcquisition = false;
-    const row = this.#allowsDeletion ? this.#reader.rowOf(this.key, { keysOnly: true }) : undefined;
+    const row = this.#allowsDeletion
+      ? this.#reader.readRow(this.key, { keysOnly: true })
+      : undefined;
     return row && this.#covers(row) ? row : undefined;
   }
 
@@ -110,7 +112,7 @@ export class Claim {
 
   #update(change: (row: Uint8Array) => void): void {
     try {
-      const row = this.#reader.rowOf(this.key, { keysOnly: true });
+      const row = this.#reader.readRow(this.key, { keysOnly: true });
       if (row !== undefined) change(row);
     } catch (error) {
       // The member serves no reads during a log repair.

@@ -160,7 +160,7 @@ export class Claims implements TxnObserver {
     let conditions = [isUnchanged(key, row ? rowModRevision(row) : 0)];
     if (row !== undefined && attempts >= exactAttemptsMax) {
       const createRevision = rowCreateRevision(row);
-      const ahead = this.#reader.predecessorOf(name, createRevision);
+      const ahead = this.#reader.findPredecessor(name, createRevision);
       if (ahead !== undefined) conditions = [isCreated({ key, createRevision }), isCreated(ahead)];
     }
 
@@ -191,7 +191,7 @@ export class Claims implements TxnObserver {
 
     const onDone = (): void => {
       applied++;
-      if (again()) report("the key is written continuously");
+      if (runStep()) report("the key is written continuously");
     };
 
     const onRejected = (error: EtcdError, hasRead = false): void => {
@@ -201,17 +201,21 @@ export class Claims implements TxnObserver {
       }
 
       report(error.message);
-      if (isTransient(error)) again();
-      else if (error === errNoLeader && !hasRead) afterRead();
-      else this.#setTimer(afterRead, retryMs);
+      if (isTransient(error)) runStep();
+      else if (error === errNoLeader && !hasRead) retryAfterRead();
+      else this.#setTimer(retryAfterRead, retryMs);
     };
 
-    const afterRead = (): void => {
+    const retryAfterRead = (): void => {
       const onReadRejected = (error: EtcdError): void => onRejected(error, true);
-      this.#member.readIndex({ waitsForLeader: true, onReady: again, onRejected: onReadRejected });
+      this.#member.readIndex({
+        waitsForLeader: true,
+        onReady: runStep,
+        onRejected: onReadRejected,
+      });
     };
 
-    const again = (): boolean => {
+    const runStep = (): boolean => {
       try {
         if (step({ onDone, onRejected }, applied)) return true;
       } catch (error) {
@@ -223,7 +227,7 @@ export class Claims implements TxnObserver {
       return false;
     };
 
-    again();
+    runStep();
   }
 }
 

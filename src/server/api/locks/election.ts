@@ -25,7 +25,7 @@ import { Malformed } from "../../../protocol/proto/reader.ts";
 import type { Writer } from "../../../protocol/proto/writer.ts";
 import { noopStreamHandler, type StreamMethod, type UnaryCall, type UnaryMethod } from "../call.ts";
 import type { Headers } from "../header.ts";
-import { firstOf, ObserveCall } from "./observe.ts";
+import { ObserveCall, readLeaderRow } from "./observe.ts";
 import { type KeyGeneration, toClientError } from "./queueCommands.ts";
 import type { WaitQueue } from "./waitQueue.ts";
 
@@ -86,7 +86,7 @@ export class ElectionService {
 
     this.#member.readIndex({
       onReady: () => {
-        const first = firstOf(this.#member.state, request.name);
+        const first = readLeaderRow(this.#member.state, request.name);
         if (first === undefined) call.fail(errElectionNoLeader);
         else this.#respondWithLeader(call, first);
       },
@@ -102,7 +102,7 @@ export class ElectionService {
 
     this.#queue.commands.dequeue(generationOf(request.leader), {
       call,
-      onDone: ({ revision }) => this.#responseHeader(call, revision),
+      onDone: ({ revision }) => this.#respondWithHeader(call, revision),
       onRejected: (error) => call.fail(toClientError(error)),
     });
   };
@@ -126,7 +126,7 @@ export class ElectionService {
       {
         call,
         onDone: ({ succeeded, revision }) => {
-          if (succeeded) this.#responseHeader(call, revision);
+          if (succeeded) this.#respondWithHeader(call, revision);
           else call.fail(errElectionNotLeader);
         },
         onRejected: (error) => call.fail(toClientError(error)),
@@ -147,7 +147,7 @@ export class ElectionService {
     }
   }
 
-  #responseHeader(call: UnaryCall, revision: number): void {
+  #respondWithHeader(call: UnaryCall, revision: number): void {
     call.respond(encodeHeaderOnly(this.#writer, this.#headers.at(revision)));
   }
 }

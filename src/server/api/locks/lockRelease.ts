@@ -2,7 +2,7 @@
 // the Lock and Election services. The Go client deletes its key, and resigns with a txn that
 // compares the key first.
 import { LeaseId, noLease } from "../../../base/brand.ts";
-import { latin1Of } from "../../../base/bytes.ts";
+import { sliceToLatin1 } from "../../../base/bytes.ts";
 import { EtcdError } from "../../../base/errors.ts";
 import type { MemberService } from "../../../member/service.ts";
 import {
@@ -19,12 +19,12 @@ const releaseBytesMax = 4_096;
 
 /** Whether the request does nothing but delete one key that has a lease. */
 export function isLockRelease(member: MemberService, path: string, message: Uint8Array): boolean {
-  const request = message.length > releaseBytesMax ? undefined : onlyDeletion(path, message);
+  const request = message.length > releaseBytesMax ? undefined : decodeSoleDeletion(path, message);
   if (request === undefined || request.rangeEnd.length > 0 || request.prevKv) return false;
   return isNamedAfterLease(member, request.key) || hasLease(member, request.key);
 }
 
-function onlyDeletion(path: string, message: Uint8Array): DeleteRangeRequest | undefined {
+function decodeSoleDeletion(path: string, message: Uint8Array): DeleteRangeRequest | undefined {
   if (path === "/etcdserverpb.KV/DeleteRange") {
     const request = decodeDeleteRangeRequest(message);
     return request instanceof Malformed ? undefined : request;
@@ -43,7 +43,7 @@ function onlyDeletion(path: string, message: Uint8Array): DeleteRangeRequest | u
  * The Go client's keys end with their lease. This member may not have applied their creation yet.
  */
 function isNamedAfterLease({ leases }: MemberService, key: Uint8Array): boolean {
-  const [, hex] = /\/([0-9a-f]{1,16})$/.exec(latin1Of(key, 0, key.length)) ?? [];
+  const [, hex] = /\/([0-9a-f]{1,16})$/.exec(sliceToLatin1(key, 0, key.length)) ?? [];
   return hex !== undefined && leases.exists(LeaseId(BigInt.asIntN(64, BigInt(`0x${hex}`))));
 }
 

@@ -19,7 +19,7 @@ import { plainRange, toClientError } from "./queueCommands.ts";
 export type EncodeLeader = (row: Uint8Array, revision: number) => Uint8Array;
 
 /** @returns the leader's row in the local state; undefined if there is no leader. */
-export function firstOf(
+export function readLeaderRow(
   state: StateReader,
   name: Uint8Array,
 ): { readonly row: Uint8Array; readonly revision: number } | undefined {
@@ -91,7 +91,7 @@ export class ObserveCall implements StreamHandler, WatchSink {
   }
 
   onEvents(id: WatchId, { events, revision }: EventMessage): boolean {
-    let isTaken = true;
+    let hasSpace = true;
     for (const event of events) {
       // After a change of leader, the remaining events are read again by a new watcher.
       if (id !== this.#watchId) break;
@@ -100,15 +100,15 @@ export class ObserveCall implements StreamHandler, WatchSink {
       if (isDelete) {
         this.#leave(() => this.#check());
       } else if (this.#leader !== undefined) {
-        if (!this.#write(row, revision)) isTaken = false;
+        if (!this.#write(row, revision)) hasSpace = false;
       } else {
         const modRevision = rowModRevision(row);
         const leader = copyBytes(rowKey(row));
-        if (!this.#write(row, modRevision)) isTaken = false;
+        if (!this.#write(row, modRevision)) hasSpace = false;
         this.#leave(() => this.#follow(leader, modRevision + 1));
       }
     }
-    return isTaken;
+    return hasSpace;
   }
 
   /** Looks for the leader again, since the deletion of its key may have been compacted. */
@@ -145,7 +145,7 @@ export class ObserveCall implements StreamHandler, WatchSink {
 
   /** @throws {EtcdError} if the caller may not read the election's keys. */
   #findLeader(name: Uint8Array): void {
-    const first = firstOf(this.#member.state, name);
+    const first = readLeaderRow(this.#member.state, name);
     if (first === undefined) {
       this.#leader = undefined;
       const range = { key: queuePrefix(name), rangeEnd: queueEnd(name) };

@@ -100,25 +100,28 @@ export class QueueCommands {
     { value, lease, condition }: ClaimFields,
     completion: CommandCompletion<"txn">,
   ): void {
-    const put = putOf({ key: tagged.key, value: value ?? emptyBytes, lease }, value === undefined);
-    this.#txn([condition, tagOf(tagged)], put, completion);
+    const put = buildPut(
+      { key: tagged.key, value: value ?? emptyBytes, lease },
+      value === undefined,
+    );
+    this.#txn([condition, buildTagCompare(tagged)], put, completion);
   }
 
   /** Deletes the key of a failed call. */
   withdraw(tagged: TaggedKey, conditions: Compare[], completion: CommandCompletion<"txn">): void {
-    this.#txn([...conditions, tagOf(tagged)], deletionOf(tagged.key), completion);
+    this.#txn([...conditions, buildTagCompare(tagged)], buildDeletion(tagged.key), completion);
   }
 
   setValue(
     generation: KeyGeneration,
-    messages: Omit<PutFields, "key">,
+    fields: Omit<PutFields, "key">,
     completion: CommandCompletion<"txn">,
   ): void {
-    this.#txn([isCreated(generation)], putOf({ ...messages, key: generation.key }), completion);
+    this.#txn([isCreated(generation)], buildPut({ ...fields, key: generation.key }), completion);
   }
 
   dequeue(generation: KeyGeneration, completion: CommandCompletion<"txn">): void {
-    this.#txn([isCreated(generation)], deletionOf(generation.key), completion);
+    this.#txn([isCreated(generation)], buildDeletion(generation.key), completion);
   }
 
   /** Deletes the key, whichever revision created it. */
@@ -186,12 +189,12 @@ export function toClientError(error: EtcdError, { mayRunAgain = true } = {}): Et
   return errUnknownFrom(error, mayRunAgain ? { cause: error } : {});
 }
 
-const putOf = ({ key, value, lease }: PutFields, ignoreValue = false): RequestOp => ({
+const buildPut = ({ key, value, lease }: PutFields, ignoreValue = false): RequestOp => ({
   kind: "put",
   request: { key, value, lease, prevKv: false, ignoreValue, ignoreLease: false },
 });
 
-const deletionOf = (key: Uint8Array): RequestOp => ({
+const buildDeletion = (key: Uint8Array): RequestOp => ({
   kind: "deleteRange",
   request: { key, rangeEnd: emptyBytes, prevKv: false },
 });
@@ -204,7 +207,7 @@ export const isUnchanged = (key: Uint8Array, modRevision: number): Compare => ({
   operand: { kind: "mod", value: modRevision },
 });
 
-const tagOf = ({ key, tag }: TaggedKey): Compare => ({
+const buildTagCompare = ({ key, tag }: TaggedKey): Compare => ({
   ...isUnchanged(key, tag),
   result: CompareResult.notEqual,
 });

@@ -21,12 +21,12 @@ export class QueueReader {
     this.#member = member;
   }
 
-  rowOf(key: Uint8Array, { keysOnly = false } = {}): Uint8Array | undefined {
+  readRow(key: Uint8Array, { keysOnly = false } = {}): Uint8Array | undefined {
     return this.#member.state.range({ ...plainRange, key, keysOnly }).rows[0];
   }
 
   /** The keys of a queue in the order of their create revisions. */
-  rowsOf(name: Uint8Array, options: Partial<RangeRequest> = {}): RangeOutcome {
+  readQueue(name: Uint8Array, options: Partial<RangeRequest> = {}): RangeOutcome {
     return this.#member.state.range({
       ...plainRange,
       key: queuePrefix(name),
@@ -41,9 +41,9 @@ export class QueueReader {
   /** Reads the whole queue only if its first key has changed. */
   hasPredecessor(name: Uint8Array, createRevision: number): boolean {
     let front = this.#fronts.get(toLatin1(name));
-    const row = front && this.rowOf(front.key, { keysOnly: true });
+    const row = front && this.readRow(front.key, { keysOnly: true });
     if (row === undefined || rowCreateRevision(row) !== front?.createRevision) {
-      front = this.#firstOf(name, {});
+      front = this.#readFirst(name, {});
       if (this.#fronts.size >= frontsMax) this.#fronts.clear();
       if (front !== undefined) this.#fronts.set(toLatin1(name), front);
     }
@@ -52,13 +52,13 @@ export class QueueReader {
   }
 
   /** The key directly ahead, which is usually the last one to leave. */
-  predecessorOf(name: Uint8Array, createRevision: number): KeyGeneration | undefined {
+  findPredecessor(name: Uint8Array, createRevision: number): KeyGeneration | undefined {
     const maxCreateRevision = createRevision - 1;
-    return this.#firstOf(name, { maxCreateRevision, sortOrder: SortOrder.descend });
+    return this.#readFirst(name, { maxCreateRevision, sortOrder: SortOrder.descend });
   }
 
-  #firstOf(name: Uint8Array, options: Partial<RangeRequest>): KeyGeneration | undefined {
-    const [row] = this.rowsOf(name, { ...options, limit: 1 }).rows;
+  #readFirst(name: Uint8Array, options: Partial<RangeRequest>): KeyGeneration | undefined {
+    const [row] = this.readQueue(name, { ...options, limit: 1 }).rows;
     return row && { key: Buffer.from(rowKey(row)), createRevision: rowCreateRevision(row) };
   }
 }

@@ -77,7 +77,13 @@ export class QueueView<Waiter> {
     this.#seenRevision = Math.max(this.#seenRevision, revision);
   }
 
-  positionOf({ key, createRevision }: { key: Uint8Array; createRevision: number }): QueuePosition {
+  findPosition({
+    key,
+    createRevision,
+  }: {
+    key: Uint8Array;
+    createRevision: number;
+  }): QueuePosition {
     const node = this.#nodes.get(toLatin1(key));
     if (node?.createRevision === createRevision) {
       return node.before === undefined ? "first" : "waits";

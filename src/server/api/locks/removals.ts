@@ -36,7 +36,7 @@ export class Removals {
 
   #tracked(method: UnaryMethod): UnaryMethod {
     return (call, message) => {
-      const connection = this.#connectionOf(call);
+      const connection = this.#findOrAddConnection(call);
       this.#count++;
       const tracked = new RemovalCall(call, connection, this.#count);
 
@@ -49,7 +49,7 @@ export class Removals {
     };
   }
 
-  #connectionOf(call: ClientCall): ConnectionRemovals {
+  #findOrAddConnection(call: ClientCall): ConnectionRemovals {
     const key = clientOf({ call }).connection;
     let connection = this.#connections.get(key);
     if (connection === undefined) {

@@ -25,7 +25,7 @@ import { type QueuePlace, type QueueSpec, Waiter, type WaiterCompletion } from "
 /** The limit on waiting calls of one member. Further calls are rejected. */
 const waitingCallsMax = 100_000;
 
-const changes = {
+const watchOptions = {
   prevKv: false,
   noPut: false,
   noDelete: false,
@@ -100,35 +100,35 @@ export class WaitQueue implements WatchSink {
   }
 
   /** @returns the place of a key in its queue; undefined if there are too many watchers. */
-  positionOf(waiter: Waiter, place: QueuePlace): QueuePosition | undefined {
+  findPosition(waiter: Waiter, place: QueuePlace): QueuePosition | undefined {
     const name = toLatin1(waiter.name);
-    let found = this.#views.get(name);
-    if (found === undefined) {
-      const { rows, revision } = this.reader.rowsOf(waiter.name);
+    let watched = this.#views.get(name);
+    if (watched === undefined) {
+      const { rows, revision } = this.reader.readQueue(waiter.name);
       const at = rows.findIndex((row) => isPlace(row, place));
       // The usual case: the caller does not have to wait, so it needs no view.
       if (at <= 0) return at === 0 ? "first" : "deleted";
 
-      found = this.#open(waiter.name, { rows, revision });
-      if (found === undefined) return undefined;
+      watched = this.#open(waiter.name, { rows, revision });
+      if (watched === undefined) return undefined;
     }
 
-    found.view.join(place.key, waiter);
-    return found.view.positionOf(place);
+    watched.view.join(place.key, waiter);
+    return watched.view.findPosition(place);
   }
 
   /** Called when a call has ended. The last one of a queue also removes its view. */
   leave(waiter: Waiter, place: QueuePlace): void {
     const name = toLatin1(waiter.name);
-    const found = this.#views.get(name);
-    if (found === undefined) return;
+    const watched = this.#views.get(name);
+    if (watched === undefined) return;
 
-    found.view.leave(place.key, waiter);
-    if (!found.view.isIdle) return;
+    watched.view.leave(place.key, waiter);
+    if (!watched.view.isIdle) return;
 
     this.#views.delete(name);
-    this.#viewsByWatchId.delete(found.id);
-    this.#stream?.cancel(found.id);
+    this.#viewsByWatchId.delete(watched.id);
+    this.#stream?.cancel(watched.id);
   }
 
   /** Called when a call has ended, and its cleanup too. */
@@ -138,30 +138,30 @@ export class WaitQueue implements WatchSink {
   }
 
   onEvents(id: WatchId, { events, last, laterBytes }: EventMessage): boolean {
-    const found = this.#viewsByWatchId.get(id);
-    if (found === undefined) return true;
+    const watched = this.#viewsByWatchId.get(id);
+    if (watched === undefined) return true;
 
     for (const event of events) {
       const { isDelete, row } = eventRow(event);
       if (isDelete) {
-        found.view.remove(rowKey(row));
+        watched.view.remove(rowKey(row));
       } else if (rowCreateRevision(row) === rowModRevision(row)) {
-        found.view.add(rowKey(row), rowCreateRevision(row));
+        watched.view.add(rowKey(row), rowCreateRevision(row));
       }
     }
-    if (laterBytes === 0) found.view.advanceTo(last);
+    if (laterBytes === 0) watched.view.advanceTo(last);
     return true;
   }
 
   /** Events may be among the compacted revisions, so all waiting calls read the queue again. */
   onCompacted(id: WatchId): boolean {
-    const found = this.#viewsByWatchId.get(id);
-    if (found === undefined) return true;
+    const watched = this.#viewsByWatchId.get(id);
+    if (watched === undefined) return true;
 
-    this.#views.delete(found.name);
+    this.#views.delete(watched.name);
     this.#viewsByWatchId.delete(id);
     this.#defer(() => this.#stream?.cancel(id));
-    for (const waiter of found.view.waiters) this.scheduleCheck(waiter);
+    for (const waiter of watched.view.waiters) this.scheduleCheck(waiter);
     return true;
   }
 
@@ -184,16 +184,16 @@ export class WaitQueue implements WatchSink {
   #open(name: Uint8Array, { rows, revision }: QueueRows): WatchedView | undefined {
     this.#stream ??= this.member.watches.open(this);
     const range = { key: queuePrefix(name), rangeEnd: queueEnd(name) };
-    const id = this.#stream.create({ ...range, start: revision + 1, wants: changes, id: 0 });
+    const id = this.#stream.create({ ...range, start: revision + 1, wants: watchOptions, id: 0 });
     if (typeof id === "string") return undefined;
 
     const view = new QueueView<Waiter>(revision, (waiter) => this.scheduleCheck(waiter));
     for (const row of rows) view.add(rowKey(row), rowCreateRevision(row));
 
-    const found = { name: toLatin1(name), view, id };
-    this.#views.set(found.name, found);
-    this.#viewsByWatchId.set(id, found);
-    return found;
+    const watched = { name: toLatin1(name), view, id };
+    this.#views.set(watched.name, watched);
+    this.#viewsByWatchId.set(id, watched);
+    return watched;
   }
 
   #checkAll(): void {

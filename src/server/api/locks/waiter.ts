@@ -51,7 +51,7 @@ interface WaiterHost {
   readonly claims: Claims;
 
   scheduleCheck(waiter: Waiter): void;
-  positionOf(waiter: Waiter, place: QueuePlace): QueuePosition | undefined;
+  findPosition(waiter: Waiter, place: QueuePlace): QueuePosition | undefined;
   leave(waiter: Waiter, place: QueuePlace): void;
   forget(waiter: Waiter): void;
 }
@@ -183,7 +183,7 @@ export class Waiter {
   }
 
   #claimExistingKey(claim: Claim, enteredRevision: number): void {
-    const row = this.#queue.reader.rowOf(claim.key);
+    const row = this.#queue.reader.readRow(claim.key);
     if (row === undefined) {
       this.#enqueue(claim);
       return;
@@ -208,7 +208,7 @@ export class Waiter {
   }
 
   #checkPlace(claim: Claim, place: QueuePlace): void {
-    const position = this.#queue.positionOf(this, place);
+    const position = this.#queue.findPosition(this, place);
     if (position === undefined) this.#reject(errTooManyRequests);
     else if (position === "deleted") this.#onDeleted(claim, place);
     else if (position !== "first") this.#hasWaited = true;
@@ -255,7 +255,7 @@ export class Waiter {
    * @param isRewritten whether this call has just attached the key to its lease again.
    */
   #acquire(claim: Claim, place: QueuePlace, isRewritten = false): void {
-    const row = this.#queue.reader.rowOf(claim.key);
+    const row = this.#queue.reader.readRow(claim.key);
     if (row === undefined || rowCreateRevision(row) !== place.createRevision) {
       this.#onDeleted(claim, place);
       return;

@@ -29,12 +29,12 @@ interface Budget {
 }
 
 /** If the client's message is malformed, the result contains the fields before the error. */
-export function logFieldsOf(message: Uint8Array, type: MessageDescriptor): LogFields {
+export function decodeLogFields(message: Uint8Array, type: MessageDescriptor): LogFields {
   return readLogFields(new Reader(message), type, { left: fieldValuesMax });
 }
 
 function readLogFields(reader: Reader, type: MessageDescriptor, budget: Budget): LogFields {
-  const facts: Record<string, LogField> = {};
+  const fields: Record<string, LogField> = {};
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     const field = type.byNumber.get(tag >>> 3);
     if (field === undefined || secrets.has(field.name) || isPacked(field, tag)) {
@@ -42,18 +42,18 @@ function readLogFields(reader: Reader, type: MessageDescriptor, budget: Budget):
       continue;
     }
     if (budget.left <= 0) {
-      facts.cut = true;
+      fields.cut = true;
       break;
     }
 
     budget.left--;
     const logField = readLogField(reader, field, budget);
-    const known = facts[field.name];
-    if (!field.repeated) facts[field.name] = logField;
+    const known = fields[field.name];
+    if (!field.repeated) fields[field.name] = logField;
     else if (Array.isArray(known)) known.push(logField);
-    else facts[field.name] = [logField];
+    else fields[field.name] = [logField];
   }
-  return facts;
+  return fields;
 }
 
 /** Only the filters of a watch are packed, and they are not logged. */
@@ -64,9 +64,10 @@ function readLogField(reader: Reader, field: FieldDescriptor, budget: Budget): L
   switch (field.kind) {
     case FieldKind.message: {
       const outer = reader.enter();
-      const facts = field.message === undefined ? {} : readLogFields(reader, field.message, budget);
+      const fields =
+        field.message === undefined ? {} : readLogFields(reader, field.message, budget);
       reader.leave(outer);
-      return facts;
+      return fields;
     }
     case FieldKind.bytes:
       return keyText(reader.bytes());

@@ -5,7 +5,7 @@ import { isWrite, type MethodProperties, pathsWhere } from "../../../protocol/me
 import { findMethod, type MessageDescriptor } from "../../../protocol/proto/descriptors.ts";
 import { Reader } from "../../../protocol/proto/reader.ts";
 import type { CallMetadata, MethodTable, StreamMethod, UnaryMethod } from "../call.ts";
-import { keyBytesMax, type LogField, type LogFields, logFieldsOf } from "./accessFields.ts";
+import { decodeLogFields, keyBytesMax, type LogField, type LogFields } from "./accessFields.ts";
 import {
   LoggedCall,
   type LoggedRequest,
@@ -42,16 +42,20 @@ interface Line {
   readonly error?: string;
 }
 
-type NameOf = (call: CallMetadata) => string;
+type FindUserName = (call: CallMetadata) => string;
 
-export function withAccessLog(methods: MethodTable, log: AccessLog, nameOf: NameOf): MethodTable {
+export function withAccessLog(
+  methods: MethodTable,
+  log: AccessLog,
+  findUserName: FindUserName,
+): MethodTable {
   const unary = new Map(methods.unary);
   const stream = new Map(methods.stream);
   const isLogged = (method: MethodProperties): boolean =>
     method.effect === "read" ? log.hasReads : isWrite(method) && !method.isUnlogged;
 
   for (const path of pathsWhere(isLogged)) {
-    const logger = new MethodLogger(path, log, nameOf);
+    const logger = new MethodLogger(path, log, findUserName);
     const unaryMethod = unary.get(path);
     const streamMethod = stream.get(path);
     if (unaryMethod) unary.set(path, loggedUnary(logger, unaryMethod));
@@ -66,9 +70,9 @@ const loggedUnary =
     method(new LoggedCall(call, logger.begin(call, message)), message);
 
 function loggedStream(logger: MethodLogger, path: string, method: StreamMethod): StreamMethod {
-  const streamLoggerOf = path.endsWith("/Watch") ? watchLogger : plainStreamLogger;
+  const createStreamLogger = path.endsWith("/Watch") ? watchLogger : plainStreamLogger;
   return (call) => {
-    const streamLogger = streamLoggerOf((message) => logger.begin(call, message));
+    const streamLogger = createStreamLogger((message) => logger.begin(call, message));
     return new LoggedStream(call, streamLogger).start(method);
   };
 }
@@ -78,35 +82,35 @@ class MethodLogger {
   readonly #method: string;
   readonly #request: MessageDescriptor | undefined;
   readonly #log: AccessLog;
-  readonly #nameOf: NameOf;
+  readonly #findUserName: FindUserName;
 
-  constructor(path: string, log: AccessLog, nameOf: NameOf) {
+  constructor(path: string, log: AccessLog, findUserName: FindUserName) {
     // The name without its package: "KV/Put".
     this.#method = path.slice(path.lastIndexOf(".") + 1);
     this.#request = findMethod(path)?.request;
     this.#log = log;
-    this.#nameOf = nameOf;
+    this.#findUserName = findUserName;
   }
 
   begin(call: CallMetadata, message: Uint8Array): LoggedRequest {
-    const facts = this.#logFieldsOf(message);
+    const fields = this.#decodeRequest(message);
     // For a watch, log the fields of the inner request.
-    const request = isLogFields(facts.create_request) ? facts.create_request : facts;
-    return new PendingRequest(this, { call, request, user: this.#nameOf(call) });
+    const request = isLogFields(fields.create_request) ? fields.create_request : fields;
+    return new PendingRequest(this, { call, request, user: this.#findUserName(call) });
   }
 
-  #logFieldsOf(message: Uint8Array): LogFields {
-    if (this.#request !== undefined) return logFieldsOf(message, this.#request);
+  #decodeRequest(message: Uint8Array): LogFields {
+    if (this.#request !== undefined) return decodeLogFields(message, this.#request);
     // The requests of the dashboard are JSON. A search may hold a part of a value.
     const isLogged = /^Inspect\/(?!Search)/.test(this.#method) && message.length > 0;
     return isLogged ? { json: utf8Text(message.subarray(0, keyBytesMax)) } : {};
   }
 
   logResult({ call, request, user }: RequestInfo, response: ResultFields): void {
-    if (!this.#log.hasReads && isTxn.test(this.#method) && !hasChange(request)) return;
+    if (!this.#log.hasReads && txnPattern.test(this.#method) && !hasChange(request)) return;
 
     // Check again: this member may not have known the token at the start of the call.
-    const name = user || this.#nameOf(call);
+    const name = user || this.#findUserName(call);
     const line: Line = {
       time: new Date().toISOString(),
       ...(name && { user: name }),
@@ -174,7 +178,7 @@ type ResultFields = Pick<
   "revision" | "deleted" | "succeeded" | "lease" | "outcome" | "error"
 >;
 
-const isTxn = /Txn$/;
+const txnPattern = /Txn$/;
 const changes: ReadonlySet<string> = new Set(["request_put", "request_delete_range", "cut"]);
 
 /** @param logField the logged content of a transaction, which may contain nested ones. */
@@ -200,7 +204,7 @@ class PendingRequest implements LoggedRequest {
     if (this.#info !== undefined) this.#logResult({ ...this.#logger.read(message), outcome: "OK" });
   }
 
-  failed({ code, message }: Pick<EtcdError, "code" | "message">): void {
+  onFailure({ code, message }: Pick<EtcdError, "code" | "message">): void {
     this.#logResult({ outcome: statusNames[code] ?? `${code}`, error: message });
   }
 

@@ -20,7 +20,7 @@ import type {
   StreamMethod,
   UnaryCall,
 } from "../call.ts";
-import { responseBytesOf } from "../call.ts";
+import { sumResponseBytes } from "../call.ts";
 import { StreamWrapper, UnaryWrapper } from "../callWrappers.ts";
 import { LeaseHolders } from "../leases/leaseHolders.ts";
 import type { ClientId } from "./clientId.ts";
@@ -72,13 +72,13 @@ export class CallObservers {
   readonly clock: Clock;
   readonly leaseHolders: LeaseHolders;
   /** Returns the name of a call's user. */
-  readonly userOf: (call: CallMetadata) => string;
+  readonly findUserName: (call: CallMetadata) => string;
   #tracers: readonly CallTracer[] = [];
 
-  constructor(member: MemberService, userOf: (call: CallMetadata) => string) {
+  constructor(member: MemberService, findUserName: (call: CallMetadata) => string) {
     this.clock = member.times;
     this.leaseHolders = new LeaseHolders(member);
-    this.userOf = userOf;
+    this.findUserName = findUserName;
   }
 
   observeLoad(load: LoadObserver | undefined): void {
@@ -135,7 +135,7 @@ function combinedTrace(a: CallTrace | undefined, b: CallTrace | undefined): Call
 }
 
 /** Identifies a client without its token, which may expire while a stream runs. */
-export const clientOf = (call: CallMetadata, access: Access): ClientId => ({
+export const identifyClient = (call: CallMetadata, access: Access): ClientId => ({
   user: access.userName || (call.commonName?.() ?? ""),
   address: addressOf(call),
 });
@@ -198,7 +198,7 @@ class ObservedRequest implements EndedRequest {
   }
 
   client(): ClientId {
-    return { user: this.#observers.userOf(this.#call), address: addressOf(this.#call) };
+    return { user: this.#observers.findUserName(this.#call), address: addressOf(this.#call) };
   }
 
   summary(): RequestSummary | undefined {
@@ -242,7 +242,7 @@ class ObservedCall extends UnaryWrapper {
   }
 
   respondInParts(parts: readonly Uint8Array[], later?: StreamedParts): void {
-    this.#request.responseBytes = responseBytesOf(parts, later);
+    this.#request.responseBytes = sumResponseBytes(parts, later);
     if (later === undefined) this.#request.end();
     else later.onEnd((error) => this.#request.end(error));
     this.call.respondInParts(parts, later);

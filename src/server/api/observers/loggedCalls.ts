@@ -10,7 +10,7 @@ import { StreamWrapper, UnaryWrapper } from "../callWrappers.ts";
 /** A logged request. Only the first result counts. */
 export interface LoggedRequest {
   onSuccess(message?: Uint8Array): void;
-  failed(error: Pick<EtcdError, "code" | "message">): void;
+  onFailure(error: Pick<EtcdError, "code" | "message">): void;
 }
 
 export class LoggedCall extends UnaryWrapper {
@@ -33,7 +33,7 @@ export class LoggedCall extends UnaryWrapper {
   }
 
   override fail(error: EtcdError): void {
-    this.#logged.failed(error);
+    this.#logged.onFailure(error);
     this.call.fail(error);
   }
 }
@@ -47,7 +47,7 @@ export type ResponseStatus = "OK" | Pick<EtcdError, "code" | "message"> | undefi
 export interface StreamLogger {
   /** @returns undefined if the request is not logged. */
   begin(message: Uint8Array): LoggedRequest | undefined;
-  statusOf(response: Uint8Array): ResponseStatus;
+  decodeStatus(response: Uint8Array): ResponseStatus;
 }
 
 /** Messages in parts are not inspected, since they are always events and never responses. */
@@ -67,17 +67,17 @@ export class LoggedStream extends StreamWrapper {
   }
 
   protected onResponse(message: Uint8Array): void {
-    const status = this.#logged.length > 0 ? this.#streamLogger.statusOf(message) : undefined;
+    const status = this.#logged.length > 0 ? this.#streamLogger.decodeStatus(message) : undefined;
     if (status === undefined) return;
     const logged = this.#logged.shift();
     if (status === "OK") logged?.onSuccess(message);
-    else logged?.failed(status);
+    else logged?.onFailure(status);
   }
 
   protected onEnd(error: EtcdError | undefined): void {
     for (const logged of this.#logged.splice(0)) {
       if (error === undefined) logged.onSuccess();
-      else logged.failed(error);
+      else logged.onFailure(error);
     }
   }
 }
@@ -85,13 +85,13 @@ export class LoggedStream extends StreamWrapper {
 /** The logger for streams whose first message is the response to the first request. */
 export const plainStreamLogger = (begin: (message: Uint8Array) => LoggedRequest): StreamLogger => ({
   begin,
-  statusOf: () => "OK",
+  decodeStatus: () => "OK",
 });
 
 /** The logger for watches. Each create request has its own response, with events in between. */
 export const watchLogger = (begin: (message: Uint8Array) => LoggedRequest): StreamLogger => ({
   begin: (message) => (message[0] === createTag ? begin(message) : undefined),
-  statusOf: watchStatus,
+  decodeStatus: watchStatus,
 });
 
 const createTag = 0x0a;

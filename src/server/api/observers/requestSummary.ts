@@ -1,6 +1,6 @@
 // What a request does and which keys it names, for the load report and for traces.
 
-import { emptyBytes, latin1Of } from "../../../base/bytes.ts";
+import { emptyBytes, sliceToLatin1 } from "../../../base/bytes.ts";
 import { withPrefix } from "../../../base/collections/intervals.ts";
 import type { Interval } from "../../../base/collections/rangeTree.ts";
 import { isWrite, type MethodPath, methodProperties } from "../../../protocol/methods.ts";
@@ -35,42 +35,42 @@ export const summaryKeyBytesMax = 256;
 
 const keylessRead: RequestSummary = { kind: "read", keys: undefined };
 
-type KeysOf = (message: Uint8Array) => Interval | undefined;
+type KeyReader = (message: Uint8Array) => Interval | undefined;
 
 /** The requests of other methods are reported without keys. */
-const keyReaders: Readonly<Record<string, KeysOf>> = {
-  "/etcdserverpb.KV/Range": keyReader(decodeRangeRequest, keysOfSpan),
-  "/etcdserverpb.KV/RangeStream": keyReader(decodeRangeRequest, keysOfSpan),
-  "/etcdserverpb.KV/Put": keyReader(decodePutRequest, keysOfKey),
-  "/etcdserverpb.KV/DeleteRange": keyReader(decodeDeleteRangeRequest, keysOfSpan),
-  "/v3lockpb.Lock/Lock": keyReader(decodeLockRequest, keysOfQueue),
-  "/v3lockpb.Lock/Unlock": keyReader(decodeUnlockRequest, keysOfKey),
-  "/v3electionpb.Election/Campaign": keyReader(decodeCampaignRequest, keysOfQueue),
-  "/v3electionpb.Election/Leader": keyReader(decodeLeaderRequest, keysOfQueue),
-  "/v3electionpb.Election/Proclaim": keyReader(decodeProclaimRequest, keysOfLeader),
-  "/v3electionpb.Election/Resign": keyReader(decodeResignRequest, keysOfLeader),
-} satisfies Partial<Record<MethodPath, KeysOf>>;
+const keyReaders: Readonly<Record<string, KeyReader>> = {
+  "/etcdserverpb.KV/Range": createKeyReader(decodeRangeRequest, keysOfSpan),
+  "/etcdserverpb.KV/RangeStream": createKeyReader(decodeRangeRequest, keysOfSpan),
+  "/etcdserverpb.KV/Put": createKeyReader(decodePutRequest, keysOfKey),
+  "/etcdserverpb.KV/DeleteRange": createKeyReader(decodeDeleteRangeRequest, keysOfSpan),
+  "/v3lockpb.Lock/Lock": createKeyReader(decodeLockRequest, keysOfQueue),
+  "/v3lockpb.Lock/Unlock": createKeyReader(decodeUnlockRequest, keysOfKey),
+  "/v3electionpb.Election/Campaign": createKeyReader(decodeCampaignRequest, keysOfQueue),
+  "/v3electionpb.Election/Leader": createKeyReader(decodeLeaderRequest, keysOfQueue),
+  "/v3electionpb.Election/Proclaim": createKeyReader(decodeProclaimRequest, keysOfLeader),
+  "/v3electionpb.Election/Resign": createKeyReader(decodeResignRequest, keysOfLeader),
+} satisfies Partial<Record<MethodPath, KeyReader>>;
 
 /** The summarizer of each method that counts as load, by path. */
 export const summarizers: ReadonlyMap<string, Summarize> = new Map(
   [...methodProperties]
     .filter(([, { isLoad }]) => isLoad)
-    .map(([path, method]) => [path, summarizerOf(path, isWrite(method) ? "write" : "read")]),
+    .map(([path, method]) => [path, createSummarizer(path, isWrite(method) ? "write" : "read")]),
 );
 
-function summarizerOf(path: string, kind: RequestSummary["kind"]): Summarize {
+function createSummarizer(path: string, kind: RequestSummary["kind"]): Summarize {
   if (path === "/etcdserverpb.KV/Txn") return summarizeTxn;
-  const keysOf = keyReaders[path];
-  return (message) => ({ kind, keys: keysOf?.(message) });
+  const readKeys = keyReaders[path];
+  return (message) => ({ kind, keys: readKeys?.(message) });
 }
 
-function keyReader<Request>(
+function createKeyReader<Request>(
   decode: (message: Uint8Array) => Request | Malformed,
-  keysOf: (request: Request) => Interval | undefined,
-): KeysOf {
+  readKeys: (request: Request) => Interval | undefined,
+): KeyReader {
   return (message) => {
     const request = decode(message);
-    return request instanceof Malformed ? undefined : keysOf(request);
+    return request instanceof Malformed ? undefined : readKeys(request);
   };
 }
 
@@ -101,10 +101,10 @@ function firstKeys(txn: TxnRequest, kind: RequestSummary["kind"]): Interval | un
 }
 
 function keysOfSpan({ key, rangeEnd }: KeySpan): Interval {
-  const from = startOf(key);
+  const from = truncateKey(key);
   if (rangeEnd.length === 0) return shortened({ from, to: `${from}\0` });
   const isOpen = rangeEnd.length === 1 && rangeEnd[0] === 0;
-  return shortened({ from, to: isOpen ? undefined : startOf(rangeEnd) });
+  return shortened({ from, to: isOpen ? undefined : truncateKey(rangeEnd) });
 }
 
 function keysOfKey({ key }: { readonly key: Uint8Array }): Interval {
@@ -112,7 +112,7 @@ function keysOfKey({ key }: { readonly key: Uint8Array }): Interval {
 }
 
 function keysOfQueue({ name }: { readonly name: Uint8Array }): Interval {
-  return shortened(withPrefix(`${startOf(name)}/`));
+  return shortened(withPrefix(`${truncateKey(name)}/`));
 }
 
 function keysOfLeader(request: {
@@ -122,8 +122,8 @@ function keysOfLeader(request: {
 }
 
 /** Keeps enough bytes for `shortened` to see that a key is too long. */
-function startOf(key: Uint8Array): string {
-  return latin1Of(key, 0, Math.min(key.length, summaryKeyBytesMax + 2));
+function truncateKey(key: Uint8Array): string {
+  return sliceToLatin1(key, 0, Math.min(key.length, summaryKeyBytesMax + 2));
 }
 
 /** The result contains `keys`, so a user who may read it may also read them. */

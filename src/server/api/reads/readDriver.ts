@@ -123,7 +123,7 @@ export class ReadDriver<Call extends ClientCall & { fail(error: EtcdError): void
         return next.value;
       }
     } catch (error) {
-      this.onRejected(rejectionOf(error));
+      this.onRejected(etcdErrorOrRethrow(error));
     }
     return undefined;
   }
@@ -135,7 +135,7 @@ export class ReadDriver<Call extends ClientCall & { fail(error: EtcdError): void
 }
 
 /** @returns the error if it is one for the client. Rethrows all others. */
-export function rejectionOf(error: unknown): EtcdError {
+export function etcdErrorOrRethrow(error: unknown): EtcdError {
   if (error instanceof EtcdError) return error;
   throw error;
 }

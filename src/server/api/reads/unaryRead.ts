@@ -17,7 +17,7 @@ import type { ReadProgress } from "../../../state/read/readTask.ts";
 import type { ResponsePart } from "../../../state/read/responseRows.ts";
 import type { UnaryCall } from "../call.ts";
 import type { Headers } from "../header.ts";
-import { ReadDriver, type ReadSteps, type ReadWait, rejectionOf } from "./readDriver.ts";
+import { etcdErrorOrRethrow, ReadDriver, type ReadSteps, type ReadWait } from "./readDriver.ts";
 import { isStreamed, memoryOfParts, respondWithParts } from "./streamedResponse.ts";
 
 export interface ReadContext {
@@ -77,7 +77,7 @@ export abstract class UnaryRead extends ReadDriver<UnaryCall> {
         if (next === undefined) return;
         this.steps = this.#continue(next);
       } catch (error) {
-        this.onRejected(rejectionOf(error));
+        this.onRejected(etcdErrorOrRethrow(error));
       }
     }
 
@@ -171,7 +171,7 @@ export abstract class UnaryRead extends ReadDriver<UnaryCall> {
     return undefined;
   }
 
-  #finish(isDone: boolean, more: () => Pick<RequestDetails, "response" | "error">): void {
+  #finish(isDone: boolean, describeResult: () => Pick<RequestDetails, "response" | "error">): void {
     const { times } = this.member;
     const nowMs = times.nowMs();
     const tookMs = nowMs - this.#sinceMs;
@@ -179,7 +179,7 @@ export abstract class UnaryRead extends ReadDriver<UnaryCall> {
     this.count(isDone, tookMs, readMs);
 
     const text = tookMs > times.slowMsMin ? this.text() : undefined;
-    if (text !== undefined) times.logSlow(tookMs, () => ({ ...text, ...more() }));
+    if (text !== undefined) times.logSlow(tookMs, () => ({ ...text, ...describeResult() }));
   }
 }
 

@@ -23,7 +23,7 @@ export async function binding<T>(address: Address, bound: Promise<T>, name?: str
 }
 
 /** Lower ports need root, unless the system is configured differently. */
-const freePortMin = 1_024;
+const unprivilegedPortMin = 1_024;
 
 function describe(text: string, error: unknown, { port, path }: Address): string {
   if (!isError(error)) return `${text} cannot be used: ${error}`;
@@ -35,8 +35,8 @@ function describe(text: string, error: unknown, { port, path }: Address): string
     case "EADDRINUSE":
       return `${text} is in use by another process: stop that process or choose another port`;
     case "EACCES":
-      return path === undefined && port < freePortMin
-        ? `${text} cannot be used: ports below ${freePortMin} need root or CAP_NET_BIND_SERVICE`
+      return path === undefined && port < unprivilegedPortMin
+        ? `${text} cannot be used: ports below ${unprivilegedPortMin} need root or CAP_NET_BIND_SERVICE`
         : `${text} cannot be used: permission denied`;
     case "EADDRNOTAVAIL":
       return `${text} is not an address of this machine`;

@@ -28,7 +28,7 @@ export type Resolve = (host: string) => Promise<readonly string[]>;
 export async function bindEvery<T extends Bound>(
   address: Address,
   bind: (at: Address) => Promise<T>,
-  resolve: Resolve = addressesOf,
+  resolve: Resolve = lookUpAddresses,
 ): Promise<readonly T[]> {
   if (address.path !== undefined) {
     await binding(address, prepareSocketPath(address.path));
@@ -41,8 +41,8 @@ export async function bindEvery<T extends Bound>(
       return await bindAll({ address, hosts }, bind);
     } catch (error) {
       // The free port of the first address may be in use on another one: try again.
-      const isChance = address.port === 0 && isAddressInUse(error) && tries < anyPortTriesMax;
-      if (!isChance) throw error;
+      const mayRetry = address.port === 0 && isAddressInUse(error) && tries < anyPortTriesMax;
+      if (!mayRetry) throw error;
     }
   }
 }
@@ -52,14 +52,14 @@ async function bindAll<T extends Bound>(
   bind: (at: Address) => Promise<T>,
 ): Promise<readonly T[]> {
   const bound: T[] = [];
-  let missing: unknown;
+  let unavailableError: unknown;
   for (const host of hosts) {
     const at = { host, port: bound[0]?.port ?? address.port };
     try {
-      bound.push(await binding(at, bind(at), nameOf(address, host)));
+      bound.push(await binding(at, bind(at), givenName(address, host)));
     } catch (error) {
       if (isAddressUnavailable(error)) {
-        missing ??= error;
+        unavailableError ??= error;
       } else {
         await Promise.all(bound.map((one) => one.close()));
         throw error;
@@ -67,11 +67,11 @@ async function bindAll<T extends Bound>(
     }
   }
 
-  if (bound.length === 0) throw missing;
+  if (bound.length === 0) throw unavailableError;
   return bound;
 }
 
-async function addressesOf(host: string): Promise<readonly string[]> {
+async function lookUpAddresses(host: string): Promise<readonly string[]> {
   if (isIPv4(host)) return [host];
   const found = await lookup(host, { all: true });
   // A hosts file may list the same address more than once.
@@ -79,7 +79,7 @@ async function addressesOf(host: string): Promise<readonly string[]> {
 }
 
 /** The name that the user gave, if it is not the address itself. */
-function nameOf(address: Address, host: string): string | undefined {
+function givenName(address: Address, host: string): string | undefined {
   return address.host === host ? undefined : addressText(address);
 }
 

@@ -23,7 +23,7 @@ export async function bindClientListeners(
   const { more = [] } = listeners;
   const addresses = more.map(({ at }) => at.host);
   const tls = listeners.tls && withOwnCertificate(listeners.tls, [listen.host, ...addresses]);
-  const rulesOf = (secure: boolean, serves: ListenerMode["serves"]): ListenerRules => {
+  const createRules = (secure: boolean, serves: ListenerMode["serves"]): ListenerRules => {
     if (!secure) return { serves };
     if (tls === undefined) throw new RangeError("TLS without a certificate");
     return { serves, tls };
@@ -36,10 +36,11 @@ export async function bindClientListeners(
   const open: (Address & Binding)[] = [];
   const bind = async (at: Address, mode: Binding): Promise<Bound> => {
     // The same address may be given twice, as in http://localhost:2379,http://127.0.0.1:2379.
-    if (open.some((other) => isWithin({ ...at, ...mode }, other))) return { ...at, close: nothing };
+    if (open.some((other) => isWithin({ ...at, ...mode }, other)))
+      return { ...at, close: closeNothing };
 
-    const rules = { ...rulesOf(mode.secure, mode.serves), allowsPlain: mode.allowsPlain };
-    let bound: Bound & Address = { host: at.host, port: 0, close: nothing };
+    const rules = { ...createRules(mode.secure, mode.serves), allowsPlain: mode.allowsPlain };
+    let bound: Bound & Address = { host: at.host, port: 0, close: closeNothing };
     if (at.path !== undefined) await listener.listenUnix({ path: at.path }, rules);
     else bound = await listener.listen({ ...at, reusePort: listeners.reusePort === true }, rules);
     open.push({ ...at, host: bound.host, port: bound.port, ...mode });
@@ -72,7 +73,7 @@ const isSame = (a: Address, b: Address): boolean =>
   addressText(a) === addressText(b) && (a.port !== 0 || a.path !== undefined);
 
 /** Converts the settings of the listener to limits of the HTTP/2 server. */
-export function http2LimitsOf({
+export function toHttp2Limits({
   streamsMax,
   keepAlive,
 }: ClientListeners = {}): Partial<Http2Limits> {
@@ -89,7 +90,7 @@ export function http2LimitsOf({
   };
 }
 
-const nothing = (): Promise<void> => Promise.resolve();
+const closeNothing = (): Promise<void> => Promise.resolve();
 
 /** Whether `other` already accepts all connections to `address` and serves them in the same way. */
 function isWithin(address: Address & Binding, other: Address & Binding): boolean {
@@ -100,7 +101,7 @@ function isWithin(address: Address & Binding, other: Address & Binding): boolean
   return isAny || address.host === other.host;
 }
 
-export function accessOf({
+export function toAccessRules({
   cors = ["*"],
   hostWhitelist = ["*"],
 }: ClientListeners = {}): AccessRules {

@@ -19,7 +19,7 @@ import type {
 } from "../../proxy/protocol.ts";
 import { ProxyConnection } from "../../proxy/proxyConnection.ts";
 import { proxyMethods } from "../../proxy/proxyMethods.ts";
-import { messageOf } from "../failure.ts";
+import { describeMemberFailure } from "../failure.ts";
 import type { HostResources } from "../resources.ts";
 import type { RunningMember } from "../startup.ts";
 import { binding } from "./bindError.ts";
@@ -87,7 +87,7 @@ export class MemberProxy {
       );
       return { port: (this.#server.address() as AddressInfo).port };
     } catch (error) {
-      return { error: messageOf(error, this.#host.data) };
+      return { error: describeMemberFailure(error, this.#host.data) };
     }
   }
 

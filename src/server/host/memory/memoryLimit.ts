@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import type { MemoryBudget } from "../../../base/memory/memoryBudget.ts";
-import { memoryLimitsOf, supportedMemoryBytes } from "../../../base/memory/memoryLimits.ts";
+import { computeMemoryLimits, supportedMemoryBytes } from "../../../base/memory/memoryLimits.ts";
 import type { Log } from "../../../base/ports.ts";
 
 export interface MemorySystem {
@@ -47,7 +47,7 @@ const thisSystem: MemorySystem = {
  * @param members the number of members in the process.
  * @param configuredBytes replaces the limit of the process; 0 if it is not set.
  */
-export function memoryBudgetOf(
+export function computeMemoryBudget(
   members: number,
   configuredBytes = 0,
   system = thisSystem,
@@ -61,7 +61,7 @@ export function memoryBudgetOf(
 
 export function logMemoryBudget(log: Log, budget: MemoryBudget, connections: number): void {
   const { bytes, source, members, heapBytes } = budget;
-  const { indexBytes } = memoryLimitsOf(budget);
+  const { indexBytes } = computeMemoryLimits(budget);
   const fields = { bytes, source, members, heapBytes, indexBytes, connections };
 
   if (!Number.isFinite(bytes)) {

@@ -2,7 +2,7 @@
 import { RateLimitedLog } from "../../../base/rateLimitedLog.ts";
 import { systemClock } from "../../../base/system.ts";
 import type { HostResources } from "../resources.ts";
-import { logMemoryBudget, type MemorySystem, memoryBudgetOf } from "./memoryLimit.ts";
+import { computeMemoryBudget, logMemoryBudget, type MemorySystem } from "./memoryLimit.ts";
 
 const checkEveryMs = 5_000;
 
@@ -34,7 +34,7 @@ function followLimit(host: Host, system: MemorySystem | undefined): void {
   const { bytes: previous, source, members, heapBytes } = memory.budget;
   if (source === "setting") return;
 
-  const budget = { ...memoryBudgetOf(members, 0, system), heapBytes };
+  const budget = { ...computeMemoryBudget(members, 0, system), heapBytes };
   if (budget.bytes === previous) return;
 
   memory.setBudget(budget);

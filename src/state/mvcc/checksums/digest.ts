@@ -25,7 +25,7 @@ export function mixBytes(digest: number, bytes: Uint8Array, from: number, to: nu
 }
 
 /** @returns 32 unsigned bits, each of which depends on every bit of `digest`. */
-export function finished(digest: number): number {
+export function finalizeDigest(digest: number): number {
   let h = digest;
   h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);
   h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35);
@@ -44,5 +44,5 @@ function wordAt(bytes: Uint8Array, at: number): number {
 /** Computes the digest of one record. To get the digest of a set, XOR those of its records. */
 export function recordDigest(...fields: readonly (string | number | boolean)[]): number {
   const bytes = Buffer.from(JSON.stringify(fields));
-  return finished(mixBytes(0, bytes, 0, bytes.length));
+  return finalizeDigest(mixBytes(0, bytes, 0, bytes.length));
 }

@@ -2,7 +2,7 @@
 // rows, so members can compare it however large their stores are. It is part of the peer protocol.
 import { copyBytes, emptyBytes } from "../../../base/bytes.ts";
 import type { Index } from "../index/index.ts";
-import { finished, mixBytes, mixInteger } from "./digest.ts";
+import { finalizeDigest, mixBytes, mixInteger } from "./digest.ts";
 
 export class KeyDigestRun {
   readonly #index: Index;
@@ -26,7 +26,7 @@ export class KeyDigestRun {
 
     const [next] = slots.splice(keysMax);
     for (const slot of slots) this.#add(slot);
-    if (next === undefined) return finished(this.#digest);
+    if (next === undefined) return finalizeDigest(this.#digest);
 
     const { bytes, from, to } = this.#index.key(next);
     this.#nextKey = copyBytes(bytes.subarray(from, to));

@@ -1,8 +1,8 @@
 // The two checksums of history. Each receives the rows that compaction keeps, oldest first.
 import { utf8Bytes } from "../../../base/bytes.ts";
 import { crc32c } from "../../../base/crc.ts";
-import { EtcdKeyWriter, etcdValueOf } from "../rows/etcdRow.ts";
-import { finished, mixBytes, mixInteger } from "./digest.ts";
+import { EtcdKeyWriter, toEtcdValue } from "../rows/etcdRow.ts";
+import { finalizeDigest, mixBytes, mixInteger } from "./digest.ts";
 
 export interface RowSum {
   add(main: number, sub: number, stored: Uint8Array): void;
@@ -23,7 +23,7 @@ export class PeerSum implements RowSum {
   }
 
   get value(): number {
-    return finished(this.#digest);
+    return finalizeDigest(this.#digest);
   }
 }
 
@@ -50,15 +50,15 @@ export class EtcdSum implements RowSum {
 
   add(main: number, sub: number, stored: Uint8Array): void {
     const key = this.#keys.write(main, sub, stored);
-    const value = etcdValueOf(stored);
+    const value = toEtcdValue(stored);
     if (main > this.#compacted || this.#isPresent(main, sub, stored)) {
-      this.#sum = extended(extended(this.#sum, key), value);
+      this.#sum = extendCrc(extendCrc(this.#sum, key), value);
     }
 
     if (this.#sumIfNoKeyPresent === undefined) return;
     this.#sumIfNoKeyPresent = this.#isPresent(main, sub, stored)
       ? undefined
-      : extended(extended(this.#sumIfNoKeyPresent, key), value);
+      : extendCrc(extendCrc(this.#sumIfNoKeyPresent, key), value);
   }
 
   get value(): number {
@@ -66,4 +66,4 @@ export class EtcdSum implements RowSum {
   }
 }
 
-const extended = (sum: number, bytes: Uint8Array): number => crc32c(bytes, 0, bytes.length, sum);
+const extendCrc = (sum: number, bytes: Uint8Array): number => crc32c(bytes, 0, bytes.length, sum);

@@ -15,12 +15,12 @@ import { NumberRuns } from "./numberRuns.ts";
 import { sortByKey, sortInSteps } from "./sortByKey.ts";
 import { type KeyBounds, SortedKeys } from "./sortedKeys.ts";
 
-interface RevisionOf {
+interface ChangeRevision {
   readonly main: number;
   readonly sub: number;
 }
 
-interface Put extends RevisionOf {
+interface Put extends ChangeRevision {
   readonly created: number;
   readonly version: number;
 }
@@ -132,7 +132,7 @@ export class Index {
    * @param first revision of the first tombstone; the others follow in the order of keys.
    * @param count `countAlive` of the range.
    */
-  endAll(range: KeyBounds, first: RevisionOf, count: number): SlotList {
+  endAll(range: KeyBounds, first: ChangeRevision, count: number): SlotList {
     const ended = this.#pendingDeletes.begin(count, first);
     this.#isSettled = false;
     this.#sorted.endAll(range, ended);
@@ -140,7 +140,7 @@ export class Index {
   }
 
   /** Like `endAll`, for slots in any order. The call may sort them. */
-  deleteMany(slots: Uint32Array, first: RevisionOf): SlotList {
+  deleteMany(slots: Uint32Array, first: ChangeRevision): SlotList {
     const ended = this.#pendingDeletes.begin(slots.length, first);
     this.#isSettled = false;
 
@@ -252,7 +252,7 @@ export class Index {
   }
 
   /** The version visible just before a change, which may be one of another key. */
-  before(slot: number, { main, sub }: RevisionOf): KeyVersion | undefined {
+  before(slot: number, { main, sub }: ChangeRevision): KeyVersion | undefined {
     this.#settle(slot);
     return this.#histories.before(slot, main, sub);
   }

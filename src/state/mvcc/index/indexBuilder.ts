@@ -105,11 +105,11 @@ export class IndexBuilder {
   add(heads: RowHeads): void {
     assert(this.#isSorted || this.#sorting === undefined, "no rows arrive during a sort");
     this.#rows += heads.count;
-    const count = this.#takeLeftovers(heads);
+    const count = this.#takeUncommitted(heads);
     for (let from = 0; from < count; from += groupRows) {
       const to = Math.min(from + groupRows, count);
       this.#index.restore(heads.keys, heads.keyOffsets.subarray(from, to + 1), this.#slots);
-      this.#enter(heads, from, to);
+      this.#recordChanges(heads, from, to);
       if (heads.leases !== undefined || this.#leasePages.size > 0) {
         this.#noteLeases(heads, from, to);
       }
@@ -142,7 +142,7 @@ export class IndexBuilder {
   }
 
   /** Notes the rows after the saved revision, and returns the number of rows before them. */
-  #takeLeftovers({ count, numbers }: RowHeads): number {
+  #takeUncommitted({ count, numbers }: RowHeads): number {
     const mainOf = (row: number): number => numbers[headFields * row + HeadField.main] ?? 0;
     let kept = count;
     while (kept > 0 && mainOf(kept - 1) > this.revision) kept--;
@@ -152,7 +152,7 @@ export class IndexBuilder {
     return kept;
   }
 
-  #enter({ numbers }: RowHeads, from: number, to: number): void {
+  #recordChanges({ numbers }: RowHeads, from: number, to: number): void {
     const index = this.#index;
     for (let row = from; row < to; row++) {
       const slot = this.#slots[row - from] ?? 0;

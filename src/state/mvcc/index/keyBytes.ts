@@ -73,8 +73,8 @@ export class KeyBytes {
     }
 
     const units = this.#units[number] ?? noUnits;
-    const freedCount = (this.#freedUnitCounts[number] ?? 0) + unitsOf(length);
-    units[(address & 0xffff) - 1] = -unitsOf(length);
+    const freedCount = (this.#freedUnitCounts[number] ?? 0) + countUnits(length);
+    units[(address & 0xffff) - 1] = -countUnits(length);
     this.#freedUnitCounts[number] = freedCount;
     if (freedCount > freeShareMax * units.length) this.#sparseSlabs.add(number);
   }
@@ -101,7 +101,7 @@ export class KeyBytes {
         at -= owner;
       } else {
         const length = move(owner, (number << 16) | (at + 1));
-        at += unitsOf(length);
+        at += countUnits(length);
       }
       owner = units[at] ?? 0;
     }
@@ -140,7 +140,7 @@ export class KeyBytes {
   }
 
   #place(length: number, owner: number): number {
-    const count = unitsOf(length);
+    const count = countUnits(length);
     let units =
       this.#currentSlabIndex < 0 ? noUnits : (this.#units[this.#currentSlabIndex] ?? noUnits);
     // An empty key also needs an address within the slab.
@@ -181,6 +181,6 @@ export class KeyBytes {
 }
 
 /** The count includes the unit that holds the owner. */
-const unitsOf = (length: number): number => 1 + ((length + 3) >>> 2);
+const countUnits = (length: number): number => 1 + ((length + 3) >>> 2);
 
-export const storedKeyBytes = (length: number): number => 4 * unitsOf(length);
+export const storedKeyBytes = (length: number): number => 4 * countUnits(length);

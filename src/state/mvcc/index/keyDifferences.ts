@@ -22,13 +22,16 @@ interface CodedSlots {
 }
 
 /** @returns undefined if two keys share too long a prefix. */
-export function codesOf(table: KeyTable, { slots, count }: CodedSlots): Uint16Array | undefined {
+export function computeCodes(
+  table: KeyTable,
+  { slots, count }: CodedSlots,
+): Uint16Array | undefined {
   const codes = new Uint16Array(slots.length);
   for (let i = 1; i < count; i++) {
     const key = table.span(slots[i] ?? noKey);
     table.compare(slots[i - 1] ?? noKey, key, 0);
     if (table.commonPrefixLength > offsetMax) return undefined;
-    codes[i] = codeOf(key, table.commonPrefixLength);
+    codes[i] = packCode(key, table.commonPrefixLength);
   }
   return codes;
 }
@@ -43,14 +46,14 @@ export function insertCode(
   codes: Uint16Array,
   key: ByteSpan,
 ): number | undefined {
-  let position = closestTo(key, codes, count);
+  let position = findClosest(key, codes, count);
   const closest = slots[position] ?? noKey;
   const isAfter = table.compare(closest, key, 0) < 0;
   const offset = table.commonPrefixLength;
   if (offset > offsetMax) return undefined;
 
   if (isAfter) {
-    const code = codeOf(key, offset);
+    const code = packCode(key, offset);
     position++;
     while (position < count && (codes[position] ?? 0) < code) position++;
     codes.copyWithin(position + 1, position, count);
@@ -59,7 +62,7 @@ export function insertCode(
     while (position > 0 && offsetOf(codes[position] ?? 0) > offset) position--;
     // The new key takes over the code of its successor.
     codes.copyWithin(position + 1, position, count);
-    codes[position + 1] = codeOf(table.span(closest), offset);
+    codes[position + 1] = packCode(table.span(closest), offset);
   }
   return position;
 }
@@ -73,7 +76,7 @@ export function removeCode(codes: Uint16Array, position: number, count: number):
 }
 
 /** The position of a key with the longest prefix in common with `key`. */
-function closestTo(key: ByteSpan, codes: Uint16Array, count: number): number {
+function findClosest(key: ByteSpan, codes: Uint16Array, count: number): number {
   const length = key.to - key.from;
   let closest = 0;
   // Later keys that differ beyond this offset belong to a branch that was not taken.
@@ -83,7 +86,7 @@ function closestTo(key: ByteSpan, codes: Uint16Array, count: number): number {
     const offset = offsetOf(code);
     if (offset > limit) continue;
     limit = offset;
-    if (offset < length && code === codeOf(key, offset)) {
+    if (offset < length && code === packCode(key, offset)) {
       closest = i;
       limit = offsetMax;
     }
@@ -91,7 +94,7 @@ function closestTo(key: ByteSpan, codes: Uint16Array, count: number): number {
   return closest;
 }
 
-const codeOf = ({ bytes, from }: ByteSpan, offset: number): number =>
+const packCode = ({ bytes, from }: ByteSpan, offset: number): number =>
   ((offsetMax - offset) << 8) | (bytes[from + offset] ?? 0);
 
 const offsetOf = (code: number): number => offsetMax - (code >>> 8);

@@ -31,7 +31,7 @@ export function keyHash(seed: HashSeed, bytes: Uint8Array, from: number, to: num
       word = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8);
       word |= ((bytes[at + 2] ?? 0) << 16) | ((bytes[at + 3] ?? 0) << 24);
     } else if (step === words) {
-      word = tailOf(bytes, tailAt, to) | ((to - from) << 24);
+      word = readTail(bytes, tailAt, to) | ((to - from) << 24);
     } else if (step === words + 1) {
       v2 ^= 0xff;
     }
@@ -52,7 +52,7 @@ export function keyHash(seed: HashSeed, bytes: Uint8Array, from: number, to: num
   return v1 ^ v3;
 }
 
-function tailOf(bytes: Uint8Array, from: number, to: number): number {
+function readTail(bytes: Uint8Array, from: number, to: number): number {
   let word = 0;
   for (let at = to - 1; at >= from; at--) word = (word << 8) | (bytes[at] ?? 0);
   return word;

@@ -70,12 +70,12 @@ export class KeyHistories {
   beforePut(slot: number): void {
     this.#open(slot);
     const isLong = this.#count + 1 >= longCountMin;
-    this.#remember(isLong ? 1 : 0, this.#table.sub(slot) > 0);
+    this.#appendLastChange(isLong ? 1 : 0, this.#table.sub(slot) > 0);
   }
 
   beforeTombstone(slot: number): void {
     this.#open(slot);
-    this.#remember(0, false);
+    this.#appendLastChange(0, false);
   }
 
   /** The version visible at a revision; undefined if there was none. */
@@ -158,7 +158,7 @@ export class KeyHistories {
    * @param spareCount further changes for which the run must have space.
    * @param needsSubs widens the run now, so that a deletion does not have to.
    */
-  #remember(spareCount: number, needsSubs: boolean): void {
+  #appendLastChange(spareCount: number, needsSubs: boolean): void {
     const table = this.#table;
     const slot = this.#slot;
     const count = this.#count;
@@ -182,7 +182,7 @@ export class KeyHistories {
     page[at + Generation.tombstone] = count;
     page[at + Generation.created] = table.created(slot);
     page[at + Generation.lastVersion] = table.lastVersion(slot);
-    this.#words[head + Head.shape] = shapeOf(this.#generationCount + 1, width);
+    this.#words[head + Head.shape] = packShape(this.#generationCount + 1, width);
   }
 
   #open(slot: number): void {
@@ -214,9 +214,9 @@ export class KeyHistories {
    * @param places what the run needs besides its head and its present generations.
    */
   #move(from: number, width: number, places: number): void {
-    const firstGeneration = this.#generationOf(from);
+    const firstGeneration = this.#findGeneration(from);
     const generationCount = this.#generationCount - firstGeneration;
-    const runPlaces = runPlacesOf(headPlaces + places + generationPlaces * generationCount);
+    const runPlaces = roundUpRunPlaces(headPlaces + places + generationPlaces * generationCount);
     const address = this.#runs.take(runPlaces, this.#slot);
     const target = this.#runs.page(address);
     const { numbers: page, words } = target;
@@ -224,7 +224,7 @@ export class KeyHistories {
 
     const count = this.#count - from;
     words[2 * place + Head.count] = count;
-    words[2 * place + Head.shape] = shapeOf(generationCount, width);
+    words[2 * place + Head.shape] = packShape(generationCount, width);
     words[2 * place + Head.lastSub] = this.#lastSub;
 
     const start = place + headPlaces;
@@ -293,13 +293,13 @@ export class KeyHistories {
   }
 
   #created(position: number): number {
-    const generation = this.#generationOf(position);
+    const generation = this.#findGeneration(position);
     if (generation === this.#generationCount) return this.#table.created(this.#slot);
     return this.#generationField(generation, Generation.created);
   }
 
   #version(position: number): number {
-    const generation = this.#generationOf(position);
+    const generation = this.#findGeneration(position);
     const isLast = generation === this.#generationCount;
     const version = isLast ? this.#table.version(this.#slot) : 0;
     if (version > 0) return version - (this.#count - position);
@@ -314,7 +314,7 @@ export class KeyHistories {
   }
 
   /** The number of generations whose tombstone is before this position. */
-  #generationOf(position: number): number {
+  #findGeneration(position: number): number {
     let low = 0;
     let high = this.#generationCount;
     while (low < high) {
@@ -334,13 +334,14 @@ export class KeyHistories {
   }
 }
 
-const shapeOf = (generationCount: number, width: number): number => 2 * generationCount + width - 1;
+const packShape = (generationCount: number, width: number): number =>
+  2 * generationCount + width - 1;
 
 /**
  * Size of the run for this many numbers: a power of two, or one change more, so that the space for
  * a deletion never doubles a long run.
  */
-function runPlacesOf(places: number): number {
+function roundUpRunPlaces(places: number): number {
   const power = Math.max(runPlacesMin, 1 << (32 - Math.clz32(places - 1)));
   const extended = power / 2 + Width.subs;
   return power / 2 > longCountMin && places <= extended ? extended : power;

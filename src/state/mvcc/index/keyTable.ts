@@ -11,7 +11,7 @@
 //   buckets   0 ... split ... size | ... size + split
 //             <-- split --><- not yet ->|<- other halves ->
 import { unreachable } from "../../../base/assert.ts";
-import { type ByteSpan, latin1Of } from "../../../base/bytes.ts";
+import { type ByteSpan, sliceToLatin1 } from "../../../base/bytes.ts";
 import type { RowHead } from "../../../protocol/proto/row.ts";
 import { KeyBytes, storedKeyBytes } from "./keyBytes.ts";
 import { type HashSeed, keyHash } from "./keyHash.ts";
@@ -313,7 +313,7 @@ export class KeyTable {
   /** The key as latin1. */
   text(slot: number): string {
     const { bytes, from, to } = this.span(slot);
-    return latin1Of(bytes, from, to);
+    return sliceToLatin1(bytes, from, to);
   }
 
   /** Position of the key's bytes, which never change. */

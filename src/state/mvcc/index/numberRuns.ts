@@ -74,7 +74,7 @@ export class NumberRuns {
       return;
     }
 
-    const size = this.#sizeClassOf(runPlaces);
+    const size = this.#getOrAddSizeClass(runPlaces);
     size.runCount--;
     const last = addressAt(size, size.runCount);
     if (last !== address) this.#move(last, address);
@@ -89,7 +89,7 @@ export class NumberRuns {
   }
 
   #append(places: number): number {
-    const size = this.#sizeClassOf(places);
+    const size = this.#getOrAddSizeClass(places);
     if (size.runCount === size.pageNumbers.length * size.runsPerPage) {
       size.pageNumbers.push(this.#addPage(places, size.runsPerPage));
     }
@@ -114,7 +114,7 @@ export class NumberRuns {
     this.#onMoved(target.words[to] ?? 0, newAddress);
   }
 
-  #sizeClassOf(places: number): SizeClass {
+  #getOrAddSizeClass(places: number): SizeClass {
     let size = this.#sizeClasses.get(places);
     if (size === undefined) {
       size = { runsPerPage: Math.floor(pagePlaces / places), pageNumbers: [], runCount: 0 };

@@ -184,7 +184,7 @@ class KeySort {
     let low = 255;
     let high = 0;
     for (let at = itemWords * from; at < itemWords * to; at += itemWords) {
-      const byte = byteOf(items, at, digit);
+      const byte = readWindowByte(items, at, digit);
       places[byte] = (places[byte] ?? 0) + 1;
       if (byte < low) low = byte;
       if (byte > high) high = byte;
@@ -197,7 +197,7 @@ class KeySort {
     const spare = this.#scratchItems;
     const places = this.#bucketOffsets;
     for (let at = itemWords * from; at < itemWords * to; at += itemWords) {
-      const byte = byteOf(items, at, digit);
+      const byte = readWindowByte(items, at, digit);
       const place = places[byte] ?? 0;
       places[byte] = place + 1;
       copyItem(items, at, spare, itemWords * place);
@@ -244,7 +244,7 @@ function wordAt(bytes: Uint8Array, from: number, end: number): number {
   return word;
 }
 
-function byteOf(items: Int32Array, at: number, digit: number): number {
+function readWindowByte(items: Int32Array, at: number, digit: number): number {
   return ((items[at + (digit >>> 2)] ?? 0) << (8 * (digit & 3))) >>> 24;
 }
 

@@ -9,7 +9,7 @@ import { assert } from "../../../base/assert.ts";
 import { type ByteSpan, spanOf } from "../../../base/bytes.ts";
 import type { DeletedChunk, DeletedKeys } from "../deletedKeys.ts";
 import { FirstKeys } from "./firstKeys.ts";
-import { codesOf, insertCode, removeCode } from "./keyDifferences.ts";
+import { computeCodes, insertCode, removeCode } from "./keyDifferences.ts";
 import { type KeyTable, noKey } from "./keyTable.ts";
 
 interface Chunk extends DeletedChunk {
@@ -106,14 +106,14 @@ export class SortedKeys {
    * @returns the slots in ascending order of keys.
    */
   deleteMany(slots: Uint32Array, slotEnd: number): Uint32Array {
-    const marks = bitsOf(slots, slotEnd);
+    const marks = buildBitmap(slots, slotEnd);
     const found = new Uint32Array(slots.length);
     const start = this.#firstKeys.find(this.#table.span(slots[0] ?? noKey));
     let count = 0;
     const visit = (chunks: readonly Chunk[]): void => {
       for (const chunk of chunks) {
         if (count === slots.length) return;
-        count = endMarked(chunk, marks, found, count);
+        count = deleteMarked(chunk, marks, found, count);
       }
     };
 
@@ -179,8 +179,8 @@ export class SortedKeys {
 
   /** Number of deleted keys and of all keys in a range. Compares keys only at both ends of it. */
   countDead(range: KeyBounds): { readonly dead: number; readonly all: number } {
-    const [first, from] = this.#placeOf(range.from);
-    const [last, to] = range.to ? this.#placeOf(range.to) : [this.#chunks.length, 0];
+    const [first, from] = this.#locate(range.from);
+    const [last, to] = range.to ? this.#locate(range.to) : [this.#chunks.length, 0];
 
     const sum = { dead: 0, all: 0 };
     for (let at = first; at <= last; at++) {
@@ -206,7 +206,7 @@ export class SortedKeys {
   }
 
   /** The chunk, and the position in it, of the first key that is not below `key`. */
-  #placeOf(key: Uint8Array): readonly [chunk: number, place: number] {
+  #locate(key: Uint8Array): readonly [chunk: number, place: number] {
     const span = spanOf(key);
     const at = Math.max(0, this.#firstKeys.find(span));
     const chunk = this.#chunks[at];
@@ -259,7 +259,7 @@ export class SortedKeys {
       }
     }
 
-    chunk.codes ??= codesOf(this.#table, chunk);
+    chunk.codes ??= computeCodes(this.#table, chunk);
     const added = this.#insertChunk(at + 1, right, dead);
     added.codes = chunk.codes?.slice().copyWithin(0, cut);
     chunk.count = cut;
@@ -267,7 +267,7 @@ export class SortedKeys {
   }
 
   #insertChunk(at: number, slots: ArrayLike<number>, dead: number): Chunk {
-    const chunk = chunkOf(slots, dead);
+    const chunk = createChunk(slots, dead);
     this.#chunks.splice(at, 0, chunk);
     this.#firstKeys.insert(at, this.#table.span(slots[0] ?? noKey));
     return chunk;
@@ -336,7 +336,7 @@ export class SortedKeys {
 }
 
 /** Uses one bit per slot, so that the marks of millions of keys fit the processor's cache. */
-function bitsOf(slots: Uint32Array, slotEnd: number): Uint8Array {
+function buildBitmap(slots: Uint32Array, slotEnd: number): Uint8Array {
   const bits = new Uint8Array((slotEnd >>> 3) + 1);
   for (let i = 0, { length } = slots; i < length; i++) {
     const slot = slots[i] ?? noKey;
@@ -346,7 +346,7 @@ function bitsOf(slots: Uint32Array, slotEnd: number): Uint8Array {
 }
 
 /** Writes the marked slots of a chunk to `found`, from `from` on, and returns where they end. */
-function endMarked(chunk: Chunk, marks: Uint8Array, found: Uint32Array, from: number): number {
+function deleteMarked(chunk: Chunk, marks: Uint8Array, found: Uint32Array, from: number): number {
   const { slots, count } = chunk;
   let to = from;
   for (let i = 0; i < count; i++) {
@@ -359,7 +359,7 @@ function endMarked(chunk: Chunk, marks: Uint8Array, found: Uint32Array, from: nu
   return to;
 }
 
-function chunkOf(slots: ArrayLike<number>, dead: number): Chunk {
+function createChunk(slots: ArrayLike<number>, dead: number): Chunk {
   // A chunk is split only after it has exceeded the limit, so it needs one more slot.
   const own = new Uint32Array(chunkSlotsMax + 1);
   own.set(slots);

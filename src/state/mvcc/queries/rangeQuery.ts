@@ -50,7 +50,7 @@ export function hasFilter(query: RangeQuery): boolean {
   );
 }
 
-export function passes(query: RangeQuery, { modified, created }: KeyVersion): boolean {
+export function passesFilters(query: RangeQuery, { modified, created }: KeyVersion): boolean {
   return (
     (query.minModRevision === 0 || modified >= query.minModRevision) &&
     (query.maxModRevision === 0 || modified <= query.maxModRevision) &&

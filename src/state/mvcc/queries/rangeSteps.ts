@@ -3,15 +3,22 @@
 // another order, rows follow after all keys were visited. The caller must hold the revision
 // (revisionHolds.ts).
 
-import { copyOf } from "../../../base/bytes.ts";
+import { copySpan } from "../../../base/bytes.ts";
 import { rowValue, withoutValue } from "../../../protocol/proto/row.ts";
 import type { KeyVersion } from "../index/keyHistory.ts";
 import type { KeyBounds } from "../index/sortedKeys.ts";
 import type { ListRow, RowCursor, StepBounds } from "../rows/rowCursor.ts";
 import type { StoreState } from "../state.ts";
-import { hasFilter, keyRange, Order, passes, type RangeQuery, Target } from "./rangeQuery.ts";
+import {
+  hasFilter,
+  keyRange,
+  Order,
+  passesFilters,
+  type RangeQuery,
+  Target,
+} from "./rangeQuery.ts";
 import type { ResponseBytes } from "./responseBytes.ts";
-import { Match, rankOf } from "./sortedRuns.ts";
+import { computeRank, Match } from "./sortedRuns.ts";
 import { TopResults } from "./topResults.ts";
 
 export class RangeSteps {
@@ -69,8 +76,8 @@ export class RangeSteps {
     const isDown = sortOrder === Order.descend;
     const isByKey = query.countOnly || (query.sortTarget === Target.key && !isDown);
     // As in etcd, order NONE with a target other than KEY applies the limit before sorting.
-    const isCut = isByKey || (sortOrder === Order.none && !this.#hasFilter);
-    this.#matchingKeysMax = isCut ? this.#rowsMax + 1 : Number.POSITIVE_INFINITY;
+    const stopsAtLimit = isByKey || (sortOrder === Order.none && !this.#hasFilter);
+    this.#matchingKeysMax = stopsAtLimit ? this.#rowsMax + 1 : Number.POSITIVE_INFINITY;
     if (!isByKey) this.#topResults = new TopResults({ isDown, limit: this.#rowsMax });
   }
 
@@ -142,14 +149,14 @@ export class RangeSteps {
       const version = this.#select(slot);
       if (version === undefined) return this.#needsMoreKeys();
       if (this.#topResults === undefined) addRow(version.modified, version.sub);
-      else matches.push(this.#matchOf(version));
+      else matches.push(this.#createMatch(version));
       return true;
     });
 
     // In the descending order of keys, only the last matches can be returned.
     const candidates =
       this.#query.sortTarget === Target.key ? matches.slice(-this.#rowsMax) : matches;
-    for (const { main, sub } of this.#topResults?.firstOf(candidates) ?? []) addRow(main, sub);
+    for (const { main, sub } of this.#topResults?.selectFirst(candidates) ?? []) addRow(main, sub);
     return rows;
   }
 
@@ -163,8 +170,9 @@ export class RangeSteps {
     if (rowsLeft <= 0 || (isSorted && this.#query.sortTarget !== Target.value)) return;
 
     this.#state.index.visit({ from, to: this.#range.to }, (slot) => {
-      const version = this.#versionOf(slot);
-      const isRead = version !== undefined && (!this.#hasFilter || passes(this.#query, version));
+      const version = this.#findVersion(slot);
+      const isRead =
+        version !== undefined && (!this.#hasFilter || passesFilters(this.#query, version));
       if (!isRead) return list(undefined);
       if (!list(version)) return false;
       rowsLeft--;
@@ -186,7 +194,7 @@ export class RangeSteps {
     wanted.reverse();
   }
 
-  #versionOf(slot: number): KeyVersion | undefined {
+  #findVersion(slot: number): KeyVersion | undefined {
     const { index } = this.#state;
     return this.#subRevisionEnd === undefined
       ? index.at(slot, this.#revision)
@@ -200,7 +208,7 @@ export class RangeSteps {
     index.visit({ from, to: this.#range.to }, (slot) => {
       if (!this.#needsMoreKeys()) return false;
       if (this.#cursor.isStepOver) {
-        this.#nextKey = copyOf(index.key(slot));
+        this.#nextKey = copySpan(index.key(slot));
         return false;
       }
 
@@ -220,19 +228,19 @@ export class RangeSteps {
 
   /** Counts a key, and returns its version if the response may contain it. */
   #select(slot: number): KeyVersion | undefined {
-    const version = this.#versionOf(slot);
+    const version = this.#findVersion(slot);
     if (version === undefined) return undefined;
     if (!this.#wasCountedAtStart) this.#count++;
 
     if (this.#matched >= this.#matchingKeysMax) return undefined;
-    if (this.#hasFilter && !passes(this.#query, version)) return undefined;
+    if (this.#hasFilter && !passesFilters(this.#query, version)) return undefined;
     this.#matched++;
     return this.#topResults !== undefined || this.#matched <= this.#rowsMax ? version : undefined;
   }
 
   #take(version: KeyVersion, rows: Uint8Array[], matches: Match[]): void {
     if (this.#topResults !== undefined) {
-      matches.push(this.#matchOf(version));
+      matches.push(this.#createMatch(version));
     } else if (this.#endsWithRow) {
       this.#returnUnread(rows);
       this.#unread = { modified: version.modified, sub: version.sub };
@@ -247,7 +255,7 @@ export class RangeSteps {
     this.#unread = undefined;
   }
 
-  #matchOf(version: KeyVersion): Match {
+  #createMatch(version: KeyVersion): Match {
     const { modified: main, sub } = version;
     const place = this.#matched;
     switch (this.#query.sortTarget) {
@@ -259,7 +267,7 @@ export class RangeSteps {
         return new Match(main, place, version);
       case Target.value: {
         const row = this.#cursor.read(main, sub);
-        return new Match(rankOf(rowValue(row)), place, version, row);
+        return new Match(computeRank(rowValue(row)), place, version, row);
       }
       default:
         return new Match(place, place, version);

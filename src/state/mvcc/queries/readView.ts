@@ -2,7 +2,7 @@
 // key, and a plain list of current keys.
 
 import type { LeaseId, Revision } from "../../../base/brand.ts";
-import { copyOf, spanOf } from "../../../base/bytes.ts";
+import { copySpan, spanOf } from "../../../base/bytes.ts";
 import { errCompacted, errFutureRevision } from "../../../base/errors.ts";
 import { withoutValue } from "../../../protocol/proto/row.ts";
 import type { UsageRequest } from "../../../protocol/usage/report.ts";
@@ -12,7 +12,7 @@ import type { KeyBounds } from "../index/sortedKeys.ts";
 import type { StoreState } from "../state.ts";
 import { type ChangesQuery, type FoundChanges, keyChanges } from "./keyChanges.ts";
 import { keysPutAfter } from "./putKeys.ts";
-import { isByKey, keyRange, passes, type RangeQuery } from "./rangeQuery.ts";
+import { isByKey, keyRange, passesFilters, type RangeQuery } from "./rangeQuery.ts";
 import { RangeSteps } from "./rangeSteps.ts";
 import type { ResponseBytes } from "./responseBytes.ts";
 import type { RowSource } from "./rowSource.ts";
@@ -52,7 +52,7 @@ export class ReadView {
     this.#state.rows.attempt = responseBytes;
 
     const revision = query.revision <= 0 ? current : query.revision;
-    if (query.rangeEnd.length === 0) return this.#point(query, revision, responseBytes);
+    if (query.rangeEnd.length === 0) return this.#readSingleKey(query, revision, responseBytes);
     const isPlainList =
       revision === current && (query.countOnly || (isByKey(query) && !query.keysOnly));
     if (isPlainList) return this.#listNow(query, responseBytes);
@@ -167,7 +167,7 @@ export class ReadView {
     let seen = 0;
     index.visit(range, (slot) => {
       if (seen === keysMax) {
-        next = copyOf(index.key(slot));
+        next = copySpan(index.key(slot));
         return false;
       }
 
@@ -236,7 +236,7 @@ export class ReadView {
     return version === undefined ? 0 : this.#state.rows.valueBytes(version.modified, version.sub);
   }
 
-  leaseOf({ modified, sub }: KeyVersion): LeaseId {
+  readLease({ modified, sub }: KeyVersion): LeaseId {
     return this.#state.rows.lease(modified, sub);
   }
 
@@ -244,13 +244,14 @@ export class ReadView {
     return version !== undefined && this.#state.rows.mayWait(version.modified, version.sub);
   }
 
-  #point(query: RangeQuery, revision: number, responseBytes?: ResponseBytes): RangeRows {
+  #readSingleKey(query: RangeQuery, revision: number, responseBytes?: ResponseBytes): RangeRows {
     const { index, rows } = this.#state;
     const slot = index.find(spanOf(query.key));
     if (slot === noKey) return nothing;
     const version = index.at(slot, revision);
     if (version === undefined) return nothing;
-    if (query.countOnly || !passes(query, version)) return { rows: noRows, more: false, count: 1 };
+    if (query.countOnly || !passesFilters(query, version))
+      return { rows: noRows, more: false, count: 1 };
 
     const read = rows.read(version.modified, version.sub);
     const row = query.keysOnly ? withoutValue(read) : read;

@@ -36,7 +36,7 @@ export class Match {
 const rankedBytes = 6;
 
 /** The first bytes of a value as a number, which sorts like those bytes. */
-export function rankOf(value: Uint8Array): number {
+export function computeRank(value: Uint8Array): number {
   let rank = 0;
   for (let i = 0; i < rankedBytes; i++) rank = rank * 256 + (value[i] ?? 0);
   return rank;
@@ -118,18 +118,18 @@ class PackedRun implements Run<Match> {
       this.#numbers.set([rank, place, main, sub, end], fields * at);
     }
 
-    this.next = this.#find();
+    this.next = this.#unpackMatch();
   }
 
   /** @returns false if nothing is left. */
   advance(): boolean {
     this.#at++;
     if (fields * this.#at >= this.#numbers.length) return false;
-    this.next = this.#find();
+    this.next = this.#unpackMatch();
     return true;
   }
 
-  #find(): Match {
+  #unpackMatch(): Match {
     const from = fields * this.#at;
     const rowFrom = this.#at === 0 ? 0 : this.#number(from - 1);
     const at = { modified: this.#number(from + 2), sub: this.#number(from + 3) };

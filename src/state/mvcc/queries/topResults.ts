@@ -52,7 +52,7 @@ export class TopResults {
   }
 
   /** Selects the results from a complete list of matches. Takes ownership of the array. */
-  firstOf(matches: Match[]): readonly Match[] {
+  selectFirst(matches: Match[]): readonly Match[] {
     const runs = this.#runs;
     // etcd's clients ask for the first or last key of a lock's queue.
     if (this.#limit === 1 && matches.length > 0) {

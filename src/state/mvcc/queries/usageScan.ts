@@ -6,7 +6,7 @@
 // list, and is exact for any number of prefixes.
 //
 // Counters per prefix would add work to every write, and need a fixed separator and depth.
-import { copyOf } from "../../../base/bytes.ts";
+import { copySpan } from "../../../base/bytes.ts";
 import { fullMemoryLimits } from "../../../base/memory/memoryLimits.ts";
 import type { Task } from "../../../base/task.ts";
 import type { UsageLists, UsageRequest } from "../../../protocol/usage/report.ts";
@@ -77,7 +77,7 @@ export class UsageScan {
     let next: Uint8Array | undefined;
     this.#listed = 0;
     index.visit(range, (slot) => {
-      if (this.#isStepFull || !this.#listRowsOf(slot)) next = copyOf(index.key(slot));
+      if (this.#isStepFull || !this.#listKeyRows(slot)) next = copySpan(index.key(slot));
       return next === undefined;
     });
     return next;
@@ -88,7 +88,7 @@ export class UsageScan {
   }
 
   /** Lists a key's rows, newest first. Returns false if the next step must continue with it. */
-  #listRowsOf(slot: number): boolean {
+  #listKeyRows(slot: number): boolean {
     // An unfinished key has changes after the held revision, so it is still the first in the range.
     const revision = this.#unlistedRevision ?? this.#revision;
     this.#unlistedRevision = undefined;

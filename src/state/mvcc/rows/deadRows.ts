@@ -50,8 +50,8 @@ export class DeadRows {
     if (sub === 0) {
       page.bits[place >>> 5] = (page.bits[place >>> 5] ?? 0) | (1 << (place & 31));
     } else {
-      const name = place * two32 + sub - (sub & 31);
-      page.others.set(name, (page.others.get(name) ?? 0) | (1 << (sub & 31)));
+      const wordKey = place * two32 + sub - (sub & 31);
+      page.others.set(wordKey, (page.others.get(wordKey) ?? 0) | (1 << (sub & 31)));
     }
     this.#count++;
   }
@@ -113,10 +113,10 @@ export class DeadRows {
 }
 
 /** Removes the lowest row of the next word, and returns its sub revision. */
-function takeSub(open: OpenPage, name: number): number {
-  const word = open.page.others.get(name) ?? 0;
+function takeSub(open: OpenPage, wordKey: number): number {
+  const word = open.page.others.get(wordKey) ?? 0;
   const lowest = word & -word;
   if (word === lowest) open.next++;
-  else open.page.others.set(name, word ^ lowest);
-  return (name % two32) + 31 - Math.clz32(lowest);
+  else open.page.others.set(wordKey, word ^ lowest);
+  return (wordKey % two32) + 31 - Math.clz32(lowest);
 }

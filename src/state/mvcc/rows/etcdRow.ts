@@ -21,17 +21,17 @@ export class EtcdKeyWriter {
 }
 
 /** For a deletion, etcd only stores the key. */
-export function etcdValueOf(stored: Uint8Array): Uint8Array {
+export function toEtcdValue(stored: Uint8Array): Uint8Array {
   const row = rowOfStored(stored);
   return isTombstone(stored) ? rowKeyField(row) : row;
 }
 
 /** The length of the value as etcd stores it. */
 export function etcdValueBytes(stored: Uint8Array): number {
-  return isTombstone(stored) ? etcdValueOf(stored).length : stored.length - 1;
+  return isTombstone(stored) ? toEtcdValue(stored).length : stored.length - 1;
 }
 
-export function etcdRevisionOf(main: number): Buffer {
+export function encodeEtcdRevision(main: number): Buffer {
   const bytes = Buffer.alloc(revisionBytes);
   writeRevision(bytes, main, 0);
   return bytes;

@@ -153,7 +153,7 @@ export class RecentRows {
       this.#open(main, row);
     } else {
       assert(
-        main === this.#nextRevision - 1 && row === this.#rowOf(main, sub),
+        main === this.#nextRevision - 1 && row === this.#findRowNumber(main, sub),
         "rows come in order",
       );
     }
@@ -181,7 +181,7 @@ export class RecentRows {
   appendRun(main: number, sub: number, run: RowRun): void {
     if (sub === 0) this.#open(main, this.#nextRow);
     assert(
-      main === this.#nextRevision - 1 && this.#nextRow === this.#rowOf(main, sub),
+      main === this.#nextRevision - 1 && this.#nextRow === this.#findRowNumber(main, sub),
       "rows come in order",
     );
 
@@ -202,7 +202,7 @@ export class RecentRows {
   }
 
   copyAt(main: number, sub: number): RowCopy | undefined {
-    const slot = this.#copies.length === 0 ? undefined : this.#slotOf(main, sub);
+    const slot = this.#copies.length === 0 ? undefined : this.#findSlot(main, sub);
     const slab = slot === undefined ? undefined : this.#slabs[slot];
     return slab instanceof RowCopy ? slab : undefined;
   }
@@ -214,7 +214,7 @@ export class RecentRows {
 
   /** A view of the row without its flag; undefined if it is not here. */
   get(main: number, sub: number): Uint8Array | undefined {
-    const slot = this.#slotOf(main, sub);
+    const slot = this.#findSlot(main, sub);
     if (slot === undefined) return undefined;
     const slab = this.#slabs[slot] ?? noSlab;
     if (slab instanceof RowCopy) return rowAt(slab.build());
@@ -263,7 +263,7 @@ export class RecentRows {
       (main === this.#batchedUpToRevision && sub < this.#batchedRowsOfPartialRevision);
     if (isBatched) return false;
 
-    const slot = this.#slotOf(main, sub);
+    const slot = this.#findSlot(main, sub);
     if (slot === undefined) return true;
     this.#waitingRows--;
     this.pendingBytes -= (this.#lengths[slot] ?? 0) + rowOverheadBytes;
@@ -356,7 +356,7 @@ export class RecentRows {
   }
 
   /** Number of a row that does not belong to a run. */
-  #rowOf(main: number, sub: number): number {
+  #findRowNumber(main: number, sub: number): number {
     let row = this.#startOf(main) + sub;
     for (const placed of this.#runs) {
       if (placed.main === main && placed.sub < sub) row -= placed.run.count;
@@ -383,9 +383,9 @@ export class RecentRows {
     return true;
   }
 
-  #slotOf(main: number, sub: number): number | undefined {
+  #findSlot(main: number, sub: number): number | undefined {
     if (main < this.#firstRevision || main >= this.#nextRevision) return undefined;
-    const row = this.#rowOf(main, sub);
+    const row = this.#findRowNumber(main, sub);
     if (row >= this.#endOf(main)) return undefined;
     const slot = row & (this.#slabs.length - 1);
     return this.#lengths[slot] === dropped ? undefined : slot;

@@ -15,7 +15,7 @@ import {
 import { Table } from "../../../storage/engine.ts";
 import { PackedRow } from "../../../storage/packedRow.ts";
 import { rowHeadBytes } from "../../../storage/tables.ts";
-import { revisionKeyBytes, writeKeyOf } from "../revision.ts";
+import { revisionKeyBytes, writeRevisionKey } from "../revision.ts";
 import { noSlab, Slab, type SpareBuffers } from "./slab.ts";
 
 export const RowFlag = { put: 1, tombstone: 2 } as const;
@@ -44,7 +44,7 @@ export function storedAt({ slab, from, to }: RowPlace): Uint8Array {
 /** A row with its revision and flag, for a batch. It is valid until the row is evicted. */
 export function packedAt({ slab, from, to }: RowPlace, main: number, sub: number): PackedRow {
   const row = new PackedRow(Table.key, slab, from - rowPrefixBytes, revisionKeyBytes, to);
-  writeKeyOf(slab.bytes, row.keyFrom, main, sub);
+  writeRevisionKey(slab.bytes, row.keyFrom, main, sub);
   return row;
 }
 

@@ -2,7 +2,7 @@
 // engine has it. A short entry can copy gigabytes, and every member must be able to apply it.
 import type { LeaseId } from "../../../base/brand.ts";
 import { fromLatin1 } from "../../../base/bytes.ts";
-import { pairOf, type RowHead } from "../../../protocol/proto/row.ts";
+import { type RowHead, toKeyValueSpans } from "../../../protocol/proto/row.ts";
 import { type RowPlace, RowWriter } from "./row.ts";
 
 /** The memory of a copy besides its key. */
@@ -53,7 +53,7 @@ export class RowCopy implements RowHead {
 
   /** Creates the row in memory of its own. */
   build(): RowPlace {
-    const pair = pairOf(fromLatin1(this.#key), this.source.readValue(this.source));
+    const pair = toKeyValueSpans(fromLatin1(this.#key), this.source.readValue(this.source));
     return new RowWriter(0).put(this, pair, this.lease);
   }
 

@@ -5,7 +5,7 @@ import { copyBytes } from "../../../base/bytes.ts";
 import { rowLease, rowValue } from "../../../protocol/proto/row.ts";
 import { type ColdReads, type Engine, Table } from "../../../storage/engine.ts";
 import type { ResponseBytes } from "../queries/responseBytes.ts";
-import { revisionKeyBytes, writeKeyOf } from "../revision.ts";
+import { revisionKeyBytes, writeRevisionKey } from "../revision.ts";
 import { LargeRows } from "./largeRows.ts";
 import { ReadAhead } from "./readAhead.ts";
 import type { RecentRows } from "./recentRows.ts";
@@ -128,7 +128,7 @@ export class Rows {
   /** `ReadAhead.want` for a position in the history. */
   wantFrom(ahead: ReadAhead, main: number, sub: number): boolean {
     if (main >= this.recent.first) return false;
-    writeKeyOf(this.#key, 0, main, sub);
+    writeRevisionKey(this.#key, 0, main, sub);
     return ahead.want(this.#key);
   }
 
@@ -142,7 +142,7 @@ export class Rows {
 
     const keys = Buffer.alloc((wanted.length / 2) * revisionKeyBytes);
     for (let i = 0; i < wanted.length; i += 2) {
-      writeKeyOf(keys, (i / 2) * revisionKeyBytes, wanted[i] ?? 0, wanted[i + 1] ?? 0);
+      writeRevisionKey(keys, (i / 2) * revisionKeyBytes, wanted[i] ?? 0, wanted[i + 1] ?? 0);
     }
     return { keys: new Uint8Array(keys.buffer, keys.byteOffset, keys.length), runs };
   }
@@ -163,7 +163,7 @@ export class Rows {
     const recent = this.recent.get(main, sub);
     if (recent !== undefined) return recent;
 
-    writeKeyOf(this.#key, 0, main, sub);
+    writeRevisionKey(this.#key, 0, main, sub);
     const stored = this.#engine.peekKeyRow?.(this.#key);
     if (stored === undefined) return this.#readWritten(main, sub);
 
@@ -192,7 +192,7 @@ export class Rows {
   }
 
   /** Where a copy of the row can read its value later. */
-  sourceOf(main: number, sub: number): ValueSource {
+  findValueSource(main: number, sub: number): ValueSource {
     const copy = this.recent.copyAt(main, sub);
     if (copy !== undefined) return copy.source;
     const valueBytes = this.valueBytes(main, sub);
@@ -206,12 +206,12 @@ export class Rows {
   #peek(main: number, sub: number): Uint8Array {
     const recent = this.recent.get(main, sub);
     if (recent !== undefined) return recent;
-    writeKeyOf(this.#key, 0, main, sub);
+    writeRevisionKey(this.#key, 0, main, sub);
     return rowOfStored(this.#engine.peekKeyRow?.(this.#key, true) ?? this.#get(main, sub));
   }
 
   #get(main: number, sub: number): Uint8Array {
-    writeKeyOf(this.#key, 0, main, sub);
+    writeRevisionKey(this.#key, 0, main, sub);
     const waitCount = this.#cold?.waitCount;
     // After a page fault in `get`, the kernel would read hundreds of kilobytes around the row.
     const peeked = this.isCold ? this.#engine.peekKeyRow?.(this.#key, true) : undefined;
@@ -223,7 +223,7 @@ export class Rows {
   #cached(main: number, sub: number): Uint8Array | undefined {
     this.#cache ??= newCache();
     const { rows, mainRevisions: mains, subRevisions: subs } = this.#cache;
-    const slot = slotOf(main, sub);
+    const slot = hashToSlot(main, sub);
     const isHit = mains[slot] === main && subs[slot] === sub;
     return (isHit ? rows[slot] : undefined) ?? this.largeRows.get(main, sub);
   }
@@ -234,7 +234,7 @@ export class Rows {
 
     const row = rowOfStored(this.#get(main, sub));
     if (row.length <= cachedRowBytesMax && this.#cache !== undefined) {
-      const slot = slotOf(main, sub);
+      const slot = hashToSlot(main, sub);
       // A full cache empties the slot, which makes space for later rows.
       this.#cache.bytes -= this.#cache.rows[slot]?.length ?? 0;
       const fits = this.#cache.bytes + row.length <= this.#cacheBytesMax;
@@ -249,4 +249,4 @@ export class Rows {
   }
 }
 
-const slotOf = (main: number, sub: number): number => (main + 31 * sub) & (cachedRows - 1);
+const hashToSlot = (main: number, sub: number): number => (main + 31 * sub) & (cachedRows - 1);

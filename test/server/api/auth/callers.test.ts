@@ -22,9 +22,9 @@ const enablingAuth: readonly AuthChange[] = [
   { kind: "enable" },
 ];
 
-const setUp = (callerOf: () => TokenLookup) => {
+const setUp = (lookUpCaller: () => TokenLookup) => {
   const member = new FakeMember();
-  const tokens = { issue: () => assert.fail("nobody logs in"), callerOf };
+  const tokens = { issue: () => assert.fail("nobody logs in"), lookUpCaller: callerOf };
   const observers = new CallObservers(member, () => "");
   const callers = new Callers(member, tokens, () => tableOf("of a user"), observers);
   const put = callers.wrap(tableOf("of all")).unary.get(path);

@@ -70,7 +70,7 @@ function start(kind: "simple" | "jwt", size = 1) {
     bindMethods(service, undefined, {
       passwords,
       requiresKnownUser: true,
-      tokensOf: (member) =>
+      createTokens: (member) =>
         kind === "jwt" ? new JwtTokens(options) : new SimpleTokens(member, options),
     }),
   );

@@ -44,7 +44,7 @@ test("each signing method accepts its own tokens and rejects altered ones", () =
   for (const method of jwtMethods) {
     const tokens = jwtTokens(method);
     const token = issue(tokens);
-    assert.deepEqual(tokens.callerOf(token), root, method);
+    assert.deepEqual(tokens.lookUpCaller(token), root, method);
     const [header, payload, signature] = token.split(".");
     const altered = `${header}.${external(claims).split(".")[1]}.${signature}`;
     for (const bad of [
@@ -55,7 +55,7 @@ test("each signing method accepts its own tokens and rejects altered ones", () =
       "..",
       "",
     ]) {
-      assert.equal(tokens.callerOf(bad), undefined, `${method} ${bad}`);
+      assert.equal(tokens.lookUpCaller(bad), undefined, `${method} ${bad}`);
     }
   }
 });
@@ -66,10 +66,10 @@ test("nbf and exp are optional, and apply to cached tokens", () => {
   const token = external({ ...claims, nbf: 10, exp: 20 });
   const results = [9_999, 10_000, 19_999, 20_000].map((ms) => {
     nowMs = ms;
-    return tokens.callerOf(token);
+    return tokens.lookUpCaller(token);
   });
   assert.deepEqual(results, [undefined, root, root, undefined]);
-  assert.deepEqual(tokens.callerOf(external(claims)), root);
+  assert.deepEqual(tokens.lookUpCaller(external(claims)), root);
 });
 
 test("malformed claims are rejected, and a huge revision is limited to fit the log", () => {
@@ -84,9 +84,9 @@ test("malformed claims are rejected, and a huge revision is limited to fit the l
     { revision: undefined },
     { padding: "x".repeat(4_096) },
   ]) {
-    assert.equal(tokens.callerOf(external({ ...claims, ...bad })), undefined);
+    assert.equal(tokens.lookUpCaller(external({ ...claims, ...bad })), undefined);
   }
-  assert.deepEqual(tokens.callerOf(external({ ...claims, revision: 2 ** 63 })), {
+  assert.deepEqual(tokens.lookUpCaller(external({ ...claims, revision: 2 ** 63 })), {
     ...root,
     authRevision: 2 ** 48 - 1,
   });
@@ -105,7 +105,7 @@ test("PS256 signs with the salt length of RFC 7518, and accepts that of release 
     ),
   );
   const saltLength = constants.RSA_PSS_SALTLEN_MAX_SIGN;
-  assert.deepEqual(tokens.callerOf(external(claims, "PS256", { padding, saltLength })), root);
+  assert.deepEqual(tokens.lookUpCaller(external(claims, "PS256", { padding, saltLength })), root);
 });
 
 test("ES methods sign and verify on any curve, as in release 0.2.0", () => {
@@ -120,11 +120,11 @@ test("ES methods sign and verify on any curve, as in release 0.2.0", () => {
       assert.ok(
         verify(`sha${bits}`, Buffer.from(input), options, Buffer.from(signature, "base64url")),
       );
-      assert.deepEqual(tokens.callerOf(token), root);
+      assert.deepEqual(tokens.lookUpCaller(token), root);
       const otherAlgorithm = external(claims, "none", options);
       const altered = `${header}.${otherAlgorithm.split(".")[1]}.${signature}`;
       for (const bad of [otherAlgorithm, altered, `${input}.`, `${input}.AA`, ".."]) {
-        assert.equal(tokens.callerOf(bad), undefined, `${namedCurve} ${bad}`);
+        assert.equal(tokens.lookUpCaller(bad), undefined, `${namedCurve} ${bad}`);
       }
     }
   }
@@ -152,7 +152,7 @@ test("a simple token stays valid for a full TTL after each use", () => {
   const token = issue(tokens);
   const results = [45, 99, 5, 99, 111].map((idleSec) => {
     nowMs += idleSec * 1000;
-    return tokens.callerOf(token) !== undefined;
+    return tokens.lookUpCaller(token) !== undefined;
   });
   assert.deepEqual(results, [true, true, true, true, false]);
 });
@@ -166,7 +166,7 @@ test("a simple token has one renewal at a time, and none while a full TTL remain
   member.propose = FakeMember.prototype.propose;
   const renewalsAt = (second: number): number => {
     nowMs = second * 1_000;
-    assert.ok(tokens.callerOf(token));
+    assert.ok(tokens.lookUpCaller(token));
     return member.proposed.length;
   };
   assert.deepEqual([9, 11, 12].map(renewalsAt), [0, 1, 1]);
@@ -179,7 +179,7 @@ test("an unknown simple token is invalid only once the member has applied its lo
   const tokens = new SimpleTokens(member);
   const { applied } = member.status();
   const results = [applied, applied + 1].map((index) =>
-    tokens.callerOf(`${"a".repeat(16)}.${index}`),
+    tokens.lookUpCaller(`${"a".repeat(16)}.${index}`),
   );
   assert.deepEqual(results, [undefined, "later"]);
 });
@@ -198,6 +198,6 @@ test("unusable JWT keys are rejected at startup, and a public key alone only ver
   }
   const tokens = new JwtTokens({ method: "RS256", publicKey: pem(rsa), ttlSec: 60 });
   assert.throws(() => issue(tokens), errAuthUnsigned);
-  assert.deepEqual(tokens.callerOf(external(claims)), root);
-  assert.equal(tokens.callerOf(issue(jwtTokens("RS512"))), undefined);
+  assert.deepEqual(tokens.lookUpCaller(external(claims)), root);
+  assert.equal(tokens.lookUpCaller(issue(jwtTokens("RS512"))), undefined);
 });

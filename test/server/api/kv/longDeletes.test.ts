@@ -16,7 +16,7 @@ import {
 import { Writer } from "../../../../src/protocol/proto/writer.ts";
 import { Headers } from "../../../../src/server/api/header.ts";
 import { KvService } from "../../../../src/server/api/kv/kv.ts";
-import { heldRowsOf, type Outcome, rowBytesOf } from "../../../../src/state/apply/outcome.ts";
+import { collectHeldRows, type Outcome, sumRowBytes } from "../../../../src/state/apply/outcome.ts";
 import { defaultReadBounds } from "../../../../src/state/read/readBounds.ts";
 import { command, Machine, op, rangeOf, show } from "../../../state/apply/support.ts";
 import { callUnary } from "../../../support/lentMessages.ts";
@@ -161,7 +161,7 @@ test("a write with large values or many operations reads a bounded amount in eac
   ] as const) {
     const machine = filled(new Machine(), count, bytes);
     const outcome = machine.do(command.txn([], ops));
-    assert.ok(outcome.kind === "txn" && rowBytesOf(outcome) < (count * bytes) / 3);
+    assert.ok(outcome.kind === "txn" && sumRowBytes(outcome) < (count * bytes) / 3);
     const { member, call, read } = served(outcome);
     machine.do(command.delete("k", "l"));
     machine.do(command.compact(machine.applier.revision));
@@ -187,11 +187,11 @@ test("the writes of a batch share the bytes that are read at once, unless their 
   ]) {
     const batch = (count: number) => Array.from({ length: count }, (_, i) => write(`k${i}`));
     const outcomes = filled(new Machine(), 10, 400_000).apply(...batch(10));
-    assert.equal(outcomes.filter((each) => heldRowsOf(each) === undefined).length, 3);
+    assert.equal(outcomes.filter((each) => collectHeldRows(each) === undefined).length, 3);
     const wanted = filled(new Machine(atOnce), 10, 400_000).apply(...batch(10));
     assert.ok(outcomes.map(show).join() === wanted.map(show).join());
     const small = filled(new Machine(), 1_000, 3_000).apply(...batch(1_000));
-    assert.ok(small.every((each) => heldRowsOf(each) === undefined));
+    assert.ok(small.every((each) => collectHeldRows(each) === undefined));
   }
 });
 

@@ -343,25 +343,25 @@ test("a queue view identifies the first waiter after any removal", () => {
   view.join(Buffer.from("d"), "d");
   assert.deepEqual(
     [at("a", 2), at("b", 3), at("c", 4), at("d", 5), at("d", 6)].map((place) =>
-      view.positionOf(place),
+      view.findPosition(place),
     ),
     ["first", "waits", "deleted", "deleted", "later"],
   );
   view.remove(Buffer.from("b"));
   assert.deepEqual(moved.splice(0), ["b"], "c still waits");
-  assert.equal(view.positionOf(at("c", 5)), "waits");
+  assert.equal(view.findPosition(at("c", 5)), "waits");
   view.add(Buffer.from("d"), 6);
   view.add(Buffer.from("d"), 6);
   view.advanceTo(6);
   assert.deepEqual(moved.splice(0), ["d"]);
   view.remove(Buffer.from("a"));
   assert.deepEqual(moved.splice(0), ["a", "c"]);
-  assert.equal(view.positionOf(at("c", 5)), "first");
+  assert.equal(view.findPosition(at("c", 5)), "first");
   // A new generation of the same key, which is now last.
   view.add(Buffer.from("c"), 8);
   assert.deepEqual(moved.splice(0), ["c", "d", "c"]);
   assert.deepEqual(
-    [view.positionOf(at("c", 5)), view.positionOf(at("c", 8))],
+    [view.findPosition(at("c", 5)), view.findPosition(at("c", 8))],
     ["deleted", "waits"],
   );
   assert.equal(view.length, 2);

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  computeMemoryBudget,
   type MemorySystem,
-  memoryBudgetOf,
 } from "../../../../src/server/host/memory/memoryLimit.ts";
 
 const mib = 2 ** 20;
@@ -39,7 +39,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 
 for (const [name, files] of Object.entries(groups)) {
   test(`the memory budget follows the limit of ${name}`, () => {
-    const { bytes, source } = memoryBudgetOf(1, 0, systemWith(files));
+    const { bytes, source } = computeMemoryBudget(1, 0, systemWith(files));
     assert.deepEqual({ bytes, source }, { bytes: 300 * mib, source: "control group" });
   });
 }
@@ -50,7 +50,7 @@ test("without a lower limit, the members of a process divide the machine's memor
     "/sys/fs/cgroup/memory/memory.limit_in_bytes": noLimitV1,
   };
   for (const files of [{}, unlimited]) {
-    assert.deepEqual(memoryBudgetOf(4, 0, systemWith(files)), {
+    assert.deepEqual(computeMemoryBudget(4, 0, systemWith(files)), {
       bytes: 2048 * mib,
       source: "machine",
       members: 4,
@@ -61,6 +61,6 @@ test("without a lower limit, the members of a process divide the machine's memor
 
 test("a configured memory budget replaces the limit of the control group", () => {
   const system = systemWith(groups["a parent in cgroup v2"] ?? {});
-  const { bytes, source } = memoryBudgetOf(2, 1024 * mib, system);
+  const { bytes, source } = computeMemoryBudget(2, 1024 * mib, system);
   assert.deepEqual({ bytes, source }, { bytes: 512 * mib, source: "setting" });
 });

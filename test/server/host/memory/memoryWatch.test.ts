@@ -6,8 +6,8 @@ import { tempDir } from "../../../../bench/harness/tempDir.ts";
 import { MemoryAccounts } from "../../../../src/base/memory/memoryAccounts.ts";
 import { silentLog } from "../../../../src/base/ports.ts";
 import {
+  computeMemoryBudget,
   lastReadContents,
-  memoryBudgetOf,
 } from "../../../../src/server/host/memory/memoryLimit.ts";
 import { watchMemory } from "../../../../src/server/host/memory/memoryWatch.ts";
 import { clientMemory } from "../../../protocol/http2/memoryHost.ts";
@@ -27,7 +27,7 @@ function watched(t: TestContext, configuredBytes = 0) {
   };
   const warnings: string[] = [];
   const host = {
-    memory: new MemoryAccounts(memoryBudgetOf(2, configuredBytes, system)),
+    memory: new MemoryAccounts(computeMemoryBudget(2, configuredBytes, system)),
     clientMemory: clientMemory(),
     connectionsMax: 1,
     log: { ...silentLog, warn: (text: string) => void warnings.push(text) },

@@ -1,7 +1,7 @@
 // The memory of freed keys is released, whatever the lengths of later keys.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { latin1Of, spanOf } from "../../../../src/base/bytes.ts";
+import { sliceToLatin1, spanOf } from "../../../../src/base/bytes.ts";
 import { FirstKeys } from "../../../../src/state/mvcc/index/firstKeys.ts";
 import { KeyBytes } from "../../../../src/state/mvcc/index/keyBytes.ts";
 import { bytes } from "../support.ts";
@@ -33,7 +33,7 @@ test("batches of ever longer keys, of which a few remain, need little more than 
   let usedBytes = 0;
   for (const { address, text } of kept.values()) {
     const span = store.span(address, text.length);
-    assert.equal(latin1Of(span.bytes, span.from, span.to), text);
+    assert.equal(sliceToLatin1(span.bytes, span.from, span.to), text);
     usedBytes += text.length;
   }
   assert.ok(store.allocatedBytes < 2 * usedBytes + (256 << 10), `${store.allocatedBytes} bytes`);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { AssertionFailure } from "../../../../src/base/assert.ts";
 import { noLease } from "../../../../src/base/brand.ts";
 import { toLatin1 } from "../../../../src/base/bytes.ts";
-import { pairOf, rowValue } from "../../../../src/protocol/proto/row.ts";
+import { rowValue, toKeyValueSpans } from "../../../../src/protocol/proto/row.ts";
 import { RecentRows } from "../../../../src/state/mvcc/rows/recentRows.ts";
 import { RowWriter, rowOfStored } from "../../../../src/state/mvcc/rows/row.ts";
 import { bytes } from "../support.ts";
@@ -22,7 +22,7 @@ class Rows {
     this.recent.append(
       main,
       sub,
-      this.#writer.put(head, pairOf(bytes("key"), bytes(`${main}.${sub}`)), noLease),
+      this.#writer.put(head, toKeyValueSpans(bytes("key"), bytes(`${main}.${sub}`)), noLease),
     );
   }
 

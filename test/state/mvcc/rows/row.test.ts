@@ -6,13 +6,13 @@ import { spanOf, toLatin1 } from "../../../../src/base/bytes.ts";
 import { decodeKeyValue } from "../../../../src/protocol/proto/keyValue.ts";
 import { Malformed } from "../../../../src/protocol/proto/reader.ts";
 import {
-  pairOf,
   rowCreateRevision,
   rowKeyText,
   rowLease,
   rowModRevision,
   rowValue,
   rowVersion,
+  toKeyValueSpans,
   withoutValue,
 } from "../../../../src/protocol/proto/row.ts";
 import {
@@ -60,7 +60,7 @@ test("a row is the protobuf encoding of its key-value, and its fields can be rea
     const head = { created: main - 1, main, version };
     const place = writer.put(
       head,
-      pairOf(bytes(key), bytes(value)),
+      toKeyValueSpans(bytes(key), bytes(value)),
       lease === 0n ? noLease : LeaseId(lease),
     );
     const row = rowAt(place);
@@ -103,7 +103,7 @@ test("writing a row never modifies earlier rows", () => {
   const writer = new RowWriter(512);
   const rows = Array.from({ length: 300 }, (_, i) => {
     const head = { created: i, main: i, version: 1 };
-    return rowAt(writer.put(head, pairOf(bytes(`k${i}`), bytes("x".repeat(i))), noLease));
+    return rowAt(writer.put(head, toKeyValueSpans(bytes(`k${i}`), bytes("x".repeat(i))), noLease));
   });
   rows.forEach((row, i) => {
     assert.equal(rowKeyText(row), `k${i}`);
@@ -115,7 +115,7 @@ test("a row does not retain the buffer that contained its value", () => {
   const entry = new Uint8Array(4_000_000);
   const head = { created: 2, main: 2, version: 1 };
   const row = rowAt(
-    new RowWriter(1024).put(head, pairOf(bytes("k"), entry.subarray(5, 15)), noLease),
+    new RowWriter(1024).put(head, toKeyValueSpans(bytes("k"), entry.subarray(5, 15)), noLease),
   );
   assert.notEqual(row.buffer, entry.buffer);
   assert.ok(row.buffer.byteLength <= 1024);

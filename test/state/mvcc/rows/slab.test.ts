@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { noLease } from "../../../../src/base/brand.ts";
 import { Prng } from "../../../../src/base/prng.ts";
-import { pairOf, rowValue } from "../../../../src/protocol/proto/row.ts";
+import { rowValue, toKeyValueSpans } from "../../../../src/protocol/proto/row.ts";
 import { mainOfKey } from "../../../../src/state/mvcc/revision.ts";
 import { RecentRows } from "../../../../src/state/mvcc/rows/recentRows.ts";
 import { RowWriter, rowAt, rowOfStored } from "../../../../src/state/mvcc/rows/row.ts";
@@ -20,7 +20,7 @@ const valueAt = (main: number): Buffer => Buffer.alloc(main % 5 === 0 ? 2_000 : 
 
 function put(recent: RecentRows, writer: RowWriter, main: number): void {
   const head = { created: main, main, version: 1 };
-  recent.append(main, 0, writer.put(head, pairOf(bytes("key"), valueAt(main)), noLease));
+  recent.append(main, 0, writer.put(head, toKeyValueSpans(bytes("key"), valueAt(main)), noLease));
 }
 
 test("evicted rows that nobody has read are freed, except in the slab that takes more rows", () => {
@@ -41,7 +41,7 @@ test("evicted rows that nobody has read are freed, except in the slab that takes
 test("steady writes leave no slabs to the garbage collector", () => {
   const recent = new RecentRows(2, 2_000);
   const writer = new RowWriter(8_192);
-  const pair = pairOf(bytes("key"), Buffer.alloc(1_000));
+  const pair = toKeyValueSpans(bytes("key"), Buffer.alloc(1_000));
   const buffers = new Set<ArrayBufferLike>();
 
   for (let main = 2; main < 200; main++) {
