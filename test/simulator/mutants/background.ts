@@ -120,8 +120,8 @@ export const backgroundMutants: readonly Mutant[] = [
     name: "a stalled download and a defragmentation block compaction",
     trap,
     file: "src/member/store/storeCopy.ts",
-    find: `else locks.exclude();`,
-    replace: `else locks.exclude("sweep");`,
+    find: "NOSPACE alarm.\n        locks.exclude();",
+    replace: "NOSPACE alarm.\n        locks.exclude(\"sweep\");",
   },
   {
     name: "a physical compaction waits for later compactions",

@@ -61,8 +61,8 @@ export const membershipMutants: readonly Mutant[] = [
     name: "the member list keeps removed members",
     trap: twoSources,
     file: "src/state/apply/members.ts",
-    find: `    for (const id of this.#members.keys()) if (!ids.has(id)) this.#remove(id, index, stage);\n`,
-    replace: ``,
+    find: "if (!ids.has(id)) this.#remove(id, index, stage);",
+    replace: "",
     focus: frequentMembershipChanges,
   },
   {

@@ -23,8 +23,8 @@ export const memoryMutants: readonly Mutant[] = [
     name: "a full index never has space again",
     trap,
     file: "src/member/store/memoryAlarm.ts",
-    find: `this.isFull = used >= (wasFull ? recoveryShare : 1) * limit;`,
-    replace: `this.isFull ||= used >= limit;`,
+    find: "this.isFull = used >= fullBytes;",
+    replace: "this.isFull ||= used >= limit;",
   },
   {
     name: "a pause in applying does not end when the store has caught up",
@@ -37,7 +37,7 @@ export const memoryMutants: readonly Mutant[] = [
     name: "a postponed watch event is skipped",
     trap,
     file: "src/state/watch/hub.ts",
-    find: `if (!within && !stream.stalled) this.#postponeIfShort(watcher, message);`,
-    replace: `if (!within && stream.sink.mustPostpone?.(message.bytes) === true) continue;`,
+    find: "if (!isBetweenFragments && !stream.stalled) this.#postponeIfLowOnMemory(watcher, message);",
+    replace: "if (!isBetweenFragments && stream.sink.mustPostpone?.(message.bytes) === true) continue;",
   },
 ];

@@ -29,7 +29,7 @@ const elections: readonly Mutant[] = [
     name: "a member votes twice in a term",
     trap: "own",
     file: "src/raft/election.ts",
-    find: `const mayVote = core.vote === from || free ||`,
+    find: "const mayVote = core.vote === from || hasNoVoteOrLeader ||",
     replace: `const mayVote = core.vote !== core.id ||`,
   },
   {
@@ -65,10 +65,7 @@ const elections: readonly Mutant[] = [
     trap: singleNode,
     file: "src/raft/election.ts",
     find: `  core.votes.clear();\n  requestVotes(core, { pre: false, transfer });`,
-    replace: `  core.votes.clear();
-  requestVotes(core, { pre: false, transfer });
-  core.votes.set(core.id, true);
-  decide(core);`,
+    replace: "  core.votes.clear();\n  requestVotes(core, { pre: false, transfer });\n  core.votes.set(core.id, true);\n  countVotes(core);",
     focus: { members: 1 },
   },
   {
@@ -244,8 +241,8 @@ const reads: readonly Mutant[] = [
     name: "linearizable reads skip the quorum round",
     trap: freshReads,
     file: "src/raft/readIndex.ts",
-    find: `  if (due && leaseHolds(core, leadership)) {`,
-    replace: `  if (due) {`,
+    find: "  if (hasReads && leaseHolds(core, leadership)) {",
+    replace: "  if (hasReads) {",
     focus: staleLeader,
   },
   {

@@ -36,36 +36,8 @@ const state: readonly Mutant[] = [
     name: "a batch counts as written before it is",
     trap: "own",
     file: "src/member/store/storeWriter.ts",
-    find: `    this.#engine.submit(batch, (error) => {
-      this.isWriting = false;
-      const tookMs = this.#clock.nowMs() - nowMs;
-      this.#flushSec?.observe(tookMs / 1000);
-      this.#pausedUntilMs = nowMs + tookMs + Math.min(tookMs, pauseMsMax);
-      if (error !== undefined && isOutOfSpace(error)) {
-        this.#batchAwaitingSpace = batch;
-        return;
-      }
-      this.#batchAwaitingSpace = undefined;
-      if (error === undefined) {
-        this.#writtenBatchCount++;
-        this.#onWritten?.(batch);
-        this.#source.batchWritten();
-`,
-    replace: `    this.#source.batchWritten();
-    this.#engine.submit(batch, (error) => {
-      this.isWriting = false;
-      const tookMs = this.#clock.nowMs() - nowMs;
-      this.#flushSec?.observe(tookMs / 1000);
-      this.#pausedUntilMs = nowMs + tookMs + Math.min(tookMs, pauseMsMax);
-      if (error !== undefined && isOutOfSpace(error)) {
-        this.#batchAwaitingSpace = batch;
-        return;
-      }
-      this.#batchAwaitingSpace = undefined;
-      if (error === undefined) {
-        this.#writtenBatchCount++;
-        this.#onWritten?.(batch);
-`,
+    find: "this.#engine.submit(batch, (error) => {\n      this.isWriting = false;\n      const tookMs = this.#clock.nowMs() - nowMs;\n      this.#flushSec?.observe(tookMs / 1000);\n      this.#pausedUntilMs = nowMs + tookMs + Math.min(tookMs, pauseMsMax);\n\n      if (error !== undefined && isOutOfSpace(error)) {\n        this.#batchAwaitingSpace = batch;\n        return;\n      }\n\n      this.#batchAwaitingSpace = undefined;\n      if (error === undefined) {\n        this.#writtenBatchCount++;\n        this.#onWritten?.(batch);\n        this.#source.batchWritten();",
+    replace: "this.#source.batchWritten();\n    this.#engine.submit(batch, (error) => {\n      this.isWriting = false;\n      const tookMs = this.#clock.nowMs() - nowMs;\n      this.#flushSec?.observe(tookMs / 1000);\n      this.#pausedUntilMs = nowMs + tookMs + Math.min(tookMs, pauseMsMax);\n      if (error !== undefined && isOutOfSpace(error)) {\n        this.#batchAwaitingSpace = batch;\n        return;\n      }\n      this.#batchAwaitingSpace = undefined;\n      if (error === undefined) {\n        this.#writtenBatchCount++;\n        this.#onWritten?.(batch);",
     focus: coldReads,
   },
   {
@@ -79,15 +51,15 @@ const state: readonly Mutant[] = [
     name: "a compare on a missing key's revision always fails",
     trap: "own",
     file: "src/state/apply/compare.ts",
-    find: `      return verdict(guard.result, order(0, numberOperand(guard)));`,
+    find: "      return satisfiesOperator(guard.result, order(0, numberOperand(guard)));",
     replace: `      return false;`,
   },
   {
     name: "a txn takes the wrong branch when it has no value compare",
     trap: "own",
     file: "src/state/apply/compare.ts",
-    find: `  for (const guard of guards) if (!holds(store, guard)) return false;`,
-    replace: `  for (const guard of guards) if (holds(store, guard)) return true;`,
+    find: "if (!holds(store, guard)) return false;",
+    replace: "if (holds(store, guard)) return true;",
   },
   {
     name: "historical reads see the next revision",
@@ -259,8 +231,8 @@ const log: readonly Mutant[] = [
     name: "the log switches segments before the old one is synced",
     trap: "own",
     file: "src/storage/wal/logFile.ts",
-    find: `    if (!this.syncNow()) return false;\n    const sequence`,
-    replace: `    const sequence`,
+    find: "if (!this.syncNow()) return false;\n\n    const sequence",
+    replace: "const sequence",
     focus: tornWrites,
   },
 ];
