@@ -121,7 +121,7 @@ export const backgroundMutants: readonly Mutant[] = [
     trap,
     file: "src/member/store/storeCopy.ts",
     find: "NOSPACE alarm.\n        locks.exclude();",
-    replace: "NOSPACE alarm.\n        locks.exclude(\"sweep\");",
+    replace: 'NOSPACE alarm.\n        locks.exclude("sweep");',
   },
   {
     name: "a physical compaction waits for later compactions",

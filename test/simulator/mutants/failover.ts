@@ -129,8 +129,8 @@ export const failoverMutants: readonly Mutant[] = [
     name: "a follower's stalled writes are ignored",
     trap: "own",
     file: "src/member/leadership/transferRules.ts",
-    find: "this.#stallReportTicksLeft > 0 ? 0 : timing.electionTicks",
-    replace: "timing.electionTicks",
+    find: "return this.#stallReportTicksLeft > 0 ||",
+    replace: "return",
     focus: onlyScenario("leaderCannotReceiveLargeFrames"),
   },
   {

@@ -14,7 +14,7 @@ const claims = "src/server/api/locks/claims.ts";
 const ignoresReleases = (role: string): Patch => ({
   file,
   find: "if (earlier !== undefined && !earlier.haveSucceeded) {",
-  replace: `const row = this.#queue.reader.rowOf(claim.key);
+  replace: `const row = this.#queue.reader.readRow(claim.key);
     if (row && earlier?.haveSucceeded === false && this.#queue.member.status().role === "${role}") {
       claim.onClaimed(claim.tag, rowModRevision(row));
       claim.onAcquired();

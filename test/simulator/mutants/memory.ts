@@ -38,6 +38,7 @@ export const memoryMutants: readonly Mutant[] = [
     trap,
     file: "src/state/watch/hub.ts",
     find: "if (!isBetweenFragments && !stream.stalled) this.#postponeIfLowOnMemory(watcher, message);",
-    replace: "if (!isBetweenFragments && stream.sink.mustPostpone?.(message.bytes) === true) continue;",
+    replace:
+      "if (!isBetweenFragments && stream.sink.mustPostpone?.(message.bytes) === true) continue;",
   },
 ];

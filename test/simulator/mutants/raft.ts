@@ -65,7 +65,10 @@ const elections: readonly Mutant[] = [
     trap: singleNode,
     file: "src/raft/election.ts",
     find: `  core.votes.clear();\n  requestVotes(core, { pre: false, transfer });`,
-    replace: "  core.votes.clear();\n  requestVotes(core, { pre: false, transfer });\n  core.votes.set(core.id, true);\n  countVotes(core);",
+    replace: `  core.votes.clear();
+  requestVotes(core, { pre: false, transfer });
+  core.votes.set(core.id, true);
+  countVotes(core);`,
     focus: { members: 1 },
   },
   {

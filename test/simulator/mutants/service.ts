@@ -34,7 +34,9 @@ export const serviceMutants: readonly Mutant[] = [
     trap,
     file: "src/state/watch/hub.ts",
     find: "{ live } of spans) {\n      for (const watcher of [...live]) this.#defer(",
-    replace: "{ live, interval } of spans) {\n      if (interval.from.startsWith(\"q/\")) continue;\n      for (const watcher of [...live]) this.#defer(",
+    replace: `{ live, interval } of spans) {
+      if (interval.from.startsWith("q/")) continue;
+      for (const watcher of [...live]) this.#defer(`,
     focus: largeExpiry,
   },
   {

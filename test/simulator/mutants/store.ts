@@ -36,8 +36,36 @@ const state: readonly Mutant[] = [
     name: "a batch counts as written before it is",
     trap: "own",
     file: "src/member/store/storeWriter.ts",
-    find: "this.#engine.submit(batch, (error) => {\n      this.isWriting = false;\n      const tookMs = this.#clock.nowMs() - nowMs;\n      this.#flushSec?.observe(tookMs / 1000);\n      this.#pausedUntilMs = nowMs + tookMs + Math.min(tookMs, pauseMsMax);\n\n      if (error !== undefined && isOutOfSpace(error)) {\n        this.#batchAwaitingSpace = batch;\n        return;\n      }\n\n      this.#batchAwaitingSpace = undefined;\n      if (error === undefined) {\n        this.#writtenBatchCount++;\n        this.#onWritten?.(batch);\n        this.#source.batchWritten();",
-    replace: "this.#source.batchWritten();\n    this.#engine.submit(batch, (error) => {\n      this.isWriting = false;\n      const tookMs = this.#clock.nowMs() - nowMs;\n      this.#flushSec?.observe(tookMs / 1000);\n      this.#pausedUntilMs = nowMs + tookMs + Math.min(tookMs, pauseMsMax);\n      if (error !== undefined && isOutOfSpace(error)) {\n        this.#batchAwaitingSpace = batch;\n        return;\n      }\n      this.#batchAwaitingSpace = undefined;\n      if (error === undefined) {\n        this.#writtenBatchCount++;\n        this.#onWritten?.(batch);",
+    find: `this.#engine.submit(batch, (error) => {
+      this.isWriting = false;
+      const tookMs = this.#clock.nowMs() - nowMs;
+      this.#flushSec?.observe(tookMs / 1000);
+      this.#pausedUntilMs = nowMs + tookMs + Math.min(tookMs, pauseMsMax);
+
+      if (error !== undefined && isOutOfSpace(error)) {
+        this.#batchAwaitingSpace = batch;
+        return;
+      }
+
+      this.#batchAwaitingSpace = undefined;
+      if (error === undefined) {
+        this.#writtenBatchCount++;
+        this.#onWritten?.(batch);
+        this.#source.batchWritten();`,
+    replace: `this.#source.batchWritten();
+    this.#engine.submit(batch, (error) => {
+      this.isWriting = false;
+      const tookMs = this.#clock.nowMs() - nowMs;
+      this.#flushSec?.observe(tookMs / 1000);
+      this.#pausedUntilMs = nowMs + tookMs + Math.min(tookMs, pauseMsMax);
+      if (error !== undefined && isOutOfSpace(error)) {
+        this.#batchAwaitingSpace = batch;
+        return;
+      }
+      this.#batchAwaitingSpace = undefined;
+      if (error === undefined) {
+        this.#writtenBatchCount++;
+        this.#onWritten?.(batch);`,
     focus: coldReads,
   },
   {

@@ -24,7 +24,7 @@ const enablingAuth: readonly AuthChange[] = [
 
 const setUp = (lookUpCaller: () => TokenLookup) => {
   const member = new FakeMember();
-  const tokens = { issue: () => assert.fail("nobody logs in"), lookUpCaller: callerOf };
+  const tokens = { issue: () => assert.fail("nobody logs in"), lookUpCaller };
   const observers = new CallObservers(member, () => "");
   const callers = new Callers(member, tokens, () => tableOf("of a user"), observers);
   const put = callers.wrap(tableOf("of all")).unary.get(path);
