@@ -11,26 +11,29 @@ export interface Difference {
 
 type Recorded = Partial<BenchOptions> & { readonly batch?: number; readonly store?: string };
 
-/** Ignores the settings that one side did not record, and those that both sides' names give. */
+/** Ignores the settings that one side did not record, and those that were varied on purpose. */
 export function findDifferences(
   first: readonly BenchResult[],
   second: readonly BenchResult[],
 ): readonly Difference[] {
   const hasSetups = [...first, ...second].every(({ setup }) => setup !== undefined);
-  const [ours = [], theirs = []] = [first, second].map((side) =>
-    side.map((result) => collectSettings(result, hasSetups)),
-  );
+  const firstSettings = first.map((result) => collectSettings(result, hasSetups));
+  const secondSettings = second.map((result) => collectSettings(result, hasSetups));
 
-  const formatValues = (side: typeof ours, name: string): string =>
+  const formatValues = (side: typeof firstSettings, name: string): string =>
     [...new Set(side.map((settings) => `${settings[name] ?? ""}`))].sort().join(" and ");
   const isVaried = (name: string): boolean =>
     first[0]?.varied?.text !== second[0]?.varied?.text &&
     [first, second].every(([run]) => run?.varied?.settings.includes(name));
-  const areSized = [...first, ...second].every(hasSizedClients);
+  const allHaveSizedClients = [...first, ...second].every(hasSizedClients);
 
-  return Object.keys(ours[0] ?? {})
-    .filter((name) => !isVaried(name) && !(areSized && name === "--clients"))
-    .map((name) => ({ name, first: formatValues(ours, name), second: formatValues(theirs, name) }))
+  return Object.keys(firstSettings[0] ?? {})
+    .filter((name) => !isVaried(name) && !(allHaveSizedClients && name === "--clients"))
+    .map((name) => ({
+      name,
+      first: formatValues(firstSettings, name),
+      second: formatValues(secondSettings, name),
+    }))
     .filter(({ first, second }) => first !== second && first !== "" && second !== "");
 }
 
@@ -73,7 +76,7 @@ function collectSettings(
   hasSetups: boolean,
 ): Readonly<Record<string, unknown>> {
   const { setup, machine, verb } = result;
-  // Such a pipeline recorded the transport and the endpoints that it had ignored.
+  // A pipeline result without `setup` records a transport and endpoints that the run ignored.
   const ignored = verb === "pipeline" && !setup && { transport: "port" as const, endpoints: [] };
   const options: Recorded = { ...result.options, ...ignored };
   const { duration, total, warmupTime, warmup, workload } = options;

@@ -60,11 +60,11 @@ export function findPeerPairs(results: Side): readonly Pair[] {
   const measured = findMeasuredPairs(results);
   const isSame = ([first]: Side, [second]: Side): boolean => first?.name === second?.name;
   const isPeer = (side: Side): boolean => measured.some(([, peer]) => isSame(side, peer));
-  const ofVariants = groupByVariant(results).flatMap(([own = [], ...others]) =>
+  const variantPairs = groupByVariant(results).flatMap(([own = [], ...others]) =>
     isPeer(own) ? [] : others.map((other): Pair => [own, other]),
   );
 
-  const wanted = [...measured, ...ofVariants];
+  const wanted = [...measured, ...variantPairs];
   const sides = groupBySide(results);
   return sides
     .flatMap((own) => sides.map((peer): Pair => [own, peer]))

@@ -109,17 +109,18 @@ function peerTable(question: Question): Table {
     [figure === "cpu" ? cpuUs : perSec, p99].map(digits);
 
   const rows = entries.flatMap(({ point, label }) => {
-    const ofRow = compared.filter(({ row }) => row === point.row);
-    if (ofRow.some(({ second }) => second.name === point.name)) return [];
+    const rowComparisons = compared.filter(({ row }) => row === point.row);
+    // A compared peer has no line of its own.
+    if (rowComparisons.some(({ second }) => second.name === point.name)) return [];
 
-    const ofPoint = ofRow.filter(({ first }) => first.name === point.name);
-    if (ofPoint.length === 0) {
+    const pointComparisons = rowComparisons.filter(({ first }) => first.name === point.name);
+    if (pointComparisons.length === 0) {
       const name = point.isPeer ? `${point.name}: ${point.row}` : label;
       return [[name + formatDoubt(point), ...cells(point), "-", "-", "-"]];
     }
 
-    return ofPoint.map((row) => {
-      const name = ofPoint.length > 1 ? `${label} / ${row.second.name}` : label;
+    return pointComparisons.map((row) => {
+      const name = pointComparisons.length > 1 ? `${label} / ${row.second.name}` : label;
       const peer = entries.find(
         (one) => one.point.row === row.row && one.point.name === row.second.name,
       );
@@ -147,6 +148,7 @@ function peerTable(question: Question): Table {
 
 function pairTable(row: RowComparison, runs: Side): Table {
   const { first, second, pairs } = row;
+  // Each line has a heading, the name of its median, and the name of its ratio.
   const figures = [
     ["ops/s", "perSec", "perSec"],
     ["p50 ms", "p50", "p50"],

@@ -43,16 +43,16 @@ export const runTitle = ({ name, row, step }: BenchResult): string =>
 /** In a comparison, the changes in CPU time replace each side's own tables of it. */
 export function explanationTables(results: readonly BenchResult[]): readonly Table[] {
   const runs = typicalRuns(results);
-  return groupByRow(results).flatMap((ofRow) => {
-    const changes = changeTables(ofRow);
+  return groupByRow(results).flatMap((rowRuns) => {
+    const changes = changeTables(rowRuns);
     const tables = runs
-      .filter((run) => ofRow.includes(run))
+      .filter((run) => rowRuns.includes(run))
       .flatMap((run) => {
-        const ofRun = [...latencyTables(run), ...memberTables(run)];
-        if (changes.length === 0) ofRun.push(...cpuTables(run));
+        const runTables = [...latencyTables(run), ...memberTables(run)];
+        if (changes.length === 0) runTables.push(...cpuTables(run));
 
-        if (results.length === 1) return ofRun;
-        return ofRun.map((table) => ({ ...table, title: `${table.title} (${runTitle(run)})` }));
+        if (results.length === 1) return runTables;
+        return runTables.map((table) => ({ ...table, title: `${table.title} (${runTitle(run)})` }));
       });
     return [...tables, ...changes];
   });

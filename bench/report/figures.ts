@@ -100,9 +100,9 @@ function costMeasures(first: Side, second: Side): readonly Measure[] {
     name: cost.replace(/, .+$/, ""),
     better: "lower",
     ratios: rows.flatMap((runs) => {
-      const ofRow = (side: Side): Side => side.filter((run) => runs.includes(run));
-      const own = valuesIn(ofRow(first), cost);
-      const other = valuesIn(ofRow(second), cost);
+      const selectRowRuns = (side: Side): Side => side.filter((run) => runs.includes(run));
+      const own = valuesIn(selectRowRuns(first), cost);
+      const other = valuesIn(selectRowRuns(second), cost);
       // A cost can be negative, as when memory shrinks, and then has no ratio.
       const ratio = [...own, ...other].every((n) => n > 0) && unpairedRatio(own, other);
       return ratio ? { ...ratio, name: runs[0]?.row ?? "", ratio: ratio.estimate } : [];

@@ -73,12 +73,13 @@ export function chartsHtml(charts: readonly Chart[]): string {
 /** Whether the results meet their thresholds. The target of a capacity search is not one. */
 function thresholdsHtml(results: readonly BenchResult[], limits: Limits): string {
   const { p99, minRate, lossMax, workload } = limits;
-  const given = [
-    p99 && !results[0]?.step && `p99 ≤ ${p99} ms`,
-    minRate && `at least ${minRate}/s`,
-    lossMax && `at most ${lossMax}% more CPU`,
-    ...(workload?.operations ?? []).map(({ name, p99Ms }) => p99Ms && `${name} p99 ≤ ${p99Ms} ms`),
-  ].filter(Boolean);
+  const given: string[] = [];
+  if (p99 && !results[0]?.step) given.push(`p99 ≤ ${p99} ms`);
+  if (minRate) given.push(`at least ${minRate}/s`);
+  if (lossMax) given.push(`at most ${lossMax}% more CPU`);
+  for (const { name, p99Ms } of workload?.operations ?? []) {
+    if (p99Ms) given.push(`${name} p99 ≤ ${p99Ms} ms`);
+  }
   if (given.length === 0 || results.some(({ isPartial }) => isPartial)) return "";
 
   const missed = violations(results, limits);
@@ -140,14 +141,13 @@ function loadText([run]: readonly BenchResult[]): string {
   const usesKeySpace = /put|range|mixed|stm/.test(run.verb) && !givenRange && !run.figures;
   const keys = `${keySpace} keys of ${keySize} bytes, values of ${valSize} bytes`;
 
-  return [
+  const parts = [
     `${counted(run.clients, "client")} on ${counted(Math.min(run.conns, run.clients), "connection")}`,
     rate ? `${rate} operations per second` : "no rate limit",
-    workload?.description,
-    usesKeySpace && keySpace && keys,
-  ]
-    .filter(Boolean)
-    .join("; ");
+  ];
+  if (workload?.description) parts.push(workload.description);
+  if (usesKeySpace && keySpace) parts.push(keys);
+  return parts.join("; ");
 }
 
 const style = `

@@ -26,17 +26,24 @@ export function overviewTables(results: Side): readonly Table[] {
   const memory = chooseMemoryFigure(results) === "anonMiB" ? "anon. MiB" : "RSS MiB";
   return groupBy(collectPoints(results), ({ row }) => row).map((sides) => {
     const isLayers = sides[0]?.runs[0]?.section === "layers";
-    const runs = computeSpread(sides.map(({ runs }) => runs.length));
-    const hasRounds = (runs?.max ?? 0) > 1;
-    const notes = [
-      hasRounds
-        ? `Medians of ${runs?.min === runs?.max ? "" : "up to "}${counted(runs?.max ?? 0, "run")}. The spread is the range of their rates, divided by the median.`
-        : "One run each, so the noise is unknown.",
-      "CPU time is that of all members.",
-      isLayers &&
+    const { min: runsMin, max: runsMax = 0 } =
+      computeSpread(sides.map(({ runs }) => runs.length)) ?? {};
+
+    const notes: string[] = [];
+    if (runsMax > 1) {
+      const upTo = runsMin === runsMax ? "" : "up to ";
+      notes.push(`Medians of ${upTo}${counted(runsMax, "run")}.`);
+      notes.push("The spread is the range of their rates, divided by the median.");
+    } else {
+      notes.push("One run each, so the noise is unknown.");
+    }
+    notes.push("CPU time is that of all members.");
+    if (isLayers) {
+      notes.push(
         "The first two layers have one member, and their latency is that of an entry with the puts of all clients.",
-      sides.some((side) => side.isDoubtful && !side.hasFailed) && "! marks a warning.",
-    ];
+      );
+    }
+    if (sides.some((side) => side.isDoubtful && !side.hasFailed)) notes.push("! marks a warning.");
 
     const head = ["", "ops/s", "spread", "p50 ms", "p99 ms", "CPU µs/op"];
     if (!isLayers) head.push(memory);
@@ -56,7 +63,7 @@ export function overviewTables(results: Side): readonly Table[] {
       title: `${isLayers ? "Layers of " : ""}${sides[0]?.row}`,
       head,
       rows,
-      note: notes.filter(Boolean).join(" "),
+      note: notes.join(" "),
     };
   });
 }

@@ -36,12 +36,12 @@ export function machineLine({
     `Node ${node}`,
     `load ${load}`,
   ];
-  const origin = [
-    version && `quorlet bench ${version}`,
-    commit && `commit ${commit}`,
-    date && `${date.slice(0, 16).replace("T", " ")} UTC`,
-  ];
-  return [parts, origin].flatMap((line) => wrap(line.filter(Boolean).join(", "))).join("\n");
+
+  const origin: string[] = [];
+  if (version) origin.push(`quorlet bench ${version}`);
+  if (commit) origin.push(`commit ${commit}`);
+  if (date) origin.push(`${date.slice(0, 16).replace("T", " ")} UTC`);
+  return [parts, origin].flatMap((line) => wrap(line.join(", "))).join("\n");
 }
 
 const textColumnsOf = ({ head, isText, textColumns = 1 }: Table): number =>

@@ -46,7 +46,10 @@ export function createOutcomeCheck({ alarms, auth }: Applier, { data }: Entry): 
   return check;
 }
 
-/** etcd replaces only the first permission that begins at the key, and Quorlet all of the range. */
+/**
+ * Whether etcd would keep an old permission for the granted range. It considers only the first
+ * permission that begins at the key, whereas Quorlet replaces every permission with that range.
+ */
 function keepsOldPermission(auth: Applier["auth"], { role, permission }: GrantRequest): boolean {
   if (permission === undefined) return false;
   const { permissions = [] } = auth.roles.get(role) ?? {};

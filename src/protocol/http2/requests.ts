@@ -332,6 +332,7 @@ export class Requests implements StreamHost {
     { isLargestFirst = false } = {},
   ): void {
     const streams = [...this.#streams.open.values()].filter((stream) => bytesOf(stream) > 0);
+    // The order is ascending, because the loop below starts at the end.
     if (isLargestFirst) streams.sort((a, b) => bytesOf(a) - bytesOf(b));
     const usedBytes = streams.reduce((sum, stream) => sum + bytesOf(stream), 0);
     let left = Math.max(bytes, evictedShareMin * usedBytes);
@@ -354,6 +355,7 @@ export class Requests implements StreamHost {
     else if (id <= this.#streams.lastId) this.#onLateFrame(id, "HEADERS");
     else this.#onRequest(id, fitsListLimit, ended);
 
+    // An unusually long header list must not stay in memory for the next request.
     if (this.#headBytes === 0) return;
     this.#request = noRequest;
     this.#decoder.forget();

@@ -180,14 +180,14 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     this.#fail(error, rejectStream);
   }
 
-  /** @param rejectAll sends the error if nothing was sent before. */
-  #fail(error: EtcdError, rejectAll: typeof rejectRequest): void {
+  /** @param sendErrorResponse sends the error if nothing was sent before. */
+  #fail(error: EtcdError, sendErrorResponse: typeof rejectRequest): void {
     if (!this.#finish()) return;
     const { reply, stats } = this.#parts;
     stats.finish(error.code);
 
     if (!this.#hasStarted) {
-      rejectAll(reply, error);
+      sendErrorResponse(reply, error);
       return;
     }
     // An error cannot be sent in the middle of a message.
@@ -303,9 +303,9 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
 
   // Ends the call on behalf of the method, and notifies it. Invalid requests are handled like those
   // of a unary call.
-  #abort(error: EtcdError, rejectAll = rejectStream): void {
+  #abort(error: EtcdError, sendErrorResponse = rejectStream): void {
     if (this.#isEnded) return;
-    this.#fail(error, rejectAll);
+    this.#fail(error, sendErrorResponse);
     this.#cancelled = true;
     this.#handler?.onCancel();
   }
@@ -317,6 +317,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     this.#guard(() => this.#handler?.onCancel());
   }
 
+  /** Runs code of the method, and ends the call if it throws. */
   #guard(run: () => void): void {
     try {
       run();
@@ -331,6 +332,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     }
   }
 
+  /** Marks the call as ended. @returns false if it had already ended. */
   #finish(): boolean {
     if (this.#isEnded) return false;
     this.#isEnded = true;

@@ -82,8 +82,9 @@ export class CountedLink implements PeerLink {
     const isSent = this.#link.send(to, frame, isLong);
     if (isSent) this.sentFrames.add(kind);
 
+    // A dropped frame counts as a failure only if the peer is not connected.
     if (isSent || this.#link.connected(to)) {
-      // The connection for long frames may outlast the other.
+      // The connection for long frames may outlast the main one, so it proves nothing about that.
       peer.wasConnected ||= !isLong;
       peer.sentBytes += length;
       if (peer.probeSentAtMs < 0 && this.isLeader) peer.probeSentAtMs = this.#clock.nowMs();

@@ -5,12 +5,11 @@ import type { Prng } from "../../base/prng.ts";
 import { type ColdReads, type Engine, Table } from "../../storage/engine.ts";
 import type { Sites } from "../faults/sites.ts";
 
-/**
- * One read in so many waits for the disk, and one fetch in so many finds the store in memory again.
- */
+/** The odds that a read waits for the disk. */
 const waitOneIn = 8;
+/** The odds that a fetch finds the store in memory again. */
 const warmOneIn = 16;
-/** Runs are short, so that a small store has several. */
+/** A run is the consecutive rows of one fetch. It is short, so that a small store has several. */
 const runRowsMax = 64;
 
 interface Parts {

@@ -28,23 +28,26 @@ export async function putAll(client: Client, load: PutLoad): Promise<Measured> {
   const { clients, total, rate, prefix, keyBytes, signal, value, admitPut, onPut } = load;
   const startMs = performance.now();
   const errors: Record<string, number> = {};
-  let next = 0;
+  let nextIndex = 0;
   let done = 0;
   let sumMs = 0;
   let sumOfSquares = 0;
-  let max = 0;
+  let maxMs = 0;
   let failingSinceMs: number | undefined;
 
   const fail = (reason: string): void => {
     errors[reason] = (errors[reason] ?? 0) + 1;
     failingSinceMs ??= performance.now();
-    if (isPersistent(reason) || performance.now() - failingSinceMs > failingMsMax) next = total;
+    // Skipping the remaining puts stops all clients.
+    if (isPersistent(reason) || performance.now() - failingSinceMs > failingMsMax) {
+      nextIndex = total;
+    }
   };
 
   const runClient = async (): Promise<void> => {
-    while (next < total && !signal.aborted) {
-      const index = next;
-      next++;
+    while (nextIndex < total && !signal.aborted) {
+      const index = nextIndex;
+      nextIndex++;
       const dueMs = rate === undefined ? 0 : startMs + (index * 1_000) / rate;
       const earlyMs = dueMs - performance.now();
       if (earlyMs > 1) await pause(earlyMs, undefined);
@@ -64,7 +67,7 @@ export async function putAll(client: Client, load: PutLoad): Promise<Measured> {
       const ms = performance.now() - sentMs;
       sumMs += ms;
       sumOfSquares += ms * ms;
-      max = Math.max(max, ms);
+      maxMs = Math.max(maxMs, ms);
       done++;
       onPut(done);
     }
@@ -75,7 +78,7 @@ export async function putAll(client: Client, load: PutLoad): Promise<Measured> {
   const mean = sumMs / count;
   return {
     perSec: (done * 1_000) / (performance.now() - startMs),
-    latencyMs: { max, stddev: Math.sqrt(Math.max(0, sumOfSquares / count - mean * mean)) },
+    latencyMs: { max: maxMs, stddev: Math.sqrt(Math.max(0, sumOfSquares / count - mean * mean)) },
     errors,
   };
 }

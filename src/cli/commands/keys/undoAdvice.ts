@@ -7,10 +7,11 @@ export function undoAdvice(call: Pick<Call, "line" | "commandText">, revision: n
   const [key = "", end] = call.line.words;
   const range = end === undefined ? "all keys" : `all keys from ${quoted(key)} to ${quoted(end)}`;
 
-  const characters = Array.from(key);
-  const others = Array.from(end ?? "");
-  const common = characters.findIndex((character, i) => character !== others[i]);
-  const prefix = common < 0 ? key : characters.slice(0, common).join("");
+  // The suggested revert selects the longest prefix that both ends of the range share.
+  const keyCharacters = Array.from(key);
+  const endCharacters = Array.from(end ?? "");
+  const firstDifference = keyCharacters.findIndex((character, i) => character !== endCharacters[i]);
+  const prefix = firstDifference < 0 ? key : keyCharacters.slice(0, firstDifference).join("");
 
   const flags = [`--prefix=${prefix}`, `--to-revision=${revision - 1}`, "--dry-run"];
   return `Warning: this has deleted ${range}.\nTo see what a revert would restore, run:\n  ${call.commandText("revert", ...flags)}`;

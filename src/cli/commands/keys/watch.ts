@@ -60,10 +60,10 @@ export const watch = command(watchFlags, async ({ flags, line, io, ...call }) =>
     throw badArguments(`ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=${quoted(end)}`);
   }
 
-  const named = [key, end].filter((word) => word !== "");
-  if (flags.interactive) return await runInteractive(named, { ...call, io });
+  const environmentRange = [key, end].filter((word) => word !== "");
+  if (flags.interactive) return await runInteractive(environmentRange, { ...call, io });
 
-  const wanted = parseWatch(line, { flags, named });
+  const wanted = parseWatch(line, { flags, environmentRange });
   await new Watch(await call.cluster(), wanted, { ...call, io }).run();
   throw new Failure("watch is canceled by the server", ExitCode.interrupted);
 });
@@ -76,24 +76,27 @@ interface WatchSpec {
 }
 
 /**
- * @param named key and end of the range from the environment.
+ * @param environmentRange key and end of the range from the environment.
  * @throws {Failure}
  */
 function parseWatch(
   { words, afterDashes }: ParsedLine,
-  { flags, named }: { readonly flags: WatchFlags; readonly named: readonly string[] },
+  {
+    flags,
+    environmentRange,
+  }: { readonly flags: WatchFlags; readonly environmentRange: readonly string[] },
 ): WatchSpec {
   if (afterDashes?.length === 0) {
     throw badArguments("bad number of arguments (found separator --, but no commands)");
   }
 
   const program = afterDashes ?? [];
-  const typed = words.slice(0, words.length - program.length);
-  if (typed.length > 0 && named.length > 0) {
+  const argumentRange = words.slice(0, words.length - program.length);
+  if (argumentRange.length > 0 && environmentRange.length > 0) {
     throw badArguments("bad number of arguments (found conflicting environment key)");
   }
 
-  const [key, end, ...more] = named.length > 0 ? named : typed;
+  const [key, end, ...more] = environmentRange.length > 0 ? environmentRange : argumentRange;
   if (key === undefined || more.length > 0) throw badArguments("bad number of arguments");
   if (end !== undefined && flags.prefix) {
     throw badArguments("`range_end` and `--prefix` are mutually exclusive");
@@ -293,7 +296,7 @@ function describeCancellation({ compactRevision, cancelReason }: WatchResponse):
 
 /** Reads lines from the user. Each starts a watch, or requests the progress of all watches. */
 async function runInteractive(
-  named: readonly string[],
+  environmentRange: readonly string[],
   call: WatchOutput & Pick<Call, "cluster">,
 ): Promise<void> {
   const { io } = call;
@@ -317,10 +320,10 @@ async function runInteractive(
       for (const watch of watches) watch.requestProgress();
     } else if (first !== "watch") {
       io.writeError(`Invalid command ${line} (only support watch)`);
-    } else if (args.length === 0 && named.length === 0) {
+    } else if (args.length === 0 && environmentRange.length === 0) {
       io.writeError(`Invalid command ${line} (command type or key is not provided)`);
     } else {
-      const wanted = parseTypedWatch(args, named, io);
+      const wanted = parseTypedWatch(args, environmentRange, io);
       const watch = new Watch(cluster, wanted, call);
       watches.push(watch);
       watch.run().catch(fail);
@@ -331,13 +334,13 @@ async function runInteractive(
 /** @throws {Failure} */
 function parseTypedWatch(
   args: readonly string[],
-  named: readonly string[],
+  environmentRange: readonly string[],
   io: CommandIo,
 ): WatchSpec {
   try {
     const line = parseLine(args, watchFlags);
     warnOfRepeated(line, io.writeError);
-    return parseWatch(line, { flags: parseFlagValues(watchFlags, line.given), named });
+    return parseWatch(line, { flags: parseFlagValues(watchFlags, line.given), environmentRange });
   } catch (error) {
     if (error instanceof UsageError) throw badArguments(error.message);
     throw error;

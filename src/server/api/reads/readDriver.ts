@@ -35,6 +35,7 @@ export class ReadDriver<Call extends ClientCall & { fail(error: EtcdError): void
   declare isWrite?: boolean;
   declare isStreamed?: boolean;
 
+  /** Tells the caller of `onReady` that the read needs another step. */
   hasMore = false;
   /** The generator, from the start of the read to its end. */
   protected steps: ReadSteps | undefined;
@@ -117,6 +118,7 @@ export class ReadDriver<Call extends ClientCall & { fail(error: EtcdError): void
       if (next.done) {
         this.end();
       } else if (this.steps === undefined) {
+        // `end` was called during this step, and could not close the running generator.
         steps.return();
       } else {
         this.#state = next.value;

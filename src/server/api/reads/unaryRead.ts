@@ -94,6 +94,7 @@ export abstract class UnaryRead extends ReadDriver<UnaryCall> {
 
     const { state, times } = this.member;
     this.#startedMs ??= times.nowMs();
+    // An attempt that follows a wait for rows does not ask for them again.
     this.#hasWantedRows = !this.#hasWantedRows && state.wantRows?.(this) === true;
     if (this.#hasWantedRows) return "step";
 
