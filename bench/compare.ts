@@ -24,13 +24,15 @@ export function readSides(first: string, second: string, warn?: (text: string) =
   );
 
   const textOf = ([run]: Side): string | undefined => (isLayers ? run?.name : run?.varied?.text);
-  const all = sidesAfter.flatMap((after) => sidesBefore.map((before): Pair => [after, before]));
-  const same = all.filter(([after, before]) => textOf(after) === textOf(before));
+  const allPairs = sidesAfter.flatMap((after) =>
+    sidesBefore.map((before): Pair => [after, before]),
+  );
+  const matchingPairs = allPairs.filter(([after, before]) => textOf(after) === textOf(before));
   // A single cluster is compared with the value of a list that resembles it most.
-  const closest = all.toSorted(
+  const closest = allPairs.toSorted(
     (x, y) => findDifferences(...x).length - findDifferences(...y).length,
   );
-  const pairs = same.length > 0 ? same : closest.slice(0, 1);
+  const pairs = matchingPairs.length > 0 ? matchingPairs : closest.slice(0, 1);
 
   const listRows = (side: Side) => [...new Set(side.map(({ row }) => row))];
   const compared = pairs.flatMap(([x, y]) =>
@@ -52,6 +54,7 @@ export function readSides(first: string, second: string, warn?: (text: string) =
     if (omitted.length > 0) warn?.(`Left out of ${file}: ${[...new Set(omitted)].join("; ")}`);
   }
 
+  // The sides get the first of these pairs of names that tells them apart.
   const candidates = [
     [sidesBefore, sidesAfter].map(([side = []]) => serverOf(side)),
     [basename(first), basename(second)],
@@ -59,7 +62,7 @@ export function readSides(first: string, second: string, warn?: (text: string) =
   ];
   const [nameBefore = "first", nameAfter = "second"] = candidates.find(([x, y]) => x !== y) ?? [];
   const named = (side: Side, name: string): Side => {
-    const text = pairs.length > 1 || same.length > 0 ? textOf(side) : undefined;
+    const text = pairs.length > 1 || matchingPairs.length > 0 ? textOf(side) : undefined;
     return side.map(({ varied, ...run }) => ({
       ...run,
       ...(isLayers && { section: undefined }),

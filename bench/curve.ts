@@ -85,7 +85,7 @@ export function buildCurve(results: Side): Curve | undefined {
   const chosen = settings.filter((name) => name !== "clients" || !results.some(hasSizedClients));
   const varied = chosen.filter((name) =>
     servers.some(
-      (ofServer) => new Set(ofServer.flatMap(({ values }) => values[name] ?? [])).size > 1,
+      (serverPoints) => new Set(serverPoints.flatMap(({ values }) => values[name] ?? [])).size > 1,
     ),
   );
 
@@ -104,10 +104,10 @@ export function buildCurve(results: Side): Curve | undefined {
     if (varied.includes("rtt")) parts.delete("default settings");
     return [...parts].join(", ");
   };
-  const buildLine = (ofLine: readonly Point[]): Line => ({
-    server: serverOf(ofLine[0]?.runs ?? []) ?? "",
-    detail: ofLine.slice(0, 1).map(formatDetail).join(),
-    points: ofLine.toSorted((a, b) => positionOnAxis(a, axis) - positionOnAxis(b, axis)),
+  const buildLine = (linePoints: readonly Point[]): Line => ({
+    server: serverOf(linePoints[0]?.runs ?? []) ?? "",
+    detail: linePoints.slice(0, 1).map(formatDetail).join(),
+    points: linePoints.toSorted((a, b) => positionOnAxis(a, axis) - positionOnAxis(b, axis)),
   });
   const lines = servers.flatMap((all) => groupBy(all, formatDetail)).map(buildLine);
   return { load, axis, varied, lines };

@@ -52,6 +52,7 @@ export function normalizeArguments(
   program: Command,
   requestCommands: readonly string[],
 ): readonly string[] {
+  // The command is the first word that names one and is not the value of a flag.
   const at = args.findIndex((arg, i) => {
     if (closestCommands.has(arg)) return !/^--[^=]+$/.test(args[i - 1] ?? "");
     const command = program.commands.find((one) => one.name() === arg);

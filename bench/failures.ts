@@ -56,6 +56,7 @@ export function describeFailures(run: Run): readonly string[] {
   });
   const omitted = stalls.length - stallsListedMax;
   if (omitted > 0) {
+    // A count replaces the stalls in the middle, so that the last one is still shown.
     stalls.splice(stallsListedMax - 1, omitted, `progress stopped ${omitted} more times`);
   }
 

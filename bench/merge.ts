@@ -34,7 +34,8 @@ export function mergeResults(parts: readonly Part[]): BenchResult {
     throw new Error("the runs must overlap in time; give every generator the same --start-at");
   }
 
-  const sum = (of: (result: BenchResult) => number) => results.reduce((n, one) => n + of(one), 0);
+  const sum = (select: (result: BenchResult) => number) =>
+    results.reduce((n, one) => n + select(one), 0);
   const total = (name: "rate" | "total" | "generators") =>
     sum(({ options }: { options: Partial<BenchOptions> }) => options[name] ?? 0);
   const clients = sum((r) => r.clients);

@@ -37,8 +37,9 @@ export function summarize(
 ): BenchResult {
   const { verb, target, round } = plan;
   const { connection: _, ...options } = plan.options;
-  const max = (of: (result: LoadResult) => number) => maxOf(results.map(of));
-  const sum = (of: (result: LoadResult) => number) => results.reduce((n, one) => n + of(one), 0);
+  const max = (select: (result: LoadResult) => number) => maxOf(results.map(select));
+  const sum = (select: (result: LoadResult) => number) =>
+    results.reduce((n, one) => n + select(one), 0);
 
   const latencies = sumLatencies(results.map((result) => result.latencies));
   const sendDelay = latencyMs(sumLatencies(results.map((result) => result.sendDelays)));
@@ -47,7 +48,7 @@ export function summarize(
   const loadCpuMs = sum(({ usage }) => usage.cpuMs);
 
   const { before, after } = results.map(({ window }) => window).reduce(union);
-  const change = (of: (sample: UsageSample) => number) => of(after) - of(before);
+  const change = (select: (sample: UsageSample) => number) => select(after) - select(before);
   const server = target.sharesProcess ? "own" : "server";
   // The CPU time of a process that has exited is lost.
   const isKnown =

@@ -33,13 +33,13 @@ export function describeTrends({ axis, lines }: Curve): string {
     examineLine(points, axis).map((finding) => ({ ...finding, line: detail || server })),
   );
 
-  const sentences = groupBy(findings, ({ kind }) => kind).map((ofKind) => {
-    const details = groupBy(ofKind, ({ detail }) => detail).map((group) => {
+  const sentences = groupBy(findings, ({ kind }) => kind).map((sameKind) => {
+    const details = groupBy(sameKind, ({ detail }) => detail).map((group) => {
       const names = group.map(({ line }) => line).join("; ");
       const scope = group.length < own.length ? ` (${names})` : "";
       return `${group[0]?.detail}${scope}`;
     });
-    return writeSentence(ofKind[0]?.kind ?? "unclear", details.join(" and "));
+    return writeSentence(sameKind[0]?.kind ?? "unclear", details.join(" and "));
   });
   return sentences.join(" ");
 }

@@ -67,6 +67,7 @@ export function groupWarnings(
   return [...new Set(warnings.map(maskNumbers))].map((pattern) => {
     const group = warnings.filter((warning) => maskNumbers(warning) === pattern);
     const numbers = group.map(({ text }) => [...(text.match(number) ?? [])]);
+    // Each replacement consumes the next number of every warning in the group.
     const text = pattern.replace(number, () => {
       const sorted = numbers.map((list) => list.shift()).sort((a, b) => Number(a) - Number(b));
       return [...new Set([sorted[0], sorted.at(-1)])].join(" to ");

@@ -33,8 +33,8 @@ function buildWarnings(results: Side, limits: Limits): readonly string[] {
   const warnings: string[] = [];
 
   const failures = failureTables(results)[0]?.rows ?? [];
-  for (const ofKind of groupBy(failures, ([, text]) => text?.split(":")[0])) {
-    warnings.push(describeFailures(ofKind));
+  for (const sameKind of groupBy(failures, ([, text]) => text?.split(":")[0])) {
+    warnings.push(describeFailures(sameKind));
   }
 
   for (const text of inconclusivePasses(results, limits)) warnings.push(`PASS: ${text}`);

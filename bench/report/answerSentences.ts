@@ -17,11 +17,9 @@ export function buildSentences(results: Side, question: Question): readonly stri
   const [only] = entries;
   if (only !== undefined && entries.length === 1) return [describePoint(only.point)];
 
-  const sentences = [
-    describeBest(question),
-    curve && describeTrends(curve),
-    pairs.length > 0 ? compareWithPeers(question) : compareWithFirstPoint(question),
-  ];
+  const sentences = [describeBest(question)];
+  if (curve) sentences.push(describeTrends(curve));
+  sentences.push(pairs.length > 0 ? compareWithPeers(question) : compareWithFirstPoint(question));
   return [sentences.filter(Boolean).join(" ")];
 }
 
@@ -42,6 +40,7 @@ function describeBest({ entries }: Question): string {
   const runs = valid.flatMap(({ point }) => point.runs);
   const hasOneRate = runs.every(reachedFixedRate) && unique(runs.map(offeredRate)).length === 1;
 
+  // Points that all kept up with the same rate differ only in latency. The lowest rank is best.
   const rank = ({ point }: Entry): number => (hasOneRate ? (point.p99 ?? 0) : -(point.perSec ?? 0));
   const [best] = valid.toSorted((a, b) => rank(a) - rank(b));
   if (best === undefined) return "No point completed without errors.";

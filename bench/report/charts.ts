@@ -202,6 +202,7 @@ function latencyChart(sides: readonly Side[]): Chart {
     const total = buckets.reduce((sum, [, count]) => sum + count, 0);
     let remaining = total;
     const points = buckets.map(([ms, count]): Mark => {
+      // The axis counts the nines of a percentile: p90 is at 1, and p99 at 2.
       const x = Math.log10(total / remaining);
       remaining -= count;
       return [x, ms];

@@ -81,11 +81,11 @@ export function latencyTables(run: ExplainedResult): readonly Table[] {
   if (stages === undefined) return [];
 
   const { median, slowest, sampled } = stages;
-  const row = (name: string, of: (band: Band) => number | undefined): readonly string[] => [
+  const row = (name: string, select: (band: Band) => number | undefined): readonly string[] => [
     name,
     ...[median, slowest].flatMap((band) => [
-      digits(of(band) ?? 0),
-      percentText((of(band) ?? 0) / band.latencyMs),
+      digits(select(band) ?? 0),
+      percentText((select(band) ?? 0) / band.latencyMs),
     ]),
   ];
   const activities = (["collection", "compilation", "store commit"] as const)

@@ -21,7 +21,7 @@ function numberText(value: number): string {
   return sign + digits(Math.abs(value));
 }
 
-/** The first figures of a run. Its table has all of them. */
+/** Formats the first figures of a run, moving each unit from the name to after the value. */
 export const figuresText = ({ figures = {} }: BenchResult): string =>
   Object.entries(figures)
     .slice(0, 3)
@@ -80,15 +80,16 @@ function buildTable(runs: Side, isTall: boolean): Table {
 export function experimentConclusions(results: Side): readonly string[] {
   return findPairs(results.filter(({ figures }) => figures)).map(([first, second]) => {
     const runs = [...first, ...second];
+    const doubts: string[] = [];
+    if (runs.some(wasDisturbed)) doubts.push("the machine was busy");
+    if (runs.every(({ round }) => round === 0)) doubts.push(singleRunsDoubt);
+
     return formatConclusion({
       first: first[0]?.name ?? "",
       second: second[0]?.name ?? "",
       measures: costMeasures(first, second),
       failures: runs.filter(failedCount).map(({ name, row }) => ({ side: name, name: row })),
-      doubts: [
-        runs.some(wasDisturbed) && "the machine was busy",
-        runs.every(({ round }) => round === 0) && singleRunsDoubt,
-      ],
+      doubts,
     });
   });
 }

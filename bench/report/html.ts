@@ -58,7 +58,7 @@ export function htmlReport(results: readonly BenchResult[], limits: Limits = {})
       ...setupTables(results).map(htmlTable),
       ...figureTables(results).map(htmlTable),
       ...explanationSections(results),
-      ...groupByRow(runs).map((ofRow) => rowSection(ofRow, sides)),
+      ...groupByRow(runs).map((rowRuns) => rowSection(rowRuns, sides)),
     ],
   });
 }

@@ -57,10 +57,14 @@ function buildEntries(
   return lines.flatMap((points, at) =>
     points.map((point) => {
       const { runs, name, row } = point;
-      const parts = curve
-        ? [formatPointSettings(point, [curve.axis]), curve.lines[at]?.detail]
-        : [runs[0]?.varied?.text, hasRows && row];
-      const label = [hasServers && serverOf(runs), ...parts].filter(Boolean).join(", ") || name;
+      const parts = hasServers ? [serverOf(runs)] : [];
+      if (curve) {
+        parts.push(formatPointSettings(point, [curve.axis]), curve.lines[at]?.detail);
+      } else {
+        parts.push(runs[0]?.varied?.text);
+        if (hasRows) parts.push(row);
+      }
+      const label = parts.filter(Boolean).join(", ") || name;
 
       const [first = point] = points;
       const isFirst = point === first;

@@ -54,20 +54,24 @@ export function concludeFromPair(first: Side, second: Side, main?: RatioName): s
     ? compareCapacities(first, second)
     : compareRuns(first, second, main);
 
-  const busy = all.filter(wasDisturbed).length;
+  const busyCount = all.filter(wasDisturbed).length;
   const differences = differencesOfPair([first, second]);
+  const generalDoubts: string[] = [];
+  if (all.some(({ isPartial }) => isPartial)) generalDoubts.push("the command ended early");
+  if (busyCount > 0) {
+    generalDoubts.push(`the machine was busy in ${busyCount} of ${all.length} runs`);
+  }
+  if (differences.some(({ name }) => name !== "harness")) generalDoubts.push("the settings differ");
+  if (differences.some(({ name }) => name === "harness")) {
+    generalDoubts.push("the harnesses differ");
+  }
+  if (mixesRateDefinitions(all)) generalDoubts.push("the definitions of the rate differ");
+
   return formatConclusion({
     ...outcome,
     first: first[0]?.name ?? "",
     second: second[0]?.name ?? "",
-    doubts: [
-      all.some(({ isPartial }) => isPartial) && "the command ended early",
-      busy > 0 && `the machine was busy in ${busy} of ${all.length} runs`,
-      differences.some(({ name }) => name !== "harness") && "the settings differ",
-      differences.some(({ name }) => name === "harness") && "the harnesses differ",
-      mixesRateDefinitions(all) && "the definitions of the rate differ",
-      ...doubts,
-    ],
+    doubts: [...generalDoubts, ...doubts],
   });
 }
 
@@ -88,15 +92,17 @@ function compareRuns(first: Side, second: Side, main: RatioName | undefined): Ou
   });
 
   const warned = all.filter((run) => run.warnings.length > 0 && !wasDisturbed(run)).length;
+  const doubts: string[] = [];
+  if (warned > 0) doubts.push(`see the warnings of ${warned} of ${all.length} runs`);
+  if (rows.length > 0 && rows.every(({ pairs }) => pairs === 1)) doubts.push(singleRunsDoubt);
+  if (all.some(({ options }) => "quick" in options)) {
+    doubts.push("--quick omits the first requests after a start and the cost at low load");
+  }
+
   return {
     measures,
     failures: failed.map(({ name, row }) => ({ side: name, name: row })),
-    doubts: [
-      warned > 0 && `see the warnings of ${warned} of ${all.length} runs`,
-      rows.length > 0 && rows.every(({ pairs }) => pairs === 1) && singleRunsDoubt,
-      all.some(({ options }) => "quick" in options) &&
-        "--quick omits the first requests after a start and the cost at low load",
-    ],
+    doubts,
   };
 }
 
