@@ -197,6 +197,7 @@ function computeTolerance(voters: Members, quorum: number): number {
 
   const isDirect = (from: MemberState, to: MemberState): boolean =>
     (from.status?.links[to.id]?.state ?? "direct") === "direct" && !mayLackLink(from, to, voters);
+  // Each count includes the voter itself, as the quorum does.
   const directLinkCounts = voters
     .map((a) => voters.filter((b) => isDirect(a, b) && isDirect(b, a)).length)
     .sort((a, b) => b - a);

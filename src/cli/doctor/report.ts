@@ -53,6 +53,7 @@ export function skippedLines(skipped: readonly Skipped[]): readonly string[] {
     const same = skipped.filter(
       ({ checks, reason }) => checks === one.checks && reason === one.reason,
     );
+    // The first entry of each group prints the lines for all of it.
     if (same[0] !== one) return [];
 
     const names = same.flatMap(({ member }) => member ?? []).join(", ");
@@ -106,6 +107,7 @@ function operationLines(member: MemberState, members: readonly MemberState[]): r
 
 /** A command stays on one line, so that it can be copied. */
 function wrapRemedy(remedy: string): string {
+  // NUL stands for the spaces of a command while the text is wrapped.
   const joined = escapeControls(remedy).replace(/"(npx )?quorlet [^"]*"/g, (text) =>
     text.replaceAll(" ", "\0"),
   );

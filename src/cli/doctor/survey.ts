@@ -73,9 +73,9 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
     dropForeignLoopbackUrls(list, samples, inquiry);
   };
 
-  const first = await unlessWaiting(inquiry, cluster.endpoints, fetchMemberList(cluster));
-  if (first instanceof ClientWait) throw first;
-  await sampleAll(first);
+  const firstList = await unlessWaiting(inquiry, cluster.endpoints, fetchMemberList(cluster));
+  if (firstList instanceof ClientWait) throw firstList;
+  await sampleAll(firstList);
   const groups = groupByCluster(samples);
   // With missing permissions, for example, nothing can be said about the quorum.
   if (groups.length === 0) {
@@ -84,15 +84,18 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
 
   const clusters: SurveyedCluster[] = [];
   for (const [{ clusterId, historyId, url }] of groups) {
-    const isListed = groups.length === 1 && headerOf(first).clusterId.toString(16) === clusterId;
-    const list = isListed ? first : await inquiry.at(url, fetchMemberList);
+    const isListed =
+      groups.length === 1 && headerOf(firstList).clusterId.toString(16) === clusterId;
+    const list = isListed ? firstList : await inquiry.at(url, fetchMemberList);
     if (!(list instanceof Failure)) await sampleAll(list);
     else if (groups.length === 1) throw new Failure(list.message);
     else skipped.push({ checks: `the members of the cluster at ${url}`, reason: list.message });
 
-    const own = groupByCluster(samples).find((group) => group.some((one) => one.url === url)) ?? [];
-    const members = list instanceof Failure ? [] : buildMemberStates(list, own, samples, inquiry);
-    const urls = new Map(own.map((one) => [headerOf(one.message).memberId, one.url]));
+    const clusterSamples =
+      groupByCluster(samples).find((group) => group.some((one) => one.url === url)) ?? [];
+    const members =
+      list instanceof Failure ? [] : buildMemberStates(list, clusterSamples, samples, inquiry);
+    const urls = new Map(clusterSamples.map((one) => [headerOf(one.message).memberId, one.url]));
     clusters.push({ clusterId, historyId, urls: [...urls.values()], members });
   }
 
@@ -187,7 +190,7 @@ function groupByCluster(samples: Samples): readonly (readonly [Sample, ...Sample
 
 function buildMemberStates(
   list: Message,
-  own: readonly Sample[],
+  clusterSamples: readonly Sample[],
   samples: Samples,
   { cluster, skipped }: Inquiry,
 ): readonly MemberState[] {
@@ -200,7 +203,7 @@ function buildMemberStates(
 
   // Of several URLs of a member, the last one with the most pages counts.
   const rank = ({ metrics, readiness }: Sample): number => (metrics ? 2 : 0) + (readiness ? 1 : 0);
-  for (const sample of own.toSorted((a, b) => rank(a) - rank(b))) {
+  for (const sample of clusterSamples.toSorted((a, b) => rank(a) - rank(b))) {
     const { url, historyId, message, metrics, readiness } = sample;
     const id = headerOf(message).memberId.toString(16);
     // Without a leader, the readiness check fails for that reason instead.
@@ -225,7 +228,7 @@ function buildMemberStates(
     return sample instanceof Failure ? sample.message : `${url} leads to another member`;
   };
   const checkTunnel = (id: string, url: string): NonNullable<MemberState["tunnel"]> => {
-    const sample = own.find((one) => one.url === url);
+    const sample = clusterSamples.find((one) => one.url === url);
     const leadsToMember = sample && headerOf(sample.message).memberId.toString(16) === id;
     return leadsToMember || !statuses.has(id) ? { url } : { url, error: errorAt(url) };
   };

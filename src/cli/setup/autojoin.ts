@@ -73,10 +73,10 @@ async function prepare(container: Container, line: SetupLine): Promise<ServerCom
   const { local, group, recovery } = container;
   const { platform } = group;
   const buildLine = (name: "init" | "join", more: readonly string[] = []): SetupLine => {
-    const isOwn = (flag: string): boolean =>
+    const isAutojoinOnly = (flag: string): boolean =>
       flag in recoveryVariables ||
       (flag in setupCommands.autojoin.flags && !(flag in setupCommands[name].flags));
-    const flags = [...line.given].filter(([flag]) => !isOwn(flag));
+    const flags = [...line.given].filter(([flag]) => !isAutojoinOnly(flag));
     const args = flags.map(([flag, text]) => `--${flag}=${text}`);
     return parseSetupLine(name, [...args, ...more], process.env);
   };

@@ -63,10 +63,13 @@ export async function writeCredentials(line: SetupLine): Promise<void> {
 
   if (chosen !== undefined) {
     await files.chooseEndpoints(chosen);
-  } else if (!(await files.saveEndpoints(endpoints)) && files.endpoints !== endpoints) {
-    printWarning(
-      `${files.path} keeps its own endpoints; to list the members' URLs, delete its file "endpoints" and repeat the command`,
-    );
+  } else {
+    const isSaved = await files.saveEndpoints(endpoints);
+    if (!isSaved && files.endpoints !== endpoints) {
+      printWarning(
+        `${files.path} keeps its own endpoints; to list the members' URLs, delete its file "endpoints" and repeat the command`,
+      );
+    }
   }
 
   if (user.isUnknownUser === true) {
@@ -105,7 +108,8 @@ async function grant(remote: RemoteCredentials, name: string, prefix: string): P
   const hasCertificates = listOf((await remote.call("List", { name })).certificates)
     .map(fieldsOf)
     .some((one) => one.name === name && !one.revoked && Number(one.expiresMs) > Date.now());
-  if ((await remote.provisioner(report).grantPrefix(name, prefix)) && hasCertificates) {
+  const hasGainedAccess = await remote.provisioner(report).grantPrefix(name, prefix);
+  if (hasGainedAccess && hasCertificates) {
     report(`Warning: earlier certificates for ${name} are valid, and have this access too.`);
   }
 }

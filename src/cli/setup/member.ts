@@ -156,10 +156,10 @@ export function validateFlags(local: LocalMember, line: SetupLine): ValidFlags {
   const server = serveConfig(sources, settings);
   setDefaultProxy(server.settings.proxy);
 
-  const other = [...server.listenPeers, ...server.advertisePeerUrls].find(
+  const plainUrl = [...server.listenPeers, ...server.advertisePeerUrls].find(
     ({ text }) => !isHttpsUrl(text),
   );
-  if (other) throw usageError(`peer URLs must start with https://; received ${other.text}`);
+  if (plainUrl) throw usageError(`peer URLs must start with https://; received ${plainUrl.text}`);
 
   const { name, walDir, storeEngine } = server;
   const urls = deriveMemberUrls(server);

@@ -31,8 +31,10 @@ export function memberFlags({ given, settings }: SetupLine): MemberFlags {
   // The --key-file of `init` and `autojoin` is the key of a backup.
   const isBackupKey = (flag: string): boolean =>
     flag === "key-file" && Boolean(given.get(flag)) && settings.flag(flag) !== serverFlags[flag];
-  const set = Object.keys(serverFlags).filter((flag) => settings.isSet(flag) && !isBackupKey(flag));
-  const conflict = set.find((flag) => conflicting.test(flag));
+  const setFlags = Object.keys(serverFlags).filter(
+    (flag) => settings.isSet(flag) && !isBackupKey(flag),
+  );
+  const conflict = setFlags.find((flag) => conflicting.test(flag));
   if (conflict !== undefined) {
     throw usageError(
       `${settings.sourceOf(conflict)} cannot be used with init or join, which configure certificates and membership`,
@@ -41,8 +43,8 @@ export function memberFlags({ given, settings }: SetupLine): MemberFlags {
 
   const readValues = (flags: readonly string[]): Flags =>
     Object.fromEntries(flags.map((flag) => [flag, settings.text(flag)]));
-  const line = { ...defaults(settings), ...readValues(set.filter((flag) => given.get(flag))) };
-  const stored = Object.entries({ ...readValues(set), ...line })
+  const line = { ...defaults(settings), ...readValues(setFlags.filter((flag) => given.get(flag))) };
+  const stored = Object.entries({ ...readValues(setFlags), ...line })
     .filter(([flag]) => !transient.has(flag))
     .map(([flag, text]) => [flag, withAbsolutePaths(flag, text)]);
 
@@ -100,7 +102,7 @@ function checkHost(settings: Settings, flag: string, text: string): string {
   if (host !== undefined) return host;
 
   const requirement = "a host name or a specific IP address, without a scheme or port";
-  const hasMore =
+  const hasSchemeOrPort =
     flag === "advertise" && (text.includes("://") || parseAddress(text) !== undefined);
-  throw settings.invalid(flag, hasMore ? `${requirement} ${otherPorts}` : requirement);
+  throw settings.invalid(flag, hasSchemeOrPort ? `${requirement} ${otherPorts}` : requirement);
 }

@@ -43,8 +43,8 @@ export async function nextSteps(
 
   const isTerminal = process.stdout.isTTY;
   const isComplete = isTerminal && (await voterCount(local)) >= votersMin;
-  const known = isTerminal && !isComplete ? usedToken : undefined;
-  const token = tokenMs > 0 ? await createToken(local, tokenMs) : known;
+  const reusableToken = isTerminal && !isComplete ? usedToken : undefined;
+  const token = tokenMs > 0 ? await createToken(local, tokenMs) : reusableToken;
   const add = token === undefined ? create : await joinStep(local, line, token);
 
   if (!isTerminal) return `${add}\n${connect}`;

@@ -79,6 +79,7 @@ export class Provisioner {
     const granted = exists ? (await this.#auth("RoleGet", { role: name })).parts("perm") : [];
     const roles = (await this.#fetchRoles(name)) ?? [];
     const isGranted = granted.some(isWanted);
+    // The user must not gain the role's other permissions, nor its current users this prefix.
     const conflicts = isGranted
       ? granted.length > 1 && !roles.includes(name)
       : granted.length > 0 || (exists && (await this.#isAssigned(name)));

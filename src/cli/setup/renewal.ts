@@ -50,7 +50,7 @@ class LoadedCredentials {
   readonly #files: CredentialFiles;
   readonly #endpoints: string | undefined;
   readonly #httpProxy: string;
-  readonly #listed: string;
+  readonly #listedEndpoints: string;
   readonly #warning = new RepeatedWarning(printWarning);
   #remote: RemoteCredentials | undefined;
 
@@ -66,11 +66,14 @@ class LoadedCredentials {
     this.#files = files;
     this.#endpoints = endpoints;
     this.#httpProxy = httpProxy;
-    this.#listed = files.endpoints;
+    this.#listedEndpoints = files.endpoints;
   }
 
   equals(other: LoadedCredentials): boolean {
-    return this.certificate.raw.equals(other.certificate.raw) && this.#listed === other.#listed;
+    return (
+      this.certificate.raw.equals(other.certificate.raw) &&
+      this.#listedEndpoints === other.#listedEndpoints
+    );
   }
 
   get hasExpired(): boolean {
@@ -117,11 +120,11 @@ class LoadedCredentials {
   /** A failure must not prevent a renewal, or the command after it. */
   async #saveEndpoints(endpoints: string): Promise<void> {
     // The directory of an earlier release lists none.
-    if (this.#endpoints && this.#listed) return;
+    if (this.#endpoints && this.#listedEndpoints) return;
     await this.#files
       .saveEndpoints(endpoints)
       .then((isSaved) => {
-        if (isSaved || this.#files.hasMembersRecord || this.#listed === endpoints) return;
+        if (isSaved || this.#files.hasMembersRecord || this.#listedEndpoints === endpoints) return;
         this.#warning.failed(
           `${this.#files.path} lists other endpoints than the members' URLs, and keeps them. To follow the members, replace the contents of its file "endpoints" with ${endpoints}`,
         );
@@ -176,18 +179,18 @@ export async function renewCredentials({
   const command = given.get("exec") ?? "";
 
   if (given.has("daemon") && settings.bool("daemon")) return keepRenewed(open, files, command);
-  const holder = open();
-  await renewWhenServed(holder).finally(() => holder.close());
+  const loaded = open();
+  await renewWhenServed(loaded).finally(() => loaded.close());
   await runCommand(command, commandMsMax);
 }
 
-async function renewWhenServed(holder: LoadedCredentials): Promise<void> {
+async function renewWhenServed(loaded: LoadedCredentials): Promise<void> {
   const warning = new RepeatedWarning(printWarning);
   const endMs = performance.now() + busyMsMax;
 
   for (;;) {
     try {
-      return await holder.renew();
+      return await loaded.renew();
     } catch (error) {
       const isBusy = errorCode(error) === StatusCode.resourceExhausted;
       if (!isBusy || performance.now() > endMs) throw error;
@@ -206,39 +209,39 @@ async function keepRenewed(
   // The first process of a container would otherwise ignore these. Stopping is always safe.
   for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(0));
 
-  let holder = open();
+  let loaded = open();
   // The first renewal may be months away.
   await files.checkReplaceable();
-  const reloader = new Reloader(command, files, holder.certificate);
+  const reloader = new Reloader(command, files, loaded.certificate);
   const warning = new RepeatedWarning(printWarning);
   const reopen = (): void => {
     const next = open();
-    if (next.equals(holder)) return;
-    holder.close();
-    holder = next;
+    if (next.equals(loaded)) return;
+    loaded.close();
+    loaded = next;
   };
 
   printInfo(`Keeping the certificate in ${files.path} renewed.`);
   try {
     for (;;) {
-      const { lifetimeMs, isRenewable } = parseClientTerms(holder.certificate);
+      const { lifetimeMs, isRenewable } = parseClientTerms(loaded.certificate);
       if (!isRenewable) throw new StartError(`${files.file("cert")} is not renewable`);
       let waitMs = withJitter(Math.min(pollMs, Math.max(retryMsMin, lifetimeMs / 30)));
 
       // A command that is still due needs no member.
-      const isReloaded = await reloader.run(holder.certificate);
+      const isReloaded = await reloader.run(loaded.certificate);
       try {
-        const remainingMs = await holder.remainingMs();
+        const remainingMs = await loaded.remainingMs();
         if (remainingMs > 0) {
           waitMs = Math.min(remainingMs, isReloaded ? withJitter(pollMs) : waitMs);
         } else {
-          await holder.renew();
+          await loaded.renew();
           reopen();
-          await reloader.run(holder.certificate);
+          await reloader.run(loaded.certificate);
         }
         warning.succeeded();
       } catch (error) {
-        if (finalCodes.includes(errorCode(error)) || (holder.hasExpired && open().hasExpired)) {
+        if (finalCodes.includes(errorCode(error)) || (loaded.hasExpired && open().hasExpired)) {
           throw error;
         }
         warning.failed(`${errorReason(error)}; retrying`);
@@ -249,7 +252,7 @@ async function keepRenewed(
       reopen();
     }
   } finally {
-    holder.close();
+    loaded.close();
   }
 }
 
@@ -260,13 +263,13 @@ class Reloader {
   readonly #command: string;
   readonly #files: CredentialFiles;
   readonly #warning = new RepeatedWarning(printWarning);
-  #reloaded: string | undefined;
+  #reloadedSerial: string | undefined;
 
   constructor(command: string, files: CredentialFiles, first: X509Certificate) {
     this.#command = command;
     this.#files = files;
     // Without a record, the application can have an older certificate only after a renewal.
-    this.#reloaded = files.reloaded ?? (files.wasRenewed ? undefined : serialOf(first));
+    this.#reloadedSerial = files.reloaded ?? (files.wasRenewed ? undefined : serialOf(first));
   }
 
   /** @returns false if the command has failed and is still due. */
@@ -276,8 +279,8 @@ class Reloader {
     const serial = serialOf(certificate);
     try {
       const timeoutMs = Math.max(commandMsMin, parseClientTerms(certificate).lifetimeMs / 3);
-      if (this.#reloaded !== serial) await runCommand(this.#command, timeoutMs);
-      this.#reloaded = serial;
+      if (this.#reloadedSerial !== serial) await runCommand(this.#command, timeoutMs);
+      this.#reloadedSerial = serial;
       if (this.#files.reloaded !== serial) await this.#files.saveReloaded(serial);
       this.#warning.succeeded();
       return true;

@@ -59,6 +59,7 @@ export async function setUpService(name: "init" | "join", line: SetupLine): Prom
   else lifetimeMs(line.settings, "join-timeout");
   if (recovery) await checkRecovery(local, { request: recovery, member });
 
+  // The warnings are discarded here, so that a later step does not print them a second time.
   const servers = name === "join" ? selectServers(line.settings, () => {}) : [];
   const token = name === "join" ? await readJoinToken(local, line, () => {}) : undefined;
   if (name === "join") await checkJoin(local, token);

@@ -32,10 +32,10 @@ export class MemberCeilings {
   readonly #scope: LoadScope;
   readonly #allowance: Allowance;
 
-  #scraped = { ms: -Infinity, spent: noFootprint };
+  #lastScrape = { ms: -Infinity, spent: noFootprint };
   #scrapedHeadroom: Headroom = new Map();
   /** What had been spent at each poll within the last `lagMs`. */
-  readonly #recent: { readonly ms: number; readonly spent: Footprint }[] = [];
+  readonly #recentPolls: { readonly ms: number; readonly spent: Footprint }[] = [];
   /** What had been spent at the last poll before those. */
   #settled = noFootprint;
 
@@ -47,9 +47,9 @@ export class MemberCeilings {
 
   async update(ms: number, mustScrape: boolean): Promise<void> {
     const spent = readSpent(this.#allowance);
-    this.#recent.push({ ms, spent });
-    while (ms - (this.#recent[0]?.ms ?? ms) >= lagMs) {
-      this.#settled = this.#recent.shift()?.spent ?? spent;
+    this.#recentPolls.push({ ms, spent });
+    while (ms - (this.#recentPolls[0]?.ms ?? ms) >= lagMs) {
+      this.#settled = this.#recentPolls.shift()?.spent ?? spent;
     }
     const settled = beforeDeletion(this.#settled);
 
@@ -91,11 +91,11 @@ export class MemberCeilings {
     const hasPrefixQuota = this.ceilings.has("prefixBytes") || this.ceilings.has("prefixKeys");
     const intervalMs =
       hasPrefixQuota || status === undefined ? scrapeAfter.shortMs : scrapeAfter.ms;
-    if (ms - this.#scraped.ms >= intervalMs) return true;
+    if (ms - this.#lastScrape.ms >= intervalMs) return true;
 
     return [...this.ceilings].some(([name, ceiling]) => {
       const { resource } = limits[name];
-      const before = this.#scraped.spent[resource];
+      const before = this.#lastScrape.spent[resource];
       return spent[resource] - before > Math.max(0, scrapeAfter.share * (ceiling - before));
     });
   }
@@ -107,7 +107,7 @@ export class MemberCeilings {
 
     const quotas = metrics.size > 0 ? undefined : await this.#source.call("/quorlet.Quota/List");
     this.reading = { metrics, quotas };
-    this.#scraped = { ms, spent };
+    this.#lastScrape = { ms, spent };
     return true;
   }
 }

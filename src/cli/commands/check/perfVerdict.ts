@@ -44,7 +44,7 @@ export function perfLines(
   const slowestSec = latencyMs.max / 1000;
   const stddevSec = latencyMs.stddev / 1000;
   const isFast = perSec / rate > throughputShareMin;
-  const isEven = slowestSec <= slowestSecMax && stddevSec <= stddevSecMax;
+  const meetsLatencyLimits = slowestSec <= slowestSecMax && stddevSec <= stddevSecMax;
 
   return [
     ...errorLines(errors),
@@ -57,7 +57,7 @@ export function perfLines(
     stddevSec <= stddevSecMax
       ? `PASS: Stddev is ${stddevSec.toFixed(6)}s`
       : `Stddev too high: ${stddevSec.toFixed(6)}s`,
-    Object.keys(errors).length === 0 && isFast && isEven ? "PASS" : "FAIL",
+    Object.keys(errors).length === 0 && isFast && meetsLatencyLimits ? "PASS" : "FAIL",
   ];
 }
 

@@ -62,8 +62,9 @@ export function computeHeadroom(reading: Reading, { prefix, mayCompact }: LoadSc
     ["retention", mayCompact ? Infinity : revisionsLeft(metrics)],
   ]);
   // etcd's quota includes free pages, and a large value may not fit into them.
-  if (isEtcd(metrics) && headroomBelow(quota, fileBytes) < 0)
+  if (isEtcd(metrics) && headroomBelow(quota, fileBytes) < 0) {
     headroom.set("file", headroomBelow(quota, fileBytes));
+  }
 
   const diskBytes = metrics.get('quorlet_disk_available_bytes{directory="store"}');
   if (diskBytes !== undefined || metrics.has("quorlet_in_memory_info")) {

@@ -37,6 +37,7 @@ export const ls = command(lsFlags, async ({ flags, words, ...call }) => {
       { key, rangeEnd },
       { revision, keysOnly: true, limit: pageSize },
     );
+    // Later pages use the revision of the first, so that the list is consistent.
     revision ||= page.header.revision;
 
     const entries = page.pairs.map((pair) => toListEntry(pair.key, prefix.length, separator));
@@ -48,6 +49,7 @@ export const ls = command(lsFlags, async ({ flags, words, ...call }) => {
     if (!page.more || last === undefined) return;
     // Skip the remaining keys of a group.
     key = last.isGroup ? prefixEnd(last.name) : Buffer.concat([last.name, Uint8Array.of(0)]);
+    // No key follows a group whose name has only 0xff bytes.
     if (Buffer.compare(key, last.name) <= 0) return;
   }
 });

@@ -65,6 +65,7 @@ function parseRevision(words: readonly string[], tool: Call["tool"]): bigint {
 async function resolveCutoff(call: Pick<Call, "cluster">, text: string): Promise<number> {
   const nowMs = Date.now();
   const timeMs = parseTimeFlag("to-time", text, nowMs);
+  // A time is relative if it would mean another moment a week from now.
   const isRelative = parsePointInTime(text, nowMs + 7 * dayMs) !== timeMs;
   if (isRelative) await requireClockNotAhead(await call.cluster(), nowMs);
   return timeMs - (timeMs % 1_000);

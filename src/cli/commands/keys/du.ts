@@ -77,6 +77,7 @@ function parseRequest({ words, flags }: DuCall): UsageRequest {
     return usageRequest(stringToBytes(words[0] ?? ""), options);
   } catch (error) {
     if (!isError(error)) throw error;
+    // The message begins with the name of an option. All but the prefix are flags here.
     throw badArguments(error.message.replace(/^(?!prefix)/, "--"));
   }
 }

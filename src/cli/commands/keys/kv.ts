@@ -231,20 +231,20 @@ export function getRequest(
 /** @param input contains the value if the arguments do not. */
 export async function putRequest(
   flags: FlagValues<typeof putFlags>,
-  [key, typed]: readonly string[],
+  [key, valueArgument]: readonly string[],
   input: AsyncIterable<Uint8Array>,
 ): Promise<PutRequest> {
-  const needs = "put command needs 1 argument and input from stdin or 2 arguments";
-  if (key === undefined) throw badArguments(needs);
+  const missingArguments = "put command needs 1 argument and input from stdin or 2 arguments";
+  if (key === undefined) throw badArguments(missingArguments);
   const ignoreValue = flags["ignore-value"];
-  if (ignoreValue && typed !== undefined) {
+  if (ignoreValue && valueArgument !== undefined) {
     throw badArguments("put command needs only 1 argument when 'ignore-value' is set");
   }
 
-  let value: Uint8Array = typed === undefined ? emptyBytes : stringToBytes(typed);
-  if (typed === undefined && !ignoreValue) {
+  let value: Uint8Array = valueArgument === undefined ? emptyBytes : stringToBytes(valueArgument);
+  if (valueArgument === undefined && !ignoreValue) {
     value = await readAllInput(input);
-    if (value.length === 0) throw badArguments(needs);
+    if (value.length === 0) throw badArguments(missingArguments);
   }
 
   return {

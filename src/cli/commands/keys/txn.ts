@@ -94,6 +94,7 @@ function parseCompare(line: string): Compare {
   const [, name, rest] = /^([^(]*)\((.*)$/s.exec(line) ?? [];
   if (name === undefined || rest === undefined) throw invalid(`malformed comparison: ${line}`);
 
+  // The rest is `"key") operator "operand"`. Its later parts are optional for the error message.
   const [, key = "", operator = "", text = ""] =
     /^\s*("[^"\\]*(?:\\.[^"\\]*)*"|`[^`]*`)(?:\)(?:\s+([^\s"]\S*)(?:\s+("[^"\\]*(?:\\.[^"\\]*)*"|`[^`]*`))?)?)?/s.exec(
       rest,

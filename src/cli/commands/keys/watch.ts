@@ -63,8 +63,8 @@ export const watch = command(watchFlags, async ({ flags, line, io, ...call }) =>
   const environmentRange = [key, end].filter((word) => word !== "");
   if (flags.interactive) return await runInteractive(environmentRange, { ...call, io });
 
-  const wanted = parseWatch(line, { flags, environmentRange });
-  await new Watch(await call.cluster(), wanted, { ...call, io }).run();
+  const spec = parseWatch(line, { flags, environmentRange });
+  await new Watch(await call.cluster(), spec, { ...call, io }).run();
   throw new Failure("watch is canceled by the server", ExitCode.interrupted);
 });
 
@@ -125,7 +125,7 @@ function buildCreateRequest(
 
 class Watch {
   readonly #cluster: ClusterConnection;
-  readonly #wanted: WatchSpec;
+  readonly #spec: WatchSpec;
   readonly #output: WatchOutput;
 
   /** The stream, once a member has created the watch. */
@@ -136,11 +136,11 @@ class Watch {
   #wantsFragments = false;
   #nextRevision: number;
 
-  constructor(cluster: ClusterConnection, wanted: WatchSpec, output: WatchOutput) {
+  constructor(cluster: ClusterConnection, spec: WatchSpec, output: WatchOutput) {
     this.#cluster = cluster;
-    this.#wanted = wanted;
+    this.#spec = spec;
     this.#output = output;
-    this.#nextRevision = wanted.create.startRevision;
+    this.#nextRevision = spec.create.startRevision;
   }
 
   /** Continues on another member after a lost connection. Ends if a member refuses the watch. */
@@ -178,7 +178,7 @@ class Watch {
   async #listen(channel: Channel): Promise<void> {
     this.#stream = undefined;
     const create = {
-      ...this.#wanted.create,
+      ...this.#spec.create,
       startRevision: this.#nextRevision,
       fragment: this.#wantsFragments,
     };
@@ -267,7 +267,7 @@ class Watch {
       encoded: { type: "etcdserverpb.WatchResponse", bytes },
     });
 
-    const { program } = this.#wanted;
+    const { program } = this.#spec;
     if (program.length === 0) return;
     for (const { type, kv } of events) {
       const failure = await this.#output
@@ -323,8 +323,8 @@ async function runInteractive(
     } else if (args.length === 0 && environmentRange.length === 0) {
       io.writeError(`Invalid command ${line} (command type or key is not provided)`);
     } else {
-      const wanted = parseTypedWatch(args, environmentRange, io);
-      const watch = new Watch(cluster, wanted, call);
+      const spec = parseTypedWatch(args, environmentRange, io);
+      const watch = new Watch(cluster, spec, call);
       watches.push(watch);
       watch.run().catch(fail);
     }
