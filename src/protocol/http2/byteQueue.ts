@@ -14,7 +14,7 @@ const emptySegment: Segment = { bytes: Buffer.alloc(0), from: 0, to: 0 };
 
 export class ByteQueue {
   #segments: Segment[] = [];
-  #head = 0;
+  #firstIndex = 0;
   #length = 0;
 
   /** Bytes in the queue. */
@@ -30,8 +30,8 @@ export class ByteQueue {
       last.to += bytes.length;
     } else {
       // Segments grow with the queue: thousands of streams may hold one short message each.
-      const usual = Math.min(segmentBytesDefault, segmentBytesMin + 2 * this.#length);
-      const buffer = Buffer.allocUnsafe(Math.max(usual, bytes.length));
+      const segmentBytes = Math.min(segmentBytesDefault, segmentBytesMin + 2 * this.#length);
+      const buffer = Buffer.allocUnsafe(Math.max(segmentBytes, bytes.length));
       buffer.set(bytes, 0);
       this.#segments.push({ bytes: buffer, from: 0, to: bytes.length });
     }
@@ -50,17 +50,17 @@ export class ByteQueue {
   moveTo(target: Buffer, at: number, count: number): void {
     let moved = 0;
     while (moved < count) {
-      const segment = this.#segments[this.#head];
+      const segment = this.#segments[this.#firstIndex];
       if (segment === undefined) break;
 
-      const part = Math.min(count - moved, segment.to - segment.from);
-      segment.bytes.copy(target, at + moved, segment.from, segment.from + part);
-      segment.from += part;
-      moved += part;
+      const partBytes = Math.min(count - moved, segment.to - segment.from);
+      segment.bytes.copy(target, at + moved, segment.from, segment.from + partBytes);
+      segment.from += partBytes;
+      moved += partBytes;
       // Release a sent segment at once: it may be large.
       if (segment.from === segment.to) {
-        this.#segments[this.#head] = emptySegment;
-        this.#head++;
+        this.#segments[this.#firstIndex] = emptySegment;
+        this.#firstIndex++;
       }
     }
 
@@ -70,16 +70,16 @@ export class ByteQueue {
 
   clear(): void {
     this.#segments = [];
-    this.#head = 0;
+    this.#firstIndex = 0;
     this.#length = 0;
   }
 
   #trim(): void {
     if (this.#length === 0) {
       this.clear();
-    } else if (this.#head >= 32) {
-      this.#segments = this.#segments.slice(this.#head);
-      this.#head = 0;
+    } else if (this.#firstIndex >= 32) {
+      this.#segments = this.#segments.slice(this.#firstIndex);
+      this.#firstIndex = 0;
     }
   }
 }

@@ -26,7 +26,7 @@ const streamIdMax = 0x7fff_ffff;
 const settingBytes = 6;
 /** Opens each header block: no field is stored, so every table size of the server fits. */
 const emptyTable = Buffer.from([0x20]);
-const nothing = Buffer.alloc(0);
+const noBytes = Buffer.alloc(0);
 
 export interface ResponseSink {
   /** Called for the head and for the trailers. */
@@ -50,6 +50,7 @@ interface RequestState {
   readonly unsent: Uint8Array[];
   /** The stream ID, or 0 until the server has space for another stream. */
   id: number;
+  /** Whether the request's body has ended. It is "wanted" while END_STREAM waits behind data. */
   end: "open" | "wanted" | "sent";
   /** What the server has added to its initial window, less what was sent. */
   creditBytes: number;
@@ -97,6 +98,7 @@ export class Http2Client {
 
     socket.write(connectionPreface);
     const settings = Buffer.alloc(2 * settingBytes);
+    // The value of this setting stays 0, which disables push.
     settings.writeUInt16BE(Setting.enablePush, 0);
     settings.writeUInt16BE(Setting.initialWindowSize, settingBytes);
     settings.writeUInt32BE(receiveWindowBytes, settingBytes + 2);
@@ -145,7 +147,7 @@ export class Http2Client {
     };
   }
 
-  /** The response shows as data on the socket. */
+  /** Sends a PING. The caller sees the acknowledgement only as a `data` event of the socket. */
   ping(): void {
     this.#send(FrameType.ping, Flag.none, 0, Buffer.alloc(8));
   }
@@ -155,6 +157,7 @@ export class Http2Client {
     const payload = frame.bytes.subarray(frame.from, frame.to);
     const request = this.#open.get(streamId);
 
+    // Both IDs are 0 outside a header block.
     const continuedStreamId = type === FrameType.continuation ? streamId : 0;
     if (this.#assembly.streamId !== continuedStreamId) {
       throw new ConnectionFault(
@@ -175,7 +178,7 @@ export class Http2Client {
         if (request !== undefined) this.#drop(request);
         break;
       case FrameType.settings:
-        if (!(flags & Flag.ack)) this.#takeSettings(payload);
+        if (!(flags & Flag.ack)) this.#applySettings(payload);
         break;
       case FrameType.ping:
         if (!(flags & Flag.ack)) this.#send(FrameType.ping, Flag.ack, 0, payload);
@@ -212,7 +215,7 @@ export class Http2Client {
     const block = isFirst ? this.#beginBlock(frame) : this.#assembly.append(frame);
     if (block === undefined) return;
 
-    // The block of a cancelled stream changes the table, too.
+    // Decode the block even for a cancelled stream, because it may change the HPACK table.
     this.#decoder.decode(block, 0, block.length);
     if (request === undefined) return;
 
@@ -231,7 +234,7 @@ export class Http2Client {
     return undefined;
   }
 
-  #takeSettings(payload: Buffer): void {
+  #applySettings(payload: Buffer): void {
     for (let at = 0; at < payload.length; at += settingBytes) {
       const value = uint32At(payload, at + 2);
       const setting = payload.readUInt16BE(at);
@@ -239,7 +242,7 @@ export class Http2Client {
       if (setting === Setting.initialWindowSize) this.#streamWindowBytes = value;
     }
 
-    this.#send(FrameType.settings, Flag.ack, 0, nothing);
+    this.#send(FrameType.settings, Flag.ack, 0, noBytes);
     for (const request of this.#open.values()) this.#sendBody(request);
     this.#onSettings();
   }
@@ -256,6 +259,7 @@ export class Http2Client {
   }
 
   #onEnd(request: RequestState): void {
+    // If the response ends before the request, only a reset closes the stream.
     if (request.end === "sent") this.#drop(request);
     else this.#cancel(request);
   }
@@ -272,6 +276,7 @@ export class Http2Client {
       this.#sendBody(request);
 
       if (this.#nextId <= streamIdMax) continue;
+      // The stream IDs are exhausted, so further requests need a new connection.
       this.#dropAfter(streamIdMax);
       nextTick(this.#onGoAway);
     }
@@ -306,7 +311,7 @@ export class Http2Client {
 
     if (request.end !== "wanted") return;
     request.end = "sent";
-    this.#send(FrameType.data, Flag.endStream, id, nothing);
+    this.#send(FrameType.data, Flag.endStream, id, noBytes);
   }
 
   #cancel(request: RequestState): void {
@@ -341,6 +346,7 @@ export class Http2Client {
     }
 
     const frame = Buffer.allocUnsafe(frameHeaderBytes + payload.length);
+    // The first word consists of the 24-bit length and the 8-bit type.
     frame.writeUInt32BE(payload.length * 0x100 + type, 0);
     frame[4] = flags;
     frame.writeUInt32BE(streamId, 5);

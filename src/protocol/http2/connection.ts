@@ -81,14 +81,15 @@ export class Connection {
 
   #phase: Phase = "preface";
   #prefaceBytesMatched = 0;
-  #acknowledged = false;
+  #areSettingsAcknowledged = false;
   #dirty = false;
-  #blocked = false;
+  #isSocketBlocked = false;
   #isPaused = false;
   /** Chunks of the pool that a blocked socket still reads. */
-  #unsent: Buffer[] = [];
+  #unsentChunks: Buffer[] = [];
 
-  #sinceMs: number;
+  /** When the wait began for the handshake, for a blocked socket, or for the client to close. */
+  #waitStartMs: number;
   #isDraining = false;
   #hasSentFinalGoaway = false;
   /** Upper estimate of the bytes that were written to the socket and not read by the client. */
@@ -108,7 +109,7 @@ export class Connection {
     // If a field that starts as an integer later gets a fraction, V8 discards the code that uses
     // this class.
     this.#lastReceivedMs = host.timers.nowMs();
-    this.#sinceMs = this.#lastReceivedMs;
+    this.#waitStartMs = this.#lastReceivedMs;
     this.#socketCopiesWrites = socket.constructor === Socket;
 
     this.#readShare = new ReadShare(host.timers);
@@ -161,17 +162,20 @@ export class Connection {
 
   /** Whether responses wait for flow control or the socket, or may still be in the kernel. */
   get hasOutputInTransit(): boolean {
-    return this.#responses.bytes > 0 || this.#blocked || this.#unreadBytes > immediateBytesMax;
+    return (
+      this.#responses.bytes > 0 || this.#isSocketBlocked || this.#unreadBytes > immediateBytesMax
+    );
   }
 
   /** Starts to serve the socket; `first` was already read from it. */
   start(first: Buffer): void {
     const socket = this.#socket;
     socket.on("data", (chunk: Buffer) => this.#onChunk(chunk, chunk.length));
-    let shared: Buffer | undefined;
+    let readBuffer: Buffer | undefined;
     readDirectly(socket, (bytes, length) => {
-      shared ??= asBuffer(bytes);
-      this.#onChunk(shared, length);
+      // Every read uses the same memory, so one view of it suffices.
+      readBuffer ??= asBuffer(bytes);
+      this.#onChunk(readBuffer, length);
     });
 
     socket.on("end", () => this.#close());
@@ -192,7 +196,7 @@ export class Connection {
   }
 
   #flushOutput(): void {
-    if (this.#phase === "closed" || this.#blocked) return;
+    if (this.#phase === "closed" || this.#isSocketBlocked) return;
 
     if (this.#window.isLow) this.#requests.replenishWindow();
     if (this.#sender.hasWork) this.#sender.pump();
@@ -201,7 +205,7 @@ export class Connection {
     this.#write();
 
     if (this.#hasSentFinalGoaway && this.#streams.open.size === 0) this.#end();
-    else if (!this.#blocked && this.#sender.hasWork) this.#markDirty();
+    else if (!this.#isSocketBlocked && this.#sender.hasWork) this.#markDirty();
   }
 
   /** Rejects new streams and closes the connection after the open ones have finished. */
@@ -235,16 +239,16 @@ export class Connection {
     const unreadBytes = Math.min(this.#unreadBytes, kernelBytesMax);
     this.#unreadBytes = Math.max(0, unreadBytes - Math.floor(slowBytesPerMs * elapsedMs));
 
-    const waitedMs = nowMs - this.#sinceMs;
+    const waitedMs = nowMs - this.#waitStartMs;
     if (this.#phase === "ending") {
       // During a shutdown, the server's deadline bounds the wait for a slow client.
       if (this.#isDraining && this.hasOutputInTransit) return;
       if (waitedMs > this.#limits.lingerMsMax) this.destroy();
-    } else if (this.#phase !== "open" || !this.#acknowledged) {
+    } else if (this.#phase !== "open" || !this.#areSettingsAcknowledged) {
       if (waitedMs > this.#limits.handshakeMsMax) {
         this.#goaway(ErrorCode.settingsTimeout, "no preface, SETTINGS or acknowledgement in time");
       }
-    } else if (!this.#blocked) {
+    } else if (!this.#isSocketBlocked) {
       this.#pingIfIdle(nowMs);
     } else if (waitedMs > this.#stallMsMax) {
       this.destroy();
@@ -314,7 +318,7 @@ export class Connection {
 
   /** Pauses a client that has used its share of the turn, or does not read its responses. */
   #updateReading(): void {
-    const isBehind = this.#blocked && this.#out.bytes > this.#limits.outputBytesMax;
+    const isBehind = this.#isSocketBlocked && this.#out.bytes > this.#limits.outputBytesMax;
     const mustPause = isBehind || this.#readShare.isUsed;
     if (mustPause === this.#isPaused) return;
     this.#isPaused = mustPause;
@@ -373,6 +377,7 @@ export class Connection {
       case FrameType.pushPromise:
         throw protocolFault("PUSH_PROMISE from a client");
       default:
+        // Frames of unknown types must be ignored (RFC 9113, 4.1).
         this.#idleFrames.take(1);
     }
 
@@ -392,7 +397,7 @@ export class Connection {
 
     if (frame.flags & Flag.ack) {
       if (length !== 0) throw sizeFault("SETTINGS acknowledgement with a payload");
-      this.#acknowledged = true;
+      this.#areSettingsAcknowledged = true;
       this.#idleFrames.take(1);
       return;
     }
@@ -484,26 +489,26 @@ export class Connection {
 
     const chunks = this.#socketCopiesWrites ? this.#out.take() : this.#out.takeOwned();
     const socket = this.#socket;
-    const several = chunks.length > 1;
-    if (several) socket.cork();
+    const hasSeveralChunks = chunks.length > 1;
+    if (hasSeveralChunks) socket.cork();
     for (const chunk of chunks) socket.write(chunk, this.#onWritten);
-    if (several) socket.uncork();
+    if (hasSeveralChunks) socket.uncork();
 
     if (socket.writableLength === 0) {
       if (this.#socketCopiesWrites) this.#out.giveBack(chunks);
       return;
     }
 
-    if (this.#socketCopiesWrites) this.#unsent = chunks;
-    this.#blocked = true;
+    if (this.#socketCopiesWrites) this.#unsentChunks = chunks;
+    this.#isSocketBlocked = true;
     this.#sender.setUnsentBytes(socket.writableLength);
-    if (this.#phase === "open") this.#sinceMs = this.#host.timers.nowMs();
+    if (this.#phase === "open") this.#waitStartMs = this.#host.timers.nowMs();
   }
 
   readonly #onWritten = (): void => {
-    if (!this.#blocked || this.#socket.writableLength > 0) return;
-    if (!this.#socket.destroyed) this.#out.giveBack(this.#unsent.splice(0));
-    this.#blocked = false;
+    if (!this.#isSocketBlocked || this.#socket.writableLength > 0) return;
+    if (!this.#socket.destroyed) this.#out.giveBack(this.#unsentChunks.splice(0));
+    this.#isSocketBlocked = false;
     this.#sender.setUnsentBytes(0);
     this.#updateReading();
     this.#markDirty();
@@ -519,7 +524,7 @@ export class Connection {
   #end(): void {
     if (this.#phase === "ending" || this.#phase === "closed") return;
     this.#phase = "ending";
-    this.#sinceMs = this.#host.timers.nowMs();
+    this.#waitStartMs = this.#host.timers.nowMs();
     this.#requests.abortAll();
     this.#write();
     this.#socket.end();

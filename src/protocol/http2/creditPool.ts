@@ -26,9 +26,11 @@ export class CreditPool {
 
   /** @returns false if the waiter must wait for its turn. A single message may exceed the limit. */
   mayGrant(waiter: CreditWaiter, bytes: number): boolean {
+    // If nobody waits, this waiter is first in line.
     const [first = waiter] = this.#waiting;
-    const counted = this.#bytes - this.#overdueBytes;
-    const mayGrant = first === waiter && (counted === 0 || counted + bytes <= this.bytesMax());
+    const countedBytes = this.#bytes - this.#overdueBytes;
+    const mayGrant =
+      first === waiter && (countedBytes === 0 || countedBytes + bytes <= this.bytesMax());
 
     if (mayGrant) this.#waiting.delete(waiter);
     else this.#waiting.add(waiter);
@@ -94,6 +96,7 @@ export class CreditPool {
     while (first !== undefined) {
       first.onTurn();
       const [next] = this.#waiting;
+      // A waiter that is still first got no credit, and the others must not overtake it.
       if (next === first) break;
       first = next;
     }

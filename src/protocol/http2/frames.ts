@@ -115,7 +115,7 @@ export class Http2FrameReader {
   push(chunk: Buffer, from: number, sink: FrameSink, end: number = chunk.length): number {
     let at = from;
     if (this.#partialFrameBytes > 0) {
-      at = this.#complete(chunk, at, end);
+      at = this.#completePartial(chunk, at, end);
       if (at < 0) return end;
       if (!sink.onFrame(this.#frame)) return at;
     }
@@ -124,16 +124,16 @@ export class Http2FrameReader {
       const length = payloadLength(chunk, at);
       const next = at + frameHeaderBytes + length;
       if (next > end) break;
-      this.#fill(chunk, at, next);
+      this.#parseHeader(chunk, at, next);
       if (!sink.onFrame(this.#frame)) return next;
       at = next;
     }
 
-    if (at < end) this.#keep(chunk, at, end);
+    if (at < end) this.#beginPartial(chunk, at, end);
     return end;
   }
 
-  #fill(bytes: Buffer, at: number, to: number): void {
+  #parseHeader(bytes: Buffer, at: number, to: number): void {
     const frame = this.#frame;
     frame.type = bytes[at + 3] as number;
     frame.flags = bytes[at + 4] as number;
@@ -143,7 +143,7 @@ export class Http2FrameReader {
     frame.to = to;
   }
 
-  #keep(chunk: Buffer, at: number, end: number): void {
+  #beginPartial(chunk: Buffer, at: number, end: number): void {
     const length = end - at;
     if (length < frameHeaderBytes) {
       this.#partialFrame = this.#header;
@@ -155,25 +155,26 @@ export class Http2FrameReader {
   }
 
   // Returns the offset after the completed frame, or -1 if more bytes are needed.
-  #complete(chunk: Buffer, from: number, end: number): number {
-    let at = this.#grow(chunk, from, end);
+  #completePartial(chunk: Buffer, from: number, end: number): number {
+    let at = this.#appendToPartial(chunk, from, end);
     if (this.#partialFrameBytes < this.#partialFrame.length) return -1;
 
+    // Only the header is complete so far. It gives the size of the buffer for the whole frame.
     if (this.#partialFrame === this.#header) {
       const length = payloadLength(this.#header, 0);
       this.#partialFrame = Buffer.allocUnsafe(frameHeaderBytes + length);
       this.#header.copy(this.#partialFrame);
-      at = this.#grow(chunk, at, end);
+      at = this.#appendToPartial(chunk, at, end);
       if (this.#partialFrameBytes < this.#partialFrame.length) return -1;
     }
 
-    this.#fill(this.#partialFrame, 0, this.#partialFrame.length);
+    this.#parseHeader(this.#partialFrame, 0, this.#partialFrame.length);
     this.#partialFrame = this.#header;
     this.#partialFrameBytes = 0;
     return at;
   }
 
-  #grow(chunk: Buffer, from: number, end: number): number {
+  #appendToPartial(chunk: Buffer, from: number, end: number): number {
     const count = Math.min(this.#partialFrame.length - this.#partialFrameBytes, end - from);
     chunk.copy(this.#partialFrame, this.#partialFrameBytes, from, from + count);
     this.#partialFrameBytes += count;

@@ -16,6 +16,7 @@ export function stripPadding(frame: Frame, into: Fragment, withPriority: boolean
     if (from >= to) {
       throw new ConnectionFault(ErrorCode.frameSizeError, "frame too short for padding");
     }
+    // The first byte is the length of the padding at the end.
     to -= frame.bytes[from] as number;
     from += 1;
   }

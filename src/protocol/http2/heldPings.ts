@@ -41,7 +41,7 @@ export class HeldPings {
   readonly #holdMs: number;
   #held: Held[] = [];
   #tick = 0;
-  #cancel: (() => void) | undefined;
+  #cancelTimer: (() => void) | undefined;
 
   /** @param holdMs minimum delay of a response; the maximum is twice that. */
   constructor(timers: Timers, holdMs: number) {
@@ -56,22 +56,23 @@ export class HeldPings {
 
     ping.isListed = true;
     this.#held.push({ ping, holder });
-    this.#cancel ??= this.#timers.after(this.#holdMs, () => this.#onTick());
+    this.#cancelTimer ??= this.#timers.after(this.#holdMs, () => this.#onTick());
   }
 
   close(): void {
-    this.#cancel?.();
-    this.#cancel = undefined;
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
     this.#held = [];
   }
 
   #onTick(): void {
     const held = this.#held;
     this.#held = [];
-    for (const each of held) {
-      const { ping, holder } = each;
+    for (const entry of held) {
+      const { ping, holder } = entry;
       if (ping.isDelayed && ping.delayedSinceTick === this.#tick) {
-        this.#held.push(each);
+        // Its delay began after the previous tick, so it may be shorter than the minimum.
+        this.#held.push(entry);
       } else {
         ping.isListed = false;
         if (ping.isDelayed) holder.releasePing();
@@ -79,7 +80,7 @@ export class HeldPings {
     }
 
     this.#tick++;
-    this.#cancel =
+    this.#cancelTimer =
       this.#held.length === 0 ? undefined : this.#timers.after(this.#holdMs, () => this.#onTick());
   }
 }

@@ -65,6 +65,7 @@ export class HpackDecoder {
   }
 
   #readSizeUpdates(): void {
+    // A size update starts with the bits 001 (RFC 7541, 6.3).
     while (this.#at < this.#to && (this.#peek() & 0xe0) === 0x20) {
       const bytesMax = this.#readInteger(5);
       if (bytesMax > headerTableBytes) throw compressionFault("table size above the setting");
@@ -72,18 +73,21 @@ export class HpackDecoder {
     }
   }
 
-  #readField(first: number): HeaderField {
-    if (first >= 0x80) return this.#lookUp(this.#readInteger(7, first));
-    if (first >= 0x40) {
+  #readField(firstByte: number): HeaderField {
+    // The leading bits select the form (RFC 7541, 6): 1 for an index, 01 for a literal that enters
+    // the table, 001 for a size update, and 000 for any other literal.
+    if (firstByte >= 0x80) return this.#lookUp(this.#readInteger(7, firstByte));
+    if (firstByte >= 0x40) {
       const field = this.#readLiteral(6);
       this.#table.insert(field);
       return field;
     }
-    if (first >= 0x20) throw compressionFault("table size update after a field");
+    if (firstByte >= 0x20) throw compressionFault("table size update after a field");
     return this.#readLiteral(4);
   }
 
   #readLiteral(prefixBits: number): HeaderField {
+    // The index refers to a field with the same name. If it is 0, the name follows as text.
     const index = this.#readInteger(prefixBits);
     if (index > 0) {
       const known = this.#lookUp(index);
@@ -109,9 +113,9 @@ export class HpackDecoder {
   }
 
   // See RFC 7541, 5.1.
-  #readInteger(prefixBits: number, first = this.#peek()): number {
+  #readInteger(prefixBits: number, firstByte = this.#peek()): number {
     const prefixMax = (1 << prefixBits) - 1;
-    let value = first & prefixMax;
+    let value = firstByte & prefixMax;
     this.#at += 1;
     if (value < prefixMax) return value;
 
@@ -126,19 +130,21 @@ export class HpackDecoder {
 
   // See RFC 7541, 5.2. The text is copied, so that the block can be released.
   #readText(): string {
-    const coded = this.#peek() >= 0x80;
+    const isHuffmanCoded = this.#peek() >= 0x80;
     const length = this.#readInteger(7);
     const from = this.#at;
     const to = from + length;
     if (to > this.#to) throw compressionFault("string exceeds the header block");
 
     this.#at = to;
-    return coded ? this.#decodeHuffman(from, to) : this.#bytes.toString("latin1", from, to);
+    return isHuffmanCoded
+      ? this.#decodeHuffman(from, to)
+      : this.#bytes.toString("latin1", from, to);
   }
 
   #decodeHuffman(from: number, to: number): string {
-    const needed = huffmanDecodedBytesMax(to - from);
-    const target = needed <= scratchBytes ? this.#scratch : Buffer.allocUnsafe(needed);
+    const neededBytes = huffmanDecodedBytesMax(to - from);
+    const target = neededBytes <= scratchBytes ? this.#scratch : Buffer.allocUnsafe(neededBytes);
     const length = huffmanDecode(this.#bytes, from, to, target);
     if (length < 0) throw compressionFault("invalid Huffman code");
     return target.toString("latin1", 0, length);

@@ -23,18 +23,19 @@ export interface HuffmanCode {
 /** Codes by symbol, EOS last. */
 export function huffmanCodes(): readonly HuffmanCode[] {
   const lengths = [...codeLengths].map((digit) => Number.parseInt(digit, 36));
-  const order = lengths.map((_, symbol) => symbol);
-  order.sort((a, b) => (lengths[a] ?? 0) - (lengths[b] ?? 0) || a - b);
+  const symbolsByLength = lengths.map((_, symbol) => symbol);
+  symbolsByLength.sort((a, b) => (lengths[a] ?? 0) - (lengths[b] ?? 0) || a - b);
 
   const codes: HuffmanCode[] = [];
   let bits = 0;
-  let previous = 0;
-  for (const symbol of order) {
+  let previousBitCount = 0;
+  for (const symbol of symbolsByLength) {
     const bitCount = lengths[symbol] ?? 0;
-    bits = bits * 2 ** (bitCount - previous);
+    // A canonical code is the previous one plus 1, padded with zeros to its own length.
+    bits = bits * 2 ** (bitCount - previousBitCount);
     codes[symbol] = { bits, bitCount };
     bits += 1;
-    previous = bitCount;
+    previousBitCount = bitCount;
   }
   return codes;
 }
@@ -96,6 +97,7 @@ function walk(children: readonly number[], state: number, nibble: number): numbe
     const child = children[node * 2 + ((nibble >>> shift) & 1)] ?? 0;
     if (child === ~eos) return fails;
     if (child < 0) emitted = emits | (~child << 8);
+    // After a symbol, decoding continues at the root, which is node 0.
     node = Math.max(child, 0);
   }
   return emitted | node;

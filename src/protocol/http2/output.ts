@@ -46,7 +46,7 @@ export class Output {
    * @returns their offset in `chunk`; fill them before the next call.
    */
   reserve(length: number): number {
-    if (this.#at + length > this.chunk.length) this.#next();
+    if (this.#at + length > this.chunk.length) this.#startChunk();
     const at = this.#at;
     this.#at = at + length;
     this.bytes += length;
@@ -134,7 +134,7 @@ export class Output {
     for (const chunk of chunks) this.#pool.release(chunk);
   }
 
-  #next(): void {
+  #startChunk(): void {
     if (this.#at > 0) this.#fullChunks.push(this.chunk.subarray(0, this.#at));
     this.#at = 0;
     this.chunk = this.#pool.take();

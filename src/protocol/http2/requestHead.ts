@@ -55,20 +55,20 @@ function findValue(fields: readonly HeaderField[], role: FieldRole): string {
 
 // RFC 9113, 8.2 and 8.3: valid names and values, pseudo-headers first, each of them at most once.
 function findViolation(fields: readonly HeaderField[]): string | undefined {
-  let seen = 0;
-  let regular = false;
+  let seenRoleBits = 0;
+  let hasSeenRegularHeader = false;
   for (const { name, role } of fields) {
     if (role === FieldRole.malformed) return `forbidden header ${JSON.stringify(name)}`;
     if (role === FieldRole.plain) {
-      regular = true;
+      hasSeenRegularHeader = true;
       continue;
     }
-    if (regular) return `${name} behind a regular header`;
-    if (seen & (1 << role)) return `${name} twice`;
-    seen |= 1 << role;
+    if (hasSeenRegularHeader) return `${name} behind a regular header`;
+    if (seenRoleBits & (1 << role)) return `${name} twice`;
+    seenRoleBits |= 1 << role;
   }
 
   const required = (1 << FieldRole.method) | (1 << FieldRole.scheme) | (1 << FieldRole.path);
-  if ((seen & required) !== required) return ":method, :scheme or :path is missing";
+  if ((seenRoleBits & required) !== required) return ":method, :scheme or :path is missing";
   return findValue(fields, FieldRole.path) === "" ? ":path is empty" : undefined;
 }

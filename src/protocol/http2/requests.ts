@@ -201,7 +201,7 @@ export class Requests implements StreamHost {
 
     const stream = this.#streams.open.get(streamId);
     if (stream === undefined) {
-      this.#requireUsed(streamId, "WINDOW_UPDATE");
+      this.#requireNotIdle(streamId, "WINDOW_UPDATE");
     } else if (increment === 0) {
       this.#resetForViolation(stream, ErrorCode.protocolError);
     } else if (!this.#parts.sender.onStreamWindow(stream, increment)) {
@@ -215,7 +215,7 @@ export class Requests implements StreamHost {
 
     const stream = this.#streams.open.get(frame.streamId);
     if (stream === undefined) {
-      this.#requireUsed(frame.streamId, "RST_STREAM");
+      this.#requireNotIdle(frame.streamId, "RST_STREAM");
       this.#parts.idleFrames.take(1);
       return;
     }
@@ -227,6 +227,7 @@ export class Requests implements StreamHost {
   onPriority(frame: Frame): void {
     if (frame.streamId === 0) throw protocolFault("PRIORITY on the connection");
     this.#parts.idleFrames.take(1);
+    // Priorities are ignored, so only the frame's length is checked.
     if (frame.to - frame.from === 5) return;
 
     const stream = this.#streams.open.get(frame.streamId);
@@ -335,11 +336,11 @@ export class Requests implements StreamHost {
     // The order is ascending, because the loop below starts at the end.
     if (isLargestFirst) streams.sort((a, b) => bytesOf(a) - bytesOf(b));
     const usedBytes = streams.reduce((sum, stream) => sum + bytesOf(stream), 0);
-    let left = Math.max(bytes, evictedShareMin * usedBytes);
+    let bytesToFree = Math.max(bytes, evictedShareMin * usedBytes);
 
     for (const stream of streams.reverse()) {
-      if (left <= 0) return;
-      left -= bytesOf(stream);
+      if (bytesToFree <= 0) return;
+      bytesToFree -= bytesOf(stream);
       if (stream.unfinishedBytes > 0) {
         stream.receiver?.onEvicted();
         this.settle(stream);
@@ -356,7 +357,7 @@ export class Requests implements StreamHost {
     else this.#onRequest(id, fitsListLimit, ended);
 
     // An unusually long header list must not stay in memory for the next request.
-    if (this.#headBytes === 0) return;
+    if (this.#longHeadBytes === 0) return;
     this.#request = noRequest;
     this.#decoder.forget();
   }
@@ -373,7 +374,7 @@ export class Requests implements StreamHost {
 
     this.#parts.idleFrames.addTokens(tokensPerRequest);
     const stream = new Http2Stream(id, this, this.#parts.sender, ended);
-    stream.headBytes = this.#headBytes;
+    stream.headBytes = this.#longHeadBytes;
     this.#parts.resets.onOpened(stream);
 
     const isFull = this.#streams.open.size >= this.#parts.limits.streamsPerConnectionMax;
@@ -388,7 +389,7 @@ export class Requests implements StreamHost {
   }
 
   /** Size of the last header block if it is unusually long, else 0. */
-  get #headBytes(): number {
+  get #longHeadBytes(): number {
     const { listBytes } = this.#decoder;
     return listBytes > typicalHeadBytesMax ? listBytes : 0;
   }
@@ -404,8 +405,8 @@ export class Requests implements StreamHost {
     }
     if (this.#request.head.fault !== undefined) return ErrorCode.protocolError;
 
-    const isHeld = this.#headBytes === 0 || this.#unfinished.take(this.#headBytes);
-    return isHeld ? undefined : ErrorCode.enhanceYourCalm;
+    const hasMemory = this.#longHeadBytes === 0 || this.#unfinished.take(this.#longHeadBytes);
+    return hasMemory ? undefined : ErrorCode.enhanceYourCalm;
   }
 
   #routeRequest(): RoutedRequest {
@@ -418,7 +419,7 @@ export class Requests implements StreamHost {
     const route = head.fault === undefined ? handler.route(head, isSecure, caller) : noRoute;
     const request = { head, route };
 
-    if (this.#headBytes === 0) this.#recentRoutes.push(request);
+    if (this.#longHeadBytes === 0) this.#recentRoutes.push(request);
     if (this.#recentRoutes.length > recentRequestsMax) this.#recentRoutes.shift();
     return request;
   }
@@ -458,28 +459,28 @@ export class Requests implements StreamHost {
   }
 
   // RFC 9113, 5.1: the meaning of a frame for a closed stream depends on how the stream was closed.
-  #onLateFrame(id: number, name: string): void {
-    this.#requireUsed(id, name);
-    const by = this.#streams.closedBy(id);
-    if (by === ClosedBy.ourReset) {
+  #onLateFrame(id: number, frameName: string): void {
+    this.#requireNotIdle(id, frameName);
+    const closedBy = this.#streams.closedBy(id);
+    if (closedBy === ClosedBy.ourReset) {
       this.#parts.idleFrames.take(1);
-    } else if (by === ClosedBy.unknown && name === "DATA") {
+    } else if (closedBy === ClosedBy.unknown && frameName === "DATA") {
       // We may have reset it together with thousands of others.
       this.#parts.idleFrames.take(1);
       this.#sendReset(id, ErrorCode.streamClosed);
-    } else if (by === ClosedBy.peerReset || name === "DATA") {
+    } else if (closedBy === ClosedBy.peerReset || frameName === "DATA") {
       this.#parts.resets.onViolation();
       this.#sendReset(id, ErrorCode.streamClosed);
-    } else if (by === ClosedBy.ends) {
-      throw new ConnectionFault(ErrorCode.streamClosed, `${name} on closed stream ${id}`);
+    } else if (closedBy === ClosedBy.ends) {
+      throw new ConnectionFault(ErrorCode.streamClosed, `${frameName} on closed stream ${id}`);
     } else {
-      throw protocolFault(`${name} on stream ${id}, which is not open`);
+      throw protocolFault(`${frameName} on stream ${id}, which is not open`);
     }
   }
 
-  #requireUsed(id: number, name: string): void {
+  #requireNotIdle(id: number, frameName: string): void {
     if (id % 2 === 1 && id <= this.#streams.lastId) return;
-    throw protocolFault(`${name} on idle stream ${id}`);
+    throw protocolFault(`${frameName} on idle stream ${id}`);
   }
 
   // The peer violated a rule on one stream: reset only that stream.

@@ -44,11 +44,13 @@ function fieldForms([name, value]: FieldPair): FieldForms {
   };
 }
 
+// A byte with its high bit set is a table index. Entry 8 is `:status 200`, and the dynamic table
+// follows the static one, newest entry first.
 const statusOk = 0x88;
 const newestIndex = Buffer.from([0x80 | (staticTable.length + 1)]);
 const secondIndex = Buffer.from([0x80 | (staticTable.length + 2)]);
 const statusOkBlock = Buffer.from([statusOk]);
-const nothing = Buffer.alloc(0);
+const noBytes = Buffer.alloc(0);
 
 /** Encoder state of one connection. Send the blocks in the order in which they were created. */
 export class ResponseBlocks {
@@ -57,7 +59,7 @@ export class ResponseBlocks {
   #useTable = true;
   #isHeaderIndexed = false;
   #isTrailerIndexed = false;
-  #update: Buffer = nothing;
+  #pendingSizeUpdate: Buffer = noBytes;
   // The usual head once both fields are in the peer's table, as on most connections from the second
   // response on.
   readonly #indexedHead = Buffer.concat([statusOkBlock, secondIndex]);
@@ -76,13 +78,13 @@ export class ResponseBlocks {
     // For simplicity, a table too small for both fields is not used at all. No known peer asks for
     // such a table.
     if (bytes < this.#defaultFields.tableBytes) this.#useTable = false;
-    this.#update = encodeInteger(this.#useTable ? bytes : 0, 0x20, 5);
+    this.#pendingSizeUpdate = encodeInteger(this.#useTable ? bytes : 0, 0x20, 5);
   }
 
   /** Encodes `:status 200` and the usual header. */
   head(): Uint8Array {
     if (this.#isSettled) return this.#indexedHead;
-    return Buffer.concat([this.#takeUpdate(), statusOkBlock, this.#header()]);
+    return Buffer.concat([this.#takeSizeUpdate(), statusOkBlock, this.#header()]);
   }
 
   /**
@@ -91,7 +93,7 @@ export class ResponseBlocks {
    */
   headWith(status: number, fields: Uint8Array): Uint8Array {
     const statusBlock = status === 200 ? statusOkBlock : literal(":status", `${status}`, 0x00, 4);
-    return Buffer.concat([this.#takeUpdate(), statusBlock, this.#header(), fields]);
+    return Buffer.concat([this.#takeSizeUpdate(), statusBlock, this.#header(), fields]);
   }
 
   /** Encodes only the default trailer. */
@@ -105,12 +107,14 @@ export class ResponseBlocks {
 
   /** Makes a block of trailers that come from `literalFields`. */
   trailersWith(fields: Uint8Array): Uint8Array {
-    return this.#update.length === 0 ? fields : Buffer.concat([this.#takeUpdate(), fields]);
+    return this.#pendingSizeUpdate.length === 0
+      ? fields
+      : Buffer.concat([this.#takeSizeUpdate(), fields]);
   }
 
   /** Whether both fields are in the peer's table, and no change of its size is due. */
   get #isSettled(): boolean {
-    return this.#isTrailerIndexed && this.#useTable && this.#update.length === 0;
+    return this.#isTrailerIndexed && this.#useTable && this.#pendingSizeUpdate.length === 0;
   }
 
   #header(): Uint8Array {
@@ -120,18 +124,18 @@ export class ResponseBlocks {
     return this.#defaultFields.header.inserting;
   }
 
-  #takeUpdate(): Buffer {
-    const update = this.#update;
-    this.#update = nothing;
+  #takeSizeUpdate(): Buffer {
+    const update = this.#pendingSizeUpdate;
+    this.#pendingSizeUpdate = noBytes;
     return update;
   }
 }
 
 // A literal field (RFC 7541, 6.2) without Huffman coding.
-function literal(name: string, value: string, mark: number, prefixBits: number): Buffer {
-  const known = staticTable.findIndex((field) => field.name === name) + 1;
-  const parts = [encodeInteger(known, mark, prefixBits)];
-  if (known === 0) parts.push(encodeText(name));
+function literal(name: string, value: string, typeBits: number, prefixBits: number): Buffer {
+  const nameIndex = staticTable.findIndex((field) => field.name === name) + 1;
+  const parts = [encodeInteger(nameIndex, typeBits, prefixBits)];
+  if (nameIndex === 0) parts.push(encodeText(name));
   parts.push(encodeText(value));
   return Buffer.concat(parts);
 }
@@ -141,11 +145,11 @@ function encodeText(value: string): Buffer {
   return Buffer.concat([encodeInteger(bytes.length, 0, 7), bytes]);
 }
 
-function encodeInteger(value: number, mark: number, prefixBits: number): Buffer {
+function encodeInteger(value: number, typeBits: number, prefixBits: number): Buffer {
   const prefixMax = (1 << prefixBits) - 1;
-  if (value < prefixMax) return Buffer.from([mark | value]);
+  if (value < prefixMax) return Buffer.from([typeBits | value]);
 
-  const bytes = [mark | prefixMax];
+  const bytes = [typeBits | prefixMax];
   let rest = value - prefixMax;
   while (rest >= 128) {
     bytes.push((rest % 128) | 128);

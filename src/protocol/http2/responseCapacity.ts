@@ -42,6 +42,7 @@ export class ServerResponseCapacity {
 
     const reserveBytes = (waiter.isStreamed ? 2 : 1) * reserveShare * usedMax;
     const neededBytes = ownBytes + (1 + headroomShare) * bytes + reserveBytes;
+    // A response of any size may start if almost nothing is unread, or it could wait forever.
     return neededBytes <= freeBytes || ownBytes + otherBytes <= smallResponseBytes;
   }
 

@@ -60,9 +60,9 @@ export class ResponseQueue<Key> {
     if (this.#fits(bytes, waiter)) return false;
 
     this.leave(call);
-    const size = Math.ceil(Math.log2(Math.max(1, bytes / smallResponseBytes)));
-    this.#bySize[size] ??= new Map();
-    this.#bySize[size].set(call, { bytes, waiter });
+    const sizeClass = Math.ceil(Math.log2(Math.max(1, bytes / smallResponseBytes)));
+    this.#bySize[sizeClass] ??= new Map();
+    this.#bySize[sizeClass].set(call, { bytes, waiter });
     this.#length++;
     return true;
   }
@@ -88,20 +88,20 @@ export class ResponseQueue<Key> {
    * @returns their number.
    */
   wake(): number {
-    let count = 0;
+    let wokenCount = 0;
     for (const calls of this.#bySize) {
       if (calls === undefined) continue;
 
       // A call that finds no capacity again moves to the end, and is not asked twice.
-      let left = calls.size;
+      let unaskedCount = calls.size;
       for (const [call, { bytes, waiter }] of calls) {
-        if (left === 0 || !this.#fits(bytes, waiter)) break;
-        left--;
+        if (unaskedCount === 0 || !this.#fits(bytes, waiter)) break;
+        unaskedCount--;
         this.leave(call);
         waiter.onCapacity();
-        count++;
+        wokenCount++;
       }
     }
-    return count;
+    return wokenCount;
   }
 }

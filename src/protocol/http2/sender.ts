@@ -117,6 +117,7 @@ export class Sender {
   /** Sends a custom head instead of the usual one. */
   begin(stream: Http2Stream, fields: Uint8Array): void {
     stream.headSent = true;
+    // Despite its name, this method makes a block of any literal fields.
     const block = this.#blocks.trailersWith(fields);
     this.#out.frame(FrameType.headers, Flag.endHeaders, stream.id, block);
     this.#host.onOutput();
@@ -168,11 +169,11 @@ export class Sender {
    * A new initial window changes the window of every open stream, possibly to below zero.
    * @throws {ConnectionFault} if one would exceed 2^31-1 (RFC 9113, 6.9.2).
    */
-  onInitialWindow(bytes: number, open: Iterable<Http2Stream>): void {
-    const grown = bytes > this.#initialWindow;
+  onInitialWindow(bytes: number, openStreams: Iterable<Http2Stream>): void {
+    const hasGrown = bytes > this.#initialWindow;
     this.#initialWindow = bytes;
-    if (bytes + this.#peakSendCredit > windowBytesMax) this.#measureCredit(open);
-    if (grown) {
+    if (bytes + this.#peakSendCredit > windowBytesMax) this.#recheckPeakCredit(openStreams);
+    if (hasGrown) {
       for (const stream of [...this.#blockedStreams]) this.#unpark(stream);
     }
   }
@@ -200,9 +201,9 @@ export class Sender {
     const unread: Http2Stream[] = [];
     const { stallMsMax, contendedStallMsMax } = this.#memory.limits;
 
-    const checkStall = (stream: Http2Stream, isStarved: boolean): void => {
+    const checkStall = (stream: Http2Stream, lacksWindow: boolean): void => {
       if (stream.closed) return;
-      const hasMoved = !isStarved || stream.backlogBytes !== stream.stalledBytes;
+      const hasMoved = !lacksWindow || stream.backlogBytes !== stream.stalledBytes;
       stream.stalledMs = hasMoved ? 0 : stream.stalledMs + elapsedMs;
       stream.stalledBytes = stream.backlogBytes;
 
@@ -345,9 +346,9 @@ export class Sender {
     }
   }
 
-  #measureCredit(open: Iterable<Http2Stream>): void {
+  #recheckPeakCredit(openStreams: Iterable<Http2Stream>): void {
     let peak = 0;
-    for (const stream of open) peak = Math.max(peak, stream.sendCredit);
+    for (const stream of openStreams) peak = Math.max(peak, stream.sendCredit);
     this.#peakSendCredit = peak;
     if (this.#initialWindow + peak > windowBytesMax) {
       throw new ConnectionFault(ErrorCode.flowControlError, "initial window beyond 2^31-1");

@@ -29,6 +29,7 @@ export class Http2Server {
   #dirty: Connection[] = [];
   #cancelSweep: (() => void) | undefined;
   #sweptMs = 0;
+  /** This callback is set when the shutdown begins. */
   #onEmpty: (() => void) | undefined;
 
   constructor(options: Http2ServerOptions) {
@@ -89,9 +90,9 @@ export class Http2Server {
    * once. New connections are closed at once.
    */
   shutdown(graceMs: number, done: () => void): void {
-    let cancel = (): void => {};
+    let cancelGraceTimer = (): void => {};
     this.#onEmpty = () => {
-      cancel();
+      cancelGraceTimer();
       this.#cancelSweep?.();
       this.#cancelSweep = undefined;
       done();
@@ -103,7 +104,8 @@ export class Http2Server {
       return;
     }
 
-    if (graceMs > 0) cancel = this.#options.timers.after(graceMs, () => this.#destroyAll());
+    if (graceMs > 0)
+      cancelGraceTimer = this.#options.timers.after(graceMs, () => this.#destroyAll());
     else this.#destroyAll();
   }
 

@@ -96,6 +96,7 @@ export type Ending =
 const defaultEnding: Ending = { kind: "default" };
 const plainEnding: Ending = { kind: "plain" };
 
+/** A stream with queued data is `ready` if it has window, and `parked` until it gets some. */
 export const Schedule = { none: 0, ready: 1, parked: 2 } as const;
 export type Schedule = (typeof Schedule)[keyof typeof Schedule];
 
@@ -127,6 +128,7 @@ export class Http2Stream {
   queue: ByteQueue | undefined;
   ending: Ending | undefined;
   schedule: Schedule = Schedule.none;
+  /** The backlog at which `onDrain` is called, or -1 if no call was requested. */
   notifyAtBytes = -1;
   closed = false;
   /** How long the response has had no window, and its backlog at the last check. */

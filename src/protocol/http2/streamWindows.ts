@@ -56,14 +56,17 @@ export class StreamWindows implements CreditWaiter {
       stream.missingBytes > 0 ? 0 : 1,
     );
     const increment = freeBytes - this.#effectiveWindow(stream);
-    const lacking = this.#lackingBytes(stream);
+    const lackingBytes = this.#lackingBytes(stream);
 
-    if (lacking <= 0) {
+    if (lackingBytes <= 0) {
+      // The message fits already, so send an update only for at least half a window.
       if (increment * 2 >= initialBytes) this.#enlarge(stream, increment);
-    } else if (lacking <= increment) {
+    } else if (lackingBytes <= increment) {
+      // The message fits into a refilled window, without credit.
       this.#enlarge(stream, increment);
     } else if (stream.creditBytes > 0) {
-      this.#grant(stream, lacking);
+      // A message that already has credit does not queue again.
+      this.#grant(stream, lackingBytes);
     } else if (!stream.waitsForWindow) {
       stream.waitsForWindow = true;
       this.#waiting.add(stream);
@@ -119,7 +122,7 @@ export class StreamWindows implements CreditWaiter {
   /** Refills the connection's window, and enlarges it if the peer uses it quickly. */
   replenish(): void {
     const { memory, window, out } = this.#parts;
-    const equalBytes = this.#equalBytes;
+    const equalBytes = this.#equalShareBytes;
     const { windows, limits, hasSpareWindow } = memory;
     const isSender = 2 * window.demandBytes >= equalBytes;
     const share = isSender ? Math.min(limits.connectionWindowBytes, windows.addSender(this)) : 0;
@@ -172,7 +175,7 @@ export class StreamWindows implements CreditWaiter {
 
     const { memory, window } = this.#parts;
     window.demandBytes = 0;
-    memory.windows.release(this, window.leftBytes - this.#equalBytes);
+    memory.windows.release(this, window.leftBytes - this.#equalShareBytes);
 
     const holdsTooMuch =
       this.#waiting.size > 0 || requestBytes > (memory.isShort ? 0 : this.#creditBytesMax);
@@ -181,13 +184,13 @@ export class StreamWindows implements CreditWaiter {
     this.#isHeavy = false;
     this.#setInitial(Math.max(this.initialBytes, memory.streamWindowBytes));
 
-    if (window.leftBytes >= idleWindowShareMin * this.#equalBytes) return;
+    if (window.leftBytes >= idleWindowShareMin * this.#equalShareBytes) return;
     window.isLow = true;
     this.#parts.onOutput();
   }
 
   /** The window of a new connection. */
-  get #equalBytes(): number {
+  get #equalShareBytes(): number {
     return Math.max(initialWindowBytes, this.#parts.memory.connectionWindowBytes);
   }
 
