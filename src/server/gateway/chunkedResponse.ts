@@ -21,7 +21,7 @@ export class ChunkedResponse implements Expiring, PartReceiver {
   /** The parts are in reverse order. */
   readonly #unsentParts: Uint8Array[];
   /** The rest of the response, until it has been read. */
-  #later: StreamedParts | undefined;
+  #laterParts: StreamedParts | undefined;
   /** There is a deadline only while sending waits for the client to read. */
   #deadline: Deadline | undefined;
   /** Backlog when the deadline was set. */
@@ -31,7 +31,7 @@ export class ChunkedResponse implements Expiring, PartReceiver {
   constructor({ message, later, ...parts }: ChunkedResponseParts) {
     this.#parts = parts;
     this.#unsentParts = message.toReversed();
-    this.#later = later;
+    this.#laterParts = later;
   }
 
   start(): void {
@@ -43,20 +43,20 @@ export class ChunkedResponse implements Expiring, PartReceiver {
     });
 
     reply.begin(200, responseFields);
-    this.#step();
+    this.#sendNextPart();
   }
 
   onDeadline(): void {
     this.#deadline = undefined;
     // A slow client still gets the whole response.
-    if (this.#parts.reply.backlogBytes < this.#backlogBytes) this.#arm();
+    if (this.#parts.reply.backlogBytes < this.#backlogBytes) this.#startStallDeadline();
     else this.onFailed();
   }
 
   onPart(part: Uint8Array, isLast: boolean): void {
-    if (isLast) this.#later = undefined;
+    if (isLast) this.#laterParts = undefined;
     this.#unsentParts.push(part);
-    this.#step();
+    this.#sendNextPart();
   }
 
   onFailed(): void {
@@ -65,14 +65,14 @@ export class ChunkedResponse implements Expiring, PartReceiver {
   }
 
   #stop(): void {
-    this.#disarm();
+    this.#clearStallDeadline();
     // The memory account no longer counts the parts, and the closed connection may still refer to
     // this object.
     this.#unsentParts.length = 0;
-    this.#later?.close();
+    this.#laterParts?.close();
   }
 
-  #step(): void {
+  #sendNextPart(): void {
     const { reply, json } = this.#parts;
     const part = this.#unsentParts.pop();
     if (reply.isOver) {
@@ -80,37 +80,38 @@ export class ChunkedResponse implements Expiring, PartReceiver {
       return;
     }
 
-    if (part === undefined && this.#later !== undefined) {
-      this.#later.request(this);
+    if (part === undefined && this.#laterParts !== undefined) {
+      this.#laterParts.request(this);
     } else if (part === undefined) {
       reply.write(json.end());
       reply.end();
     } else if (reply.write(json.next(part))) {
-      this.#stepLater();
+      this.#scheduleNextPart();
     } else if (reply.isOver) {
       this.#stop();
     } else {
-      this.#arm();
+      // The client's backlog is full, so sending continues in `#onDrain`.
+      this.#startStallDeadline();
     }
   }
 
-  #arm(): void {
+  #startStallDeadline(): void {
     const { reply, deadlines, stallMsMax } = this.#parts;
     this.#backlogBytes = reply.backlogBytes;
     this.#deadline = deadlines.add(stallMsMax, this);
   }
 
-  #stepLater(): void {
-    setImmediate(() => this.#step());
+  #scheduleNextPart(): void {
+    setImmediate(() => this.#sendNextPart());
   }
 
   #onDrain(): void {
     if (this.#deadline === undefined) return;
-    this.#disarm();
-    this.#stepLater();
+    this.#clearStallDeadline();
+    this.#scheduleNextPart();
   }
 
-  #disarm(): void {
+  #clearStallDeadline(): void {
     if (this.#deadline !== undefined) this.#parts.deadlines.remove(this.#deadline);
     this.#deadline = undefined;
   }

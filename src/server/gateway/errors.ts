@@ -53,14 +53,14 @@ function rejectionBody({ code, message }: EtcdError): string {
 export function streamRejection(error: EtcdError): string {
   const { code, message } = error;
   const status = httpStatusOf(error);
-  const reported = {
+  const fields = {
     grpc_code: code,
     http_code: status,
     message,
     http_status: STATUS_CODES[status] ?? "Client Closed Request",
     code,
   };
-  return `${JSON.stringify({ error: reported })}\n`;
+  return `${JSON.stringify({ error: fields })}\n`;
 }
 
 export function rejectRequest(reply: HttpReply, error: EtcdError): void {

@@ -137,7 +137,7 @@ export class GatewayMetadata implements CallMetadata {
   }
 
   metadata(name: string): string | undefined {
-    const own = unprefixedHeaders.has(name) ? this.#request.header(name) : undefined;
-    return own ?? this.#request.header(`grpc-metadata-${name}`);
+    const unprefixed = unprefixedHeaders.has(name) ? this.#request.header(name) : undefined;
+    return unprefixed ?? this.#request.header(`grpc-metadata-${name}`);
   }
 }

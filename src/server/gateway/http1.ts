@@ -71,6 +71,7 @@ export class Http1Server {
   readonly #metricsOnlySockets = new WeakSet<Duplex>();
   /** Sockets that are closed after their first response. */
   readonly #singleUseSockets = new WeakSet<Duplex>();
+  /** This callback is set when the shutdown begins. */
   #onEmpty: (() => void) | undefined;
 
   constructor({ gateway, upgrades, memory }: Http1Options) {
@@ -164,19 +165,19 @@ export class Http1Server {
 
   /** Lets open requests finish for at most `graceMs`; resolves when all connections are closed. */
   async close(graceMs: number): Promise<void> {
-    const empty = new Promise<void>((resolve) => {
+    const allClosed = new Promise<void>((resolve) => {
       this.#onEmpty = resolve;
     });
 
     this.#jsonSockets.goAway();
     this.#closeIdle();
-    const closer = setInterval(() => this.#closeIdle(), closeIdleEveryMs);
+    const idleTimer = setInterval(() => this.#closeIdle(), closeIdleEveryMs);
     const timer = setTimeout(() => {
       for (const socket of [...this.#sockets]) socket.destroy();
     }, graceMs);
 
-    if (this.#sockets.size > 0) await empty;
-    clearInterval(closer);
+    if (this.#sockets.size > 0) await allClosed;
+    clearInterval(idleTimer);
     clearTimeout(timer);
     // This reports that the server never listened, but first stops its checks of time limits.
     this.#server.close(() => {});
@@ -209,6 +210,7 @@ export class Http1Server {
         return;
       }
 
+      // Decline the upgrade, and have the request parsed again as an ordinary one.
       socket.off("error", destroySocket);
       this.#passToHttpServer(socket, Buffer.concat([headWithoutUpgrade(request), head]));
     });
@@ -222,13 +224,13 @@ export class Http1Server {
 
   /** Calls `run` after all earlier requests on the socket were answered. */
   #afterPendingResponses(socket: Duplex, run: () => void): void {
-    const last = this.#lastReplies.get(socket);
-    if (last === undefined) {
+    const lastResponse = this.#lastReplies.get(socket);
+    if (lastResponse === undefined) {
       run();
       return;
     }
 
-    last.once("close", () => {
+    lastResponse.once("close", () => {
       if (!socket.destroyed) run();
     });
   }
@@ -252,19 +254,19 @@ export class Http1Server {
   // before it. Node assigns the socket to a response when the previous one is complete.
   #enqueue(incoming: IncomingMessage, response: ServerResponse): void {
     const { socket } = incoming;
-    const waiting = (): number => this.#waiting.get(socket) ?? 0;
+    const waitingCount = (): number => this.#waiting.get(socket) ?? 0;
     const pauseIfFull = (): void => {
-      if (waiting() > pipelinedMax) socket.pause();
+      if (waitingCount() > pipelinedMax) socket.pause();
     };
 
     // Node resumes the socket after each request that it parses.
     if (!this.#waiting.has(socket)) socket.on("resume", pauseIfFull);
-    this.#waiting.set(socket, waiting() + 1);
+    this.#waiting.set(socket, waitingCount() + 1);
     pauseIfFull();
 
     response.once("socket", () => {
-      this.#waiting.set(socket, waiting() - 1);
-      if (waiting() === pipelinedMax) socket.resume();
+      this.#waiting.set(socket, waitingCount() - 1);
+      if (waitingCount() === pipelinedMax) socket.resume();
       // A response must not end while Node is still assigning its socket.
       queueMicrotask(() => this.#serve(incoming, response));
     });
@@ -289,7 +291,7 @@ export class Http1Server {
       ? this.#gateway.notFound(reply)
       : this.#gateway.handle(request, reply);
 
-    if (consumer.kind !== "parts") this.#limitBody(incoming);
+    if (consumer.kind !== "parts") this.#limitBodyTime(incoming);
     if (consumer.kind === "none") {
       incoming.resume();
     } else if (consumer.kind === "buffered") {
@@ -300,7 +302,7 @@ export class Http1Server {
     }
   }
 
-  #limitBody(incoming: IncomingMessage): void {
+  #limitBodyTime(incoming: IncomingMessage): void {
     const onLate = (): void => {
       if (!incoming.complete) this.#onBadRequest(incoming.socket);
     };
@@ -312,16 +314,16 @@ export class Http1Server {
   // Handles an invalid or incomplete request. Nothing more is read, but earlier requests still get
   // their responses.
   #onBadRequest(socket: Duplex): void {
-    const last = this.#lastReplies.get(socket);
-    const isUnderWay = last?.headersSent === true && !last.writableEnded;
+    const lastResponse = this.#lastReplies.get(socket);
+    const isMidResponse = lastResponse?.headersSent === true && !lastResponse.writableEnded;
     socket.pause();
 
-    if (!socket.writable || isUnderWay) {
+    if (!socket.writable || isMidResponse) {
       socket.destroy();
-    } else if (last?.req.complete === false) {
+    } else if (lastResponse?.req.complete === false) {
       // Answer in order, with the same text as `badRequest`.
-      last.sendDate = false;
-      last.writeHead(400, ["connection", "close", "content-length", "0"]).end();
+      lastResponse.sendDate = false;
+      lastResponse.writeHead(400, ["connection", "close", "content-length", "0"]).end();
     } else {
       this.#afterPendingResponses(socket, () => socket.end(badRequest, () => socket.destroy()));
     }

@@ -79,9 +79,9 @@ class Http2Exchange implements StreamReceiver, HttpReply {
   readonly #gateway: Gateway;
   readonly #request: HttpRequest;
   readonly #stream: Http2Stream;
-  readonly #parts: Buffer[] = [];
+  readonly #bodyParts: Buffer[] = [];
   #consumer: BodyConsumer = noBody;
-  #bytes = 0;
+  #bodyBytes = 0;
   #isOver = false;
   #isFull = false;
   #events: ReplyEvents | undefined;
@@ -104,7 +104,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
       // Copy the part, since it is used after this call.
       if (to > from) this.#consumer.onPart(Buffer.from(bytes.subarray(from, to)), false);
     } else if (this.#consumer.kind === "buffered") {
-      this.#take(bytes.subarray(from, to));
+      this.#bufferPart(bytes.subarray(from, to));
     }
 
     if (ended) this.#onEnd();
@@ -148,11 +148,11 @@ class Http2Exchange implements StreamReceiver, HttpReply {
   begin(status: number, fields: Fields): void {
     if (this.#isOver) return;
 
-    const all = [...this.#gateway.commonFields(this.#request), ...fields];
+    const allFields = [...this.#gateway.commonFields(this.#request), ...fields];
     this.#stream.begin(
       literalFields([
         [":status", `${status}`],
-        ...all.map(([name, value]) => [name.toLowerCase(), headerValue(value)] as const),
+        ...allFields.map(([name, value]) => [name.toLowerCase(), headerValue(value)] as const),
       ]),
     );
   }
@@ -204,9 +204,10 @@ class Http2Exchange implements StreamReceiver, HttpReply {
   }
 
   get #progress(): PartialMessage {
+    // Nothing is buffered, so the stream only needs its window to stay open.
     if (this.#consumer.kind !== "buffered") return { bufferedBytes: 0, missingBytes: 1 };
 
-    const bufferedBytes = this.#bytes;
+    const bufferedBytes = this.#bodyBytes;
     const { initialWindowBytes } = this.#stream;
     // One more byte shows that a body is too long.
     const bytesMax = this.#gateway.limits.bodyBytesMax + 1;
@@ -218,21 +219,21 @@ class Http2Exchange implements StreamReceiver, HttpReply {
     return { bufferedBytes, missingBytes: Math.min(length, bytesMax) - bufferedBytes };
   }
 
-  #take(part: Buffer): void {
+  #bufferPart(part: Buffer): void {
     const { bodyBytesMax, messageBytesMax } = this.#gateway.limits;
-    if (this.#bytes + part.length > bodyBytesMax) {
-      this.#rejectBody(errMessageTooLarge(this.#bytes + part.length, messageBytesMax));
+    if (this.#bodyBytes + part.length > bodyBytesMax) {
+      this.#rejectBody(errMessageTooLarge(this.#bodyBytes + part.length, messageBytesMax));
     } else if (!this.#stream.countUnfinished(part.length)) {
       this.#rejectBody(errBodyBacklog);
     } else {
-      this.#bytes += part.length;
-      this.#parts.push(Buffer.from(part));
+      this.#bodyBytes += part.length;
+      this.#bodyParts.push(Buffer.from(part));
     }
   }
 
   #rejectBody(error: EtcdError): void {
     this.#consumer = noBody;
-    this.#parts.length = 0;
+    this.#bodyParts.length = 0;
     this.#stream.settle();
     rejectRequest(this, error);
   }
@@ -242,7 +243,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
     this.#consumer = noBody;
     this.#stream.settle();
 
-    if (consumer.kind === "buffered") consumer.onBody(Buffer.concat(this.#parts.splice(0)));
+    if (consumer.kind === "buffered") consumer.onBody(Buffer.concat(this.#bodyParts.splice(0)));
     else if (consumer.kind === "parts") consumer.onPart(noBytes, true);
   }
 }

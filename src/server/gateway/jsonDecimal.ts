@@ -11,15 +11,17 @@ export function parseJsonInteger(text: string): number | bigint | undefined {
 
   const match = numberPattern.exec(text);
   if (match === null || match[0].length !== text.length) return undefined;
-  const [, sign = "", head = "", fraction = "", power = "0"] = match;
-  const exponent = Number(power);
+  const [, sign = "", integerPart = "", fraction = "", exponentText = "0"] = match;
+  const exponent = Number(exponentText);
   if (Math.abs(exponent) > exponentMax) return undefined;
 
-  const digits = head + fraction.replace(/0+$/, "");
-  const zeros = exponent - (digits.length - head.length);
-  const whole = zeros >= 0 ? digits + "0".repeat(zeros) : dropZeros(digits, -zeros);
-  if (whole === undefined) return undefined;
-  return BigInt(`${sign}${whole || "0"}`);
+  // Rewrite the number as digits times a power of ten: 1.50e3 is 15 times 10^2.
+  const digits = integerPart + fraction.replace(/0+$/, "");
+  const powerOfTen = exponent - (digits.length - integerPart.length);
+  const integerDigits =
+    powerOfTen >= 0 ? digits + "0".repeat(powerOfTen) : dropZeros(digits, -powerOfTen);
+  if (integerDigits === undefined) return undefined;
+  return BigInt(`${sign}${integerDigits || "0"}`);
 }
 
 /** The number at the start of a text, as a decoder that reads single tokens sees it. */

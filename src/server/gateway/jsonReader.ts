@@ -73,8 +73,8 @@ export class JsonReader {
     tokens.expect(openBrace);
 
     // Duplicates are detected by one bit for each of the first 31 fields, and a set for the others.
-    let seen = 0;
-    let seenMore: Set<FieldDescriptor> | undefined;
+    let seenBits = 0;
+    let seenLaterFields: Set<FieldDescriptor> | undefined;
     let seenOneofs: Set<string> | undefined;
     for (let first = true; tokens.more(first, closeBrace); first = false) {
       tokens.peek();
@@ -87,21 +87,22 @@ export class JsonReader {
       }
 
       const bit = field.index < 31 ? 1 << field.index : 0;
-      if (seen & bit || seenMore?.has(field)) {
+      if (seenBits & bit || seenLaterFields?.has(field)) {
         throw tokens.fault(start, `duplicate field ${tokens.raw(start)}`);
       }
-      seen |= bit;
+      seenBits |= bit;
       if (bit === 0) {
-        seenMore ??= new Set();
-        seenMore.add(field);
+        seenLaterFields ??= new Set();
+        seenLaterFields.add(field);
       }
 
+      // A field whose value is null counts as absent.
       if (tokens.peek() === letterN && tokens.scalar().kind === "null") continue;
       if (field.oneof !== undefined) {
         seenOneofs ??= new Set();
         if (seenOneofs.has(field.oneof)) {
-          const shown = tokens.raw(start);
-          throw tokens.fault(start, `error parsing ${shown}, oneof ${field.oneof} is already set`);
+          const token = tokens.raw(start);
+          throw tokens.fault(start, `error parsing ${token}, oneof ${field.oneof} is already set`);
         }
         seenOneofs.add(field.oneof);
       }
@@ -133,11 +134,12 @@ export class JsonReader {
     }
   }
 
-  /** @param present whether to write zero values, too. */
-  #readValue(field: FieldDescriptor, present: boolean, utf8: boolean): void {
+  /** @param writesZero true for list elements and oneof members, whose presence matters. */
+  #readValue(field: FieldDescriptor, writesZero: boolean, utf8: boolean): void {
     const out = this.#out;
     switch (field.kind) {
       case FieldKind.message: {
+        // The tag has wire type 2, which is length-delimited.
         out.varint((field.number << 3) | 2);
         const start = out.open();
         if (field.message !== undefined) this.#readMessage(field.message);
@@ -145,56 +147,56 @@ export class JsonReader {
         break;
       }
       case FieldKind.bytes:
-        this.#readBytes(field, present, utf8);
+        this.#readBytes(field, writesZero, utf8);
         break;
       case FieldKind.string:
-        this.#readString(field, present);
+        this.#readString(field, writesZero);
         break;
       case FieldKind.bool: {
         const scalar = this.#tokens.scalar();
         if (scalar.kind !== "true" && scalar.kind !== "false") {
           throw this.#invalid(field, scalar.start);
         }
-        this.#writeInteger(field, scalar.kind === "true" ? 1 : 0, present);
+        this.#writeInteger(field, scalar.kind === "true" ? 1 : 0, writesZero);
         break;
       }
       case FieldKind.enumeration:
-        this.#readEnum(field, present);
+        this.#readEnum(field, writesZero);
         break;
       default: {
         const scalar = this.#tokens.scalar();
         const value = parseIntegerField(scalar, field.kind);
         if (value === undefined) throw this.#invalid(field, scalar.start);
-        this.#writeInteger(field, value, present);
+        this.#writeInteger(field, value, writesZero);
       }
     }
   }
 
-  #writeInteger(field: FieldDescriptor, value: number | bigint, present: boolean): void {
-    if (!present && (value === 0 || value === 0n)) return;
+  #writeInteger(field: FieldDescriptor, value: number | bigint, writesZero: boolean): void {
+    if (!writesZero && (value === 0 || value === 0n)) return;
     this.#out.varint(field.number << 3);
     this.#out.integer(value);
   }
 
-  #readEnum(field: FieldDescriptor, present: boolean): void {
+  #readEnum(field: FieldDescriptor, writesZero: boolean): void {
     const scalar = this.#tokens.scalar();
     if (scalar.kind === "string") {
       // Some builds of etcd use the first value for an unknown name, which changes the condition.
       const number = field.values?.numbers.get(scalar.text);
       if (number === undefined) throw errUnknownName(scalar.text, field);
-      this.#writeInteger(field, number, present);
+      this.#writeInteger(field, number, writesZero);
       return;
     }
 
     const value = scalar.kind === "number" ? parseIntegerField(scalar, FieldKind.int32) : undefined;
     if (value === undefined) throw this.#invalid(field, scalar.start);
-    this.#writeInteger(field, value, present);
+    this.#writeInteger(field, value, writesZero);
   }
 
-  #readString(field: FieldDescriptor, present: boolean): void {
+  #readString(field: FieldDescriptor, writesZero: boolean): void {
     const scalar = this.#tokens.scalar();
     if (scalar.kind !== "string") throw this.#invalid(field, scalar.start);
-    if (scalar.text === "" && !present) return;
+    if (scalar.text === "" && !writesZero) return;
 
     this.#out.varint((field.number << 3) | 2);
     const start = this.#out.open();
@@ -202,12 +204,12 @@ export class JsonReader {
     this.#out.close(start);
   }
 
-  #readBytes(field: FieldDescriptor, present: boolean, utf8: boolean): void {
+  #readBytes(field: FieldDescriptor, writesZero: boolean, utf8: boolean): void {
     const tokens = this.#tokens;
     if (tokens.peek() !== quote) throw this.#invalid(field, tokens.at);
     const tokenAt = tokens.at;
     const text = tokens.string(utf8);
-    if (text === "" && !present) return;
+    if (text === "" && !writesZero) return;
 
     this.#out.varint((field.number << 3) | 2);
     const start = this.#out.open();
@@ -219,34 +221,34 @@ export class JsonReader {
   // Go's rules: padding is complete or absent, and a text uses only one of the two alphabets. Line
   // breaks, which many encoders insert, are ignored, as in 3.4 and the official 3.5.
   #writeBase64(text: string): boolean {
-    const plain = text.includes("\n") || text.includes("\r") ? text.replace(/[\r\n]/g, "") : text;
-    const padded = plain.length % 4 === 0;
-    let count = plain.length;
-    if (padded && plain.endsWith("=")) count -= plain.endsWith("==") ? 2 : 1;
-    if (count % 4 === 1) return false;
+    const base64 = text.includes("\n") || text.includes("\r") ? text.replace(/[\r\n]/g, "") : text;
+    const padded = base64.length % 4 === 0;
+    let digitCount = base64.length;
+    if (padded && base64.endsWith("=")) digitCount -= base64.endsWith("==") ? 2 : 1;
+    if (digitCount % 4 === 1) return false;
 
-    const isUrl = plain.includes("-") || plain.includes("_");
-    if (isUrl && (plain.includes("+") || plain.includes("/"))) return false;
-    if (!padded && plain.includes("=")) return false;
+    const usesUrlAlphabet = base64.includes("-") || base64.includes("_");
+    if (usesUrlAlphabet && (base64.includes("+") || base64.includes("/"))) return false;
+    if (!padded && base64.includes("=")) return false;
 
     // Node skips invalid characters; the result is then shorter than the text's length implies.
-    return this.#out.base64(plain) === Math.floor((count * 3) / 4);
+    return this.#out.base64(base64) === Math.floor((digitCount * 3) / 4);
   }
 
   #invalid(field: FieldDescriptor, start: number): Error {
     const { kind, jsonName } = field;
-    const shown = this.#tokens.raw(start);
+    const token = this.#tokens.raw(start);
     return this.#tokens.fault(
       start,
-      `invalid value for ${kindNames[kind]} field ${jsonName}: ${shown}`,
+      `invalid value for ${kindNames[kind]} field ${jsonName}: ${token}`,
     );
   }
 }
 
 /** The text of etcd 3.4 and the official 3.5, with Go's name of the type. */
 function errUnknownName(text: string, { values }: FieldDescriptor): Error {
-  const [spaceName, ...types] = (values?.name ?? "").split(".");
-  const type = `${spaceName}.${types.join("_")}`;
+  const [packageName, ...types] = (values?.name ?? "").split(".");
+  const type = `${packageName}.${types.join("_")}`;
   return jsonRejection(`unknown value ${JSON.stringify(text)} for enum ${type}`);
 }
 

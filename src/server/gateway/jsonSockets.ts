@@ -123,6 +123,7 @@ class SocketExchange extends SocketReply implements HttpReply {
     this.end();
   }
 
+  /** A WebSocket has no status or headers to send. */
   begin(): void {}
 
   /** Each line is one message; a part without a line break is continued by the next one. */

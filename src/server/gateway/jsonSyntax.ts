@@ -54,7 +54,7 @@ class Scanner {
   readonly #bytes: Uint8Array;
   #at: number;
   /** Open objects and arrays, outermost first. */
-  readonly #open: number[] = [];
+  readonly #openBrackets: number[] = [];
   /** Whether the innermost one was just opened. */
   #isContainerJustOpened = false;
 
@@ -68,8 +68,8 @@ class Scanner {
     if (this.#at >= this.#bytes.length) return { kind: "nothing" };
 
     try {
-      this.#value();
-      while (this.#open.length > 0) this.#next();
+      this.#scanValue();
+      while (this.#openBrackets.length > 0) this.#continueContainer();
       return { kind: "value", end: this.#at };
     } catch (stop) {
       if (stop instanceof Stop) return stop.result;
@@ -78,72 +78,72 @@ class Scanner {
   }
 
   // Reads one value, or only the start of an object or array.
-  #value(): void {
+  #scanValue(): void {
     const first = this.#peek();
     if (first === quote) {
-      this.#string();
+      this.#scanString();
     } else if (first === openBrace || first === openBracket) {
       this.#enter(first);
     } else if (first === code("-") || isDigit(first)) {
-      this.#number();
+      this.#scanNumber();
     } else {
       const literal = literals.get(first);
       if (literal === undefined) this.#fault("looking for beginning of value");
-      this.#literal(literal ?? "");
+      this.#scanLiteral(literal ?? "");
     }
   }
 
   // Continues an object or array, after its bracket or a value. This loop replaces recursion, since
   // clients decide how deeply they nest.
-  #next(): void {
-    const inObject = this.#open.at(-1) === openBrace;
-    const isFresh = this.#isContainerJustOpened;
+  #continueContainer(): void {
+    const inObject = this.#openBrackets.at(-1) === openBrace;
+    const isFirstElement = this.#isContainerJustOpened;
     this.#isContainerJustOpened = false;
 
     this.#skipSpace();
     const byte = this.#peek();
     if (byte === (inObject ? closeBrace : closeBracket)) {
       this.#at++;
-      this.#open.pop();
-    } else if (isFresh || byte === comma) {
-      if (!isFresh) this.#at++;
+      this.#openBrackets.pop();
+    } else if (isFirstElement || byte === comma) {
+      if (!isFirstElement) this.#at++;
       this.#skipSpace();
-      if (inObject) this.#member("looking for beginning of object key string");
-      else this.#value();
+      if (inObject) this.#scanMember("looking for beginning of object key string");
+      else this.#scanValue();
     } else {
       this.#fault(inObject ? "after object key:value pair" : "after array element");
     }
   }
 
   #enter(bracket: number): void {
-    this.#open.push(bracket);
-    if (this.#open.length > jsonNestingMax) this.#fault("exceeded max depth");
+    this.#openBrackets.push(bracket);
+    if (this.#openBrackets.length > jsonNestingMax) this.#fault("exceeded max depth");
     this.#at++;
     this.#isContainerJustOpened = true;
   }
 
-  #member(where: string): void {
+  #scanMember(where: string): void {
     if (this.#peek() !== quote) this.#fault(where);
-    this.#string();
+    this.#scanString();
 
     this.#skipSpace();
     if (this.#peek() !== colon) this.#fault("after object key");
     this.#at++;
 
     this.#skipSpace();
-    this.#value();
+    this.#scanValue();
   }
 
-  #string(): void {
+  #scanString(): void {
     for (this.#at++; this.#peek() !== quote; this.#at++) {
       if (this.#peek() < 0x20) this.#fault("in string literal");
-      if (this.#peek() === backslash) this.#escape();
+      if (this.#peek() === backslash) this.#scanEscape();
     }
     this.#at++;
   }
 
   // Ends on the last byte of the escape sequence.
-  #escape(): void {
+  #scanEscape(): void {
     this.#at++;
     const kind = this.#peek();
     if (kind !== code("u")) {
@@ -159,14 +159,14 @@ class Scanner {
     }
   }
 
-  #number(): void {
+  #scanNumber(): void {
     if (this.#peek() === code("-")) this.#at++;
     if (this.#peek() === code("0")) this.#at++;
-    else this.#digits("in numeric literal");
+    else this.#scanDigits("in numeric literal");
 
     if (this.#bytes[this.#at] === code(".")) {
       this.#at++;
-      this.#digits("after decimal point in numeric literal");
+      this.#scanDigits("after decimal point in numeric literal");
     }
 
     const exponent = this.#bytes[this.#at];
@@ -174,15 +174,15 @@ class Scanner {
     this.#at++;
     const sign = this.#peek();
     if (sign === code("+") || sign === code("-")) this.#at++;
-    this.#digits("in exponent of numeric literal");
+    this.#scanDigits("in exponent of numeric literal");
   }
 
-  #digits(where: string): void {
+  #scanDigits(where: string): void {
     if (!isDigit(this.#peek())) this.#fault(where);
     while (isDigit(this.#bytes[this.#at] ?? 0)) this.#at++;
   }
 
-  #literal(text: string): void {
+  #scanLiteral(text: string): void {
     for (const char of text) {
       if (this.#peek() !== code(char)) this.#fault(`in literal ${text} (expecting '${char}')`);
       this.#at++;
@@ -212,9 +212,10 @@ function quoted(byte: number): string {
   if (byte === quote) return "'\"'";
   if (byte === backslash) return "'\\\\'";
 
-  const named = "\u0007\b\f\n\r\t\v".indexOf(String.fromCharCode(byte));
-  if (named >= 0) return `'\\${"abfnrtv"[named]}'`;
+  const escapeIndex = "\u0007\b\f\n\r\t\v".indexOf(String.fromCharCode(byte));
+  if (escapeIndex >= 0) return `'\\${"abfnrtv"[escapeIndex]}'`;
   if (byte < 0x20 || byte === 0x7f) return `'\\x${byte.toString(16).padStart(2, "0")}'`;
+  // Go also escapes the C1 controls, the no-break space and the soft hyphen.
   if (byte > 0x7f && (byte < 0xa1 || byte === 0xad)) {
     return `'\\u${byte.toString(16).padStart(4, "0")}'`;
   }

@@ -70,7 +70,7 @@ export class JsonParts {
   readonly #options: JsonWriteOptions;
   /** The outer message, and the open messages within it. */
   readonly #open: [OpenMessage, ...OpenMessage[]];
-  #at = 0;
+  #convertedBytes = 0;
 
   constructor(type: MessageDescriptor, options: JsonWriteOptions) {
     this.#open = [{ type, endOffset: Number.POSITIVE_INFINITY, last: -1 }];
@@ -82,17 +82,18 @@ export class JsonParts {
    * the previous one.
    */
   next(part: Uint8Array): string {
-    let text = this.#at === 0 && part.length > 0 ? "{" : "";
+    let text = this.#convertedBytes === 0 && part.length > 0 ? "{" : "";
     let rest = part;
+    // Open the nested messages that begin in this part and end in a later one.
     for (
       let head = this.#findUnfinishedField(rest);
       head !== undefined;
       head = this.#findUnfinishedField(rest)
     ) {
       const { field, type, from, length } = head;
-      text += this.#member(field.index, `"${field.name}":${field.repeated ? "[" : ""}{`);
-      this.#at += from;
-      this.#open.push({ type, endOffset: this.#at + length, last: -1 });
+      text += this.#joinMember(field.index, `"${field.name}":${field.repeated ? "[" : ""}{`);
+      this.#convertedBytes += from;
+      this.#open.push({ type, endOffset: this.#convertedBytes + length, last: -1 });
       rest = rest.subarray(from);
     }
 
@@ -100,19 +101,20 @@ export class JsonParts {
     const members = readMembers(reader, this.#innermost.type, this.#options);
     if (reader.fault !== undefined) unreachable(`malformed response: ${reader.fault.reason}`);
     for (const [i, member] of members.entries()) {
-      if (member !== undefined) text += this.#member(i, member);
+      if (member !== undefined) text += this.#joinMember(i, member);
     }
 
-    this.#at += rest.length;
-    while (this.#innermost.endOffset === this.#at) {
-      text += `${this.#closing()}}`;
+    // Close the nested messages that end with this part.
+    this.#convertedBytes += rest.length;
+    while (this.#innermost.endOffset === this.#convertedBytes) {
+      text += `${this.#closeArray()}}`;
       this.#open.pop();
     }
     return text;
   }
 
   end(): string {
-    return `${this.#at === 0 ? "{" : this.#closing()}}`;
+    return `${this.#convertedBytes === 0 ? "{" : this.#closeArray()}}`;
   }
 
   get #innermost(): OpenMessage {
@@ -128,18 +130,19 @@ export class JsonParts {
     return from + length > bytes.length ? { field, type: field.message, from, length } : undefined;
   }
 
-  #member(index: number, member: string): string {
+  #joinMember(index: number, member: string): string {
     const message = this.#innermost;
     assert(index >= message.last, "fields must be in order");
 
-    const isSame = index === message.last;
-    let before = "";
-    if (message.last >= 0) before = isSame ? "," : `${this.#closing()},`;
+    const continuesArray = index === message.last;
+    let separator = "";
+    if (message.last >= 0) separator = continuesArray ? "," : `${this.#closeArray()},`;
     message.last = index;
-    return before + (isSame ? member.slice(member.indexOf("[") + 1) : member);
+    // An array that is already open must not repeat its name and bracket.
+    return separator + (continuesArray ? member.slice(member.indexOf("[") + 1) : member);
   }
 
-  #closing(): string {
+  #closeArray(): string {
     const { type, last } = this.#innermost;
     return type.fields[last]?.repeated === true ? "]" : "";
   }
@@ -194,17 +197,17 @@ function writeMember(reader: Reader, field: FieldDescriptor, options: JsonWriteO
 
 // Adds one value, or several packed ones, to an array that is still open.
 function withElement(
-  before: string | undefined,
+  openArray: string | undefined,
   reader: Reader,
   field: FieldDescriptor,
   tag: number,
   options: JsonWriteOptions,
 ): string {
-  let text = before ?? `"${field.name}":[`;
+  let text = openArray ?? `"${field.name}":[`;
   const isPacked = (tag & 7) === WireType.bytes && !isDelimited(field.kind);
   const outer = isPacked ? reader.enter() : 0;
 
-  let separator = before === undefined ? "" : ",";
+  let separator = openArray === undefined ? "" : ",";
   do {
     text += separator + writeValue(reader, field, options);
     separator = ",";

@@ -57,14 +57,15 @@ export class ProtoBytes {
     const length = this.#length - start;
     if (length >= two32) throw new RangeError("a message must be smaller than 4 GiB");
 
-    let extra = 0;
-    for (let rest = length; rest >= 0x80; rest = Math.floor(rest / 0x80)) extra++;
-    this.#reserve(extra + 10);
-    if (extra > 0) this.#buffer.copyWithin(start + extra, start, this.#length);
+    let shiftBytes = 0;
+    for (let rest = length; rest >= 0x80; rest = Math.floor(rest / 0x80)) shiftBytes++;
+    this.#reserve(shiftBytes + 10);
+    if (shiftBytes > 0) this.#buffer.copyWithin(start + shiftBytes, start, this.#length);
 
+    // Go back to the byte that `open` reserved, write the length, and return to the end.
     this.#length = start - 1;
     this.varint(length);
-    this.#length = start + extra + length;
+    this.#length = start + shiftBytes + length;
   }
 
   /** @returns the number of bytes written; smaller than expected if the text is not base64. */

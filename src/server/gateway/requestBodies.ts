@@ -40,24 +40,24 @@ export class RequestBodies {
     }
 
     const reject = (): void => {
-      waiting.close();
+      readAheadAccount.close();
       this.#reject(incoming, reply, errBodyBacklog);
     };
-    const waiting = this.#readAhead.open({
+    const readAheadAccount = this.#readAhead.open({
       group: remoteHostOf(incoming.socket) ?? "",
       reclaim: reject,
     });
-    if (!waiting.take(Math.min(bytes, readAheadBytesMax))) {
+    if (!readAheadAccount.take(Math.min(bytes, readAheadBytesMax))) {
       reject();
       return;
     }
 
     const returnCredit = this.#memory.credit.request(bytes, () => {
-      waiting.close();
+      readAheadAccount.close();
       if (!reply.isOver) this.#collect(incoming, reply, onBody);
     });
     response.once("close", () => {
-      waiting.close();
+      readAheadAccount.close();
       returnCredit();
     });
   }
@@ -75,12 +75,12 @@ export class RequestBodies {
       parts.length = 0;
       this.#reject(incoming, reply, error);
     };
-    const hold = (more: number): boolean => {
+    const reserveMemory = (chunkBytes: number): boolean => {
       account ??= this.#memory.unfinishedRequests.open({
         group: remoteHostOf(incoming.socket) ?? "",
         reclaim: () => rejectBody(errBodyBacklog),
       });
-      return account.take(more);
+      return account.take(chunkBytes);
     };
 
     incoming.on("data", (chunk: Buffer) => {
@@ -88,7 +88,7 @@ export class RequestBodies {
       bytes += chunk.length;
       if (bytes > bodyBytesMax) {
         rejectBody(errMessageTooLarge(Math.max(announced, bytes), messageBytesMax));
-      } else if (bytes === announced || hold(chunk.length)) {
+      } else if (bytes === announced || reserveMemory(chunk.length)) {
         // The part that completes a body is not counted, since it is not kept for long.
         parts.push(chunk);
       } else {
@@ -99,8 +99,8 @@ export class RequestBodies {
     incoming.on("end", () => {
       account?.close();
       // An idle connection keeps its last request object, and these listeners with it.
-      const all = parts.splice(0);
-      onBody(all.length > 1 ? Buffer.concat(all) : (all[0] ?? noBytes));
+      const bodyParts = parts.splice(0);
+      onBody(bodyParts.length > 1 ? Buffer.concat(bodyParts) : (bodyParts[0] ?? noBytes));
     });
     // The client may disconnect before the end of the body.
     incoming.on("close", () => account?.close());

@@ -103,8 +103,8 @@ export class Gateway {
 
   /** Whether the path belongs to a page or to the API. */
   knows(path: string): boolean {
-    const clean = cleanPath(path);
-    return clean.startsWith(apiPrefix) || this.#pages.has(clean);
+    const canonicalPath = cleanPath(path);
+    return canonicalPath.startsWith(apiPrefix) || this.#pages.has(canonicalPath);
   }
 
   isCall(path: string): boolean {
@@ -128,6 +128,7 @@ export class Gateway {
     } else if (this.hasDisallowedOrigin(request)) {
       reply.respond(403, plainType, disallowedOriginText);
     } else if (request.path === "") {
+      // An empty path stands for an invalid request target.
       reply.respond(400, plainType, "400 Bad Request");
     } else if (request.method === "OPTIONS") {
       reply.respond(200, [], "");
@@ -163,18 +164,18 @@ export class Gateway {
   #redirectOrReject(
     { method, path, query }: HttpRequest,
     reply: HttpReply,
-    rejectIt: () => void,
+    reject: () => void,
   ): void {
-    const clean = path === "/v3" ? apiPrefix : cleanPath(path);
-    if (clean === path) {
-      rejectIt();
+    const canonicalPath = path === "/v3" ? apiPrefix : cleanPath(path);
+    if (canonicalPath === path) {
+      reject();
       return;
     }
 
-    const to = escapedPath(clean) + (query.size > 0 ? `?${query}` : "");
-    const location = ["Location", to] as const;
+    const target = escapedPath(canonicalPath) + (query.size > 0 ? `?${query}` : "");
+    const location = ["Location", target] as const;
     if (method === "GET" || method === "HEAD") {
-      const href = to.replaceAll("&", "&amp;");
+      const href = target.replaceAll("&", "&amp;");
       reply.respond(301, [location, htmlType], `<a href="${href}">Moved Permanently</a>.\n\n`);
     } else {
       reply.respond(301, [location], "");

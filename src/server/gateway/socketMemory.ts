@@ -92,6 +92,7 @@ export class SocketMemory {
   /** Counts the incomplete messages of a WebSocket on this socket. */
   countMessages(webSocket: WebSocket): void {
     const unfinished = this.#unfinished;
+    // All received bytes count until a message is complete, except those of pings and pongs.
     const onControl = ({ length }: Buffer): void =>
       unfinished.release(Math.min(unfinished.used, length + controlFrameBytes));
 
@@ -132,12 +133,12 @@ export class SocketMemory {
     this.shared.onTransfer?.();
     this.#reservedBytes = reservedBytes;
 
-    const change =
+    const growthBytes =
       this.#copies * this.#socket.writableLength + reservedBytes - this.#responses.bytes;
-    if (change > 0 && !this.#responses.take(change)) this.close();
-    if (change < 0) {
+    if (growthBytes > 0 && !this.#responses.take(growthBytes)) this.close();
+    if (growthBytes < 0) {
       this.#stalledMs = 0;
-      this.#responses.release(-change);
+      this.#responses.release(-growthBytes);
     }
     return !this.#isClosed;
   }

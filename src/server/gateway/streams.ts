@@ -52,7 +52,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   /** The part of the body that is not a complete message yet. */
   #incompleteMessage: Buffer = noBody;
   /** The greatest length that `#incompleteMessage` has had. It counts as memory of the call. */
-  #keptBytes = 0;
+  #peakIncompleteBytes = 0;
   /** The queue of unconverted messages, which exists only while a long message is sent. */
   #lines: StreamLines | undefined;
   #endsAfterLines = false;
@@ -254,12 +254,12 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
       this.#abort(errMessageTooLarge(length, messageBytesMax), rejectRequest);
       return;
     }
-    if (length <= this.#keptBytes) return;
+    if (length <= this.#peakIncompleteBytes) return;
 
-    if (this.#parts.reply.countCall?.(length - this.#keptBytes) === false) {
+    if (this.#parts.reply.countCall?.(length - this.#peakIncompleteBytes) === false) {
       this.#abort(errBodyBacklog, rejectRequest);
     } else {
-      this.#keptBytes = length;
+      this.#peakIncompleteBytes = length;
     }
   }
 

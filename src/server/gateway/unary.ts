@@ -67,7 +67,7 @@ export function callUnary(method: UnaryMethod, parts: CallParts, body: Buffer): 
 
 class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
   readonly #reply: HttpReply;
-  readonly #response: MessageDescriptor;
+  readonly #responseType: MessageDescriptor;
   readonly #environment: CallEnvironment;
   readonly #stats: MethodStats;
   readonly #utf8: boolean;
@@ -77,7 +77,7 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
   constructor({ request, reply, messages, environment, stats, timeoutMs, utf8 }: CallParts) {
     super(request);
     this.#reply = reply;
-    this.#response = messages.response;
+    this.#responseType = messages.response;
     this.#environment = environment;
     this.#stats = stats;
     this.#utf8 = utf8;
@@ -135,7 +135,7 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
     if (this.#reply.isOver) return;
 
     const bytesMax = this.#environment.limits.bufferedResponseBytesMax;
-    const text = writeBufferedJson(message, this.#response, { utf8: this.#utf8, bytesMax });
+    const text = writeBufferedJson(message, this.#responseType, { utf8: this.#utf8, bytesMax });
     if (text instanceof EtcdError) {
       this.#reject(text);
       return;
@@ -156,6 +156,7 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
     if (this.#reply.reserve?.(length + (later?.memoryBytes ?? 0)) === false) {
       this.#reject(errResponseBacklog);
     }
+    // This also covers the rejection above.
     if (this.#reply.isOver) {
       later?.close();
       return;
@@ -163,7 +164,7 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
 
     this.#countResponse(length + (later?.length ?? 0), later);
     const { deadlines, limits } = this.#environment;
-    const json = new JsonParts(this.#response, { utf8: this.#utf8 });
+    const json = new JsonParts(this.#responseType, { utf8: this.#utf8 });
     const stallMsMax = limits.responseStallMsMax;
     new ChunkedResponse({
       reply: this.#reply,
