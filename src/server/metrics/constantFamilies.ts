@@ -9,32 +9,32 @@ export interface ConstantFamily {
   readonly reason: string;
 }
 
-const ms = exponentialBounds(0.001, 2, 14);
+const latencyBoundsSec = exponentialBounds(0.001, 2, 14);
 
 export const constantFamilies: readonly ConstantFamily[] = [
   {
     name: "etcd_debugging_disk_backend_commit_rebalance_duration_seconds",
-    bounds: ms,
+    bounds: latencyBoundsSec,
     reason: "LMDB keeps its trees in balance while it writes; a commit has no such step",
   },
   {
     name: "etcd_debugging_disk_backend_commit_spill_duration_seconds",
-    bounds: ms,
+    bounds: latencyBoundsSec,
     reason: "LMDB has no separate spill phase",
   },
   {
     name: "etcd_debugging_snap_save_marshalling_duration_seconds",
-    bounds: ms,
+    bounds: latencyBoundsSec,
     reason: "the store is the snapshot: none is marshalled beside it",
   },
   {
     name: "etcd_debugging_snap_save_total_duration_seconds",
-    bounds: ms,
+    bounds: latencyBoundsSec,
     reason: "the store is the snapshot: no file is saved beside it",
   },
   {
     name: "etcd_snap_fsync_duration_seconds",
-    bounds: ms,
+    bounds: latencyBoundsSec,
     reason: "the store is the snapshot: no file is synced beside it",
   },
   {

@@ -65,7 +65,7 @@ export class CountedLink implements PeerLink {
     this.#link.onFrame =
       onFrame &&
       ((from, frame) => {
-        const peer = this.peers.get(from) ?? this.#add(from);
+        const peer = this.peers.get(from) ?? this.#addPeer(from);
         peer.receivedBytes += frame.length;
         this.receivedFrames.add(frameKind(frame));
         if (peer.probeSentAtMs >= 0) this.#onResponse(peer);
@@ -74,7 +74,7 @@ export class CountedLink implements PeerLink {
   }
 
   send(to: MemberId, frame: Uint8Array, isLong = false): boolean {
-    const peer = this.peers.get(to) ?? this.#add(to);
+    const peer = this.peers.get(to) ?? this.#addPeer(to);
     // The length is read first, because a transfer to another thread empties the array.
     const { length } = frame;
     const kind = frameKind(frame);
@@ -99,7 +99,7 @@ export class CountedLink implements PeerLink {
 
   sendBulk(to: MemberId, frame: Uint8Array): boolean {
     if (!this.#link.sendBulk(to, frame)) return false;
-    const peer = this.peers.get(to) ?? this.#add(to);
+    const peer = this.peers.get(to) ?? this.#addPeer(to);
     peer.sentBytes += frame.length;
     this.sentFrames.add(frameKind(frame));
     return true;
@@ -118,7 +118,7 @@ export class CountedLink implements PeerLink {
     peer.probeSentAtMs = -1;
   }
 
-  #add(id: MemberId): PeerCounters {
+  #addPeer(id: MemberId): PeerCounters {
     const peer = new PeerCounters();
     this.peers.set(id, peer);
     return peer;

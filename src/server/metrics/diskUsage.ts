@@ -53,11 +53,11 @@ export function writeDiskUsage(
   const help = "1 while the member rejects writes because its disk is full.";
   text.gauge("quorlet_disk_full", help, Number(isFull));
 
-  for (const [name, field, what] of [
+  for (const [name, field, helpStart] of [
     ["quorlet_disk_size_bytes", "sizeBytes", "Size of"],
     ["quorlet_disk_available_bytes", "availableBytes", "Free space on"],
   ] as const) {
-    const series = usages.map((one): Series => [{ directory: one.directory }, one[field]]);
-    text.gauges(name, `${what} the file system of the log or the store.`, series);
+    const series = usages.map((usage): Series => [{ directory: usage.directory }, usage[field]]);
+    text.gauges(name, `${helpStart} the file system of the log or the store.`, series);
   }
 }

@@ -37,12 +37,12 @@ export function sharedSettings(
 
 export function writeSettings(
   text: MetricsText,
-  own: ServerSettings,
+  ownSettings: ServerSettings,
   numbers: MemberNumbers,
 ): void {
   // Where the member has no flag, the setting of the cluster is in force.
-  const quota = { ...own.quota, bytes: numbers.quota.bytes };
-  const settings = { ...own, quota, autoCompaction: numbers.autoCompaction };
+  const quota = { ...ownSettings.quota, bytes: numbers.quota.bytes };
+  const settings = { ...ownSettings, quota, autoCompaction: numbers.autoCompaction };
   const values = Object.entries(sharedSettings(settings));
   const series = values.map(([flag, value]): Series => [{ flag, value: `${value}` }, 1]);
   text.gauges("quorlet_setting_info", "Settings that should be the same on all members.", series);
@@ -87,10 +87,10 @@ export function writeInstances(text: MetricsText, peers: readonly PeerInstance[]
 export function writeOperations(text: MetricsText, { operations, nowMs }: MemberNumbers): void {
   const shares: Series[] = [];
   const remaining: Series[] = [];
-  for (const one of operations.filter(({ total }) => total > 0)) {
-    const labels = { operation: one.kind, peer: one.peer?.toString(16) ?? "" };
-    const remainingMs = estimateRemainingMs(one, nowMs - one.startMs);
-    shares.push([labels, Math.min(1, one.done / one.total)]);
+  for (const operation of operations.filter(({ total }) => total > 0)) {
+    const labels = { operation: operation.kind, peer: operation.peer?.toString(16) ?? "" };
+    const remainingMs = estimateRemainingMs(operation, nowMs - operation.startMs);
+    shares.push([labels, Math.min(1, operation.done / operation.total)]);
     if (remainingMs !== undefined) remaining.push([labels, remainingMs / 1_000]);
   }
 

@@ -5,25 +5,28 @@ import type { Labels, MetricsText, Series } from "./text.ts";
 
 export function writeGrpc(text: MetricsText, stats: GrpcStats): void {
   const methods = [...stats.methods.values()];
-  const count = (name: string, help: string, field: "started" | "received" | "sent"): void =>
+  const writeCounter = (name: string, help: string, field: "started" | "received" | "sent"): void =>
     text.family(
       name,
       "counter",
       help,
-      methods.map((one) => [methodLabels(one), one[field]]),
+      methods.map((method) => [methodLabels(method), method[field]]),
     );
 
-  count("grpc_server_started_total", "RPCs started on the server.", "started");
-  const handled = methods.flatMap((one) =>
+  writeCounter("grpc_server_started_total", "RPCs started on the server.", "started");
+  const handled = methods.flatMap((method) =>
     statusNames.map(
-      (name, code): Series => [{ grpc_code: name, ...methodLabels(one) }, one.handled[code] ?? 0],
+      (name, code): Series => [
+        { grpc_code: name, ...methodLabels(method) },
+        method.handled[code] ?? 0,
+      ],
     ),
   );
   const help = "RPCs completed on the server, by status code.";
   text.family("grpc_server_handled_total", "counter", help, handled);
 
-  count("grpc_server_msg_received_total", "Messages received from clients.", "received");
-  count("grpc_server_msg_sent_total", "Messages sent to clients.", "sent");
+  writeCounter("grpc_server_msg_received_total", "Messages received from clients.", "received");
+  writeCounter("grpc_server_msg_sent_total", "Messages sent to clients.", "sent");
   writeStreamFailures(text, stats);
 
   if (!stats.isTimed) return;
@@ -31,18 +34,20 @@ export function writeGrpc(text: MetricsText, stats: GrpcStats): void {
     "grpc_server_handling_seconds",
     "histogram",
     "Latency of unary RPCs in seconds.",
-    methods.filter(({ type }) => type === "unary").map((one) => [methodLabels(one), one.handling]),
+    methods
+      .filter(({ type }) => type === "unary")
+      .map((method) => [methodLabels(method), method.handling]),
   );
 }
 
 export function writeClients(text: MetricsText, stats: GrpcStats): void {
-  const bytes = "etcd_network_client_grpc";
+  const prefix = "etcd_network_client_grpc";
   text.counter(
-    `${bytes}_received_bytes_total`,
+    `${prefix}_received_bytes_total`,
     "Bytes received from clients.",
     stats.receivedBytes,
   );
-  text.counter(`${bytes}_sent_bytes_total`, "Bytes sent to clients.", stats.sentBytes);
+  text.counter(`${prefix}_sent_bytes_total`, "Bytes sent to clients.", stats.sentBytes);
 
   const requests = [...stats.clients.values()].map(
     ({ kind, version, calls }): Series => [{ client_api_version: version, type: kind }, calls],

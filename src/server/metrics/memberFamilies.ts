@@ -44,9 +44,9 @@ export function writeSnapshots(text: MetricsText, { counters, ...numbers }: Memb
     ["send", "To", "sent", sendingTo, snapshots.sendSec],
     ["receive", "From", "received", receiving, snapshots.receiveSec],
   ] as const;
-  for (const [verb, label, participle, peers, known] of directions) {
+  for (const [verb, label, participle, peers, durations] of directions) {
     // Keep reporting 0 for every peer that was ever involved.
-    const counts = new Map([...known.keys()].map((peer) => [peer, 0]));
+    const counts = new Map([...durations.keys()].map((peer) => [peer, 0]));
     for (const peer of peers) counts.set(peer, 1);
     const help = `Snapshots that are being ${participle}.`;
     text.gauges(`${network}_${verb}_inflights_total`, help, byMember(label, counts));
@@ -62,8 +62,8 @@ export function writeSnapshots(text: MetricsText, { counters, ...numbers }: Memb
     "Seconds for which a snapshot held the state of the store.",
     snapshots.pinSec,
   );
-  const saved = "etcd_snap_db_save_total_duration_seconds";
-  text.histogram(saved, "Seconds to build a store from a received snapshot.", snapshots.saveSec);
+  const saveName = "etcd_snap_db_save_total_duration_seconds";
+  text.histogram(saveName, "Seconds to build a store from a received snapshot.", snapshots.saveSec);
   text.histogram(
     "etcd_snap_db_fsync_duration_seconds",
     "Duration of the final sync of a received snapshot in seconds.",
@@ -78,8 +78,8 @@ export function writeSnapshots(text: MetricsText, { counters, ...numbers }: Memb
 
 /** Defragmentation of the store. */
 export function writeDefrag(text: MetricsText, { counters, isDefragmenting }: MemberNumbers): void {
-  const took = "etcd_disk_backend_defrag_duration_seconds";
-  text.histogram(took, "Duration of defragmentations in seconds.", counters.defragSec);
+  const durationName = "etcd_disk_backend_defrag_duration_seconds";
+  text.histogram(durationName, "Duration of defragmentations in seconds.", counters.defragSec);
   text.gauge(
     "etcd_disk_defrag_inflight",
     "1 while the store is being defragmented.",
@@ -95,6 +95,6 @@ export function writeLeader(text: MetricsText, { counters }: MemberNumbers): voi
     ([Reason, count]): Series => [{ Reason }, count],
   );
   text.counters(`${promote}_failures`, "Learners that could not be promoted, by reason.", failures);
-  const late = "etcd_server_heartbeat_send_failures_total";
-  text.counter(late, "Heartbeats that the leader sent too late.", counters.lateHeartbeats);
+  const lateName = "etcd_server_heartbeat_send_failures_total";
+  text.counter(lateName, "Heartbeats that the leader sent too late.", counters.lateHeartbeats);
 }

@@ -237,21 +237,21 @@ function writeChecks(text: MetricsText, { checks }: HealthNumbers): void {
 }
 
 function writeDisk(text: MetricsText, { counters }: MemberNumbers, disk: DiskCounters): void {
-  const name = "etcd_disk";
-  text.histogram(`${name}_wal_fsync_duration_seconds`, "Seconds to sync the log.", disk.syncSec);
+  const prefix = "etcd_disk";
+  text.histogram(`${prefix}_wal_fsync_duration_seconds`, "Seconds to sync the log.", disk.syncSec);
   text.histogram(
-    `${name}_wal_write_duration_seconds`,
+    `${prefix}_wal_write_duration_seconds`,
     "Seconds to write to the log.",
     disk.writeSec,
   );
-  text.gauge(`${name}_wal_write_bytes_total`, "Bytes written to the log.", disk.writtenBytes);
+  text.gauge(`${prefix}_wal_write_bytes_total`, "Bytes written to the log.", disk.writtenBytes);
 
-  for (const commit of [
-    `${name}_backend_commit_duration_seconds`,
+  for (const name of [
+    `${prefix}_backend_commit_duration_seconds`,
     "etcd_debugging_disk_backend_commit_write_duration_seconds",
     "quorlet_store_flush_seconds",
   ]) {
-    text.histogram(commit, "Seconds to write a batch to the store.", counters.storeFlushSec);
+    text.histogram(name, "Seconds to write a batch to the store.", counters.storeFlushSec);
   }
 }
 
@@ -330,18 +330,18 @@ function writeAlarms(text: MetricsText, alarms: ReturnType<MetricsSources["alarm
 const alarmTypes: readonly string[] = ["NONE", "NOSPACE", "CORRUPT"];
 
 function writePeers(text: MetricsText, { link, id }: MetricsSources): void {
-  const links = (of: (counters: PeerCounters, peer: MemberId) => number): Series[] =>
+  const seriesPerPeer = (readValue: (counters: PeerCounters, peer: MemberId) => number): Series[] =>
     Array.from(link.peers, ([peer, counters]) => [
       { Local: id.toString(16), Remote: peer.toString(16) },
-      of(counters, peer),
+      readValue(counters, peer),
     ]);
 
   const network = "etcd_network";
-  const active = links((_, peer) => Number(link.connected(peer)));
+  const active = seriesPerPeer((_, peer) => Number(link.connected(peer)));
   text.gauges(`${network}_active_peers`, "1 for each peer that is connected.", active);
-  const known = links(() => 1);
+  const known = seriesPerPeer(() => 1);
   text.gauges(`${network}_known_peers`, "1 for each peer of the cluster.", known);
-  const lost = links(({ disconnects }) => disconnects);
+  const lost = seriesPerPeer(({ disconnects }) => disconnects);
   text.counters(
     `${network}_disconnected_peers_total`,
     "Connections to peers that were lost.",
@@ -354,14 +354,16 @@ function writePeers(text: MetricsText, { link, id }: MetricsSources): void {
     ["peer_sent_failures_total", "To", "Frames that could not be sent to a peer.", "sendFailures"],
   ] as const;
   for (const [name, label, help, field] of rows) {
-    const series = byMember(label, link.peers).map(([labels, one]): Series => [labels, one[field]]);
+    const series = byMember(label, link.peers).map(
+      ([labels, counters]): Series => [labels, counters[field]],
+    );
     text.counters(`${network}_${name}`, help, series);
   }
 
   text.histograms(
     `${network}_peer_round_trip_time_seconds`,
     "Round-trip time from the leader to each peer in seconds.",
-    byMember("To", link.peers).map(([labels, one]) => [labels, one.roundTripSec]),
+    byMember("To", link.peers).map(([labels, counters]) => [labels, counters.roundTripSec]),
   );
 }
 

@@ -27,6 +27,7 @@ export function readProcess(): ProcessNumbers | undefined {
       .slice(stat.lastIndexOf(")") + 2)
       .split(" ")
       .map(Number);
+    // The array starts at field 3 of proc(5). These are the fields 14, 15, 22 and 23.
     const [userTicks = 0, systemTicks = 0] = fields.slice(11);
     const [startTicks = 0, virtualBytes = 0] = fields.slice(19);
 
@@ -109,6 +110,8 @@ function readLimit(name: string): number | undefined {
 function network(): { readonly networkIn: number; readonly networkOut: number } {
   let networkIn = 0;
   let networkOut = 0;
+  // After two heading lines, each interface has eight counters for receiving and eight for sending.
+  // Both groups start with the bytes.
   for (const line of readFileSync("/proc/self/net/dev", "latin1").split("\n").slice(2)) {
     const [, counts = ""] = line.split(":");
     const fields = counts.trim().split(/\s+/).map(Number);

@@ -35,8 +35,9 @@ export function writeQuotas(text: MetricsText, numbers: MemberNumbers): void {
 
   const quotas = numbers.prefixQuotas();
   for (const [field, suffix, help] of families) {
-    const known = quotas.filter((quota) => quota[field] > 0 || suffix.startsWith("used"));
-    const series = known.map(
+    // A limit of 0 means that there is none, so it gets no series.
+    const reportedQuotas = quotas.filter((quota) => quota[field] > 0 || suffix.startsWith("used"));
+    const series = reportedQuotas.map(
       (quota): Series => [{ prefix: keyText(fromLatin1(quota.prefix)) }, quota[field]],
     );
     text.gauges(`quorlet_prefix_quota_${suffix}`, help, series);

@@ -54,7 +54,9 @@ export function writeRequests(text: MetricsText, { counters: { requests } }: Mem
   text.histograms(request, help, [
     ...bySuccess({ type: "Range" }, requests.ranges),
     ...bySuccess({ type: "ReadonlyTxn" }, requests.readOnlyTxns),
-    ...[...requests.commands].flatMap(([kind, one]) => bySuccess({ type: nameOf(kind) }, one)),
+    ...[...requests.commands].flatMap(([kind, durations]) =>
+      bySuccess({ type: nameOf(kind) }, durations),
+    ),
   ]);
 
   const { turn, event, control, progress } = requests.watchSec;
