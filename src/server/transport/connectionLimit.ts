@@ -83,6 +83,7 @@ export class ConnectionLimit {
 
     const others = idle.length >= advancing.length ? idle : advancing;
     const [oldest] = silentWeight * silent.length >= others.length ? silent : others;
+    // If all of the host's connections are busy, its oldest one is replaced.
     return (oldest ?? hostEntries[0])?.socket;
   }
 }

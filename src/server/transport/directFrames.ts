@@ -88,6 +88,7 @@ function write({ stream, isOutgoing }: FrameConnection, type: number, frame: Uin
 
   message[0] = type;
   message[1] = Math.min(length, length16) | (isOutgoing ? maskedBit : 0);
+  // A short frame has no 16-bit length, so its mask or payload overwrites these two bytes.
   message[2] = length >>> 8;
   message[3] = length;
   for (let i = maskOffset; i < payloadOffset; i++) message[i] = 0;
@@ -139,11 +140,13 @@ export function receiveFrames(
     let at = partial === undefined ? 0 : collect(partial, bytes, 0, end);
     while (isBetweenMessages && at < end && isOpen(socket)) {
       const type = bytes[at];
-      // A header that is incomplete is read from stale bytes, but it then ends after `end`.
+      // An incomplete header is read from stale bytes, which the check `from > end` detects below.
+      // The XOR clears the expected mask bit, and makes the length invalid if that bit is wrong.
       let length = (bytes[at + 1] ?? 0) ^ expectedMask;
       let from = at + 2;
 
-      // ws limits the pongs that wait for a peer that does not read.
+      // While output is queued, pings are left to ws, which limits the pongs for a peer that does
+      // not read.
       const isControl = type === pong || (type === ping && queuedBytes(stream) === 0);
       const isSupported = type === finalBinary ? length <= length64 : isControl && length === 0;
       if (!isSupported) break;

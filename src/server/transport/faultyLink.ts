@@ -72,7 +72,8 @@ export class FaultyLink implements PeerLink {
     if (delay === undefined) return this.#link.sendBulk(to, frame);
     if (delay.bytes > delayedBulkBytesMax || !this.connected(to)) return false;
 
-    // Long frames use the same connection, but may fill it with all that becomes due at once.
+    // Send it as a long frame, which uses the same connection. The lower backlog limit of bulk
+    // frames would drop some if many become due at once.
     sendLater(delay, frame, (copy) => {
       if (!this.#link.send(to, copy, true)) this.#lostBulkFrames++;
     });

@@ -241,8 +241,8 @@ export function checkHandshake(
   if (status === "undecided") return rejected(503, undecided);
   if (status === "unknown") return rejected(403, "the sender is not a member");
 
-  const tooOld = checkFeatureLevel(headers, self);
-  if (tooOld !== undefined) return rejected(412, tooOld);
+  const levelFault = checkFeatureLevel(headers, self);
+  if (levelFault !== undefined) return rejected(412, levelFault);
   const version = versionWith(headers, self) ?? 0;
   if (version === 1 && from > self.id) return rejected(403, wrongDialler);
   const connectionKind = parseConnectionKind(headers);
@@ -290,8 +290,9 @@ function parsePeerUrls(headers: IncomingHttpHeaders): readonly string[] {
   if (typeof text !== "string" || text.length > peerUrlLengthMax) return [];
 
   const urls = text.split(",");
-  const valid = /^((tunnel\+)?(https?|wss?):\/\/[^\s/,@]+(\/[\w.~/-]*)?|unixs?:\/\/[\w.-]+:\d+)$/;
-  return urls.every((url) => valid.test(url)) ? urls : [];
+  const urlPattern =
+    /^((tunnel\+)?(https?|wss?):\/\/[^\s/,@]+(\/[\w.~/-]*)?|unixs?:\/\/[\w.-]+:\d+)$/;
+  return urls.every((url) => urlPattern.test(url)) ? urls : [];
 }
 
 /** The dialler's side: reports to `peerStatus` that the expected member disagrees with this one. */

@@ -55,6 +55,7 @@ export class NameResolver {
   async #lookUp(host: string): Promise<Addresses> {
     const known = this.#known.get(host);
     if (known !== undefined) {
+      // This query only tests whether DNS responds.
       const timedOut = await this.#sources.direct(host).then(
         () => false,
         ({ code }: NodeJS.ErrnoException) => code === "ETIMEOUT",
@@ -65,10 +66,10 @@ export class NameResolver {
       }
     }
 
-    return this.#race(host);
+    return this.#querySystemOrFallBack(host);
   }
 
-  #race(host: string): Promise<Addresses> {
+  #querySystemOrFallBack(host: string): Promise<Addresses> {
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => this.#fallBack(host).then(resolve, reject), systemLookupMsMax);
       void this.#querySystem(host)

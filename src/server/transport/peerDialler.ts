@@ -72,7 +72,7 @@ export class PeerDialler {
   /** The attempt in progress. */
   #attempt: AbortController | undefined;
   /** Consecutive attempts that ended with ECONNREFUSED. */
-  #rejections = 0;
+  #refusedAttempts = 0;
   #redialTimer: NodeJS.Timeout | undefined;
   #failures = 0;
   /** Index of the address to try next, or of the last one that worked. */
@@ -124,7 +124,7 @@ export class PeerDialler {
     signal.addEventListener("abort", () => socket.terminate());
 
     let reason: string | undefined;
-    let isExpected = false;
+    let isRoutineRejection = false;
     let upgradeResponse: IncomingMessage | undefined;
     socket.on("upgrade", (response) => {
       upgradeResponse = response;
@@ -135,7 +135,7 @@ export class PeerDialler {
     socket.on("unexpected-response", (_request, response) => {
       reason = describeErrorResponse(response);
       obeyRetryAfter(url.href, reason, response);
-      isExpected = isRoutine(response.headers[rejectionHeader]);
+      isRoutineRejection = isRoutine(response.headers[rejectionHeader]);
       socket.terminate();
       reportRejection(response, self, { peer, peerStatus });
     });
@@ -144,9 +144,9 @@ export class PeerDialler {
       this.#attempt = undefined;
       if (this.#closed || !this.#options.isWanted()) return;
 
-      if (!isExpected) this.#onFailure(address, reason ?? error.message);
-      this.#rejections = isConnectionRefused(error) ? this.#rejections + 1 : 0;
-      if (this.#rejections >= addresses.length) this.#options.onRejected();
+      if (!isRoutineRejection) this.#onFailure(address, reason ?? error.message);
+      this.#refusedAttempts = isConnectionRefused(error) ? this.#refusedAttempts + 1 : 0;
+      if (this.#refusedAttempts >= addresses.length) this.#options.onRejected();
       this.dialLater();
     };
     socket.on("error", onError);
@@ -168,7 +168,7 @@ export class PeerDialler {
     });
 
     this.#failures = 0;
-    this.#rejections = 0;
+    this.#refusedAttempts = 0;
     this.#reasons.clear();
   }
 
@@ -205,8 +205,8 @@ export class PeerDialler {
     const delayMs = Math.min(redialMsMax, redialMsMin * 2 ** Math.min(this.#failures, 30));
     this.#failures++;
 
-    const half = Math.floor(delayMs / 2);
-    const jitterMs = this.#target.random.integer(half + 1);
+    const jitterMsMax = Math.floor(delayMs / 2);
+    const jitterMs = this.#target.random.integer(jitterMsMax + 1);
     this.#redialTimer = setTimeout(() => this.dial(), delayMs - jitterMs);
   }
 }

@@ -139,6 +139,7 @@ export async function listenForPeers(
     const reason = await tcpTls?.addressFault(request.socket);
     if (reason === undefined) link.accept(request, stream, head);
     else reject(stream, { status: 403, reason });
+    // A rejection ends the stream, so a writable one was accepted.
     if (stream.writable) handshakes.onAccepted(request);
   });
   if (tls === undefined) reportTlsHandshakes(server, link);
@@ -195,13 +196,13 @@ class HandshakeLimits {
 
   onAccepted(request: IncomingMessage): void {
     const socket = this.#findAccepted(request.socket);
-    this.#end(socket);
+    this.#clearDeadline(socket);
     this.#limit.mark(socket, "trusted");
   }
 
   /** From now on, the limits of the client port apply. */
   onClient(socket: Socket): void {
-    this.#end(socket);
+    this.#clearDeadline(socket);
     this.#limit.remove(socket);
   }
 
@@ -209,7 +210,7 @@ class HandshakeLimits {
     return !this.#deadlines.has(socket);
   }
 
-  #end(socket: Socket): void {
+  #clearDeadline(socket: Socket): void {
     this.#deadlines.get(socket)?.cancel();
     this.#deadlines.delete(socket);
     this.#pending.delete(socket);
@@ -224,8 +225,8 @@ class HandshakeLimits {
 
     const hasSameEnds = (other: Socket): boolean =>
       addressOf(other) === addressOf(socket) && other.localAddress === socket.localAddress;
-    const known = tunnelBelow(socket)?.outer ?? socket._parent;
-    return known ?? [...this.#pending].find(hasSameEnds) ?? socket;
+    const underlying = tunnelBelow(socket)?.outer ?? socket._parent;
+    return underlying ?? [...this.#pending].find(hasSameEnds) ?? socket;
   }
 }
 

@@ -152,7 +152,7 @@ class PeerPort {
   readonly #port: MessagePort;
   readonly #limits: PortLinkLimits;
   readonly #acknowledgeEveryBytes: number;
-  #slow: SlowLink | undefined;
+  #slowLink: SlowLink | undefined;
 
   #sentBytes = 0;
   #acknowledgedBytes = 0;
@@ -181,17 +181,17 @@ class PeerPort {
     return this.#sendWithin(this.#limits.bulkBacklogBytesMax, frame, copyBytes);
   }
 
-  /** @param owned returns memory that may be transferred. */
+  /** @param toTransferable returns the frame in memory that may move to another thread. */
   #sendWithin(
     backlogBytesMax: number,
     frame: Uint8Array,
-    owned = (bytes: Uint8Array): Uint8Array => bytes,
+    toTransferable = (bytes: Uint8Array): Uint8Array => bytes,
   ): boolean {
     if (this.#sentBytes - this.#acknowledgedBytes > backlogBytesMax) return false;
 
     this.#sentBytes += costBytes(frame);
-    if (this.#slow === undefined) postBytes(this.#port, owned(frame));
-    else this.#postLater(this.#slow, copyBytes(frame));
+    if (this.#slowLink === undefined) postBytes(this.#port, toTransferable(frame));
+    else this.#postLater(this.#slowLink, copyBytes(frame));
     return true;
   }
 
@@ -205,21 +205,21 @@ class PeerPort {
   }
 
   postProbe(probe: "ping" | "pong"): void {
-    if (this.#slow === undefined) this.#port.postMessage(probe);
-    else this.#slow.send(0, () => this.#port.postMessage(probe));
+    if (this.#slowLink === undefined) this.#port.postMessage(probe);
+    else this.#slowLink.send(0, () => this.#port.postMessage(probe));
   }
 
   onPong(): void {
-    if (this.#slow !== undefined && this.#pingSentMs !== undefined) {
+    if (this.#slowLink !== undefined && this.#pingSentMs !== undefined) {
       this.roundTripMs = performance.now() - this.#pingSentMs;
     }
     this.#pingSentMs = undefined;
   }
 
   slow(conditions: LinkConditions | undefined): void {
-    if (JSON.stringify(conditions) === JSON.stringify(this.#slow?.conditions)) return;
-    this.#slow?.flush();
-    this.#slow = conditions && new SlowLink(conditions);
+    if (JSON.stringify(conditions) === JSON.stringify(this.#slowLink?.conditions)) return;
+    this.#slowLink?.flush();
+    this.#slowLink = conditions && new SlowLink(conditions);
     this.roundTripMs = undefined;
   }
 

@@ -74,7 +74,7 @@ export class SocketPeer {
   readonly #limits: PeerLimits;
   readonly #events: PeerEvents;
   /** Set from the loss of the main connection until the peer reconnects or its exit is reported. */
-  #isSuspect = false;
+  #mayHaveExited = false;
   #exitReportTimer: NodeJS.Timeout | undefined;
 
   constructor(target: DialTarget, limits: PeerLimits, events: PeerEvents) {
@@ -87,8 +87,8 @@ export class SocketPeer {
   }
 
   /** Whether an incoming connection would lose against the current one. */
-  rejectsIncoming(name: PeerConnectionKind): boolean {
-    const { connection } = this[name];
+  rejectsIncoming(kind: PeerConnectionKind): boolean {
+    const { connection } = this[kind];
     if (!this.#hasLowerId || connection?.isOutgoing !== true) return false;
     // If the peer dials because it has restarted, its host resets the old connection now.
     sendPing(connection);
@@ -96,7 +96,7 @@ export class SocketPeer {
   }
 
   /** Takes ownership of an open connection. */
-  adopt(name: PeerConnectionKind, { version, ...opened }: OpenedSocket): void {
+  adopt(kind: PeerConnectionKind, { version, ...opened }: OpenedSocket): void {
     const connection = {
       ...opened,
       bytesRead: 0,
@@ -104,7 +104,7 @@ export class SocketPeer {
       hasReceived: false,
       hasSent: false,
     };
-    const slot = this[name];
+    const slot = this[kind];
     const older = slot.connection;
     this.#listen(slot, connection);
 
@@ -112,9 +112,10 @@ export class SocketPeer {
     if (older?.isOutgoing === connection.isOutgoing) {
       older.socket.terminate();
     } else if (older !== undefined) {
-      const wins = connection.isOutgoing === this.#hasLowerId;
-      this.#retire(slot, (wins ? older : connection).socket);
-      if (!wins) return;
+      // Both sides have dialled, and keep the connection that the lower ID opened.
+      const keepsNew = connection.isOutgoing === this.#hasLowerId;
+      this.#retire(slot, (keepsNew ? older : connection).socket);
+      if (!keepsNew) return;
     }
 
     slot.connection = connection;
@@ -125,7 +126,8 @@ export class SocketPeer {
     this.#events.onConnected();
 
     if (slot !== this.main) return;
-    this.#endSuspicion();
+    this.#cancelExitReport();
+    // The side that opened the main connection dials first, which avoids a duplicate.
     if (connection.isOutgoing) this.bulk.dialler.dial();
     else this.bulk.dialler.dialLater();
   }
@@ -155,7 +157,7 @@ export class SocketPeer {
 
   /** @param how "close" still delivers the frames that were sent. */
   close(how: "close" | "terminate"): void {
-    this.#endSuspicion();
+    this.#cancelExitReport();
     for (const slot of [this.main, this.bulk]) {
       slot.dialler.close();
       slot.retired?.terminate();
@@ -165,16 +167,16 @@ export class SocketPeer {
     }
   }
 
-  #newSlot(name: PeerConnectionKind, target: DialTarget): ConnectionSlot {
+  #newSlot(kind: PeerConnectionKind, target: DialTarget): ConnectionSlot {
     const dialler = new PeerDialler(target, this.#limits, {
-      connectionKind: name,
+      connectionKind: kind,
       isWanted: () =>
         target.addresses.length > 0 &&
-        this[name].connection === undefined &&
-        (name === "main" || this.main.connection !== undefined),
+        this[kind].connection === undefined &&
+        (kind === "main" || this.main.connection !== undefined),
       onOpen: (socket, { headers, socket: stream }) => {
         const version = versionWith(headers, target.self) ?? 0;
-        this.adopt(name, { socket, stream, version, isOutgoing: true });
+        this.adopt(kind, { socket, stream, version, isOutgoing: true });
       },
       onRejected: () => this.#onRejected(),
     });
@@ -198,6 +200,7 @@ export class SocketPeer {
     });
     socket.on("ping", () => {
       connection.hasReceived = true;
+      // ws sends the pong automatically.
       connection.hasSent = true;
     });
 
@@ -213,7 +216,7 @@ export class SocketPeer {
 
       slot.connection = undefined;
       this.#events.onDisconnected();
-      if (slot === this.main) this.#isSuspect = true;
+      if (slot === this.main) this.#mayHaveExited = true;
 
       // A peer that closes every connection immediately must not cause a busy loop.
       const wasStable = performance.now() - openedMs > this.#limits.redialMsMin;
@@ -230,18 +233,19 @@ export class SocketPeer {
   }
 
   #onRejected(): void {
-    if (!this.#isSuspect) return;
+    if (!this.#mayHaveExited) return;
 
     this.#exitReportTimer ??= setTimeout(() => {
       this.#exitReportTimer = undefined;
+      // An open bulk connection suggests that the peer is still running.
       if (this.bulk.connection !== undefined) return;
-      this.#isSuspect = false;
+      this.#mayHaveExited = false;
       this.#events.onExited();
     }, this.#limits.exitReportDelayMs);
   }
 
-  #endSuspicion(): void {
-    this.#isSuspect = false;
+  #cancelExitReport(): void {
+    this.#mayHaveExited = false;
     clearTimeout(this.#exitReportTimer);
     this.#exitReportTimer = undefined;
   }

@@ -151,20 +151,20 @@ function limitAnonymous(
   outer: Socket,
   { isAuthenticated }: TunnelOptions,
 ): void {
-  let messages = 0;
-  const check = (): void => {
+  let messageCount = 0;
+  const checkLimits = (): void => {
     if (isAuthenticated(outer)) {
-      webSocket.off("message", count).off("ping", count);
-      outer.off("data", check);
-    } else if (messages > anonymousMessagesMax || outer.bytesRead > anonymousBytesMax) {
+      webSocket.off("message", countMessage).off("ping", countMessage);
+      outer.off("data", checkLimits);
+    } else if (messageCount > anonymousMessagesMax || outer.bytesRead > anonymousBytesMax) {
       webSocket.terminate();
     }
   };
-  const count = (): void => {
-    messages++;
-    check();
+  const countMessage = (): void => {
+    messageCount++;
+    checkLimits();
   };
 
-  webSocket.on("message", count).on("ping", count);
-  outer.on("data", check);
+  webSocket.on("message", countMessage).on("ping", countMessage);
+  outer.on("data", checkLimits);
 }
