@@ -90,9 +90,9 @@ export class Http2Server {
    * once. New connections are closed at once.
    */
   shutdown(graceMs: number, done: () => void): void {
-    let cancelGraceTimer = (): void => {};
+    let cancelTimer = (): void => {};
     this.#onEmpty = () => {
-      cancelGraceTimer();
+      cancelTimer();
       this.#cancelSweep?.();
       this.#cancelSweep = undefined;
       done();
@@ -104,8 +104,7 @@ export class Http2Server {
       return;
     }
 
-    if (graceMs > 0)
-      cancelGraceTimer = this.#options.timers.after(graceMs, () => this.#destroyAll());
+    if (graceMs > 0) cancelTimer = this.#options.timers.after(graceMs, () => this.#destroyAll());
     else this.#destroyAll();
   }
 
