@@ -6,6 +6,7 @@ import { benchReference } from "./benchReference.ts";
 import { capacityReference } from "./capacityReference.ts";
 import { commandReference } from "./commandReference.ts";
 import { describeProtos } from "./descriptors.ts";
+import { figureFiles } from "./figures/pages.ts";
 import { flagReference } from "./flagReference.ts";
 import { metricsReference } from "./metricsReference.ts";
 import { optionReference } from "./optionReference.ts";
@@ -33,4 +34,5 @@ export const generatedFiles: Readonly<Record<string, Generate>> = {
   "src/docs/reference/metrics.md": wrapped(metricsReference),
   "src/docs/internals/peer-protocol.md": peerProtocolPage,
   ".deploy/helm/quorlet/files/alerts.yml": chartAlerts,
+  ...figureFiles,
 };

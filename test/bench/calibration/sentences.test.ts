@@ -229,7 +229,14 @@ test("the CSV file has no settings of a new cluster for an existing one", () => 
 });
 
 test("the published curve has a colour for each server and a line style for each size", () => {
-  const picture = ratioPicture(readResults(recorded("curve")));
+  const small = readResults(recorded("curve"));
+  const large = small.map((run) => ({
+    ...run,
+    row: run.row.replace("put", "put 4096 B"),
+    options: { ...run.options, valSize: 4_096 },
+  }));
+
+  const picture = ratioPicture([...small, ...large]);
   const lines = [...picture.matchAll(/<polyline [^>]*stroke="(.+?)"[^>]*dasharray="(.+?)"/g)];
   assert.deepEqual(
     lines.slice(0, 4).map(([, colour, dashes]) => `${colour} ${dashes}`),
