@@ -496,7 +496,9 @@ function describeDefaults(flags: readonly Option[]): readonly Option[] {
 
 function allFlags(kind: LoadKind): readonly Option[] {
   const flags = [...loadFlags(kind)];
-  if (kind !== "run") flags.push(...requestFlags());
+  if (kind !== "run") {
+    for (const flag of requestFlags()) flags.push(flag);
+  }
 
   return [
     ...flags,

@@ -64,7 +64,7 @@ export function describeFailures(run: Run): readonly string[] {
   const failures: string[] = [];
   if (stopped === interruptedReason) failures.push(`the run was interrupted ${after}`);
   if (failed > 0) failures.push(`${failed} operation${failed > 1 ? "s" : ""} failed`);
-  failures.push(...stalls);
+  for (const failure of stalls) failures.push(failure);
   if (stopped && stopped !== interruptedReason) failures.push(`the run ended ${after}: ${stopped}`);
   return failures;
 }

@@ -101,7 +101,7 @@ export function findWarnings(
   if (isAdjustable && rate === 0 && done < operationsPerClientMin * result.clients) {
     warnings.push(`fewer than ${operationsPerClientMin} operations per client`);
   }
-  warnings.push(...describeDisturbances(result));
+  for (const warning of describeDisturbances(result)) warnings.push(warning);
 
   if (load.busy > generatorBusyMax) {
     const advice = isAdjustable ? "; increase --generators" : "";

@@ -49,7 +49,9 @@ export function explanationTables(results: readonly BenchResult[]): readonly Tab
       .filter((run) => rowRuns.includes(run))
       .flatMap((run) => {
         const runTables = [...latencyTables(run), ...memberTables(run)];
-        if (changes.length === 0) runTables.push(...cpuTables(run));
+        if (changes.length === 0) {
+          for (const table of cpuTables(run)) runTables.push(table);
+        }
 
         if (results.length === 1) return runTables;
         return runTables.map((table) => ({ ...table, title: `${table.title} (${runTitle(run)})` }));
@@ -65,7 +67,7 @@ export function explanationLines({ explanation }: BenchResult): readonly string[
 
   const lines: string[] = [];
   if (limit) lines.push(`${limit.sentence} ${limit.advice}`);
-  lines.push(...notes);
+  for (const line of notes) lines.push(line);
   if (file !== undefined) lines.push(`The .cpuprofile files are in ${dirname(file)}`);
   return lines;
 }

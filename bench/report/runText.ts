@@ -86,7 +86,9 @@ export function detailLines(result: BenchResult): readonly string[] {
   const lines = [...wrap(`${name}: ${row}${clients}${connections}`), ...failureLines(result)];
   if (elapsedSec === 0) return lines;
 
-  if (classifyFailure(result)) lines.push(...timeAxis(result));
+  if (classifyFailure(result)) {
+    for (const line of timeAxis(result)) lines.push(line);
+  }
 
   const finalWait = hasFinalWait(result) ? ", which includes the final wait" : "";
   const figures = [
@@ -99,7 +101,7 @@ export function detailLines(result: BenchResult): readonly string[] {
     shares ? `server CPU profile: ${sharesText(shares)}` : "",
     ...warmUpLines(result),
   ];
-  lines.push(...indented(figures));
+  for (const line of indented(figures)) lines.push(line);
 
   const { head, rows } = operationsTable(result);
   if (rows.length > 0) lines.push("", ...columns([head, ...rows]), "");

@@ -98,8 +98,10 @@ async function checkCluster(call: Call, inquiry: Inquiry): Promise<void> {
     ...arbiterNotes(members),
     ...slowedClientNotes(members),
   ];
-  if (isOfInit) notes.push(...settingNotes(members, call.commandText));
-  notes.push(...backup, ...memoryNotes(members));
+  if (isOfInit) {
+    for (const note of settingNotes(members, call.commandText)) notes.push(note);
+  }
+  for (const note of [...backup, ...memoryNotes(members)]) notes.push(note);
 
   await call.print({
     simple: () => reportLines(diagnosis, [access, notes], skipped),

@@ -241,16 +241,24 @@ class Watch {
       simple: () =>
         events.flatMap(({ type, kv, prevKv }) => {
           const lines: Line[] = [nameOf(type)];
-          if (prevKv) lines.push(...keyValueLines(prevKv, style));
-          if (kv) lines.push(...keyValueLines(kv, style));
+          if (prevKv) {
+            for (const line of keyValueLines(prevKv, style)) lines.push(line);
+          }
+          if (kv) {
+            for (const line of keyValueLines(kv, style)) lines.push(line);
+          }
           return lines;
         }),
       fields: () => {
         const lines = [...headerLines(header)];
         for (const { type, kv, prevKv } of events) {
           lines.push(`"Type" : ${nameOf(type)}`);
-          if (prevKv) lines.push(...keyValueFields(prevKv, "Prev"));
-          if (kv) lines.push(...keyValueFields(kv));
+          if (prevKv) {
+            for (const line of keyValueFields(prevKv, "Prev")) lines.push(line);
+          }
+          if (kv) {
+            for (const line of keyValueFields(kv)) lines.push(line);
+          }
         }
         return lines;
       },
