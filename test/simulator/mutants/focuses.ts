@@ -245,6 +245,24 @@ export const quickRestarts: Focus = {
   faults: faultsEvery(400_000, { crashLoop: 3, slowLink: 1 }),
 };
 
+/**
+ * The same, with reads right after each restart. A client leaves a member that has crashed, so this
+ * needs many clients that are idle at that moment.
+ */
+export const readsAfterRestarts: Focus = {
+  ...quickRestarts,
+  network: { ...plain.network, delayUsMax: 60_000, reorder: 1, duplicate: 1 },
+  load: {
+    ...quickRestarts.load,
+    clients: 400,
+    keys: 40,
+    large: 0,
+    afterUs: 0,
+    thinkUsMax: 3_000_000,
+  },
+  faults: faultsEvery(1_500_000, { crashLoop: 1 }),
+};
+
 /** Reads that take many turns, during which keys are overwritten and compacted. */
 export const readsDuringCompaction: Focus = {
   ...plain,

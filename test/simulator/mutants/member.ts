@@ -50,6 +50,13 @@ export const memberMutants: readonly Mutant[] = [
     file: "src/member/components.ts",
     find: `    incarnation: identity.incarnation,\n    waitTicksMax: requestTicksMax(timing),\n    resend`,
     replace: `    incarnation: 1,\n    waitTicksMax: requestTicksMax(timing),\n    resend`,
+    // A member also recognizes its batches by their bytes, which would mask the defect.
+    also: {
+      file: "src/member/turn/pending.ts",
+      find: "batch.data === data || equalBytes(batch.data, data)",
+      replace: "origin.incarnation === this.#incarnation",
+    },
+    focus: quickRestarts,
   },
   {
     name: "outcomes are delivered to callers in reverse order",

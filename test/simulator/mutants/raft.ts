@@ -5,7 +5,7 @@ import {
   leasedReads,
   leasedReadsWithPauses,
   preVoteRollout,
-  quickRestarts,
+  readsAfterRestarts,
   readsAtNewLeader,
   readsAtOldLeader,
   staleLeader,
@@ -287,7 +287,7 @@ const reads: readonly Mutant[] = [
     file: "src/member/reads/reads.ts",
     find: `(options.incarnation % incarnationsMax) * idsPerIncarnation;`,
     replace: `(options.incarnation * 0) % incarnationsMax;`,
-    focus: quickRestarts,
+    focus: readsAfterRestarts,
   },
   {
     name: "a read is served before its index is applied",
