@@ -1,10 +1,12 @@
 // Defects in snapshots, log repair and lease timing.
+import type { Focus } from "../../../src/simulator/focus.ts";
 import {
   checkpointedLeases,
   crashesDuringSnapshot,
   damagedLogs,
   lagging,
   logRepairs,
+  only,
   renewalsAtOldLeader,
   renewalsAtTransfer,
   rollbacks,
@@ -14,6 +16,33 @@ import type { Mutant } from "./mutant.ts";
 
 const twoSnapshots = "two snapshots close together";
 const deposed = "a deposed leader revokes leases";
+
+/** A follower forwards proposals while it receives nothing, and then needs a snapshot. */
+const proposalsInSnapshot: Focus = {
+  ...crashesDuringSnapshot,
+  disk: { ...crashesDuringSnapshot.disk, storeUsMax: 500 },
+  load: { ...crashesDuringSnapshot.load, clients: 12, thinkUsMax: 300_000 },
+  faults: {
+    ...crashesDuringSnapshot.faults,
+    partitionUsMax: 2_000_000,
+    weights: only({ cutOneWay: 1 }),
+  },
+};
+
+/** A follower is rolled back after the last write, so that only a heartbeat reveals the loss. */
+const idleRollbacks: Focus = {
+  ...rollbacks,
+  faultsUs: 5_000_000,
+  load: { ...rollbacks.load, clients: 1, thinkUsMax: 1_500_000, afterUs: 0 },
+  faults: { ...rollbacks.faults, gapUs: 700_000, weights: only({ rollBack: 1 }) },
+};
+
+/** A follower restarts within a term, and receives a heartbeat before the next append. */
+const restartsBetweenWrites: Focus = {
+  ...rollbacks,
+  load: { ...rollbacks.load, clients: 2, thinkUsMax: 500_000 },
+  faults: { ...rollbacks.faults, gapUs: 300_000, weights: only({ crash: 1 }) },
+};
 
 const snapshots: readonly Mutant[] = [
   {
@@ -30,7 +59,7 @@ const snapshots: readonly Mutant[] = [
     file: "src/member/member.ts",
     find: `      pending.onStateReplaced(state.current.lastBatchOf(identity.id));\n`,
     replace: ``,
-    focus: lagging,
+    focus: proposalsInSnapshot,
   },
   {
     name: "startup never adopts a completely received snapshot",
@@ -46,7 +75,7 @@ const snapshots: readonly Mutant[] = [
     file: "src/storage/storeBackend.ts",
     find: '  return matchesLog && logBase.index > 0 ? "take" : "remove";',
     replace: '  return matchesLog || finished !== undefined ? "take" : "remove";',
-    focus: lagging,
+    focus: crashesDuringSnapshot,
   },
   {
     name: "the log is compacted beyond what the store has written",
@@ -82,7 +111,7 @@ const repairs: readonly Mutant[] = [
     file: "src/raft/follower.ts",
     find: `  detectRollback(core, commit);\n`,
     replace: `  if (commit > core.log.last) return;\n`,
-    focus: rollbacks,
+    focus: idleRollbacks,
   },
   {
     name: "a follower mistakes its own acknowledgements for a rollback",
@@ -90,7 +119,7 @@ const repairs: readonly Mutant[] = [
     file: "src/raft/core.ts",
     find: `this.acceptedIndexMax = reader.lastIndex()`,
     replace: `this.acceptedIndexMax = hardState.commit`,
-    focus: damagedLogs,
+    focus: restartsBetweenWrites,
   },
   {
     name: "a member serves reads during log repair",
