@@ -1,5 +1,6 @@
 // Defects that remove the key of a lock's holder, leave that of a failed call, or starve a call.
-// They have no focus, so ordinary seeds must find them.
+// Ordinary seeds must find those that have no focus.
+import { lostReleases, queuedReleases, shortWaits } from "./lockFocuses.ts";
 import type { Mutant, Patch } from "./mutant.ts";
 
 const trap = "own";
@@ -48,6 +49,7 @@ export const lockMutants: readonly Mutant[] = [
     name: "a lock call overtakes its connection's release in the write queue",
     trap,
     ...ignoresReleases("leader"),
+    focus: queuedReleases,
     also: [
       onlyUnlock,
       {
@@ -61,6 +63,7 @@ export const lockMutants: readonly Mutant[] = [
     name: "a lock call overtakes its connection's release in a lost batch",
     trap,
     ...ignoresReleases("follower"),
+    focus: lostReleases,
     also: onlyUnlock,
   },
   {
@@ -76,6 +79,7 @@ export const lockMutants: readonly Mutant[] = [
     file: claim,
     find: "this.#allowsAcquisition &&= !isWaiting();",
     replace: "",
+    focus: shortWaits,
   },
   {
     name: "a cancelled lock call deletes a key that another call already holds",

@@ -1,5 +1,6 @@
 // Defects between consensus and callers: retries, responses, and the order of writes and replies.
-import { lockContention, quickRestarts } from "./focuses.ts";
+import { quickRestarts } from "./focuses.ts";
+import { lateExpiries } from "./lockFocuses.ts";
 import type { Mutant } from "./mutant.ts";
 
 export const memberMutants: readonly Mutant[] = [
@@ -108,6 +109,6 @@ export const memberMutants: readonly Mutant[] = [
     file: "src/server/api/locks/waiter.ts",
     find: `    else if (this.#hasWaited) this.#confirm(claim, place);\n`,
     replace: ``,
-    focus: lockContention,
+    focus: lateExpiries,
   },
 ];
