@@ -16,6 +16,7 @@ import { ownCtl } from "../../../cli/testEnvironment.ts";
 import { AckedLoad } from "../../../support/ackedLoad.ts";
 import { numberOf, parseMetrics } from "../../../support/metricsPage.ts";
 import { buildRelease } from "../../../support/release.ts";
+import { withoutHangDetection } from "../../../support/runner/hangDetector.ts";
 import { retryTransient } from "../../../support/turns.ts";
 
 const writesPerStep = 100;
@@ -39,7 +40,10 @@ const rows = [
   { version: "0.11.0", commit: "f62fbd5d", isRestored: false },
 ];
 const releases = new Map<string, string | undefined>();
-for (const { commit } of rows) releases.set(commit, await buildRelease(commit));
+// On a busy machine, the builds together can take minutes. The file's time limit still applies.
+for (const { commit } of rows) {
+  releases.set(commit, await withoutHangDetection(buildRelease(commit)));
+}
 
 for (const { version, commit, isRestored } of rows) {
   const release = releases.get(commit) ?? "";
