@@ -1,5 +1,6 @@
-// Defects where background tasks meet. Ordinary seeds must find them, so none has a focus.
+// Defects where background tasks meet. Only those that few ordinary seeds find have a focus.
 import type { Mutant } from "./mutant.ts";
+import { burstOnSlowDisk, scansDuringCompaction } from "./singleMemberFocuses.ts";
 
 const trap = "background work";
 
@@ -17,6 +18,7 @@ export const backgroundMutants: readonly Mutant[] = [
     file: "src/member/turn/baseLatency.ts",
     find: `    this.ms = ms;\n`,
     replace: ``,
+    focus: burstOnSlowDisk,
   },
   {
     name: "an applied write gets an error that promises no effect",
@@ -101,6 +103,7 @@ export const backgroundMutants: readonly Mutant[] = [
     file: "src/state/mvcc/queries/usageScan.ts",
     find: `holds.hold(this.#compacted)`,
     replace: `holds.hold(this.#revision)`,
+    focus: scansDuringCompaction,
   },
   {
     name: "a usage scan counts compacted rows that are not deleted yet",

@@ -1,5 +1,6 @@
-// Defects in the times of revisions. Ordinary seeds must find them, so none has a focus.
+// Defects in the times of revisions. Only those that few ordinary seeds find have a focus.
 import type { Mutant } from "./mutant.ts";
+import { restartsWithLongHistory } from "./singleMemberFocuses.ts";
 
 const trap = "revision times";
 const file = "src/state/apply/spanSeries.ts";
@@ -46,6 +47,7 @@ export const timeMutants: readonly Mutant[] = [
     file,
     find: `this.#stageRow(from, packedSpans)`,
     replace: `this.#stageRow(from, packedSpans - 1)`,
+    focus: restartsWithLongHistory,
   },
   {
     name: "a compaction removes the time of its own revision",

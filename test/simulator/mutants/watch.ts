@@ -1,5 +1,6 @@
 // Defects in the delivery of watch events.
 import type { Mutant } from "./mutant.ts";
+import { growingBacklogs } from "./singleMemberFocuses.ts";
 
 const compaction = "compaction racing with watch, tombstones, hash";
 /** Many watchers, and slow readers: history is read all the time. */
@@ -78,7 +79,7 @@ export const watchMutants: readonly Mutant[] = [
     file: "src/state/watch/catchUp.ts",
     find: `    else watcher.stream.lagging.moveToEnd(watcher);\n`,
     replace: ``,
-    focus: { ...slow, features: { watchRows: 1 } },
+    focus: growingBacklogs,
   },
   {
     name: "a kept list of changes is used for a watcher that needs earlier ones",
