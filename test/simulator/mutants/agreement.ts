@@ -5,8 +5,22 @@ import type { Mutant } from "./mutant.ts";
 
 const trap = "own";
 const folder = "src/member/agreement";
-const focusOn = (restores: number): Focus => ({ faultsUs: 1e6, features: { restores } });
-const short: Focus = { faultsUs: 2e6 };
+
+/**
+ * Restores and operator sequences have their own clusters, which depend only on the seed and the
+ * kind of restore. The main cluster runs before them, so it does as little as possible.
+ */
+const idle: Focus = {
+  members: 1,
+  faultsUs: 0,
+  // Enabling pre-vote later would crash the member during the checks that assume no faults.
+  preVoteFromUs: 0,
+  disk: { log: "memory", syncUsMax: 50, storeUsMax: 500, stall: 0, fail: 0, damage: 0 },
+  faults: { gapUs: 0 },
+  load: { clients: 1, keys: 1, leaseClients: 0, lockClients: 0, watchClients: 0, afterUs: 0 },
+  operator: { gapUs: 0 },
+};
+const focusOn = (restores: number): Focus => ({ ...idle, features: { restores } });
 const disks = focusOn(RestoreKind.disks);
 const memory = focusOn(RestoreKind.memory);
 
@@ -126,7 +140,7 @@ export const agreementMutants: readonly Mutant[] = [
     file: `${folder}/conflicts.ts`,
     find: `if (this.#context.identity.isImported) return "import";`,
     replace: ``,
-    focus: short,
+    focus: idle,
   },
   {
     name: "operator: an empty member votes during a conversion",
@@ -134,7 +148,7 @@ export const agreementMutants: readonly Mutant[] = [
     file: `${folder}/handshakes.ts`,
     find: `voters.length > 2`,
     replace: `false`,
-    focus: short,
+    focus: idle,
   },
   {
     name: "operator: an unused history never gives way",
@@ -142,7 +156,7 @@ export const agreementMutants: readonly Mutant[] = [
     file: `${folder}/verdict.ts`,
     find: `return givesWay(self, peer)`,
     replace: `return false`,
-    focus: short,
+    focus: idle,
   },
   {
     name: "operator: a history with clients' writes gives way",
@@ -150,7 +164,7 @@ export const agreementMutants: readonly Mutant[] = [
     file: `${folder}/verdict.ts`,
     find: `!self.isUnused || `,
     replace: ``,
-    focus: short,
+    focus: idle,
   },
   {
     name: "operator: two histories that accept writes are not reported",
@@ -158,7 +172,7 @@ export const agreementMutants: readonly Mutant[] = [
     file: `${folder}/conflicts.ts`,
     find: `lastTick - firstTick >= ticksMin`,
     replace: `false`,
-    focus: short,
+    focus: idle,
   },
   {
     name: "operator: an unused import stops a later one",
@@ -166,7 +180,7 @@ export const agreementMutants: readonly Mutant[] = [
     file: `${folder}/verdict.ts`,
     find: `!spares(other, party)`,
     replace: `true`,
-    focus: short,
+    focus: idle,
   },
   {
     name: "operator: a host that has returned to an earlier membership keeps serving",
@@ -174,7 +188,7 @@ export const agreementMutants: readonly Mutant[] = [
     file: `${folder}/historyChecks.ts`,
     find: `theirs.membershipIndex > this.#membershipIndex`,
     replace: `false`,
-    focus: short,
+    focus: idle,
   },
   {
     name: "operator: a forced member removes the others for good",
@@ -182,7 +196,7 @@ export const agreementMutants: readonly Mutant[] = [
     file: `${folder}/verdict.ts`,
     find: `isEmpty || historyId === peer.historyIds[0]`,
     replace: `true`,
-    focus: short,
+    focus: idle,
   },
   {
     name: "operator: a peer's log ID is stored before its history is compared",
@@ -192,7 +206,7 @@ export const agreementMutants: readonly Mutant[] = [
         return`,
     replace: `directory.rememberLogId(id, logId);
         return`,
-    focus: short,
+    focus: idle,
   },
   {
     name: "operator: a member learns of a restore only from a rejection",
@@ -200,7 +214,7 @@ export const agreementMutants: readonly Mutant[] = [
     file: `${folder}/verdict.ts`,
     find: `if (peer.standing === undefined) return peer.listing !== "otherLog";`,
     replace: `if (peer.standing === undefined || peer.listing !== "otherLog") return true;`,
-    focus: short,
+    focus: idle,
   },
   {
     name: "states: the digest of the leases keeps those that have ended",
