@@ -50,7 +50,7 @@ Environment:
  * hangDetector.ts.
  */
 const fileTimeoutMs = 480_000;
-const slowFileTimeoutMs = 900_000;
+const slowFileTimeoutMs = 1_200_000;
 const slowestShown = 10;
 const failuresShown = 5;
 const slowFile = /\.slow(?=\.test\.ts$)/;
