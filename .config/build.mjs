@@ -13,6 +13,9 @@ const isBuilt = existsSync(".build/bundle/main.cjs");
 // In a checkout, the first `npx quorlet` links the package into npm's cache, and that runs `prepare`.
 if (isPrepare && isBuilt && process.env.npm_command === "exec") process.exit();
 
+// The compiler and the bundler are Go programs. Fewer garbage collections save CPU time in both.
+process.env.GOGC ??= "400";
+
 if (existsSync(compiler) || !isPrepare) {
   forgetOverwrittenOutput();
   compile(".config/tsconfig.product.json");
