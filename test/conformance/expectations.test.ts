@@ -10,7 +10,7 @@ import {
   type GoTest,
   isOmitted,
 } from "./rules.ts";
-import { judgeRun, type Verdict } from "./verdict.ts";
+import { checkRun, type Verdict } from "./verdict.ts";
 
 const goTest: GoTest = { name: "TestA", file: "a_test.go", source: 'run("slow disk")' };
 
@@ -23,10 +23,10 @@ const fails = (...tests: string[]): Exception => ({
   output: /known cause/,
 });
 
-/** Judges output in which a line such as "PASS TestA" stands for Go's line with that result. */
-function judge(lines: readonly string[], ...exceptions: Exception[]): Verdict {
+/** Checks output in which a line such as "PASS TestA" stands for Go's line with that result. */
+function check(lines: readonly string[], ...exceptions: Exception[]): Verdict {
   const output = lines.join("\n").replace(/^(PASS|FAIL|SKIP) (.*)/gm, "--- $1: $2 (0.01s)");
-  return judgeRun(goTest, { output, exitCode: output.includes("FAIL") ? 1 : 0 }, exceptions);
+  return checkRun(goTest, { output, exitCode: output.includes("FAIL") ? 1 : 0 }, exceptions);
 }
 
 function assertFailed(verdict: Verdict, problem: RegExp): void {
@@ -42,39 +42,39 @@ function buildReport(...outcomes: Verdict["outcome"][]): SuiteReport {
 }
 
 test("passes, listed failures and listed skips are accepted", () => {
-  assert.equal(judge(["PASS TestA"], fails("TestAB")).outcome, "passed");
-  assert.equal(judge(["SKIP TestA"], skips("TestA")).outcome, "skipped");
+  assert.equal(check(["PASS TestA"], fails("TestAB")).outcome, "passed");
+  assert.equal(check(["SKIP TestA"], skips("TestA")).outcome, "skipped");
 
   const lines = ["known cause", "FAIL TestA", "FAIL TestA/x", "PASS TestA/y"];
-  assert.equal(judge(lines, fails("TestA/x")).outcome, "failed as expected");
+  assert.equal(check(lines, fails("TestA/x")).outcome, "failed as expected");
 });
 
 test("an unlisted failure or skip is rejected, also in a subtest", () => {
-  assertFailed(judge(["FAIL TestA"]), /TestA was not expected to fail/);
-  assertFailed(judge(["SKIP TestA"]), /TestA was not expected to skip/);
-  assertFailed(judge(["PASS TestA", "SKIP TestA/x"]), /TestA\/x was not expected to skip/);
+  assertFailed(check(["FAIL TestA"]), /TestA was not expected to fail/);
+  assertFailed(check(["SKIP TestA"]), /TestA was not expected to skip/);
+  assertFailed(check(["PASS TestA", "SKIP TestA/x"]), /TestA\/x was not expected to skip/);
 
   const lines = ["known cause", "FAIL TestA", "FAIL TestA/x", "FAIL TestA/y"];
-  assertFailed(judge(lines, fails("TestA/x")), /^TestA\/y was not expected to fail$/);
+  assertFailed(check(lines, fails("TestA/x")), /^TestA\/y was not expected to fail$/);
 });
 
 test("a listed test must fail for the listed reason", () => {
-  assertFailed(judge(["FAIL TestA"], fails("TestA")), /another reason/);
-  assertFailed(judge(["known cause", "FAIL TestA", "panic: nil"], fails("TestA")), /panic: nil/);
+  assertFailed(check(["FAIL TestA"], fails("TestA")), /another reason/);
+  assertFailed(check(["known cause", "FAIL TestA", "panic: nil"], fails("TestA")), /panic: nil/);
 });
 
 test("a missing result or an unclean exit is rejected", () => {
-  assertFailed(judge(["PASS TestAB"]), /TestA reported no result/);
-  assertFailed(judge(["known cause"], fails("TestA")), /TestA reported no result/);
-  assertFailed(judge(["=== RUN   TestA/x", "PASS TestA"]), /TestA\/x reported no result/);
+  assertFailed(check(["PASS TestAB"]), /TestA reported no result/);
+  assertFailed(check(["known cause"], fails("TestA")), /TestA reported no result/);
+  assertFailed(check(["=== RUN   TestA/x", "PASS TestA"]), /TestA\/x reported no result/);
 
   const killed = { output: "--- PASS: TestA (0.01s)", exitCode: null };
-  assertFailed(judgeRun(goTest, killed, []), /ended with a signal/);
+  assertFailed(checkRun(goTest, killed, []), /ended with a signal/);
 });
 
 test("an entry is stale if its test passes", () => {
-  assertFailed(judge(["PASS TestA"], fails("TestA")), /stale entry: TestA did not fail/);
-  assertFailed(judge(["PASS TestA"], skips("TestA/x")), /stale entry: TestA\/x did not skip/);
+  assertFailed(check(["PASS TestA"], fails("TestA")), /stale entry: TestA did not fail/);
+  assertFailed(check(["PASS TestA"], skips("TestA/x")), /stale entry: TestA\/x did not skip/);
 });
 
 test("an entry is stale if it applies to no test", () => {

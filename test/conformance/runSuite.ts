@@ -15,7 +15,7 @@ import {
 } from "./rules.ts";
 import { runTest } from "./runTest.ts";
 import type { Suite } from "./suites.ts";
-import { judgeRun } from "./verdict.ts";
+import { checkRun } from "./verdict.ts";
 
 export async function runSuite(
   suite: Suite & CompiledSuite,
@@ -42,7 +42,7 @@ export async function runSuite(
     );
 
     const result: TestResult = {
-      ...judgeRun(test, run, entries),
+      ...checkRun(test, run, entries),
       name: `${suite.name} ${name}`,
       logFile,
       seconds: (performance.now() - startMs) / 1000,

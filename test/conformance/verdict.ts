@@ -15,7 +15,7 @@ export interface Verdict {
 /** PASS, FAIL or SKIP, by the name of a test or subtest. */
 type Results = ReadonlyMap<string, string>;
 
-export function judgeRun(test: GoTest, run: TestRun, exceptions: readonly Exception[]): Verdict {
+export function checkRun(test: GoTest, run: TestRun, exceptions: readonly Exception[]): Verdict {
   const results = parseResults(run.output);
   const result = results.get(test.name);
   const problems = findIncompleteness(test, run, results);
