@@ -11,7 +11,7 @@ import { encodeHeaderIds } from "../../protocol/proto/encodeResponses.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import type { TxnResponse } from "../../protocol/proto/responses.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
-import type { MethodTable, UnaryCall } from "../api/call.ts";
+import type { MethodTable, PartReceiver, StreamedParts, UnaryCall } from "../api/call.ts";
 import { UnaryWrapper } from "../api/callWrappers.ts";
 
 export interface ProxyHooks {
@@ -88,7 +88,22 @@ class InterceptedCall extends UnaryWrapper {
     this.call.respond(this.#intercept(message));
   }
 
-  respondInParts(parts: readonly Uint8Array[]): void {
-    this.call.respondInParts([this.#intercept(joinBytes(parts))]);
+  /** The function needs the whole response, so later parts are collected first. */
+  respondInParts(parts: readonly Uint8Array[], later?: StreamedParts): void {
+    if (later === undefined) {
+      this.call.respondInParts([this.#intercept(joinBytes(parts))]);
+      return;
+    }
+
+    const collected = [...parts];
+    const receiver: PartReceiver = {
+      onPart: (part, isLast) => {
+        collected.push(part);
+        if (isLast) this.respondInParts(collected);
+        else later.request(receiver);
+      },
+      onFailed: (error) => this.call.fail(error),
+    };
+    later.request(receiver);
   }
 }
