@@ -80,13 +80,15 @@ export class CountedLink implements PeerLink {
     const kind = frameKind(frame);
 
     const isSent = this.#link.send(to, frame, isLong);
-    if (isSent) this.sentFrames.add(kind);
+    if (isSent) {
+      this.sentFrames.add(kind);
+      peer.sentBytes += length;
+    }
 
     // A dropped frame counts as a failure only if the peer is not connected.
     if (isSent || this.#link.connected(to)) {
       // The connection for long frames may outlast the main one, so it proves nothing about that.
       peer.wasConnected ||= !isLong;
-      peer.sentBytes += length;
       if (peer.probeSentAtMs < 0 && this.isLeader) peer.probeSentAtMs = this.#clock.nowMs();
     } else {
       peer.sendFailures++;

@@ -170,6 +170,18 @@ for (const { name, open } of implementations.filter(({ hasLanes }) => hasLanes))
   });
 }
 
+test("a frame that is dropped at a full backlog does not count as sent", async (t) => {
+  const pair = await portPair();
+  t.after(pair.close);
+  await pair.connect();
+  const link = new CountedLink(pair.one, clock);
+
+  const frameBytes = 1_000;
+  let sentBytes = 0;
+  while (link.send(second, frameOf(0, frameBytes))) sentBytes += frameBytes;
+  assert.equal(link.peers.get(second)?.sentBytes, sentBytes);
+});
+
 for (const { name, open } of implementations) {
   suite(name, () => {
     test("delivers frames in order in both directions, with the sender's ID", async (t) => {
