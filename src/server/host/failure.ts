@@ -11,6 +11,7 @@ import { AccessFileError } from "./accessFile.ts";
 import { AuthKeyError } from "./authOptions.ts";
 import type { MemberThreadData } from "./control.ts";
 import { BindError } from "./listeners/bindError.ts";
+import { UserLimitsError } from "./userLimitsFile.ts";
 
 /**
  * Errors that do not concern this member, such as a port in use or a package that does not load.
@@ -29,7 +30,8 @@ export function describeMemberFailure(error: unknown, data: MemberThreadData): s
     error instanceof NotForcedError ||
     error instanceof RestoreMismatchError ||
     error instanceof AuthKeyError ||
-    error instanceof AccessFileError;
+    error instanceof AccessFileError ||
+    error instanceof UserLimitsError;
   if (isSelfExplanatory) return error.message;
 
   const needsMemberName = [

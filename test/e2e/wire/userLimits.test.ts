@@ -140,6 +140,14 @@ test("a file of limits may be UTF-16, and an invalid one is rejected with the re
   assert.throws(() => readUserLimits(join(folder, "missing")), /missing: no such file/);
 });
 
+test("an invalid file stops the start with a message and no stack trace", async () => {
+  await assert.rejects(serveMember([`--user-limits-file=${limitsFile("[]")}`]), (error: Error) => {
+    assert.match(error.message, /the file must be a JSON object/);
+    assert.doesNotMatch(error.message, /UserLimitsError/);
+    return true;
+  });
+});
+
 test("the client with the longest queue is reported for a limited time", () => {
   let nowMs = 0;
   const slowed = new SlowedClients({ nowMs: () => nowMs });
