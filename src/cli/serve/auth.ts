@@ -1,5 +1,6 @@
 // Settings for logging in: the cost of hashing a password, and the kind of tokens.
 
+import { selectBcryptCost } from "../../base/bcryptCost.ts";
 import { type JwtMethod, jwtMethods } from "../../base/jwtMethods.ts";
 import { parseDuration } from "../../base/time/duration.ts";
 import type { AuthSettings, JwtSettings } from "../../server/host/settings.ts";
@@ -12,8 +13,9 @@ const jwtTtlDefault = "5m";
 export function authSettings(settings: Settings): AuthSettings {
   const [kind = "", ...options] = settings.text("auth-token").split(",");
   const tokenTtlSec = settings.integer("auth-token-ttl");
+  const warn = (text: string): void => void settings.warnings.push(text);
   const common = {
-    bcryptCost: bcryptCost(settings),
+    bcryptCost: selectBcryptCost(settings.integer("bcrypt-cost"), "--bcrypt-cost", warn),
     // 0 means etcd's default.
     ...(tokenTtlSec > 0 && { tokenTtlSec }),
   };
@@ -21,14 +23,6 @@ export function authSettings(settings: Settings): AuthSettings {
   if (kind === "jwt") return { ...common, jwt: jwtSettings(options) };
   if (kind === "simple" || kind === "") return common;
   throw settings.invalid("auth-token", "simple, or jwt with its options");
-}
-
-/** As in etcd, a cost that bcrypt does not support selects the default. */
-function bcryptCost(settings: Settings): number {
-  const cost = settings.integer("bcrypt-cost");
-  if (cost >= 4 && cost <= 31) return cost;
-  settings.warnings.push(`--bcrypt-cost must be from 4 to 31, got ${cost}: using 10`);
-  return 10;
 }
 
 function jwtSettings(options: readonly string[]): JwtSettings {

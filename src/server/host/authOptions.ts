@@ -1,23 +1,27 @@
 // Authentication of this member's users: its thread for password hashes, and its tokens.
 
 import { readFileSync } from "node:fs";
+import { bcryptCostDefault, selectBcryptCost } from "../../base/bcryptCost.ts";
 import { errorMessage } from "../../base/builtins.ts";
 import { namingFile } from "../../base/fileError.ts";
 import { fullMemoryLimits } from "../../base/memory/memoryLimits.ts";
+import type { Log } from "../../base/ports.ts";
 import { JwtTokens } from "../api/auth/jwtTokens.ts";
 import { SimpleTokens } from "../api/auth/simpleTokens.ts";
 import type { AuthOptions } from "../api/methods.ts";
-import { bcryptCostDefault, PasswordPool, threadsMaxDefault } from "./passwordPool.ts";
+import { PasswordPool, threadsMaxDefault } from "./passwordPool.ts";
 import type { AuthSettings, JwtSettings } from "./settings.ts";
 
 /** @throws {AuthKeyError} for unusable key files. */
 export function createAuthOptions(
   { bcryptCost = bcryptCostDefault, tokenTtlSec, jwt }: AuthSettings = {},
+  log: Log,
   onInternalError: (error: unknown) => void,
   { passwordThreads, waitingLogins } = fullMemoryLimits,
 ): AuthOptions & { readonly passwords: PasswordPool } {
+  const cost = selectBcryptCost(bcryptCost, "auth.bcryptCost", (text) => log.warn(text));
   const threadsMax = Math.min(threadsMaxDefault, passwordThreads);
-  const passwords = new PasswordPool(bcryptCost, onInternalError, threadsMax, waitingLogins);
+  const passwords = new PasswordPool(cost, onInternalError, threadsMax, waitingLogins);
 
   if (jwt !== undefined) {
     const tokens = loadJwtTokens(jwt);

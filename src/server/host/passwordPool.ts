@@ -27,7 +27,6 @@ export interface CheckTask {
   readonly hash: string;
 }
 
-export const bcryptCostDefault = 10;
 /**
  * The queue has as many places as a member has connections. When it is full, the newest task of the
  * heaviest client is rejected.

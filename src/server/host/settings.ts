@@ -59,7 +59,9 @@ export interface AccessLogSettings {
 
 /** The settings for passwords and authentication tokens. The defaults are etcd's. */
 export interface AuthSettings {
-  /** The bcrypt cost of new password hashes. Each step doubles the work. Default: 10. */
+  /**
+   * The bcrypt cost of new password hashes, from 4 to 31. Each step doubles the work. Default: 10.
+   */
   readonly bcryptCost?: number;
   /**
    * How long a simple token stays valid after its last use, in seconds. It has no effect with

@@ -352,7 +352,7 @@ function serve(
 ): Pick<RunningMember, "claims" | "dashboard" | "frontend"> {
   const { host, lifecycle } = start;
   const { settings, listeners } = host.data;
-  const auth = createAuthOptions(settings.auth, lifecycle.crash, host.memory.limits);
+  const auth = createAuthOptions(settings.auth, host.log, lifecycle.crash, host.memory.limits);
   lifecycle.onClose(() => auth.passwords.close());
   const bound = bindMethods(member.service, settings.requests, {
     ...auth,
