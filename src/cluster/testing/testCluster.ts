@@ -184,20 +184,34 @@ async function startCluster({ users, ...given }: TestClusterOptions): Promise<Te
     onLog: log.write,
     ...options,
     reuseThreads: options.reuseThreads ?? true,
+  }).catch((error: unknown) => {
+    log.close();
+    throw error;
   });
   cluster.unref();
   process.once("exit", log.close);
+
+  const { ca, endpoints } = cluster;
+  const close = async (): Promise<void> => {
+    localClusters.delete(endpoints.join());
+    process.off("exit", log.close);
+    await cluster.close();
+    log.close();
+  };
 
   let credentials: Credentials | undefined;
   if (users !== undefined) {
     const password = users[root]?.password ?? randomUUID();
     credentials = { user: root, password };
-    await cluster.asOwner((channel) =>
-      enableTestUsers(channel, { [root]: { password }, ...users }),
-    );
+    const allUsers = { [root]: { password }, ...users };
+    try {
+      await cluster.asOwner((channel) => enableTestUsers(channel, allUsers));
+    } catch (error) {
+      await close();
+      throw error;
+    }
   }
 
-  const { ca, endpoints } = cluster;
   const client = (who: Credentials | undefined = credentials): Client => cluster.client(who);
   const started: TestCluster = {
     cluster,
@@ -208,12 +222,7 @@ async function startCluster({ users, ...given }: TestClusterOptions): Promise<Te
     harm: (name) => started.injectFault(name),
     injectFault: async (name) => await injectFault(name, { cluster, client: client() }),
     fillQuota: (prefix) => fillQuota(client(), prefix),
-    close: async () => {
-      localClusters.delete(endpoints.join());
-      process.off("exit", log.close);
-      await cluster.close();
-      log.close();
-    },
+    close,
     [Symbol.asyncDispose]: () => started.close(),
   };
 
