@@ -12,7 +12,7 @@ import type { FlagTable } from "../flags/clientSyntax.ts";
 
 const uiFlags = {
   port: { kind: "integer", help: "port on 127.0.0.1 (0: any free port)" },
-  write: { kind: "bool", help: "allow editing keys and revoking leases" },
+  write: { kind: "bool", help: "allow changing keys and leases" },
 } as const satisfies FlagTable;
 
 export const ui = command(uiFlags, async ({ flags: { port, write }, words, io, ...call }) => {

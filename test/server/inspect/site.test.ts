@@ -161,6 +161,7 @@ test("a read-only dashboard's writes and actions are rejected", async () => {
   const client = new Client(channel);
   await assert.rejects(client.put("a", "1"), /is read-only/);
   await assert.rejects(client.create("a", "1"), /is read-only/);
+  await assert.rejects(client.lease({ ttl: 60 }), /is read-only/);
   await assert.rejects(client.delete("a"), /unknown method/);
   await assert.rejects(inspect(channel, "Order", { kind: "add" }), /is read-only/);
   assert.equal(await client.get("a", { serializable: true }), undefined);
