@@ -100,6 +100,7 @@ class InterceptedCall extends UnaryWrapper {
       onPart: (part, isLast) => {
         collected.push(part);
         if (isLast) this.respondInParts(collected);
+        else if (this.call.cancelled) later.close();
         else later.request(receiver);
       },
       onFailed: (error) => this.call.fail(error),
