@@ -351,7 +351,7 @@ function writePeers(text: MetricsText, { link, id }: MetricsSources): void {
   const rows = [
     ["peer_sent_bytes_total", "To", "Bytes sent to peers.", "sentBytes"],
     ["peer_received_bytes_total", "From", "Bytes received from peers.", "receivedBytes"],
-    ["peer_sent_failures_total", "To", "Frames that could not be sent to a peer.", "sendFailures"],
+    ["peer_sent_failures_total", "To", "Frames dropped for a disconnected peer.", "sendFailures"],
   ] as const;
   for (const [name, label, help, field] of rows) {
     const series = byMember(label, link.peers).map(
