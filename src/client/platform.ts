@@ -1,12 +1,9 @@
 // Functions that differ between Node and browsers.
+import { clearTimeout, setImmediate, setTimeout } from "../base/time/realTimers.ts";
 import { nextTick } from "../protocol/http2/nextTick.ts";
 import { timerMsMax } from "./numbers.ts";
 
-// The timers are captured at load time, so that an application's fake timers neither stop the
-// client nor expire its connections and leases. Under jsdom, the global timers are not Node's.
 const { process: nodeProcess } = globalThis;
-const { setImmediate, setTimeout, clearTimeout } =
-  nodeProcess?.getBuiltinModule?.("node:timers") ?? globalThis;
 
 /** The real time. Fake timers replace `performance.now`, but not `process.uptime`. */
 export const realTime = {

@@ -14,7 +14,7 @@ export interface SrvQuery {
   readonly self: { readonly name: string; readonly peerUrls: readonly string[] };
 }
 
-/** The needed functions of DNS; node:dns/promises provides both. */
+/** The needed functions of DNS. */
 export interface SrvResolver {
   resolveSrv(name: string): Promise<SrvRecord[]>;
   /** All addresses of a host. */

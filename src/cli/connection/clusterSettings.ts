@@ -94,7 +94,7 @@ async function resolveEndpoints(globals: Globals): Promise<readonly string[]> {
   const domain = globals["discovery-srv"];
   if (domain === "") return globals.endpoints;
   const { discoverEndpoints } = await import("./srvEndpoints.ts");
-  const { resolveSrv } = await import("node:dns/promises");
+  const { resolveSrv } = await import("../../protocol/net/dnsQueries.ts");
   return await discoverEndpoints(globals, resolveSrv);
 }
 

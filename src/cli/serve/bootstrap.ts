@@ -1,6 +1,5 @@
 // Determines the identity of a member before it starts, and imports etcd's data on request.
 
-import { lookup, resolveSrv } from "node:dns/promises";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessage } from "../../base/builtins.ts";
@@ -13,6 +12,8 @@ import type { ServiceManager } from "../../cluster/serviceManager.ts";
 import type { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
 import { discoverMembers } from "../../cluster/srvDiscovery.ts";
 import { computeLeaseTtlSecMin } from "../../member/leases/leaseProposals.ts";
+import { resolveSrv } from "../../protocol/net/dnsQueries.ts";
+import { resolveAllAddresses } from "../../protocol/net/nameResolver.ts";
 import { importEtcdutlOutput } from "../../restore/etcdutlOutput.ts";
 import { PeerTls } from "../../server/tls/peerTls.ts";
 import { etcdDatabaseIn, isInUse, nestedName } from "../../storage/directory/dataDir.ts";
@@ -120,7 +121,10 @@ async function findInitialMembers(
 ): Promise<WantedMember["members"] | undefined> {
   const self = { name, peerUrls: urlTexts(advertisePeerUrls) };
   if (discovery.srv !== undefined) {
-    return discoverMembers({ ...discovery.srv, self }, { resolveSrv, addresses });
+    return discoverMembers(
+      { ...discovery.srv, self },
+      { resolveSrv, addresses: resolveAllAddresses },
+    );
   }
   if (discovery.registry === undefined) {
     return initialCluster.map((member) => ({
@@ -152,8 +156,4 @@ function tlsForCalls({ peerTls }: ServeConfig): { readonly tls?: PeerTls } {
     const reason = errorMessage(error);
     throw new StartError(`cannot load the peer certificates: ${reason}`, { cause: error });
   }
-}
-
-async function addresses(host: string): Promise<readonly string[]> {
-  return (await lookup(host, { all: true })).map(({ address }) => address);
 }

@@ -1,6 +1,5 @@
 // Finds the endpoints to which the gateway forwards: in its flags, a client's directory or DNS.
 import type { SrvRecord } from "node:dns";
-import { lookup, resolveSrv } from "node:dns/promises";
 import { readFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import { networkInterfaces } from "node:os";
@@ -8,6 +7,8 @@ import { errorMessage } from "../../base/builtins.ts";
 import { namingFile } from "../../base/fileError.ts";
 import { directoryFlags } from "../../client/credentialDirectory.ts";
 import { type DialOptions, dial } from "../../protocol/net/dial.ts";
+import { resolveSrv } from "../../protocol/net/dnsQueries.ts";
+import { resolveAllAddresses } from "../../protocol/net/nameResolver.ts";
 import { hostOf, portOf, withoutLogin } from "../../protocol/net/proxyRules.ts";
 import { parseEndpoint, withIssuers } from "../connection/endpoints.ts";
 import { discoverEndpoints } from "../connection/srvEndpoints.ts";
@@ -138,8 +139,9 @@ export async function rejectLoops(
     if (route.socketPath !== undefined || portOf(target) !== listener.port) continue;
 
     // Only a proxy may be able to resolve the name.
-    const addresses = await lookup(hostOf(target), { all: true }).catch(() => []);
-    if (addresses.some(({ address }) => reachesListener(address, listener))) {
+    const signal = AbortSignal.timeout(dialStepMsMax);
+    const addresses = await resolveAllAddresses(hostOf(target), signal).catch(() => []);
+    if (addresses.some((address) => reachesListener(address, listener))) {
       throw new ConfigError(
         `an endpoint must not be the gateway's own address; received "${name}"`,
       );

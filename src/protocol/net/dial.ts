@@ -7,6 +7,7 @@ import type { Duplex } from "node:stream";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { errorCode, errorMessage, isError } from "../../base/builtins.ts";
 import { validityDetail } from "./certificateDates.ts";
+import { resolveName } from "./nameResolver.ts";
 import { throwIfPaused } from "./proxyBackoff.ts";
 import {
   defaultProxy,
@@ -34,8 +35,8 @@ export interface DialOptions {
   readonly socketPath?: string | undefined;
   /** The TLS options for https and wss URLs. */
   readonly tls?: ConnectionOptions | undefined;
-  /** Default: the system's resolver. */
-  readonly resolve?: (host: string) => Promise<readonly LookupAddress[]>;
+  /** Default: the resolver that all connections of the thread share. */
+  readonly resolve?: typeof resolveName;
   /** While no address responds, the name is resolved again at this interval. Default: never. */
   readonly refreshMs?: number;
   /** Cancels the attempt. It has no effect on an established connection. */
@@ -165,16 +166,23 @@ async function openStream(url: URL, options: DialOptions = {}): Promise<Socket> 
 }
 
 async function connectDirectly(url: URL, options: DialOptions): Promise<Socket> {
-  const { socketPath, resolve = resolveWithSystem } = options;
+  const { socketPath, resolve = resolveName } = options;
   const host = hostOf(url);
-  const lookUp = isIP(host) || socketPath ? undefined : () => resolve(host).then(interleave);
-  const addresses = lookUp
-    ? await limitStep(lookUp(), `the lookup of ${host} timed out`, options)
-    : [host];
-
   const buildTarget = (host: string): NetConnectOpts =>
     socketPath ? { path: socketPath } : { host, port: portOf(url) };
-  return await connectToFirst(addresses, buildTarget, lookUp, options);
+  if (isIP(host) || socketPath)
+    return await connectToFirst([host], buildTarget, undefined, options);
+
+  // A lookup that outlasted the attempt would keep the process alive.
+  const attempt = new AbortController();
+  const lookUp = (): Promise<readonly string[]> =>
+    resolve(host, { signal: attempt.signal }).then(interleave);
+  try {
+    const addresses = await limitStep(lookUp(), `the lookup of ${host} timed out`, options);
+    return await connectToFirst(addresses, buildTarget, lookUp, options);
+  } finally {
+    attempt.abort();
+  }
 }
 
 /** The proxy resolves the name. Its errors have no code, as they say nothing about the server. */
@@ -228,12 +236,6 @@ async function startTls(socket: Duplex, url: URL, options: DialOptions): Promise
     socket.destroy();
     throw error;
   }
-}
-
-function resolveWithSystem(host: string): Promise<LookupAddress[]> {
-  // The module is loaded here, so that commands with an IP address start without it.
-  const { promises, ADDRCONFIG } = process.getBuiltinModule("node:dns");
-  return promises.lookup(host, { all: true, hints: process.platform === "win32" ? 0 : ADDRCONFIG });
 }
 
 /** Alternates between the address families, starting with the one that the resolver prefers. */

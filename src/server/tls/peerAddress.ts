@@ -2,7 +2,7 @@
 // a stolen certificate is of no use elsewhere.
 import type { X509Certificate } from "node:crypto";
 import { reverse } from "node:dns/promises";
-import { peerNames } from "../transport/nameResolver.ts";
+import { resolveAllAddresses } from "../../protocol/net/nameResolver.ts";
 
 /** Name look-ups. Both reject, or return an empty list, if there is no response. */
 export interface NameService {
@@ -11,7 +11,7 @@ export interface NameService {
 }
 
 const systemNames: NameService = {
-  addressesOf: async (host) => (await peerNames.resolve(host)).map(({ address }) => address),
+  addressesOf: resolveAllAddresses,
   hostsAt: (address) => reverse(address),
 };
 

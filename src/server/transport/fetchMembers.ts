@@ -5,7 +5,6 @@ import { httpRequest } from "../../protocol/net/httpRequest.ts";
 import { innerUrl, tunnelTo } from "../../protocol/net/tunnelUrl.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import { describeErrorResponse, levelHeader, membersPath, protocolHeader } from "./handshake.ts";
-import { peerNames } from "./nameResolver.ts";
 import { formatVersions, ownVersions } from "./protocolVersion.ts";
 import { parseUnixUrl } from "./unixSocket.ts";
 
@@ -31,7 +30,6 @@ export function fetchMembers(
       socketPath: unix?.path,
       tunnel: tunnelTo("peer", peerUrl),
       tls: tls?.callOptions(),
-      resolve: peerNames.resolve,
       signal,
       onStep: (message) => {
         timeoutMessage = message;

@@ -24,7 +24,6 @@ import {
   rejectionHeader,
   reportRejection,
 } from "./handshake.ts";
-import { peerNames } from "./nameResolver.ts";
 import { outgoingHint } from "./setupHints.ts";
 import { parseUnixUrl } from "./unixSocket.ts";
 
@@ -115,7 +114,6 @@ export class PeerDialler {
         socketPath: unix?.path,
         tunnel: tunnelTo("peer", address),
         tls: tls?.callOptions(),
-        resolve: peerNames.resolve,
         refreshMs: nameRefreshMs,
         signal,
         timeoutMs,
