@@ -40,7 +40,8 @@ export function requestConnect(socket: Socket, proxy: URL, target: URL): Promise
         // The proxy's own text is not shown, because it may repeat the request's headers.
         const status = `${statusCode} ${STATUS_CODES[statusCode] ?? ""}`.trim();
         const reason = `CONNECT ${host} returned ${status}: ${explainStatus(statusCode, hasLogin)}`;
-        if (isLoginRejection(reason)) pauseAfterFailedLogin(route, reason);
+        // Without a login, no account can be locked.
+        if (hasLogin && isLoginRejection(reason)) pauseAfterFailedLogin(route, reason);
         else obeyRetryAfter(route, reason, response);
         reject(new Error(reason));
       })

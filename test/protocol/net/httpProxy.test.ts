@@ -153,6 +153,7 @@ const responseWith = (...lines: readonly string[]): string =>
 const viaProxy = (address: string): DialOptions => ({
   proxy: rulesOf(`u:${randomUUID()}@${address}`),
 });
+const viaProxyWithoutLogin = (address: string): DialOptions => ({ proxy: rulesOf(address) });
 const viaTunnel = (address: string): DialOptions => ({
   tunnel: tunnelTo("peer", `tunnel+http://${address}/${randomUUID()}`),
 });
@@ -217,6 +218,8 @@ test("a route pauses after a failed login or Retry-After, and after no other fai
   const loginPausesMs = [1, 2, 4, 8].map((factor) => factor * loginPauseMsMin);
   const rows = [
     [viaProxy, ["407 Login"], [...loginPausesMs, loginPauseMsMax]],
+    [viaProxyWithoutLogin, ["407 Login"], [0, 0]],
+    [viaProxyWithoutLogin, ["401 Login"], [0]],
     [viaProxy, ["503 Busy", "Retry-After: 2"], [2_000, 2_000]],
     [viaProxy, ["503 Busy"], [0]],
     [viaTunnel, ["429 Busy", "Retry-After: 86400"], [retryAfterMsMax]],
