@@ -18,6 +18,7 @@ import { isAggregateError } from "../base/builtins.ts";
 import { supportedLevel } from "../base/features.ts";
 import { StartError } from "../base/startError.ts";
 import { parseMembers } from "../cluster/joining.ts";
+import { idsIn } from "../protocol/clusterIds.ts";
 import { isLoginRejection } from "../protocol/net/proxyRules.ts";
 import { isTunnelUrl, tunnelPrefix } from "../protocol/net/tunnelUrl.ts";
 import { computeFingerprint } from "../server/enrollment/pkiDirectory.ts";
@@ -34,7 +35,6 @@ import {
 } from "../server/enrollment/protocol.ts";
 import { authorityNames, isTrustState } from "../server/enrollment/trustState.ts";
 import { joinHint } from "../server/transport/setupHints.ts";
-import { idsIn } from "./clusterIds.ts";
 import type { JoinToken } from "./joinToken.ts";
 import type { LocalMember } from "./localMember.ts";
 import { RepeatedWarning } from "./repeatedWarning.ts";

@@ -8,6 +8,7 @@ import { StartError } from "../base/startError.ts";
 import { shellWord } from "../base/text/shellWord.ts";
 import { isMarkedSecured } from "../cluster/securedDirectory.ts";
 import { directoryWaitMsMax } from "../cluster/solo.ts";
+import { idsIn } from "../protocol/clusterIds.ts";
 import { alwaysDirect } from "../protocol/net/proxyRules.ts";
 import { computeFingerprint, PkiDirectory } from "../server/enrollment/pkiDirectory.ts";
 import {
@@ -31,7 +32,6 @@ import { lockWithRetry } from "../storage/directory/dataDirWait.ts";
 import { readJson, readTextFile, writeJsonFile } from "../storage/jsonFile.ts";
 import { makeDirectoryDurably } from "../storage/syncDirectory.ts";
 import { type Action, actionFor, notSetUp, type SetupCommand } from "./actions.ts";
-import { idsIn } from "./clusterIds.ts";
 import { formatToken, isHttpsUrl, newSecret } from "./joinToken.ts";
 import { classifyDirectory, type Phase } from "./phase.ts";
 import { send, type Target } from "./request.ts";

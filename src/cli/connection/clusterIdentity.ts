@@ -3,9 +3,9 @@
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { parsed } from "../../client/kv/results.ts";
+import { type ClusterIds, differ, idsIn, idsText } from "../../protocol/clusterIds.ts";
 import { decodeStatusResponse } from "../../protocol/proto/maintenanceCodec.ts";
 import { inspectPath } from "../../server/inspect/protocol.ts";
-import { type ClusterIds, differ, idsIn, idsText } from "../../setup/clusterIds.ts";
 import { encode, Message } from "../message.ts";
 
 /** The part of a `ClusterConnection` that is needed here. */

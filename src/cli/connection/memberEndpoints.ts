@@ -4,7 +4,7 @@
 // balancer.
 import { EtcdError } from "../../base/errors.ts";
 import { within } from "../../client/connection/retry.ts";
-import { differ } from "../../setup/clusterIds.ts";
+import { differ } from "../../protocol/clusterIds.ts";
 import { Failure } from "../failure.ts";
 import type { Message } from "../message.ts";
 import { callMethod, headerOf } from "./callMethod.ts";

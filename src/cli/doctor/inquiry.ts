@@ -3,7 +3,7 @@
 import { isError } from "../../base/builtins.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { timerMsMax } from "../../client/numbers.ts";
-import type { ClusterIds } from "../../setup/clusterIds.ts";
+import type { ClusterIds } from "../../protocol/clusterIds.ts";
 import type { ClusterConnection } from "../connection/clusterConnection.ts";
 import { OtherClusterError } from "../connection/clusterIdentity.ts";
 import { ExitCode, Failure } from "../failure.ts";

@@ -2,7 +2,7 @@
 // their remedies, such as replacing an unreachable member, would damage the cluster that is wanted.
 
 import { escapeControls } from "../../base/text/controlCharacters.ts";
-import { idsText } from "../../setup/clusterIds.ts";
+import { idsText } from "../../protocol/clusterIds.ts";
 import { wrap } from "../flags/helpLayout.ts";
 import type { Report } from "../output/report.ts";
 import { agreementProblems } from "./agreement.ts";

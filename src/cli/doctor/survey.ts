@@ -2,10 +2,10 @@
 
 import { isLoopback } from "../../base/loopback.ts";
 import { clientWaitTexts, isConversionWait } from "../../protocol/clientWaitText.ts";
+import { differ } from "../../protocol/clusterIds.ts";
 import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
 import { decodeStatusResponse } from "../../protocol/proto/maintenanceCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
-import { differ } from "../../setup/clusterIds.ts";
 import { callMethod, headerOf } from "../connection/callMethod.ts";
 import type { ClusterConnection } from "../connection/clusterConnection.ts";
 import { advertisedUrls } from "../connection/eachEndpoint.ts";

@@ -1,7 +1,7 @@
 // What the platform records about the cluster, outside the members' volumes: which cluster serves
 // here, and which recovery flags have been used (docs/guide/containers.md).
 import { saveCommand } from "../../protocol/agreementText.ts";
-import { type ClusterIds, idsText } from "../clusterIds.ts";
+import { type ClusterIds, idsText } from "../../protocol/clusterIds.ts";
 import type { Platform } from "./platform.ts";
 
 /**

@@ -1,10 +1,10 @@
 // Decides from a container's volume, the other containers and the platform's records whether it
 // restarts its member, joins, or creates the cluster (docs/guide/containers.md).
 import { saveCommand } from "../../protocol/agreementText.ts";
+import { differ } from "../../protocol/clusterIds.ts";
 import { errorReason, type Json, textField } from "../../server/enrollment/protocol.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
 import type { DataMarker } from "../../storage/directory/markerFile.ts";
-import { differ } from "../clusterIds.ts";
 import type { LocalMember } from "../localMember.ts";
 import type { RecoveryRequest } from "../recoveryRequest.ts";
 import type { Reporter } from "../reporter.ts";

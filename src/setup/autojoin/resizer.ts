@@ -1,9 +1,9 @@
 // Runs beside a member of `autojoin`, and removes the members that the wanted size excludes. It
 // stops a member that does not belong to the recorded cluster.
 import { setTimeout as sleep } from "node:timers/promises";
+import { differ, idsIn } from "../../protocol/clusterIds.ts";
 import { errorReason, type Json } from "../../server/enrollment/protocol.ts";
 import { inspectDataDir } from "../../storage/directory/dataDir.ts";
-import { differ, idsIn } from "../clusterIds.ts";
 import type { LocalMember } from "../localMember.ts";
 import { RepeatedWarning } from "../repeatedWarning.ts";
 import type { Reporter } from "../reporter.ts";

@@ -1,5 +1,4 @@
 // The two IDs that identify a cluster. A restore changes both, and --force-new-cluster the second.
-import type { Json } from "../server/enrollment/protocol.ts";
 
 /** Both are hexadecimal. A copy of a data directory has the same IDs as its original. */
 export interface ClusterIds {
@@ -9,7 +8,7 @@ export interface ClusterIds {
 }
 
 /** @param listed the response to the operation `members`. */
-export const idsIn = ({ clusterId, historyId }: Json): ClusterIds => ({
+export const idsIn = ({ clusterId, historyId }: Readonly<Record<string, unknown>>): ClusterIds => ({
   clusterId: `${clusterId}`,
   historyId: historyId?.toString(),
 });
