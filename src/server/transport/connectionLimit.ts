@@ -11,8 +11,8 @@ type State = "idle" | "silent" | "advancing" | "busy" | "trusted";
 interface Entry {
   readonly socket: Socket;
   readonly address: string;
-  /** The caller that a proxy at `address` has named, or "". */
-  caller: string;
+  /** The callers that a proxy at `address` has named, the nearest first. */
+  callers: readonly string[];
   state: State;
 }
 
@@ -42,7 +42,7 @@ export class ConnectionLimit {
     this.#open.set(socket, {
       socket,
       address: remoteHostOf(socket) ?? "",
-      caller: "",
+      callers: [],
       state: "idle",
     });
     socket.once("close", () => this.#open.delete(socket));
@@ -58,34 +58,49 @@ export class ConnectionLimit {
   }
 
   /** A busy connection is replaced after the others of its address, and a trusted one never. */
-  mark(socket: Socket, state: State, caller?: string): void {
+  mark(socket: Socket, state: State, callers?: readonly string[]): void {
     const entry = this.#open.get(socket);
     if (entry === undefined) return;
     entry.state = state;
-    entry.caller = caller ?? entry.caller;
+    entry.callers = callers ?? entry.callers;
   }
 
   /**
    * Selects the address with most connections, so that a host displaces only its own, whichever
-   * callers it names. The same rule then applies among those callers.
+   * callers it names. The same rule then applies among those callers, and among the callers that
+   * each of them names. An invented address thus only selects among its inventor's connections.
    */
   #evictionCandidate(): Socket | undefined {
     const untrusted = [...this.#open.values()].filter(({ state }) => state !== "trusted");
-    const hostEntries = findLargestGroup(untrusted, ({ address }) => address);
+    let entries = findLargestGroup(untrusted, ({ address }) => address);
 
-    const findLargest = (wanted: State): readonly Entry[] => {
-      const entries = hostEntries.filter(({ state }) => state === wanted);
-      return findLargestGroup(entries, ({ caller }) => caller);
-    };
-    const silent = findLargest("silent");
-    const idle = findLargest("idle");
-    const advancing = findLargest("advancing");
+    for (let depth = 0; ; depth++) {
+      const callerOf = ({ callers }: Entry): string => callers[depth] ?? "";
+      const oldest = findOldestOfLargestCaller(entries, callerOf);
+      // If all of the host's connections are busy, its oldest one is replaced.
+      if (oldest === undefined) return entries[0]?.socket;
 
-    const others = idle.length >= advancing.length ? idle : advancing;
-    const [oldest] = silentWeight * silent.length >= others.length ? silent : others;
-    // If all of the host's connections are busy, its oldest one is replaced.
-    return (oldest ?? hostEntries[0])?.socket;
+      entries = entries.filter((entry) => callerOf(entry) === callerOf(oldest));
+      if (entries.every(({ callers }) => callers.length <= depth + 1)) return oldest.socket;
+    }
   }
+}
+
+/** Each state of a caller is counted separately, and busy connections are left out. */
+function findOldestOfLargestCaller(
+  entries: readonly Entry[],
+  callerOf: (entry: Entry) => string,
+): Entry | undefined {
+  const findLargest = (wanted: State): readonly Entry[] => {
+    const inState = entries.filter(({ state }) => state === wanted);
+    return findLargestGroup(inState, callerOf);
+  };
+  const silent = findLargest("silent");
+  const idle = findLargest("idle");
+  const advancing = findLargest("advancing");
+
+  const others = idle.length >= advancing.length ? idle : advancing;
+  return silentWeight * silent.length >= others.length ? silent[0] : others[0];
 }
 
 /** The group keeps the order of the entries. */

@@ -2,14 +2,24 @@
 // decide which anonymous connection is closed first.
 import { isIPv4, isIPv6 } from "node:net";
 
+/** Real chains of proxies are shorter. Further addresses would only cost time at each eviction. */
+export const forwardedAddressesMax = 8;
+
 /**
- * Reads the last address, which the nearest proxy has added.
- * @returns an IPv4 address, an IPv6 network, or "" if there is no valid address.
+ * Each proxy appends the address of its own caller, so an address is only as reliable as those to
+ * its right.
+ * @returns the addresses from right to left.
  */
-export function parseForwardedFor(header: string): string {
-  const last = header.slice(header.lastIndexOf(",") + 1).trim();
+export function parseForwardedFor(header: string): readonly string[] {
+  if (header === "") return [];
+  return header.split(",").slice(-forwardedAddressesMax).reverse().map(parseCaller);
+}
+
+/** @returns an IPv4 address, an IPv6 network, or "" if the text is not a valid address. */
+function parseCaller(field: string): string {
+  const text = field.trim();
   // Some load balancers append the caller's port.
-  const address = /^\[(.*)\](?::\d+)?$/.exec(last)?.[1] ?? last;
+  const address = /^\[(.*)\](?::\d+)?$/.exec(text)?.[1] ?? text;
   const ipv4 = /^(?:::ffff:)?([\d.]+)(?::\d+)?$/i.exec(address)?.[1] ?? "";
 
   if (isIPv4(ipv4)) return ipv4;

@@ -371,16 +371,27 @@ const crowds = [
     other: (i: number) => `198.51.100.${i}`,
     sender: "client",
   },
+  {
+    title: "behind two proxies, silent callers displace no caller at another address",
+    other: () => "192.0.2.2",
+    suffix: ", 203.0.113.1",
+  },
+  {
+    title: "behind two proxies, stalled handshakes gain nothing from invented addresses",
+    other: (i: number) => `198.51.100.${i}, 192.0.2.2`,
+    sender: "crowd",
+    suffix: ", 203.0.113.1",
+  },
 ];
 
-for (const { title, other, sender } of crowds) {
+for (const { title, other, sender, suffix = "" } of crowds) {
   test(title, async (t) => {
     const timers = { ...systemTimers, after: () => () => {} };
     let closedCount = 0;
     const limit = new ConnectionLimit(8, () => closedCount++);
     const address = await listen(t, idle, { limit, timers });
     const open = async (forwardedFor: string, sends: boolean): Promise<WebSocket> => {
-      const headers = { "x-forwarded-for": forwardedFor };
+      const headers = { "x-forwarded-for": forwardedFor + suffix };
       const socket = await openAnonymous(address, tunnelProtocols.peer, headers);
       t.after(() => socket.terminate());
       if (sends) socket.send(Buffer.of(0x16));
