@@ -1,15 +1,10 @@
 // The command `gateway start`.
-import type { AddressInfo } from "node:net";
-import { errorMessage } from "../../base/builtins.ts";
-import { StartError } from "../../base/startError.ts";
 import { openFilesMax } from "../../base/system.ts";
 import { keepYoungGenerationSmall } from "../../base/v8Flags.ts";
 import { findServiceManager } from "../../cluster/serviceManager.ts";
 import { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
-import { listenOn } from "../../protocol/net/listen.ts";
 import { setDefaultProxy } from "../../protocol/net/proxyRules.ts";
 import { type Address, addressText, parseAddress } from "../../server/host/listeners/address.ts";
-import { binding } from "../../server/host/listeners/bindError.ts";
 import { parseLine, splitOperands, usageError } from "../flags/serverSyntax.ts";
 import { serveHealthSocket } from "../image/healthSocket.ts";
 import { readHttpProxy } from "../serve/httpProxy.ts";
@@ -36,16 +31,11 @@ export async function runGateway(args: readonly string[]): Promise<void> {
 
   const upstreams = await findUpstreams(settings);
   const filesMax = openFilesMax();
-  const { server } = new Gateway({ upstreams, retryDelayMs, proxy, filesMax, log: printWarning });
-  await binding(address, listenOn(server, address)).catch((cause) => {
-    throw new StartError(errorMessage(cause), { cause });
-  });
-  shutdown.closes(async () => {
-    server.close();
-  });
+  const gateway = new Gateway({ upstreams, retryDelayMs, proxy, filesMax, log: printWarning });
+  const bound = await gateway.listen(address);
+  shutdown.closes(async () => bound.close());
 
-  const bound = server.address() as AddressInfo;
-  await rejectLoops(upstreams, bound);
+  for (const listener of bound.addresses) await rejectLoops(upstreams, listener);
   serveHealthSocket();
 
   if (settings.isSet("credentials")) {

@@ -5,9 +5,14 @@ import type { Duplex } from "node:stream";
 import { errorMessage } from "../../base/builtins.ts";
 import { dialBytes } from "../../protocol/net/dial.ts";
 import { isLoginRejection, type ProxyRules } from "../../protocol/net/proxyRules.ts";
+import { keepAliveMs } from "../../protocol/net/tunnelStream.ts";
+import { TunnelError } from "../../protocol/net/tunnelUrl.ts";
+import type { Address } from "../../server/host/listeners/address.ts";
 import { RepeatedWarning } from "../../setup/repeatedWarning.ts";
 import { Balancer, type BalancerOptions, type Connection } from "./balancer.ts";
+import { awaitFirstResponse } from "./firstResponse.ts";
 import { forward } from "./forward.ts";
+import { type Listeners, listenOnEvery } from "./listeners.ts";
 import { dialStepMsMax, type Upstream } from "./upstreams.ts";
 
 const connectionsMax = 10_000;
@@ -15,8 +20,6 @@ const connectionsMax = 10_000;
 export const dialsMax = 32;
 /** gRPC abandons a connection attempt after this time. */
 const waitMsMax = 20_000;
-/** Proxies close connections that are idle for 30 or 60 seconds, such as one with a quiet watch. */
-export const keepAliveMs = 15_000;
 /** File descriptors for Node itself, and for parallel connection attempts. */
 const reservedFiles = 32 + 2 * dialsMax;
 
@@ -27,12 +30,14 @@ export interface GatewayOptions extends Omit<BalancerOptions, "dial"> {
 }
 
 export class Gateway {
-  /** The caller makes it listen. */
-  readonly server: Server;
   readonly #balancer: Balancer;
   readonly #proxy: ProxyRules | undefined;
   readonly #overload: RepeatedWarning;
+  readonly #tunnelFailure: RepeatedWarning;
+  readonly #clientsMax: number;
 
+  /** The clients of all listeners. */
+  readonly #clients = new Set<Socket>();
   /** The clients that wait for their turn, with the times of their arrival. */
   readonly #waiting = new Map<Socket, number>();
   #dials = 0;
@@ -50,27 +55,44 @@ export class Gateway {
     this.#proxy = proxy;
     this.#isLoginInDoubt = proxy !== undefined;
     this.#overload = new RepeatedWarning(options.log);
+    this.#tunnelFailure = new RepeatedWarning(options.log);
 
-    this.server = createServer(
+    const clientsByFiles = Math.max(1, Math.floor((filesMax - reservedFiles) / 2));
+    this.#clientsMax = Math.min(connectionsMax, clientsByFiles);
+  }
+
+  /** @throws {StartError} */
+  listen(address: Address): Promise<Listeners> {
+    return listenOnEvery(address, () => this.createServer());
+  }
+
+  /** The caller makes it listen. */
+  createServer(): Server {
+    const server = createServer(
       { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveMs },
       (client) => this.#accept(client),
     );
-
-    const limit = Math.min(connectionsMax, Math.max(1, Math.floor((filesMax - reservedFiles) / 2)));
-    const advice = limit < connectionsMax ? "; raise ulimit -n" : "";
-    this.server.maxConnections = limit;
-    this.server.on("drop", () => {
-      this.#overload.failed(`rejecting clients at the limit of ${limit} connections${advice}`);
-    });
-    this.server.on("error", (error) => {
-      if (this.server.listening) this.#overload.failed(`cannot accept a client: ${error.message}`);
+    return server.on("error", (error) => {
+      if (server.listening) this.#overload.failed(`cannot accept a client: ${error.message}`);
     });
   }
 
   #accept(client: Socket): void {
+    const limit = this.#clientsMax;
+    if (this.#clients.size >= limit) {
+      const advice = limit < connectionsMax ? "; raise ulimit -n" : "";
+      this.#overload.failed(`rejecting clients at the limit of ${limit} connections${advice}`);
+      client.destroy();
+      return;
+    }
+
     // Every error is followed by "close".
     client.on("error", () => {});
-    client.on("close", () => this.#waiting.delete(client));
+    client.on("close", () => {
+      this.#clients.delete(client);
+      this.#waiting.delete(client);
+    });
+    this.#clients.add(client);
     this.#waiting.set(client, performance.now());
     this.#serveWaiting();
   }
@@ -115,23 +137,19 @@ export class Gateway {
     this.#isLoginInDoubt = false;
 
     if (stream instanceof Socket) stream.setKeepAlive(true, keepAliveMs);
-    else stream.pingEvery(keepAliveMs);
+    else stream.keepAlive();
     return stream;
   }
 
-  /**
-   * Reports whether the member responds. A hung one, or a TCP proxy for a dead one, only accepts.
-   */
   #observe(client: Socket, { upstream, stream }: Connection): void {
-    const onSilence = (): void => {
-      if (client.bytesRead === 0) return;
-      this.#balancer.onFailure(upstream, "a client's connection ended without a response");
-    };
-    client.on("end", onSilence).on("close", onSilence);
+    awaitFirstResponse(client, stream, {
+      onResponse: () => this.#balancer.onResponse(upstream),
+      onFailure: (reason) => this.#balancer.onFailure(upstream, reason),
+    });
 
-    stream.once("data", () => {
-      client.off("end", onSilence).off("close", onSilence);
-      this.#balancer.onResponse(upstream);
+    stream.on("error", (error) => {
+      if (!(error instanceof TunnelError)) return;
+      this.#tunnelFailure.failed(`closing a client's connection: ${error.message}`);
     });
   }
 }

@@ -13,12 +13,24 @@ export const tunnelSocketOptions = { maxPayload: 256 << 10, perMessageDeflate: f
 /** See RFC 6455, section 7.4.1. */
 const CloseCode = { normal: 1000, tooLarge: 1009 } as const;
 
+/** Proxies close connections that are idle for 30 or 60 seconds, such as one with a quiet watch. */
+export const keepAliveMs = 15_000;
+const unansweredPingsMax = 2;
+/** Members up to release 0.12.0 send nothing while they do not read, which leaves data unsent. */
+const unansweredPingsWithBacklogMax = 8;
+/** A ping waits behind the data in every buffer on its way, so a slow upload needs its own pings. */
+const bytesPerPing = 64 << 10;
+
 export type Schedule = (run: () => void) => void;
 
 export class TunnelStream extends Duplex {
   /** The connection with the proxy. */
   readonly outer: Socket;
   readonly #webSocket: WebSocket;
+  readonly #remote: string;
+  /** This is undefined unless `keepAlive` has been called. */
+  #bytesSincePing: number | undefined;
+  #hasPaused = false;
 
   /**
    * @param remote names the other end in errors.
@@ -33,6 +45,7 @@ export class TunnelStream extends Duplex {
     super();
     this.outer = outer;
     this.#webSocket = webSocket;
+    this.#remote = remote;
 
     const fail = (reason: string): void => {
       this.destroy(new TunnelError(remote, reason));
@@ -70,15 +83,59 @@ export class TunnelStream extends Duplex {
   #deliver(bytes: Buffer | null): void {
     if (this.destroyed) return;
     const wantsMore = this.push(bytes);
-    if (!wantsMore) this.#webSocket.pause();
+    if (!wantsMore) this.#pause();
   }
 
-  /** Keeps a proxy from closing the tunnel, if the protocol inside it sends no pings itself. */
-  pingEvery(intervalMs: number): void {
-    const timer = setInterval(() => {
-      if (this.outer.writableLength === 0) this.#webSocket.ping();
-    }, intervalMs);
+  /** A paused WebSocket reads no pings, so it sends pongs unasked (RFC 6455, section 5.5.3). */
+  #pause(): void {
+    this.#webSocket.pause();
+    if (this.#hasPaused) return;
+
+    this.#hasPaused = true;
+    this.#repeat(() => {
+      if (this.#webSocket.isPaused && this.outer.writableLength === 0) this.#webSocket.pong();
+    });
+  }
+
+  /**
+   * Keeps a proxy from closing the tunnel, and ends the tunnel if nothing arrives any more. It is
+   * for a protocol that sends no pings itself.
+   */
+  keepAlive(): void {
+    let bytesRead = 0;
+    let unansweredPings = 0;
+    this.#bytesSincePing = 0;
+
+    this.#repeat(() => {
+      // Any byte counts, since a pong may wait behind a download. A paused reader cannot tell.
+      if (this.outer.bytesRead !== bytesRead || this.#webSocket.isPaused) unansweredPings = 0;
+      bytesRead = this.outer.bytesRead;
+
+      const hasBacklog = this.outer.writableLength > 0;
+      if (unansweredPings >= (hasBacklog ? unansweredPingsWithBacklogMax : unansweredPingsMax)) {
+        const seconds = (unansweredPings * keepAliveMs) / 1_000;
+        this.destroy(new TunnelError(this.#remote, `no response to pings within ${seconds} s`));
+        return;
+      }
+
+      unansweredPings++;
+      if (!hasBacklog) this.#webSocket.ping();
+    });
+  }
+
+  #repeat(run: () => void): void {
+    const timer = setInterval(run, keepAliveMs).unref();
     this.on("close", () => clearInterval(timer));
+  }
+
+  #send(bytes: Buffer, done?: (error?: Error) => void): void {
+    this.#webSocket.send(bytes, done);
+    if (this.#bytesSincePing === undefined) return;
+
+    this.#bytesSincePing += bytes.length;
+    if (this.#bytesSincePing < bytesPerPing) return;
+    this.#bytesSincePing = 0;
+    this.#webSocket.ping();
   }
 
   override _read(): void {
@@ -90,10 +147,10 @@ export class TunnelStream extends Duplex {
     const bytes = Buffer.concat(chunks.map(({ chunk }) => chunk));
     let at = 0;
     for (; bytes.length - at > sentBytesMax; at += sentBytesMax) {
-      this.#webSocket.send(bytes.subarray(at, at + sentBytesMax));
+      this.#send(bytes.subarray(at, at + sentBytesMax));
     }
 
-    this.#webSocket.send(bytes.subarray(at), (error) => {
+    this.#send(bytes.subarray(at), (error) => {
       if (!error) {
         done();
       } else if (this.#webSocket.readyState === this.#webSocket.CLOSED) {

@@ -1,22 +1,19 @@
 // The gateway between real sockets: its backpressure, its limits, and how connections end.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { ADDRCONFIG } from "node:dns";
+import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
-import { WebSocketServer } from "ws";
-import {
-  dialsMax,
-  Gateway,
-  type GatewayOptions,
-  keepAliveMs,
-} from "../../../src/cli/tcpGateway/gateway.ts";
+import { WebSocket, WebSocketServer } from "ws";
+import { dialsMax, Gateway, type GatewayOptions } from "../../../src/cli/tcpGateway/gateway.ts";
 import { parseUpstream } from "../../../src/cli/tcpGateway/upstreams.ts";
 import { parseProxyOption } from "../../../src/protocol/net/proxyRules.ts";
-import { TunnelStream } from "../../../src/protocol/net/tunnelStream.ts";
+import { keepAliveMs, TunnelStream } from "../../../src/protocol/net/tunnelStream.ts";
 import { retryTransient } from "../../support/turns.ts";
 
 async function listen(t: TestContext, server: Server) {
@@ -38,7 +35,7 @@ async function startGateway(
   options: Partial<GatewayOptions> = {},
 ) {
   const log: string[] = [];
-  const { server } = new Gateway({
+  const gateway = new Gateway({
     upstreams: endpoints.map((endpoint) => parseUpstream(endpoint)),
     retryDelayMs: 600_000,
     proxy: undefined,
@@ -46,14 +43,14 @@ async function startGateway(
     log: (message) => log.push(message),
     ...options,
   });
-  const { port, sockets } = await listen(t, server);
+  const { port, sockets } = await listen(t, gateway.createServer());
 
   const newClient = (): Socket => {
     const client = connect(port, "127.0.0.1").on("error", () => {});
     t.after(() => client.destroy());
     return client;
   };
-  return { log, sockets, newClient };
+  return { gateway, log, sockets, newClient };
 }
 
 async function untilClosed(stream: Duplex): Promise<void> {
@@ -121,18 +118,127 @@ for (const route of ["TCP", "a tunnel"] as const) {
   });
 }
 
-test("an idle tunnel is pinged", async (t) => {
-  t.mock.timers.enable({ apis: ["setInterval"] });
-  const { client, member, webSocket } = await connectPair(t, "a tunnel");
-  client.write("open");
-  await once(member, "data");
+/** Opens a tunnel. `tick` runs the timers of both its ends, as if their interval had passed. */
+async function openQuietTunnel(t: TestContext) {
+  const { mock } = t.mock.method(globalThis, "setInterval");
+  const { webSocket = assert.fail(), ...pair } = await connectPair(t, "a tunnel");
+  pair.client.write("open");
+  await once(pair.member, "data");
 
-  t.mock.timers.tick(keepAliveMs);
+  const tick = (count: number): void => {
+    const timers = mock.calls.filter((call) => call.arguments[1] === keepAliveMs);
+    for (let i = 0; i < count; i++) {
+      for (const timer of timers) timer.arguments[0]();
+    }
+  };
+  return { ...pair, webSocket, tick };
+}
+
+test("an idle tunnel is pinged", async (t) => {
+  const { webSocket, tick } = await openQuietTunnel(t);
+
+  tick(1);
+
   await once(webSocket, "ping");
 });
 
+test("a tunnel whose pings get no response is closed", async (t) => {
+  const { gateway, client, webSocket, tick } = await openQuietTunnel(t);
+
+  webSocket.pause();
+  tick(3);
+
+  await untilClosed(client);
+  assert.match(gateway.log.join(), /no response to pings within 30 s/);
+});
+
+test("a slow download keeps a tunnel open although no pong arrives", async (t) => {
+  const { gateway, client, member, webSocket, tick } = await openQuietTunnel(t);
+
+  webSocket.pause();
+  for (let i = 0; i < 10; i++) {
+    tick(1);
+    member.write("part");
+    await once(client, "data");
+  }
+
+  assert.deepEqual(gateway.log, []);
+});
+
+test("a client that has paused keeps its tunnel", async (t) => {
+  const { gateway, client, member, tick } = await openQuietTunnel(t);
+  const sent = Buffer.alloc(24 << 20);
+  const pause = t.mock.method(WebSocket.prototype, "pause");
+  member.end(sent, () => member.destroy());
+  const isPaused = (): boolean =>
+    pause.mock.calls.some((call) => (call.this as WebSocket).isPaused);
+  await retryTransient(() => assert.ok(isPaused()), "the gateway stops reading");
+
+  tick(20);
+
+  assert.equal((await buffer(client)).length, sent.length);
+  assert.deepEqual(gateway.log, []);
+});
+
+test("an upload carries its own pings, and a member that has paused sends pongs", async (t) => {
+  const { client, member, webSocket, tick } = await openQuietTunnel(t);
+  const pong = t.mock.method(webSocket, "pong");
+
+  client.write(Buffer.alloc(128 << 10));
+  await once(webSocket, "ping");
+
+  member.pause();
+  client.write(Buffer.alloc(1 << 20));
+  await retryTransient(() => assert.ok(webSocket.isPaused), "the member stops reading");
+  pong.mock.resetCalls();
+  tick(1);
+
+  assert.equal(pong.mock.callCount(), 1);
+});
+
+test("it listens on every address of a name", async (t) => {
+  const member = createServer((socket) => socket.end("response"));
+  const { gateway } = await startGateway(t, [(await listen(t, member)).address]);
+  const addresses = await lookup("localhost", { all: true, hints: ADDRCONFIG });
+
+  const listeners = await gateway.listen({ host: "localhost", port: 0 });
+  t.after(() => listeners.close());
+
+  for (const { address } of addresses) {
+    assert.equal(`${await buffer(connect(listeners.port, address))}`, "response", address);
+  }
+});
+
+for (const route of ["TCP", "a tunnel"] as const) {
+  test(`over ${route}, clients that leave early are not failures of the member`, async (t) => {
+    t.mock.method(performance, "now", () => 0);
+    for (const leave of ["end", "resetAndDestroy"] as const) {
+      const { gateway, client, member } = await connectPair(t, route);
+      client.write("request");
+      await once(member, "data");
+
+      client[leave]();
+      await untilClosed(member.on("end", () => member.end()));
+      await Promise.all(gateway.sockets.map(untilClosed));
+
+      assert.deepEqual(gateway.log, [], leave);
+    }
+  });
+}
+
+test("an endpoint that closes a connection without a response has failed", async (t) => {
+  const { gateway, client, member } = await connectPair(t, "TCP");
+  client.write("request");
+  await once(member, "data");
+
+  member.end();
+  await untilClosed(client);
+
+  assert.match(gateway.log.join(), /has failed: it closed a client's connection/);
+});
+
 test("an endpoint that accepts connections but never responds is avoided", async (t) => {
-  const hung = await listen(t, createServer());
+  const hung = await listen(t, createServer({ allowHalfOpen: true }));
   const healthy = await listen(
     t,
     createServer((socket) => socket.end("response")),
