@@ -1,7 +1,8 @@
 // The option names that client methods accept. Modules that import this one, such as locks and
 // scans, define their own tables.
-import { defaultBatchChannelLimits } from "./connection/batchChannel.ts";
+
 import type { CallOptions, ClientOptions } from "./connection/channel.ts";
+import { defaultBatchChannelLimits } from "./connection/channelLimits.ts";
 import type { SocketOptions } from "./connection/socketChannel.ts";
 import {
   type DeleteOptions,

@@ -4,7 +4,8 @@ import type { TestContext } from "node:test";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { MemberId } from "../../src/base/brand.ts";
 import type { EtcdError, StatusCode } from "../../src/base/errors.ts";
-import { BatchChannel, type BatchChannelLimits } from "../../src/client/connection/batchChannel.ts";
+import { BatchChannel } from "../../src/client/connection/batchChannel.ts";
+import type { BatchChannelLimits } from "../../src/client/connection/channelLimits.ts";
 import { embeddedTransport } from "../../src/cluster/embeddedPort.ts";
 import type {
   StreamCall,

@@ -3,10 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client } from "../../src/client/client.ts";
-import {
-  BatchChannel,
-  defaultBatchChannelLimits,
-} from "../../src/client/connection/batchChannel.ts";
+import { BatchChannel } from "../../src/client/connection/batchChannel.ts";
+import { defaultBatchChannelLimits } from "../../src/client/connection/channelLimits.ts";
 
 const wrong = [-1, Number.NaN, Number.NEGATIVE_INFINITY, "5", null] as unknown as readonly number[];
 

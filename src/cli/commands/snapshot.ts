@@ -48,18 +48,17 @@ export const save = command(saveFlags, async ({ words, io, ...call }) => {
   }
 
   const cluster = await call.cluster();
-  if (cluster.endpoints.length === 1) {
-    await saveFrom(cluster, path, io);
-  } else if (call.tool === "quorlet") {
-    const members = cluster.endpoints.map((endpoint) => cluster.at(endpoint));
-    try {
-      await saveFrom(await findUpToDateMember(members), path, io);
-    } finally {
-      for (const member of members) member.close();
-    }
-  } else {
+  if (cluster.endpoints.length > 1 && call.tool !== "quorlet") {
     const named = cluster.endpoints.join(" ");
     throw interrupted(`snapshot must be requested to one selected node, not multiple [${named}]`);
+  }
+
+  const members = cluster.endpoints.map((endpoint) => cluster.at(endpoint));
+  try {
+    const onlyMember = members.length === 1 ? members[0] : undefined;
+    await saveFrom(onlyMember ?? (await findUpToDateMember(members)), path, io);
+  } finally {
+    for (const member of members) member.close();
   }
 });
 

@@ -41,6 +41,8 @@ export interface ClusterSettings {
   readonly reloadTls?: (() => Promise<TlsOptions>) | undefined;
   /** Time without a response after which reads and streams move to another connection. */
   readonly idleTimeoutMs: number;
+  /** A shorter time for reads, watches and leases, unless a command is about one member. */
+  readonly failoverMs?: number;
 
   readonly credentials: Credentials | undefined;
   /** A token that replaces the credentials, or "" if there is none. */
@@ -142,6 +144,7 @@ export class ClusterConnection {
   /**
    * Connects to a single member, with the current certificates. Unless the user has named the URL,
    * requests fail if it would leave TLS or leads to another cluster, before credentials are sent.
+   * The connection does not look for another member behind the URL.
    */
   at(url: string): ClusterConnection {
     return this.#derive(url, {}, !this.#isNamed(url));
@@ -353,12 +356,15 @@ export class ClusterConnection {
     };
 
     const { commandMs = 0 } = this.#explicit;
+    const isPinned = this.#named !== this;
+    const silenceMs = isPinned ? idleTimeoutMs : (this.#settings.failoverMs ?? idleTimeoutMs);
     const options = {
       retryForMs: commandTimeoutMs,
-      limits: { idleTimeoutMs, ...(commandMs >= 1 && { timeoutMsDefault: commandMs }) },
+      limits: { idleTimeoutMs: silenceMs, ...(commandMs >= 1 && { timeoutMsDefault: commandMs }) },
       ...(token !== "" && { headers: { token } }),
     };
-    this.#sockets = new SocketChannel(valid, dial, options, staggerMs);
+    const abandonMsMin = silenceMs < idleTimeoutMs ? idleTimeoutMs : 0;
+    this.#sockets = new SocketChannel(valid, dial, options, { staggerMs, isPinned, abandonMsMin });
     this.#sockets.onConnection(this.#onConnected);
     this.#watchProxyLogin(this.#sockets, valid);
     this.#keepRunning = setInterval(() => {}, timerMsMax);

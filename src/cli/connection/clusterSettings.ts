@@ -61,6 +61,7 @@ export async function loadClusterSettings(
       return usesTls ? await withIssuers(current ?? {}, io.environment) : {};
     },
     idleTimeoutMs: chooseIdleTimeout(globals, endpoints.length),
+    ...(globals["keepalive-time"] > 0 && { failoverMs: Math.ceil(globals["keepalive-time"]) }),
     credentials: await readCredentials(globals, io),
     token: globals["auth-jwt-token"],
     dialTimeoutMs: globals["dial-timeout"],
@@ -83,7 +84,7 @@ async function localConnection(globals: Globals, { dataDir, given }: LocalFlags)
   return given.has("endpoints") ? { ...access, endpoints: globals.endpoints } : access;
 }
 
-/** With a single endpoint there is no member to fail over to, so the command waits longer. */
+/** A single endpoint may have no other member behind it, so writes and downloads wait longer. */
 function chooseIdleTimeout(globals: Globals, endpointCount: number): number {
   const { "keepalive-time": timeMs, "keepalive-timeout": timeoutMs } = globals;
   if (timeMs <= 0) return Number.POSITIVE_INFINITY;

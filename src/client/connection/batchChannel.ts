@@ -30,75 +30,15 @@ import type {
   StreamOptions,
   StreamReader,
 } from "./channel.ts";
+import { type BatchChannelLimits, defaultBatchChannelLimits } from "./channelLimits.ts";
 import {
   type ConnectionHooks,
   isMemberFault,
   MemberConnection,
   type PendingCall,
-  probePath,
 } from "./memberConnection.ts";
-import { MemberPool } from "./memberPool.ts";
-import type { TransportListener } from "./transport.ts";
+import { type Failover, MemberPool } from "./memberPool.ts";
 import { WaitingCalls } from "./waitingCalls.ts";
-
-export interface BatchChannelLimits {
-  /**
-   * The maximum number of pending calls. Further calls fail with "too many requests".
-   * Default: 1,048,576.
-   */
-  readonly callsMax: number;
-  /**
-   * The maximum number of calls in progress on one connection. Further calls wait in the client.
-   * Members accept 16,384, and with gRPC the client sends at most 2,000. Default: 8,192.
-   */
-  readonly callsAtOnceMax: number;
-  /**
-   * The maximum total size of the requests of all pending calls, in bytes. Further calls fail with
-   * "too many requests". Default: 256 MiB.
-   */
-  readonly callBytesMax: number;
-  /** The maximum number of open streams. A client's watches share one. Default: 1,024. */
-  readonly streamsMax: number;
-  /** The maximum number of different gRPC methods that the client calls. Default: 256. */
-  readonly methodsMax: number;
-  /**
-   * The maximum number of times that a read is sent when members fail, apart from the retries of
-   * `retryForMs`. Default: 4.
-   */
-  readonly attemptsMax: number;
-  /**
-   * The timeout of a request without `timeoutMs`, in milliseconds. The default is longer than a
-   * member's own limit, so that the member can report the reason. Default: 30,000.
-   */
-  readonly timeoutMsDefault: number;
-  /**
-   * The number of unread bytes that a member may send on a stream, up to 16 MiB. Scans and
-   * snapshots have their own limit. Default: 4 MiB.
-   */
-  readonly windowBytesDefault: number;
-  /**
-   * The milliseconds without a response after which a member counts as silent. Reads and watches
-   * then move to another member or a new connection. Default: 2,000.
-   */
-  readonly idleTimeoutMs?: number;
-  /**
-   * The former name of `idleTimeoutMs`, which takes precedence. Default: 2,000.
-   * @deprecated Use `idleTimeoutMs`.
-   */
-  readonly silenceMsMax: number;
-}
-
-export const defaultBatchChannelLimits: BatchChannelLimits = {
-  callsMax: 1_048_576,
-  callsAtOnceMax: 8_192,
-  callBytesMax: 256 * 1_048_576,
-  streamsMax: 1_024,
-  methodsMax: 256,
-  attemptsMax: 4,
-  timeoutMsDefault: 30_000,
-  windowBytesDefault: 4 * 1_048_576,
-  silenceMsMax: 2_000,
-};
 
 /** A shorter timeout can expire on a healthy member, so it does not cause a failover. */
 const stalledMsMin = 500;
@@ -109,8 +49,12 @@ const windowBytesMax = 16 << 20;
 export interface BatchChannelOptions extends ClientOptions {
   readonly clock?: Clock;
   readonly limits?: Partial<BatchChannelLimits>;
-  /** Called before a call or stream is sent, and when a member reports its leader. */
+  /** Omitted if the channel only ever reaches the same members. */
+  readonly failover?: Failover;
+  /** Called before a call or stream is sent. */
   onUse?(): void;
+  /** Called when a member reports its leader. */
+  onLeader?(): void;
   /** Called once, by `close`. */
   onClose?(): void;
   /** Called when a connection has opened, before it receives the waiting calls. */
@@ -168,9 +112,8 @@ export class BatchChannel implements Channel {
       checkBound(`limits.${name}`, value, name === "attemptsMax" ? 0 : 1);
     }
 
-    const probe = () => ({ id: this.#nextId(), method: this.#internMethod(probePath) });
     this.#pool = new MemberPool(this.#limits.idleTimeoutMs ?? this.#limits.silenceMsMax, {
-      check: (connection) => connection.check(probe),
+      failover: options.failover,
       onSilent: (key) => options.onSilent?.(key) ?? false,
       moveReads: (connection) => this.#moveReads(connection),
       giveUp: (connection) => {
@@ -182,6 +125,7 @@ export class BatchChannel implements Channel {
 
     this.#hooks = {
       paths: this.#paths,
+      createHead: (path) => ({ id: this.#nextId(), method: this.#internMethod(path) }),
       onResponse: (call, response) => {
         this.#release(call);
         call.resolve(response);
@@ -189,8 +133,9 @@ export class BatchChannel implements Channel {
       },
       onFailure: (call, error) => this.#onFailure(call, error),
       onUnhealthy: (connection) => this.#pool.onUnhealthy(connection),
+      onSuspect: () => options.failover?.onSuspect(),
       onLeader: (leader, term) => {
-        options.onUse?.();
+        options.onLeader?.();
         this.#pool.onLeader(leader, term);
       },
       onOpen: ({ key }) => {
@@ -212,6 +157,10 @@ export class BatchChannel implements Channel {
   /** The last known leader; undefined if none is known yet. */
   get leader(): MemberId | undefined {
     return this.#pool.leader;
+  }
+
+  protected get pool(): MemberPool {
+    return this.#pool;
   }
 
   get closed(): boolean {
@@ -251,18 +200,47 @@ export class BatchChannel implements Channel {
   /** Adds a connection to a member. Calls on an earlier connection with the same key are lost. */
   attach(
     key: string,
-    connect: (listener: TransportListener) => void,
+    connect: (connection: MemberConnection) => void,
     { member, hasHeartbeats }: { member?: MemberId; hasHeartbeats?: boolean } = {},
   ): void {
     this.detach(key);
 
     const connection = new MemberConnection(key, member, this.#hooks);
-    for (const [name, value] of this.#headers) connection.header(name, value);
+    this.#sendHeaders(connection);
     if (hasHeartbeats) connection.expectHeartbeats();
 
     this.#pool.add(connection);
     if (this.#closed) connection.close();
     connect(connection);
+  }
+
+  /** Creates a connection that gets no calls, and whose reports are ignored, until `adopt`. */
+  protected createCandidate(key: string): MemberConnection {
+    const ignore = (): void => {};
+    const candidate: MemberConnection = new MemberConnection(key, undefined, {
+      ...this.#hooks,
+      onUnhealthy: ignore,
+      onSuspect: ignore,
+      onLeader: ignore,
+      onOpen: ignore,
+      onGoAway: ignore,
+      onLost: ignore,
+      requestFlush: () => afterTurn(() => candidate.flush()),
+    });
+    this.#sendHeaders(candidate);
+    candidate.expectHeartbeats();
+    return candidate;
+  }
+
+  /** @param candidate must be open. */
+  protected adopt(candidate: MemberConnection): void {
+    this.#pool.add(candidate);
+    this.#sendHeaders(candidate);
+    candidate.moveTo(this.#hooks);
+  }
+
+  #sendHeaders(connection: MemberConnection): void {
+    for (const [name, value] of this.#headers) connection.header(name, value);
   }
 
   onConnection(listener: (event: ConnectionEvent) => void): () => void {

@@ -2,7 +2,6 @@
 import type { Socket } from "node:net";
 import { StatusCode } from "../../base/errors.ts";
 import {
-  type BatchedCallHead,
   type Failure,
   heartbeatMs,
   messageCostBytes,
@@ -16,6 +15,7 @@ import { quietTimer, realTime } from "../platform.ts";
 import { framed, MessageCollector } from "./grpcMessages.ts";
 import { finalIfUnrouted, type OutcomeFilter, proxyFailure } from "./proxyErrors.ts";
 import {
+  type CallHead,
   handshakeMsDefault,
   type Transport,
   type TransportListener,
@@ -26,6 +26,7 @@ import {
 const callsAtOnceMax = 2_000;
 /** The header grpc-timeout has at most eight digits. */
 const timeoutDigitsMax = 99_999_999;
+const requireLeaderHeader: FieldPair = ["hasleader", "true"];
 
 interface OpenCall {
   readonly request: ClientRequest;
@@ -68,7 +69,7 @@ export function dialGrpc(
   whenClosed(listener, timer.stop);
 
   const origin = new URL(url);
-  const { signal } = listener;
+  const { signal, firstAddress } = listener;
   const onEarlyClose = async (reason: string): Promise<void> => {
     if (signal.aborted) return;
     const { explainEarlyClose } = await import("./tlsMismatch.ts");
@@ -77,7 +78,7 @@ export function dialGrpc(
   const onHttp1 = (status: string): void =>
     listener.onClose(`HTTP status ${upgradeStatus ?? status} from a server without HTTP/2`);
 
-  const options = { socketPath, tunnel, proxy, onStep, signal };
+  const options = { socketPath, tunnel, proxy, onStep, signal, firstAddress };
   dial(origin, { ...options, tls: { ALPNProtocols: ["h2"], ...tls } }).then(
     (socket) => {
       onStep("");
@@ -173,17 +174,20 @@ class GrpcTransport implements Transport {
     this.#headers.set(name.toLowerCase(), value);
   }
 
-  call({ id, method, timeoutMs }: BatchedCallHead, message: Uint8Array): void {
+  call({ id, method, timeoutMs, requiresLeader }: CallHead, message: Uint8Array): void {
     const timeout =
       timeoutMs <= timeoutDigitsMax ? `${timeoutMs}m` : `${Math.ceil(timeoutMs / 1_000)}S`;
-    this.#request(id, method, [["grpc-timeout", timeout]], Number.POSITIVE_INFINITY);
+    const headers: FieldPair[] = [["grpc-timeout", timeout]];
+    if (requiresLeader) headers.push(requireLeaderHeader);
+
+    this.#request(id, method, headers, Number.POSITIVE_INFINITY);
     this.message(id, message);
     this.end(id);
   }
 
   open({ id, method, creditBytes, flags }: OpenHead): void {
     const requiresLeader = (flags & StreamFlag.requiresLeader) !== 0;
-    this.#request(id, method, requiresLeader ? [["hasleader", "true"]] : [], creditBytes);
+    this.#request(id, method, requiresLeader ? [requireLeaderHeader] : [], creditBytes);
   }
 
   message(id: number, message: Uint8Array): void {

@@ -1,7 +1,7 @@
 // The client's connection to one member: its transport, and its open calls and streams.
 import { MemberId } from "../../base/brand.ts";
 import { isUint8Array } from "../../base/builtins.ts";
-import { copyBytes, emptyBytes, joinBytes } from "../../base/bytes.ts";
+import { copyBytes, joinBytes } from "../../base/bytes.ts";
 import {
   EtcdError,
   errLeaderChanged,
@@ -18,6 +18,7 @@ import {
 } from "../../protocol/batch/callBatch.ts";
 import { quietTimer } from "../platform.ts";
 import { BatchStream, type StreamSpec } from "./batchStream.ts";
+import { healthPath, Probes } from "./probes.ts";
 import { isFromProxy } from "./proxyErrors.ts";
 import type { Transport, TransportListener } from "./transport.ts";
 
@@ -26,8 +27,6 @@ const missedHeartbeatsMax = 3;
 /** The close code "Message too big" of RFC 6455. */
 const tooBigCode = 1009;
 
-/** Every member responds to this call, even if it does not implement it. */
-export const probePath = "/grpc.health.v1.Health/Check";
 /**
  * A member is probed after this many checks without activity, and is silent after twice as many.
  */
@@ -63,11 +62,15 @@ export interface PendingCall {
 export interface ConnectionHooks {
   /** The gRPC paths, by method number. */
   readonly paths: readonly string[];
+  /** Returns an unused ID, and the number of the method. */
+  createHead(path: string): { readonly id: number; readonly method: number };
   /** The call has left the connection and must be completed. */
   onResponse(call: PendingCall, response: Uint8Array): void;
   onFailure(call: PendingCall, error: EtcdError): void;
   /** The member has rejected a request as unavailable. */
   onUnhealthy(connection: MemberConnection): void;
+  /** The member has shown a sign that it cannot serve; see `isSuspect`. */
+  onSuspect(): void;
   onLeader(leader: MemberId, term: number): void;
   /** The connection accepts calls. */
   onOpen(connection: MemberConnection): void;
@@ -99,12 +102,28 @@ export class MemberConnection implements TransportListener {
    * It is undefined unless this member reports no leader.
    */
   leaderlessChecks: number | undefined;
+  /**
+   * Whether the member has reported no leader, or rejected a request as unavailable, since it was
+   * last known to serve.
+   */
+  isSuspect = false;
+  firstAddress = 0;
   /** Why the connection has ended; empty if that is unknown. */
   closeReason = "";
   /** Whether the member has closed the connection because a batch was too long. */
   wasBatchTooLarge = false;
 
-  readonly #hooks: ConnectionHooks;
+  /** The client's own requests to this member. They do not make the connection busy. */
+  readonly probes = new Probes({
+    createHead: (path) => {
+      const head = this.#hooks.createHead(path);
+      this.#define(head.method);
+      return head;
+    },
+    write: (write) => this.#write(write),
+  });
+
+  #hooks: ConnectionHooks;
   readonly #closing = new AbortController();
   readonly signal: AbortSignal = this.#closing.signal;
   /** The transport, once the connection has opened. */
@@ -120,6 +139,7 @@ export class MemberConnection implements TransportListener {
   #member: MemberId | undefined;
   #definedMethodCount = 0;
   #readiness: Readiness = 1;
+  #lastLeaderChange: LeaderChange | undefined;
 
   /** Checks since the last activity, while calls or streams are open. */
   #checksSinceActivity = 0;
@@ -144,6 +164,11 @@ export class MemberConnection implements TransportListener {
 
   get readiness(): Readiness {
     return this.#readiness;
+  }
+
+  /** Whether the member has announced that it has no leader. With gRPC, it announces nothing. */
+  get announcesNoLeader(): boolean {
+    return this.#lastLeaderChange?.leader === 0n;
   }
 
   /** Whether the connection has ever opened. If not, the member has received none of the calls. */
@@ -192,6 +217,20 @@ export class MemberConnection implements TransportListener {
     return this.#isGoingAway;
   }
 
+  /** Reports the open connection and its leader to a new owner. */
+  moveTo(hooks: ConnectionHooks): void {
+    this.#hooks = hooks;
+    hooks.onOpen(this);
+    if (this.#lastLeaderChange !== undefined) this.onLeader(this.#lastLeaderChange);
+  }
+
+  /** Records that the member has served a request that needs a quorum. */
+  markServing(): void {
+    this.isSuspect = false;
+    this.failedAtMs = undefined;
+    this.#readiness = 2;
+  }
+
   /** A connection that is replaced because it is silent counts as silent from then on. */
   retire(): void {
     this.#wasSilent = this.isSilent;
@@ -202,24 +241,38 @@ export class MemberConnection implements TransportListener {
    * Measures the silence of the member. Must be called at regular intervals while the connection is
    * busy.
    *
-   * @param probe returns a method and an id for a call that tests the member.
    * @returns true once, when the member starts to count as silent.
    */
-  check(probe: () => { readonly id: number; readonly method: number }): boolean {
+  check(): boolean {
     const progress = this.#transport?.progress() ?? 0;
     if (!this.isBusy || !this.wasOpen || progress !== this.#progress) this.#checksSinceActivity = 0;
     else this.#checksSinceActivity++;
     this.#progress = progress;
 
-    if (this.#checksSinceActivity === quietChecksMax) {
-      const { id, method } = probe();
-      this.#define(method);
-      this.#write((transport) => transport.call({ id, method, timeoutMs: 1_000 }, emptyBytes));
-    }
+    if (this.#checksSinceActivity === quietChecksMax) this.#probe();
 
     if (this.#checksSinceActivity !== 2 * quietChecksMax + 1) return false;
     for (const stream of [...this.#streams.values()]) stream.onSilent();
     return true;
+  }
+
+  #probe(): void {
+    const onFailure = (failure: Failure): void => {
+      // Streams outlast an election, so a missing leader alone must not end them.
+      if (failure.message === errNoLeader.message) this.#suspect();
+      else if (isMemberFault(failure)) this.#onFault();
+    };
+    this.probes.send({ path: healthPath, requiresLeader: true }, { onFailure });
+  }
+
+  #suspect(): void {
+    this.isSuspect = true;
+    this.#hooks.onSuspect();
+  }
+
+  #onFault(): void {
+    this.#hooks.onUnhealthy(this);
+    this.#suspect();
   }
 
   /** Ends the connection when heartbeats stop. Parts of an incomplete batch count as heartbeats. */
@@ -335,6 +388,7 @@ export class MemberConnection implements TransportListener {
     this.wasBatchTooLarge = code === tooBigCode;
     this.#heartbeatTimer?.stop();
     this.#closing.abort();
+    this.probes.close();
 
     const calls = [...this.#calls.values()];
     const streams = [...this.#streams.values()];
@@ -354,30 +408,45 @@ export class MemberConnection implements TransportListener {
   onResponse(id: number, message: Uint8Array): void {
     const parts = this.#parts.get(id);
     const call = this.#take(this.#calls, id);
-    if (call === undefined) return;
+    if (call === undefined) {
+      this.probes.onResponse(id, message);
+      return;
+    }
+
     // Members that use gRPC never report that they have a leader again.
     if (this.#readiness === 0) this.#readiness = 1;
     this.#hooks.onResponse(call, parts === undefined ? message : joinBytes([...parts, message]));
   }
 
   onFailure(id: number, { code, message }: Failure): void {
+    if (this.probes.onFailure(id, { code, message })) return;
+
     const call = this.#take(this.#calls, id);
     if (message === errNoLeader.message) this.#readiness = 0;
     const stream = this.#take(this.#streams, id);
 
     const method = (call ?? stream?.head)?.method;
     const path = method === undefined ? undefined : this.#hooks.paths[method];
-    if (isMemberFault({ code, message }, path)) this.#hooks.onUnhealthy(this);
+    if (isMemberFault({ code, message }, path)) this.#onFault();
 
     if (call !== undefined) this.#hooks.onFailure(call, new EtcdError(code, message));
     else stream?.onEnd(new EtcdError(code, message));
   }
 
-  onLeader({ leader, term, self }: LeaderChange): void {
+  onLeader(change: LeaderChange): void {
+    const { leader, term, self } = change;
+    const hadNoLeader = this.announcesNoLeader;
+    this.#lastLeaderChange = change;
     this.#readiness = 2;
     this.leaderlessChecks = leader === 0n ? (this.leaderlessChecks ?? 0) : undefined;
     if (self !== 0n) this.#member = MemberId(self);
-    if (leader !== 0n) this.#hooks.onLeader(MemberId(leader), term);
+
+    if (leader === 0n) {
+      this.#suspect();
+    } else {
+      if (hadNoLeader) this.isSuspect = false;
+      this.#hooks.onLeader(MemberId(leader), term);
+    }
   }
 
   onGoAway(): void {
@@ -389,7 +458,10 @@ export class MemberConnection implements TransportListener {
   onMessage(id: number, message: Uint8Array): void {
     const parts = this.#parts.get(id);
     if (parts !== undefined) this.#parts.delete(id);
-    this.#streams.get(id)?.onMessage(parts ? joinBytes([...parts, message]) : message);
+
+    const stream = this.#streams.get(id);
+    if (stream === undefined) this.probes.onResponse(id, message);
+    else stream.onMessage(parts ? joinBytes([...parts, message]) : message);
   }
 
   onEnd(id: number): void {

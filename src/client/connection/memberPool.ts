@@ -8,16 +8,26 @@ import type { MemberConnection } from "./memberConnection.ts";
 const checksPerSilence = 5;
 /** Writes fail after this many checks: 8 s by default. Members respond to a write within 7 s. */
 const writeChecksMax = 4 * checksPerSilence;
+/** The same limit if another connection to the same address works: 3.2 s by default. */
+const replacedWriteChecksMax = 8;
+/** A member is silent while a request is still being uploaded. This allows 10 kB/s by default. */
+const uploadBytesPerCheck = 4_096;
 
 /** A member that is still the leader this long after a failure is preferred again. */
 const leaderPenaltyMs = 5_000;
 
+/** The parts of a failover that need requests of the client's own, or further connections. */
+export interface Failover {
+  /** Writes and finite streams stay on a silent connection for at least this long. */
+  readonly abandonMsMin: number;
+  /** A member has shown a sign that it cannot serve. */
+  onSuspect(): void;
+  /** Resolves to true if the member completes a request that needs a quorum. */
+  confirm(connection: MemberConnection): Promise<boolean>;
+}
+
 export interface MemberPoolHooks {
-  /**
-   * Probes the member if it is quiet.
-   * @returns true if it has just become silent.
-   */
-  check(connection: MemberConnection): boolean;
+  readonly failover: Failover | undefined;
   /** @returns true if another connection to the same member is being opened. */
   onSilent(key: string): boolean;
   /** Moves the pending reads of a connection to the best connection. */
@@ -29,6 +39,7 @@ export interface MemberPoolHooks {
 export class MemberPool {
   readonly #hooks: MemberPoolHooks;
   readonly #checkEveryMs: number;
+  readonly #abandonChecksMin: number;
   readonly #connections = new Map<string, MemberConnection>();
   readonly #pastLeaders = new Set<MemberId>();
   #leader: MemberId | undefined;
@@ -38,6 +49,7 @@ export class MemberPool {
 
   constructor(silenceMsMax: number, hooks: MemberPoolHooks) {
     this.#checkEveryMs = Math.max(1, silenceMsMax / checksPerSilence);
+    this.#abandonChecksMin = (hooks.failover?.abandonMsMin ?? 0) / this.#checkEveryMs;
     this.#hooks = hooks;
   }
 
@@ -141,7 +153,7 @@ export class MemberPool {
     const isLeaderElsewhere = best.member !== undefined && best.member === this.#leader;
     for (const connection of [...this.#connections.values()]) {
       if (connection === best || !connection.isSilent) continue;
-      connection.endStreams({ all: true });
+      connection.endStreams({ all: connection.quietChecks >= this.#abandonChecksMin });
       this.#hooks.moveReads(connection);
 
       // If the silent member is still the leader, it may complete its writes.
@@ -153,6 +165,42 @@ export class MemberPool {
       if (!hasLed && connection.quietChecks < writeChecksMax) continue;
       this.#hooks.giveUp(connection);
     }
+  }
+
+  /** Leaves a member that cannot serve for one that does. Finite streams, such as scans, stay. */
+  leave(connection: MemberConnection): void {
+    connection.failedAtMs = realTime.nowMs();
+    connection.endStreams({ all: false });
+    this.#hooks.moveReads(connection);
+    this.#hooks.giveUp(connection);
+  }
+
+  /**
+   * Fails the writes of a connection that has been silent for too long, if another one serves. This
+   * covers the clients that have no connection to the leader, or cannot tell which one it is.
+   */
+  async #leaveDeadConnections(failover: Failover): Promise<void> {
+    const best = this.best();
+    if (best === undefined || !best.wasOpen || best.isSilent) return;
+
+    const dead = [...this.#connections.values()].filter((one) => this.#isDead(one, best));
+    if (dead.length === 0 || !(await failover.confirm(best))) return;
+
+    for (const connection of dead) {
+      if (this.#isDead(connection, best)) this.leave(connection);
+    }
+  }
+
+  #isDead(connection: MemberConnection, best: MemberConnection): boolean {
+    if (!connection.isSilent) return false;
+
+    let requestBytes = 0;
+    for (const call of connection.calls()) requestBytes += call.messageBytes;
+
+    const isReplaced = keyAddress(connection.key) === keyAddress(best.key);
+    const responseChecks = isReplaced ? replacedWriteChecksMax : writeChecksMax;
+    const checksMax = responseChecks + Math.floor(requestBytes / uploadBytesPerCheck);
+    return connection.quietChecks >= Math.max(checksMax, this.#abandonChecksMin);
   }
 
   /** Checks for silence from now on, for as long as a connection is busy. */
@@ -184,19 +232,20 @@ export class MemberPool {
   #check(): void {
     this.#checkTimer = undefined;
 
-    let hasChanged = false;
+    let isAnySilent = false;
     for (const connection of [...this.#connections.values()]) {
       if (connection.isRetired && !connection.isBusy) {
         connection.close();
-      } else if (this.#hooks.check(connection)) {
-        hasChanged = true;
-        if (this.#hooks.onSilent(connection.key)) connection.retire();
-      } else {
-        hasChanged ||= connection.quietChecks === writeChecksMax;
+        continue;
       }
+
+      if (connection.check() && this.#hooks.onSilent(connection.key)) connection.retire();
+      isAnySilent ||= connection.isSilent;
     }
 
-    if (hasChanged) this.leaveSilentMembers();
+    const { failover } = this.#hooks;
+    if (isAnySilent) this.leaveSilentMembers();
+    if (isAnySilent && failover !== undefined) void this.#leaveDeadConnections(failover);
     this.#leavePartitionedMembers();
 
     if ([...this.#connections.values()].some(({ isBusy, isRetired }) => isBusy || isRetired)) {
@@ -204,3 +253,6 @@ export class MemberPool {
     }
   }
 }
+
+/** Further connections to an address have keys of the form ADDRESS#NUMBER. */
+export const keyAddress = (key: string): string => key.replace(/#\d+$/, "");

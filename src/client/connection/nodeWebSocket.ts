@@ -31,9 +31,9 @@ export async function openWebSocket(
     timeoutMessage = message;
   };
   const timer = quietTimer(() => listener.onClose(timeoutMessage), handshakeMsDefault);
-  const socket = await dial(new URL(url), { ...options, onStep, signal: listener.signal }).finally(
-    timer.stop,
-  );
+  const { signal, firstAddress } = listener;
+  const dialOptions = { ...options, onStep, signal, firstAddress };
+  const socket = await dial(new URL(url), dialOptions).finally(timer.stop);
   whenClosed(listener, () => socket.destroy());
 
   // The path of a tunnel's URL is meant for the proxy.

@@ -1,13 +1,17 @@
 // The channel of a client that connects through sockets. It has one connection to each URL and
-// opens it again after a loss.
+// opens it again after a loss. A URL may lead to several members, so `LeaderSearch` replaces a
+// connection whose member cannot serve.
 
 import { StatusCode } from "../../base/errors.ts";
 import { heartbeatMs } from "../../protocol/batch/callBatch.ts";
 import { CallError } from "../callError.ts";
 import { quietTimer, realTime } from "../platform.ts";
-import { BatchChannel, type BatchChannelLimits } from "./batchChannel.ts";
+import { BatchChannel } from "./batchChannel.ts";
 import type { ClientOptions, ConnectionEvent } from "./channel.ts";
+import type { BatchChannelLimits } from "./channelLimits.ts";
+import { LeaderSearch, type SearchedEndpoint } from "./leaderSearch.ts";
 import type { MemberConnection } from "./memberConnection.ts";
+import { keyAddress } from "./memberPool.ts";
 import { Backoff } from "./retry.ts";
 import type { Dial } from "./transport.ts";
 
@@ -18,13 +22,31 @@ export interface SocketOptions extends ClientOptions {
   readonly limits?: Partial<BatchChannelLimits>;
 }
 
+/** Settings that only Quorlet's own commands and the dashboard choose. */
+export interface RoutingOptions {
+  /** The delay before each further URL is dialled. Default: 0. */
+  readonly staggerMs?: number;
+  /** Whether the client stays with a member that cannot serve. Default: false. */
+  readonly isPinned?: boolean;
+  /** Writes and finite streams stay on a silent connection for at least this long. Default: 0. */
+  readonly abandonMsMin?: number;
+}
+
 /** A member closes the connection of a client that has not responded for three heartbeats. */
 const pauseMsMax = 2.5 * heartbeatMs;
+/** After an attempt that failed this slowly, as at a frozen member, another address comes first. */
+const stalledDialMsMin = 1_000;
 
-interface Endpoint {
+interface Endpoint extends SearchedEndpoint {
   readonly url: string;
   /** The key of the current connection. It changes each time the connection is replaced. */
   key: string;
+  hasConnected: boolean;
+  dialledMs: number;
+  /** If the URL's name has several addresses, the index of the one that connections try first. */
+  firstAddress: number;
+  /** The number of candidates so far. Each begins with another address. */
+  candidateCount: number;
   /** Connections that `reconnect` replaces. */
   previousKeys: string[];
   readonly backoff: Backoff;
@@ -40,18 +62,28 @@ export class SocketChannel extends BatchChannel {
 
   readonly #dial: Dial;
   readonly #endpoints: readonly Endpoint[];
+  readonly #search: LeaderSearch<Endpoint> | undefined;
   #lastError = "";
   #replacedConnectionCount = 0;
   #lastRunningMs = realTime.wallMs();
   #pauseTimer: { stop(): void } | undefined;
 
-  /**
-   * @param urls in the format that `dial` accepts.
-   * @param staggerMs delay before each further URL is dialled.
-   */
-  constructor(urls: readonly string[], dial: Dial, options: SocketOptions = {}, staggerMs = 0) {
+  /** @param urls in the format that `dial` accepts. */
+  constructor(
+    urls: readonly string[],
+    dial: Dial,
+    options: SocketOptions = {},
+    { staggerMs = 0, isPinned = false, abandonMsMin = 0 }: RoutingOptions = {},
+  ) {
     const { retryForMs, tracer, limits, headers } = options;
+    const failover = {
+      abandonMsMin,
+      onSuspect: () => this.#search?.start(),
+      confirm: async (connection: MemberConnection) =>
+        (await this.#search?.test(connection)) === "serves",
+    };
     super({
+      ...(!isPinned && { failover }),
       retryForMs: retryForMs ?? 0,
       ...(tracer && { tracer }),
       ...(limits && { limits }),
@@ -59,8 +91,13 @@ export class SocketChannel extends BatchChannel {
       onLost: (connection) => this.#onLost(connection),
       onSilent: (key) => this.#replace(key),
       onGoAway: (key) => this.#replace(key),
-      onUse: () => this.#reconnectIfPaused(),
+      onUse: () => {
+        this.#reconnectIfPaused();
+        this.#search?.onUse();
+      },
+      onLeader: () => this.#reconnectIfPaused(),
       onClose: () => {
+        this.#search?.close();
         this.#pauseTimer?.stop();
         for (const { timer } of this.#endpoints) timer?.stop();
       },
@@ -75,9 +112,20 @@ export class SocketChannel extends BatchChannel {
     this.#endpoints = [...new Set(urls)].map((url) => ({
       url,
       key: url,
+      hasConnected: false,
+      dialledMs: 0,
+      firstAddress: 0,
+      candidateCount: 0,
       previousKeys: [],
       backoff: new Backoff(),
     }));
+
+    if (!isPinned) {
+      this.#search = new LeaderSearch(this.pool, this.#endpoints, {
+        dial: (endpoint) => this.#dialCandidate(endpoint),
+        move: (endpoint, candidate) => this.#move(endpoint, candidate),
+      });
+    }
 
     for (const [i, endpoint] of this.#endpoints.entries()) {
       if (i === 0 || staggerMs === 0) this.#connect(endpoint);
@@ -88,9 +136,7 @@ export class SocketChannel extends BatchChannel {
 
   override onConnection(listener: (event: ConnectionEvent) => void): () => void {
     // Remove the number of a renewed connection from the address.
-    return super.onConnection((event) =>
-      listener({ ...event, member: event.member.replace(/#\d+$/, "") }),
-    );
+    return super.onConnection((event) => listener({ ...event, member: keyAddress(event.member) }));
   }
 
   /**
@@ -129,12 +175,50 @@ export class SocketChannel extends BatchChannel {
 
   #onOpen(key: string): void {
     const endpoint = this.#endpoints.find((endpoint) => endpoint.key === key);
-    endpoint?.backoff.succeeded();
-    for (const previous of endpoint?.previousKeys.splice(0) ?? []) this.retire(previous);
+    if (endpoint === undefined) return;
+
+    endpoint.hasConnected = true;
+    endpoint.backoff.succeeded();
+    for (const previous of endpoint.previousKeys.splice(0)) this.retire(previous);
   }
 
-  #connect({ key, url }: Endpoint): void {
-    this.attach(key, (listener) => this.#dial(url, listener), { hasHeartbeats: true });
+  #connect(endpoint: Endpoint): void {
+    const dial = (connection: MemberConnection): void => {
+      connection.firstAddress = endpoint.firstAddress;
+      this.#dial(endpoint.url, connection);
+    };
+    endpoint.dialledMs = realTime.nowMs();
+    this.attach(endpoint.key, dial, { hasHeartbeats: true });
+
+    // A load balancer may pass the new connection to the member that has just failed.
+    if (endpoint.hasConnected) this.#search?.start();
+  }
+
+  #dialCandidate(endpoint: Endpoint): MemberConnection {
+    const candidate = this.createCandidate(this.#createKey(endpoint));
+    endpoint.candidateCount++;
+    candidate.firstAddress = endpoint.firstAddress + endpoint.candidateCount;
+    this.#dial(endpoint.url, candidate);
+    return candidate;
+  }
+
+  #move(endpoint: Endpoint, candidate: MemberConnection): void {
+    const previous = this.pool.connections.get(endpoint.key);
+    endpoint.timer?.stop();
+    endpoint.key = candidate.key;
+    endpoint.firstAddress = candidate.firstAddress;
+    endpoint.candidateCount = 0;
+
+    previous?.retire();
+    this.adopt(candidate);
+    if (previous?.wasOpen) this.pool.leave(previous);
+    else previous?.close();
+    this.pool.armCheck();
+  }
+
+  #createKey({ url }: Endpoint): string {
+    this.#replacedConnectionCount++;
+    return `${url}#${this.#replacedConnectionCount}`;
   }
 
   /**
@@ -148,14 +232,16 @@ export class SocketChannel extends BatchChannel {
   }
 
   #connectAgain(endpoint: Endpoint): void {
-    this.#replacedConnectionCount++;
-    endpoint.key = `${endpoint.url}#${this.#replacedConnectionCount}`;
+    endpoint.key = this.#createKey(endpoint);
     this.#connect(endpoint);
   }
 
-  #onLost({ key, closeReason }: MemberConnection): void {
+  #onLost({ key, closeReason, wasOpen }: MemberConnection): void {
     const endpoint = this.#endpoints.find((endpoint) => endpoint.key === key);
     if (endpoint === undefined || this.closed) return;
+
+    const hasStalled = !wasOpen && realTime.nowMs() - endpoint.dialledMs >= stalledDialMsMin;
+    if (hasStalled) endpoint.firstAddress++;
 
     this.#lastError = `${endpoint.url}: ${closeReason || "closed"}`;
     this.errors.set(endpoint.url, closeReason);

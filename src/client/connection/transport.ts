@@ -8,13 +8,18 @@ import {
   type ResponseVisitor,
 } from "../../protocol/batch/callBatch.ts";
 
+export interface CallHead extends BatchedCallHead {
+  /** Asks a member that does not announce its leader to reject the call if it has none. */
+  readonly requiresLeader?: boolean;
+}
+
 /** An open transport. It copies all messages, and never calls its listener from these methods. */
 export interface Transport {
   /** Numbers a path, before the first call that uses it. */
   define(method: number, path: string): void;
   /** Sets a header of all later calls. */
   header(name: string, value: string): void;
-  call(head: BatchedCallHead, message: Uint8Array): void;
+  call(head: CallHead, message: Uint8Array): void;
   cancel(id: number): void;
 
   /** Opens a stream, to which `message`, `end` (half-close) and `credit` then apply. */
@@ -36,6 +41,8 @@ export interface Transport {
 export interface TransportListener extends ResponseVisitor {
   /** Aborted when the connection ends. The transport must then close, or stop connecting. */
   readonly signal: AbortSignal;
+  /** Which address of a name to try first; see `DialOptions`. */
+  readonly firstAddress?: number;
   onOpen(transport: Transport): void;
   /** Decodes a batch of responses. Anything but a valid batch ends the connection. */
   onBatch(batch: unknown): void;

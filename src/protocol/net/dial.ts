@@ -37,6 +37,8 @@ export interface DialOptions {
   readonly tls?: ConnectionOptions | undefined;
   /** Default: the resolver that all connections of the thread share. */
   readonly resolve?: typeof resolveName;
+  /** The index of the name's address that is tried first, modulo their number. Default: 0. */
+  readonly firstAddress?: number | undefined;
   /** While no address responds, the name is resolved again at this interval. Default: never. */
   readonly refreshMs?: number;
   /** Cancels the attempt. It has no effect on an established connection. */
@@ -179,7 +181,9 @@ async function connectDirectly(url: URL, options: DialOptions): Promise<Socket> 
     resolve(host, { signal: attempt.signal }).then(interleave);
   try {
     const addresses = await limitStep(lookUp(), `the lookup of ${host} timed out`, options);
-    return await connectToFirst(addresses, buildTarget, lookUp, options);
+    const first = (options.firstAddress ?? 0) % addresses.length;
+    const ordered = [...addresses.slice(first), ...addresses.slice(0, first)];
+    return await connectToFirst(ordered, buildTarget, lookUp, options);
   } finally {
     attempt.abort();
   }

@@ -48,7 +48,8 @@ export class MemberLink {
   /** @param pageUrl where this member serves the page. */
   constructor(pageUrl: string, { credentials, issuer }: LinkLogin, events: LinkEvents) {
     const url = new URL("ws", pageUrl).href.replace(/^http/, "ws");
-    const socket = new SocketChannel([url], dialWith(WebSocket as WebSocketClass));
+    const dial = dialWith(WebSocket as WebSocketClass);
+    const socket = new SocketChannel([url], dial, {}, { isPinned: true });
     const socketFor = (path: string): Channel =>
       path.endsWith("/Authenticate") ? (issuer() ?? this).#socket : socket;
     const routed: ChannelWithHeaders = {

@@ -53,6 +53,8 @@ type WatchFlags = FlagValues<typeof watchFlags>;
 type WatchOutput = Pick<Call, "globals" | "print" | "io" | "execute">;
 
 const retryMs = 100;
+/** Within this time, an election ends, or the connection moves to a member that has a leader. */
+const noLeaderMsMax = 5_000;
 
 export const watch = command(watchFlags, async ({ flags, line, io, ...call }) => {
   const { ETCDCTL_WATCH_KEY: key = "", ETCDCTL_WATCH_RANGE_END: end = "" } = io.environment;
@@ -132,6 +134,7 @@ class Watch {
   #stream: ClientStream | undefined;
   #isProgressWanted = false;
   #noLeaderCount = 0;
+  #firstNoLeaderMs = 0;
   /** Whether to request fragments, because a message was too large. */
   #wantsFragments = false;
   #nextRevision: number;
@@ -158,15 +161,23 @@ class Watch {
           continue;
         }
 
-        // As in etcdctl, the watch ends without a leader, but every endpoint is tried first.
-        if (error.message === errNoLeader.message) this.#noLeaderCount++;
-        if (!isTransient(error) || this.#noLeaderCount >= this.#cluster.endpoints.length) {
+        if (!isTransient(error) || this.#hasLostLeader(error)) {
           this.#output.io.writeError(`watch was canceled (${error.message})`);
           return;
         }
         await pause(retryMs, undefined);
       }
     }
+  }
+
+  /** As in etcdctl, the watch ends without a leader, but every endpoint is tried first. */
+  #hasLostLeader(error: EtcdError): boolean {
+    if (error.message !== errNoLeader.message) return false;
+
+    if (this.#noLeaderCount === 0) this.#firstNoLeaderMs = performance.now();
+    this.#noLeaderCount++;
+    const hasTriedAll = this.#noLeaderCount >= this.#cluster.endpoints.length;
+    return hasTriedAll && performance.now() - this.#firstNoLeaderMs >= noLeaderMsMax;
   }
 
   /** Requests the current revision of the watch. */

@@ -1,0 +1,60 @@
+// The limits and timeouts of a client's channel, with their defaults.
+
+export interface BatchChannelLimits {
+  /**
+   * The maximum number of pending calls. Further calls fail with "too many requests".
+   * Default: 1,048,576.
+   */
+  readonly callsMax: number;
+  /**
+   * The maximum number of calls in progress on one connection. Further calls wait in the client.
+   * Members accept 16,384, and with gRPC the client sends at most 2,000. Default: 8,192.
+   */
+  readonly callsAtOnceMax: number;
+  /**
+   * The maximum total size of the requests of all pending calls, in bytes. Further calls fail with
+   * "too many requests". Default: 256 MiB.
+   */
+  readonly callBytesMax: number;
+  /** The maximum number of open streams. A client's watches share one. Default: 1,024. */
+  readonly streamsMax: number;
+  /** The maximum number of different gRPC methods that the client calls. Default: 256. */
+  readonly methodsMax: number;
+  /**
+   * The maximum number of times that a read is sent when members fail, apart from the retries of
+   * `retryForMs`. Default: 4.
+   */
+  readonly attemptsMax: number;
+  /**
+   * The timeout of a request without `timeoutMs`, in milliseconds. The default is longer than a
+   * member's own limit, so that the member can report the reason. Default: 30,000.
+   */
+  readonly timeoutMsDefault: number;
+  /**
+   * The number of unread bytes that a member may send on a stream, up to 16 MiB. Scans and
+   * snapshots have their own limit. Default: 4 MiB.
+   */
+  readonly windowBytesDefault: number;
+  /**
+   * The milliseconds without a response after which a member counts as silent. Reads and watches
+   * then move to another member or a new connection. Default: 2,000.
+   */
+  readonly idleTimeoutMs?: number;
+  /**
+   * The former name of `idleTimeoutMs`, which takes precedence. Default: 2,000.
+   * @deprecated Use `idleTimeoutMs`.
+   */
+  readonly silenceMsMax: number;
+}
+
+export const defaultBatchChannelLimits: BatchChannelLimits = {
+  callsMax: 1_048_576,
+  callsAtOnceMax: 8_192,
+  callBytesMax: 256 * 1_048_576,
+  streamsMax: 1_024,
+  methodsMax: 256,
+  attemptsMax: 4,
+  timeoutMsDefault: 30_000,
+  windowBytesDefault: 4 * 1_048_576,
+  silenceMsMax: 2_000,
+};

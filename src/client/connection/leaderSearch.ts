@@ -1,0 +1,199 @@
+// Finds a member that serves while the client's own member does not.
+//
+// Each round tests the open connections. If none serves, it dials one endpoint again, since a load
+// balancer or a name may lead to another member. This candidate replaces the endpoint's connection
+// only if its member serves and belongs to the same cluster. Until then the old connection stays in
+// use, for serializable reads, status requests and snapshots.
+import { differ } from "../../protocol/clusterIds.ts";
+import { quietTimer, realTime } from "../platform.ts";
+import type { MemberConnection } from "./memberConnection.ts";
+import type { MemberPool } from "./memberPool.ts";
+import { identify, type Service, testService } from "./serviceTest.ts";
+
+/** Most elections and handshakes end within this time, and so cause no further connection. */
+const graceMs = 500;
+/** The pauses between rounds double. A balancer may choose the same member several times in a row. */
+const pauseMsMin = 100;
+const pauseMsMax = 10_000;
+/** The pause of a client that makes no requests. */
+const idlePauseMs = 20_000;
+/** A round waits this long for its candidate. A slower one continues beside the next rounds. */
+const candidateWaitMs = 700;
+const candidatesMax = 4;
+
+export interface SearchedEndpoint {
+  /** The key of the endpoint's connection in the pool. */
+  readonly key: string;
+  /** Whether a connection to this endpoint has ever opened. */
+  readonly hasConnected: boolean;
+  /** When its connection was dialled. */
+  readonly dialledMs: number;
+}
+
+interface SearchHooks<Endpoint> {
+  /** Opens a connection that is not in the pool. */
+  dial(endpoint: Endpoint): MemberConnection;
+  /** Replaces the endpoint's connection. */
+  move(endpoint: Endpoint, candidate: MemberConnection): void;
+}
+
+export class LeaderSearch<Endpoint extends SearchedEndpoint> {
+  readonly #pool: MemberPool;
+  readonly #endpoints: readonly Endpoint[];
+  readonly #hooks: SearchHooks<Endpoint>;
+  readonly #tests = new Map<MemberConnection, Promise<Service>>();
+  readonly #candidates = new Set<MemberConnection>();
+
+  /** "idle" is the long pause of a client that makes no requests. */
+  #state: "stopped" | "running" | "idle" = "stopped";
+  #isClosed = false;
+  #timer: { stop(): void } | undefined;
+  /** The number of rounds since the search started. */
+  #roundCount = 0;
+  /** Whether the application has made a request since the last round began. */
+  #isUsed = false;
+
+  constructor(pool: MemberPool, endpoints: readonly Endpoint[], hooks: SearchHooks<Endpoint>) {
+    this.#pool = pool;
+    this.#endpoints = endpoints;
+    this.#hooks = hooks;
+  }
+
+  /** Called at any sign of a fault. The search stops by itself once the best connection works. */
+  start(): void {
+    if (this.#state !== "stopped") return;
+    this.#roundCount = 0;
+    this.#schedule(graceMs, () => this.#runRound());
+  }
+
+  /** Called before each request of the application. */
+  onUse(): void {
+    this.#isUsed = true;
+    if (this.#state === "idle") this.#schedule(0, () => this.#runRound());
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.stop();
+    for (const candidate of this.#candidates) candidate.close();
+  }
+
+  /** Concurrent callers share one test. */
+  test(connection: MemberConnection): Promise<Service> {
+    const running = this.#tests.get(connection);
+    if (running !== undefined) return running;
+
+    const test = testService(connection).finally(() => this.#tests.delete(connection));
+    this.#tests.set(connection, test);
+    return test;
+  }
+
+  get #isNeeded(): boolean {
+    const best = this.#pool.best();
+    return best === undefined || !best.wasOpen || best.isSilent || best.isSuspect;
+  }
+
+  #schedule(delayMs: number, run: () => unknown): void {
+    if (this.#isClosed) return;
+    this.#state = "running";
+    this.#timer?.stop();
+    this.#timer = quietTimer(run, delayMs);
+  }
+
+  async #runRound(): Promise<void> {
+    this.#state = "running";
+    this.#isUsed = false;
+    if (this.#isNeeded) await this.#tryConnections();
+    if (this.#isClosed) return;
+    if (!this.#isNeeded) {
+      this.#state = "stopped";
+      return;
+    }
+
+    // The pauses vary, so that the clients of one member do not dial together.
+    const pauseMs = Math.min(pauseMsMax, pauseMsMin * 2 ** this.#roundCount);
+    this.#roundCount++;
+    this.#schedule(pauseMs * (0.75 + Math.random() / 2), () => this.#continueIfUsed());
+  }
+
+  #continueIfUsed(): void {
+    const isBusy = [...this.#pool.connections.values()].some((connection) => connection.isBusy);
+    if (this.#isUsed || isBusy || !this.#isNeeded) {
+      void this.#runRound();
+    } else {
+      this.#schedule(idlePauseMs, () => this.#runRound());
+      this.#state = "idle";
+    }
+  }
+
+  async #tryConnections(): Promise<void> {
+    const open = [...this.#pool.connections.values()].filter(
+      (connection) => connection.acceptsCalls && !connection.isRetired && !connection.isSilent,
+    );
+    const services = await Promise.all(open.map((connection) => this.test(connection)));
+    if (this.#isClosed) return;
+
+    const serving = open.filter((_, i) => services[i] === "serves");
+    const rejecting = open.filter((_, i) => services[i] === "rejects");
+    for (const connection of serving) connection.markServing();
+    if (serving.length > 0) {
+      await Promise.all(rejecting.map((connection) => this.#leaveIfRejecting(connection)));
+      return;
+    }
+
+    const replaceable = this.#endpoints.filter((endpoint) => {
+      const connection = this.#pool.connections.get(endpoint.key);
+      return connection?.wasOpen ? rejecting.includes(connection) : this.#isStalled(endpoint);
+    });
+    const endpoint = replaceable[this.#roundCount % replaceable.length];
+    if (endpoint === undefined || this.#candidates.size >= candidatesMax) return;
+
+    await new Promise<void>((resolve) => {
+      this.#timer = quietTimer(resolve, candidateWaitMs);
+      void this.#tryCandidate(endpoint).then(resolve);
+    });
+  }
+
+  /** The other tests may have lasted through an election, so the member is tested again. */
+  async #leaveIfRejecting(connection: MemberConnection): Promise<void> {
+    if ((await testService(connection)) === "rejects") this.#pool.leave(connection);
+  }
+
+  /** A frozen member accepts connections, but completes no handshake. */
+  #isStalled({ key, hasConnected, dialledMs }: Endpoint): boolean {
+    const isConnecting = this.#pool.connections.has(key);
+    return hasConnected && isConnecting && realTime.nowMs() - dialledMs >= graceMs / 2;
+  }
+
+  async #tryCandidate(endpoint: Endpoint): Promise<void> {
+    const { key } = endpoint;
+    const candidate = this.#hooks.dial(endpoint);
+    this.#candidates.add(candidate);
+    const isBetter = await this.#isBetter(candidate, key);
+    this.#candidates.delete(candidate);
+
+    // The endpoint's connection may have been replaced meanwhile, as for a renewed certificate.
+    const isCurrent = endpoint.key === key && !this.#isClosed;
+    const isUsable = !candidate.signal.aborted && !candidate.isGoingAway;
+    if (isBetter && isCurrent && isUsable && this.#isNeeded) {
+      candidate.markServing();
+      this.#hooks.move(endpoint, candidate);
+    } else {
+      candidate.close();
+    }
+  }
+
+  async #isBetter(candidate: MemberConnection, key: string): Promise<boolean> {
+    const found = await identify(candidate);
+    if (found === undefined || (await testService(candidate)) !== "serves") return false;
+
+    // Without an open connection, the candidate is like any new one after a loss.
+    const current = this.#pool.connections.get(key);
+    if (!current?.wasOpen) return true;
+
+    const expected = await identify(current);
+    if (expected === undefined || differ(expected, found)) return false;
+    // After an election, the current member may have learned of the leader a moment later.
+    return (await testService(current)) === "rejects";
+  }
+}

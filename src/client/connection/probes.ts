@@ -1,0 +1,118 @@
+// The requests with which a client examines the member of one connection. Unlike the calls of the
+// application, they are never moved or repeated, and do not keep the process alive.
+import { copyBytes, emptyBytes } from "../../base/bytes.ts";
+import { EtcdError, StatusCode } from "../../base/errors.ts";
+import type { Failure } from "../../protocol/batch/callBatch.ts";
+import { deadlineExceeded } from "../callError.ts";
+import { quietTimer } from "../platform.ts";
+import type { Transport } from "./transport.ts";
+
+/** Every member responds to this call, even if it does not implement it. */
+export const healthPath = "/grpc.health.v1.Health/Check";
+
+const timeoutMsDefault = 10_000;
+/** The credit of a stream. Only its first message is read. */
+const creditBytes = 65_536;
+const errClosed = new EtcdError(StatusCode.canceled, "the connection was closed");
+
+export interface ProbeRequest {
+  readonly path: string;
+  readonly message?: Uint8Array;
+  /** The method is a stream, whose first message counts as the response. */
+  readonly isStream?: boolean;
+  readonly requiresLeader?: boolean;
+  /** Includes the time until the connection is open. */
+  readonly timeoutMs?: number;
+}
+
+interface ProbeListener {
+  onResponse?(message: Uint8Array): void;
+  onFailure(failure: Failure): void;
+}
+
+interface PendingProbe {
+  readonly listener: ProbeListener;
+  readonly isStream: boolean;
+  readonly timer: { stop(): void };
+}
+
+interface ProbeOutput {
+  createHead(path: string): { readonly id: number; readonly method: number };
+  write(write: (transport: Transport) => void): void;
+}
+
+export class Probes {
+  readonly #output: ProbeOutput;
+  readonly #pending = new Map<number, PendingProbe>();
+  #isClosed = false;
+
+  constructor(output: ProbeOutput) {
+    this.#output = output;
+  }
+
+  send(request: ProbeRequest, listener: ProbeListener): void {
+    if (this.#isClosed) {
+      listener.onFailure(errClosed);
+      return;
+    }
+
+    const { message = emptyBytes, isStream = false, requiresLeader = false } = request;
+    const { timeoutMs = timeoutMsDefault } = request;
+    const { id, method } = this.#output.createHead(request.path);
+    const timer = quietTimer(() => this.#onTimeout(id), timeoutMs);
+    this.#pending.set(id, { listener, isStream, timer });
+
+    this.#output.write((transport) => {
+      if (isStream) {
+        transport.open({ id, method, creditBytes, flags: 0 });
+        transport.message(id, message);
+      } else {
+        transport.call({ id, method, timeoutMs, requiresLeader }, message);
+      }
+    });
+  }
+
+  /** @throws {EtcdError} */
+  request(request: ProbeRequest): Promise<Uint8Array> {
+    return new Promise((resolve, reject) => {
+      this.send(request, {
+        onResponse: (message) => resolve(copyBytes(message)),
+        onFailure: ({ code, message }) => reject(new EtcdError(code, message)),
+      });
+    });
+  }
+
+  onResponse(id: number, message: Uint8Array): void {
+    const probe = this.#take(id);
+    if (probe?.isStream) this.#cancel(id);
+    probe?.listener.onResponse?.(message);
+  }
+
+  /** @returns false if the ID is not that of a pending probe. */
+  onFailure(id: number, failure: Failure): boolean {
+    const probe = this.#take(id);
+    probe?.listener.onFailure(failure);
+    return probe !== undefined;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const id of [...this.#pending.keys()]) this.onFailure(id, errClosed);
+  }
+
+  #onTimeout(id: number): void {
+    this.#cancel(id);
+    this.onFailure(id, deadlineExceeded());
+  }
+
+  #cancel(id: number): void {
+    this.#output.write((transport) => transport.cancel(id));
+  }
+
+  #take(id: number): PendingProbe | undefined {
+    const probe = this.#pending.get(id);
+    this.#pending.delete(id);
+    probe?.timer.stop();
+    return probe;
+  }
+}

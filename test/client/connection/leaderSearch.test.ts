@@ -1,0 +1,304 @@
+// A client with one address that leads to several members.
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import {
+  type EtcdError,
+  errLearnerRejects,
+  errNoLeader,
+  errPermissionDenied,
+  errTimeout,
+} from "../../../src/base/errors.ts";
+import type { CallError } from "../../../src/client/callError.ts";
+import {
+  type RoutingOptions,
+  SocketChannel,
+} from "../../../src/client/connection/socketChannel.ts";
+import { bytes, put, range, text, watchPath } from "../fakeMember.ts";
+import { BalancedMember, FakeBalancer, useVirtualTime } from "./fakeBalancer.ts";
+
+interface Setup {
+  readonly announcesLeader?: boolean;
+  readonly routing?: RoutingOptions;
+  /** The members that the connections reach, in rotation. */
+  readonly order?: readonly ("a" | "b" | "c")[];
+  /** Gives the client the address of each member instead. */
+  readonly hasAllEndpoints?: boolean;
+}
+
+async function start(t: TestContext, setup: Setup = {}) {
+  const { announcesLeader = true, routing, order = ["a", "b", "c"] } = setup;
+  const pass = useVirtualTime(t);
+  const members = {
+    a: new BalancedMember("a"),
+    b: new BalancedMember("b"),
+    c: new BalancedMember("c"),
+  };
+  for (const member of Object.values(members)) member.announcesLeader = announcesLeader;
+
+  const balancer = new FakeBalancer(order.map((name) => members[name]));
+  const urls = setup.hasAllEndpoints ? order : ["balancer"];
+  const channel = new SocketChannel(urls, balancer.dial, {}, routing);
+  t.after(() => channel.close());
+  await pass(0);
+
+  /** Starts a call. Its outcome is "pending", the member's name, or the error. */
+  const call = (request: string, path = put) => {
+    const result: { outcome: string | CallError } = { outcome: "pending" };
+    channel.unary(path, bytes(request)).then(
+      (response) => {
+        result.outcome = text(response);
+      },
+      (error: CallError) => {
+        result.outcome = error;
+      },
+    );
+    return result;
+  };
+
+  /** Writes every 100 ms. @returns the outcome of the last write. */
+  const writeFor = async (durationMs: number): Promise<string> => {
+    let last = call("write");
+    for (let ms = 0; ms < durationMs; ms += 100) {
+      last = call("write");
+      await pass(100);
+    }
+    return typeof last.outcome === "string" ? last.outcome : last.outcome.message;
+  };
+
+  const open = (followsLeader: boolean) => {
+    const stream = { isEnded: false };
+    const onEnd = (): void => {
+      stream.isEnded = true;
+    };
+    channel.stream(watchPath, { onMessage: () => {}, onEnd }, { followsLeader });
+    return stream;
+  };
+
+  return { ...members, balancer, pass, call, writeFor, open };
+}
+
+function assertMaybeApplied({ outcome }: { readonly outcome: string | CallError }): void {
+  assert.ok(typeof outcome !== "string", `the call is ${outcome}`);
+  assert.equal(outcome.maybeApplied, true);
+}
+
+for (const announcesLeader of [true, false]) {
+  const transport = announcesLeader ? "WebSocket" : "gRPC";
+
+  test(`${transport}: a client leaves a member without a leader, and repeats no write`, async (t) => {
+    const { a, b, pass, call, writeFor, open } = await start(t, { announcesLeader });
+    const write = call("slow");
+    const watch = open(true);
+    const download = open(false);
+
+    a.setLeader(false);
+    await pass(2_000);
+
+    assertMaybeApplied(write);
+    assert.equal(watch.isEnded, true);
+    assert.equal(download.isEnded, false);
+    assert.deepEqual(b.requests, []);
+    assert.equal(await writeFor(100), "b");
+  });
+
+  test(`${transport}: a healthy cluster and a short election cause no dial`, async (t) => {
+    const { a, balancer, pass, writeFor, open } = await start(t, { announcesLeader });
+    const watch = open(true);
+    await pass(10_000);
+
+    a.setLeader(false);
+    await writeFor(300);
+    a.setLeader(true);
+    await pass(10_000);
+
+    assert.equal(balancer.dialCount, 1);
+    assert.equal(watch.isEnded, false);
+  });
+
+  test(`${transport}: a client leaves a frozen member that is also dialled again`, async (t) => {
+    const order = ["a", "a", "a", "b"] as const;
+    const { a, pass, call, writeFor, open } = await start(t, { announcesLeader, order });
+    const watch = open(true);
+
+    a.isFrozen = true;
+    const write = call("write");
+    await pass(4_500);
+
+    assertMaybeApplied(write);
+    assert.equal(watch.isEnded, true);
+    assert.equal(await writeFor(100), "b");
+  });
+}
+
+test("the old connection closes after a move, and each candidate tries another address", async (t) => {
+  const { a, b, balancer, writeFor } = await start(t, { order: ["a", "a", "a", "b"] });
+
+  a.setLeader(false);
+
+  assert.equal(await writeFor(2_000), "b");
+  assert.equal(a.connections.size, 0);
+  assert.equal(b.connections.size, 1);
+  assert.deepEqual(balancer.firstAddresses, [0, 1, 2, 3]);
+});
+
+const unsuitableMembers: readonly { kind: string; change: Partial<BalancedMember> }[] = [
+  { kind: "a member of another cluster", change: { clusterId: "c2" } },
+  { kind: "a member with another history", change: { historyId: "h2" } },
+  { kind: "a member without a leader", change: { hasLeader: false } },
+  { kind: "a member under repair", change: { rejection: errNoLeader } },
+  { kind: "a learner", change: { rejection: errLearnerRejects } },
+  { kind: "a member that times out", change: { rejection: errTimeout } },
+];
+
+for (const { kind, change } of unsuitableMembers) {
+  test(`a client does not move to ${kind}`, async (t) => {
+    const { a, b, writeFor } = await start(t);
+    Object.assign(b, change);
+
+    a.setLeader(false);
+
+    assert.equal(await writeFor(2_000), "c");
+    assert.deepEqual(b.requests, []);
+    assert.equal(b.connections.size, 0);
+  });
+}
+
+test("a client moves to a member that denies its user the test read", async (t) => {
+  const { a, b, writeFor } = await start(t);
+  b.rejection = errPermissionDenied;
+
+  a.setLeader(false);
+
+  assert.equal(await writeFor(1_000), errPermissionDenied.message);
+});
+
+const rejections: readonly { error: EtcdError; dialCount: number }[] = [
+  { error: errNoLeader, dialCount: 2 },
+  { error: errLearnerRejects, dialCount: 2 },
+  { error: errTimeout, dialCount: 1 },
+];
+
+for (const { error, dialCount } of rejections) {
+  const verb = dialCount > 1 ? "leaves" : "keeps";
+  test(`a client ${verb} a member that has a leader but responds "${error.message}"`, async (t) => {
+    const { a, balancer, writeFor } = await start(t);
+
+    a.rejection = error;
+    await writeFor(3_000);
+
+    assert.equal(balancer.dialCount, dialCount);
+  });
+}
+
+test("a client stays if its member finds a leader while the candidate is tested", async (t) => {
+  const { a, b, pass, call } = await start(t);
+  const write = call("slow");
+  const accept = b.accept.bind(b);
+  b.accept = (listener) => {
+    a.hasLeader = true;
+    accept(listener);
+  };
+  a.announcesLeader = false;
+
+  a.setLeader(false);
+  await pass(3_000);
+
+  assert.equal(write.outcome, "pending");
+  assert.equal(b.connections.size, 0);
+});
+
+test("without a quorum, an idle client keeps its connection and dials rarely", async (t) => {
+  const { a, b, c, balancer, pass, call, writeFor } = await start(t);
+
+  for (const member of [a, b, c]) member.setLeader(false);
+  await pass(60_000);
+
+  assert.ok(balancer.dialCount <= 5, `${balancer.dialCount} dials`);
+  const read = call("serializable", range);
+  await pass(0);
+  assert.equal(read.outcome, "a");
+
+  // A request ends the long pause.
+  for (const member of [b, c]) member.setLeader(true);
+  assert.match(await writeFor(3_000), /^[bc]$/);
+});
+
+test("without a quorum, a busy client dials less and less often", async (t) => {
+  const { a, b, c, balancer, pass, open } = await start(t);
+  open(true);
+  for (const member of [a, b, c]) member.setLeader(false);
+  await pass(30_000);
+  const earlierCount = balancer.dialCount;
+
+  await pass(60_000);
+
+  const count = balancer.dialCount - earlierCount;
+  assert.ok(count >= 4 && count <= 9, `${count} dials`);
+});
+
+test("a pinned connection stays with its member", async (t) => {
+  const { a, balancer, writeFor } = await start(t, { routing: { isPinned: true } });
+
+  a.setLeader(false);
+
+  assert.equal(await writeFor(3_000), errNoLeader.message);
+  assert.equal(balancer.dialCount, 1);
+});
+
+test("with all endpoints over gRPC, a client uses another connection without a dial", async (t) => {
+  const setup = { announcesLeader: false, hasAllEndpoints: true };
+  const { a, balancer, pass, call, writeFor, open } = await start(t, setup);
+  const write = call("slow");
+  const watch = open(true);
+
+  a.setLeader(false);
+  await pass(2_000);
+
+  assertMaybeApplied(write);
+  assert.equal(watch.isEnded, true);
+  assert.equal(await writeFor(100), "b");
+  assert.equal(balancer.dialCount, 3);
+});
+
+test("a write on a silent connection fails early only if another member serves", async (t) => {
+  const setup = { announcesLeader: false, hasAllEndpoints: true };
+  const { a, b, c, pass, call } = await start(t, setup);
+  for (const member of [a, b, c]) member.isFrozen = true;
+  const write = call("write");
+
+  await pass(15_000);
+  assert.equal(write.outcome, "pending");
+
+  for (const member of [b, c]) member.isFrozen = false;
+  await pass(3_000);
+  assertMaybeApplied(write);
+});
+
+test("a large write has time for its upload on a silent connection", async (t) => {
+  const { a, pass, call } = await start(t);
+
+  a.isFrozen = true;
+  const write = call("x".repeat(1_000_000));
+  await pass(25_000);
+
+  assert.equal(write.outcome, "pending");
+});
+
+test("a command's write and download outlast its watch on a silent connection", async (t) => {
+  const { a, pass, call, open } = await start(t, { routing: { abandonMsMin: 8_000 } });
+  const watch = open(true);
+  const download = open(false);
+
+  a.isFrozen = true;
+  const write = call("write");
+  await pass(7_000);
+
+  assert.equal(watch.isEnded, true);
+  assert.equal(download.isEnded, false);
+  assert.equal(write.outcome, "pending");
+
+  await pass(2_000);
+
+  assert.equal(download.isEnded, true);
+  assertMaybeApplied(write);
+});
