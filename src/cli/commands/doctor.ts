@@ -13,6 +13,7 @@ import { Inquiry } from "../doctor/inquiry.ts";
 import { memoryNotes } from "../doctor/memory.ts";
 import { arbiterNotes, drillNotes, settingNotes, slowedClientNotes } from "../doctor/notes.ts";
 import { policyProblems } from "../doctor/policies.ts";
+import { assessTolerance } from "../doctor/quorum.ts";
 import { problemLines, reportLines } from "../doctor/report.ts";
 import { diagnoseSeveral } from "../doctor/severalClusters.ts";
 import { surveySpace } from "../doctor/space.ts";
@@ -65,7 +66,7 @@ async function reportWait(call: Call, { reasons }: ClientWait): Promise<void> {
   const problems = waitProblems(reasons);
   await call.print({
     simple: () => problemLines(problems).slice(1),
-    json: () => ({ members: [], failuresTolerated: -1, problems, notes: [], skipped: [] }),
+    json: () => ({ members: [], ...assessTolerance([]), problems, notes: [], skipped: [] }),
   });
   failOn(problems);
 }

@@ -1,8 +1,7 @@
-// Derives a cluster's fault tolerance and its problems from the state of its members.
+// Derives a cluster's problems from the state of its members.
 
 import { reasonIndexFull } from "../../base/errors.ts";
 import { nearlyFullShare, type SpaceAdvice } from "../../protocol/usage/advice.ts";
-import { majorityOf } from "../../raft/quorum.ts";
 import type { CommandText } from "../output/printedCommand.ts";
 import { agreementProblems, hasOtherHistory } from "./agreement.ts";
 import { clientCertificateProblems } from "./clientCertificates.ts";
@@ -12,7 +11,16 @@ import { connectionRemedy } from "./connectionRemedy.ts";
 import { diskProblems } from "./disks.ts";
 import type { MemberState, Status } from "./memberState.ts";
 import { leaseProblems, memoryProblems } from "./memory.ts";
-import { mayLackLink, tunnelProblems } from "./tunnels.ts";
+import {
+  cannotVote,
+  hasLeader,
+  isReachedByPeer,
+  isRepairError,
+  isStuck,
+  observeAvailability,
+} from "./observations.ts";
+import { assessTolerance, quorumProblems, type Tolerance } from "./quorum.ts";
+import { tunnelProblems } from "./tunnels.ts";
 
 const syncMsMax = 100;
 /** Until all syncs together have taken this long, a few delayed ones can decide their mean. */
@@ -25,16 +33,10 @@ const tolerantVotersMin = 3;
 const certificateDaysMin = 14;
 const quotaPercentMax = 100 * nearlyFullShare;
 
-/** The recoveries, beginning with the one that loses the fewest writes. */
-const quorumRemedy =
-  'First start or reconnect the other voters, which loses nothing. If a majority cannot return, continue with the survivor that has the newest log, which loses only the writes that it had not received: follow "The majority" in the recovery guide. Restore a backup or a snapshot only if no member has its data.';
-
 type Members = readonly MemberState[];
 
-export type Diagnosis = {
+export type Diagnosis = Tolerance & {
   readonly members: Members;
-  /** How many more voters may fail, whichever they are. It is -1 without a quorum. */
-  readonly failuresTolerated: number;
   readonly problems: readonly Problem[];
 };
 
@@ -53,12 +55,7 @@ export function diagnose(
   const commandText: CommandText = (...words) => `"${unquoted(...words)}"`;
 
   const voters = members.filter(({ isLearner }) => !isLearner);
-  const working = voters.filter(
-    (voter) => isWorking(voter, members) && acceptsEntries(voter, members) !== false,
-  );
-  const quorum = majorityOf(voters.length);
-  const mayHaveQuorum = working.length + voters.filter((one) => one.isUnchecked).length >= quorum;
-  const failuresTolerated = Math.max(computeTolerance(working, quorum), mayHaveQuorum ? 0 : -1);
+  const tolerance = assessTolerance(members);
 
   // One compaction applies to all members, and repeating it fails, so it is suggested only once.
   let isSuggested = false;
@@ -71,7 +68,7 @@ export function diagnose(
   // A member with another history is skipped: remedies for its symptoms would not help, or would
   // lose its data.
   const agreeing = members.filter((member) => !hasOtherHistory(member, members));
-  const hasQuorum = failuresTolerated >= 0;
+  const hasQuorum = tolerance.hasQuorum === "yes";
   const problems = agreeing.flatMap((member) => [
     ...memberProblems(member, agreeing, { commandText, freeSpace, hasQuorum }),
     ...diskProblems(member),
@@ -80,19 +77,11 @@ export function diagnose(
     ...linkProblems(member, agreeing),
   ]);
 
-  if (!hasQuorum) {
-    const hasKnownCause = voters.some(
-      (voter) =>
-        voter.awaitsConversion ||
-        (voter.status && cannotVote(voter.status)) ||
-        isStuck(voter, members),
-    );
-    problems.unshift({
-      problem: `There is no quorum: ${working.length} of ${voters.length} voters are available.`,
-      remedy: hasKnownCause ? "Resolve the problems of the voters below." : quorumRemedy,
-    });
-  }
-  problems.unshift(...agreementProblems(members), ...copyProblems(members));
+  problems.unshift(
+    ...agreementProblems(members),
+    ...copyProblems(members),
+    ...quorumProblems(members, tolerance),
+  );
   problems.push(...recoveryProblems(voters, isOfInit), ...settingProblems(members));
   problems.push(...memoryProblems(members), ...leaseProblems(members, commandText));
   problems.push(...clientCertificateProblems(members));
@@ -107,7 +96,7 @@ export function diagnose(
     });
   }
 
-  return { members, failuresTolerated, problems };
+  return { members, ...tolerance, problems };
 }
 
 /**
@@ -135,20 +124,19 @@ export const isDrill = (members: Members): boolean => members.some(({ status }) 
 export const computeLag = ({ appliedIndex }: Status, members: Members): number =>
   Math.max(appliedIndex, ...members.map(({ status }) => status?.commitIndex ?? 0)) - appliedIndex;
 
+/** The member that has the median of the known clocks. */
+function findReferenceClock(members: Members): MemberState | undefined {
+  const earliestMs = ({ status }: MemberState): number => status?.clockOffsetMs?.[0] ?? 0;
+  const known = members.filter(({ status }) => status?.clockOffsetMs !== undefined);
+  return known.sort((a, b) => earliestMs(a) - earliestMs(b))[known.length >> 1];
+}
+
 /** The difference from the median clock that measurement error cannot explain. */
 export function computeSkewMs({ clockOffsetMs }: Status, members: Members): number | undefined {
-  const all = members.flatMap(({ status }) =>
-    status?.clockOffsetMs ? [status.clockOffsetMs] : [],
-  );
-  const median = all.sort(([a], [b]) => a - b)[all.length >> 1];
+  const median = findReferenceClock(members)?.status?.clockOffsetMs;
   if (clockOffsetMs === undefined || median === undefined) return undefined;
   return Math.round(Math.max(0, clockOffsetMs[0] - median[1], median[0] - clockOffsetMs[1]));
 }
-
-const isRepairError = (text: string): boolean => text.includes("is being repaired");
-
-const cannotVote = ({ writeObstacle, errors }: Status): boolean =>
-  writeObstacle === "disk stalled" || writeObstacle === "disk full" || errors.some(isRepairError);
 
 /**
  * A sync's time includes the wait for the member's thread, which is busy after a start. A small
@@ -157,27 +145,10 @@ const cannotVote = ({ writeObstacle, errors }: Status): boolean =>
 const hasSlowDisk = ({ syncMs = 0, syncTotalMs = 0, fastSyncs = 0 }: Status): boolean =>
   syncMs > syncMsMax && (fastSyncs === 0 || syncTotalMs >= syncSampleMsMin);
 
-/** A member that cannot be queried from here, as behind NAT, works if a working peer reaches it. */
-function isWorking({ id, status }: MemberState, members: Members): boolean {
-  if (status !== undefined) return status.leader !== "0" && !cannotVote(status);
-  return members.some(
-    ({ status: peer }) => peer?.leader !== "0" && (peer?.links[id]?.state ?? "down") !== "down",
-  );
-}
-
-/** What the leader has observed; undefined if it was not reached, or does not report that. */
-export const acceptsEntries = ({ id }: MemberState, members: Members): boolean | undefined =>
-  members.map(({ status }) => status?.acceptingPeers?.[id]).find((one) => one !== undefined);
-
-/** The leader has a link to the member, but gets no acknowledgements. */
-const isStuck = ({ id }: MemberState, members: Members): boolean =>
-  members.some(
-    ({ status }) => status?.acceptingPeers?.[id] === false && status.links[id]?.state !== "down",
-  );
-
 /** Reports nothing if the member itself reports the cause, or is receiving a snapshot. */
 function* replicationProblems(member: MemberState, members: Members): Generator<Problem> {
-  if (!isStuck(member, members) || !isWorking(member, members)) return;
+  if (!isStuck(member, members)) return;
+  if (member.status && (!hasLeader(member) || cannotVote(member.status))) return;
   if (members.some(({ status }) => status?.operations?.some(({ peer }) => peer === member.id))) {
     return;
   }
@@ -188,26 +159,10 @@ function* replicationProblems(member: MemberState, members: Members): Generator<
   };
 }
 
-/**
- * Returns a lower bound on the tolerated failures. After any f failures, one of the f + 1 best
- * connected voters remains, and has lost at most f of its direct links.
- */
-function computeTolerance(voters: Members, quorum: number): number {
-  if (voters.length < quorum) return -1;
-
-  const isDirect = (from: MemberState, to: MemberState): boolean =>
-    (from.status?.links[to.id]?.state ?? "direct") === "direct" && !mayLackLink(from, to, voters);
-  // Each count includes the voter itself, as the quorum does.
-  const directLinkCounts = voters
-    .map((a) => voters.filter((b) => isDirect(a, b) && isDirect(b, a)).length)
-    .sort((a, b) => b - a);
-  const tolerated = directLinkCounts.findLastIndex((count, failures) => count - failures >= quorum);
-  return Math.max(0, tolerated);
-}
-
 interface RemedyContext {
   readonly commandText: CommandText;
   readonly freeSpace: (status: Status) => string;
+  /** Whether the cluster is known to have a quorum. */
   readonly hasQuorum: boolean;
 }
 
@@ -222,7 +177,7 @@ function* memberProblems(
     return;
   }
   if (status === undefined) {
-    if (member.isUnchecked || (member.isArbiter && isWorking(member, members))) return;
+    if (member.isUnchecked || member.isArbiter) return;
     const remedy = unreachableRemedy(member, members, hasQuorum);
     yield { problem: `${name} is unreachable: ${error}.`, remedy };
     return;
@@ -259,12 +214,12 @@ function* memberProblems(
     ],
     [
       lag > lagEntriesMax,
-      `is ${lag} entries behind`,
+      `is at least ${lag} entries behind`,
       "If it does not catch up, check its disk, CPU and bandwidth.",
     ],
     [
       skewMs > skewMsMax,
-      `has a clock skew of at least ${skewMs} ms`,
+      `has a clock skew of at least ${skewMs} ms, compared with ${findReferenceClock(members)?.name}`,
       "Synchronize the clocks with NTP.",
     ],
   ];
@@ -306,16 +261,18 @@ function unreachableRemedy(member: MemberState, members: Members, hasQuorum: boo
   const remedy = connectionRemedy(member.error);
   if (remedy !== undefined) return remedy;
 
-  if (isWorking(member, members)) {
+  if (isReachedByPeer(member, members)) {
     const addressRemedy = member.tunnel
       ? "Check its --tunnel and the proxy."
       : "Check --advertise-client-urls, or add a reachable address to --endpoints. If it is behind NAT, run doctor on its host.";
     return `Its peers still reach it. ${addressRemedy}`;
   }
 
-  return hasQuorum
-    ? "Start the member and check its log. If it is permanently lost, remove and replace it."
-    : "Start the member and check its log. Keep its data directory, which may have the only copy of the latest writes.";
+  const start = "Start the member if it is stopped, and check its log.";
+  if (hasQuorum && observeAvailability(member, members) === "no") {
+    return `The leader does not reach it either. ${start} If it is permanently lost, remove and replace it.`;
+  }
+  return `It is unknown whether it is running, so run doctor on its host. ${start} Keep its data directory, which may have the only copy of the latest writes.`;
 }
 
 function freeSpaceRemedy(
@@ -370,7 +327,7 @@ function* expiryProblems(subject: string, days: number | undefined): Generator<P
 /** Each pair is reported once. Links to a member that is down are not separate problems. */
 function* linkProblems(from: MemberState, members: Members): Generator<Problem> {
   for (const to of members.slice(members.indexOf(from) + 1)) {
-    if ([from, to].some((end) => !end.status && !isWorking(end, members))) continue;
+    if ([from, to].some((end) => !end.status && !isReachedByPeer(end, members))) continue;
 
     const links = [from.status?.links[to.id], to.status?.links[from.id]];
     const subject = `The link between ${from.name} and ${to.name}`;

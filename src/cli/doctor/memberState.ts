@@ -51,6 +51,8 @@ export type Status = {
   readonly version: string;
   /** Whether /metrics was unreadable. `version` is then the etcd API's, not Quorlet's release. */
   readonly lacksMetrics?: true;
+  /** Whether /readyz was unreadable, so that `writeObstacle` is unknown unless it is set. */
+  readonly lacksReadiness?: true;
   readonly historyId?: string | undefined;
   /** How the history began, if not with an empty cluster: "restore" or "force-new-cluster". */
   readonly recoveryMethod?: string | undefined;
@@ -82,7 +84,7 @@ export type Status = {
   /** Why writes through this member make no progress. */
   readonly writeObstacle?: (typeof writeObstacles)[number] | undefined;
 
-  /** The link to each peer, by the peer's ID. */
+  /** The link to each peer, by the peer's ID. A link without an entry is unknown. */
   readonly links: Readonly<Record<string, Link | undefined>>;
   /** For each peer ID, whether that peer acknowledges entries. Only a leader reports this. */
   readonly acceptingPeers?: Readonly<Record<string, boolean | undefined>>;

@@ -58,9 +58,17 @@ export function* memoryProblems(members: readonly MemberState[]): Generator<Prob
   );
   const fullVoterCount = full.filter(({ isLearner }) => !isLearner).length;
   const stopsWrites = voterCount - fullVoterCount < majorityOf(voterCount);
+  const uncheckedVoterCount = members.filter(
+    ({ isLearner, status }) => !isLearner && (status === undefined || status.lacksMetrics),
+  ).length;
+  const mayStopWrites = voterCount - fullVoterCount - uncheckedVoterCount < majorityOf(voterCount);
 
   for (const { name, isLearner, status, budgetBytes, indexBytes, indexBytesMax } of full) {
     let effect = "The cluster keeps accepting writes, so this member may run out of memory.";
+    if (mayStopWrites && !isLearner) {
+      effect =
+        "It is unknown whether the other voters have enough memory to keep accepting writes.";
+    }
     if (stopsWrites && !isLearner) effect = "At 100%, the cluster rejects writes with NOSPACE.";
     if (status?.errors.includes(reasonIndexFull)) effect = "It has raised the alarm NOSPACE.";
     yield {

@@ -3,8 +3,9 @@
 import { escapeControls } from "../../base/text/controlCharacters.ts";
 import { slowedText } from "../metrics/slowedClients.ts";
 import type { CommandText } from "../output/printedCommand.ts";
-import { acceptsEntries, isDrill } from "./diagnosis.ts";
+import { isDrill } from "./diagnosis.ts";
 import type { MemberState } from "./memberState.ts";
+import { acceptsEntries } from "./observations.ts";
 
 const disabledSettings = [
   {

@@ -8,6 +8,8 @@ import type { Skipped } from "./inquiry.ts";
 export interface Pages {
   readonly metrics: Page | undefined;
   readonly readiness: Page | undefined;
+  /** Whether the member should have served the readiness page, but has not. */
+  readonly lacksReadiness: boolean;
   readonly skipped: readonly Skipped[];
 }
 
@@ -43,7 +45,8 @@ export async function readPages(
   }
   // etcd's page, which its older releases lack, reports no faults of the disk.
   const isEtcd = !(metrics instanceof Failure) && !/^quorlet_/m.test(metrics.text);
-  if (readiness instanceof Failure && !isEtcd) {
+  const lacksReadiness = readiness instanceof Failure && !isEtcd;
+  if (lacksReadiness) {
     skipped.push({
       checks: "stalled disk and stalled commits",
       reason: `cannot read /readyz: ${readiness.message}`,
@@ -53,6 +56,7 @@ export async function readPages(
   return {
     metrics: metrics instanceof Failure ? undefined : metrics,
     readiness: readiness instanceof Failure ? undefined : readiness,
+    lacksReadiness,
     skipped,
   };
 }

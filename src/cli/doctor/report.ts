@@ -7,16 +7,18 @@ import type { Problem } from "./comparison.ts";
 import { computeLag, computeSkewMs, type Diagnosis } from "./diagnosis.ts";
 import type { Skipped } from "./inquiry.ts";
 import type { Link, MemberState } from "./memberState.ts";
+import type { Tolerance } from "./quorum.ts";
 
 const nameWidthMax = 16;
 /** A wider matrix continues in another block. */
 const matrixColumnsMax = 3;
 
 export function reportLines(
-  { members, failuresTolerated, problems }: Diagnosis,
+  diagnosis: Diagnosis,
   paragraphs: readonly (readonly string[])[] = [],
   skipped: readonly Skipped[] = [],
 ): readonly string[] {
+  const { members, problems } = diagnosis;
   const lines = memberTable(members);
   for (let at = 0; members.length > 1 && at < members.length; at += matrixColumnsMax) {
     const peers = members.slice(at, at + matrixColumnsMax);
@@ -35,16 +37,27 @@ export function reportLines(
     lines.push("", `History ID: ${escapeControls([...historyIds].join())}`);
   }
 
-  if (failuresTolerated >= 0) {
-    const noun = failuresTolerated === 1 ? "failure" : "failures";
-    lines.push("", `The cluster can survive ${failuresTolerated} more voter ${noun}.`);
-  }
+  lines.push(...toleranceLines(diagnosis));
   if (skipped.length > 0) {
     lines.push("This result is incomplete, because some checks could not be made.");
   } else if (problems.length === 0) {
     lines.push("No problems found.");
   }
   return [...lines, ...skippedLines(skipped), ...problemLines(problems, ...paragraphs)];
+}
+
+/** A missing quorum is listed among the problems instead. */
+function toleranceLines(tolerance: Tolerance): readonly string[] {
+  const { hasQuorum, failuresTolerated, mayTolerateMore } = tolerance;
+  if (failuresTolerated < 0) return [];
+  if (hasQuorum === "unknown") {
+    return ["", "The cluster has a leader, but it is unknown how many voters are available."];
+  }
+
+  const noun = failuresTolerated === 1 ? "failure" : "failures";
+  const claim = `The cluster can survive ${failuresTolerated} more voter ${noun}`;
+  if (!mayTolerateMore) return ["", `${claim}.`];
+  return ["", `${claim}, as far as doctor could check.`, "Whether it can survive more is unknown."];
 }
 
 /** Members that lack the same checks for the same reason are listed together. */

@@ -8,10 +8,17 @@ import type { Report } from "../output/report.ts";
 import { agreementProblems } from "./agreement.ts";
 import { waitProblems } from "./clientWait.ts";
 import type { Problem } from "./comparison.ts";
-import { diagnose, isDrill } from "./diagnosis.ts";
+import { isDrill } from "./diagnosis.ts";
 import type { Inquiry } from "./inquiry.ts";
+import { assessTolerance, type Tolerance } from "./quorum.ts";
 import { memberTable, problemLines, skippedLines } from "./report.ts";
 import type { SurveyedCluster } from "./survey.ts";
+
+const quorumSentences = {
+  yes: "It has a quorum.",
+  no: "It has no quorum.",
+  unknown: "It is unknown whether it has a quorum.",
+} as const;
 
 export function diagnoseSeveral(
   clusters: readonly SurveyedCluster[],
@@ -30,26 +37,28 @@ export function diagnoseSeveral(
     ...waitProblems(waitingEndpoints),
   ];
 
-  const all = clusters.map((cluster) => {
-    const { failuresTolerated } = diagnose(cluster.members);
-    return { ...cluster, failuresTolerated };
-  });
-  const { members = [], failuresTolerated = -1 } = all[0] ?? {};
+  const all = clusters.map((cluster) => ({ ...cluster, ...assessTolerance(cluster.members) }));
+  const members = all[0]?.members ?? [];
   const report = {
     simple: () => [
       ...all.flatMap(clusterLines).slice(1),
       ...skippedLines(skipped),
       ...problemLines(problems, []),
     ],
-    json: () => ({ members, failuresTolerated, clusters: all, problems, notes: [], skipped }),
+    json: () => ({
+      members,
+      ...assessTolerance(members),
+      clusters: all,
+      problems,
+      notes: [],
+      skipped,
+    }),
   };
   return { report, problems };
 }
 
-function clusterLines(
-  cluster: SurveyedCluster & { readonly failuresTolerated: number },
-): readonly string[] {
-  const { members, urls, failuresTolerated } = cluster;
+function clusterLines(cluster: SurveyedCluster & Tolerance): readonly string[] {
+  const { members, urls, hasQuorum } = cluster;
   const [method] = members.flatMap(({ status }) => status?.recoveryMethod ?? []);
 
   const sentences = [`At ${urls.join(", ")}: ${idsText(cluster)}.`];
@@ -57,7 +66,7 @@ function clusterLines(
     const recovery = method === "restore" ? "a restore" : `--${method}`;
     sentences.push(`It began with ${isDrill(members) ? "a drill" : recovery}.`);
   }
-  if (members.length > 0) sentences.push(`It has ${failuresTolerated < 0 ? "no" : "a"} quorum.`);
+  if (members.length > 0) sentences.push(quorumSentences[hasQuorum]);
 
   return ["", wrap(escapeControls(sentences.join(" ")), 0), "", ...memberTable(members)];
 }

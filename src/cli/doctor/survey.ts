@@ -204,7 +204,7 @@ function buildMemberStates(
   // Of several URLs of a member, the last one with the most pages counts.
   const rank = ({ metrics, readiness }: Sample): number => (metrics ? 2 : 0) + (readiness ? 1 : 0);
   for (const sample of clusterSamples.toSorted((a, b) => rank(a) - rank(b))) {
-    const { url, historyId, message, metrics, readiness } = sample;
+    const { url, historyId, message, metrics, readiness, lacksReadiness } = sample;
     const id = headerOf(message).memberId.toString(16);
     // Without a leader, the readiness check fails for that reason instead.
     const writeObstacle = /^quorlet_disk_full 1$/m.test(metrics?.text ?? "")
@@ -214,7 +214,14 @@ function buildMemberStates(
 
     skippedById.set(id, sample.skipped);
     const status = parseStatus(message, metrics, { id, ids });
-    statuses.set(id, { ...status, ...compared, historyId, writeObstacle, url });
+    statuses.set(id, {
+      ...status,
+      ...compared,
+      ...(lacksReadiness && { lacksReadiness }),
+      historyId,
+      writeObstacle,
+      url,
+    });
     if (compared.instance) {
       const urls = instanceUrls.get(id) ?? new Map<string, string>();
       urls.set(compared.instance.id, url);
@@ -223,7 +230,7 @@ function buildMemberStates(
   }
 
   const errorAt = (url: string | undefined): string => {
-    if (!url) return "it has never started, or is an arbiter that no member reaches";
+    if (!url) return "it has no client URL, so it has never started or is an arbiter";
     const sample = samples.get(url);
     return sample instanceof Failure ? sample.message : `${url} leads to another member`;
   };

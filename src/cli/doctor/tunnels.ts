@@ -1,4 +1,4 @@
-// Findings about tunnels, and about the members behind NAT that depend on them.
+// Findings about tunnels.
 import { tunnelErrorText } from "../../protocol/net/tunnelUrl.ts";
 import type { Problem } from "./comparison.ts";
 import type { Skipped } from "./inquiry.ts";
@@ -29,13 +29,3 @@ export function* uncheckedTunnels(members: readonly MemberState[]): Generator<Sk
     };
   }
 }
-
-/** In a cluster that needs a tunnel, two members without a response may both be behind NAT. */
-export const mayLackLink = (
-  a: MemberState,
-  b: MemberState,
-  members: readonly MemberState[],
-): boolean =>
-  a !== b &&
-  [a, b].every(({ status, tunnel }) => status === undefined && tunnel === undefined) &&
-  members.some(({ tunnel }) => tunnel !== undefined);

@@ -25,11 +25,12 @@ function membersWith(first: Partial<Status>, count = 3): MemberState[] {
     links,
     clockOffsetMs: [60_000, 60_010],
   };
+  const acceptingPeers = Object.fromEntries(ids.map((id) => [id, true]));
   return ids.map((id) => ({
     id,
     name: `m${id}`,
     isLearner: false,
-    status: { ...healthy, ...(id === "1" && first) },
+    status: { ...healthy, ...(id === "2" && { acceptingPeers }), ...(id === "1" && first) },
   }));
 }
 
@@ -51,7 +52,7 @@ test("a member whose TLS handshake stalls is not to be replaced", () => {
     const others = membersWith({}).map(({ status, ...member }) =>
       member.id === "3" || !status
         ? { ...member, error }
-        : { ...member, status: { ...status, links: {} } },
+        : { ...member, status: { ...status, links: { 3: { state: "down" } } as const } },
     );
     return reportLines(diagnose(others, (words) => words)).join(" ");
   };
@@ -63,7 +64,7 @@ test("a member whose TLS handshake stalls is not to be replaced", () => {
 
 test("two members behind NAT depend on the member with the tunnel", () => {
   const members = membersWith({}).map(({ status, ...member }) =>
-    status && member.id === "1"
+    status && member.id === "2"
       ? { ...member, status, tunnel: { url: "tunnel+https://a.example.org:443" } }
       : { ...member, error: "connection refused" },
   );
@@ -101,7 +102,7 @@ test("each fault is reported as one problem", () => {
 });
 
 test("without a quorum, the recoveries are ordered by the writes that they lose", () => {
-  const members = membersWith({ leader: "0" }).map(({ status, ...member }, at) =>
+  const members = membersWith({ leader: "0", links: {} }).map(({ status, ...member }, at) =>
     at === 0 && status ? { ...member, status } : { ...member, error: "refused" },
   );
   const [first, ...others] = diagnose(members).problems.map(({ remedy }) => remedy);

@@ -29,7 +29,7 @@ async function loseMembers(cluster: ProcessCluster, version: string): Promise<vo
   await cluster.kill9(2);
   await shows(/ down\n.*survive 0 more.*m3 is unreachable.*Start the member/s);
   await cluster.kill9(1);
-  await shows(/There is no quorum/);
+  await shows(/responded \(m1\) have no quorum.*recovery\s+guide/s);
 }
 
 test("doctor reports the loss of Quorlet members", async () => {
