@@ -6,6 +6,7 @@ import type { MemberState } from "./memberState.ts";
 import {
   cannotVote,
   hasLeader,
+  isReachedByPeer,
   isStuck,
   type Observation,
   observeAvailability,
@@ -56,9 +57,11 @@ export function assessTolerance(members: Members): Tolerance {
 
   if (possiblyAvailable.length < quorum) {
     // Without a leader, the member list may be outdated, so even one silent voter may have a quorum.
-    const silentMin = members.some(hasLeader) ? quorum : 1;
-    const hasQuorum = silent.length >= silentMin || voters.length === 0 ? "unknown" : "no";
-    return { hasQuorum, failuresTolerated: -1, mayTolerateMore: hasQuorum === "unknown" };
+    const mayServeElsewhere = members.some(hasLeader)
+      ? silent.filter((voter) => !isReachedByPeer(voter, members)).length >= quorum
+      : silent.length > 0 || voters.length === 0;
+    const hasQuorum = mayServeElsewhere ? "unknown" : "no";
+    return { hasQuorum, failuresTolerated: -1, mayTolerateMore: mayServeElsewhere };
   }
 
   const least = computeTolerance(available, quorum, ["yes"]);
