@@ -90,13 +90,15 @@ export function App() {
       </header>
       <main>
         <h1 class="unseen">{view.title}</h1>
-        {isLive && <Banners session={session} />}
-        {!showsSampleLoad && <Problem text={session.sampleLoad.problem.value} />}
         {phase === "open" && <view.Body session={session} subject={route.subject} />}
         {phase === "connecting" && <Empty>Connecting… {session.connectionError}</Empty>}
         {phase === "needsLogin" && (
           <Login rejectedUser={credentials?.user} onLogIn={setCredentials} />
         )}
+        <div class="banners">
+          {isLive && <Banners session={session} />}
+          {!showsSampleLoad && <Problem text={session.sampleLoad.problem.value} />}
+        </div>
       </main>
     </>
   );

@@ -1,16 +1,22 @@
-// The state of the cluster in a few words, above every view.
+// The state of the cluster in a few words, and the banners for its problems.
 import { runbookText } from "../protocol/agreementText.ts";
 import { conflictRemedy } from "../protocol/historyConflict.ts";
+import type { SceneMember } from "../server/inspect/scene.ts";
 import { describeWriteObstacle, findSceneLeader, leaderTermOf } from "./drawing/story.ts";
 import { Problem } from "./kit/parts.tsx";
 import type { Session } from "./live/session.ts";
 import { NoSpaceAdvice } from "./usage/noSpace.tsx";
 
+function describeMissingLeader(members: readonly SceneMember[]): string {
+  if (!members.some(({ health }) => health === "up")) return "Cluster unreachable";
+  // The unreachable members may have a leader.
+  return members.some(({ health }) => health === "silent") ? "No leader reachable" : "No leader";
+}
+
 export function Status({ session }: { readonly session: Session }) {
   const scene = session.history.scenes.value.at(-1);
   const leader = scene && findSceneLeader(scene);
-  const isResponsive = scene?.members.some(({ health }) => health === "up");
-  const noLeaderText = isResponsive ? "No leader" : "Cluster unreachable";
+  const noLeaderText = describeMissingLeader(scene?.members ?? []);
 
   return (
     <>

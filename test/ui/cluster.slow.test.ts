@@ -51,6 +51,26 @@ describe("the dashboard shows a live cluster", { skip }, () => {
     }
   });
 
+  test("a banner is visible, and neither moves nor covers the fault buttons", async () => {
+    await using cluster = await Cluster.start({ ui: "write" });
+    const viewport = { width: 1366, height: 660 };
+    await using tab = await Tab.open(browser, `http://${cluster.endpoints[0]}`, { viewport });
+    await tab.waitForText("Killed members stay down.", "Members");
+    const before = await tab.button("Heal all").boundingBox();
+
+    await tab.button("Fill disk").click();
+    await tab.button("Start sample load").click();
+    const banner = tab.page.getByRole("alert").filter({ hasText: "m1 has a full disk." });
+    await banner.waitFor();
+    await tab.page.evaluate("scrollTo(0, 0)");
+
+    const box = (await banner.boundingBox()) ?? assert.fail("the banner is hidden");
+    const card = (await tab.card("Members").boundingBox()) ?? assert.fail("the card is hidden");
+    assert.deepEqual(await tab.button("Heal all").boundingBox(), before);
+    assert.ok(box.y + box.height <= viewport.height, "the banner is on the screen");
+    assert.ok(box.x >= card.x + card.width, "the banner is beside the buttons");
+  });
+
   test("the fault buttons inject faults, and the dashboard shows them", async (t) => {
     await using cluster = await Cluster.start({ ui: "write", changePolicy: { strict: false } });
     const { name, endpoint } = await cluster.leader();
@@ -139,6 +159,6 @@ describe("the dashboard shows a live cluster", { skip }, () => {
     await cluster.member(0).kill();
     await tab.waitForText("Cluster unreachable");
     await cluster.member(0).restart();
-    await tab.waitForText("m1 recovered", "Events");
+    await tab.waitForText("m1 is reachable again", "Events");
   });
 });

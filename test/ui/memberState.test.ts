@@ -9,7 +9,7 @@ import {
   describeMemberStatus,
   findSceneLeader,
 } from "../../src/ui/drawing/story.ts";
-import { memberState } from "../../src/ui/live/memberState.ts";
+import { chooseListing, memberState } from "../../src/ui/live/memberState.ts";
 
 const raft: RaftView = { role: "follower", term: 4, last: 1, commit: 1, applied: 1, tail: [4] };
 const sceneOf = (atMs: number, ...members: SceneMember[]): Scene => ({
@@ -72,17 +72,54 @@ test("an election before the page opened has the leader's time, or is marked as 
   assert.deepEqual(times(first, second), [["m2 is leader in term 4", 1_000, false]]);
 });
 
-test("a hung disk and its recovery are listed as events", () => {
-  const scenes = [undefined, "disk stalled", "disk stalled", undefined].map((obstacle, at) =>
-    sceneOf(at, { id: "1", name: "m1", health: "up", raft, storage: { obstacle, usedBytes: 0 } }),
+test("the end of a disk fault is an event, and so is the next write", () => {
+  const reports = [
+    { obstacle: undefined, applied: 1 },
+    { obstacle: "disk stalled", applied: 1 },
+    { obstacle: "disk stalled", applied: 1 },
+    { obstacle: undefined, applied: 1 },
+    { obstacle: undefined, applied: 2 },
+  ];
+  const scenes = reports.map(({ obstacle, applied }, at) =>
+    sceneOf(at, {
+      id: "1",
+      name: "m1",
+      health: "up",
+      raft: { ...raft, role: "leader", applied },
+      storage: { obstacle, usedBytes: 0 },
+    }),
   );
+
   assert.deepEqual(
-    deriveClusterEvents(scenes).map(({ text, atMs }) => [text, atMs]),
+    deriveClusterEvents(scenes).map(({ text, atMs }) => `${atMs}: ${text}`),
     [
-      ["m1 has a disk that does not complete writes", 1],
-      ["m1 can write again", 3],
+      "0: m1 is leader in term 4",
+      "1: m1 has a disk that does not complete writes",
+      "3: m1 no longer reports a disk fault",
+      "4: m1 can write again",
     ],
   );
+});
+
+test("the member list of a lagging member does not replace a newer one of the same history", () => {
+  const sampleAt = (applied: number, historyId: string): ActivitySample =>
+    ({ raft: { ...raft, applied }, historyId }) as unknown as ActivitySample;
+  const shown = sampleAt(9, "a");
+  const later = sampleAt(10, "a");
+  const recreated = sampleAt(2, "b");
+
+  assert.equal(chooseListing(shown, sampleAt(8, "a")), shown);
+  assert.equal(chooseListing(shown, later), later);
+  assert.equal(chooseListing(shown, recreated), recreated);
+});
+
+test("a partition that is healed only in part names the healed links", () => {
+  const members = seenByFollower("direct");
+  const remaining = { from: "1", to: "3" };
+  const before = { ...sceneOf(0, ...members), cuts: [{ from: "1", to: "2" }, remaining] };
+  const after = { ...sceneOf(1, ...members), cuts: [remaining] };
+
+  assert.equal(deriveClusterEvents([before, after]).at(-1)?.text, "Partition healed: m1 → m2");
 });
 
 test("writes that do not commit, as in a partition, are not a fault of the disk", () => {

@@ -49,8 +49,9 @@ export function FaultButtons({
       disabled={isPast}
     >
       <Group label="Cluster">
-        {button("Heal all", { kind: "mend" })}
         {button("Add member", { kind: "add" })}
+        {button("Heal all", { kind: "mend" })}
+        <small class="muted">Killed members stay down.</small>
       </Group>
       <Group label={`Member ${name}`}>
         {health === "down"

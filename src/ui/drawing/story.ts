@@ -1,5 +1,5 @@
 // Derives the leader and the cluster events from consecutive scenes.
-import type { Link, Scene, SceneMember } from "../../server/inspect/scene.ts";
+import type { Id, Link, RaftView, Scene, SceneMember } from "../../server/inspect/scene.ts";
 
 export interface ClusterEvent {
   /** Position of the scene that first shows it. */
@@ -47,6 +47,8 @@ export const leaderTermOf = ({ raft, indirect }: SceneMember): number | undefine
 
 const healthTexts = {
   up: { text: "recovered", tone: "good" },
+  // An unreachable member may have been running all the time.
+  reachable: { text: "is reachable again", tone: "good" },
   paused: { text: "is paused", tone: "warn" },
   down: { text: "is down", tone: "bad" },
   silent: { text: "is unreachable", tone: "bad" },
@@ -131,7 +133,7 @@ export function deriveClusterEvents(scenes: readonly Scene[]): readonly ClusterE
     });
   });
 
-  return events.sort((a, b) => a.atMs - b.atMs);
+  return [...events, ...deriveRecoveries(scenes)].sort((a, b) => a.atMs - b.atMs);
 }
 
 const withoutRaftState = (scene: Scene): Scene => ({
@@ -153,8 +155,10 @@ function eventsBetween(before: Scene, now: Scene): EventSummary[] {
   }
 
   const cuts = now.cuts.filter((cut) => !isCut(before, cut));
-  if (before.cuts.some((cut) => !isCut(now, cut))) {
-    added.push({ text: "Partition healed", tone: "good" });
+  const healed = before.cuts.filter((cut) => !isCut(now, cut));
+  if (healed.length > 0) {
+    const links = now.cuts.length > 0 ? `: ${cutsText({ ...before, cuts: healed })}` : "";
+    added.push({ text: `Partition healed${links}`, tone: "good" });
   }
   if (cuts.length > 0) {
     added.push({ text: `Partition: ${cutsText({ ...now, cuts })}`, tone: "bad" });
@@ -169,7 +173,7 @@ function eventsBetween(before: Scene, now: Scene): EventSummary[] {
 }
 
 function memberEvents(before: SceneMember | undefined, member: SceneMember): EventSummary[] {
-  const { name, health, raft, storage } = member;
+  const { name, health, raft } = member;
   if (before === undefined) return [{ text: "A member was added", tone: "good" }];
 
   const added: EventSummary[] = [];
@@ -177,40 +181,76 @@ function memberEvents(before: SceneMember | undefined, member: SceneMember): Eve
   const silentSinceMs =
     before.health === "up" && !before.indirect ? member.lastSeenAtMs : undefined;
   if (health !== before.health && (was ?? before.indirect) !== undefined) {
-    added.push({ ...healthTexts[health], ...(silentSinceMs && { atMs: silentSinceMs }) });
+    const change = health === "up" && before.health === "silent" ? "reachable" : health;
+    added.push({ ...healthTexts[change], ...(silentSinceMs && { atMs: silentSinceMs }) });
   }
 
   const term = leaderTermOf(member);
-  if (term !== undefined && term !== leaderTermOf(before)) {
+  const isNewTerm = term !== leaderTermOf(before) || before.health === "silent";
+  if (health === "up" && term !== undefined && isNewTerm) {
     added.push({ text: `is leader in term ${term}`, tone: "good", term });
   }
 
-  const obstacle = describeWriteObstacle(member);
-  if (storage !== undefined && obstacle !== describeWriteObstacle(before)) {
-    const isTimeUpperBound = before.storage === undefined;
-    added.push(
-      obstacle
-        ? { text: obstacle, tone: "bad", isTimeUpperBound }
-        : { text: "can write again", tone: "good" },
-    );
-  }
+  added.push(...obstacleEvents(before, member));
 
-  if (
-    raft !== undefined &&
-    term === undefined &&
-    (raft.role !== was?.role || raft.term !== was.term)
-  ) {
-    const { role } = raft;
-    if (role === "candidate") {
-      added.push({ text: `started an election for term ${raft.term}`, tone: "warn" });
-    } else if (role === "preCandidate") {
-      added.push({ text: "started a pre-vote", tone: "warn" });
-    } else if (was?.role === "leader") {
-      added.push({ text: "stepped down", tone: "warn" });
-    }
+  // Unless a member is up, `raft` is only its last known state.
+  if (health === "up" && raft !== undefined && term === undefined) {
+    const isTimeUpperBound = before.health === "silent" || was === undefined;
+    added.push(...roleEvents(was, raft).map((one) => ({ ...one, isTimeUpperBound })));
   }
 
   return added.map((one) => ({ ...one, text: `${name} ${one.text}` }));
+}
+
+function obstacleEvents(before: SceneMember, member: SceneMember): EventSummary[] {
+  const obstacle = describeWriteObstacle(member);
+  if (obstacle === undefined || obstacle === describeWriteObstacle(before)) return [];
+  return [{ text: obstacle, tone: "bad", isTimeUpperBound: before.storage === undefined }];
+}
+
+function roleEvents(was: RaftView | undefined, { role, term }: RaftView): EventSummary[] {
+  if (role === was?.role && term === was.term) return [];
+
+  if (role === "candidate") return [{ text: `started an election for term ${term}`, tone: "warn" }];
+  if (role === "preCandidate") return [{ text: "started a pre-vote", tone: "warn" }];
+  // It may have stepped down, or have been restarted.
+  return was?.role === "leader" ? [{ text: "is no longer the leader", tone: "warn" }] : [];
+}
+
+/**
+ * Finds the end of each obstacle to writes. A member also stops reporting one when its stalled write
+ * gives up, so it can write only once it has applied further entries and has a working leader.
+ */
+function deriveRecoveries(scenes: readonly Scene[]): readonly ClusterEvent[] {
+  const events: ClusterEvent[] = [];
+  /** The last report with an obstacle of each member that has not recovered. */
+  const obstructed = new Map<Id, { readonly applied: number; hasDiskFault: boolean }>();
+
+  for (const [position, scene] of scenes.entries()) {
+    for (const { id, name, raft, storage } of scene.members) {
+      if (raft === undefined || storage === undefined) continue;
+
+      const last = obstructed.get(id);
+      const event = { position, atMs: scene.atMs, tone: "good" } as const;
+      if (storage.obstacle !== undefined) {
+        const hasDiskFault = describeDiskFault(storage.obstacle) !== undefined;
+        obstructed.set(id, { applied: raft.applied, hasDiskFault });
+      } else if (last && raft.applied > last.applied && hasWorkingLeader(scene, raft.term)) {
+        obstructed.delete(id);
+        events.push({ ...event, text: `${name} can write again` });
+      } else if (last?.hasDiskFault) {
+        last.hasDiskFault = false;
+        events.push({ ...event, text: `${name} no longer reports a disk fault` });
+      }
+    }
+  }
+  return events;
+}
+
+function hasWorkingLeader(scene: Scene, term: number): boolean {
+  const leader = findSceneLeader(scene);
+  if (leader === undefined || leaderTermOf(leader) !== term) return false;
+  return describeWriteObstacle(leader) === undefined;
 }
 
 /** Lists the partitioned links, as in "m1 ↔ m2, m1 → m3". */

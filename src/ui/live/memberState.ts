@@ -26,3 +26,17 @@ export function memberState(id: Id, { own, isResponsive, all }: Reports): Member
   const isLeader = peers.some(({ leader, raft }) => leader === id && raft.term === term);
   return { health: "up", raft: undefined, indirect: { leaderInTerm: isLeader ? term : undefined } };
 }
+
+/**
+ * Chooses the sample whose member list is shown. If the dashboard reaches only members that lag,
+ * their older list would look like a removal or an addition.
+ */
+export function chooseListing(
+  shown: ActivitySample | undefined,
+  newest: ActivitySample,
+): ActivitySample {
+  if (shown === undefined || newest.raft.applied >= shown.raft.applied) return newest;
+
+  const isOtherHistory = newest.historyId !== undefined && newest.historyId !== shown.historyId;
+  return isOtherHistory ? newest : shown;
+}

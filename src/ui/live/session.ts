@@ -30,7 +30,7 @@ import { History } from "./history.ts";
 import { inspect } from "./inspect.ts";
 import { Links } from "./links.ts";
 import type { MemberLink } from "./memberLink.ts";
-import { memberState } from "./memberState.ts";
+import { chooseListing, memberState } from "./memberState.ts";
 import { SampleLoad } from "./sampleLoad.ts";
 
 export interface ViewProps {
@@ -75,6 +75,8 @@ export class Session {
   readonly #timer = setInterval(() => this.#addScene(), sampleMs);
   readonly #loginErrors: readonly Error[];
   #directory: readonly MemberDirectoryEntry[] = [];
+  /** The sample from which `#directory` was taken. */
+  #listing: ActivitySample | undefined;
   #activeFaults: ActiveFaults = { down: [], paused: [], cuts: [] };
 
   constructor(credentials: Credentials | undefined) {
@@ -209,7 +211,11 @@ export class Session {
     this.history.add({ members, cuts: this.#activeFaults.cuts });
   }
 
-  #updateFromSample({ roster: directory, isRoot, alarms, historyId }: ActivitySample): void {
+  #updateFromSample(sample: ActivitySample): void {
+    const { isRoot, alarms, historyId } = sample;
+    this.#listing = chooseListing(this.#listing, sample);
+    const directory = this.#listing.roster;
+
     this.#directory = directory.toSorted(compareMembers);
     this.links.follow(directory, this.#isProxy);
     this.isRoot.value = isRoot;
