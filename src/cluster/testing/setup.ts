@@ -1,19 +1,25 @@
 // Set-up of one cluster for a whole test run. node:test (from Node 24 on) uses the named functions,
-// Vitest and Jest the default export. Vitest calls the returned function at the end.
+// Vitest and Jest the default export. Vitest calls it once for each project, and at the end calls
+// each function that it has returned.
 import { startTestCluster, type TestCluster } from "./testCluster.ts";
 
-const run: { cluster?: TestCluster } = {};
+const openClusters = new Set<TestCluster>();
 
 export async function globalSetup(): Promise<void> {
-  run.cluster = await startTestCluster();
+  await setup();
 }
 
 export async function globalTeardown(): Promise<void> {
-  await run.cluster?.close();
+  for (const cluster of [...openClusters].reverse()) await close(cluster);
 }
 
 // biome-ignore lint/style/noDefaultExport: Vitest and Jest look for it.
 export default async function setup(): Promise<() => Promise<void>> {
-  await globalSetup();
-  return globalTeardown;
+  const cluster = await startTestCluster();
+  openClusters.add(cluster);
+  return () => close(cluster);
+}
+
+async function close(cluster: TestCluster): Promise<void> {
+  if (openClusters.delete(cluster)) await cluster.close();
 }
