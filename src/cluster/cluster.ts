@@ -177,8 +177,8 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Adds a member in a new thread. Resolves when it knows the leader. Requests to it wait until
-   * it has caught up.
+   * Adds a member in a new thread. Resolves when it serves clients. If it has not caught up five
+   * seconds after it has found the leader, this resolves anyway, and requests to it wait.
    * @throws {EtcdError} if the cluster has no healthy quorum or has too many learners.
    * @example
    * const learner = await cluster.addMember({ learner: true });

@@ -4,6 +4,7 @@ import { MemberId } from "../base/brand.ts";
 import type { Log } from "../base/ports.ts";
 import { StartError } from "../base/startError.ts";
 import { systemLog } from "../base/system.ts";
+import { timer } from "../client/platform.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
 import type { ClientListeners } from "../server/host/control.ts";
 import { type ClusterOptions, type MemberNotice, toServerSettings } from "./clusterOptions.ts";
@@ -20,6 +21,9 @@ import { Supervisor, type SupervisorHooks } from "./supervisor.ts";
 import { Waiters } from "./waiters.ts";
 
 type ActionHandler = NonNullable<SupervisorHooks["onAction"]>;
+
+/** A fault can keep an added member from catching up for as long as the caller waits for it. */
+const catchUpMsMax = 5_000;
 
 export class MemberGroup {
   readonly faults: Faults;
@@ -162,9 +166,7 @@ export class MemberGroup {
     return `m${number}`;
   }
 
-  /**
-   * Starts the thread of a member that the cluster has added, and waits until it knows the leader.
-   */
+  /** Starts the thread of a member that the cluster has added, and waits until it serves. */
   async add(seed: MemberSeed): Promise<Supervisor> {
     await this.#location?.addToMarker(seed);
 
@@ -178,7 +180,22 @@ export class MemberGroup {
       [supervisor],
     );
     await this.#proxiesBound.get(supervisor);
+    await this.#untilCaughtUp(supervisor);
     return supervisor;
+  }
+
+  /** A member that is partitioned before it has the data responds to nothing. */
+  async #untilCaughtUp(supervisor: Supervisor): Promise<void> {
+    let isOverdue = false;
+    const limit = timer(() => {
+      isOverdue = true;
+      this.#waiters.wake();
+    }, catchUpMsMax);
+
+    await this.#waiters.until(
+      () => isOverdue || supervisor.servesClients || supervisor.state !== "serving",
+    );
+    limit.stop();
   }
 
   isRemoved(id: MemberId): boolean {

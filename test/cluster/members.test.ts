@@ -6,7 +6,7 @@ import test from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { MemberId } from "../../src/base/brand.ts";
 import { parseMembers } from "../../src/cluster/joining.ts";
-import { Cluster, EtcdError, type MemberNotice } from "../../src/quorlet.ts";
+import { Cluster, connect, EtcdError, type MemberNotice } from "../../src/quorlet.ts";
 import { memberDirectory } from "../../src/storage/directory/dataDir.ts";
 import { stableTiming as timing } from "../support/timing.ts";
 
@@ -81,4 +81,26 @@ test("the membership policy can disable strict checks and promote learners autom
     isLearner = members.find(({ id }) => id === added.id)?.isLearner ?? true;
   }
   client.close();
+});
+
+test("a member that is partitioned as soon as it was added serves its data", async () => {
+  await using cluster = await Cluster.start({ members: 1, timing });
+  await cluster.client().put("setting", "value");
+
+  const added = await cluster.addMember({ learner: true });
+  cluster.faults.partition(added.name, "m1");
+  await cluster.faults.applied();
+
+  await using client = connect(`ws://${added.endpoint}`);
+  assert.equal((await client.get("setting", { serializable: true }))?.text(), "value");
+});
+
+test("addMember returns although the member cannot catch up", async () => {
+  await using cluster = await Cluster.start({ members: 1, timing });
+
+  const adding = cluster.addMember({ learner: true });
+  while (cluster.members.length < 2) await new Promise(setImmediate);
+  cluster.faults.fillDisk("m2");
+
+  assert.equal((await adding).name, "m2");
 });
