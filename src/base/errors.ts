@@ -182,6 +182,11 @@ export const errStreamFilter = statusError(
   "RangeStream does not support revision filters",
 );
 export const errNoLeader = statusError(unavailable, "etcdserver: no leader");
+/** Unlike `errNoLeader`, this makes Go's client resume a watch. etcd has no such error. */
+export const errCannotServe = statusError(
+  unavailable,
+  "quorlet: the member is being repaired or cannot reach a quorum; try again, or use another member",
+);
 export const errNotLeader = statusError(failedPrecondition, "etcdserver: not leader");
 export const errLeaderChanged = statusError(unavailable, "etcdserver: leader changed");
 export const errStopped = statusError(unavailable, "etcdserver: server stopped");

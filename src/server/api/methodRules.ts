@@ -2,7 +2,12 @@
 
 import { assert } from "../../base/assert.ts";
 import { noMember } from "../../base/brand.ts";
-import { type EtcdError, errLearnerRejects, errNoLeader } from "../../base/errors.ts";
+import {
+  type EtcdError,
+  errCannotServe,
+  errLearnerRejects,
+  errNoLeader,
+} from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
 import { type MethodProperties, methodProperties } from "../../protocol/methods.ts";
 import {
@@ -26,8 +31,9 @@ export function withMethodRules(member: MemberService, handlers: MethodTable): M
   }
   for (const [path, handler] of handlers.stream) {
     const check = createAccessCheck(member, propertiesOf(path));
-    const method = leaderBoundStream(member, check ? checkedStream(check, handler) : handler);
-    stream.set(path, isDiagnostic(propertiesOf(path)) ? method : unlessUnreliable(member, method));
+    const checked = check ? checkedStream(check, handler) : handler;
+    const method = isDiagnostic(propertiesOf(path)) ? checked : unlessUnreliable(member, checked);
+    stream.set(path, leaderBoundStream(member, method));
   }
   return { unary, stream };
 }
@@ -41,11 +47,14 @@ function propertiesOf(path: string): MethodProperties {
 const isDiagnostic = ({ effect, servesIsolated }: MethodProperties): boolean =>
   effect === "probe" || servesIsolated === true;
 
-/** A watch that began during a repair would receive old events as new ones. */
+/**
+ * A watch that began during a repair would receive old events as new ones. It can resume later or
+ * elsewhere, unlike a watch of a different history.
+ */
 function unlessUnreliable(member: MemberService, method: StreamMethod): StreamMethod {
   return (call) => {
     if (!member.isStateUnreliable) return method(call);
-    call.fail(errNoLeader);
+    call.fail(member.isIsolated ? errNoLeader : errCannotServe);
     return noopStreamHandler;
   };
 }

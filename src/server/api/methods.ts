@@ -35,6 +35,7 @@ import { MaintenanceService } from "./maintenance.ts";
 import { withMethodRules } from "./methodRules.ts";
 import { type AccessLog, withAccessLog } from "./observers/accessLog.ts";
 import { CallObservers } from "./observers/callObservers.ts";
+import { withResumableStreams } from "./resumableStream.ts";
 import { usageStream } from "./usage.ts";
 import { WatchService } from "./watch.ts";
 
@@ -88,7 +89,7 @@ export function bindMethods(
       return userLimits?.wrap(userView.access.userName, methods, isRelease) ?? methods;
     };
     const callers = new Callers(member, auth.tokens, createMethods, observers, requiresKnownUser);
-    const methods = callers.wrap(createMethods(member));
+    const methods = withResumableStreams(member, callers.wrap(createMethods(member)));
     return accessLog ? withAccessLog(methods, accessLog, findUserName) : methods;
   };
 

@@ -3,6 +3,7 @@
 import { copyBytes, joinBytes, totalBytes } from "../../base/bytes.ts";
 import {
   type EtcdError,
+  errCannotServe,
   errNoLeader,
   errStopped,
   errTimeout,
@@ -194,4 +195,4 @@ export const rejectRead = (read: ReadCompletion, variant: number): void =>
 
 /** Whether the error is one that any read can get from a member under faults or load. */
 export const isUnavailable = (error: EtcdError): boolean =>
-  [errNoLeader, errStopped, errTimeout, errTooManyRequests].includes(error);
+  [errCannotServe, errNoLeader, errStopped, errTimeout, errTooManyRequests].includes(error);

@@ -4,6 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   type EtcdError,
+  errCannotServe,
+  errNoLeader,
   errPermissionDenied,
   errUserEmpty,
   StatusCode,
@@ -204,6 +206,21 @@ test("without a quorum, a user gets an error to retry, and missing credentials a
     new Set([StatusCode.unavailable]),
   );
   assert.equal(new Caller(undefined).send(methods, ["Maintenance/Status", {}]).error, errUserEmpty);
+});
+
+test("without a quorum to confirm its user, a watch gets no leader only if it requires one", () => {
+  const { cluster, id, methods } = laggingFollower(enable, addRoot("ann"));
+  const plain = new Caller("ann");
+  const bound = Object.assign(new Caller("ann"), {
+    metadata: (name: string) => (name === "hasleader" ? "true" : undefined),
+  });
+  cluster.cut.add(id);
+
+  for (const call of [plain, bound]) call.send(methods, ["Watch/Watch", watch("k")]);
+  cluster.tick(200);
+
+  assert.equal(plain.error, errCannotServe);
+  assert.equal(bound.error, errNoLeader);
 });
 
 test("the watches of a stream get their responses in order, and only a bounded number waits", () => {
