@@ -13,6 +13,8 @@ export interface HttpRequest {
   readonly isSecure: boolean;
   /** Whether the client was admitted because of its certificate. */
   readonly hasCertificate?: boolean;
+  /** Whether the request arrived on an address of `--listen-metrics-urls`. */
+  readonly isOnMetricsPort?: boolean;
   /** The client's address; see `addressOf`. */
   readonly address: string;
 }

@@ -273,7 +273,10 @@ export class Http1Server {
   }
 
   #serve(incoming: IncomingMessage, response: ServerResponse): void {
-    const request = new Http1Request(incoming);
+    const { socket } = incoming;
+    const isOnMetricsPort =
+      this.#metricsOnlySockets.has(socket) && !this.#singleUseSockets.has(socket);
+    const request = new Http1Request(incoming, isOnMetricsPort);
     const reply = new Http1Reply(response, {
       socket: incoming.socket,
       commonHeaders: this.#gateway.commonFields(request),
@@ -353,14 +356,16 @@ class Http1Request implements HttpRequest {
   readonly method: string;
   readonly path: string;
   readonly query: URLSearchParams;
+  readonly isOnMetricsPort: boolean;
 
-  constructor(incoming: IncomingMessage) {
+  constructor(incoming: IncomingMessage, isOnMetricsPort = false) {
     const { path, query, host } = readTarget(incoming.url ?? "/");
     this.#incoming = incoming;
     this.#host = host;
     this.method = incoming.method ?? "GET";
     this.path = path;
     this.query = query;
+    this.isOnMetricsPort = isOnMetricsPort;
   }
 
   get isSecure(): boolean {

@@ -156,7 +156,10 @@ function healthPage(source: HealthSource): Page {
     const obstacle = isLocal ? undefined : source.writeObstacle();
     const isTolerated = obstacle === "disk full" && excluded.includes("NOSPACE");
     const { isolationReason } = source.member.status();
-    const wait = source.clientWait?.();
+    // Manifests for etcd use this as their liveness probe. On a client port, a success would
+    // suggest that the port serves reads.
+    const isLiveness = isLocal && request.isOnMetricsPort === true;
+    const wait = isLiveness ? undefined : source.clientWait?.();
 
     if (isolationReason !== undefined) {
       sendResult(`HISTORY DIFFERS: ${isolationReason}`);
@@ -169,7 +172,8 @@ function healthPage(source: HealthSource): Page {
     } else if (obstacle !== undefined && !isTolerated) {
       sendResult(obstacle.toUpperCase());
     } else {
-      const read = isLocal ? serializableRead : linearizableRead;
+      const localRead = isLiveness ? alive : serializableRead;
+      const read = isLocal ? localRead : linearizableRead;
       read(source, (reason) => sendResult(reason === undefined ? "" : `RANGE ERROR:${reason}`));
     }
   };

@@ -22,6 +22,7 @@ interface HealthFault {
   readonly isRepairing?: boolean;
   readonly quorum?: EtcdError;
   readonly obstacle?: string;
+  readonly clientWait?: string;
   /** Receives the completion of a quorum read that does not finish. */
   readonly hold?: (ready: () => void) => void;
   readonly local?: EtcdError;
@@ -30,6 +31,7 @@ interface HealthFault {
 function ask(
   fault: HealthFault,
   url: string,
+  { isOnMetricsPort = false } = {},
 ): { status: number; body: string; counters: HealthCounters } {
   const counters = new HealthCounters();
   const { pathname, searchParams } = new URL(url, "http://a");
@@ -41,6 +43,7 @@ function ask(
     path: pathname,
     query: searchParams,
     isSecure: false,
+    isOnMetricsPort,
     address: "",
     header: () => undefined,
   };
@@ -92,6 +95,7 @@ function sourceOf(fault: HealthFault, counters: HealthCounters): HealthSource {
   return {
     counters,
     writeObstacle: () => fault.obstacle,
+    clientWait: () => fault.clientWait,
     member: {
       alarms: () => (fault.alarms ?? []).map((name) => ({ memberId: 1n, kind: kinds[name] })),
       rejectsClients: status.isLearner,
@@ -148,6 +152,19 @@ test("a member is alive, but not ready, while it is repaired", () => {
   assert.equal(ask(repairing, "/livez").status, 200);
   assert.equal(ask(repairing, "/readyz").status, 503);
   assert.equal(ask({ local: errNoLeader }, "/livez").status, 503);
+});
+
+test("etcd's liveness probe passes on the metrics port while a member waits for its data", () => {
+  const metricsPort = { isOnMetricsPort: true };
+  const probe = "/health?serializable=true";
+
+  for (const fault of [{ clientWait: "no quorum" }, { isRepairing: true, local: errNoLeader }]) {
+    assert.equal(ask(fault, probe, metricsPort).status, 200);
+    assert.equal(ask(fault, probe).status, 503);
+    assert.equal(ask(fault, "/health", metricsPort).status, 503);
+    assert.equal(ask(fault, "/readyz", metricsPort).status, 503);
+    assert.equal(ask({ ...fault, alarms: ["CORRUPT"] }, probe, metricsPort).status, 503);
+  }
 });
 
 test("/livez and /readyz name the check that failed", () => {

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { freePorts } from "../../../../bench/harness/ports.ts";
 import { tempDir } from "../../../../bench/harness/tempDir.ts";
 import { connect } from "../../../../src/client/connect.ts";
 import { ownCtl } from "../../../cli/testEnvironment.ts";
@@ -162,4 +163,18 @@ test("doctor fails for a waiting endpoint beside a healthy cluster that does not
 
   assert.equal(code, 1);
   assert.ok(stdout.includes(`Problem: ${second.endpoint} is serving no clients`), stdout);
+});
+
+test("before the first quorum, etcd's liveness probe passes only on the metrics port", async (t) => {
+  const [metricsPort] = await freePorts(1);
+  const metricsUrl = `http://127.0.0.1:${metricsPort}`;
+  const hosts = await createHosts(t, [`--listen-metrics-urls=${metricsUrl}`]);
+  const [first] = hosts;
+  const probe = "/health?serializable=true";
+
+  first.launch([...first.serverFlags, initialClusterFlag(hosts)]);
+  const onMetricsPort = await retryTransient(() => fetch(metricsUrl + probe), "the metrics port");
+
+  assert.match(await onMetricsPort.text(), /"health":"true"/);
+  assert.match(await fetchPage(first, probe), /WAITING/);
 });
