@@ -33,8 +33,9 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
     Object.entries(settingTable).map(([name, { help }]) => [name, help] as const),
   ],
   "gateway start": [
-    "It forwards bytes and has no certificate, so clients need the same credentials as for a member. They must not take their endpoints from the member list.",
-    "The flags have no variables. The endpoints of a directory or of DNS are read once, at the start. SRV priorities apply, but weights do not.",
+    "It only forwards bytes, so clients need the same credentials as for a member. They must not take their endpoints from the member list.",
+    "With --follow, it also connects to the members as a client. It then learns added members, and closes the connections of a member that cannot serve while another one can.",
+    "No flag but --password has a variable. The endpoints of a directory or of DNS are read once, at the start. SRV priorities apply, but weights do not.",
   ],
   "quota set": [
     "A limit that is not given stays as it is. Quotas must not overlap. Over its quota, a prefix rejects puts, but still allows reads and deletions.",

@@ -33,10 +33,27 @@ export class Balancer {
   /** The endpoint that was least recently the first choice comes first. */
   readonly #rotation: Set<Upstream>;
   readonly #outages = new Map<Upstream, Outage>();
+  #ranks: ReadonlyMap<Upstream, number> = new Map();
 
   constructor(options: BalancerOptions) {
     this.#options = options;
     this.#rotation = new Set(options.upstreams);
+  }
+
+  /** Replaces the endpoints. A lower rank is tried first, whatever its failures and priority. */
+  setRanks(ranks: ReadonlyMap<Upstream, number>): void {
+    for (const upstream of this.#rotation) {
+      if (ranks.has(upstream)) continue;
+      this.#rotation.delete(upstream);
+      this.#outages.delete(upstream);
+    }
+
+    for (const [upstream, rank] of ranks) {
+      this.#rotation.add(upstream);
+      // A member that is known to serve again need not wait for the retry delay.
+      if (rank === 0 && this.#ranks.get(upstream) !== 0) this.#outages.delete(upstream);
+    }
+    this.#ranks = ranks;
   }
 
   /** @returns undefined if every endpoint has failed, including those that had failed before. */
@@ -94,8 +111,9 @@ export class Balancer {
     // Failures before the delay all count alike. Among later ones, the oldest is retried first.
     const failureMs = (upstream: Upstream): number =>
       Math.max(sinceMs, this.#outages.get(upstream)?.lastFailureMs ?? sinceMs);
+    const rankOf = (upstream: Upstream): number => this.#ranks.get(upstream) ?? 0;
     const order = [...this.#rotation].sort(
-      (a, b) => failureMs(a) - failureMs(b) || a.priority - b.priority,
+      (a, b) => rankOf(a) - rankOf(b) || failureMs(a) - failureMs(b) || a.priority - b.priority,
     );
 
     const [first] = order;

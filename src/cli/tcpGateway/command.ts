@@ -1,5 +1,4 @@
 // The command `gateway start`.
-import { openFilesMax } from "../../base/system.ts";
 import { keepYoungGenerationSmall } from "../../base/v8Flags.ts";
 import { findServiceManager } from "../../cluster/serviceManager.ts";
 import { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
@@ -11,10 +10,12 @@ import { readHttpProxy } from "../serve/httpProxy.ts";
 import { printWarning } from "../serve/print.ts";
 import { nameProcess } from "../serve/processName.ts";
 import { readLine, Settings } from "../serve/settings.ts";
+import { parseServerUrl } from "../serve/urls.ts";
 import { printVariables } from "../setup/loginVariables.ts";
-import { gatewayFlags } from "./flags.ts";
-import { Gateway } from "./gateway.ts";
-import { findUpstreams, isWildcard, rejectLoops } from "./upstreams.ts";
+import { gatewayFlags, observerFlags } from "./flags.ts";
+import { readAccess } from "./follow/access.ts";
+import { startGateway } from "./start.ts";
+import { findUpstreams, isWildcard } from "./upstreams.ts";
 
 /** @param args the arguments after "gateway". */
 export async function runGateway(args: readonly string[]): Promise<void> {
@@ -22,6 +23,8 @@ export async function runGateway(args: readonly string[]): Promise<void> {
   const address = parseListenAddress(settings);
   const retryDelayMs = settings.durationMs("retry-delay");
   const proxy = readHttpProxy(settings, process.env);
+  const follow = settings.bool("follow") ? readAccess(settings, process.env) : undefined;
+  const metricsAddresses = parseMetricsAddresses(settings);
 
   nameProcess();
   keepYoungGenerationSmall();
@@ -30,24 +33,19 @@ export async function runGateway(args: readonly string[]): Promise<void> {
   const shutdown = new GracefulShutdown(manager);
 
   const upstreams = await findUpstreams(settings);
-  const filesMax = openFilesMax();
-  const gateway = new Gateway({ upstreams, retryDelayMs, proxy, filesMax, log: printWarning });
-  const bound = await gateway.listen(address);
-  shutdown.closes(async () => bound.close());
-
-  for (const listener of bound.addresses) await rejectLoops(upstreams, listener);
+  const options = { address, upstreams, retryDelayMs, proxy, follow, metricsAddresses };
+  const gateway = await startGateway({ ...options, log: printWarning });
+  const { port } = gateway;
+  shutdown.closes(async () => gateway.close());
   serveHealthSocket();
 
   if (settings.isSet("credentials")) {
     const host = isWildcard(address.host) ? "127.0.0.1" : address.host;
-    printVariables(
-      settings.text("credentials"),
-      `https://${addressText({ host, port: bound.port })}`,
-    );
+    printVariables(settings.text("credentials"), `https://${addressText({ host, port })}`);
   }
 
   // Scripts for etcd wait for these words on standard error.
-  const status = `ready to proxy client requests on ${addressText({ ...address, port: bound.port })}`;
+  const status = `ready to proxy client requests on ${addressText({ ...address, port })}`;
   printWarning([`${status} to:`, ...upstreams.map(({ name }) => `  ${name}`)].join("\n"));
   manager?.ready(status);
 }
@@ -76,6 +74,12 @@ export function parseGatewayLine(args: readonly string[]): Settings {
   const settings = new Settings(gatewayFlags);
   readLine(settings, given);
   settings.validate();
+
+  const unused = Object.keys(observerFlags).find((name) => settings.isSet(name));
+  if (unused !== undefined && !settings.bool("follow")) {
+    throw usageError(`--${unused} requires --follow, since clients bring their own credentials`);
+  }
+
   for (const warning of settings.warnings) printWarning(warning);
   return settings;
 }
@@ -84,4 +88,13 @@ function parseListenAddress(settings: Settings): Address {
   const address = parseAddress(settings.text("listen-addr").replace(/^:/, "0.0.0.0:"));
   if (address === undefined) throw settings.invalid("listen-addr", "HOST:PORT");
   return address;
+}
+
+function parseMetricsAddresses(settings: Settings): readonly Address[] {
+  const name = "listen-metrics-urls";
+  return settings.list(name).map((text) => {
+    const { address, isTls } = parseServerUrl(name, text);
+    if (isTls) throw settings.invalid(name, "a list of http or unix URLs");
+    return address;
+  });
 }

@@ -40,6 +40,7 @@ export function awaitFirstResponse(
   };
   const onMemberEnd = (): void => {
     if (client.readableEnded) stop();
+    else if (client.destroyed) onClientClose();
     else fail("it closed a client's connection without a response");
   };
 

@@ -27,9 +27,16 @@ export interface GatewayOptions extends Omit<BalancerOptions, "dial"> {
   readonly proxy: ProxyRules | undefined;
   /** The limit on the open files of the process, `ulimit -n`. */
   readonly filesMax: number;
+  /** Whether clients wait for the first call of `setRanks`. */
+  readonly awaitsRanks?: boolean;
 }
 
 export class Gateway {
+  /** The endpoints that the user has given. */
+  readonly upstreams: readonly Upstream[];
+  /** `closed` counts only the connections of `closeConnections`. */
+  readonly counters = { accepted: 0, rejected: 0, closed: 0 };
+
   readonly #balancer: Balancer;
   readonly #proxy: ProxyRules | undefined;
   readonly #overload: RepeatedWarning;
@@ -40,14 +47,19 @@ export class Gateway {
   readonly #clients = new Set<Socket>();
   /** The clients that wait for their turn, with the times of their arrival. */
   readonly #waiting = new Map<Socket, number>();
+  /** For each endpoint with connections, their clients and the streams to the member. */
+  readonly #forwarded = new Map<Upstream, Map<Socket, Duplex>>();
   #dials = 0;
+  #awaitsRanks: boolean;
   /**
    * `dial` pauses after a proxy has rejected its login. While that may happen, clients are
    * connected one at a time, so that a burst of them does not send a wrong password many times.
    */
   #isLoginInDoubt: boolean;
 
-  constructor({ proxy, filesMax, ...options }: GatewayOptions) {
+  constructor({ proxy, filesMax, awaitsRanks = false, ...options }: GatewayOptions) {
+    this.upstreams = options.upstreams;
+    this.#awaitsRanks = awaitsRanks;
     this.#balancer = new Balancer({
       ...options,
       dial: (upstream, signal) => this.#dial(upstream, signal),
@@ -77,12 +89,44 @@ export class Gateway {
     });
   }
 
+  /** Replaces the endpoints for new connections. A lower rank is tried first. */
+  setRanks(ranks: ReadonlyMap<Upstream, number>): void {
+    this.#balancer.setRanks(ranks);
+    this.#awaitsRanks = false;
+    this.#serveWaiting();
+  }
+
+  countConnections(upstream: Upstream): number {
+    return this.#forwarded.get(upstream)?.size ?? 0;
+  }
+
+  /** The bytes that the open connections have received from the endpoint. */
+  countForwardedBytes(upstream: Upstream): number {
+    let bytes = 0;
+    for (const client of this.#forwarded.get(upstream)?.keys() ?? []) bytes += client.bytesWritten;
+    return bytes;
+  }
+
+  /** Resets them, because an orderly end could make a response that was cut short look complete. */
+  closeConnections(upstream: Upstream): void {
+    for (const [client, stream] of this.#forwarded.get(upstream) ?? []) {
+      this.counters.closed++;
+      // Node cannot reset a socket that it is shutting down.
+      if (client.writableEnded) client.destroy();
+      else client.resetAndDestroy();
+      stream.destroy();
+    }
+    this.#forwarded.delete(upstream);
+  }
+
   #accept(client: Socket): void {
+    this.counters.accepted++;
+
     const limit = this.#clientsMax;
     if (this.#clients.size >= limit) {
       const advice = limit < connectionsMax ? "; raise ulimit -n" : "";
       this.#overload.failed(`rejecting clients at the limit of ${limit} connections${advice}`);
-      client.destroy();
+      this.#reject(client);
       return;
     }
 
@@ -97,7 +141,14 @@ export class Gateway {
     this.#serveWaiting();
   }
 
+  #reject(client: Socket): void {
+    this.counters.rejected++;
+    client.destroy();
+  }
+
   #serveWaiting(): void {
+    if (this.#awaitsRanks) return;
+
     for (const [client, arrivalMs] of this.#waiting) {
       if (this.#dials >= (this.#isLoginInDoubt ? 1 : dialsMax)) return;
 
@@ -108,7 +159,7 @@ export class Gateway {
         this.#overload.failed(
           `rejecting clients that have waited ${waitMsMax / 1_000} s for a member`,
         );
-        client.destroy();
+        this.#reject(client);
       }
     }
   }
@@ -118,12 +169,15 @@ export class Gateway {
     const connection = await this.#balancer.connect();
     this.#dials--;
 
-    if (connection === undefined || client.destroyed) {
-      client.destroy();
-      connection?.stream.destroy();
+    if (connection === undefined) {
+      this.#reject(client);
+    } else if (client.destroyed) {
+      connection.stream.destroy();
     } else {
-      forward(client, connection.stream);
+      // The observer must see which side ends first, before `forward` closes the other.
       this.#observe(client, connection);
+      this.#register(client, connection);
+      forward(client, connection.stream);
     }
     this.#serveWaiting();
   }
@@ -139,6 +193,16 @@ export class Gateway {
     if (stream instanceof Socket) stream.setKeepAlive(true, keepAliveMs);
     else stream.keepAlive();
     return stream;
+  }
+
+  #register(client: Socket, { upstream, stream }: Connection): void {
+    const streams = this.#forwarded.get(upstream) ?? new Map<Socket, Duplex>();
+    this.#forwarded.set(upstream, streams.set(client, stream));
+
+    client.on("close", () => {
+      streams.delete(client);
+      if (this.#forwarded.get(upstream)?.size === 0) this.#forwarded.delete(upstream);
+    });
   }
 
   #observe(client: Socket, { upstream, stream }: Connection): void {

@@ -53,10 +53,17 @@ export async function findUpstreams(
       : settings.list("endpoints");
   if (names.length === 0) throw settings.invalid("endpoints", "a list of member addresses");
 
-  return names.map((name) => parseUpstream(name, hasCredentials));
+  const hasTls =
+    hasCredentials ||
+    ["cacert", "cert"].some((name) => settings.isSet(name)) ||
+    !settings.bool("insecure-transport");
+  return names.map((name) => parseUpstream(name, hasTls));
 }
 
-/** @param hasTls selects HTTPS_PROXY instead of HTTP_PROXY for an endpoint without a scheme. */
+/**
+ * @param hasTls whether an endpoint without a scheme uses TLS. That selects HTTPS_PROXY instead of
+ * HTTP_PROXY, and matters for --follow.
+ */
 export function parseUpstream(text: string, hasTls = false): Upstream {
   const name = withoutLogin(text);
   const endpoint = text.includes(":") ? parseEndpoint(text, hasTls) : undefined;

@@ -86,7 +86,7 @@ test("invalid lines are rejected", async () => {
     "start --credentials=": /--credentials must not be empty/,
     "start --endpoints=host": /must be HOST:PORT or a URL; received "host"/,
     "start --retry-delay=5": /must be a duration/,
-    "start --cert=client.crt": /flag provided but not defined/,
+    "start --cert=client.crt": /--cert requires --follow/,
     "start --credentials=a --discovery-srv=b": /cannot be used with --credentials/,
   })) {
     await assert.rejects(findNames(...line.split(" ")), message);
