@@ -38,6 +38,20 @@ export function quietTimer(run: () => void, delayMs: number): { stop(): void } {
   return { stop: () => realTime.stop(timer) };
 }
 
+/** Keeps the process alive for work that has no connection yet. */
+export class ProcessHold {
+  #timer: { stop(): void } | undefined;
+
+  set(isHeld: boolean): void {
+    if (isHeld) {
+      this.#timer ??= timer(() => {}, timerMsMax);
+    } else {
+      this.#timer?.stop();
+      this.#timer = undefined;
+    }
+  }
+}
+
 // A timer would wait four milliseconds. A microtask would run before resumed callers.
 function createMacrotaskQueue(): (run: () => void) => void {
   const { port1, port2 } = new MessageChannel();

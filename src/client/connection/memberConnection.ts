@@ -16,7 +16,7 @@ import {
   type LeaderChange,
   readResponses,
 } from "../../protocol/batch/callBatch.ts";
-import { quietTimer } from "../platform.ts";
+import { ProcessHold, quietTimer } from "../platform.ts";
 import { BatchStream, type StreamSpec } from "./batchStream.ts";
 import { healthPath, Probes } from "./probes.ts";
 import { isFromProxy } from "./proxyErrors.ts";
@@ -128,6 +128,8 @@ export class MemberConnection implements TransportListener {
   readonly signal: AbortSignal = this.#closing.signal;
   /** The transport, once the connection has opened. */
   #transport: Transport | undefined;
+  /** Streams can be opened before the transport, and a name lookup does not hold the process. */
+  readonly #holdUntilOpen = new ProcessHold();
   /** Headers and stream operations that wait for the transport. */
   readonly #deferred: ((transport: Transport) => void)[] = [];
 
@@ -362,6 +364,7 @@ export class MemberConnection implements TransportListener {
     this.#transport = transport;
     this.#missedHeartbeats = 0;
     transport.hold(this.isBusy);
+    this.#holdUntilOpen.set(false);
     for (const write of this.#deferred.splice(0)) write(transport);
     transport.flush();
     this.#hooks.onOpen(this);
@@ -387,6 +390,7 @@ export class MemberConnection implements TransportListener {
     this.closeReason = reason;
     this.wasBatchTooLarge = code === tooBigCode;
     this.#heartbeatTimer?.stop();
+    this.#holdUntilOpen.set(false);
     this.#closing.abort();
     this.probes.close();
 
@@ -497,6 +501,9 @@ export class MemberConnection implements TransportListener {
 
   /** Only open calls and streams keep the process alive. */
   #keepProcessAlive(isHeld: boolean): void {
-    if (!this.isBusy) this.#transport?.hold(isHeld);
+    if (this.isBusy) return;
+
+    if (this.#transport === undefined) this.#holdUntilOpen.set(isHeld);
+    else this.#transport.hold(isHeld);
   }
 }

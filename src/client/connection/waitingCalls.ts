@@ -1,6 +1,7 @@
 // Calls that no member can accept yet, because none is connected or the best one has too many open
 // calls.
 import { copyBytes } from "../../base/bytes.ts";
+import { ProcessHold } from "../platform.ts";
 import type { PendingCall } from "./memberConnection.ts";
 
 interface Waiting {
@@ -13,6 +14,7 @@ interface Waiting {
 export class WaitingCalls {
   /** The calls by ID, oldest first. */
   readonly #calls = new Map<number, Waiting>();
+  readonly #hold = new ProcessHold();
   #rejections = 0;
   /** For each connection, the number of its last rejection. */
   readonly #rejected = new Map<string, number>();
@@ -24,15 +26,17 @@ export class WaitingCalls {
   add(call: PendingCall, message: Uint8Array): void {
     const rejections = this.#rejections;
     this.#calls.set(call.id, { call, message: copyBytes(message), rejections });
+    this.#hold.set(true);
   }
 
   delete(id: number): void {
     this.#calls.delete(id);
+    this.#hold.set(this.count > 0);
   }
 
   takeFirst(): Waiting | undefined {
     for (const waiting of this.#calls.values()) {
-      this.#calls.delete(waiting.call.id);
+      this.delete(waiting.call.id);
       return waiting;
     }
     return undefined;
@@ -67,7 +71,7 @@ export class WaitingCalls {
 
   #take(isWanted: (waiting: Waiting) => boolean): readonly PendingCall[] {
     const taken = [...this.#calls.values()].filter(isWanted).map(({ call }) => call);
-    for (const { id } of taken) this.#calls.delete(id);
+    for (const { id } of taken) this.delete(id);
     return taken;
   }
 }
