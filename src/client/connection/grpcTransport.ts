@@ -78,7 +78,7 @@ export function dialGrpc(
   const onHttp1 = (status: string): void =>
     listener.onClose(`HTTP status ${upgradeStatus ?? status} from a server without HTTP/2`);
 
-  const options = { socketPath, tunnel, proxy, onStep, signal, firstAddress };
+  const options = { socketPath, tunnel, proxy, onStep, signal, firstAddress, isLookupUnref: true };
   dial(origin, { ...options, tls: { ALPNProtocols: ["h2"], ...tls } }).then(
     (socket) => {
       onStep("");

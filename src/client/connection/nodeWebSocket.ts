@@ -32,7 +32,7 @@ export async function openWebSocket(
   };
   const timer = quietTimer(() => listener.onClose(timeoutMessage), handshakeMsDefault);
   const { signal, firstAddress } = listener;
-  const dialOptions = { ...options, onStep, signal, firstAddress };
+  const dialOptions = { ...options, onStep, signal, firstAddress, isLookupUnref: true };
   const socket = await dial(new URL(url), dialOptions).finally(timer.stop);
   whenClosed(listener, () => socket.destroy());
 

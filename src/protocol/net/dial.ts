@@ -39,6 +39,8 @@ export interface DialOptions {
   readonly resolve?: typeof resolveName;
   /** The index of the name's address that is tried first, modulo their number. Default: 0. */
   readonly firstAddress?: number | undefined;
+  /** Whether the process may exit while the name is being resolved. Default: false. */
+  readonly isLookupUnref?: boolean;
   /** While no address responds, the name is resolved again at this interval. Default: never. */
   readonly refreshMs?: number;
   /** Cancels the attempt. It has no effect on an established connection. */
@@ -178,7 +180,7 @@ async function connectDirectly(url: URL, options: DialOptions): Promise<Socket> 
   // A lookup that outlasted the attempt would keep the process alive.
   const attempt = new AbortController();
   const lookUp = (): Promise<readonly string[]> =>
-    resolve(host, { signal: attempt.signal }).then(interleave);
+    resolve(host, { signal: attempt.signal, isUnref: options.isLookupUnref }).then(interleave);
   try {
     const addresses = await limitStep(lookUp(), `the lookup of ${host} timed out`, options);
     const first = (options.firstAddress ?? 0) % addresses.length;

@@ -1,12 +1,13 @@
 // Queries DNS with the search list. Unlike getaddrinfo, a query occupies no thread of libuv's pool.
 import type { SrvRecord } from "node:dns";
 import type { Resolver } from "node:dns/promises";
+import { isIP } from "node:net";
 import { errorCode } from "../../base/builtins.ts";
 import { clearTimeout, setTimeout } from "../../base/time/realTimers.ts";
+import { dnsError, exchange, type NameServer } from "./dnsExchange.ts";
 import { ownHostName, readNameFile, searchNames } from "./nameFiles.ts";
 
-/** The timeout doubles with each try, so a server has about seven seconds to respond. */
-const queryOptions = { timeout: 1_000, tries: 3 };
+const dnsPort = 53;
 /** Some networks drop queries for IPv6 addresses. RFC 8305 recommends this wait for a family. */
 const secondFamilyMsMax = 50;
 
@@ -41,52 +42,64 @@ export async function resolveSrv(
   return [];
 }
 
-type AddressResolver = Pick<Resolver, "cancel"> &
-  Record<"resolve4" | "resolve6", (name: string) => Promise<string[]>>;
+/** The system's name servers, which Node lists as IP, IP:PORT or [IP]:PORT. */
+function listNameServers(): readonly NameServer[] {
+  return new (loadDns().Resolver)().getServers().map((text) => {
+    if (isIP(text) !== 0) return { address: text, port: dnsPort };
 
-/** @param signal ends the queries, which keep the process alive until then. */
+    const [, address = "", port] = /^\[?(.*?)]?:(\d+)$/.exec(text) ?? [];
+    return { address, port: Number(port) };
+  });
+}
+
+/** The queries do not keep the process alive. */
 export async function queryAddresses(
   host: string,
-  signal: AbortSignal,
-  resolver: AddressResolver = new (loadDns().promises.Resolver)(queryOptions),
+  servers = listNameServers(),
   candidates = namesToQuery(host),
 ): Promise<readonly string[]> {
-  signal.addEventListener("abort", () => resolver.cancel());
-
   let failure = "ENOTFOUND";
   let skipsDomains = false;
   for (const name of candidates) {
     if (skipsDomains && name !== host) continue;
-    signal.throwIfAborted();
 
     try {
-      return await queryBothFamilies(resolver, name);
+      return await queryBothFamilies(name, servers);
     } catch (error) {
       const code = String(errorCode(error));
-      if (code !== "ENOTFOUND" && code !== "ENODATA") failure = code;
-      // After a timeout, a later search domain could yield the address of a different host.
-      if (code === "ETIMEOUT" && name !== host) skipsDomains = true;
+      // The name may exist, and a later one could yield the address of a different host.
+      if (code === "ESERVFAIL") throw dnsError(code, host);
+      if (code !== "ETIMEOUT") continue;
+
+      // The system resolver also tries only the name itself after a search domain has timed out.
+      failure = code;
+      if (name !== host) skipsDomains = true;
     }
   }
 
-  throw Object.assign(new Error(`cannot resolve ${host} (${failure})`), { code: failure });
+  throw dnsError(failure, host);
 }
 
-async function queryBothFamilies(resolver: AddressResolver, name: string): Promise<string[]> {
-  const ipv6Query = resolver.resolve6(name).catch((): string[] => []);
-  const waitForIpv6 = (): Promise<string[]> =>
-    new Promise((resolve) => {
-      const timer = setTimeout(() => resolve([]), secondFamilyMsMax);
-      void ipv6Query.then(resolve).finally(() => clearTimeout(timer));
-    });
+async function queryBothFamilies(name: string, servers: readonly NameServer[]): Promise<string[]> {
+  const queries = new AbortController();
+  const ipv4Query = exchange({ name, family: 4 }, servers, queries.signal);
+  const ipv6Query = exchange({ name, family: 6 }, servers, queries.signal).catch(() => []);
+
+  let timer: NodeJS.Timeout | undefined;
+  const waitForIpv6 = (): Promise<string[]> => {
+    timer = setTimeout(() => queries.abort(), secondFamilyMsMax).unref();
+    return ipv6Query;
+  };
 
   try {
-    const ipv4 = await resolver.resolve4(name);
+    const ipv4 = await ipv4Query;
     return [...ipv4, ...(await waitForIpv6())];
   } catch (error) {
     // ENODATA means that the name exists, but has no IPv4 address.
     const ipv6 = await (errorCode(error) === "ENODATA" ? ipv6Query : waitForIpv6());
     if (ipv6.length === 0) throw error;
     return ipv6;
+  } finally {
+    clearTimeout(timer);
   }
 }

@@ -19,7 +19,7 @@ type Addresses = readonly LookupAddress[];
 
 export interface NameSources {
   hostsFile(host: string): readonly string[];
-  dns(host: string, signal: AbortSignal): Promise<readonly string[]>;
+  dns(host: string): Promise<readonly string[]>;
   system(host: string, allFamilies: boolean): Promise<Addresses>;
   /** Whether the system resolver may find the name outside the hosts file and DNS. */
   hasOtherServices(host: string): boolean;
@@ -28,10 +28,12 @@ export interface NameSources {
 }
 
 export interface LookupOptions {
-  /** Ends the wait. The lookup itself ends once no caller waits for it. */
+  /** Ends the wait. */
   readonly signal?: AbortSignal | undefined;
   /** Include the addresses of a family in which this host has no address. */
   readonly allFamilies?: boolean;
+  /** Whether the process may exit during the wait. Default: false. */
+  readonly isUnref?: boolean | undefined;
 }
 
 /** How long the system resolver may take if it can only select and sort addresses already found. */
@@ -40,7 +42,10 @@ export const sortingMsMax = 100;
 export const dnsHeadStartMs = 250;
 /** How long a source may take before the addresses of a less reliable one are used. */
 export const responseMsMax = 1_000;
-/** The limit on remembered results. The oldest is dropped. */
+/**
+ * The limit on remembered results, of which the oldest is dropped, and on names that are being
+ * queried in DNS. Further names go to the system resolver.
+ */
 const namesMax = 1_024;
 
 interface Lookup {
@@ -61,6 +66,8 @@ export class NameResolver {
   readonly #sources: NameSources;
   readonly #lookups = new Map<string, SharedLookup>();
   readonly #known = new Map<string, { addresses: Addresses; isInDns: boolean }>();
+  /** A query outlasts its lookup, so that a slow server still renews the known addresses. */
+  readonly #dnsQueries = new Map<string, Promise<Addresses>>();
   /** Calls of the system resolver that may hang have their own queue, and so at most one thread. */
   readonly #queueTails = { prompt: Promise.resolve(), mayHang: Promise.resolve() };
   /** The calls of the system resolver that are in flight. A call can outlast its lookup. */
@@ -115,9 +122,10 @@ export class NameResolver {
     const mayBeElsewhere = hasOtherServices && known?.isInDns !== true;
 
     let isInDns = false;
-    const dns = this.#sources.dns(lookup.host, lookup.signal).then((addresses) => {
+    const dns = this.#queryDns(lookup).then((addresses) => {
       isInDns = true;
-      return withFamilies(addresses);
+      if (lookup.signal.aborted && !mayBeElsewhere) this.#remember(lookup, addresses, isInDns);
+      return addresses;
     });
     const waitMs = mayBeElsewhere ? dnsHeadStartMs : responseMsMax;
     const ended = Promise.allSettled([dns]).then(([outcome]) => outcome);
@@ -164,6 +172,19 @@ export class NameResolver {
 
     const fallback = waitMs > 0 ? this.#after(waitMs, lookup, known.addresses) : known.addresses;
     return Promise.race([result, fallback]);
+  }
+
+  #queryDns({ host }: Lookup): Promise<Addresses> {
+    const inFlight = this.#dnsQueries.get(host);
+    if (inFlight !== undefined) return inFlight;
+    if (this.#dnsQueries.size >= namesMax) return Promise.reject(new Error("too many DNS queries"));
+
+    const query = this.#sources
+      .dns(host)
+      .then(withFamilies)
+      .finally(() => this.#dnsQueries.delete(host));
+    this.#dnsQueries.set(host, query);
+    return query;
   }
 
   #querySystem(lookup: Lookup, queue: "prompt" | "mayHang"): Promise<Addresses> {
@@ -213,6 +234,9 @@ function untilAborted<T>(result: Promise<T>, signal: AbortSignal | undefined): P
   }).finally(() => signal?.removeEventListener("abort", onAbort));
 }
 
+/** No lookup takes this long. */
+const lookupMsMax = 3_600_000;
+
 /** These variables change what getaddrinfo does. */
 const resolverVariables = ["LD_PRELOAD", "LOCALDOMAIN", "RES_OPTIONS", "HOSTALIASES"];
 
@@ -226,16 +250,24 @@ const resolver = new NameResolver({
   },
   hasOtherServices: (host) =>
     resolverVariables.some((name) => process.env[name]) ||
+    // This option selects DNS over TCP.
+    /\buse-vc\b/.test(readNameFile("resolv.conf")) ||
     !usesOnlyFilesAndDns(host, readNameFile("nsswitch.conf"), ownHostName()),
   startTimer: (run, delayMs) => {
-    const timer = setTimeout(run, delayMs);
+    const timer = setTimeout(run, delayMs).unref();
     return () => clearTimeout(timer);
   },
 });
 
 /** All connections of this thread share one resolver. */
-export const resolveName = (host: string, options?: LookupOptions): Promise<Addresses> =>
-  resolver.resolve(host, options);
+export async function resolveName(host: string, options: LookupOptions = {}): Promise<Addresses> {
+  const keepAlive = options.isUnref ? undefined : setTimeout(ignore, lookupMsMax);
+  try {
+    return await resolver.resolve(host, options);
+  } finally {
+    clearTimeout(keepAlive);
+  }
+}
 
 /** Every address of a name or an IP address, for a comparison with other addresses. */
 export async function resolveAllAddresses(

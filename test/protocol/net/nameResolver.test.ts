@@ -131,28 +131,37 @@ test("a name keeps its last addresses while DNS does not respond", async (t) => 
   assert.equal(systemHosts().length, 2);
 });
 
-test("callers share a lookup, whose queries end when the last caller leaves", async (t) => {
-  const queries: AbortSignal[] = [];
-  const { names, advance, systemHosts } = createResolver(t, {
-    hasOtherServices: () => true,
-    dns: (_, signal) => {
-      queries.push(signal);
-      return hang();
-    },
+test("a response that is too late for its lookup renews the last addresses", async (t) => {
+  let address = "127.0.0.2";
+  let delayMs = 0;
+  const { names, advance } = createResolver(t, {
+    dns: () => new Promise((resolve) => setTimeout(resolve, delayMs, [address])),
   });
-  const first = new AbortController();
-  const second = new AbortController();
-  const firstResult = names.resolve("lost", { signal: first.signal });
-  const secondResult = names.resolve("lost", { signal: second.signal });
+  const resolveInTime = async () => {
+    const found = names.resolve("moved");
+    await advance(responseMsMax);
+    return await found;
+  };
+  await resolveInTime();
 
-  first.abort();
-  await assert.rejects(firstResult, { name: "AbortError" });
-  assert.equal(queries.length, 1);
-  assert.equal(queries[0]?.aborted, false);
+  address = "127.0.0.3";
+  delayMs = 3 * responseMsMax;
+  assert.deepEqual(await resolveInTime(), at("127.0.0.2"));
+  await advance(delayMs);
 
-  second.abort();
-  await assert.rejects(secondResult, { name: "AbortError" });
+  assert.deepEqual(await resolveInTime(), at("127.0.0.3"));
+});
+
+test("callers share a query, and a lookup without callers leaves the system resolver alone", async (t) => {
+  const dns = t.mock.fn(hang);
+  const { names, advance, systemHosts } = createResolver(t, { hasOtherServices: () => true, dns });
+  const attempt = new AbortController();
+  const results = [1, 2].map(() => names.resolve("lost", { signal: attempt.signal }));
+
+  attempt.abort();
+  await Promise.all(results.map((result) => assert.rejects(result, { name: "AbortError" })));
   await advance(60_000);
-  assert.equal(queries[0]?.aborted, true);
+
+  assert.equal(dns.mock.callCount(), 1);
   assert.deepEqual(systemHosts(), []);
 });
