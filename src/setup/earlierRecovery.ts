@@ -3,21 +3,34 @@
 
 import { createServer } from "node:https";
 import type { Duplex } from "node:stream";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setTimeout as delay } from "node:timers/promises";
 import type { Manifest } from "../backup/format.ts";
 import { detectClusterOrigin } from "../backup/lineage.ts";
 import { StartError } from "../base/startError.ts";
 import { listenOn } from "../protocol/net/listen.ts";
+import { retryAfterMsMax } from "../protocol/net/proxyBackoff.ts";
 import { isTunnelUrl } from "../protocol/net/tunnelUrl.ts";
 import type { CertificatePair } from "../server/tls/certificateFiles.ts";
 import { issueCertificate } from "../server/tls/issue.ts";
 import { callerIn } from "../server/transport/handshake.ts";
 import { acceptTunnels } from "../server/transport/tunnelAcceptor.ts";
 import type { RecoveredMember } from "./recoveryRequest.ts";
+import type { Reporter } from "./reporter.ts";
 
-/** This exceeds the longest pause between a peer's attempts, unless a proxy sends Retry-After. */
+/** This exceeds the longest pause between a peer's attempts, unless a proxy has asked for one. */
 const listenMs = 2_000;
+/**
+ * While this host was down, its tunnel's proxy may have sent Retry-After. The margin is for the next
+ * attempt. The pause after a rejected login at an outgoing proxy is too long to wait for.
+ */
+const tunnelListenMs = retryAfterMsMax + 5_000;
 const certificateValidMs = 3_600_000;
+
+interface CheckOptions {
+  readonly authority: CertificatePair;
+  readonly reporter: Pick<Reporter, "info">;
+  readonly sleep?: (ms: number) => Promise<void>;
+}
 
 /**
  * Members of the cluster from which the backup was taken are ignored: they are not evidence that
@@ -28,7 +41,7 @@ const certificateValidMs = 3_600_000;
 export async function checkNotRecovered(
   manifest: Manifest,
   { peerUrls, listenPeers }: RecoveredMember,
-  authority: CertificatePair,
+  { authority, reporter, sleep = delay }: CheckOptions,
 ): Promise<void> {
   const hosts = peerUrls.map((url) => new URL(url).hostname.replace(/^\[|\]$/g, ""));
   const certificate = issueCertificate({
@@ -38,11 +51,12 @@ export async function checkNotRecovered(
     validMs: certificateValidMs,
   });
 
+  const hasTunnel = peerUrls.some(isTunnelUrl);
   const callers = new Set<string>();
   const sockets: Duplex[] = [];
   const servers = listenPeers.map((address) => {
     const server = createServer({ ...certificate, ca: authority.cert, requestCert: true });
-    if (peerUrls.some(isTunnelUrl)) acceptTunnels(server, { isAuthenticated: () => false });
+    if (hasTunnel) acceptTunnels(server, { isAuthenticated: () => false });
     server.on("connection", (socket) => sockets.push(socket));
     server.on("upgrade", ({ headers }, socket) => {
       const { clusterId, peerUrls: urls } = callerIn(headers);
@@ -60,7 +74,17 @@ export async function checkNotRecovered(
   });
 
   const listening = (await Promise.all(servers)).flatMap((server) => server ?? []);
-  if (listening.length > 0) await sleep(listenMs);
+  if (listening.length > 0) {
+    const totalMs = hasTunnel ? tunnelListenMs : listenMs;
+    if (hasTunnel) {
+      reporter.info(
+        `Listening ${totalMs / 1_000} s for members of an earlier recovery, because the tunnel's proxy may have asked them to pause for up to ${retryAfterMsMax / 1_000} s.`,
+      );
+    }
+    for (let leftMs = totalMs; leftMs > 0 && callers.size === 0; leftMs -= listenMs) {
+      await sleep(Math.min(leftMs, listenMs));
+    }
+  }
   for (const server of listening) server.close();
   for (const socket of sockets) socket.destroy();
 

@@ -91,7 +91,7 @@ async function restore(
   const authority = bundle?.peerAuthority ?? (hadKeys ? local.pki.read("peer-ca") : undefined);
   // `autojoin` has asked all other containers already.
   if (authority && !request.unattended) {
-    await checkNotRecovered(archive.manifest, member, authority);
+    await checkNotRecovered(archive.manifest, member, { authority, reporter });
   }
 
   // The new cluster ID keeps out the members of the lost cluster, which may trust the same CAs. It
