@@ -5,11 +5,21 @@ export type HistoryOrigin = (typeof historyOrigins)[number];
 
 /** A longer list of members is shortened, so that a handshake fits into the buffers of proxies. */
 export const memberNamesLengthMax = 200;
+/** The same for the running members. Those that do not fit are reported as unknown. */
+export const runningLengthMax = 800;
+
+export type RunningMember = {
+  readonly name: string;
+  /** Its first client URL, or its first peer URL if it has none. */
+  readonly url: string;
+};
 
 /** One side of a conflict. Releases before 0.12.0 reveal only a part of it. */
 export type ServingHistory = {
-  /** The names of its members, separated by commas. */
+  /** The names in its member list, separated by commas. Some may run on the other side. */
   readonly members: string;
+  /** The members that are known to run on this side. Releases up to 0.12.0 do not report them. */
+  readonly running?: readonly RunningMember[] | undefined;
   readonly historyId: string;
   readonly origin: HistoryOrigin | undefined;
   readonly revision: number | undefined;
@@ -24,7 +34,20 @@ const originTexts: Readonly<Record<HistoryOrigin, string>> = {
 };
 
 export const conflictRemedy =
-  'Stop the clients, and save each side with "quorlet snapshot save FILE --endpoints URL", because each may have the only copy of some writes. To keep either side, stop all members of the other and keep them from starting. Then move their data directories aside, and add their hosts as new members. See "Two histories accept writes" in the recovery guide';
+  'Stop the clients, and save each side with "quorlet snapshot save FILE --endpoints URL", because each may have the only copy of some writes. To keep either side, stop the members that run on the other, and keep them from starting. Do not go by a member list, which may name hosts of both sides: "quorlet doctor --endpoints URL" shows the history at a URL. Then move the data directories of the stopped members aside, and add their hosts as new members. See "Two histories accept writes" in the recovery guide';
+
+/** A query string of names and URLs, for a header. */
+export function formatRunningMembers(running: readonly RunningMember[]): string {
+  return new URLSearchParams(
+    running.map(({ name, url }): [string, string] => [name, url]),
+  ).toString();
+}
+
+/** @returns undefined if the text is missing, empty or too long. */
+export function parseRunningMembers(text: unknown): readonly RunningMember[] | undefined {
+  if (typeof text !== "string" || text === "" || text.length > runningLengthMax) return undefined;
+  return [...new URLSearchParams(text)].map(([name, url]) => ({ name, url }));
+}
 
 /** Combines the reports of several members, and keeps the highest revision of each side. */
 export function distinctHistories(reports: readonly ServingHistory[]): readonly ServingHistory[] {
@@ -32,22 +55,37 @@ export function distinctHistories(reports: readonly ServingHistory[]): readonly 
   for (const report of reports) {
     // Hosts that have returned to an earlier membership keep their history ID.
     const key = `${report.historyId} ${report.members}`;
-    if ((report.revision ?? 0) >= (sides.get(key)?.revision ?? 0)) sides.set(key, report);
+    const earlier = sides.get(key) ?? report;
+    const newest = (report.revision ?? 0) >= (earlier.revision ?? 0) ? report : earlier;
+
+    const all = [...(earlier.running ?? []), ...(report.running ?? [])];
+    const running = [...new Map(all.map((member) => [member.name, member])).values()];
+    running.sort((a, b) => (a.name < b.name ? -1 : 1));
+    sides.set(key, { ...newest, running: running.length > 0 ? running : undefined });
   }
   return [...sides.values()];
 }
 
-export function describeHistory({ members, historyId, origin, revision }: ServingHistory): string {
+export function describeHistory({ running, historyId, origin, revision }: ServingHistory): string {
   const facts = [`history ${historyId}`];
   if (origin !== undefined) facts.push(originTexts[origin]);
   if (revision !== undefined) facts.push(`revision ${revision}`);
-  return `${members} (${facts.join(", ")})`;
+  if (running === undefined) return `unknown members (${facts.join(", ")})`;
+
+  const names = running.map(({ name }) => name).join(", ");
+  return `${names} (${facts.join(", ")}) at ${running.map(({ url }) => url).join(", ")}`;
 }
 
 /** @returns undefined if there are no reports. */
 export function describeConflict(reports: readonly ServingHistory[]): string | undefined {
   if (reports.length === 0) return undefined;
 
-  const sides = distinctHistories(reports).map(describeHistory).join(", and one with ");
-  return `Different histories of this cluster accept writes, and do not share them: one with ${sides}.`;
+  const sides = distinctHistories(reports);
+  const conflict = `Different histories of this cluster accept writes, and do not share them: one with ${sides.map(describeHistory).join(", and one with ")}.`;
+
+  const located = sides.flatMap(({ running = [] }) => running.map(({ name }) => name));
+  const listed = new Set(sides.flatMap(({ members }) => members.split(", ")));
+  const others = [...listed].filter((name) => !located.includes(name));
+  if (others.length === 0) return conflict;
+  return `${conflict} It is unknown on which side, if any, these members run: ${others.join(", ")}.`;
 }

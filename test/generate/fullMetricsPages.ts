@@ -18,7 +18,15 @@ import { CommandKind } from "../../src/state/apply/command.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 
 export const differingPeer = {
-  conflict: [{ members: "m1", historyId: "1", origin: "restore" as const, revision: 1 }],
+  conflict: [
+    {
+      members: "m1",
+      running: [{ name: "m1", url: "http://m1:2379" }],
+      historyId: "1",
+      origin: "restore" as const,
+      revision: 1,
+    },
+  ],
   historyDifferences: new Map([[MemberId(2n), { index: 1, isLeader: false }]]),
   stateComparisons: new Map([
     [MemberId(2n), { differs: new Map([["keys", true] as const]), uncompared: "size" as const }],

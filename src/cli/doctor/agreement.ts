@@ -49,8 +49,17 @@ function parseConflict(metrics: string): readonly ServingHistory[] {
   const lines = metrics.matchAll(
     /^quorlet_history_conflict_revision\{side="\w+",history="(\w*)",origin="(\w*)",members="([^\n]*)"\} (\S+)$/gm,
   );
+  const running = [
+    ...metrics.matchAll(
+      /^quorlet_history_conflict_member_info\{history="(\w*)",members="(.*)",name="(.*)",url="(.*)"\} 1$/gm,
+    ),
+  ];
+
   return [...lines].map(([, historyId = "", origin, members = "", revision]) => ({
     members: labelValue(members),
+    running: running
+      .filter((series) => series[1] === historyId && series[2] === members)
+      .map(([, , , name = "", url = ""]) => ({ name: labelValue(name), url: labelValue(url) })),
     historyId,
     origin: historyOrigins.find((one) => one === origin),
     revision: Number(revision) || undefined,

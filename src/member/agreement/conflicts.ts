@@ -6,7 +6,10 @@ import {
   conflictRemedy,
   describeHistory,
   distinctHistories,
+  formatRunningMembers,
   memberNamesLengthMax,
+  type RunningMember,
+  runningLengthMax,
   type ServingHistory,
 } from "../../protocol/historyConflict.ts";
 import { isConverted } from "../../state/apply/restoredState.ts";
@@ -68,6 +71,7 @@ export class Conflicts {
     const names = members.all().map(({ id, name }) => name || id.toString(16));
     return {
       members: shorten(names.sort().join(", ")),
+      running: this.#runningMembers,
       historyId,
       origin: recoveryMethod === "force-new-cluster" ? "force" : this.origin,
       revision,
@@ -114,6 +118,25 @@ export class Conflicts {
       this.#nextLogTick = undefined;
       ports.log.warn("one of the conflicting histories has lost its leader or is unreachable", {});
     }
+  }
+
+  /** This member, and the connected peers that are not known to have another history. */
+  get #runningMembers(): readonly RunningMember[] | undefined {
+    const { identity, ports, state } = this.#context;
+    const { differences } = this.#parts.divergence;
+    const isOnThisSide = (id: MemberId): boolean =>
+      id === identity.id ||
+      (ports.link.connected(id) && !differences.has(id) && !this.#reports.has(id));
+
+    const running: RunningMember[] = [];
+    for (const { id, name, clientUrls, peerUrls } of state.current.members.all()) {
+      if (!isOnThisSide(id)) continue;
+
+      const member = { name: name || id.toString(16), url: clientUrls[0] ?? peerUrls[0] ?? "" };
+      const fits = formatRunningMembers([...running, member]).length <= runningLengthMax;
+      if (fits) running.push(member);
+    }
+    return running.length > 0 ? running : undefined;
   }
 
   get #otherHistories(): readonly ServingHistory[] {

@@ -124,7 +124,7 @@ export class Handshakes {
     const name = directory.get(id)?.name || id.toString(16);
 
     const verdict = verdictOn(self, peer);
-    if (verdict !== "connect" && statement?.hasLeader) this.#onServingPeer(id, statement);
+    if (verdict !== "connect" && statement) this.onOtherHistory(id, statement);
 
     switch (verdict) {
       case "connect":
@@ -176,9 +176,10 @@ export class Handshakes {
     return true;
   }
 
-  #onServingPeer(id: MemberId, { historyIds, origin, description }: Statement): void {
+  /** Takes note of a peer that is rejected, because both histories may accept writes. */
+  onOtherHistory(id: MemberId, { hasLeader, historyIds, origin, description }: Statement): void {
     const [historyId] = historyIds;
-    if (historyId === undefined) return;
+    if (!hasLeader || historyId === undefined) return;
 
     const known = description ?? {
       members: "members of an earlier release",

@@ -292,8 +292,12 @@ export class HistoryChecks {
     if (isEarlier && this.#isUnusedFrom(firstOwnIndex, own)) {
       this.#divergence.standBy(peer.id);
     } else if (this.#conflicts.isServing) {
-      const history = this.#conflicts.ownHistory;
-      sendMessage(this.#context.ports.link, peer.id, { kind: "servingHistory", ...history });
+      const { running, ...history } = this.#conflicts.ownHistory;
+      sendMessage(this.#context.ports.link, peer.id, {
+        kind: "servingHistory",
+        ...history,
+        running,
+      });
     }
   }
 

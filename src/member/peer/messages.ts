@@ -4,7 +4,11 @@
 // The numbers and the order of the fields are on the wire: never reuse a number, and only append
 // fields. Numbers 1 to 10 belong to Raft's frames and to the protocol versions before 5.
 import { crc32c } from "../../base/crc.ts";
-import { historyOrigins, memberNamesLengthMax } from "../../protocol/historyConflict.ts";
+import {
+  historyOrigins,
+  memberNamesLengthMax,
+  runningLengthMax,
+} from "../../protocol/historyConflict.ts";
 import { membersMax } from "../../raft/membership.ts";
 import { memberTextBytesMax, memberUrlsMax } from "../../state/apply/memberRecord.ts";
 import {
@@ -323,6 +327,9 @@ export const messageTypes = {
     historyId: text(64),
     origin: optional(oneOf(...historyOrigins)),
     revision: optional(uint53),
+    running: optional(
+      list(membersMax, record({ name: text(runningLengthMax), url: text(runningLengthMax) })),
+    ),
   }),
 };
 

@@ -34,6 +34,7 @@ import {
 import { ownRelease } from "../metrics/hostFamilies.ts";
 import { StageStreams } from "../tracing/stageStreams.ts";
 import { startTracing } from "../tracing/tracing.ts";
+import { FormerCluster } from "../transport/formerCluster.ts";
 import { AccessFile } from "./accessFile.ts";
 import { createAuthOptions } from "./authOptions.ts";
 import { describeClientWait, reportClientWait } from "./clientWait.ts";
@@ -322,10 +323,20 @@ function resolveMemberSettings({ host, message }: Start): MemberSettings {
   return { ...settings, compaction };
 }
 
+const isDrill = ({ data }: Start["host"]): boolean =>
+  data.mesh?.enrollment?.drillClusterId === data.clusterId.toString(16);
+
 /** @param member is called only when a peer connects, after the start. */
 function openMesh({ host, message }: Start, member: () => Member): void {
   const { id, clusterId, mesh, settings } = host.data;
   if (mesh === undefined) return;
+
+  const formerCluster =
+    mesh.enrollment &&
+    new FormerCluster({
+      isDrill: isDrill(host),
+      onContact: (peer, statement) => member().internals.handshakes.onOtherHistory(peer, statement),
+    });
 
   host.peers.open({
     self: {
@@ -335,6 +346,7 @@ function openMesh({ host, message }: Start, member: () => Member): void {
       peerUrls: mesh.urls,
       requiredLevel: () => member().internals.applier.store.featureLevel,
       statementFor: (peer) => member().internals.handshakes.statementFor(peer),
+      ...(formerCluster && { formerCluster }),
     },
     electionTicks: settings.timing.electionTicks,
     peerStatus: (peer, greeting) => member().internals.handshakes.onGreeting(peer, greeting),
@@ -384,7 +396,7 @@ function serve(
     peerInstances: () => host.peers.instances.recent,
     expiringClients: () =>
       trust ? expiringClients(trust.state, member.service.auth, Date.now()) : [],
-    isDrill: host.data.mesh?.enrollment?.drillClusterId === host.data.clusterId.toString(16),
+    isDrill: isDrill(host),
   });
 
   const site = (listeners?.ui ?? "off") === "off" ? undefined : dashboard;

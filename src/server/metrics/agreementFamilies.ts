@@ -28,6 +28,13 @@ export function writeAgreement(text: MetricsText, numbers: Numbers): void {
     }),
   );
   text.gauges(
+    "quorlet_history_conflict_member_info",
+    "Present during a conflict: each member that is known to run on a side.",
+    numbers.conflict.flatMap(({ historyId, members, running = [] }) =>
+      running.map(({ name, url }): Series => [{ history: historyId, members, name, url }, 1]),
+    ),
+  );
+  text.gauges(
     "quorlet_peer_history_difference_index",
     "Present while the history of a peer differs: the lowest log index that is known to differ, or 0 if they differ since a restore.",
     byMember("peer", numbers.historyDifferences).map(([labels, { index }]) => [labels, index]),

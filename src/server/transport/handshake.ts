@@ -17,6 +17,8 @@
 //   x-quorlet-unused     "1" if the sender was not forced, and has had no client's write since
 //   x-quorlet-knows-etcd "1" if the sender needs the receiver's converted etcd log
 //   x-quorlet-side       since 0.12.0: the sender's members, origin and revision, as a query string
+//   x-quorlet-running    after 0.12.0: the names and URLs of the members that run on that side
+//   x-quorlet-drill      after 0.12.0, from members of `init` and `join`: "1" in a drill, else "0"
 //
 // The response carries the same headers, and the dialling member validates them. A rejection gives
 // its reason in x-quorlet-refused, with one of these statuses:
@@ -40,7 +42,12 @@ import { levelRejection, supportedLevel } from "../../base/features.ts";
 import type { Greeting, Statement } from "../../member/agreement/handshakes.ts";
 import { origins, standings } from "../../member/agreement/verdict.ts";
 import type { PeerStatus } from "../../member/peer/link.ts";
-import { historyOrigins, memberNamesLengthMax } from "../../protocol/historyConflict.ts";
+import {
+  formatRunningMembers,
+  historyOrigins,
+  memberNamesLengthMax,
+  parseRunningMembers,
+} from "../../protocol/historyConflict.ts";
 import { instanceHeader, ownInstance } from "./instances.ts";
 import {
   commonVersion,
@@ -71,6 +78,8 @@ const header = {
   isUnused: "x-quorlet-unused",
   knowsEtcdLog: "x-quorlet-knows-etcd",
   description: "x-quorlet-side",
+  running: "x-quorlet-running",
+  isDrill: "x-quorlet-drill",
 } as const;
 /** Header that carries the reason for a rejection. */
 export const rejectionHeader = "x-quorlet-refused";
@@ -121,6 +130,15 @@ export interface PeerIdentity {
   readonly requiredLevel?: () => number;
   /** Without this function, the member makes no statement, like a release before 0.9.2. */
   readonly statementFor?: (peer: MemberId) => Statement;
+  /** Only members of `init` and `join` have it; see formerCluster.ts. */
+  readonly formerCluster?: {
+    readonly isDrill: boolean;
+    onHandshake(
+      self: PeerIdentity,
+      headers: IncomingHttpHeaders,
+      kind: "request" | "response",
+    ): void;
+  };
 }
 
 export interface HandshakeRejection {
@@ -159,6 +177,7 @@ export function handshakeHeaders(
   if (self.logId !== undefined) headers[header.logId] = self.logId.toString(16);
   if (urls !== "") headers[header.peerUrl] = urls;
   if (self.statementFor) addStatement(headers, self.statementFor(to));
+  if (self.formerCluster) headers[header.isDrill] = self.formerCluster.isDrill ? "1" : "0";
   return headers;
 }
 
@@ -173,7 +192,10 @@ function addStatement(headers: Record<string, string>, statement: Statement): vo
     headers[header.isUnused] = statement.isUnused ? "1" : "0";
     headers[header.knowsEtcdLog] = statement.knowsEtcdLog ? "1" : "0";
   }
-  if (statement.description) headers[header.description] = formatDescription(statement.description);
+
+  const { description } = statement;
+  if (description) headers[header.description] = formatDescription(description);
+  if (description?.running) headers[header.running] = formatRunningMembers(description.running);
 }
 
 type Description = NonNullable<Statement["description"]>;
@@ -183,7 +205,8 @@ function formatDescription({ members, origin, revision }: Description): string {
   return new URLSearchParams(fields).toString();
 }
 
-function parseDescription(text: unknown): Description | undefined {
+function parseDescription(headers: IncomingHttpHeaders): Description | undefined {
+  const text = headers[header.description];
   if (typeof text !== "string") return undefined;
 
   const fields = new URLSearchParams(text);
@@ -193,6 +216,7 @@ function parseDescription(text: unknown): Description | undefined {
 
   return {
     members,
+    running: parseRunningMembers(headers[header.running]),
     origin: historyOrigins.find((one) => one === fields.get("origin")),
     revision: Number.isSafeInteger(revision) && revision > 0 ? revision : undefined,
   };
@@ -210,9 +234,28 @@ function parseGreeting(headers: IncomingHttpHeaders): Greeting {
     // A member that has had no quorum since its restore is unused in every release.
     isUnused: headers[header.isUnused] === "1" || standing === "restored",
     knowsEtcdLog: headers[header.knowsEtcdLog] === "1",
-    description: parseDescription(headers[header.description]),
+    description: parseDescription(headers),
   };
   return { logId: parseLogId(headers[header.logId]), statement };
+}
+
+/** What a member of any cluster says about itself. */
+export interface Introduction {
+  readonly clusterId: bigint;
+  readonly id: MemberId;
+  readonly statement: Statement;
+  readonly isDrill: boolean | undefined;
+}
+
+/** @returns undefined if a part is missing or malformed. */
+export function parseIntroduction(headers: IncomingHttpHeaders): Introduction | undefined {
+  const clusterId = parseMemberId(headers[header.cluster]);
+  const id = parseMemberId(headers[header.from]);
+  const { statement } = parseGreeting(headers);
+  if (clusterId === undefined || id === undefined || statement === undefined) return undefined;
+
+  const drill = headers[header.isDrill];
+  return { clusterId, id, statement, isDrill: drill === undefined ? undefined : drill === "1" };
 }
 
 /** The acceptor's side: decides on a request to connect. */

@@ -124,8 +124,12 @@ export class PeerDialler {
     let reason: string | undefined;
     let isRoutineRejection = false;
     let upgradeResponse: IncomingMessage | undefined;
+    const onResponse = ({ headers }: IncomingMessage): void => {
+      if (usesTls(url)) self.formerCluster?.onHandshake(self, headers, "response");
+    };
     socket.on("upgrade", (response) => {
       upgradeResponse = response;
+      onResponse(response);
       const tlsFault = usesTls(url) ? tls?.admitOutgoing(response.socket) : undefined;
       reason = tlsFault ?? checkResponse(response.headers, self, { peer, peerStatus });
       if (reason !== undefined) socket.terminate();
@@ -135,6 +139,7 @@ export class PeerDialler {
       obeyRetryAfter(url.href, reason, response);
       isRoutineRejection = isRoutine(response.headers[rejectionHeader]);
       socket.terminate();
+      onResponse(response);
       reportRejection(response, self, { peer, peerStatus });
     });
 

@@ -201,6 +201,11 @@ export class SocketLink implements PeerLink {
   /** Handles an HTTP server's `upgrade` event. */
   accept(request: IncomingMessage, stream: Duplex, head: Buffer): void {
     const { self } = this.#options;
+    // The listener has verified the certificate of every caller that uses TLS.
+    if ("encrypted" in request.socket) {
+      self.formerCluster?.onHandshake(self, request.headers, "request");
+    }
+
     const verdict = checkHandshake(request, self, this.#peerStatus);
     const peer = verdict.kind === "accepted" ? this.#peers.get(verdict.from) : undefined;
 

@@ -101,7 +101,14 @@ const sampleMessages: readonly PeerMessage[] = [
   { kind: "indexLimit", limitKib: 65_536 },
   { kind: "indexFull" },
   tokens,
-  { kind: "servingHistory", members: "a, b", historyId: "1f", origin: "restore", revision: 7 },
+  {
+    kind: "servingHistory",
+    members: "a, b",
+    historyId: "1f",
+    origin: "restore",
+    revision: 7,
+    running: [{ name: "a", url: "u" }],
+  },
 ];
 
 const bytesOf = (text = ""): Buffer =>

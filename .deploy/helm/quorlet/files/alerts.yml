@@ -74,7 +74,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} and another history of its cluster both accept writes"
-          description: "The two sides do not share their writes. Run quorlet doctor, save each side with quorlet snapshot save, and stop the one that you do not want."
+          description: "The two sides do not share their writes. Run quorlet doctor, save each side with quorlet snapshot save, and stop the members that doctor shows as running on the side that you do not want."
 
       - alert: QuorletHistoryDiffers
         expr: quorlet_peer_history_difference_index >= 0

@@ -39,8 +39,9 @@ test("two histories with clients' writes keep serving, and both report it until 
       const { code, stdout } = await runCommand(host, "doctor");
       const text = stdout.replace(/\s+/g, " ");
       assert.equal(code, 1);
-      assert.match(text, /with m1 \(history \w+, began with a restore, revision \d+\)/);
-      assert.match(text, /with m1, m2, m3 \(history \w+, began empty, revision \d+\)/);
+      assert.match(text, /with m1 \(history \w+, began with a restore, revision \d+\) at http/);
+      assert.match(text, /with m2, m3 \(history \w+, began empty, revision \d+\) at http\S+, http/);
+      assert.doesNotMatch(text, /m1, m2, m3|unknown on which side/);
       assert.match(text, /snapshot save.*To keep either side/);
     }, "the reports");
   }
