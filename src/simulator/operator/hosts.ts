@@ -29,6 +29,9 @@ export type Observation =
       readonly reportsDifference: boolean;
       /** Whether it reports that another history accepts writes too. */
       readonly reportsConflict: boolean;
+      /** Simulated hosts also reveal their name, and whom they report as running on their side. */
+      readonly name?: string | undefined;
+      readonly ownSide?: readonly string[] | undefined;
     };
 
 /** Hosts are numbered from 0. A disk is changed or copied only while its member is stopped. */

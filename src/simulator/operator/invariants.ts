@@ -14,13 +14,19 @@ import {
 /** The report follows when the members of two sides have met repeatedly. */
 const roundsMax = 5;
 
-/** Connected members of one cluster that keep accepting writes in two histories both report it. */
+/**
+ * Connected members of one cluster that keep accepting writes in two histories both report it,
+ * and neither names the other as running on its own side.
+ */
 export function* checkConflictsAreReported(operator: Operator): Steps {
   yield* settled(operator);
   for (let round = 1; ; round++) {
     const names = yield* findUnreportedConflict(operator);
     if (names === undefined) return;
-    operator.expect(round < roundsMax, `${names} silently accept writes in two histories`);
+    operator.expect(
+      round < roundsMax,
+      `${names} accept writes in two histories without a correct report`,
+    );
     yield* awaitResult(operator.hosts.pause(3));
   }
 }
@@ -56,7 +62,8 @@ function* findUnreportedConflict(operator: Operator): Steps<string | undefined> 
         from.clusterId === to.clusterId &&
         from.memberIds.includes(to.memberId) &&
         to.host !== operator.hosts.unreachableHost;
-      const isReported = from.reportsConflict && to.reportsConflict;
+      const isMisplaced = from.ownSide?.includes(to.name ?? "") === true;
+      const isReported = from.reportsConflict && to.reportsConflict && !isMisplaced;
       if (dials && !isReported && !from.keys.includes(to.key)) {
         return `h${from.host} and h${to.host}`;
       }

@@ -200,6 +200,7 @@ export class SimulatedHosts implements Hosts {
 
     const { applier, divergence } = member.internals;
     const { store, historyId = "" } = applier;
+    const { conflict } = member.internals.numbers();
     const keys = this.#keys.filter((key) => store.read.versionAt(key, store.revision));
     return {
       state: "serving",
@@ -209,7 +210,9 @@ export class SimulatedHosts implements Hosts {
       historyId,
       keys,
       reportsDifference: divergence.differences.size > 0,
-      reportsConflict: member.internals.numbers().conflict.length > 0,
+      reportsConflict: conflict.length > 0,
+      name: member.service.members().find(({ id }) => id === member.id)?.name,
+      ownSide: conflict[0]?.running?.map(({ name }) => name),
     };
   }
 

@@ -45,7 +45,8 @@ export class Hosts implements AsyncDisposable {
       .replaceAll("&&\n", "\n")
       .replaceAll(/# exits with (\d+).*/g, "&& exit 1 || test $? = $1");
     const child = this.spawn(name, strict);
-    const ending = await child.ended({ timeoutMs });
+    // A recovery behind a tunnel first listens for more than half a minute.
+    const ending = await child.ended({ timeoutMs: 2 * timeoutMs });
     if (ending === "ended with 0") return child.output;
     throw new Error(`a script on ${name} ${ending}:\n${script.trim()}\n${child.output}`);
   }
