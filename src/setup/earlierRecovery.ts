@@ -20,8 +20,8 @@ import type { Reporter } from "./reporter.ts";
 /** This exceeds the longest pause between a peer's attempts, unless a proxy has asked for one. */
 const listenMs = 2_000;
 /**
- * While this host was down, its tunnel's proxy may have sent Retry-After. The margin is for the next
- * attempt. The pause after a rejected login at an outgoing proxy is too long to wait for.
+ * While this host was down, its tunnel's proxy may have sent Retry-After. The margin is for the
+ * next attempt. The pause after a rejected login at an outgoing proxy is too long to wait for.
  */
 const tunnelListenMs = retryAfterMsMax + 5_000;
 const certificateValidMs = 3_600_000;

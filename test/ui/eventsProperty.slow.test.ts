@@ -55,7 +55,7 @@ class Run {
   readonly #lastSamples = new Map<SimMember, ActivitySample>();
   #hidden: readonly SimMember[] = [];
 
-  /** @param hiddenOdds one in this many members is hidden from the dashboard, or none if it is 0. */
+  /** @param hiddenOdds one in this many members is hidden, or none if it is 0. */
   constructor(seed: number, hiddenOdds: number) {
     const random = new Prng(seed);
     const config = withFocus(drawConfig(random), { ...faultFree, members: seed % 2 ? 3 : 5 });

@@ -56,7 +56,7 @@ export function assessTolerance(members: Members): Tolerance {
   const quorum = majorityOf(voters.length);
 
   if (possiblyAvailable.length < quorum) {
-    // Without a leader, the member list may be outdated, so even one silent voter may have a quorum.
+    // Without a leader, the member list may be outdated, so one silent voter may have a quorum.
     const mayServeElsewhere = members.some(hasLeader)
       ? silent.filter((voter) => !isReachedByPeer(voter, members)).length >= quorum
       : silent.length > 0 || voters.length === 0;

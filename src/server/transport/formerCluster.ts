@@ -1,9 +1,9 @@
 // Recognizes a handshake between a recovered cluster of `init` and the cluster that it replaces.
 //
-// A restore changes the cluster ID, so the two reject each other. But `init` creates the CAs for one
-// cluster, and only a restore passes them on. A peer with a valid certificate and another cluster ID
-// is therefore its predecessor or successor, if one of the two began with a restore. With etcd's flags,
-// unrelated clusters may share a CA, so this does not apply to them.
+// A restore changes the cluster ID, so the two reject each other. But `init` creates the CAs for
+// one cluster, and only a restore passes them on. A peer with a valid certificate and another
+// cluster ID is therefore a predecessor or a successor, if one of the two began with a restore.
+// With etcd's flags, unrelated clusters may share a CA, so this does not apply to them.
 import type { IncomingHttpHeaders } from "node:http";
 import type { MemberId } from "../../base/brand.ts";
 import type { Statement } from "../../member/agreement/handshakes.ts";

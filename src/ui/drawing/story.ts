@@ -218,8 +218,8 @@ function roleEvents(was: RaftView | undefined, { role, term }: RaftView): EventS
 }
 
 /**
- * Finds the end of each obstacle to writes. A member also stops reporting one when its stalled write
- * gives up, so it can write only once it has applied further entries and has a working leader.
+ * Finds the end of each obstacle to writes. A member also stops reporting one when its stalled
+ * write gives up, so it can write only once it has applied more entries and has a working leader.
  */
 function deriveRecoveries(scenes: readonly Scene[]): readonly ClusterEvent[] {
   const events: ClusterEvent[] = [];
