@@ -23,7 +23,7 @@ interface Options extends OutputOptions {
 }
 
 export function addFailover(program: Command, commandLine: string): void {
-  const list = [...faults].map(([name, { description }]) => `  ${name.padEnd(20)}${description}`);
+  const list = [...faults].map(([name, { description }]) => `  ${name.padEnd(26)}${description}`);
   const command = program
     .command("failover")
     .description("measure outages after process, network and disk faults")

@@ -18,12 +18,17 @@ import {
   type Probe,
 } from "./availability.ts";
 import type { Fault } from "./faults.ts";
+import { GatewayClient } from "./gatewayClient.ts";
 import { SlowDisks } from "./slowDisk.ts";
 
 export const probeEveryMs = 20;
 const healthyPuts = 25;
 const whenHealthy = <Result>(attempt: () => Promise<Result>): Promise<Result> =>
   retry(attempt, { everyMs: 100, timeoutMs: 60_000 });
+
+/** The indexes of two members. */
+type Roles = Readonly<Record<"leader" | "follower", number>>;
+type Observation = Availability & { readonly observedMs: number };
 
 export class Experiment implements AsyncDisposable {
   readonly program: Program;
@@ -58,13 +63,25 @@ export class Experiment implements AsyncDisposable {
     return true;
   }
 
-  /** Injects the fault while a client sends puts to a follower, without waiting for responses. */
-  async observe(): Promise<Availability & { readonly observedMs: number }> {
+  /** Injects the fault while a client sends puts, without waiting for responses. */
+  async observe(): Promise<Observation> {
+    const cluster = this.#cluster;
+    const { gatewayTo } = this.#fault;
+    const roles = await whenHealthy(() => this.#roles());
+    const { endpoint } = cluster.member(roles[gatewayTo ?? "follower"]);
+    using direct = await GrpcConnection.open(endpoint);
+    if (gatewayTo === undefined) return await this.#observe(roles, () => this.#put(direct));
+
+    // Each trial has a new gateway, which remembers no earlier failure.
+    await using client = await GatewayClient.start(this.program, cluster.endpoints);
+    const { id } = await fetchPosition(direct);
+    await whenHealthy(() => client.expectMember(id));
+    return await this.#observe(roles, async () => this.#put(await client.connect()));
+  }
+
+  async #observe(roles: Roles, put: () => Promise<void>): Promise<Observation> {
     const fault = this.#fault;
     const cluster = this.#cluster;
-    const roles = await whenHealthy(() => this.#roles());
-    using connection = await GrpcConnection.open(cluster.member(roles.follower).endpoint);
-
     const end = new AbortController();
     const probes: Probe[] = [];
     const startMs = performance.now();
@@ -82,7 +99,7 @@ export class Experiment implements AsyncDisposable {
       const respond = (succeeded: boolean) =>
         Object.assign(probe, { succeeded, respondedMs: elapsedMs() });
       probes.push(probe);
-      this.#put(connection).then(
+      put().then(
         () => respond(true),
         () => respond(false),
       );
@@ -144,7 +161,7 @@ export class Experiment implements AsyncDisposable {
   }
 
   /** Selects the follower with the higher ID, because IDs can decide which member dials. */
-  async #roles(): Promise<{ leader: number; follower: number }> {
+  async #roles(): Promise<Roles> {
     const members = await Promise.all(
       this.#cluster.endpoints.map(async (endpoint, at) => {
         using connection = await GrpcConnection.open(endpoint, { timeoutMs: 1_000 });

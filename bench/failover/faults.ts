@@ -8,7 +8,7 @@ interface FaultContext {
   readonly network: PeerNetwork;
   readonly disks: SlowDisks;
   readonly leader: number;
-  /** The member that the client uses. */
+  /** The member that the client uses, unless it has a gateway. */
   readonly follower: number;
   /** This signal aborts at the end of the observation. */
   readonly signal: AbortSignal;
@@ -17,6 +17,8 @@ interface FaultContext {
 export interface Fault {
   readonly description: string;
   readonly needs?: "network" | "disks";
+  /** The client has only the address of a gateway, which initially leads it to this member. */
+  readonly gatewayTo?: "leader" | "follower";
   readonly repetitions: number;
   readonly windowMs: number;
   /** The observation ends early once service has been interrupted and then normal for this long. */
@@ -28,6 +30,18 @@ export interface Fault {
 }
 
 const once = { repetitions: 1, stableMs: 2_500 };
+const throughGateway = { repetitions: 3, windowMs: 8_000, stableMs: 500 };
+
+function freeze({ cluster, signal }: FaultContext, at: number): void {
+  const pid = cluster.pid(at);
+  // The signal would otherwise go to the whole process group.
+  if (pid === 0) throw new Error("the member to freeze is not running");
+
+  process.kill(pid, "SIGSTOP");
+  signal.addEventListener("abort", () => {
+    if (cluster.pid(at) === pid) process.kill(pid, "SIGCONT");
+  });
+}
 
 export const faults: ReadonlyMap<string, Fault> = new Map(
   Object.entries<Fault>({
@@ -103,6 +117,38 @@ export const faults: ReadonlyMap<string, Fault> = new Map(
       windowMs: 8_000,
       expectsErrors: true,
       inject: ({ disks, follower }) => disks.setDelay(follower, 2 ** 30),
+    },
+    "gateway-leader-killed": {
+      description: "one address: leader killed",
+      ...throughGateway,
+      gatewayTo: "leader",
+      inject: ({ cluster, leader }) => void cluster.kill9(leader),
+    },
+    "gateway-leader-cut-off": {
+      description: "one address: leader cut off",
+      ...throughGateway,
+      gatewayTo: "leader",
+      needs: "network",
+      inject: ({ network, leader }) => network.partition(leader),
+    },
+    "gateway-follower-cut-off": {
+      description: "one address: follower cut off",
+      ...throughGateway,
+      gatewayTo: "follower",
+      needs: "network",
+      inject: ({ network, follower }) => network.partition(follower),
+    },
+    "gateway-leader-frozen": {
+      description: "one address: leader frozen",
+      ...throughGateway,
+      gatewayTo: "leader",
+      inject: (context) => freeze(context, context.leader),
+    },
+    "gateway-follower-frozen": {
+      description: "one address: follower frozen",
+      ...throughGateway,
+      gatewayTo: "follower",
+      inject: (context) => freeze(context, context.follower),
     },
   }),
 );

@@ -210,7 +210,7 @@ function buildTables(
   return [
     table(
       "Outage, median / worst",
-      `The longest time without an acknowledged put. A client sends one to a follower every ${probeEveryMs} ms.`,
+      `The longest time without an acknowledged put. A client sends one to a follower every ${probeEveryMs} ms. With one address, it uses the server's own gateway, and the fault hits its member.`,
       (side) => formatTrialTimes(side, "outageMs"),
     ),
     table(
