@@ -33,6 +33,7 @@ export function Banners({ session }: { readonly session: Session }) {
   const alarms = session.alarms.value;
   const differences = session.differences.value;
   const address = session.reopenAt.value;
+  const runningAt = session.runningAt.value;
   const members = session.history.scenes.value.at(-1)?.members ?? [];
   const conflict = session.conflict.value;
   const obstacles = members
@@ -48,6 +49,12 @@ export function Banners({ session }: { readonly session: Session }) {
       <Problem text={obstacles.join(" ")} />
       <Problem text={alarms && `The cluster has raised an alarm: ${alarms}`} />
       {alarms.includes("NOSPACE") && <NoSpaceAdvice session={session} />}
+      {runningAt && !address && (
+        <p class="note">
+          The member that served this page does not respond, so a reload would fail.{" "}
+          <a href={runningAt + location.hash}>Open the dashboard of a running member</a>.
+        </p>
+      )}
       {address && (
         <p class="note">
           The cluster membership has changed. <a href={address}>Reload the dashboard</a> to connect

@@ -34,6 +34,11 @@ export class Links implements Channel {
     return [...this.#others.keys()];
   }
 
+  /** The page of another member that responds. */
+  get responsiveUrl(): string | undefined {
+    return [...this.#others].find(([, link]) => link.isResponsive)?.[0];
+  }
+
   of(id: Id): MemberLink | undefined {
     const links = this.#all().filter((link) => link.id === id);
     return links.find(({ isResponsive }) => isResponsive) ?? links[0];

@@ -26,7 +26,7 @@ import {
 } from "../../server/inspect/protocol.ts";
 import type { Id, SceneMember } from "../../server/inspect/scene.ts";
 import { refreshMs } from "../kit/tasks.ts";
-import { History } from "./history.ts";
+import { History, nowMs } from "./history.ts";
 import { inspect } from "./inspect.ts";
 import { Links } from "./links.ts";
 import type { MemberLink } from "./memberLink.ts";
@@ -38,6 +38,9 @@ export interface ViewProps {
   /** See Route. */
   readonly subject: string;
 }
+
+/** A gateway leads the page to another member within this time. */
+const homeSilenceMsMax = 3_000;
 
 const byName = new Intl.Collator("en", { numeric: true });
 
@@ -65,6 +68,8 @@ export class Session {
   );
   /** If this page can no longer reach all members, the address of a page that could. */
   readonly reopenAt = signal<string | undefined>(undefined);
+  /** While this page could not be reloaded, the address of one that could. */
+  readonly runningAt = signal<string | undefined>(undefined);
 
   readonly history = new History();
   readonly links: Links;
@@ -187,6 +192,10 @@ export class Session {
     const sample = this.links.newestSample();
     if (sample !== undefined) this.#updateFromSample(sample);
     if (this.#directory.length === 0) return;
+
+    const { home, responsiveUrl } = this.links;
+    const isHomeDown = nowMs() - (home.sampleAtMs ?? 0) > homeSilenceMsMax && !home.isResponsive;
+    this.runningAt.value = isHomeDown && !this.#isProxy ? responsiveUrl : undefined;
 
     const members = this.#directory.map(({ id, name }) => ({
       id,
