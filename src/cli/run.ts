@@ -57,8 +57,10 @@ export async function run(
   const flags = addClientFlags(tool, own);
   const open: Open[] = [];
   const failures = new Map<string, string>();
+  let namesEndpoints = false;
   try {
     const line = parseLine(found.args, { ...globalFlags, ...helpFlag, ...flags });
+    namesEndpoints = line.given.has("endpoints");
     if (line.given.get("help") === "true") {
       const { commandHelp } = await import("./catalog/help.ts");
       io.write(commandHelp(found, { tool, flags }));
@@ -90,6 +92,11 @@ export async function run(
     if (failures.size > 0) {
       const { dataDirHint } = await import("./connection/dataDirHint.ts");
       const hint = dataDirHint(failures, io.environment);
+      if (hint !== undefined) io.writeError(hint);
+    }
+    if (failures.size > 0 && !namesEndpoints) {
+      const { endpointsHint } = await import("./connection/endpointsHint.ts");
+      const hint = endpointsHint(failures, io.environment);
       if (hint !== undefined) io.writeError(hint);
     }
     return error instanceof Failure ? error.exitCode : ExitCode.error;

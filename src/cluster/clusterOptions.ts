@@ -69,6 +69,8 @@ export interface ClusterOptions {
    * Default: all names.
    */
   readonly hostWhitelist?: readonly string[];
+  /** The URL of a gateway, from which the members also admit the dashboard's page. @internal */
+  readonly gatewayUrl?: string;
   /**
    * Serves clients over TLS, with a certificate from files or a self-signed one that is created at
    * startup (see `Cluster.ca`). Default: no TLS.
@@ -219,6 +221,7 @@ export const clusterOptions: OptionsOf<ClusterOptions> = {
   memoryBudgetBytes: true,
   cors: true,
   hostWhitelist: true,
+  gatewayUrl: true,
   ui: true,
   leaseReads: true,
   reuseThreads: true,

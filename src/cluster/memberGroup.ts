@@ -75,6 +75,7 @@ export class MemberGroup {
       ...(clientConnectionsMax && { connectionsMax: clientConnectionsMax }),
       ...(cors && { cors }),
       ...(options.hostWhitelist && { hostWhitelist: options.hostWhitelist }),
+      ...(options.gatewayUrl && { gatewayUrl: options.gatewayUrl }),
       ...(tls && { tls: createClusterTls(tls, host) }),
     };
 

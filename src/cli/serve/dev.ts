@@ -25,6 +25,8 @@ export interface DevScenario {
   readonly mayAddMembers?: boolean;
   readonly proxies: readonly ProxyOptions[];
   readonly chaosSeed: number | undefined;
+  /** The value of --gateway. */
+  readonly gatewayPort?: number | undefined;
 }
 
 export interface DevConfig extends ClusterOptions {
@@ -43,7 +45,9 @@ export function devConfig(args: readonly string[], environment: NodeJS.ProcessEn
   const settings = new Settings(devFlags);
   const line = parseLine(own, devFlags, (warning) => settings.warnings.push(warning));
   // An unset variable in a script must not select the data in the default directory.
-  const empty = ["data-dir", "seed", "proxy", "chaos"].find((name) => line.get(name) === "");
+  const empty = ["data-dir", "seed", "proxy", "chaos", "gateway"].find(
+    (name) => line.get(name) === "",
+  );
   if (empty) throw new ConfigError(`--${empty} must not be empty`);
   readLine(settings, line);
 
@@ -59,6 +63,14 @@ export function devConfig(args: readonly string[], environment: NodeJS.ProcessEn
     settings.warnings.push(devOnLoopback);
   }
 
+  const gatewayPort = settings.isSet("gateway")
+    ? settings.integer("gateway", [0, 65_535])
+    : undefined;
+  const ports = clientPorts(settings, members, isTemporary ? [] : choosePorts(gatewayPort));
+  if (gatewayPort && ports.includes(gatewayPort)) {
+    throw settings.invalid("gateway", "a port that is not in --client-ports");
+  }
+
   const defaultUi = isLoopback(host) ? "write" : "off";
   return {
     ...sharedOptions(settings),
@@ -71,9 +83,9 @@ export function devConfig(args: readonly string[], environment: NodeJS.ProcessEn
     ...((settings.isSet("members") || settings.isSet("client-ports")) && { members }),
     ...(!inMemory && { dataDir: settings.text("data-dir") }),
     host,
-    clientPorts: clientPorts(settings, members, isTemporary ? [] : defaultPorts),
+    clientPorts: ports,
     ...(settings.isSet("transport") && { transport: settings.choice("transport") }),
-    scenario: readScenario(settings, command, seedFiles),
+    scenario: { ...readScenario(settings, command, seedFiles), gatewayPort },
     ui: settings.isSet("ui") ? settings.choice("ui") : defaultUi,
     logFormat: "text",
     warnings: settings.warnings,
@@ -115,6 +127,11 @@ function parseProxy(settings: Settings, text: string): ProxyOptions {
 
 /** The ports of etcd's local cluster. Further members get any free port. */
 const defaultPorts = [2379, 22379, 32379, 42379, 52379, 62379];
+/** The member whose port the gateway has taken uses this one. */
+const sparePort = 12379;
+
+const choosePorts = (gatewayPort: number | undefined): readonly number[] =>
+  defaultPorts.map((port) => (port === gatewayPort ? sparePort : port));
 
 function clientPorts(
   settings: Settings,

@@ -9,9 +9,42 @@ import type { DevScenario } from "./dev.ts";
 
 type Print = (line: string) => void;
 
-/** Abort the signal before closing the cluster, to end the fault schedule. */
+type DevOptions = ClusterOptions & { readonly signal: AbortSignal };
+
+export interface DevCluster {
+  readonly cluster: Cluster;
+  /** HOST:PORT of the gateway, if there is one. */
+  readonly gateway: string | undefined;
+}
+
+/** Abort the signal before closing the cluster, to end the fault schedule and the gateway. */
+export async function startDev(
+  options: DevOptions,
+  scenario: DevScenario,
+  print: Print,
+): Promise<DevCluster> {
+  const { host = "127.0.0.1", signal } = options;
+  if (scenario.gatewayPort === undefined) {
+    return { cluster: await startDevCluster(options, scenario, print), gateway: undefined };
+  }
+
+  const { bindDevGateway } = await import("./devGateway.ts");
+  const gateway = await bindDevGateway({ host, port: scenario.gatewayPort }, print);
+  signal.addEventListener("abort", gateway.close);
+  try {
+    const gatewayUrl = `http://${gateway.endpoint}`;
+    const cluster = await startDevCluster({ ...options, gatewayUrl }, scenario, print);
+    if (!signal.aborted) await gateway.follow(cluster.endpoints);
+    return { cluster, gateway: gateway.endpoint };
+  } catch (error) {
+    gateway.close();
+    throw error;
+  }
+}
+
+/** Starts only the members. */
 export async function startDevCluster(
-  options: ClusterOptions & { readonly signal: AbortSignal },
+  options: DevOptions,
   scenario: DevScenario,
   print: Print,
 ): Promise<Cluster> {

@@ -2,10 +2,9 @@
 import { constants } from "node:os";
 import { isatty } from "node:tty";
 import spawn from "cross-spawn";
-import type { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
 import type { DevScenario } from "./dev.ts";
-import { startDevCluster } from "./devCluster.ts";
+import { type DevCluster, startDev } from "./devCluster.ts";
 
 /** The exit codes of a POSIX shell. */
 const exitCodes = { notExecutable: 126, notFound: 127, signalBase: 128 };
@@ -22,10 +21,10 @@ export async function runWithCluster(
   print: (line: string) => void,
 ): Promise<number> {
   const finished = new AbortController();
-  const cluster = await startDevCluster({ ...options, signal: finished.signal }, scenario, print);
+  const started = await startDev({ ...options, signal: finished.signal }, scenario, print);
 
   try {
-    return await runProgram(scenario.command, buildVariables(cluster));
+    return await runProgram(scenario.command, buildVariables(started));
   } catch (error) {
     const { code } = Object(error);
     const reason = code === "ENOENT" ? "command not found" : code;
@@ -33,16 +32,22 @@ export async function runWithCluster(
     return code === "ENOENT" ? exitCodes.notFound : exitCodes.notExecutable;
   } finally {
     finished.abort();
-    await cluster.close();
+    await started.cluster.close();
   }
 }
 
-function buildVariables({ endpoints, faults }: Cluster): NodeJS.ProcessEnv {
+function buildVariables({ cluster, gateway }: DevCluster): NodeJS.ProcessEnv {
+  const { endpoints, faults } = cluster;
   const proxies = faults.proxies.all.map((proxy) => [
     `QUORLET_PROXY_${proxy.name.toUpperCase().replaceAll("-", "_")}`,
     proxy.endpoints.join(),
   ]);
-  return { ETCDCTL_ENDPOINTS: endpoints.join(), ...Object.fromEntries(proxies) };
+  // Without a gateway, this removes an inherited variable, which names another cluster.
+  return {
+    ETCDCTL_ENDPOINTS: endpoints.join(),
+    QUORLET_GATEWAY: gateway,
+    ...Object.fromEntries(proxies),
+  };
 }
 
 function runProgram(

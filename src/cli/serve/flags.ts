@@ -331,6 +331,10 @@ export const devFlags: ServerFlagTable = {
   memory: flag(false, "keep all data in memory; it is lost when the process exits"),
   host: flag("127.0.0.1", "address to listen on"),
   "client-ports": list("", "one port per member; 0 picks a free port (default: 2379,22379,...)"),
+  gateway: flag(
+    "",
+    "port of a gateway that leads to a working member; 0 picks a free port. With 2379, the first member uses 12379",
+  ),
   transport: choice(
     transports,
     "connect the members by MessagePorts (port), or by WebSockets on free loopback ports (ws)",

@@ -60,18 +60,18 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
     return;
   }
 
-  const { startDevCluster } = await import("./devCluster.ts");
+  const { startDev } = await import("./devCluster.ts");
   const { manager, shutdown } = setUpServerProcess();
   const exitIfAllFailed = async (): Promise<void> => {
     // The process also exits if the other members were killed.
     process.exitCode = 1;
-    const cluster = await starting.catch(() => undefined);
+    const { cluster } = (await starting.catch(() => undefined)) ?? {};
     if (cluster?.members.every(({ state }) => state === "failed")) {
       await cluster.close().finally(() => shutdown.exit());
     }
   };
 
-  const starting = startDevCluster(
+  const starting = startDev(
     {
       ...admittingCheck(config),
       onMember: (notice) => {
@@ -86,16 +86,16 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
   );
 
   shutdown.closes(async () => {
-    const cluster = await starting.catch(() => undefined);
+    const { cluster } = (await starting.catch(() => undefined)) ?? {};
     await cluster?.drain();
     await cluster?.close();
   });
 
   try {
-    const cluster = await starting;
+    const { cluster, gateway } = await starting;
     manageFreedMemory(config.memoryBudgetBytes, printWarning);
-    forwardHealthSocket(cluster.endpoints[0] ?? "");
-    printCluster(cluster, config);
+    forwardHealthSocket(gateway ?? cluster.endpoints[0] ?? "");
+    printCluster(cluster, gateway, config);
     manager?.ready(`serving clients at ${cluster.endpoints.join()}`);
   } catch (error) {
     if (!shutdown.signal.aborted) throw error;
@@ -306,7 +306,11 @@ function describeWait({ self, seed, dataDir, forceAlone }: SoloOptions): string 
   return `Waiting for a leader: ${majorityOf(voters)} of ${voters} members must be running.`;
 }
 
-function printCluster(cluster: Cluster, { dataDir, ui, transport }: ClusterOptions): void {
+function printCluster(
+  cluster: Cluster,
+  gateway: string | undefined,
+  { dataDir, ui, transport }: ClusterOptions,
+): void {
   const rows = cluster.members.map(({ name, id, peerUrl, endpoint, role }) => {
     const row = [name, id.toString(16)];
     if (transport === "ws") row.push(peerUrl ?? "");
@@ -322,8 +326,9 @@ function printCluster(cluster: Cluster, { dataDir, ui, transport }: ClusterOptio
   );
   printInfo("All members run in this process. In production, run one member per host.");
   const endpoints = cluster.endpoints.join();
-  if (ui !== "off") printInfo(`Dashboard: http://${cluster.endpoints[0]}/ui/`);
-  printInfo(`Try: ${ownName(process.env)} put greeting hello --endpoints ${endpoints}`);
+  if (gateway !== undefined) printInfo(`Gateway: ${gateway} (one address for all members)`);
+  if (ui !== "off") printInfo(`Dashboard: http://${gateway ?? cluster.endpoints[0]}/ui/`);
+  printInfo(`Try: ${ownName(process.env)} put greeting hello --endpoints ${gateway ?? endpoints}`);
   printInfo("");
   printReady(endpoints);
 }

@@ -119,6 +119,11 @@ export class Gateway {
     this.#forwarded.delete(upstream);
   }
 
+  /** Ends every connection, so that none keeps the process running. */
+  closeAll(): void {
+    for (const client of this.#clients) client.destroy();
+  }
+
   #accept(client: Socket): void {
     this.counters.accepted++;
 

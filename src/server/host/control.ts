@@ -62,6 +62,8 @@ export interface ClientListeners {
   /** Allowed origins of web pages. Default: all for JSON, only the member's own for WebSockets. */
   readonly cors?: readonly string[];
   readonly hostWhitelist?: readonly string[];
+  /** The dashboard's page may also have been loaded through this gateway. */
+  readonly gatewayUrl?: string;
   /** The dashboard under /ui/. Default: off. */
   readonly ui?: UiMode;
   /**

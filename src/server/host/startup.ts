@@ -451,11 +451,12 @@ function openDashboard(
   member: Member,
   methods: BoundMethods,
 ): DashboardRoutes {
-  const { ui = "off", hostWhitelist = [] } = host.data.listeners ?? {};
+  const { ui = "off", hostWhitelist = [], gatewayUrl } = host.data.listeners ?? {};
   return new DashboardRoutes({
     member,
     methods,
     hostWhitelist,
+    gatewayUrl,
     mayWrite: ui === "write",
     transport: host.data.mesh !== undefined || host.data.usesLoopback ? "ws" : "port",
     clock: systemClock,

@@ -8,6 +8,7 @@ import { SiteRules } from "./siteRules.ts";
 
 export interface SiteParts extends InspectParts {
   readonly hostWhitelist: readonly string[];
+  readonly gatewayUrl?: string | undefined;
 }
 
 const disallowedHostText =
@@ -20,7 +21,10 @@ export class Site {
   constructor(parts: SiteParts) {
     this.methods = pageMethods(parts);
     this.#rules = new SiteRules({
-      clientUrls: () => parts.member.service.members().flatMap(({ clientUrls }) => clientUrls),
+      clientUrls: () => {
+        const urls = parts.member.service.members().flatMap(({ clientUrls }) => clientUrls);
+        return parts.gatewayUrl === undefined ? urls : [...urls, parts.gatewayUrl];
+      },
       hostWhitelist: parts.hostWhitelist,
       addsMembers: parts.requestAction !== undefined,
     });

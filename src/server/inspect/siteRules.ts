@@ -5,7 +5,7 @@ import type { Fields } from "../gateway/exchange.ts";
 import { memberOrigin } from "./memberOrigin.ts";
 
 export interface SiteConfig {
-  /** Returns the URLs that the members currently advertise. */
+  /** Returns the URLs that the members currently advertise, and that of their gateway. */
   readonly clientUrls: () => readonly string[];
   /** Names that the owner has listed; `*` admits none here. */
   readonly hostWhitelist: readonly string[];

@@ -8,6 +8,7 @@ import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { buildCommandTree, commandsOf } from "../../../src/cli/catalog/commandTree.ts";
 import { findCommand } from "../../../src/cli/catalog/findCommand.ts";
 import { dataDirHint } from "../../../src/cli/connection/dataDirHint.ts";
+import { endpointsHint } from "../../../src/cli/connection/endpointsHint.ts";
 import { parseLine } from "../../../src/cli/flags/clientSyntax.ts";
 import { addClientFlags, globalFlags } from "../../../src/cli/globals.ts";
 import { flagsOfCommand } from "../../../src/cli/serve/commandFlags.ts";
@@ -106,4 +107,14 @@ test("snapshot save with all endpoints uses a member that has a quorum", async (
     environment,
   });
   assert.match(stderr, /select one member/);
+});
+
+test("--endpoints is suggested only if the default endpoint has refused", () => {
+  const refused = "connection refused (ECONNREFUSED)";
+  const atDefault = new Map([["127.0.0.1:2379", refused]]);
+
+  assert.match(endpointsHint(atDefault, {}) ?? "", /in --endpoints\.$/);
+  assert.equal(endpointsHint(atDefault, { ETCDCTL_ENDPOINTS: "127.0.0.1:2379" }), undefined);
+  assert.equal(endpointsHint(new Map([["host1:2379", refused]]), {}), undefined);
+  assert.equal(endpointsHint(new Map([["127.0.0.1:2379", "requires TLS"]]), {}), undefined);
 });
