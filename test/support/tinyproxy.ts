@@ -18,7 +18,10 @@ interface Tinyproxy {
   readonly child: Child;
 }
 
-export async function startTinyproxy(t: TestContext, host = "127.0.0.1"): Promise<Tinyproxy> {
+export async function startTinyproxy(
+  t: Pick<TestContext, "after">,
+  host = "127.0.0.1",
+): Promise<Tinyproxy> {
   const [port] = await freePorts(1);
   const file = join(tempDir(), "tinyproxy.conf");
   const lines = [`Listen ${host}`, `Port ${port}`, `BasicAuth user ${proxyPassword}`];

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strconv"
 	"time"
 
 	"go.etcd.io/etcd/clientv3"
@@ -26,6 +27,10 @@ func main() {
 	}
 	if os.Args[1] == "failover" {
 		failover(os.Args[2], os.Args[3])
+		return
+	}
+	if os.Args[1] == "application" {
+		application(os.Args[2], os.Args[3], os.Args[4])
 		return
 	}
 	config := clientv3.Config{Endpoints: []string{os.Args[1]}, DialTimeout: 30 * time.Second}
@@ -71,8 +76,8 @@ func main() {
 	fmt.Println("status", status.Version)
 }
 
-// Holds a lock and a watch until the key "signal" is written, and then saves a snapshot.
-func failover(endpoint string, credentials string) {
+// Connects with the certificates in a directory of `quorlet credentials`.
+func connect(endpoint string, credentials string) *clientv3.Client {
 	secure, err := transport.TLSInfo{
 		TrustedCAFile: credentials + "/ca.crt",
 		CertFile:      credentials + "/client.crt",
@@ -81,6 +86,47 @@ func failover(endpoint string, credentials string) {
 	must(err)
 	client, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, TLS: secure})
 	must(err)
+	return client
+}
+
+// Writes, watches the key "news" and renews a lease until it is killed.
+func application(endpoint string, credentials string, ttlText string) {
+	client := connect(endpoint, credentials)
+	ttl, err := strconv.Atoi(ttlText)
+	must(err)
+	session, err := concurrency.NewSession(client, concurrency.WithTTL(ttl))
+	must(err)
+	_, err = client.Put(context.Background(), "lease/go", "", clientv3.WithLease(session.Lease()))
+	must(err)
+
+	go func() {
+		for response := range client.Watch(context.Background(), "news") {
+			for _, event := range response.Events {
+				fmt.Println("event", event.Kv.ModRevision, event.Kv.Version)
+			}
+		}
+		must(fmt.Errorf("the watch has ended"))
+	}()
+
+	go func() {
+		for number := 1; ; number++ {
+			key := fmt.Sprintf("go/%d", number)
+			limited, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+			if _, err := client.Put(limited, key, ""); err == nil {
+				fmt.Println("write", key)
+			}
+			cancel()
+			time.Sleep(50 * time.Millisecond)
+		}
+	}()
+
+	<-session.Done()
+	must(fmt.Errorf("the lease was lost"))
+}
+
+// Holds a lock and a watch until the key "signal" is written, and then saves a snapshot.
+func failover(endpoint string, credentials string) {
+	client := connect(endpoint, credentials)
 	context := context.Background()
 
 	session, err := concurrency.NewSession(client)
