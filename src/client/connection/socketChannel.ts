@@ -223,12 +223,16 @@ export class SocketChannel extends BatchChannel {
 
   /**
    * Opens a second connection to the same URL. The connection to a silent member may be dead, and
-   * if a member is stopping, a load balancer sends the new connection to another one.
+   * if a member is stopping, a load balancer sends the new connection to another one. After
+   * silence, the next address of a name comes first.
    */
   #replace(key: string): boolean {
     const endpoint = this.#endpoints.find((endpoint) => endpoint.key === key);
-    if (endpoint !== undefined) this.#connectAgain(endpoint);
-    return endpoint !== undefined;
+    if (endpoint === undefined) return false;
+
+    if (this.pool.connections.get(key)?.isSilent && this.#search) endpoint.firstAddress++;
+    this.#connectAgain(endpoint);
+    return true;
   }
 
   #connectAgain(endpoint: Endpoint): void {

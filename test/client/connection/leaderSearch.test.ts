@@ -141,6 +141,16 @@ test("the old connection closes after a move, and each candidate tries another a
   assert.deepEqual(balancer.firstAddresses, [0, 1, 2, 3]);
 });
 
+test("after silence, a client begins with the next address of a name", async (t) => {
+  const { a, balancer, pass, open } = await start(t);
+  open(true);
+
+  a.isFrozen = true;
+  await pass(3_000);
+
+  assert.deepEqual(balancer.firstAddresses, [0, 1]);
+});
+
 const unsuitableMembers: readonly { kind: string; change: Partial<BalancedMember> }[] = [
   { kind: "a member of another cluster", change: { clusterId: "c2" } },
   { kind: "a member with another history", change: { historyId: "h2" } },
