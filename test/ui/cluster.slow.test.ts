@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import type { Browser } from "playwright-core";
+import { devConfig } from "../../src/cli/serve/dev.ts";
+import { startDev } from "../../src/cli/serve/devCluster.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { enableTestUsers } from "../../src/cluster/testing/users.ts";
 import { Server } from "../support/servers/server.ts";
@@ -69,6 +71,26 @@ describe("the dashboard shows a live cluster", { skip }, () => {
     assert.deepEqual(await tab.button("Heal all").boundingBox(), before);
     assert.ok(box.y + box.height <= viewport.height, "the banner is on the screen");
     assert.ok(box.x >= card.x + card.width, "the banner is beside the buttons");
+  });
+
+  test("the page of dev's gateway survives its member, and a member's page links to another", async () => {
+    const { scenario, warnings: _, ...config } = devConfig(["--gateway=0", "--", "unused"]);
+    const stop = new AbortController();
+    const started = await startDev({ ...config, signal: stop.signal }, scenario, () => {});
+    await using cluster = started.cluster;
+    using _gateway = { [Symbol.dispose]: () => stop.abort() };
+    await using shared = await Tab.open(browser, `http://${started.gateway}/ui/`);
+    await using own = await Tab.open(browser, `http://${cluster.endpoints[0]}/ui/`);
+    await shared.waitForText("3 of 3 up");
+    await own.waitForText("3 of 3 up");
+
+    await cluster.faults.kill(0);
+    await shared.page.reload();
+    await own.page.getByRole("link", { name: "Open the dashboard of a running member" }).click();
+
+    await shared.waitForText("2 of 3 up");
+    await own.waitForText("2 of 3 up");
+    assert.notEqual(new URL(own.page.url()).host, cluster.endpoints[0]);
   });
 
   test("the fault buttons inject faults, and the dashboard shows them", async (t) => {

@@ -92,8 +92,23 @@ test("etcdctl and the Go and Python clients keep a watch and a lock, and save a 
   ];
   for (const program of programs) await program.line({ pattern: /^waiting$/, timeoutMs });
 
+  // This gateway is given only the member that will be killed, and learns the others' tunnels.
+  const follower = await cluster.startGateway([
+    "--follow",
+    `--credentials=${credentials}`,
+    `--endpoints=${cluster.endpoints[0]}`,
+  ]);
+  await retryTransient(
+    () => assert.equal(follower.child.output.match(/using endpoint tunnel\+/g)?.length, 2),
+    "the other members are learned",
+  );
+
   await cluster.members[0]?.child.kill9();
-  await retryTransient(() => succeeds(etcdctl(["put", "signal", "killed"])), "a new leader");
+  const throughFollower = { ETCDCTL_ENDPOINTS: follower.endpoint };
+  await retryTransient(
+    () => succeeds(etcdctl(["put", "signal", "killed"], throughFollower)),
+    "a new leader",
+  );
 
   await watcher.line({ pattern: /^killed$/, timeoutMs });
   for (const program of programs) {

@@ -112,8 +112,8 @@ export class ClusterView {
     if (!this.#hasStarted) return false;
     if (this.#choice.doubt !== undefined) return true;
     return this.#all().some((endpoint) => {
-      const isUnobservable = endpoint.disconnection?.kind === "unobservable";
-      return this.#serves(endpoint) || (isUnobservable && this.#stateOf(endpoint) !== "unused");
+      const isUsedBlindly = endpoint.isUnobservable && this.#stateOf(endpoint) !== "unused";
+      return isUsedBlindly || this.#serves(endpoint);
     });
   }
 
@@ -384,7 +384,7 @@ export class ClusterView {
     // Another server may take the port of an advertised URL at any time.
     if (!isGiven && !(isConnected && this.#isMember(endpoint))) return "unused";
 
-    if (disconnection?.kind === "unobservable") return "unobserved";
+    if (endpoint.isUnobservable) return "unobserved";
     if (endpoint.hasFailed || endpoint.isSilent || disconnection !== undefined) return "failed";
     if (!isConnected) return "unobserved";
 
@@ -439,7 +439,7 @@ export class ClusterView {
     } else if (serves && !isGiven && this.#isNeeded(endpoint)) {
       const message = `using endpoint ${upstream.name}: member ${ids?.memberId} serves there`;
       this.#logOnce(endpoint, "serving", message);
-    } else if (disconnection?.kind === "unobservable") {
+    } else if (disconnection !== undefined && endpoint.isUnobservable) {
       const effect = isGiven ? "forwarding to it without checks" : "not using it";
       const message = `cannot observe ${subject}, ${effect}: ${disconnection.reason}`;
       this.#logOnce(endpoint, `unobservable: ${disconnection.reason}`, message);

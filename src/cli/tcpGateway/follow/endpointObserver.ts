@@ -27,6 +27,8 @@ interface Established {
   /** A member learns its history ID with its first quorum. */
   mayLearnHistory: boolean;
   hasListed: boolean;
+  /** A session is stale once the member has rejected credentials that it accepted before. */
+  credentials: "untested" | "accepted" | "stale";
 }
 
 export class EndpointObserver {
@@ -57,6 +59,7 @@ export class EndpointObserver {
       if (result.outcome !== "inconclusive") {
         this.#stopOpening();
         this.#retryMs = 0;
+        current.credentials = "accepted";
       }
       if (result.outcome === "rejected") void this.#listUnconfirmed(current);
 
@@ -64,9 +67,7 @@ export class EndpointObserver {
       if (hasQuorum && current.mayLearnHistory) await this.#learnHistory(current);
       if (current === this.#current) this.#options.report({ event: "checked", kind, result });
     } catch (error) {
-      if (current !== this.#current) return;
-      // The next session reads the certificates again.
-      this.#disconnect({ kind: "unobservable", reason: errorMessage(error) });
+      if (current === this.#current) this.#onCheckError(current, kind, errorMessage(error));
     }
   }
 
@@ -75,6 +76,20 @@ export class EndpointObserver {
     this.#current = undefined;
     current?.session.close();
     this.#stopOpening();
+  }
+
+  /** A certificate may have expired whose files were renewed, which a new session reads. */
+  #onCheckError(current: Established, kind: CheckKind, reason: string): void {
+    if (current.credentials === "untested") {
+      this.#disconnect({ kind: "unobservable", reason });
+      return;
+    }
+
+    if (current.credentials === "accepted" && this.#opening === undefined) {
+      this.#openLater(retryMsMax);
+    }
+    current.credentials = "stale";
+    this.#options.report({ event: "checked", kind, result: { outcome: "inconclusive" } });
   }
 
   async #open(): Promise<void> {
@@ -108,14 +123,15 @@ export class EndpointObserver {
 
   #adopt(session: MemberSession, ids: ServerIds, mayLearnHistory: boolean): void {
     const previous = this.#current?.session;
-    this.#current = { session, mayLearnHistory, hasListed: false };
+    this.#current = { session, mayLearnHistory, hasListed: false, credentials: "untested" };
     if (previous !== session) previous?.close();
     this.#options.report({ event: "identified", ids });
   }
 
   #onOpenFailed(cause: Disconnection): void {
     // A silent session may still recover, and keeps the evidence of its silence.
-    if (this.#current !== undefined && cause.kind !== "unobservable") {
+    const mayRecover = this.#current !== undefined && this.#current.credentials !== "stale";
+    if (mayRecover && cause.kind !== "unobservable") {
       this.#stopOpening();
       this.#openLater(retryMsMax);
     } else {

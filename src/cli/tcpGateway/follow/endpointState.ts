@@ -80,6 +80,10 @@ export class EndpointState {
     return this.isConnected && !this.isSilent;
   }
 
+  get isUnobservable(): boolean {
+    return this.disconnection?.kind === "unobservable" && !this.isSilent;
+  }
+
   get hasLeader(): boolean {
     return this.responds && this.checks.local.hasPassed;
   }
@@ -88,12 +92,14 @@ export class EndpointState {
     if (this.ids === undefined || differ(this.ids, ids)) {
       this.isProvenForeign = false;
       this.term = 0;
+      this.disconnection = undefined;
     }
+    // Only a check can show that the member no longer rejects the gateway's user.
+    if (!this.isUnobservable) this.disconnection = undefined;
 
     this.ids = ids;
     this.isConnected = true;
     this.isSilent = false;
-    this.disconnection = undefined;
     this.checks = { local: new Check(), quorum: new Check() };
   }
 
@@ -124,6 +130,7 @@ export class EndpointState {
     if (result.outcome === "inconclusive") return;
 
     this.isSilent = false;
+    this.disconnection = undefined;
     check.waitingSinceTick = undefined;
     check.resultTick = check.sentTick;
     check.rejection = result.outcome === "rejected" ? result.reason : undefined;

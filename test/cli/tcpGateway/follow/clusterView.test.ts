@@ -299,6 +299,17 @@ describe("members", () => {
     assert.equal(countLines(fake, /cannot observe endpoint/), 2);
   });
 
+  test("that reject the gateway's user keep it ready while it tries again", () => {
+    const fake = started("a");
+    fake.set(fake.voters, { rejectsGateway: true });
+    fake.run(5);
+
+    fake.set(fake.voters, { rejectsGateway: false, delayTicks: 5 });
+    fake.run(2);
+
+    assert.equal(fake.view.isReady, true);
+  });
+
   test("that hang delay the start only for a limited time", () => {
     const fake = new FakeMembers();
     fake.a.isFrozen = true;
