@@ -25,7 +25,7 @@ export const startTicksMax = 15;
 /** A shorter time without a member that serves is an election, and is not logged. */
 const outageTicksMin = 30;
 /** Each URL costs a connection, and a cluster has far fewer. */
-export const learnedUrlsMax = 64;
+const learnedUrlsMax = 64;
 
 /** None of these methods may call the view before it returns. */
 export interface ViewPorts {
