@@ -29,8 +29,8 @@ def report(line):
 def write():
     for number in itertools.count(1):
         try:
-            client.put(f"python/{number}", "")
-            report(f"write python/{number}")
+            response = client.put(f"python/{number}", "")
+            report(f"write python/{number} {response.header.member_id}")
         except Exception:
             pass
         time.sleep(0.05)

@@ -85,7 +85,7 @@ async function runTyped(client: Client, { record, leaseTtlSec }: Start): Promise
     for (let i = 1; ; i++) {
       const key = `${record.client}/${i}`;
       await client.put(key, "", { retryForMs: 30_000 }).then(
-        () => record.onWrite(key),
+        ({ header }) => record.onWrite(key, header.memberId),
         () => {},
       );
       await sleep(writePauseMs);
@@ -165,14 +165,14 @@ function runPython(start: Start): Promise<void> {
   return runApplication([findPython() ?? "python3", script], start);
 }
 
-/** The program prints "write KEY" and "event REVISION VERSION", and exits if it loses its lease. */
+/** It prints "write KEY MEMBER" and "event REVISION VERSION", and exits if it loses its lease. */
 function runApplication(program: readonly string[], start: Start): Promise<void> {
   const { site, route, record, leaseTtlSec } = start;
   const { host } = new URL(route.endpoints[0] ?? "");
 
   return runProgram([...program, host, site.credentials, `${leaseTtlSec}`], (line) => {
-    const [kind, first = "", second] = line.split(" ");
-    if (kind === "write") record.onWrite(first);
+    const [kind, first = "", second = ""] = line.split(" ");
+    if (kind === "write") record.onWrite(first, BigInt(second));
     else if (kind === "event") record.onEvent(Number(first), Number(second));
     else record.problems.push(line);
   });

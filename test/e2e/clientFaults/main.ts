@@ -70,20 +70,22 @@ const formatSeconds = (ms: number | undefined): string =>
 
 /** @returns the number of cells that failed. */
 async function runRow(row: Row, outageMsMax: number): Promise<number> {
-  const cells = await runTrial({ ...row, leaseTtlSec, observeSec }).catch((error): Cell[] =>
-    row.clients.map((client) => ({ client, problems: [`not run: ${errorMessage(error)}`] })),
-  );
-
   const lines = [`${row.route}, ${row.fault}`];
+  const cells = await runTrial({ ...row, leaseTtlSec, observeSec }).catch((error): Cell[] => {
+    lines.push(errorMessage(error));
+    return row.clients.map((client) => ({ client, problems: ["not run"] }));
+  });
+
   let failedCount = 0;
-  for (const { client, problems, outageMs, delayMs } of cells) {
+  for (const { client, problems, outageMs, delayMs, usedOtherMember } of cells) {
     const isSlow = Math.max(outageMs ?? 0, delayMs ?? 0) > outageMsMax;
     const failures = isSlow ? [...problems, "too slow"] : problems;
     if (failures.length > 0) failedCount++;
 
     const times = [outageMs, delayMs].map((ms) => formatSeconds(ms).padStart(6)).join("");
     const verdict = failures.length > 0 ? `FAILED: ${failures.join("; ")}` : "ok";
-    lines.push(`  ${client.padEnd(10)}${times}  ${verdict}`);
+    const note = usedOtherMember ? " (it was using another member)" : "";
+    lines.push(`  ${client.padEnd(10)}${times}  ${verdict}${note}`);
   }
 
   console.log(lines.join("\n"));

@@ -22,7 +22,8 @@ export class ClientRecord {
   readonly client: ClientName;
   readonly duties: Duties;
   readonly problems: string[] = [];
-  readonly writes: { readonly key: string; readonly atMs: number }[] = [];
+  readonly writes: { readonly key: string; readonly memberId: bigint; readonly atMs: number }[] =
+    [];
   readonly #arrivals: TimedRevision[] = [];
   #lastVersion: number | undefined;
 
@@ -31,8 +32,8 @@ export class ClientRecord {
     this.duties = duties;
   }
 
-  onWrite(key: string): void {
-    this.writes.push({ key, atMs: performance.now() });
+  onWrite(key: string, memberId: bigint): void {
+    this.writes.push({ key, memberId, atMs: performance.now() });
   }
 
   onEvent(revision: number, version: number): void {
@@ -61,7 +62,7 @@ export class ClientRecord {
   }
 
   /** @param news the driver's writes since the fault. */
-  toCell(faultMs: number, news: readonly TimedRevision[]): Cell {
+  toCell(faultMs: number, victimId: bigint, news: readonly TimedRevision[]): Cell {
     const endMs = performance.now();
     const later = this.writes.map(({ atMs }) => atMs).filter((atMs) => atMs > faultMs);
     const times = [faultMs, ...later, endMs];
@@ -72,11 +73,13 @@ export class ClientRecord {
       return (arrival?.atMs ?? endMs) - atMs;
     });
 
+    const lastBefore = this.writes.findLast(({ atMs }) => atMs <= faultMs);
     return {
       client: this.client,
       problems: [...this.problems],
       outageMs: this.duties.writes ? Math.max(...gaps) : undefined,
       delayMs: this.duties.watches ? Math.max(0, ...delays) : undefined,
+      usedOtherMember: lastBefore !== undefined && lastBefore.memberId !== victimId,
     };
   }
 }

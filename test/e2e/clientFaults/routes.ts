@@ -72,6 +72,6 @@ async function startGateway({ hosts, outside, tlsFlags }: TrialSite): Promise<Ro
   const flags = ["--follow", endpoints, `--listen-addr=${address}`, ...tlsFlags];
 
   const gateway = outside.spawn([...outside.executable, "gateway", "start", ...flags]);
-  await gateway.line({ pattern: /^ready /, timeoutMs });
+  await gateway.line({ pattern: /ready to proxy/, timeoutMs });
   return { endpoints: [`https://${address}`] };
 }

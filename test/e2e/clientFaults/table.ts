@@ -57,22 +57,28 @@ export interface Cell {
   readonly outageMs?: number | undefined;
   /** The longest time from another client's write to its event. */
   readonly delayMs?: number | undefined;
+  /** Whether its last write before the fault went to a member that the fault did not hit. */
+  readonly usedOtherMember?: boolean;
 }
 
 const routesWithNames: readonly RouteName[] = ["names", "one-name", "gateway"];
-/** These clients do not leave a failing member by themselves. */
 const stockClients: readonly ClientName[] = ["go", "python"];
+
+/**
+ * Stock clients leave a failing member only through the gateway. It closes no connection of a member
+ * that serves, so they need a keepalive of their own if only that connection has failed.
+ */
+function listClients(route: RouteName, fault: FaultName): readonly ClientName[] {
+  if (route === "gateway" && fault !== "packets-vanish") return clientNames;
+  return clientNames.filter((name) => !stockClients.includes(name));
+}
 
 export function listRows(): Row[] {
   const rows: Row[] = [];
   for (const route of routeNames) {
-    const clients = clientNames.filter(
-      (name) => route === "gateway" || !stockClients.includes(name),
-    );
     for (const fault of faultNames) {
-      if (fault !== "name-hangs" || routesWithNames.includes(route)) {
-        rows.push({ route, fault, clients });
-      }
+      if (fault === "name-hangs" && !routesWithNames.includes(route)) continue;
+      rows.push({ route, fault, clients: listClients(route, fault) });
     }
   }
   return rows;

@@ -39,6 +39,8 @@ async function runTrial(options: TrialOptions): Promise<readonly Cell[]> {
     await waitUntilStarted(record, healthy);
   }
 
+  const { members } = await healthy.memberList({ retryForMs: 60_000 });
+  const victim = members.find(({ name }) => name === site.victim.memberName) ?? assert.fail();
   const faultMs = performance.now();
   await faults[fault](site, usedRoutes);
   await sleep(observeSec * 1_000);
@@ -47,7 +49,7 @@ async function runTrial(options: TrialOptions): Promise<readonly Cell[]> {
   const newsSinceFault = news.filter(({ atMs }) => atMs > faultMs);
   await Promise.all(records.map((record) => waitUntilContinued(record, last)));
   for (const record of records) await checkKeys(record, healthy);
-  return records.map((record) => record.toCell(faultMs, newsSinceFault));
+  return records.map((record) => record.toCell(faultMs, victim.id, newsSinceFault));
 }
 
 async function putNews(healthy: Client): Promise<TimedRevision> {

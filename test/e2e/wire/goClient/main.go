@@ -112,8 +112,8 @@ func application(endpoint string, credentials string, ttlText string) {
 		for number := 1; ; number++ {
 			key := fmt.Sprintf("go/%d", number)
 			limited, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-			if _, err := client.Put(limited, key, ""); err == nil {
-				fmt.Println("write", key)
+			if response, err := client.Put(limited, key, ""); err == nil {
+				fmt.Println("write", key, response.Header.MemberId)
 			}
 			cancel()
 			time.Sleep(50 * time.Millisecond)
