@@ -396,12 +396,16 @@ export class ClusterView {
     // A check may send the password, which is only for the intended cluster.
     if (!endpoint.isConnected || !this.#isMember(endpoint)) return;
 
+    // A member that is cut off leaves a quorum check unanswered before it reports no leader.
+    const isQuorumLate =
+      !endpoint.hasFailed && endpoint.checks.quorum.waitedTicks(this.#nowTick) > 0;
+
     for (const kind of ["local", "quorum"] as const) {
       const check = endpoint.checks[kind];
       if (check.isPending || (kind === "quorum" && !endpoint.hasLeader)) continue;
 
       const isSettled = check.hasPassed || (endpoint.hasFailed && check.rejection !== undefined);
-      const intervalTicks = isSettled && !isUrgent ? checkTicks[kind] : 1;
+      const intervalTicks = isSettled && !isUrgent && !isQuorumLate ? checkTicks[kind] : 1;
       if (this.#nowTick - check.sentTick < intervalTicks) continue;
 
       endpoint.onSent(kind, this.#nowTick);
