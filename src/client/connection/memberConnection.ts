@@ -121,6 +121,7 @@ export class MemberConnection implements TransportListener {
       return head;
     },
     write: (write) => this.#write(write),
+    token: () => this.#token,
   });
 
   #hooks: ConnectionHooks;
@@ -139,6 +140,7 @@ export class MemberConnection implements TransportListener {
   readonly #parts = new Map<number, Uint8Array[]>();
 
   #member: MemberId | undefined;
+  #token: string | undefined;
   #definedMethodCount = 0;
   #readiness: Readiness = 1;
   #lastLeaderChange: LeaderChange | undefined;
@@ -292,6 +294,7 @@ export class MemberConnection implements TransportListener {
   }
 
   header(name: string, value: string): void {
+    if (name === "token") this.#token = value;
     this.#write((transport) => transport.header(name, value));
   }
 

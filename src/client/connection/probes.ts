@@ -21,6 +21,8 @@ export interface ProbeRequest {
   /** The method is a stream, whose first message counts as the response. */
   readonly isStream?: boolean;
   readonly requiresLeader?: boolean;
+  /** Sends an empty token in place of the client's. */
+  readonly omitsToken?: boolean;
   /** Includes the time until the connection is open. */
   readonly timeoutMs?: number;
 }
@@ -39,6 +41,8 @@ interface PendingProbe {
 interface ProbeOutput {
   createHead(path: string): { readonly id: number; readonly method: number };
   write(write: (transport: Transport) => void): void;
+  /** The header "token" of the connection's calls, if they have one. */
+  token(): string | undefined;
 }
 
 export class Probes {
@@ -62,13 +66,19 @@ export class Probes {
     const timer = quietTimer(() => this.#onTimeout(id), timeoutMs);
     this.#pending.set(id, { listener, isStream, timer });
 
+    // A transport has only headers that apply to all later calls.
+    const token = request.omitsToken ? this.#output.token() : undefined;
     this.#output.write((transport) => {
+      if (token !== undefined) transport.header("token", "");
+
       if (isStream) {
         transport.open({ id, method, creditBytes, flags: 0 });
         transport.message(id, message);
       } else {
         transport.call({ id, method, timeoutMs, requiresLeader }, message);
       }
+
+      if (token !== undefined) transport.header("token", token);
     });
   }
 

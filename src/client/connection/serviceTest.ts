@@ -48,15 +48,20 @@ function classifyReadError(error: EtcdError): Service {
   return isMemberFault(error) && error.message !== errTimeout.message ? "rejects" : "unknown";
 }
 
-/** @returns undefined if the member does not report its IDs. */
+/**
+ * The requests omit the token. If it is newer than the member's data, the member would need a quorum
+ * to check it.
+ *
+ * @returns undefined if the member does not report its IDs.
+ */
 export async function identify({ probes }: MemberConnection): Promise<ServerIds | undefined> {
   try {
     // Short commands never need these codecs.
     const { fetchIdentity } = await import("./serverIdentity.ts");
     return await fetchIdentity({
-      call: (path, message) => probes.request({ path, message }),
+      call: (path, message) => probes.request({ path, message, omitsToken: true }),
       download: async function* (path, message) {
-        yield await probes.request({ path, message, isStream: true });
+        yield await probes.request({ path, message, isStream: true, omitsToken: true });
       },
     });
   } catch {

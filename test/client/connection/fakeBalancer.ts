@@ -20,6 +20,10 @@ export class BalancedMember {
   readonly connections = new Set<TransportListener>();
   /** The messages of the application's calls. */
   readonly requests: string[] = [];
+  /** The token of the application's last call. */
+  lastToken = "";
+  /** Whether it needs a leader to check a token, as for one that is newer than its data. */
+  isBehindTokens = false;
   clusterId = "c1";
   historyId = "h1";
   hasLeader = true;
@@ -55,6 +59,7 @@ export class BalancedMember {
   #createTransport(listener: TransportListener): Transport {
     const paths: string[] = [];
     const ignore = (): void => {};
+    const headers = new Map<string, string>();
     let pingCount = 0;
 
     const respond = (id: number, outcome: Uint8Array | EtcdError | undefined): void => {
@@ -70,7 +75,8 @@ export class BalancedMember {
         paths[method] = path;
       },
       call: ({ id, method, requiresLeader = false }, message) => {
-        const outcome = this.#serve(paths[method] ?? "", text(message), requiresLeader);
+        const token = headers.get("token") ?? "";
+        const outcome = this.#serve(paths[method] ?? "", text(message), requiresLeader, token);
         queueMicrotask(() => respond(id, outcome));
       },
       // This stands for a heartbeat every ten seconds.
@@ -78,7 +84,9 @@ export class BalancedMember {
         if (!this.isFrozen) pingCount = Math.floor(realTime.nowMs() / 10_000);
         return pingCount;
       },
-      header: ignore,
+      header: (name, value) => {
+        headers.set(name, value);
+      },
       cancel: ignore,
       open: ignore,
       message: ignore,
@@ -89,15 +97,21 @@ export class BalancedMember {
     };
   }
 
-  #serve(path: string, request: string, requiresLeader: boolean) {
+  #serve(path: string, request: string, requiresLeader: boolean, token: string) {
     const { clusterId, historyId, name, hasLeader } = this;
-    if (path === helloPath) return bytes(JSON.stringify({ clusterId, historyId, id: name }));
     if (path === healthPath) {
       return requiresLeader && !hasLeader && !this.announcesLeader ? errNoLeader : emptyBytes;
     }
 
+    if (token !== "" && this.isBehindTokens && !hasLeader) return errNoLeader;
+    if (path === helloPath) return bytes(JSON.stringify({ clusterId, historyId, id: name }));
+
     const isTest = path === range && request.includes("health");
-    if (!isTest) this.requests.push(request);
+    if (!isTest) {
+      this.requests.push(request);
+      this.lastToken = token;
+    }
+
     if (request === "slow") return undefined;
     if (request === "serializable") return bytes(name);
     return this.rejection ?? (hasLeader ? bytes(name) : errNoLeader);

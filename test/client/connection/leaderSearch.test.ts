@@ -74,7 +74,7 @@ async function start(t: TestContext, setup: Setup = {}) {
     return stream;
   };
 
-  return { ...members, balancer, pass, call, writeFor, open };
+  return { ...members, channel, balancer, pass, call, writeFor, open };
 }
 
 function assertMaybeApplied({ outcome }: { readonly outcome: string | CallError }): void {
@@ -180,6 +180,28 @@ test("a client moves to a member that denies its user the test read", async (t) 
   a.setLeader(false);
 
   assert.equal(await writeFor(1_000), errPermissionDenied.message);
+});
+
+test("a client leaves a member that cannot check its token", async (t) => {
+  const { a, b, channel, writeFor } = await start(t);
+  channel.header("token", "new");
+  a.isBehindTokens = true;
+
+  a.setLeader(false);
+
+  assert.equal(await writeFor(1_000), "b");
+  assert.equal(b.lastToken, "new");
+});
+
+test("a client keeps its token at a member that it has asked for its IDs", async (t) => {
+  const { a, b, channel, writeFor } = await start(t, { order: ["a", "b"] });
+  channel.header("token", "first");
+  b.clusterId = "c2";
+
+  a.setLeader(false);
+  await writeFor(1_000);
+
+  assert.equal(a.lastToken, "first");
 });
 
 const rejections: readonly { error: EtcdError; dialCount: number }[] = [
