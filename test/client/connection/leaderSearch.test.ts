@@ -3,10 +3,12 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import {
   type EtcdError,
+  errInvalidAuthToken,
   errLearnerRejects,
   errNoLeader,
   errPermissionDenied,
   errTimeout,
+  errUserEmpty,
 } from "../../../src/base/errors.ts";
 import type { CallError } from "../../../src/client/callError.ts";
 import {
@@ -173,13 +175,30 @@ for (const { kind, change } of unsuitableMembers) {
   });
 }
 
-test("a client moves to a member that denies its user the test read", async (t) => {
-  const { a, b, writeFor } = await start(t);
-  b.rejection = errPermissionDenied;
+for (const denial of [errPermissionDenied, errUserEmpty, errInvalidAuthToken]) {
+  test(`a client moves to a member that denies the test read with "${denial.message}"`, async (t) => {
+    const { a, b, writeFor } = await start(t);
+    b.rejection = denial;
+
+    a.setLeader(false);
+
+    assert.equal(await writeFor(1_000), denial.message);
+  });
+}
+
+test("a client that logs in while a candidate is tested uses the new token there", async (t) => {
+  const { a, b, channel, writeFor } = await start(t);
+  channel.header("token", "old");
+  const accept = b.accept.bind(b);
+  b.accept = (listener) => {
+    accept(listener);
+    channel.header("token", "new");
+  };
 
   a.setLeader(false);
 
-  assert.equal(await writeFor(1_000), errPermissionDenied.message);
+  assert.equal(await writeFor(1_000), "b");
+  assert.equal(b.lastToken, "new");
 });
 
 test("a client leaves a member that cannot check its token", async (t) => {
