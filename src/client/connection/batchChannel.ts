@@ -163,6 +163,11 @@ export class BatchChannel implements Channel {
     return this.#pool;
   }
 
+  /** Whether any call or stream is open, including calls that wait for a connection. */
+  protected get isBusy(): boolean {
+    return this.#callCount > 0 || this.#streamCount > 0;
+  }
+
   get closed(): boolean {
     return this.#closed;
   }

@@ -31,6 +31,8 @@ export interface SearchedEndpoint {
 }
 
 interface SearchHooks<Endpoint> {
+  /** Whether the application has an open call or stream. */
+  isBusy(): boolean;
   /** Opens a connection that is not in the pool. */
   dial(endpoint: Endpoint): MemberConnection;
   /** Replaces the endpoint's connection. */
@@ -50,7 +52,7 @@ export class LeaderSearch<Endpoint extends SearchedEndpoint> {
   #timer: { stop(): void } | undefined;
   /** The number of rounds since the search started. */
   #roundCount = 0;
-  /** Whether the application has made a request since the last round began. */
+  /** Whether the application has made a request since the search or its last round began. */
   #isUsed = false;
 
   constructor(pool: MemberPool, endpoints: readonly Endpoint[], hooks: SearchHooks<Endpoint>) {
@@ -63,6 +65,7 @@ export class LeaderSearch<Endpoint extends SearchedEndpoint> {
   start(): void {
     if (this.#state !== "stopped") return;
     this.#roundCount = 0;
+    this.#isUsed = false;
     this.#schedule(graceMs, () => this.#runRound());
   }
 
@@ -93,6 +96,10 @@ export class LeaderSearch<Endpoint extends SearchedEndpoint> {
     return best === undefined || !best.wasOpen || best.isSilent || best.isSuspect;
   }
 
+  get #isActive(): boolean {
+    return this.#isUsed || this.#hooks.isBusy();
+  }
+
   #schedule(delayMs: number, run: () => unknown): void {
     if (this.#isClosed) return;
     this.#state = "running";
@@ -102,8 +109,9 @@ export class LeaderSearch<Endpoint extends SearchedEndpoint> {
 
   async #runRound(): Promise<void> {
     this.#state = "running";
+    const isActive = this.#isActive;
     this.#isUsed = false;
-    if (this.#isNeeded) await this.#tryConnections();
+    if (this.#isNeeded) await this.#tryConnections(isActive);
     if (this.#isClosed) return;
     if (!this.#isNeeded) {
       this.#state = "stopped";
@@ -117,8 +125,7 @@ export class LeaderSearch<Endpoint extends SearchedEndpoint> {
   }
 
   #continueIfUsed(): void {
-    const isBusy = [...this.#pool.connections.values()].some((connection) => connection.isBusy);
-    if (this.#isUsed || isBusy || !this.#isNeeded) {
+    if (this.#isActive || !this.#isNeeded) {
       void this.#runRound();
     } else {
       this.#schedule(idlePauseMs, () => this.#runRound());
@@ -126,7 +133,7 @@ export class LeaderSearch<Endpoint extends SearchedEndpoint> {
     }
   }
 
-  async #tryConnections(): Promise<void> {
+  async #tryConnections(isActive: boolean): Promise<void> {
     const open = [...this.#pool.connections.values()].filter(
       (connection) => connection.acceptsCalls && !connection.isRetired && !connection.isSilent,
     );
@@ -143,7 +150,9 @@ export class LeaderSearch<Endpoint extends SearchedEndpoint> {
 
     const replaceable = this.#endpoints.filter((endpoint) => {
       const connection = this.#pool.connections.get(endpoint.key);
-      return connection?.wasOpen ? rejecting.includes(connection) : this.#isStalled(endpoint);
+      if (connection?.wasOpen) return rejecting.includes(connection);
+      // Overlapping dials would keep the process of an idle client from exiting.
+      return isActive && this.#isStalled(endpoint);
     });
     const endpoint = replaceable[this.#roundCount % replaceable.length];
     if (endpoint === undefined || this.#candidates.size >= candidatesMax) return;

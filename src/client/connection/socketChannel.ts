@@ -122,6 +122,7 @@ export class SocketChannel extends BatchChannel {
 
     if (!isPinned) {
       this.#search = new LeaderSearch(this.pool, this.#endpoints, {
+        isBusy: () => this.isBusy,
         dial: (endpoint) => this.#dialCandidate(endpoint),
         move: (endpoint, candidate) => this.#move(endpoint, candidate),
       });

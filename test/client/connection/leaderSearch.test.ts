@@ -153,6 +153,33 @@ test("after silence, a client begins with the next address of a name", async (t)
   assert.deepEqual(balancer.firstAddresses, [0, 1]);
 });
 
+test("a single waiting call keeps a client dialling past a frozen member", async (t) => {
+  const { a, pass, call } = await start(t, { order: ["a", "a", "a", "a", "b"] });
+  a.isFrozen = true;
+  for (const connection of a.connections) connection.onClose("reset");
+  await pass(200);
+
+  const write = call("write");
+  await pass(4_000);
+
+  assert.equal(write.outcome, "b");
+});
+
+test("an idle client adds no dial to a stalled one, so that its process can exit", async (t) => {
+  const { a, balancer, pass, writeFor } = await start(t);
+  await writeFor(100);
+  const [connection] = a.connections;
+  const stalling = t.mock.method(BalancedMember.prototype, "accept", () => {});
+
+  connection?.onClose("reset");
+  await pass(25_000);
+
+  assert.equal(balancer.dialCount, 2);
+  // The next request ends the pause.
+  stalling.mock.restore();
+  assert.equal(await writeFor(500), "c");
+});
+
 const unsuitableMembers: readonly { kind: string; change: Partial<BalancedMember> }[] = [
   { kind: "a member of another cluster", change: { clusterId: "c2" } },
   { kind: "a member with another history", change: { historyId: "h2" } },
