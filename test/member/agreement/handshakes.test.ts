@@ -19,3 +19,15 @@ test("a member that keeps its leader stops with an error if a peer keeps reporti
   assert.ok(cluster.faults[0] instanceof ExcludedError);
   assert.deepEqual(cluster.removed, []);
 });
+
+test("a member that is cut off claims no leader, even before it has noticed the leader's absence", () => {
+  const cluster = started(3, 1);
+  const follower = followerOf(cluster);
+  const { handshakes } = follower.internals;
+  const peer = cluster.leader().id;
+  assert.equal(handshakes.statementFor(peer).hasLeader, true);
+
+  cluster.cut.add(follower.id);
+
+  assert.equal(handshakes.statementFor(peer).hasLeader, false);
+});

@@ -105,3 +105,20 @@ test("at the connection limit, the oldest idle connection of the busiest address
   for (const socket of [distant, busy, ...idle]) limit.mark(socket, "trusted");
   assert.ok(add("c").destroyed, "all others are trusted");
 });
+
+test("a tunnel keeps its caller during its handshake, so other callers displace only their own", () => {
+  const limit = new ConnectionLimit(4);
+  const addAdvancingTunnel = (caller: string): Socket => {
+    const socket = Object.defineProperty(new Socket(), "remoteAddress", { value: "proxy" });
+    limit.add(socket);
+    limit.mark(socket, "silent", [caller]);
+    limit.mark(socket, "advancing");
+    return socket;
+  };
+  const client = addAdvancingTunnel("192.0.2.1");
+
+  const others = Array.from({ length: 4 }, () => addAdvancingTunnel("192.0.2.2"));
+
+  assert.equal(client.destroyed, false);
+  assert.equal(others[0]?.destroyed, true);
+});
