@@ -382,7 +382,8 @@ function pipelineFlags(): readonly Option[] {
   const flags = allFlags("put").filter((flag) => !omitted.includes(flag.name()));
 
   for (const flag of only(flags, "transport")) {
-    flag.description = "connect the members' threads by MessagePorts (port) or WebSockets (ws)";
+    flag.description =
+      "connect the members' threads by MessagePorts (port) or WebSockets (ws-threads or ws)";
   }
   for (const flag of only(flags, "peer")) flag.description = buildFlag().description;
   for (const flag of only(flags, "data-dir")) flag.description = dataDirFlag().description;

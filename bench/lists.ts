@@ -37,7 +37,7 @@ export const listFlags: Readonly<Record<Setting, ListFlag>> = {
     example: "1,3,5",
     text: (value) => counted(Number(value), "member"),
   },
-  transport: { title: "transport", example: "port,ws", text: String },
+  transport: { title: "transport", example: "port,ws-threads", text: String },
 };
 
 export const settings = Object.keys(listFlags) as readonly Setting[];

@@ -53,8 +53,8 @@ export interface ClusterOptions extends ConditionOptions {
   readonly memory?: boolean;
   /** The parent of the temporary data directory. */
   readonly dataDir?: string;
-  /** Threads of one process (the default), or separate processes connected by WebSockets. */
-  readonly transport?: "port" | "ws";
+  /** The flag's help describes the values. In `pipeline`, "ws" is the same as "ws-threads". */
+  readonly transport?: "port" | "ws-threads" | "ws";
   readonly tls?: boolean;
   readonly auth?: boolean;
   /** The members must be started in a way that allows profiling. */
@@ -213,7 +213,9 @@ export function loadFlags(kind: LoadKind): readonly Option[] {
     new Option("--start-at <time>", "start measuring at this ISO 8601 or Unix time")
       .argParser(parseFutureTime)
       .conflicts(["peer", "against", "rounds", "profile"]),
-    explainFlag("show the limit, the latency by stage and the CPU time by function"),
+    explainFlag(
+      "show the limit and the latency by stage; with --verbose, also the CPU time by function",
+    ),
     new Option("--profile", "profile the servers with Linux perf").conflicts([
       "peer",
       "against",
@@ -243,8 +245,11 @@ export function clusterFlags(): readonly Option[] {
   const processes = { transport: "ws" };
   return inGroup("New cluster (the default):", [
     count("--members <n>", "number of members", 3),
-    new Option("--transport <kind>", "run members as threads (port) or processes (ws)")
-      .choices(["port", "ws"])
+    new Option(
+      "--transport <kind>",
+      "run members as threads with MessagePorts (port), threads with WebSockets (ws-threads) or processes (ws)",
+    )
+      .choices(["port", "ws-threads", "ws"])
       .default("port"),
     new Option("--tls", "use TLS for clients and peers").implies(processes),
     new Option("--auth", "enable authentication and run as a non-root user"),

@@ -18,7 +18,7 @@ import { type Measurement, measure, type RunLength, toRunLength } from "./measur
 import type { FromPipelineThread, PipelineThreadData, ToPipelineThread } from "./pipelineThread.ts";
 
 export async function runPipeline(options: PipelineOptions, onResult: OnResult): Promise<void> {
-  const { memory, dataDir, transport, clients, total, duration, warmup, warmupTime } = options;
+  const { memory, dataDir, clients, total, duration, warmup, warmupTime } = options;
   const folder = memory ? undefined : tempDir(dataDir);
   const members = await startMembers(options, folder);
 
@@ -31,7 +31,9 @@ export async function runPipeline(options: PipelineOptions, onResult: OnResult):
     };
     if ((warmupTime ?? warmup) > 0) await load(toRunLength(warmup, warmupTime));
 
-    const form = transport === "ws" ? "pipeline over WebSockets" : "pipeline over MessagePorts";
+    const form = usesWebSockets(options)
+      ? "pipeline over WebSockets"
+      : "pipeline over MessagePorts";
     const setup = startedSetup(`Quorlet ${ownVersion()}`, options, form);
     for (let round = 0; round < options.rounds; round++) {
       const profiler = options.explain ? new MemberThreadProfiler() : undefined;
@@ -48,6 +50,8 @@ export async function runPipeline(options: PipelineOptions, onResult: OnResult):
     if (folder !== undefined) removeDir(folder);
   }
 }
+
+const usesWebSockets = ({ transport = "port" }: PipelineOptions): boolean => transport !== "port";
 
 export function pipelineRow({ members, memory, clients }: RowSettings): string {
   const size = members ? ` ${members} members` : "";
@@ -127,11 +131,12 @@ class PipelineMember {
 }
 
 async function startMembers(
-  { members: count, transport }: PipelineOptions,
+  options: PipelineOptions,
   folder: string | undefined,
 ): Promise<readonly PipelineMember[]> {
+  const count = options.members;
   const ids = Array.from({ length: count }, (_, i) => BigInt(i + 1));
-  const ports = transport === "ws" ? await freePorts(count) : undefined;
+  const ports = usesWebSockets(options) ? await freePorts(count) : undefined;
   const memory = computeMemoryBudget(count);
   return ids.map(
     (id) =>
@@ -142,9 +147,9 @@ async function startMembers(
 /** The others do not campaign before they have seen a leader, so the first member wins. */
 async function electLeader(
   members: readonly PipelineMember[],
-  { transport }: PipelineOptions,
+  options: PipelineOptions,
 ): Promise<PipelineMember> {
-  if (transport !== "ws") connectAll(members);
+  if (!usesWebSockets(options)) connectAll(members);
   await Promise.all(members.map((member) => member.received("connected")));
 
   const [leader] = members;

@@ -30,7 +30,7 @@ export async function openTarget(options: TargetOptions): Promise<Target> {
   }
   if (embedded) return await embeddedTarget(options);
 
-  const name = label ?? (transport === "ws" ? "quorlet ws" : "quorlet");
+  const name = label ?? (transport?.startsWith("ws") ? `quorlet ${transport}` : "quorlet");
   return await start({ ...quorlet, name }, options);
 }
 
@@ -166,6 +166,7 @@ function rejectConflicts(options: TargetOptions): void {
       "separate processes keep their data on disk",
     ],
     ["--transport port", needProcesses, "it requires separate processes"],
+    ["--transport ws-threads", needProcesses, "it requires separate processes"],
     [
       "--client go",
       [...users, "--tls", "--cacert or --cert", "--uncached", "--http-proxy"],

@@ -27,13 +27,20 @@ export const isExistingCluster = ({ topology }: Setup): boolean => topology.star
 export function startedSetup(
   version: string,
   options: ClusterOptions,
-  form: "processes" | "threads" | "embedded" | `pipeline over ${"MessagePorts" | "WebSockets"}`,
+  form:
+    | "processes"
+    | "threads"
+    | "threads with WebSockets"
+    | "embedded"
+    | `pipeline over ${"MessagePorts" | "WebSockets"}`,
 ): Setup {
   const { members, memory, tls, auth, rtt, syncDelay, cpuLimit, uncached, readIops, readMbps } =
     options;
   const topology = {
     processes: members === 1 ? "in its own process" : "as separate processes",
     threads: members === 1 ? "as a thread" : "as threads of one process, without peer sockets",
+    "threads with WebSockets":
+      members === 1 ? "as a thread" : "as threads of one process, with WebSockets",
     embedded: "embedded in the benchmark, without sockets",
     "pipeline over MessagePorts": "as threads with MessagePorts, without client connections",
     "pipeline over WebSockets": "as threads with WebSockets, without client connections",

@@ -23,6 +23,12 @@ import type { Target } from "./target.ts";
 const quotaFlags = ({ kind }: Program): readonly string[] =>
   kind === "etcd" ? [`--quota-backend-bytes=${8 * 2 ** 30}`] : [];
 
+const forms = {
+  port: "threads",
+  "ws-threads": "threads with WebSockets",
+  ws: "processes",
+} as const;
+
 export type StartedTarget = Target & { readonly cluster: ProcessCluster };
 
 export async function startTarget(
@@ -34,6 +40,8 @@ export async function startTarget(
   const { flags, access } = tls ? tlsSettings() : { flags: [], access: {} };
   const allFlags = [...flags, ...serverFlags, ...quotaFlags(program)];
   if (memory) allFlags.push("--memory");
+  const form = program.kind === "etcd" ? "processes" : forms[transport ?? "port"];
+  if (form === "threads with WebSockets") allFlags.push("--transport=ws");
   const isProfiled = options.explain === true && program.kind === "quorlet";
 
   const hardware = new Hardware(program, options);
@@ -49,7 +57,7 @@ export async function startTarget(
       program,
       members,
       parentDir: dataDir,
-      threads: transport !== "ws",
+      threads: form !== "processes",
       flags: allFlags,
       ...(tls && { scheme: "https", peerScheme: "https" }),
       ...(isProfiled && { agent: profilerAgent }),
@@ -72,7 +80,7 @@ export async function startTarget(
       pids,
       startup,
       device: memory ? undefined : findBlockDevice(folder),
-      setup: startedSetup(version, options, isEtcd || transport === "ws" ? "processes" : "threads"),
+      setup: startedSetup(version, options, form),
       // Compaction requires the root role.
       scope: { ...scope, mayCompact: scope.mayCompact && !options.auth },
       access: () => logIn(endpoint, access, credentials),
