@@ -1,6 +1,7 @@
 // Compares two sides: the medians and the ratios of each row that both have.
 import { classifyFailure } from "./failures.ts";
 import { computeSpread, pairedRatio, pairedRoundsMin, type Ratio, unpairedRatio } from "./ratio.ts";
+import { digits } from "./report/table.ts";
 import { type BenchResult, chooseMemoryFigure, type MemoryFigure, ranAtOnce } from "./result.ts";
 import { type Difference, findDifferences } from "./settings.ts";
 import { isExistingCluster } from "./targets/setup.ts";
@@ -37,6 +38,23 @@ export interface RowMedians {
   readonly writtenBytes: number | undefined;
   /** The figures of a specialized command. */
   readonly figures: Readonly<Record<string, number | undefined>>;
+}
+
+export type RatioName = "perSec" | "p50" | "p99" | "cpu" | "memory" | "written";
+
+/** The median from which each ratio is computed, and its unit. */
+const mediansByRatio = {
+  perSec: ["perSec", "ops/s"],
+  p50: ["p50", "ms"],
+  p99: ["p99", "ms"],
+  cpu: ["cpuUs", "µs"],
+  memory: ["memoryMiB", "MiB"],
+  written: ["writtenBytes", "B"],
+} as const;
+
+export function formatMedian(medians: RowMedians, ratio: RatioName): string {
+  const [name, unit] = mediansByRatio[ratio];
+  return `${digits(medians[name])} ${unit}`;
 }
 
 type Figure = (result: BenchResult) => number | undefined;

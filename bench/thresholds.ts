@@ -1,7 +1,7 @@
 // Decides the exit code: failed operations, and limits on latency, throughput and CPU.
 import { verificationFailed } from "./load/requests.ts";
 import type { ScenarioOptions, Thresholds } from "./options.ts";
-import { comparisons } from "./pairs.ts";
+import { comparisons, formatMedian } from "./pairs.ts";
 import { decides } from "./ratio.ts";
 import { digits } from "./report/table.ts";
 import { type BenchResult, findCapacity } from "./result.ts";
@@ -79,7 +79,7 @@ function compareCpuTimes(
 
   return pairs
     .flatMap((pair) => comparisons(...pair))
-    .map(({ row, cpu, second, pairs }) => {
+    .map(({ row, cpu, first, second, pairs }) => {
       if (!cpu) return { fails: true, text: `${row}: the CPU time of one side is unknown` };
 
       const { estimate, interval } = cpu;
@@ -87,7 +87,8 @@ function compareCpuTimes(
       const doubt = isOpen ? `inconclusive after ${counted(pairs, "round")}: ` : "";
       const range = interval ? ` (${interval.map(percent).join(" to ")} %)` : "";
       const change = `${percent(estimate).replace("-", "")} % ${estimate < 1 ? "less" : "more"}`;
-      const text = `${row}: ${doubt}${change} CPU than ${second.name}${range}`;
+      const figures = `${formatMedian(first, "cpu")} for ${first.name} against ${formatMedian(second, "cpu")}`;
+      const text = `${row}: ${doubt}${change} CPU than ${second.name}${range}: ${figures}`;
       return { fails: estimate > limit, isOpen, text };
     });
 }

@@ -2,8 +2,10 @@
 import { minOf } from "../src/base/collections/extremes.ts";
 import { loadedLatencyMsMin, sizeClients } from "./clients.ts";
 import { type Curve, formatPointSettings, type Point, positionOnAxis } from "./curve.ts";
-import { listFlags, type Setting } from "./lists.ts";
-import { computeRatio, figures } from "./pairs.ts";
+import type { Setting } from "./lists.ts";
+import { computeRatio, figures, formatMedian } from "./pairs.ts";
+import type { Ratio } from "./ratio.ts";
+import { listed } from "./report/conclusion.ts";
 import { percentText } from "./report/table.ts";
 import { type BenchResult, generatorBusyMax, offeredRate, reachedFixedRate } from "./result.ts";
 import { groupBy } from "./sides.ts";
@@ -13,10 +15,9 @@ type Change = "rose" | "level" | "fell" | "unclear";
 /** The limits of the benchmark itself, which say nothing about the server. */
 type Limit = "clients" | "streams" | "generator";
 
-interface Finding {
-  readonly kind: Change | Limit | "saturated" | "failed";
-  /** The part of the sentence that differs between lines. */
-  readonly detail: string;
+interface Trend {
+  readonly clause: string;
+  readonly isFall?: boolean;
 }
 
 /** A rate is level if its ratio and its whole interval are within these factors of 1. */
@@ -24,89 +25,83 @@ const levelFactorMax = { estimate: 1.1, interval: 1.25 };
 /** Single runs have no interval, so each could be off by this factor. */
 const singleRunFactor = 1.5;
 
+export const isLoadAxis = (axis: Setting): boolean => ["rate", "clients", "batch"].includes(axis);
+
 /** @returns no text unless the axis is an amount of load. */
 export function describeTrends({ axis, lines }: Curve): string {
-  if (!["rate", "clients", "batch"].includes(axis)) return "";
+  if (!isLoadAxis(axis)) return "";
 
-  const own = lines.filter(({ points }) => !points[0]?.isPeer && points.length > 1);
-  const findings = own.flatMap(({ points, detail, server }) =>
-    examineLine(points, axis).map((finding) => ({ ...finding, line: detail || server })),
-  );
+  const own = lines.filter(({ points }) => !points[0]?.isPeer);
+  const hasServers = groupBy(own, ({ server }) => server).length > 1;
+  const sentences = own.flatMap(({ points, detail, server }) => {
+    if (points.length < 2) return [];
 
-  const sentences = groupBy(findings, ({ kind }) => kind).map((sameKind) => {
-    const details = groupBy(sameKind, ({ detail }) => detail).map((group) => {
-      const names = group.map(({ line }) => line).join("; ");
-      const scope = group.length < own.length ? ` (${names})` : "";
-      return `${group[0]?.detail}${scope}`;
-    });
-    return writeSentence(sameKind[0]?.kind ?? "unclear", details.join(" and "));
+    const scope = [hasServers ? server : "", detail].filter(Boolean).join(", ");
+    return examineLine(points, axis).map((clause) => writeSentence(scope, clause));
   });
   return sentences.join(" ");
 }
 
-function writeSentence(kind: Finding["kind"], detail: string): string {
-  switch (kind) {
-    case "rose":
-      return `The rate still rose at the highest ${detail}.`;
-    case "saturated":
-      return `Beyond ${detail}, more load only added latency.`;
-    case "level":
-      return `Beyond ${detail}, the rate stayed level.`;
-    case "fell":
-      return `The rate fell ${detail}.`;
-    case "unclear":
-      return `Beyond ${detail}, the trend is unclear; add --rounds.`;
-    case "failed":
-      return `Requests failed with ${detail}.`;
+/** @param scope the settings to which the clause applies; empty if it applies to all points. */
+export function writeSentence(scope: string, clause: string): string {
+  if (scope !== "") return `With ${scope}, ${clause}.`;
+  return `${clause.charAt(0).toUpperCase()}${clause.slice(1)}.`;
+}
+
+function describeLimit(limit: Limit, name: string): string {
+  switch (limit) {
     case "clients":
-      return `With ${detail}, too few clients may have limited the rate; increase --clients.`;
+      return `too few clients may have limited the rate for ${name}; increase --clients`;
     case "streams":
-      return `With ${detail}, the connections had no free stream; increase --conns.`;
+      return `the connections had no free stream for ${name}; increase --conns`;
     case "generator":
-      return `With ${detail}, the load generator was the limit; increase --generators or move it.`;
+      return `the load generator was the limit for ${name}; increase --generators or move it`;
   }
 }
 
-function examineLine(points: readonly Point[], axis: Setting): readonly Finding[] {
+function examineLine(points: readonly Point[], axis: Setting): readonly string[] {
   const failed = points.filter(({ hasFailed }) => hasFailed);
   const trend = findTrend(
     points.filter(({ hasFailed }) => !hasFailed),
     axis,
   );
-  if (failed.length === 0) return trend ? [trend] : [];
+  if (failed.length === 0) return trend ? [trend.clause] : [];
 
   // The other sentences would also make a claim about the failed points.
-  const detail = failed.map((point) => formatPointSettings(point, [axis])).join(", ");
-  const failure: Finding = { kind: "failed", detail };
-  return trend?.kind === "fell" ? [trend, failure] : [failure];
+  const names = failed.map((point) => formatPointSettings(point, [axis]));
+  const failure = `requests failed for ${listed(names)}`;
+  return trend?.isFall ? [trend.clause, failure] : [failure];
 }
 
 /** Compares the highest load with the fastest of the lower ones. */
-function findTrend(points: readonly Point[], axis: Setting): Finding | undefined {
+function findTrend(points: readonly Point[], axis: Setting): Trend | undefined {
   const last = points.at(-1);
   const [peak] = points.slice(0, -1).sort((a, b) => (b.perSec ?? 0) - (a.perSec ?? 0));
   if (last === undefined || peak === undefined) return undefined;
 
   const name = (point: Point): string => formatPointSettings(point, [axis]);
+  const format = (point: Point): string => `${formatMedian(point, "perSec")} for ${name(point)}`;
+  const span = `from ${format(peak)} to ${format(last)}`;
+  const share = (last.perSec ?? 0) / (peak.perSec ?? 0);
+
   const keptUp = last.runs.every(reachedFixedRate);
-  const change = keptUp && axis === "rate" ? "rose" : classifyChange(peak, last, axis);
+  const change = keptUp && axis === "rate" && share > 1 ? "rose" : classifyChange(peak, last, axis);
   // With a fixed rate, more clients are not more load.
   if (keptUp && axis !== "rate" && change !== "rose") return undefined;
 
   const limit = keptUp ? undefined : findLimit(last, points);
   // Too few clients or streams can stop a rise, but cannot cause a fall.
   const isExplained = change !== "fell" || limit === "generator";
-  if (limit !== undefined && isExplained) return { kind: limit, detail: name(last) };
+  if (limit !== undefined && isExplained) return { clause: describeLimit(limit, name(last)) };
 
   if (change === "rose") {
     // The limit of the server lies between the last two rates.
-    const missed = axis === "rate" && last.values.rate && !keptUp ? ", but did not reach it" : "";
-    return { kind: change, detail: listFlags[axis].title + missed };
+    const hasMissed = axis === "rate" && last.values.rate && !keptUp;
+    const missed = hasMissed ? ", but did not reach the offered rate" : "";
+    return { clause: `the rate still rose ${span}${missed}` };
   }
-  if (change === "unclear") return { kind: change, detail: name(peak) };
   if (change === "fell") {
-    const loss = percentText(1 - (last.perSec ?? 0) / (peak.perSec ?? 0));
-    return { kind: change, detail: `by ${loss} from ${name(peak)} to ${name(last)}` };
+    return { clause: `the rate fell by ${percentText(1 - share)} ${span}`, isFall: true };
   }
 
   const knee = points
@@ -114,19 +109,30 @@ function findTrend(points: readonly Point[], axis: Setting): Finding | undefined
     .find((point, at) =>
       points.slice(at + 1).every((later) => classifyChange(point, later, axis) === "level"),
     );
-  if (knee === undefined) return { kind: "unclear", detail: name(peak) };
+  if (change === "unclear" || knee === undefined) {
+    return { clause: `the trend ${span} is unclear; add --rounds` };
+  }
 
   const latency = computeRatio(last.runs, knee.runs, figures.p50);
-  const isSlower = latency !== undefined && !latency.isNoise && latency.estimate > 1;
-  return { kind: isSlower ? "saturated" : "level", detail: name(knee) };
+  const isSlower = latency !== undefined && boundRatio(latency)[0] > 1;
+  const levelSpan = `from ${format(knee)} to ${format(last)}`;
+  if (!isSlower) return { clause: `the rate stayed level ${levelSpan}` };
+
+  const rise = `from ${formatMedian(knee, "p50")} to ${formatMedian(last, "p50")}`;
+  return { clause: `more load only added latency ${levelSpan}: the p50 rose ${rise}` };
+}
+
+/** The confidence interval, or a cautious substitute for single runs. */
+export function boundRatio({ estimate, interval }: Ratio): readonly [low: number, high: number] {
+  return interval ?? [estimate / singleRunFactor, estimate * singleRunFactor];
 }
 
 function classifyChange(from: Point, to: Point, axis: Setting): Change {
   const ratio = computeRatio(to.runs, from.runs, figures.perSec);
   if (ratio === undefined) return "unclear";
 
-  const { estimate, interval } = ratio;
-  const [low, high] = interval ?? [estimate / singleRunFactor, estimate * singleRunFactor];
+  const { estimate } = ratio;
+  const [low, high] = boundRatio(ratio);
   // Between two similar loads, a small gain can be all that was offered.
   const loadFactor = positionOnAxis(to, axis) / positionOnAxis(from, axis);
   const hasRisen = estimate > Math.min(levelFactorMax.estimate, Math.sqrt(loadFactor));

@@ -1,7 +1,20 @@
 // The verdict of `bench conditions` against each peer.
-import { type CaseRatio, formatConclusion, singleRunsDoubt } from "../report/conclusion.ts";
-import { type Cell, computeMemoryRatio, computeSpeedRatio, findMarks, hasFailed } from "./cells.ts";
+import {
+  type CaseRatio,
+  formatCase,
+  formatConclusion,
+  singleRunsDoubt,
+} from "../report/conclusion.ts";
+import {
+  type Cell,
+  computeMemoryRatio,
+  computeSpeedRatio,
+  findMarks,
+  hasFailed,
+  type Side,
+} from "./cells.ts";
 import { type Figure, findDifference, hasUnconfirmedDifference } from "./confirmation.ts";
+import { figureText, memoryText } from "./table.ts";
 
 export function concludeFromCells(cells: readonly Cell[], isPartial: boolean): readonly string[] {
   const [first = "", ...peers] = cells[0]?.sides.map(({ name }) => name) ?? [];
@@ -13,15 +26,18 @@ export function concludeFromCells(cells: readonly Cell[], isPartial: boolean): r
     });
 
     const ratios = (figure: Figure): readonly CaseRatio[] =>
-      pairs.flatMap(({ cell, peer, name }) => {
+      pairs.flatMap(({ cell, own, peer, name }) => {
         const ratio =
           figure === "speed" ? computeSpeedRatio(cell, peer) : computeMemoryRatio(cell, peer);
         if (ratio === undefined) return [];
 
         const finding = findDifference(cell, peer, figure);
         const isMarked = figure === "speed" && findMarks(cell, peer).length > 0;
+        const formatFigure = (side: Side): string =>
+          figure === "speed" ? figureText(cell, side) : memoryText(side);
         return {
           name,
+          text: formatCase(ratio.estimate, formatFigure(own), formatFigure(peer)),
           ratio: ratio.estimate,
           isNoise: finding === "none",
           isInconclusive: isMarked || finding === "unconfirmed",

@@ -32,12 +32,10 @@ export function briefTables(cells: readonly Cell[], isPartial: boolean): readonl
 /** The ratios of speed and of memory, followed by the reasons for the missing ones. */
 export function conditionTables(cells: readonly Cell[], isPartial = false): readonly Table[] {
   const [own, ...peers] = cells[0]?.sides ?? [];
-  // Further peers leave no room for their own figures.
-  const hasDetails = peers.length === 1;
   const rows = worstFirst(cells).map((cell) => [
     cell.condition,
     cell.load,
-    ...cell.sides.slice(0, hasDetails ? 2 : 1).map((side) => figureText(cell, side)),
+    ...cell.sides.map((side) => figureText(cell, side)),
     ...cell.sides.slice(1).map((peer) => ratioText(cell, peer)),
   ]);
 
@@ -54,7 +52,8 @@ export function conditionTables(cells: readonly Cell[], isPartial = false): read
       "condition",
       "load",
       own?.name ?? "",
-      ...peers.flatMap(({ name }) => (hasDetails ? [name, "ratio"] : [`ratio to ${name}`])),
+      ...peers.map(({ name }) => name),
+      ...peers.map(({ name }) => `ratio of ${own?.name} to ${name}`),
     ],
     rows,
     isText: true,
@@ -94,7 +93,7 @@ function memoryTable(cells: readonly Cell[], head: Table["head"]): Table {
     .map((cell) => [
       cell.condition,
       cell.load,
-      ...cell.sides.slice(0, cell.sides.length === 2 ? 2 : 1).map(memoryText),
+      ...cell.sides.map(memoryText),
       ...computeRatios(cell).map((ratio) => (ratio === undefined ? "-" : digits(ratio))),
     ]);
 
@@ -107,7 +106,7 @@ function memoryTable(cells: readonly Cell[], head: Table["head"]): Table {
   };
 }
 
-function memoryText(side: Side): string {
+export function memoryText(side: Side): string {
   const peak = computePeakMemory(side);
   return peak === undefined ? "-" : `${integerText(peak)} MiB`;
 }
@@ -124,7 +123,7 @@ export function cellText(cell: Cell): string {
   return `${cell.load}, ${cell.condition}: ${texts.join(" against ")}`;
 }
 
-function figureText(cell: Cell, side: Side): string {
+export function figureText(cell: Cell, side: Side): string {
   if (hasFailed(side)) return "FAILED";
   const median = computeMedianFigure(cell, side);
   if (median === undefined) return "-";

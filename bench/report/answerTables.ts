@@ -1,10 +1,18 @@
-import { comparisons, type RowComparison, type RowMedians } from "../pairs.ts";
+import type { Point } from "../curve.ts";
+import {
+  comparisons,
+  computeRatio,
+  figures,
+  formatMedian,
+  type RowComparison,
+  type RowMedians,
+} from "../pairs.ts";
 import { findCapacity } from "../result.ts";
 import { groupBySide, type Side, serverOf, unique } from "../sides.ts";
 import { counted, setupText } from "../targets/setup.ts";
 import { experimentTables } from "./figures.ts";
 import { formatDoubt, spreadText } from "./overview.ts";
-import type { Question } from "./question.ts";
+import type { Entry, Question } from "./question.ts";
 import { isRelevant } from "./runConclusion.ts";
 import {
   capacityLimit,
@@ -16,7 +24,7 @@ import {
 } from "./summaryTables.ts";
 import { digits, ratioText, type Table } from "./table.ts";
 
-const ratioHeadings = { perSec: "ops/s ratio", p99: "p99 ratio", cpu: "CPU µs ratio" };
+const ratioHeadings = { perSec: "ops/s ratio", p99: "p99 ratio", cpu: "CPU ratio" };
 
 export function buildTables(results: Side, question: Question): readonly Table[] {
   const { loads, entries, pairs } = question;
@@ -25,7 +33,7 @@ export function buildTables(results: Side, question: Question): readonly Table[]
 
   const [pair] = pairs;
   if (pair === undefined) {
-    tables.push(pointsTable(question));
+    for (const table of pointsTables(question)) tables.push(table);
   } else if (entries.length === 2) {
     for (const row of comparisons(...pair)) tables.push(pairTable(row, loads));
   } else {
@@ -50,9 +58,8 @@ function nameLoad({ entries, curve }: Question): string {
   return curve?.load ?? (rows.length === 1 ? rows.join() : "Loads");
 }
 
-function buildNote({ entries, pairs }: Question): string {
+function buildNote({ entries }: Question, hasRatios: boolean): string {
   const runs = entries.flatMap(({ point }) => point.runs);
-  const hasRatios = pairs.length > 0 || entries.some(({ ratio }) => ratio);
 
   const notes: string[] = [];
   if (hasRatios && runs.length > entries.length) notes.push("Ratios have 95% intervals.");
@@ -75,21 +82,41 @@ function describeCluster(runs: Side): string {
   return areThreads ? ", with members as threads" : "";
 }
 
+/** All ratios of a table have one divisor, so loads with their own ratios get their own tables. */
+function pointsTables(question: Question): readonly Table[] {
+  const { groups } = question;
+  if (!groups.some(findBaseline)) return [pointsTable(question, undefined)];
+  return groups.map((entries) => pointsTable({ ...question, entries }, findBaseline(entries)));
+}
+
+/** The first point without failures, if there is another to compare with it. */
+function findBaseline(entries: readonly Entry[]): Entry | undefined {
+  const valid = entries.filter(({ point }) => !point.hasFailed && !point.runs[0]?.section);
+  return valid.length > 1 ? valid[0] : undefined;
+}
+
 /** Each point has a line. */
-function pointsTable(question: Question): Table {
-  const { entries, figure } = question;
+function pointsTable(question: Question, baseline: Entry | undefined): Table {
+  const { entries } = question;
+  const figure = question.figure === "p99" ? "p99" : "perSec";
   const runs = entries.flatMap(({ point }) => point.runs);
-  const hasRatios = entries.some(({ ratio }) => ratio);
-  const hasSpread = !hasRatios && runs.length > entries.length;
+  const hasSpread = !baseline && runs.length > entries.length;
 
   const head = ["", "ops/s", "p50 ms", "p99 ms", "CPU µs"];
-  if (hasRatios) head.push(ratioHeadings[figure]);
+  if (baseline) {
+    const name = figure === "p99" ? "p99 ratio" : "ratio";
+    head.push(`${name} to ${formatMedian(baseline.point, figure)} for ${baseline.label}`);
+  }
   if (hasSpread) head.push("spread");
 
-  const rows = entries.map(({ point, label, ratio, isFirst }) => {
+  const formatRatio = (point: Point, divisor: Point): string => {
+    if (point === divisor) return "1";
+    if (point.hasFailed) return "-";
+    return ratioText(computeRatio(point.runs, divisor.runs, figures[figure]));
+  };
+  const rows = entries.map(({ point, label }) => {
     const cells = [point.perSec, point.p50, point.p99, point.cpuUs].map(digits);
-    if (ratio) cells.push(ratioText(ratio));
-    else if (hasRatios) cells.push(isFirst && !point.hasFailed ? "1" : "-");
+    if (baseline) cells.push(formatRatio(point, baseline.point));
     if (hasSpread) cells.push(spreadText(point));
     return [label + formatDoubt(point), ...cells];
   });
@@ -97,7 +124,7 @@ function pointsTable(question: Question): Table {
     title: nameLoad(question) + describeCluster(runs),
     head,
     rows,
-    note: buildNote(question),
+    note: buildNote(question, baseline !== undefined),
   };
 }
 
@@ -107,6 +134,9 @@ function peerTable(question: Question): Table {
   const compared = pairs.flatMap((pair) => comparisons(...pair));
   const cells = ({ cpuUs, perSec, p99 }: RowMedians): readonly string[] =>
     [figure === "cpu" ? cpuUs : perSec, p99].map(digits);
+
+  const ownNames = unique(pairs.map(([side]) => serverOf(side)));
+  const peerNames = unique(pairs.map(([, side]) => serverOf(side)));
 
   const rows = entries.flatMap(({ point, label }) => {
     const rowComparisons = compared.filter(({ row }) => row === point.row);
@@ -120,36 +150,39 @@ function peerTable(question: Question): Table {
     }
 
     return pointComparisons.map((row) => {
-      const name = pointComparisons.length > 1 ? `${label} / ${row.second.name}` : label;
+      const namesPeer = peerNames.length > 1 || pointComparisons.length > 1;
+      const name = namesPeer ? `${label} / ${row.second.name}` : label;
       const peer = entries.find(
         (one) => one.point.row === row.row && one.point.name === row.second.name,
       );
-      const figures = [...cells(point), ...cells(row.second)];
+      const medians = [...cells(point), ...cells(row.second)];
       if (point.hasFailed) {
-        return [name, ...figures, peer?.point.hasFailed ? "both FAILED" : "FAILED"];
+        return [name, ...medians, peer?.point.hasFailed ? "both FAILED" : "FAILED"];
       }
-      if (peer?.point.hasFailed) return [name, ...figures, "peer FAILED"];
+      if (peer?.point.hasFailed) return [name, ...medians, "peer FAILED"];
 
       const mark = row.hasWarnings || row.verdict ? " !" : "";
-      return [name + mark, ...figures, ratioText(row[figure])];
+      return [name + mark, ...medians, ratioText(row[figure])];
     });
   });
 
-  const own = unique(pairs.map(([side]) => serverOf(side))).join(", ");
-  const peers = unique(pairs.map(([, side]) => serverOf(side))).join(", ");
+  // Several servers are named in the lines instead.
+  const own = ownNames.length === 1 ? ownNames.join() : "own";
+  const peer = peerNames.length === 1 ? peerNames.join() : "peer";
   const unit = figure === "cpu" ? "CPU µs" : "ops/s";
+  const headings = [own, peer].flatMap((name) => [`${name} ${unit}`, `${name} p99 ms`]);
   return {
-    title: `${nameLoad(question)}: ${own} relative to its peer, ${peers}`,
-    head: ["", unit, "p99 ms", `peer ${unit}`, "peer p99", ratioHeadings[figure]],
+    title: `${nameLoad(question)}: ${ownNames.join(", ")} relative to ${peerNames.join(", ")}`,
+    head: ["", ...headings, `${ratioHeadings[figure]} of ${own} to ${peer}`],
     rows,
-    note: buildNote(question),
+    note: buildNote(question, true),
   };
 }
 
 function pairTable(row: RowComparison, runs: Side): Table {
   const { first, second, pairs } = row;
   // Each line has a heading, the name of its median, and the name of its ratio.
-  const figures = [
+  const lines = [
     ["ops/s", "perSec", "perSec"],
     ["p50 ms", "p50", "p50"],
     [`p99 ms${row.row.startsWith("apply") ? " per entry" : ""}`, "p99", "p99"],
@@ -158,9 +191,9 @@ function pairTable(row: RowComparison, runs: Side): Table {
   ] as const;
 
   return {
-    title: `${row.row}, ${counted(pairs, "run")} each`,
-    head: ["", first.name, second.name, pairs > 1 ? "ratio (95% interval)" : "ratio", ""],
-    rows: figures
+    title: `${row.row}, ${counted(pairs, "run")} each${pairs > 1 ? ", with 95% intervals" : ""}`,
+    head: ["", first.name, second.name, `ratio of ${first.name} to ${second.name}`, ""],
+    rows: lines
       .filter(([, , ratio]) => row[ratio] && (ratio !== "p50" || isRelevant(ratio, runs)))
       .map(([name, figure, ratio]) => [
         name,

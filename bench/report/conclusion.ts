@@ -9,8 +9,6 @@ export interface Measure {
   readonly ratios: readonly CaseRatio[];
   /** Whether the comparison has further cases, to which this measure does not apply. */
   readonly omitsCases?: boolean;
-  /** To keep the verdict short, only its losses are given with their ratios. */
-  readonly isSecondary?: boolean;
 }
 
 export interface CaseRatio {
@@ -23,8 +21,8 @@ export interface CaseRatio {
   readonly isNoise?: boolean;
   /** The report marks it as doubtful, so it is neither a win nor a loss. */
   readonly isInconclusive?: boolean;
-  /** Replaces the ratio in the sentence. */
-  readonly text?: string;
+  /** The figures of both sides, as the sentence gives them. */
+  readonly text: string;
 }
 
 export interface Comparison {
@@ -39,10 +37,12 @@ export interface Comparison {
 
 export const singleRunsDoubt = "the noise of single runs is unknown";
 
-const factorMin = 1.05;
+/** Equal clusters can differ by this factor. */
+export const factorMin = 1.05;
 const namedCasesMax = 2;
 
-const listed = (parts: readonly string[]): string => new Intl.ListFormat("en-GB").format(parts);
+export const listed = (parts: readonly string[]): string =>
+  new Intl.ListFormat("en-GB").format(parts);
 
 /** The wins and the losses, followed by any inconclusive differences, failures and doubts. */
 export function formatConclusion({
@@ -52,10 +52,12 @@ export function formatConclusion({
   failures,
   doubts,
 }: Comparison): string {
-  const wins = listed(measures.flatMap((measure) => describeCases(measure, "win")));
+  const wins = listed(measures.flatMap(describeWins));
   const losses = listed(measures.flatMap(describeLosses));
-  const open = listed(measures.flatMap((measure) => describeCases(measure, "open")));
-  const all = listed(measures.flatMap(describeRange));
+  const open = listed(
+    measures.flatMap((measure) => describeLargest(measure, selectCases(measure, "open"))),
+  );
+  const all = listed(measures.flatMap((measure) => describeLargest(measure, measure.ratios)));
 
   const claims: string[] = [];
   if (wins) claims.push(`won in ${wins}`);
@@ -100,45 +102,46 @@ function classifyCase({ better }: Measure, one: CaseRatio): Outcome {
   return direction === better ? "win" : "loss";
 }
 
-/** @returns the cases with one outcome, the lowest ratio first. */
-function selectCases(measure: Measure, outcome: Outcome): readonly CaseRatio[] {
-  const cases = measure.ratios.filter((one) => classifyCase(measure, one) === outcome);
-  return cases.sort((a, b) => a.ratio - b.ratio);
+const selectCases = (measure: Measure, outcome: Outcome): readonly CaseRatio[] =>
+  measure.ratios.filter((one) => classifyCase(measure, one) === outcome);
+
+function sortLargestFirst(cases: readonly CaseRatio[]): readonly CaseRatio[] {
+  const distance = ({ ratio }: CaseRatio): number => Math.max(ratio, 1 / ratio);
+  return cases.toSorted((a, b) => distance(b) - distance(a));
 }
 
-const caseText = ({ ratio, text }: CaseRatio): string => text ?? `${digits(ratio)}×`;
+/** The text of a case, from its ratio and the figures of the first and the second side. */
+export const formatCase = (ratio: number, first: string, second: string): string =>
+  `${digits(ratio)}×: ${first} against ${second}`;
 
-function rangeText(cases: readonly CaseRatio[]): string {
-  const texts = cases.toSorted((a, b) => a.ratio - b.ratio).map(caseText);
-  return [...new Set([texts[0], texts.at(-1)])].join(" to ");
+const formatNamedCase = ({ name, text }: CaseRatio): string => `${text} for ${name}`;
+
+/** Counts the cases, and gives the figures of the first. @param rank says why it is the first. */
+function describeCases(
+  measure: Measure,
+  cases: readonly CaseRatio[],
+  rank: string,
+): readonly string[] {
+  const { name, ratios, omitsCases } = measure;
+  const [example] = cases;
+  if (example === undefined) return [];
+  if (ratios.length === 1 && !omitsCases) return [`${name} (${example.text})`];
+  if (cases.length === 1) return [`${name} (${formatNamedCase(example)})`];
+
+  const count = `${cases.length} of ${ratios.length} cases`;
+  return [`${name} (${count}, ${rank} ${formatNamedCase(example)})`];
 }
 
-function describeRange({ name, ratios }: Measure): readonly string[] {
-  return ratios.length > 0 ? [`${name} (${rangeText(ratios)})`] : [];
-}
+const describeLargest = (measure: Measure, cases: readonly CaseRatio[]): readonly string[] =>
+  describeCases(measure, sortLargestFirst(cases), "furthest apart");
 
-function describeCases(measure: Measure, outcome: "win" | "open"): readonly string[] {
-  const { name, ratios, isSecondary } = measure;
-  const cases = selectCases(measure, outcome);
-  if (cases.length === 0) return [];
-  if (ratios.length === 1 && !measure.omitsCases) return describeRange(measure);
+const describeWins = (measure: Measure): readonly string[] =>
+  describeCases(measure, sortLargestFirst(selectCases(measure, "win")).toReversed(), "closest");
 
-  const count = `${cases.length} of ${ratios.length}`;
-  if (isSecondary) return [`${name} (${count})`];
-
-  const range = cases[0]?.text ? "" : `, ${rangeText(cases)}`;
-  return [`${name} (${count} cases${range})`];
-}
-
-/** Names the worst cases. */
 function describeLosses(measure: Measure): readonly string[] {
-  const { name, better, ratios } = measure;
-  const cases = selectCases(measure, "loss");
-  if (cases.length === 0) return [];
-  if (ratios.length === 1 && !measure.omitsCases) return describeRange(measure);
-
-  const worstFirst = better === "higher" ? cases : cases.toReversed();
-  const texts = worstFirst.map((one) => `${caseText(one)} for ${one.name}`);
-  if (cases.length <= namedCasesMax) return [`${name} (${texts.join("; ")})`];
-  return [`${name} (${cases.length} of ${ratios.length} cases, at worst ${texts[0]})`];
+  const cases = sortLargestFirst(selectCases(measure, "loss"));
+  if (cases.length === namedCasesMax) {
+    return [`${measure.name} (${cases.map(formatNamedCase).join("; ")})`];
+  }
+  return describeCases(measure, cases, "at worst");
 }

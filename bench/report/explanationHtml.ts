@@ -10,6 +10,7 @@ import {
   memberTables,
   runTitle,
   stageLabel,
+  stageTables,
   typicalRuns,
 } from "./explanationTables.ts";
 import { digits, escapeHtml, htmlTable, type Table } from "./table.ts";
@@ -47,6 +48,7 @@ export function explanationSections(results: readonly BenchResult[]): readonly s
 
   return [
     `<style>${style}</style>`,
+    ...(runs.length > 1 ? stageTables(results).map(htmlTable) : []),
     changes.length > 0 ? `<section><h2>What changed</h2>${sideBySide(changes)}</section>` : "",
     ...runs.map(runSection),
     runs.some(({ explanation }) => explanation.cpu) ? library() : "",

@@ -9,13 +9,23 @@ import {
   stageNames,
 } from "../explain/explanation.ts";
 import type { BenchResult } from "../result.ts";
-import { findPairs, groupByRow, groupBySide, type Pair } from "../sides.ts";
-import { digits, percentText, type Table } from "./table.ts";
+import {
+  findPairs,
+  findPeerPairs,
+  groupByRow,
+  groupBySide,
+  type Pair,
+  serverOf,
+  unique,
+} from "../sides.ts";
+import { digits, percentText, type Table, wrap } from "./table.ts";
 
 export type ExplainedResult = BenchResult & { readonly explanation: Explanation };
 
 const rowsMax = 10;
 const waitRowsMax = 5;
+/** More columns would not fit a terminal. */
+const pointColumnsMax = 6;
 
 const isExplained = (result: BenchResult): result is ExplainedResult =>
   result.explanation !== undefined;
@@ -40,24 +50,62 @@ export function typicalRuns(results: readonly BenchResult[]): readonly Explained
 export const runTitle = ({ name, row, step }: BenchResult): string =>
   step ? `${name}: ${row} at ${step.rate}/s` : `${name}: ${row}`;
 
-/** In a comparison, the changes in CPU time replace each side's own tables of it. */
+/**
+ * One table has the stages of all points. In a comparison, the changes in CPU time replace each
+ * side's own tables of it.
+ */
 export function explanationTables(results: readonly BenchResult[]): readonly Table[] {
   const runs = typicalRuns(results);
-  return groupByRow(results).flatMap((rowRuns) => {
+  const details = groupByRow(results).flatMap((rowRuns) => {
     const changes = changeTables(rowRuns);
     const tables = runs
       .filter((run) => rowRuns.includes(run))
       .flatMap((run) => {
-        const runTables = [...latencyTables(run), ...memberTables(run)];
+        const runTables = [...memberTables(run)];
         if (changes.length === 0) {
           for (const table of cpuTables(run)) runTables.push(table);
         }
-
-        if (results.length === 1) return runTables;
-        return runTables.map((table) => ({ ...table, title: `${table.title} (${runTitle(run)})` }));
+        return addRunToTitles(runTables, run, results);
       });
     return [...tables, ...changes];
   });
+  return [...stageTables(results), ...details];
+}
+
+/** What is printed without --verbose. Benchmarks without stages can only explain their CPU time. */
+export function briefExplanationTables(results: readonly BenchResult[]): readonly Table[] {
+  const stages = stageTables(results);
+  if (stages.length === 0) return explanationTables(results);
+
+  const [run, ...others] = typicalRuns(results);
+  if (run !== undefined && others.length === 0) return [...stages, ...memberTables(run)];
+
+  const loads = results.filter(({ step }) => step === undefined);
+  const changes = groupByRow(loads).flatMap(findPeerPairs).flatMap(changesOfPair);
+  return [...stages, ...changes];
+}
+
+function addRunToTitles(
+  tables: readonly Table[],
+  run: BenchResult,
+  results: readonly BenchResult[],
+): readonly Table[] {
+  if (results.length === 1) return tables;
+  return tables.map((table) => ({ ...table, title: `${table.title} (${runTitle(run)})` }));
+}
+
+/** The limit of each point, for output that omits the single runs. */
+export function limitLines(results: readonly BenchResult[]): readonly string[] {
+  const runs = typicalRuns(results);
+  const isCommon = (text: string): boolean =>
+    runs.every((run) => run.step === undefined && explanationLines(run).includes(text));
+
+  const own = runs.flatMap((run) => {
+    const texts = explanationLines(run).filter((text) => !isCommon(text));
+    return texts.length > 0 ? `${runTitle(run)}: ${texts.join(" ")}` : [];
+  });
+  const common = unique(runs.flatMap(explanationLines)).filter(isCommon);
+  return [...own, ...common].flatMap((text) => wrap(text));
 }
 
 /** The limit and the notes, for the end of each run. */
@@ -77,6 +125,51 @@ const hasNoSyncs = ({ setup, explanation }: BenchResult): boolean =>
 
 export const stageLabel = (stage: Stage, run: BenchResult): string =>
   stage === "log sync" && hasNoSyncs(run) ? "log write" : stage;
+
+/** Several points are the columns of one table, which continues in another if it is too wide. */
+export function stageTables(results: readonly BenchResult[]): readonly Table[] {
+  const all = typicalRuns(results);
+  const [only] = all;
+  if (only !== undefined && all.length === 1) {
+    return addRunToTitles(latencyTables(only), only, results);
+  }
+
+  const runs = all.filter(({ explanation }) => explanation.stages !== undefined);
+  const tables: Table[] = [];
+  for (let at = 0; at < runs.length; at += pointColumnsMax) {
+    const shown = runs.slice(at, at + pointColumnsMax);
+    tables.push({
+      title: `Latency by stage, in ms${at > 0 ? " (continued)" : ""}`,
+      head: ["", ...shown.map((run) => nameColumn(run, all))],
+      rows: [...bandRows(shown, "median"), ...bandRows(shown, "slowest")],
+      note: "Each total is followed by its stages. A column shows one run of its point.",
+    });
+  }
+  return tables;
+}
+
+/** Names a run by what tells it from the others. */
+function nameColumn(run: BenchResult, all: readonly BenchResult[]): string {
+  const describe = (one: BenchResult) => [serverOf([one]), one.varied?.text, one.row];
+  const parts = describe(run).filter(
+    (part, at) => part !== undefined && all.some((other) => describe(other)[at] !== part),
+  );
+  if (run.step) parts.push(`at ${run.step.rate}/s`);
+  return parts.join(", ");
+}
+
+function bandRows(runs: readonly ExplainedResult[], kind: "median" | "slowest"): Table["rows"] {
+  const bands = runs.map(({ explanation }) => explanation.stages?.[kind]);
+  const stages = stageNames.filter((name) => bands.some((band) => band?.stagesMs[name]));
+  const total = kind === "median" ? "median request" : "slowest 1%";
+  return [
+    [total, ...bands.map((band) => digits(band?.latencyMs))],
+    ...stages.map((name) => [
+      `- ${unique(runs.map((run) => stageLabel(name, run))).join(" or ")}`,
+      ...bands.map((band) => digits(band?.stagesMs[name])),
+    ]),
+  ];
+}
 
 export function latencyTables(run: ExplainedResult): readonly Table[] {
   const { stages } = run.explanation;
@@ -202,7 +295,8 @@ function changesOfPair([first, second]: Pair): readonly Table[] {
   );
   if (ours.length === 0 || theirs.length === 0) return [];
 
-  const head = ["", first[0]?.name ?? "", second[0]?.name ?? "", "change"];
+  const names = [first[0]?.name ?? "", second[0]?.name ?? ""];
+  const head = ["", ...names, names.join(" minus ")];
   const formatRows = (changes: readonly CpuChange[]) =>
     changes
       .slice(0, rowsMax)

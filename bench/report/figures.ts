@@ -4,7 +4,7 @@ import { computeSpread, unpairedRatio } from "../ratio.ts";
 import type { BenchResult } from "../result.ts";
 import { findPairs, groupByRow, groupBySide, type Side, unique } from "../sides.ts";
 import { wasDisturbed } from "../warnings.ts";
-import { formatConclusion, type Measure, singleRunsDoubt } from "./conclusion.ts";
+import { formatCase, formatConclusion, type Measure, singleRunsDoubt } from "./conclusion.ts";
 import { digits, type Table } from "./table.ts";
 
 /** More cases than this become the lines of their table. */
@@ -106,7 +106,13 @@ function costMeasures(first: Side, second: Side): readonly Measure[] {
       const other = valuesIn(selectRowRuns(second), cost);
       // A cost can be negative, as when memory shrinks, and then has no ratio.
       const ratio = [...own, ...other].every((n) => n > 0) && unpairedRatio(own, other);
-      return ratio ? { ...ratio, name: runs[0]?.row ?? "", ratio: ratio.estimate } : [];
+      if (!ratio) return [];
+
+      const unit = /, (.+)$/.exec(cost)?.[1] ?? "";
+      const formatValues = (values: readonly number[]): string =>
+        `${numberText(computeSpread(values)?.median ?? 0)} ${unit}`.trim();
+      const text = formatCase(ratio.estimate, formatValues(own), formatValues(other));
+      return { ...ratio, name: runs[0]?.row ?? "", ratio: ratio.estimate, text };
     }),
   }));
 }

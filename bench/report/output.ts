@@ -22,12 +22,12 @@ import { type Answer, answerLines, buildAnswer } from "./answer.ts";
 import { summaryCharts } from "./charts.ts";
 import { conclusionLines } from "./conclusion.ts";
 import { formatCsv } from "./csv.ts";
-import { explanationTables } from "./explanationTables.ts";
+import { briefExplanationTables, explanationTables, limitLines } from "./explanationTables.ts";
 import { experimentTables } from "./figures.ts";
 import { htmlReport } from "./html.ts";
 import { standaloneSvg } from "./picture.ts";
 import { briefLines, detailLines } from "./runText.ts";
-import { setupTables, summaryTables } from "./summaryTables.ts";
+import { operationsTable, setupTables, summaryTables } from "./summaryTables.ts";
 import type { Chart } from "./svg.ts";
 import { escapeMarkdown, machineLine, markdownTable, type Table, textTable } from "./table.ts";
 import { keepEarlierOutput, outputTypes, writeOutput } from "./writeOutput.ts";
@@ -50,6 +50,8 @@ interface Report {
   readonly csv?: string;
   /** An answer is printed instead of the conclusions. */
   readonly answer?: Answer;
+  /** The findings of --explain, which are printed even if the other details are not. */
+  readonly findings?: readonly string[];
 }
 
 export class Output {
@@ -81,13 +83,13 @@ export class Output {
   }
 
   finish(content: Report, printed = content.tables): void {
-    const { records, tables, conclusions, html, charts = [], csv, answer } = content;
+    const { records, tables, conclusions, html, charts = [], csv, answer, findings = [] } = content;
     const { json, report, out } = this.#options;
     const { name, commandLine } = this.#invocation;
 
     const ending = answer ? ["", ...answerLines(answer)] : conclusionLines(conclusions);
-    const shown = this.isAnswerOnly && answer ? [] : printed;
-    const lines = [...shown.flatMap(textTable), ...ending].slice(this.isAnswerOnly ? 1 : 0);
+    const details = this.isAnswerOnly && answer ? findings : printed.flatMap(textTable);
+    const lines = [...details, ...ending].slice(this.isAnswerOnly ? 1 : 0);
     if (!json && lines.length > 0) console.log(lines.join("\n"));
 
     if (out !== undefined) keepEarlierOutput(out, name);
@@ -135,10 +137,9 @@ export function checkWritable(flag: string, file: string): void {
   }
 }
 
-/** The details of --explain and --profile are what their user has asked for. */
-export const showsAnswerOnly = (
-  options: OutputOptions & Pick<BenchOptions, "explain" | "profile">,
-): boolean => process.stdout.isTTY && !options.verbose && !options.explain && !options.profile;
+/** The details of --profile are what its user has asked for. */
+export const showsAnswerOnly = (options: OutputOptions & Pick<BenchOptions, "profile">): boolean =>
+  process.stdout.isTTY && !options.verbose && !options.profile;
 
 export function failIfViolated(
   results: readonly BenchResult[],
@@ -167,6 +168,21 @@ function markPartial(
   return results.map((result) => ({ ...result, isPartial: true }));
 }
 
+/** The details of each run include its table of operations. */
+function withoutOperations(answer: Answer, results: readonly BenchResult[]): Answer {
+  const shown = results.map((run) => operationsTable(run).title);
+  return { ...answer, tables: answer.tables.filter(({ title }) => !shown.includes(title)) };
+}
+
+/** Like a table, the limits begin with an empty line. */
+function listFindings(
+  results: readonly BenchResult[],
+  tables: readonly Table[],
+): readonly string[] {
+  const limits = limitLines(results);
+  return [...(limits.length > 0 ? ["", ...limits] : []), ...tables.flatMap(textTable)];
+}
+
 export async function reportResults(
   invocation: Invocation,
   options: OutputOptions & Limits & ListOptions & { readonly only?: string },
@@ -183,21 +199,25 @@ export async function reportResults(
     isFinished = true;
 
     const records = isPartial ? markPartial(results, options) : results;
-    const explained = explanationTables(records);
-    const tables = [...explained, ...summaryTables(records)];
+    const explained = options.verbose
+      ? explanationTables(records)
+      : briefExplanationTables(records);
+    const summary = summaryTables(records);
+    // The details of a single run are already on the screen.
+    const isShown = !isBrief && results.length === 1 && (!isPartial || results[0]?.stopped);
+    const answer = buildAnswer(records, options);
+
     const report = {
       records,
-      tables: [...tables, ...experimentTables(records)],
+      tables: [...explanationTables(records), ...summary, ...experimentTables(records)],
       conclusions: [],
-      answer: buildAnswer(records, options),
+      answer: output.isAnswerOnly || isBrief ? answer : withoutOperations(answer, records),
+      findings: listFindings(records, explained),
       html: htmlReport(records, options),
       charts: summaryCharts(records),
       csv: formatCsv(records),
     };
-
-    // The details of a single run are already on the screen.
-    const isShown = !isBrief && results.length === 1 && (!isPartial || results[0]?.stopped);
-    output.finish(report, isShown ? [...explained, ...setupTables(records)] : tables);
+    output.finish(report, [...explained, ...(isShown ? setupTables(records) : summary)]);
   };
 
   using _ = onInterruptedExit(() => finish(true));

@@ -6,8 +6,6 @@ import {
   formatPointSettings,
   type Point,
 } from "../curve.ts";
-import { computeRatio, figures } from "../pairs.ts";
-import type { Ratio } from "../ratio.ts";
 import { offeredRate } from "../result.ts";
 import { findPeerPairs, groupBy, type Pair, type Side, serverOf } from "../sides.ts";
 import type { Limits } from "../thresholds.ts";
@@ -16,6 +14,8 @@ export interface Question {
   /** The results outside any section. */
   readonly loads: Side;
   readonly entries: readonly Entry[];
+  /** The entries that can be compared with each other: all of a curve, or else those of one row. */
+  readonly groups: readonly (readonly Entry[])[];
   /** Each cluster with its peer. */
   readonly pairs: readonly Pair[];
   readonly curve: Curve | undefined;
@@ -26,9 +26,6 @@ export interface Question {
 export interface Entry {
   readonly point: Point;
   readonly label: string;
-  /** Its figure divided by that of the first point of its line or load. */
-  readonly ratio: Ratio | undefined;
-  readonly isFirst: boolean;
 }
 
 export function buildQuestion(results: Side, { lossMax }: Limits): Question {
@@ -39,15 +36,19 @@ export function buildQuestion(results: Side, { lossMax }: Limits): Question {
 
   const hasFixedRates = loads.length > 0 && loads.every((run) => offeredRate(run) > 0);
   const speed = hasFixedRates ? "p99" : "perSec";
-  const entries = buildEntries([...loads, ...layers], curve, speed);
-  return { loads, entries, pairs, curve, figure: lossMax && pairs.length > 0 ? "cpu" : speed };
+  const entries = buildEntries([...loads, ...layers], curve);
+  const groups = curve ? [entries] : groupBy(entries, ({ point }) => point.row);
+  return {
+    loads,
+    entries,
+    groups,
+    pairs,
+    curve,
+    figure: lossMax && pairs.length > 0 ? "cpu" : speed,
+  };
 }
 
-function buildEntries(
-  results: Side,
-  curve: Curve | undefined,
-  figure: "perSec" | "p99",
-): readonly Entry[] {
+function buildEntries(results: Side, curve: Curve | undefined): readonly Entry[] {
   const lines =
     curve?.lines.map(({ points }) => points) ?? groupBy(collectPoints(results), ({ row }) => row);
   const own = lines.flat().filter(({ isPeer }) => !isPeer);
@@ -64,13 +65,7 @@ function buildEntries(
         parts.push(runs[0]?.varied?.text);
         if (hasRows) parts.push(row);
       }
-      const label = parts.filter(Boolean).join(", ") || name;
-
-      const [first = point] = points;
-      const isFirst = point === first;
-      const hasRatio = !isFirst && !runs[0]?.section && !point.hasFailed && !first.hasFailed;
-      const ratio = hasRatio ? computeRatio(runs, first.runs, figures[figure]) : undefined;
-      return { point, label, ratio, isFirst };
+      return { point, label: parts.filter(Boolean).join(", ") || name };
     }),
   );
 }

@@ -1,6 +1,6 @@
 // The verdicts on the runs or the capacity searches of clusters, one for each compared pair.
 import { failedCount } from "../failures.ts";
-import { comparisons, type RowComparison } from "../pairs.ts";
+import { comparisons, formatMedian, type RatioName, type RowComparison } from "../pairs.ts";
 import {
   type BenchResult,
   findCapacity,
@@ -14,11 +14,12 @@ import { wasDisturbed } from "../warnings.ts";
 import {
   type CaseRatio,
   type Comparison,
+  formatCase,
   formatConclusion,
   type Measure,
   singleRunsDoubt,
 } from "./conclusion.ts";
-import { capacityLimit, caveatOf, differencesOfPair, type RatioName } from "./summaryTables.ts";
+import { capacityLimit, caveatOf, differencesOfPair } from "./summaryTables.ts";
 
 type Outcome = Omit<Comparison, "first" | "second">;
 
@@ -47,12 +48,11 @@ export function concludeFromRuns(results: Side): readonly string[] {
   );
 }
 
-/** @param main the figure that the question is about. Default: all. */
-export function concludeFromPair(first: Side, second: Side, main?: RatioName): string {
+export function concludeFromPair(first: Side, second: Side): string {
   const all = [...first, ...second];
   const { doubts, ...outcome } = first[0]?.step
     ? compareCapacities(first, second)
-    : compareRuns(first, second, main);
+    : compareRuns(first, second);
 
   const busyCount = all.filter(wasDisturbed).length;
   const differences = differencesOfPair([first, second]);
@@ -75,7 +75,7 @@ export function concludeFromPair(first: Side, second: Side, main?: RatioName): s
   });
 }
 
-function compareRuns(first: Side, second: Side, main: RatioName | undefined): Outcome {
+function compareRuns(first: Side, second: Side): Outcome {
   const all = [...first, ...second];
   const failed = all.filter((run) => failedCount(run) > 0);
   const rows = comparisons(first, second).filter(
@@ -88,7 +88,7 @@ function compareRuns(first: Side, second: Side, main: RatioName | undefined): Ou
       return isRelevant(figure, runs) ? buildCase(row, figure, runs) : [];
     });
     const omitsCases = ratios.length < rows.length;
-    return { name, better, ratios, omitsCases, isSecondary: main !== undefined && figure !== main };
+    return { name, better, ratios, omitsCases };
   });
 
   const warned = all.filter((run) => run.warnings.length > 0 && !wasDisturbed(run)).length;
@@ -131,7 +131,12 @@ function buildCase(row: RowComparison, figure: RatioName, runs: Side): readonly 
   const caveat = caveatOf({ ...row, hasWarnings: row.hasWarnings && !interval }, figure);
   const isRedefined = figure === "perSec" && mixesRateDefinitions(runs) && runs.some(hasFinalWait);
   const isInconclusive = caveat !== "" || isRedefined;
-  return [{ name: row.row, ratio: estimate, interval, isNoise, isInconclusive }];
+  const text = formatCase(
+    estimate,
+    formatMedian(row.first, figure),
+    formatMedian(row.second, figure),
+  );
+  return [{ name: row.row, ratio: estimate, interval, isNoise, isInconclusive, text }];
 }
 
 function compareCapacities(first: Side, second: Side): Outcome {

@@ -2,7 +2,13 @@
 
 import { sizeText } from "../../src/base/text/sizeText.ts";
 import { classifyFailure, describeFailures } from "../failures.ts";
-import { comparisons, figures, type RowComparison, type RowMedians } from "../pairs.ts";
+import {
+  comparisons,
+  figures,
+  type RatioName,
+  type RowComparison,
+  type RowMedians,
+} from "../pairs.ts";
 import {
   type BenchResult,
   capacityResolution,
@@ -204,8 +210,6 @@ export function otherWarnings(result: BenchResult): readonly string[] {
   return result.warnings.filter((text) => !failures.includes(text));
 }
 
-export type RatioName = "perSec" | "p50" | "p99" | "cpu" | "memory" | "written";
-
 /** Equal clusters can differ by these factors in every round. */
 const clusterFactorMax = { memory: 1.15, other: 1.05 };
 
@@ -236,7 +240,7 @@ function comparisonTables(
     shown = rows,
   ): Table => {
     const caveats = shown.map((row) => caveatOf(row, ratio));
-    const ratioHeading = ratio === "p99" ? "p99 ratio" : "ratio";
+    const ratioHeading = `${ratio === "p99" ? "p99 ratio" : "ratio"} of ${first?.name} to ${second?.name}`;
     return {
       title,
       head: ["load × clients", first?.name ?? "", second?.name ?? "", ratioHeading],

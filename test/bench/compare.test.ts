@@ -46,7 +46,10 @@ test("a comparison of files begins with failures, keeps warnings and names both 
     text,
     /^\nFailed.*\n.*\n +1.jsonl: put × 1 +FAILED: 7 operations failed\n +7 × gone/,
   );
-  assert.match(text, /load × clients +1.jsonl +0.jsonl +ratio\n.*1.00×\n +failed run/);
+  assert.match(
+    text,
+    /load × clients +1.jsonl +0.jsonl +ratio of 1.jsonl to 0.jsonl\n.*1.00×\n +failed run/,
+  );
   assert.match(text, /0.jsonl: put × 1 +it was busy/);
 });
 

@@ -24,7 +24,7 @@ test("the verdict names the losses, ignores noise, and begins the HTML report", 
     ...runs("noisy", [40, 120], [100, 100]),
   ];
   assert.deepEqual(concludeFromRuns(results), [
-    "Against b, a won in throughput (1 of 3 cases, 2.00×). It lost in throughput (0.80× for one).",
+    "Against b, a won in throughput (2.00×: 200 ops/s against 100 ops/s for many). It lost in throughput (0.80×: 80.0 ops/s against 100 ops/s for one).",
   ]);
   assert.match(htmlReport(results), /<\/h1>\n<p class="verdict">Verdict: Against b/);
   assert.deepEqual(concludeFromRuns(runs("one", [80, 80], [])), []);
@@ -83,7 +83,7 @@ test("anonymous memory is shown separately, and is never compared with resident 
   );
   assert.match(
     concludeFromRuns([resultOf({ server }), resultOf({ name: "old" })]).join(),
-    /lost in memory \(25.0×\)/,
+    /lost in memory \(25.0×: 2000 MiB against 80.0 MiB\)/,
   );
 });
 

@@ -182,10 +182,10 @@ test("the table starts with the worst cells, explains the missing ones and fits 
   assert.deepEqual(
     tables[0]?.rows.map((row) => row.slice(1)),
     [
-      ["burst", "FAILED", "-", "-"],
-      ["steady-first", "100/s", "1.00", "0.33 ~"],
-      ["small-puts", "100/s", "1.00", "2.00"],
-      ["gets", "-", "not measured", "not measured"],
+      ["burst", "FAILED", "100/s", "50.0/s", "-", "-"],
+      ["steady-first", "100/s", "100/s", "300/s", "1.00", "0.33 ~"],
+      ["small-puts", "100/s", "100/s", "50.0/s", "1.00", "2.00"],
+      ["gets", "-", "-", "-", "not measured", "not measured"],
     ],
   );
   const lines = tables.flatMap(textTable);

@@ -58,14 +58,25 @@ test("the answer names the highest rate, the saturation and the ratios, in any o
   const results = [...curve("a", 1), ...curve("b", 0.5)];
   assert.match(
     textOf(results),
-    / 100 clients, 256 B 20000 4.00 10000 4.00 2.00× \(1.94-2.06\) .* a was fastest with 1000 clients, 256 B: 21000 per second .* Beyond 100 clients \(256 B\), the rate stayed level. The rate fell by 23% from 100 clients to 1000 clients \(4096 B\). Against b, a won in throughput \(8 of 8 cases, 2.00×\).$/,
+    / 100 clients, 256 B 20000 4.00 10000 4.00 2.00× \(1.94-2.06\) .* With 256 B, the rate stayed level from 20000 ops\/s for 100 clients to 21000 ops\/s for 1000 clients. With 4096 B, the rate fell by 23% from 5200 ops\/s for 100 clients to 4000 ops\/s for 1000 clients. With 1000 clients, the rate went from 21000 ops\/s for 256 B to 4000 ops\/s for 4096 B \(0.19×\). Against b, a won in throughput \(8 of 8 cases, closest 2.00×: [^)]*\).$/,
   );
   const small = curve("a", 1).slice(0, 9);
   assert.equal(textOf(small.toReversed()), textOf(small));
   assert.match(
     textOf(small),
-    /still rose at the highest number of clients. .* 6.00× \(10 clients\) to 20.0× \(100 clients\)/,
+    /ratio to 1000 ops\/s .* 6.00× .* still rose from 6000 ops\/s for 10 clients to 20000 ops\/s for 100/,
   );
+});
+
+test("a fall is measured from the peak, even if the rate was already low before the last load", () => {
+  const results = [1_000, 9_000, 2_000, 2_000].flatMap((perSec, at) => {
+    const clients = 10 ** at;
+    return rounds(perSec, { row: `put × ${clients}`, options: { clients } });
+  });
+
+  const text = textOf(results);
+
+  assert.match(text, /fell by 78% from 9000 ops\/s for 10 clients to 2000 ops\/s for 1000 clients/);
 });
 
 test("a cluster that achieves each of several similar rates is not called saturated", () => {
@@ -75,8 +86,11 @@ test("a cluster that achieves each of several similar rates is not called satura
         rounds(achieved[at] ?? 0, { row: `put ${rate}/s × 200`, clients: 200, options: { rate } }),
       ),
     );
-  assert.match(answerFor(500, 1_000, 1_100), /ms. The rate still rose at the highest offered rate/);
-  assert.match(answerFor(500, 1_000, 1_010), /Beyond 1000\/s, the rate stayed level/);
+  assert.match(
+    answerFor(500, 1_000, 1_100),
+    /The rate still rose from 1000 ops\/s .* to 1100 ops\/s/,
+  );
+  assert.match(answerFor(500, 1_000, 1_010), /stayed level from 1000 ops\/s for 1000\/s/);
 });
 
 test("compare names the loads that only one file has", () => {
@@ -96,7 +110,7 @@ test("the answer for eight points fits a terminal, however many warnings there a
   const lines = answerLines(
     buildAnswer([...curve("quorlet", 10, { warnings }), ...curve("etcd 3.5.30", 15)]),
   );
-  assert.ok(lines.length <= 19 && lines.every(({ length }) => length <= 80), lines.join("\n"));
+  assert.ok(lines.length <= 23 && lines.every(({ length }) => length <= 80), lines.join("\n"));
   assert.match(lines.join(" "), /lost in throughput .* more warnings.$/);
 });
 
@@ -183,11 +197,14 @@ test("compare pairs the values of two lists, and names what it leaves out", () =
     return { results: readSides(before, after, (text) => warnings.push(text)), warnings };
   };
   const { results, warnings } = compare({ 1: 800, 3: 400, 5: 300 }, { 1: 800, 3: 100 });
-  assert.match(textOf(results), /Against before, after lost in throughput \(0.25× for 3 members\)/);
+  assert.match(
+    textOf(results),
+    /Against before, after lost in throughput \(0.25×: 100 ops\/s against 400 ops\/s for 3 members\)/,
+  );
   assert.match(warnings.join(), /^Left out of .*before: a \(5 members\)$/);
   assert.match(violations(results, { minRate: 500 }).join(), /^after \(3 members\): [^;]*$/);
   assert.match(
     textOf(compare({ 1: 800, 3: 400 }, { 3: 200 }).results),
-    /lost in throughput \(0.50×\)/,
+    /lost in throughput \(0.50×: 200 ops\/s against 400 ops\/s\)/,
   );
 });

@@ -70,8 +70,8 @@ test("a table has the median and the range of each figure, or a line for each of
 
 test("a verdict compares only the costs, and no row in which requests failed", () => {
   const [verdict = ""] = experimentConclusions([runOf("a", 1), runOf("b", 2)]);
-  assert.match(verdict, /won in time \(0.50×\)/);
-  assert.match(verdict, /lost in memory \(2.00×\)/);
+  assert.match(verdict, /won in time \(0.50×: [\d.]+ \S+ against [\d.]+ \S+\)/);
+  assert.match(verdict, /lost in memory \(2.00×: [\d.]+ MiB against [\d.]+ MiB\)/);
   assert.doesNotMatch(verdict, /elections/);
   const failed = experimentConclusions([runOf("a", 1, { errors: { gone: 1 } }), runOf("b", 2)]);
   assert.match(failed.join(), /No figure.*a failed in restart/);

@@ -29,10 +29,12 @@ import {
   sampledOperationsMax,
   warmUpMarks,
 } from "../../bench/load/operationSampler.ts";
-import { explanationTables } from "../../bench/report/explanationTables.ts";
+import { briefExplanationTables, explanationTables } from "../../bench/report/explanationTables.ts";
 import { htmlReport } from "../../bench/report/html.ts";
 import { detailLines } from "../../bench/report/runText.ts";
 import { textTable } from "../../bench/report/table.ts";
+import type { BenchResult } from "../../bench/result.ts";
+import { buildLabel } from "../../bench/sides.ts";
 import { resultOf } from "./support.ts";
 
 function stagesOf(stagesMs: Band["stagesMs"], replicationMsMin = 0.3): StageBreakdown {
@@ -387,4 +389,44 @@ test("an explanation fits into 80 columns, and a member's name stays text", () =
     assert.ok(lines.some((line) => line.startsWith("Members")));
     assert.ok(!htmlReport(some).includes("</script><b>"));
   }
+});
+
+/** A point whose requests spend one millisecond per member in the quorum stage. */
+function explainedPoint(members: number): BenchResult {
+  const band = (factor: number): Band => ({
+    operations: 10,
+    latencyMs: factor * (members + 1),
+    stagesMs: { "log sync": factor, quorum: factor * members },
+    activitiesMs: {},
+  });
+  const stages = { sampled: 100, median: band(1), slowest: band(10) };
+  const explanation = { members: membersOf({}), stages, notes: [], cpu: { ...cpu, files: [] } };
+  return resultOf({ explanation, ...buildLabel("a", { members }) });
+}
+
+test("the points of a list are the columns of one table of stages", () => {
+  const [table, ...others] = briefExplanationTables([3, 5].map(explainedPoint));
+
+  assert.deepEqual(others, []);
+  assert.deepEqual(table?.head, ["", "3 members", "5 members"]);
+  assert.deepEqual(table.rows, [
+    ["median request", "4.00", "6.00"],
+    ["- log sync", "1.00", "1.00"],
+    ["- quorum", "3.00", "5.00"],
+    ["slowest 1%", "40.0", "60.0"],
+    ["- log sync", "10.0", "10.0"],
+    ["- quorum", "30.0", "50.0"],
+  ]);
+});
+
+test("the stages of more points than fit a terminal continue in another table", () => {
+  const tables = briefExplanationTables([1, 2, 3, 4, 5, 6, 7].map(explainedPoint));
+
+  assert.deepEqual(tables[1]?.head, ["", "7 members"]);
+});
+
+test("the brief explanation of one point has its stages and members, but no CPU profile", () => {
+  const titles = briefExplanationTables([explainedPoint(3)]).map(({ title }) => title);
+
+  assert.deepEqual(titles, ["Latency by stage", "Members"]);
 });

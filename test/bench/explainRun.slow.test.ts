@@ -93,3 +93,13 @@ test("an existing cluster reports stages only to an administrator, and is not pr
   assert.deepEqual([ofUser.stages, ofUser.members], [undefined, []]);
   assert.ok(ofUser.notes.includes("No stages: they require a user with the role root."));
 });
+
+test("the explanation of a workload prints its table of operations once", async () => {
+  const line =
+    "bench run --workload locks --members 1 --memory --clients 2 --duration 300ms --warmup-time 0s --explain --out";
+  const args = [serverEntry, ...line.split(" "), tempDir()];
+
+  const { stdout } = await promisify(execFile)(process.execPath, args);
+
+  assert.equal(stdout.match(/^ +operation +count/gm)?.length, 1, stdout);
+});

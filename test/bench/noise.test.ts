@@ -214,7 +214,7 @@ test("the table, the verdict and the exit code follow from one interval", () => 
   };
   assert.match(
     outcomeOf(102.9, 103, 103.1),
-    /1.03× \(1.03-1.03\) memory.*lost in CPU time \(1.03×\).*FAIL: put × 1: 3.0 % more CPU than b \(2.8 to 3.2 %\)$/,
+    /1.03× \(1.03-1.03\) memory.*lost in CPU time \(1.03×: 103 µs against 100 µs\).*FAIL: put × 1: 3.0 % more CPU than b \(2.8 to 3.2 %\): 103 µs for a against 100 µs$/,
   );
   assert.match(
     outcomeOf(90, 106, 107),
@@ -222,7 +222,7 @@ test("the table, the verdict and the exit code follow from one interval", () => 
   );
   assert.match(
     outcomeOf(90, 99, 107),
-    /PASS: put × 1: inconclusive after 3 rounds: 1.0 % less CPU than b \([^)]*\)$/,
+    /PASS: put × 1: inconclusive after 3 rounds: 1.0 % less CPU than b \([^)]*\): 99.0 µs for a against 100 µs$/,
   );
   assert.doesNotMatch(outcomeOf(100, 100.1, 99.9), /FAIL|inconclusive/);
   assert.match(outcomeOf(150), /FAIL: put × 1: inconclusive after 1 round/);

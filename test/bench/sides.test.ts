@@ -65,8 +65,8 @@ test("three cluster sizes have a line, a point and a verdict each", () => {
   assert.doesNotMatch(text, /settings differ|.{81}/);
   assert.equal(ratioPicture(results).match(/ r="3"/g)?.length, 3 * 3);
   assert.deepEqual(concludeFromRuns(results), [
-    "Against a (1 member), a (3 members) lost in throughput (0.33×).",
-    "Against a (1 member), a (5 members) lost in throughput (0.20×).",
+    "Against a (1 member), a (3 members) lost in throughput (0.33×: 2000 ops/s against 6000 ops/s).",
+    "Against a (1 member), a (5 members) lost in throughput (0.20×: 1200 ops/s against 6000 ops/s).",
   ]);
   assert.doesNotMatch(htmlReport(results), /median of|NaN|undefined/);
 });
@@ -161,7 +161,10 @@ test("a verdict claims no ratio that the report marks", () => {
   assert.match(concludeFromRuns([resultOf({ perSec: 200 }), peer]).join(), /won in throughput/);
   for (const doubt of doubts) {
     const [text = ""] = concludeFromRuns([resultOf({ perSec: 200, ...doubt }), peer]);
-    assert.match(text, /^Against b, a measured throughput \(2.00×\).*inconclusive/);
+    assert.match(
+      text,
+      /^Against b, a measured throughput \(2.00×: 200 ops\/s against 100 ops\/s\).*inconclusive/,
+    );
   }
 });
 

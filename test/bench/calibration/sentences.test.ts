@@ -53,35 +53,41 @@ const claims =
 const trends: Readonly<Record<string, readonly [Side, RegExp]>> = {
   "a server without a limit": [
     await sweep({ delayMs: 200 }, byClients(2, 10, 20)),
-    /fastest with 20 clients: 100 per second .* still rose/,
+    /fastest with 20 clients: 100 ops\/s .* still rose/,
   ],
-  "a server at its capacity": [saturated, /Beyond 10 clients, more load only added latency/],
-  "a collapse": [collapsed, /fastest with 10 clients.* fell by 7\d% from 10 clients to 30 clients/],
+  "a server at its capacity": [
+    saturated,
+    /More load only added latency from \S+ ops\/s for 10 clients/,
+  ],
+  "a collapse": [
+    collapsed,
+    /fastest with 10 clients.* fell by 7\d% from .* for 10 clients to .* for 30 clients/,
+  ],
   "a collapse that occupies all streams": [
     change(collapsed, { load: { cpuUs: 1, busy: 0, reachedStreamLimit: true } }),
     /fell by 7\d%/,
   ],
   "a gain within noise": [
     await sweep({ delayMs: 200 }, byClients(10, 12), 0.2),
-    /Beyond 10 clients, the trend is unclear/,
+    /trend from .* for 10 clients to .* is unclear/,
   ],
   "equal rates with much noise": [await sweep(limited, byClients(10, 20), 0.3), /is unclear/],
   "similar single runs": [saturated.filter(({ round }) => round === 0), /is unclear/],
   "a failing point": [
     [...saturated, ...failing],
-    /40 clients FAILED 0.00 - - - - .*Requests failed with 40 clients/,
+    /40 clients FAILED 0.00 - - - - .*Requests failed for 40 clients/,
   ],
   "rates that are all served": [
     await sweep({ delayMs: 800 }, byRate(640)),
-    /still rose at the highest offered rate\. .* the p99 was 1.00×/,
+    /p99 ratio .* 1.00× .* still rose from 200 ops\/s for 200\/s to 400 ops\/s for 400\/s\./,
   ],
   "rates above the capacity": [
     await sweep(limited, byRate(100)),
-    /Beyond 200\/s, more load only added latency/,
+    /More load only added latency from \S+ ops\/s for 200\/s/,
   ],
   "one rate above the capacity": [
     await sweep({ capacityPerSec: 300 }, byRate(100)),
-    /highest offered rate, but did not reach it/,
+    /for 400\/s, but did not reach the offered rate/,
   ],
   "too few clients": [await sweep({ delayMs: 800 }, byRate(100)), /increase --clients/],
   "a busy generator": [change(saturated, { load: { cpuUs: 1, busy: 1 } }), /increase --generators/],
@@ -110,7 +116,7 @@ test("a failed point has no latency, is never the fastest, and is a cross in the
   assert.match(answer(fast), /270 per second .* but requests failed/);
   assert.match(
     answer([...saturated, ...fast]),
-    /without errors, model was fastest with [12]0 clients/,
+    /No point without errors clearly had the highest rate: \S+ ops\/s for [12]0 clients/,
   );
   assert.match(answer([...fast, ...failing]), /No point completed without errors/);
 
@@ -145,7 +151,7 @@ test("the verdict of a curve names every clear loss", () => {
   );
   assert.match(
     answer([...side("a", 5, 5, 50), ...peer]),
-    /a won in CPU time \(3 of 3\)\. (?!It lost)/,
+    /a won in CPU time \(3 of 3 cases, [^)]*\)\. (?!It lost)/,
   );
 });
 
@@ -158,7 +164,7 @@ test("at fixed rates that both sides reach, latency is compared instead of throu
   assert.doesNotMatch(slower, /throughput/);
   assert.match(
     answer([...(await sweep({ capacityPerSec: 30 }, loads)), ...peer]),
-    /lost in throughput \(0.75× for 40\/s/,
+    /lost in throughput \(0.75×: [^)]* for 40\/s/,
   );
 });
 

@@ -1,0 +1,110 @@
+// Recomputes figures and ratios from raw results, by the rules of the manual. It must not use the
+// code of the benchmark.
+import assert from "node:assert/strict";
+import type { BenchResult } from "../../../bench/result.ts";
+import { type Experiment, nameValue, type Point } from "./experiment.ts";
+
+export const figures = {
+  throughput: { unit: "ops/s", read: (run: BenchResult) => run.perSec },
+  "p50 latency": { unit: "ms", read: (run: BenchResult) => run.done > 0 && run.latencyMs.p50 },
+  "p99 latency": { unit: "ms", read: (run: BenchResult) => run.done > 0 && run.latencyMs.p99 },
+  "CPU time": { unit: "µs", read: (run: BenchResult) => run.server?.cpuUs ?? false },
+  memory: { unit: "MiB", read: (run: BenchResult) => run.server?.rssMiB ?? false },
+};
+export type Figure = keyof typeof figures;
+
+export interface Ratio {
+  readonly estimate: number;
+  /** Single runs have no interval, and are uncertain by a factor of 1.5. */
+  readonly hasInterval: boolean;
+  readonly low: number;
+  readonly high: number;
+  readonly isNoise: boolean;
+}
+
+/** Student's 97.5% quantiles by degrees of freedom, as far as the benchmark approximates them. */
+const quantiles: Readonly<Record<number, number>> = { 4: 2.776, 8: 2.306875 };
+
+export const hasFailed = ({ runs }: Point): boolean => runs.some(({ errors }) => errors.timeout);
+export const hasWarning = ({ runs }: Point): boolean => runs.some((run) => run.warnings.length > 0);
+export const offeredRate = ({ runs }: Point): number => Reflect.get(runs[0]?.options ?? {}, "rate");
+export const keptUp = (point: Point): boolean =>
+  offeredRate(point) > 0 && point.runs.every(({ perSec }) => perSec >= 0.95 * offeredRate(point));
+
+/** At fixed rates, the points are compared by their latency. */
+export const selectMainFigure = ({ own }: Experiment): Figure =>
+  own.every(offeredRate) ? "p99 latency" : "throughput";
+
+/** A figure that a run lacks is NaN. */
+function readValues({ runs }: Point, figure: Figure): readonly number[] {
+  const values = runs.map(figures[figure].read);
+  return values.map((value) => (value === false ? Number.NaN : value));
+}
+
+/** The number of rounds is always odd. */
+export function median(point: Point, figure: Figure): number {
+  const sorted = readValues(point, figure).toSorted((a, b) => a - b);
+  return sorted[(sorted.length - 1) / 2] ?? Number.NaN;
+}
+
+const sum = (values: readonly number[]): number => values.reduce((total, one) => total + one, 0);
+const mean = (values: readonly number[]): number => sum(values) / values.length;
+const variance = (values: readonly number[]): number =>
+  sum(values.map((value) => (value - mean(values)) ** 2)) / (values.length - 1);
+
+export function divide(dividend: Point, divisor: Point, figure: Figure): Ratio {
+  const upper = readValues(dividend, figure).map(Math.log);
+  const lower = readValues(divisor, figure).map(Math.log);
+  const rounds = upper.length;
+  const tookTurns = dividend.runs[0]?.row === divisor.runs[0]?.row;
+
+  let estimate = median(dividend, figure) / median(divisor, figure);
+  let margin = Math.log(1.5);
+  if (rounds === 5 && tookTurns) {
+    const differences = upper.map((value, at) => value - (lower[at] ?? 0)).sort((a, b) => a - b);
+    estimate = Math.exp(mean(differences.slice(1, -1)));
+    margin = Number(quantiles[4]) * Math.sqrt(variance(differences) / rounds);
+  } else if (rounds > 1) {
+    const errorOfMeans = Math.sqrt((variance(upper) + variance(lower)) / rounds);
+    margin = Number(quantiles[2 * rounds - 2]) * Math.sqrt(Math.PI / 2) * errorOfMeans;
+  }
+
+  const low = estimate / Math.exp(margin);
+  const high = estimate * Math.exp(margin);
+  const hasInterval = rounds > 1;
+  return { estimate, hasInterval, low, high, isNoise: hasInterval && low <= 1 && high >= 1 };
+}
+
+/** Finds the own point that the labels name together. They must give a value of every list. */
+export function findPoint({ lists, own }: Experiment, ...labels: (string | undefined)[]): Point {
+  const parts = labels.flatMap((label) => label?.split(", ") ?? []);
+  const point = own.find(({ values }) =>
+    lists.every((list) => parts.includes(nameValue(list, values[list]))),
+  );
+
+  assert.ok(point && parts.length === lists.length, `"${parts.join(", ")}" names no point`);
+  return point;
+}
+
+/** The printed number must be the rounded value. A dash stands for a figure that is missing. */
+export function assertNumber(printed: string | undefined, value: number): void {
+  if (printed === "-" && Number.isNaN(value)) return;
+
+  const decimals = printed?.split(".")[1]?.length ?? 0;
+  const isRounded = Math.abs(Number(printed) - value) <= 0.500001 * 10 ** -decimals;
+  assert.ok(isRounded, `${printed} is printed for ${value}`);
+}
+
+/** Checks a number with its unit, such as "4.00 ms". */
+export function assertFigure(printed: string | undefined, point: Point, figure: Figure): void {
+  const [number, unit] = printed?.split(" ") ?? [];
+  assertNumber(number, median(point, figure));
+  assert.equal(unit, figures[figure].unit);
+}
+
+/** Returns the groups of a pattern that the text must match. */
+export function parse(text: string | undefined, pattern: RegExp): readonly (string | undefined)[] {
+  const match = pattern.exec(text ?? "");
+  assert.ok(match, `cannot check "${text}"`);
+  return match.slice(1);
+}
