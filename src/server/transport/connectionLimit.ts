@@ -81,7 +81,8 @@ export class ConnectionLimit {
       if (oldest === undefined) return entries[0]?.socket;
 
       entries = entries.filter((entry) => callerOf(entry) === callerOf(oldest));
-      if (entries.every(({ callers }) => callers.length <= depth + 1)) return oldest.socket;
+      // A proxy always names its caller. Where one connection names none, the others may invent it.
+      if (entries.some(({ callers }) => callers.length <= depth + 1)) return oldest.socket;
     }
   }
 }

@@ -407,6 +407,24 @@ for (const { title, other, sender, suffix = "" } of crowds) {
   });
 }
 
+test("invented addresses gain nothing against a caller with the same real address", async (t) => {
+  const timers = { ...systemTimers, after: () => () => {} };
+  const address = await listen(t, idle, { limit: new ConnectionLimit(8), timers });
+  const open = async (forwardedFor: string): Promise<WebSocket> => {
+    const headers = { "x-forwarded-for": forwardedFor };
+    const socket = await openAnonymous(address, tunnelProtocols.peer, headers);
+    t.after(() => socket.terminate());
+    await roundTrip(socket);
+    return socket;
+  };
+  for (let i = 0; i < 6; i++) await open(`198.51.100.${i}, 192.0.2.1`);
+  const clients = [await open("192.0.2.1"), await open("192.0.2.1")];
+
+  for (let i = 6; i < 12; i++) await open(`198.51.100.${i}, 192.0.2.1`);
+
+  for (const client of clients) await roundTrip(client);
+});
+
 test("a health check gets an empty 200, and a handshake without Upgrade gets 426", async (t) => {
   const address = await listen(t, { accept: idle.accept });
   for (const [method, path] of [
