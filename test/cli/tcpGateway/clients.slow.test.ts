@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Child, type Environment } from "../../../bench/harness/child.ts";
+import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { findCaddyVersion } from "../../../bench/tunnel/caddy.ts";
 import { SecuredCluster } from "../../../bench/tunnel/securedCluster.ts";
@@ -75,39 +76,47 @@ test("etcdctl and the Go and Python clients keep a watch and a lock, and save a 
   const anonymous = etcdctl(["get", "large", "--command-timeout=1s"], noCertificate);
   assert.equal(await anonymous.ended({ timeoutMs }), "ended with 1");
 
-  // The first connection of a new gateway goes to the first member.
-  const newGateway = async (): Promise<string> =>
-    (await cluster.startGateway([`--endpoints=${cluster.endpoints.join()}`])).endpoint;
-  const watcher = etcdctl(["watch", "large", "z", "--rev=1"], {
-    ETCDCTL_ENDPOINTS: await newGateway(),
-  });
+  // The clients can only reach the first member, because the second endpoint opens later.
+  const followerAddress = `127.0.0.1:${(await freePorts(1))[0]}`;
+  const { endpoint } = await cluster.startGateway([
+    `--endpoints=${cluster.endpoints[0]},${followerAddress}`,
+  ]);
+  const watcher = etcdctl(["watch", "large", "z", "--rev=1"], { ETCDCTL_ENDPOINTS: endpoint });
   await watcher.line({ pattern: /^large$/, timeoutMs });
-  const holder = etcdctl(["lock", "ctl-lock", "--ttl=600"], {
-    ETCDCTL_ENDPOINTS: await newGateway(),
-  });
+  const holder = etcdctl(["lock", "ctl-lock", "--ttl=600"], { ETCDCTL_ENDPOINTS: endpoint });
   await holder.line({ pattern: /^ctl-lock\//, timeoutMs });
   const programs = [
-    spawn(await goClient(tempDir()), ["failover", await newGateway(), credentials]),
-    spawn(`${python}`, ["-uc", pythonScript, new URL(await newGateway()).port, credentials]),
+    spawn(await goClient(tempDir()), ["failover", endpoint, credentials]),
+    spawn(`${python}`, ["-uc", pythonScript, new URL(endpoint).port, credentials]),
   ];
   for (const program of programs) await program.line({ pattern: /^waiting$/, timeoutMs });
 
   // This gateway is given only the member that will be killed, and learns the others' tunnels.
   const follower = await cluster.startGateway([
     "--follow",
+    `--listen-addr=${followerAddress}`,
     `--credentials=${credentials}`,
     `--endpoints=${cluster.endpoints[0]}`,
   ]);
-  await retryTransient(
-    () => assert.equal(follower.child.output.match(/using endpoint tunnel\+/g)?.length, 2),
-    "the other members are learned",
-  );
+  await retryTransient(() => {
+    const learned = new Set(follower.child.output.match(/using endpoint tunnel\+\S+/g));
+    assert.equal(learned.size, 2);
+  }, "the other members are learned");
+
+  // etcdctl's watch requires a leader, and would end if it reconnected during an election.
+  await retryTransient(async () => {
+    const members = await succeeds(etcdctl(["member", "list"]));
+    const [, id = ""] = /^(\w+), started, m1,/m.exec(members) ?? [];
+    const move = etcdctl(["move-leader", id], { ETCDCTL_ENDPOINTS: endpoint });
+    await move.ended({ timeoutMs });
+    assert.match(move.output, /Leadership transferred|no leader endpoint given/);
+  }, "the first member does not lead");
 
   await cluster.members[0]?.child.kill9();
   const throughFollower = { ETCDCTL_ENDPOINTS: follower.endpoint };
   await retryTransient(
     () => succeeds(etcdctl(["put", "signal", "killed"], throughFollower)),
-    "a new leader",
+    "a write after the kill",
   );
 
   await watcher.line({ pattern: /^killed$/, timeoutMs });
