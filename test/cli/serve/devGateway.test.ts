@@ -2,12 +2,15 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { WebSocket } from "ws";
 import { devConfig } from "../../../src/cli/serve/dev.ts";
 import { startDev } from "../../../src/cli/serve/devCluster.ts";
+import { bindDevGateway } from "../../../src/cli/serve/devGateway.ts";
 import { serverEntry } from "../../support/paths.ts";
+import { retryTransient } from "../../support/turns.ts";
 
 test("the gateway may take a member's default port, but not one that the user has chosen", () => {
   assert.deepEqual(devConfig(["--gateway=2379"]).clientPorts, [12379, 22379, 32379]);
@@ -38,6 +41,29 @@ test("members admit the dashboard's page from the gateway, but not from other po
   assert.equal(page.status, 200);
   await openFrom(`http://${gateway}`);
   await assert.rejects(openFrom("http://127.0.0.1:1"), /403/);
+});
+
+test("closing the gateway ends its connections, which would keep the process running", async (t) => {
+  // This server closes the observer's connection, and echoes a client's greeting.
+  const member = createServer((socket) => {
+    socket.on("error", () => {});
+    socket.once("data", (data) => (`${data}` === "hello" ? socket.write(data) : socket.destroy()));
+  });
+  t.after(() => member.close());
+  await once(member.listen(0, "127.0.0.1"), "listening");
+
+  const gateway = await bindDevGateway({ host: "127.0.0.1", port: 0 }, () => {});
+  t.after(gateway.close);
+  await gateway.follow([`127.0.0.1:${(member.address() as AddressInfo).port}`]);
+
+  const client = connect(Number(gateway.endpoint.split(":")[1]), "127.0.0.1");
+  t.after(() => client.destroy());
+  client.write("hello");
+  await once(client, "data");
+
+  gateway.close();
+
+  await retryTransient(() => assert.ok(client.closed), "the connection ends");
 });
 
 test("a command finds the gateway in QUORLET_GATEWAY", async () => {

@@ -118,6 +118,17 @@ for (const route of ["TCP", "a tunnel"] as const) {
   });
 }
 
+test("a connection that the gateway closes is reset, so a partial response is an error", async (t) => {
+  const { gateway, client, member } = await connectPair(t, "TCP");
+  const [upstream = assert.fail()] = gateway.gateway.upstreams;
+  member.write("part");
+  await once(client, "data");
+
+  gateway.gateway.closeConnections(upstream);
+
+  await assert.rejects(once(client, "end"), { code: "ECONNRESET" });
+});
+
 /** Opens a tunnel. `tick` runs the timers of both its ends, as if their interval had passed. */
 async function openQuietTunnel(t: TestContext) {
   const { mock } = t.mock.method(globalThis, "setInterval");
@@ -211,7 +222,9 @@ test("it listens on every address of a name", async (t) => {
 
 for (const route of ["TCP", "a tunnel"] as const) {
   test(`over ${route}, clients that leave early are not failures of the member`, async (t) => {
+    // No time passes, however long the member takes to react.
     t.mock.method(performance, "now", () => 0);
+    t.mock.timers.enable({ apis: ["setTimeout"] });
     for (const leave of ["end", "resetAndDestroy"] as const) {
       const { gateway, client, member } = await connectPair(t, route);
       client.write("request");

@@ -40,8 +40,12 @@ async function follow(t: TestContext, flags: readonly string[]) {
     }, `${count} members serve`);
   const untilLogged = (pattern: RegExp): Promise<void> =>
     retryTransient(() => assert.match(log.join("\n"), pattern), "the message");
+  const untilReadyz = (status: number): Promise<void> =>
+    retryTransient(async () => {
+      assert.equal((await fetchPage("/readyz")).status, status);
+    }, `/readyz has the status ${status}`);
 
-  return { port, log, fetchPage, fetchMetrics, untilServing, untilLogged };
+  return { port, log, fetchPage, fetchMetrics, untilServing, untilLogged, untilReadyz };
 }
 
 async function openConnection(t: TestContext, port: number): Promise<Socket> {
@@ -67,14 +71,12 @@ test("it learns the members, and closes the connection to one that is cut off", 
 
   await gateway.untilLogged(/cannot serve, while another can: .*; closing 1 connection/);
   await gateway.untilServing(2);
-  assert.equal((await gateway.fetchPage("/readyz")).status, 200);
+  await gateway.untilReadyz(200);
   assert.ok(!(await gateway.fetchMetrics()).includes(connected));
 
   await cluster.faults.kill(1);
 
-  await retryTransient(async () => {
-    assert.equal((await gateway.fetchPage("/readyz")).status, 503);
-  }, "the gateway is not ready");
+  await gateway.untilReadyz(503);
   assert.equal((await gateway.fetchPage("/livez")).status, 200);
 });
 
@@ -98,6 +100,20 @@ test("it observes as its user, which callers do not become, and forwards without
   await root.put("key", "value");
 });
 
+test("it observes with a token instead of a user", async (t) => {
+  const run = await testCluster(t, { members: 1, users: { root: { password: "secret" } } });
+  const [endpoint] = run.cluster.endpoints;
+  const login = await fetch(`http://${endpoint}/v3/auth/authenticate`, {
+    method: "POST",
+    body: JSON.stringify({ name: "root", password: "secret" }),
+  });
+  const { token } = (await login.json()) as { token: string };
+
+  const gateway = await follow(t, [`--endpoints=${endpoint}`, `--auth-jwt-token=${token}`]);
+
+  await gateway.untilServing(1);
+});
+
 test("it reads its certificates again until it can observe", async (t) => {
   await using cluster = await startCluster({ members: 1, tls: "self-signed" });
   const caFile = join(tempDir(), "ca.crt");
@@ -109,6 +125,16 @@ test("it reads its certificates again until it can observe", async (t) => {
   writeFileSync(caFile, `${cluster.ca}`);
 
   await gateway.untilServing(1);
+});
+
+test("a password may contain colons, wherever it is given", () => {
+  for (const flags of ["--user=ann:a:b", "--user=ann --password=a:b", "--user=ann"]) {
+    const settings = parseGatewayLine(["start", "--follow", ...flags.split(" ")]);
+
+    const { credentials } = readAccess(settings, { ETCDCTL_PASSWORD: "a:b" });
+
+    assert.deepEqual(credentials, { user: "ann", password: "a:b" }, flags);
+  }
 });
 
 test("incomplete flags for the observation are rejected", () => {
