@@ -5,7 +5,8 @@ import { Prng } from "../../../src/base/prng.ts";
 import { type Diagnosis, diagnose } from "../../../src/cli/doctor/diagnosis.ts";
 import { Inquiry } from "../../../src/cli/doctor/inquiry.ts";
 import { reportLines } from "../../../src/cli/doctor/report.ts";
-import { survey } from "../../../src/cli/doctor/survey.ts";
+import { diagnoseSeveral } from "../../../src/cli/doctor/severalClusters.ts";
+import { type SurveyedCluster, survey } from "../../../src/cli/doctor/survey.ts";
 import { scaled } from "../../support/scale.ts";
 import { type IsHidden, TrueCluster, type TrueMember } from "./trueCluster.ts";
 
@@ -17,6 +18,13 @@ interface Trial {
   readonly diagnosis: Diagnosis;
   /** The printed report, in one line. */
   readonly text: string;
+  /** What is printed about this cluster if the endpoints lead to several, in one line. */
+  readonly textAmongSeveral: string;
+}
+
+function describeAmongSeveral(clusters: readonly SurveyedCluster[], inquiry: Inquiry): string {
+  const { report } = diagnoseSeveral(clusters, inquiry);
+  return [...(report.simple?.() ?? assert.fail("no text"))].join(" ").replace(/\s+/g, " ");
 }
 
 /** @param hiddenOdds one in this many sources is hidden, or none if it is 0. */
@@ -33,12 +41,13 @@ async function forEachTrial(hiddenOdds: number, check: (trial: Trial) => void): 
     if (responding.length === 0) continue;
 
     const inquiry = new Inquiry(truth.connect(isHidden), 60_000);
-    const [cluster] = await survey(inquiry);
-    const diagnosis = diagnose(cluster?.members ?? []);
+    const clusters = await survey(inquiry);
+    const diagnosis = diagnose(clusters[0]?.members ?? []);
+    const textAmongSeveral = describeAmongSeveral(clusters, inquiry);
     const report = reportLines(diagnosis, [], inquiry.skipped).join("\n");
 
     try {
-      check({ truth, responding, diagnosis, text: report.replace(/\s+/g, " ") });
+      check({ truth, responding, diagnosis, text: report.replace(/\s+/g, " "), textAmongSeveral });
     } catch (cause) {
       const state = JSON.stringify({ ...truth, blocked: [...truth.blocked] });
       throw new Error(`QUORLET_SEED=${seed}: ${cause}\n${state}\n${report}`, { cause });
@@ -114,7 +123,10 @@ const problemClaims: readonly Claim[] = [
   ],
 ];
 
-function checkSummary({ truth, diagnosis, text }: Trial): void {
+function checkSummary({ truth, diagnosis, text, textAmongSeveral }: Trial): void {
+  const falseClaim = truth.acceptsWrites ? /It has no quorum/ : /It has a quorum/;
+  assert.doesNotMatch(textAmongSeveral, falseClaim);
+
   if (diagnosis.hasQuorum !== "unknown") {
     assert.equal(diagnosis.hasQuorum === "yes", truth.acceptsWrites, "whether there is a quorum");
   }

@@ -1,4 +1,5 @@
-// What a member does with the rejections of a peer whose release makes no statement.
+// What a member states in a handshake, and what it does with the rejections of a peer whose release
+// makes no statement.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ExcludedError } from "../../../src/member/agreement/handshakes.ts";
@@ -30,4 +31,17 @@ test("a member that is cut off claims no leader, even before it has noticed the 
   cluster.cut.add(follower.id);
 
   assert.equal(handshakes.statementFor(peer).hasLeader, false);
+});
+
+test("a member that has stopped is not named as running on this side of a conflict", () => {
+  const cluster = started(3, 1);
+  const { handshakes } = cluster.leader().internals;
+  const peer = followerOf(cluster).id;
+  const countRunning = (): number | undefined =>
+    handshakes.statementFor(peer).description?.running?.length;
+  assert.equal(countRunning(), 3);
+
+  cluster.crash(peer);
+
+  assert.equal(countRunning(), 2);
 });
