@@ -48,6 +48,9 @@ test("both clusters keep serving, and report the conflict while both have a lead
     await expect(host, "put order paid", /OK/);
   }
 
+  // The old side still lists m1, so the advice must not go by its member list.
+  await expect(b, "doctor", /2 different clusters.*may name hosts of both clusters/);
+
   await c.kill();
   await expect(a, "doctor", /^(?!.*Different histories).*The cluster was recovered/);
 });
