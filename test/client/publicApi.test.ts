@@ -49,11 +49,14 @@ test("every public method is in the reference, and those of Client and Cluster h
   const reference = ["client", "cluster", "options"]
     .map((page) => read(`docs/reference/${page}.md`))
     .join("");
+  const optionsSource = read("cluster/clusterOptions.ts");
+  const publicOptions = Object.keys(clusterOptions).filter(
+    (name) => !optionsSource.includes(`@internal */\n  readonly ${name}?`),
+  );
+  const testingNames = Object.keys(await import("../../src/testing.ts"));
   const expected = [
     ...Object.keys(op).map((name) => `op.${name}`),
-    ...Object.keys({ ...clusterOptions, ...(await import("../../src/testing.ts")) }).map(
-      (name) => `\`${name}`,
-    ),
+    ...[...publicOptions, ...testingNames].map((name) => `\`${name}`),
   ];
   for (const [type, file, instance = type] of types) {
     const body = new RegExp(`^export (class|abstract class|interface) ${type}[ <].*?^}`, "ms").exec(
