@@ -61,7 +61,7 @@ export class LeaderSearch<Endpoint extends SearchedEndpoint> {
     this.#hooks = hooks;
   }
 
-  /** Called at any sign of a fault. The search stops by itself once the best connection works. */
+  /** Called at any sign of a fault. The search stops once the best connection works. */
   start(): void {
     if (this.#state !== "stopped") return;
     this.#roundCount = 0;

@@ -207,7 +207,7 @@ export class ClusterView {
     if (this.#hasStarted) this.#updateLearnedEndpoints();
 
     const serving = this.#all().filter((endpoint) => this.#serves(endpoint));
-    for (const endpoint of this.#all()) this.#judge(endpoint, serving);
+    for (const endpoint of this.#all()) this.#evaluate(endpoint, serving);
     if (this.#hasStarted) this.#report(serving);
 
     // A suspect that has not failed yet, or that has connections again, needs a decision soon.
@@ -330,7 +330,7 @@ export class ClusterView {
     return hasPassed && this.#isMember(endpoint) && this.#findSign(endpoint) === undefined;
   }
 
-  #judge(endpoint: EndpointState, serving: readonly EndpointState[]): void {
+  #evaluate(endpoint: EndpointState, serving: readonly EndpointState[]): void {
     const nowTick = this.#nowTick;
     const sign = this.#findSign(endpoint);
     const isDecided = endpoint.hasFailed && this.#ports.countConnections(endpoint.upstream) === 0;
