@@ -46,7 +46,11 @@ export interface MemberSettings {
   readonly thresholds: Thresholds;
 }
 
-/** Where etcd has the same setting, this is its default. */
+/**
+ * Where etcd has the same setting, this is its default, except for `quota` and `catchUpEntries`.
+ * The server's flag for the latter defaults to etcd's 5,000, so 10,000 applies only to
+ * `Cluster.start` and `quorlet dev`. Both values are released.
+ */
 export const defaultMemberSettings: MemberSettings = {
   timing: defaultTiming,
   preVote: true,
