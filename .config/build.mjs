@@ -6,11 +6,13 @@ import { spawnSync } from "node:child_process";
 import { existsSync, rmSync } from "node:fs";
 
 const compiler = "node_modules/typescript/bin/tsc";
-const isGlobalInstall = process.env.npm_config_global === "true" || process.env.npm_config_location === "global";
+const isGlobalInstall =
+  process.env.npm_config_global === "true" || process.env.npm_config_location === "global";
 const isPrepare = process.argv.includes("--where-possible");
 const isBuilt = existsSync(".build/bundle/main.cjs");
 
-// In a checkout, the first `npx quorlet` links the package into npm's cache, and that runs `prepare`.
+// In a checkout, the first `npx quorlet` links the package into npm's cache, and that runs
+// `prepare`.
 if (isPrepare && isBuilt && process.env.npm_command === "exec") process.exit();
 
 // The compiler and the bundler are Go programs. Fewer garbage collections save CPU time in both.
@@ -22,8 +24,9 @@ if (existsSync(compiler) || !isPrepare) {
   if (process.argv.includes("--tests")) compile(".config/tsconfig.tests.json");
   await import("./bundle.mjs");
 } else if (isGlobalInstall && !isBuilt) {
-  // npm would report success. For a Git URL, its inner `npm install` inherits --global, so it installs no
-  // dependencies in the clone. It also replaces the package's directory, so installing them here would not help.
+  // npm would report success. For a Git URL, its inner `npm install` inherits --global, so it
+  // installs no dependencies in the clone. It also replaces the package's directory, so installing
+  // them here would not help.
   console.error(`npm cannot build Quorlet during a global installation. Pack it first:
   from a Git URL:  npm install -g "./$(npm pack --silent URL)"
   in a checkout:   npm ci && npm install -g "./$(npm pack --silent)"`);
@@ -39,6 +42,7 @@ function forgetOverwrittenOutput() {
   }
 }
 
+/** @param {string} project */
 function compile(project) {
   const { status } = spawnSync(process.execPath, [compiler, "-p", project], { stdio: "inherit" });
   if (status !== 0) process.exit(status ?? 1);

@@ -1,7 +1,7 @@
 // Bundles the compiler's output into the files of the package, which halves a thread's startup
 // time. The separate modules remain available for tests.
 //
-//   .build/bundle/main.cjs, main.js       the quorlet command, which loads server-*.cjs or ctl-*.cjs
+//   .build/bundle/main.cjs, main.js       the quorlet command, which loads server-* or ctl-*
 //   .build/bundle/bench.js                quorlet bench
 //   .build/bundle/quorlet.js, client.js   the library
 //   .build/bundle/testing.js              the test kit
@@ -10,9 +10,9 @@
 //   .build/bundle/s3Bucket.cjs            the AWS SDK, for backups in S3
 //   .build/bundle/ui                      the dashboard, compressed
 //   .build/bundle/flameGraph.js, .css     the part of a benchmark report that runs in the browser
-//   .build/bundle/*.sources.json          where each source file starts, for the profiles of `bench --explain`
+//   .build/bundle/*.sources.json          where each source file starts, for `bench --explain`
 //   .build/bundle/*-HASH.cjs              scripts that run from cached bytecode
-//   .build/bundle/quorlet.cjs, …          the entry points for loaders that cannot require an ES module, such as Jest's
+//   .build/bundle/quorlet.cjs, …          the entry points for loaders without ES modules (Jest)
 //   .build/bundle/types, types/cjs        declarations for ES modules and for CommonJS
 //   .build/bundle/LICENSES.txt            licenses of the bundled packages
 //   .build/bundle/sbom.cdx.json           the bundled packages, as a CycloneDX document
@@ -33,12 +33,21 @@ import { dirname, join, resolve } from "node:path";
 import { gzipSync } from "node:zlib";
 import { licensesOf, packagesIn, sbomOf } from "./bundledPackages.mjs";
 
+/** @import { BuildOptions, Plugin } from "esbuild" */
+
 const folder = ".build/bundle";
 const compiledDirectories = [".build/src", ".build/workers", ".build/bench"];
 const manifest = JSON.parse(readFileSync("package.json", "utf8"));
 
-/** Packages that users install stay out of Node's bundles, so that `npm audit` sees them and `npm update` patches them. */
-const installed = Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies, ...manifest.peerDependencies });
+/**
+ * Packages that users install stay out of Node's bundles, so that `npm audit` sees them and `npm
+ * update` patches them.
+ */
+const installed = Object.keys({
+  ...manifest.dependencies,
+  ...manifest.optionalDependencies,
+  ...manifest.peerDependencies,
+});
 
 /** The entry points of the package, as paths in `src`. Test runners load the hooks. */
 const libraryEntries = ["quorlet", "client", "browser", "testing"];
@@ -48,10 +57,16 @@ const nodeGlobals = ".config/nodeGlobals.mjs";
 /** Makes a file a third smaller. Names are kept for stack traces and profiles. */
 const compact = { minifyWhitespace: true, lineLimit: 120 };
 
-/** The directories of the packages whose code is in a bundle. */
+/**
+ * The directories of the packages whose code is in a bundle.
+ * @type {Set<string>}
+ */
 const bundledPackages = new Set();
 
-/** Rewrites the paths of threads and programs, which share one directory in the bundle. */
+/**
+ * Rewrites the paths of threads and programs, which share one directory in the bundle.
+ * @type {Plugin}
+ */
 const flattenPaths = {
   name: "flatten-paths",
   setup({ onLoad }) {
@@ -64,8 +79,10 @@ const flattenPaths = {
 };
 
 /**
- * Keeps the benchmark, and the client that `credentials` uses with endpoints, out of the server's script. A script has no
- * `import()`, so each is replaced by an object that resolves to the ES module when it is awaited.
+ * Keeps the benchmark, and the client that `credentials` uses with endpoints, out of the server's
+ * script. A script has no `import()`, so each is replaced by an object that resolves to the ES
+ * module when it is awaited.
+ * @type {Plugin}
  */
 const importedByServer = {
   name: "imported-by-server",
@@ -79,7 +96,10 @@ const importedByServer = {
   },
 };
 
-/** Keeps the AWS SDK out of the bundles that may load it. See `bundleS3`. */
+/**
+ * Keeps the AWS SDK out of the bundles that may load it. See `bundleS3`.
+ * @type {Plugin}
+ */
 const externalS3 = {
   name: "external-s3",
   setup({ onResolve }) {
@@ -87,10 +107,17 @@ const externalS3 = {
   },
 };
 
-/** Modules that are loaded on first use. A minimal member needs none of them, and none is on a hot path. */
-const lazyModules = /^(ws|piscina|yaml|node:(child_process|(dns|fs|stream|timers)\/promises|https?|inspector\/promises|os|tls|zlib))$/;
+/**
+ * Modules that are loaded on first use. A minimal member needs none of them, and none is on a hot
+ * path.
+ */
+const lazyModules =
+  /^(ws|piscina|yaml|node:(child_process|(dns|fs|stream|timers)\/promises|https?|inspector\/promises|os|tls|zlib))$/;
 
-/** Prefers the installed ws. The copy serves applications that are bundled and shipped without node_modules. */
+/**
+ * Prefers the installed ws. The copy serves applications that are bundled and shipped without
+ * node_modules.
+ */
 const installedOrBundledWs = `(() => {
   const { createRequire } = require("node:module");
   try {
@@ -103,9 +130,10 @@ const installedOrBundledWs = `(() => {
 })()`;
 
 /**
- * Loads Node's modules, ws, Piscina and yaml with `require`. An `import` reads every export, and those
- * of node:http load all of `fetch`. node:assert is excluded, because it is a function.
+ * Loads Node's modules, ws, Piscina and yaml with `require`. An `import` reads every export, and
+ * those of node:http load all of `fetch`. node:assert is excluded, because it is a function.
  * Saves 50 ms per server start (90 ms on Node 24).
+ * @type {Plugin}
  */
 const importsToRequire = {
   name: "imports-to-require",
@@ -116,17 +144,23 @@ const importsToRequire = {
         : undefined,
     );
     onLoad({ filter: /./, namespace: "required" }, ({ path }) => {
-      const isBundled = path === "ws" && !initialOptions.external.includes(path);
+      const isBundled = path === "ws" && !initialOptions.external?.includes(path);
       const loaded = isBundled ? installedOrBundledWs : `require("${path}")`;
       const lazy = `new Proxy({}, { get: (_, name) => ${loaded}[name] })`;
-      // For each importer esbuild copies the own properties of a module, and only keeps its prototype.
+      // For each importer esbuild copies the own properties of a module, and only keeps its
+      // prototype.
       const contents = `module.exports = Object.create(${lazyModules.test(path) ? lazy : loaded});`;
       return { contents, resolveDir: resolve() };
     });
   },
 };
 
-/** Replaces the matching modules with this source text. */
+/**
+ * Replaces the matching modules with this source text.
+ * @param {RegExp} filter
+ * @param {string} contents
+ * @returns {Plugin}
+ */
 const replaceModule = (filter, contents) => ({
   name: "replace-module",
   setup({ onLoad }) {
@@ -134,14 +168,22 @@ const replaceModule = (filter, contents) => ({
   },
 });
 
-const loaderImport = 'import { readFlagsTag, runScript } from "../.build/src/base/loader/cachedScript.js";';
+const loaderImport =
+  'import { readFlagsTag, runScript } from "../.build/src/base/loader/cachedScript.js";';
 const profileImport = 'import { readFlagProfile } from "../.build/src/base/v8Flags.js";';
 
-/** With `require`, "msgpackr/pack" would also load native code for strings. This entry point has none. */
+/**
+ * With `require`, "msgpackr/pack" would also load native code for strings. This entry point has
+ * none.
+ * @type {Plugin}
+ */
 const msgpackrWithoutAddon = {
   name: "msgpackr-without-addon",
   setup({ onResolve }) {
-    onResolve({ filter: /^msgpackr\/pack$/ }, () => ({ path: "msgpackr/index-no-eval", external: true }));
+    onResolve({ filter: /^msgpackr\/pack$/ }, () => ({
+      path: "msgpackr/index-no-eval",
+      external: true,
+    }));
   },
 };
 
@@ -175,23 +217,38 @@ if (!isCurrent()) {
   writeFileSync(join(folder, "LICENSES.txt"), licensesOf(bundledPackages));
 }
 
-/** Whether the bundle is newer than all its inputs. The compiler does not rewrite unchanged files. */
+/**
+ * Whether the bundle is newer than all its inputs. The compiler does not rewrite unchanged files.
+ */
 function isCurrent() {
   const lastOutput = join(folder, "LICENSES.txt");
   if (!existsSync(lastOutput)) return false;
   const builtMs = statSync(lastOutput).mtimeMs;
   const compiled = compiledDirectories.flatMap((directory) =>
-    readdirSync(directory, { recursive: true })
+    listFiles(directory)
       .filter((name) => /\.(js|d\.ts)$/.test(name))
       .map((name) => join(directory, name)),
   );
-  const dashboard = readdirSync("src/ui", { recursive: true }).map((name) => join("src/ui", name));
-  const tools = [...readdirSync(".config").map((name) => join(".config", name)), "package.json", "node_modules/.package-lock.json"];
+  const dashboard = listFiles("src/ui").map((name) => join("src/ui", name));
+  const tools = [
+    ...readdirSync(".config").map((name) => join(".config", name)),
+    "package.json",
+    "node_modules/.package-lock.json",
+  ];
   return [...tools, ...compiled, ...dashboard].every(
     (file) => !existsSync(file) || statSync(file).mtimeMs < builtMs,
   );
 }
 
+/** @param {string} directory */
+function listFiles(directory) {
+  return readdirSync(directory, { recursive: true, encoding: "utf8" });
+}
+
+/**
+ * @param {NonNullable<BuildOptions["entryPoints"]>} entryPoints
+ * @param {BuildOptions} options
+ */
 async function bundleForNode(entryPoints, { plugins = [], ...options } = {}) {
   return await bundle({
     entryPoints,
@@ -201,7 +258,8 @@ async function bundleForNode(entryPoints, { plugins = [], ...options } = {}) {
     // The last two are optional accelerators of ws.
     external: [...installed.filter((name) => name !== "ws"), "bufferutil", "utf-8-validate"],
     plugins: [flattenPaths, externalS3, importsToRequire, ...plugins],
-    // Bundled CommonJS packages need `require`. If an application bundles this again as CommonJS, it has no URL.
+    // Bundled CommonJS packages need `require`. If an application bundles this again as CommonJS,
+    // it has no URL.
     banner: {
       js: 'import { createRequire as requireOf } from "node:module"; const bundleUrl = import.meta.url ?? process.execPath; const require = requireOf(bundleUrl);',
     },
@@ -227,19 +285,29 @@ async function bundleBenchmark() {
   });
 }
 
-/** The package has no source maps, but a profile must still name each function's file. */
+/**
+ * The package has no source maps, but a profile must still name each function's file.
+ * @param {string} file
+ */
 async function writeSourceIndex(file) {
-  const { sourceIndexOf, sourceIndexSuffix } = await import("../.build/bench/explain/sourceFiles.js");
-  writeFileSync(file + sourceIndexSuffix, JSON.stringify(sourceIndexOf(readFileSync(`${file}.map`, "utf8"))));
+  const compiled = new URL("../.build/bench/explain/sourceFiles.js", import.meta.url);
+  /** @type {typeof import("../bench/explain/sourceFiles.ts")} */
+  const { sourceIndexOf, sourceIndexSuffix } = await import(compiled.href);
+  writeFileSync(
+    file + sourceIndexSuffix,
+    JSON.stringify(sourceIndexOf(readFileSync(`${file}.map`, "utf8"))),
+  );
 }
 
 /**
- * Bundles the library as CommonJS. The entry points share one file, so that they export the same classes, and each
- * evaluates only the modules that it imports.
+ * Bundles the library as CommonJS. The entry points share one file, so that they export the same
+ * classes, and each evaluates only the modules that it imports.
  */
 async function bundleCommonJs() {
-  const contents = libraryEntries.map((name) => `exports.${name} = () => require("./.build/src/${name}.js");`).join("\n");
-  await bundleForNode(undefined, {
+  const contents = libraryEntries
+    .map((name) => `exports.${name} = () => require("./.build/src/${name}.js");`)
+    .join("\n");
+  await bundleForNode([], {
     stdin: { contents, resolveDir: resolve() },
     entryNames: "library",
     outExtension: { ".js": ".cjs" },
@@ -250,26 +318,46 @@ async function bundleCommonJs() {
     minifyWhitespace: true,
     lineLimit: 120,
     define: { "import.meta.url": "bundleUrl" },
-    banner: { js: '"use strict"; const bundleUrl = require("node:url").pathToFileURL(__filename).href;' },
+    banner: {
+      js: '"use strict"; const bundleUrl = require("node:url").pathToFileURL(__filename).href;',
+    },
   });
+  /** @type {(name: string, lines: readonly string[]) => void} */
   const write = (name, lines) => {
-    const head = ['"use strict";', 'Object.defineProperty(exports, "__esModule", { value: true });'];
+    const head = [
+      '"use strict";',
+      'Object.defineProperty(exports, "__esModule", { value: true });',
+    ];
     writeFileSync(join(folder, `${name}.cjs`), `${[...head, ...lines].join("\n")}\n`);
   };
   // Plain properties, which `jest.spyOn` can replace.
-  for (const name of libraryEntries) write(name, [`Object.assign(exports, require("./library.cjs").${name}());`]);
-  // Hooks run outside a runner's sandbox. They use the ES modules, so that a teardown finds the cluster of any setup.
-  const forward = (file) => (name) => `exports.${name} = async () => (await import("./${file}.js")).${name}();`;
+  for (const name of libraryEntries) {
+    write(name, [`Object.assign(exports, require("./library.cjs").${name}());`]);
+  }
+  // Hooks run outside a runner's sandbox. They use the ES modules, so that a teardown finds the
+  // cluster of any setup.
+  /** @type {(file: string) => (name: string) => string} */
+  const forward = (file) => (name) =>
+    `exports.${name} = async () => (await import("./${file}.js")).${name}();`;
   write("setup", ["default", "globalSetup", "globalTeardown"].map(forward("setup")));
   write("teardown", ["default"].map(forward("teardown")));
 }
 
-/** OpenTelemetry and grpc-js would add 40 MB to an installation. Only the exporter's thread loads this file. */
+/**
+ * OpenTelemetry and grpc-js would add 40 MB to an installation. Only the exporter's thread loads
+ * this file.
+ */
 async function bundleTraceExporter() {
-  await bundleForNode([".build/workers/traceExporter.js"], { splitting: false, minifyWhitespace: true, lineLimit: 120 });
+  await bundleForNode([".build/workers/traceExporter.js"], {
+    splitting: false,
+    minifyWhitespace: true,
+    lineLimit: 120,
+  });
 }
 
-/** The AWS SDK would add 20 MB to an installation. Only commands with an S3 location load this file. */
+/**
+ * The AWS SDK would add 20 MB to an installation. Only commands with an S3 location load this file.
+ */
 async function bundleS3() {
   await bundle({
     entryPoints: [".build/src/backup/destination/s3Bucket.js"],
@@ -288,8 +376,8 @@ async function bundleS3() {
 }
 
 /**
- * Bundles the member thread as a script and its loader. Cached bytecode saves 60 ms per start. The loader is CommonJS,
- * so that the thread does not need Node's loader for ES modules.
+ * Bundles the member thread as a script and its loader. Cached bytecode saves 60 ms per start. The
+ * loader is CommonJS, so that the thread does not need Node's loader for ES modules.
  */
 async function bundleMember() {
   const entry = ".build/workers/member.js";
@@ -307,8 +395,9 @@ async function bundleMember() {
 }
 
 /**
- * Bundles the quorlet command as two scripts and their loader. Cached bytecode saves 16 ms per client command, and 100 ms
- * per start of a server. The installed loader is CommonJS, which saves another 15 ms.
+ * Bundles the quorlet command as two scripts and their loader. Cached bytecode saves 16 ms per
+ * client command, and 100 ms per start of a server. The installed loader is CommonJS, which saves
+ * another 15 ms.
  */
 async function bundleCommand() {
   const ctl = await bundleScript("ctl", ".build/src/cli/process.js");
@@ -336,7 +425,12 @@ async function bundleCommand() {
   await bundleForNode([".build/src/cli/setup/remoteCredentials.js"], compact);
 }
 
-/** @returns the name of the script's file. */
+/**
+ * @param {string} name
+ * @param {string} entry
+ * @param {readonly Plugin[]} plugins
+ * @returns the name of the script's file.
+ */
 async function bundleScript(name, entry, plugins = []) {
   await bundle({
     entryPoints: { [name]: entry },
@@ -350,13 +444,20 @@ async function bundleScript(name, entry, plugins = []) {
     plugins: [...plugins, externalS3, importsToRequire, msgpackrWithoutAddon],
     ...compact,
     // Loading Node's `performance` would add two milliseconds to every command.
-    define: { "import.meta.url": "importMeta.url", ...(name === "ctl" && { "performance.now": "processUptimeMs" }) },
+    define: {
+      "import.meta.url": "importMeta.url",
+      ...(name === "ctl" && { "performance.now": "processUptimeMs" }),
+    },
     banner: {
       // The global `Buffer` and `process` are getters.
       js: '"use strict"; const { Buffer, process } = globalThis; const processUptimeMs = () => process.uptime() * 1000; const importMeta = { get url() { return require("node:url").pathToFileURL(__filename).href; } };',
     },
   });
-  return readdirSync(folder).find((entry) => entry.startsWith(`${name}-`) && entry.endsWith(".cjs"));
+  const file = readdirSync(folder).find(
+    (entry) => entry.startsWith(`${name}-`) && entry.endsWith(".cjs"),
+  );
+  if (file === undefined) throw new Error(`esbuild wrote no script for ${entry}`);
+  return file;
 }
 
 async function bundleForBrowsers() {
@@ -370,6 +471,7 @@ async function bundleForBrowsers() {
 /** The dashboard is bundled from its source. `npm run lint` checks its types. */
 async function bundleDashboard() {
   const outdir = join(folder, "ui");
+  /** @type {BuildOptions} */
   const common = { outdir, platform: "browser", target: "es2023", minify: true, sourcemap: false };
   await bundle({
     ...common,
@@ -392,7 +494,10 @@ async function bundleDashboard() {
   }
 }
 
-/** @returns the paths of the output files. */
+/**
+ * @param {BuildOptions} options
+ * @returns the paths of the output files.
+ */
 async function bundle(options) {
   const { build } = await import("esbuild");
   const { metafile } = await build({
@@ -400,35 +505,53 @@ async function bundle(options) {
     format: "esm",
     outdir: folder,
     bundle: true,
-    metafile: true,
     sourcemap: true,
     logLevel: "warning",
     ...options,
+    metafile: true,
   });
   for (const path of packagesIn(metafile)) bundledPackages.add(path);
   return Object.keys(metafile.outputs);
 }
 
 /**
- * Next.js deploys only the files that it finds by reading the code. This names those that a cluster loads by a computed
- * path, in a module that never runs. The reference is a URL, because a bundler would follow an import.
+ * Next.js deploys only the files that it finds by reading the code. This names those that a cluster
+ * loads by a computed path, in a module that never runs. The reference is a URL, because a bundler
+ * would follow an import.
  */
 function writeTracedFiles() {
-  const threads = readdirSync(folder).filter((name) => /^(member(-\w+)?\.cjs|(fetchRows|passwords|storeCheck|traceExporter)\.js)$/.test(name));
+  const threads = readdirSync(folder).filter((name) =>
+    /^(member(-\w+)?\.cjs|(fetchRows|passwords|storeCheck|traceExporter)\.js)$/.test(name),
+  );
   // The tracer skips the binaries that are not installed.
   const binaries = ["linux", "darwin", "win32"].flatMap((os) =>
     ["x64", "arm64"].flatMap((cpu) => [
-      ...["index.js", "node.napi.node", "node.napi.glibc.node", "node.napi.musl.node"].map((file) => `@lmdb/lmdb-${os}-${cpu}/${file}`),
+      ...["index.js", "node.napi.node", "node.napi.glibc.node", "node.napi.musl.node"].map(
+        (file) => `@lmdb/lmdb-${os}-${cpu}/${file}`,
+      ),
       ...[os, "musl"].map((abi) => `@koromix/koffi-${os}-${cpu}/${abi}_${cpu}/koffi.node`),
     ]),
   );
   const names = [...threads.map((name) => `./${name}`), ...installed, ...binaries];
-  writeFileSync(join(folder, "tracedFiles.cjs"), names.map((name) => `try { require("${name}"); } catch {}\n`).join(""));
+  writeFileSync(
+    join(folder, "tracedFiles.cjs"),
+    names.map((name) => `try { require("${name}"); } catch {}\n`).join(""),
+  );
   writeFileSync(join(folder, "tracedFiles.js"), 'import "./tracedFiles.cjs";\n');
-  for (const name of ["quorlet", "testing"]) appendFileSync(join(folder, `${name}.js`), 'function tracedFiles() { new URL("./tracedFiles.js", import.meta.url); }\n');
+  for (const name of ["quorlet", "testing"]) {
+    appendFileSync(
+      join(folder, `${name}.js`),
+      'function tracedFiles() { new URL("./tracedFiles.js", import.meta.url); }\n',
+    );
+  }
 }
 
-/** Copies the declarations that the entry points import. They reference the library that `await using` needs. */
+/**
+ * Copies the declarations that the entry points import. They reference the library that `await
+ * using` needs.
+ * @param {string} subdirectory
+ * @param {"module" | "commonjs"} type
+ */
 function writeTypes(subdirectory, type) {
   const entries = [...libraryEntries, ...hookEntries].map((path) => join(`${path}.d.ts`));
   const found = new Set(entries);
