@@ -235,8 +235,9 @@ export class GrpcConnection implements Caller {
         if (!(flags & Flag.ack)) this.#applySettings(bytes.subarray(from, to));
         break;
       case FrameType.ping:
-        if (!(flags & Flag.ack))
+        if (!(flags & Flag.ack)) {
           this.#queueFrame(FrameType.ping, Flag.ack, 0, bytes.subarray(from, to));
+        }
         break;
       case FrameType.goaway:
         this.#onGoaway(bytes.readUInt32BE(from), bytes.readUInt32BE(from + 4));

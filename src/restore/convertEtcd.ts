@@ -108,8 +108,9 @@ async function build(database: EtcdDatabase, target: Target): Promise<void> {
   }
 
   function* entries(from: number, to: number): Generator<Entry, void> {
-    for (const entry of log.entries(from, to))
+    for (const entry of log.entries(from, to)) {
       yield translateEtcdEntry(entry, { stored, leaseTtlSecMin });
+    }
   }
   const uncommitted = [...entries(commit, log.lastIndex)];
 

@@ -91,8 +91,9 @@ function captureMember(
   const id = number.toString(16);
   const name = `m${number}`;
   const known = before?.members.find((each) => each.id === id);
-  if (member === undefined)
+  if (member === undefined) {
     return reuseIfEqual(known, { id, name, health: "down", raft: known?.raft });
+  }
   return reuseIfEqual(known, {
     id,
     name,

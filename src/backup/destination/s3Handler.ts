@@ -69,8 +69,9 @@ export class S3Handler {
     onProgress(0);
 
     const sent = HttpRequest.clone(request);
-    if (isUint8Array(request.body))
+    if (isUint8Array(request.body)) {
       sent.body = Readable.from(sliceWithProgress(request.body, onProgress));
+    }
     try {
       const { response } = await handler.handle(sent, { abortSignal: abort.signal });
       isWaiting = false;

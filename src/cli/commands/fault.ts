@@ -241,7 +241,8 @@ function endpointsFor(
 
   const { protocol, hostname } = new URL(url.replace(/^ws/, "http"));
   const others = members.filter(({ id }) => ![action.member, ...down, ...paused].includes(id));
-  if (others.length === 0)
+  if (others.length === 0) {
     throw new Failure(`fault ${action.kind} requires another running member`);
+  }
   return others.map(({ endpoint }) => `${protocol}//${hostname}:${endpoint.split(":").at(-1)}`);
 }

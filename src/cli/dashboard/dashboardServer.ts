@@ -99,8 +99,10 @@ export class DashboardServer {
   }
 
   #onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
-    if (socketPath.test(this.#authorizePath(request) ?? ""))
+    if (socketPath.test(this.#authorizePath(request) ?? "")) {
       this.#sockets.accept(request, socket, head);
-    else reject(socket, "403 Forbidden");
+    } else {
+      reject(socket, "403 Forbidden");
+    }
   }
 }

@@ -45,8 +45,9 @@ export function parseLine(args: readonly string[], table: FlagTable): ParsedLine
 
   const remaining = [...args];
   for (let arg = remaining.shift(); arg !== undefined; arg = remaining.shift()) {
-    if (arg === "--")
+    if (arg === "--") {
       return { given, repeated, words: [...words, ...remaining], afterDashes: remaining };
+    }
     if (arg.startsWith("--")) readLong(arg, remaining, reading);
     else if (arg.startsWith("-") && arg !== "-") readShorts(arg, remaining, reading);
     else words.push(arg);

@@ -13,8 +13,9 @@ export function nameProcess(): void {
 
 export function hideProxyPassword(): void {
   const { argv } = process;
-  if (argv.some((arg, i) => redactArgument(arg, i, argv) !== arg))
+  if (argv.some((arg, i) => redactArgument(arg, i, argv) !== arg)) {
     setTitle(programName(argv) ?? "quorlet");
+  }
 }
 
 function redactArgument(arg: string, i: number, args: readonly string[]): string {

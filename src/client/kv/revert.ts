@@ -172,8 +172,9 @@ export async function revertRange(
   if (dryRun) {
     for (const step of steps) report(toChange(step));
   } else {
-    for (const part of splitIntoTransactions(steps))
+    for (const part of splitIntoTransactions(steps)) {
       await write(part, { store, leases, read, report });
+    }
   }
   return { put: counts.put, deleted: counts.delete, kept: counts.kept, skipped: counts.skipped };
 }

@@ -103,8 +103,9 @@ export async function runDashboardAction(
   action: DashboardAction | undefined,
 ): Promise<ActionOutcome> {
   try {
-    if (action?.kind === "kill")
+    if (action?.kind === "kill") {
       requireAnotherMember(cluster, findById(cluster, action.member).name);
+    }
     if (action !== undefined) {
       await executeAction(cluster, action, dashboardPauseMs);
       await cluster.faults.applied();

@@ -174,8 +174,9 @@ async function connectDirectly(url: URL, options: DialOptions): Promise<Socket> 
   const host = hostOf(url);
   const buildTarget = (host: string): NetConnectOpts =>
     socketPath ? { path: socketPath } : { host, port: portOf(url) };
-  if (isIP(host) || socketPath)
+  if (isIP(host) || socketPath) {
     return await connectToFirst([host], buildTarget, undefined, options);
+  }
 
   // A lookup that outlasted the attempt would keep the process alive.
   const attempt = new AbortController();

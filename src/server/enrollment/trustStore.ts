@@ -127,8 +127,9 @@ export class TrustStore {
   renewalError(certificate: X509Certificate): string | undefined {
     const error = this.clientError(certificate);
     if (error !== undefined) return error;
-    if (!parseClientTerms(certificate).isRenewable)
+    if (!parseClientTerms(certificate).isRenewable) {
       return "the client certificate is not renewable";
+    }
 
     const { rotation } = this;
     if (rotation === undefined || !this.#hasOldIssuer(certificate)) return undefined;

@@ -61,8 +61,9 @@ export function quotaRejection(
   }
 
   for (const [quota, growth] of growths) {
-    if (quota.keys + growth.keys > quota.keysMax)
+    if (quota.keys + growth.keys > quota.keysMax) {
       growth.keys -= countDeletedKeys(store, quota, deleted);
+    }
     const error = checkGrowth(store, quota, growth);
     if (error !== undefined) return error;
   }

@@ -96,8 +96,9 @@ export class LongMessage {
 
   /** Ends the current part. Call it after the last event. */
   pack(): void {
-    if (this.#unpacked.length > 0)
+    if (this.#unpacked.length > 0) {
       this.parts?.push(packEvents(this.#unpacked.splice(0), this.lastSub));
+    }
     this.#unpackedBytes = 0;
   }
 

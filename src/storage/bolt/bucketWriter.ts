@@ -62,8 +62,9 @@ export class BucketWriter {
   /** @returns the value of this bucket's entry: the bucket itself if small, else its root page. */
   endNested(): Uint8Array {
     const { draft } = this.#level(0);
-    if (this.#levels.length > 1 || draft.bytes > inlineBytesMax)
+    if (this.#levels.length > 1 || draft.bytes > inlineBytesMax) {
       return encodeBucketHead(this.end());
+    }
     return Buffer.concat([encodeBucketHead(0), draft.take(0)]);
   }
 

@@ -385,8 +385,9 @@ class Check {
       // LMDB uses these numbers to free or rewrite the pages when the row changes.
       const hasSameCount = readNumber(page.bytes, dataOffset + 16) === count;
       const hasSameTransaction = readNumber(page.bytes, dataOffset + 8) === readNumber(head, 8);
-      if (!hasSameCount || !hasSameTransaction)
+      if (!hasSameCount || !hasSameTransaction) {
         this.#fail(page.number, "wrong reference to an overflow page");
+      }
     }
 
     this.#counts.overflowPages += count;

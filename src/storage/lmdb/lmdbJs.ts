@@ -168,8 +168,9 @@ class LmdbJsEnv implements LmdbEnv {
   writeNow(fill: (put: LmdbWriter["put"]) => void): void {
     this.#root.transactionSync(() =>
       fill((table, key, value, appends) => {
-        if (!this.#table(table).putSync(key, value, appends ? append : undefined))
+        if (!this.#table(table).putSync(key, value, appends ? append : undefined)) {
           throw notLastError();
+        }
       }),
     );
   }

@@ -220,8 +220,9 @@ export class RecordBuilder {
 
     const capacity = this.bytes.length;
     // A rare huge buffer is released with the next batch of ordinary size.
-    if (bytes > capacity || (capacity > keptBytesMax && bytes <= keptBytesMax))
+    if (bytes > capacity || (capacity > keptBytesMax && bytes <= keptBytesMax)) {
       this.#allocate(bytes);
+    }
 
     this.length = batchHeadBytes;
     this.#end = batchHeadBytes;

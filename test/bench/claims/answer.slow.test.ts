@@ -25,8 +25,9 @@ test("every number and claim of an answer follows from the raw results", (t) => 
     try {
       assert.equal(answer.tables.length, 1);
       for (const table of answer.tables) checkTable(experiment, table);
-      for (const pattern of checkText(experiment, answer.sentences.join(" ")))
+      for (const pattern of checkText(experiment, answer.sentences.join(" "))) {
         unused.delete(pattern);
+      }
       checkWarnings(experiment, answer.warnings);
       assert.ok(lines.every(({ length }) => length <= 80));
     } catch (cause) {

@@ -197,8 +197,9 @@ function* plantedProblems({ truth, responding }: Trial): Generator<string> {
     if (!truth.hasLeader(member)) yield `${name} reports: etcdserver: no leader`;
     if (disk === "disk full") yield `${name} has a full disk`;
     // Without a leader, the readiness check reports only that.
-    if (disk === "disk stalled" && truth.hasLeader(member))
+    if (disk === "disk stalled" && truth.hasLeader(member)) {
       yield `${name} has a disk that does not`;
+    }
     if (member.quotaPercent > 80) yield `${name} uses 95% of its quota`;
     if (member.lag > 0) yield `${name} is at least 9000 entries behind`;
 

@@ -92,8 +92,9 @@ async function runTyped(client: Client, { record, leaseTtlSec }: Start): Promise
     }
   };
   const watch = async (): Promise<void> => {
-    for await (const { pair } of client.watch(newsKey))
+    for await (const { pair } of client.watch(newsKey)) {
       record.onEvent(pair.modRevision, pair.version);
+    }
     throw new Error("its watch ended");
   };
   await Promise.all([write(), watch()]);

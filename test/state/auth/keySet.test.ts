@@ -33,8 +33,9 @@ test("a range is covered only if the union of the permissions has no gap in it",
     { of: span("m", "\0"), want: false, reason: "an end is no open one" },
     { of: span("0"), want: false, reason: "before the first" },
   ];
-  for (const { of, want, reason } of rows)
+  for (const { of, want, reason } of rows) {
     assert.equal(set.covers(spanToInterval(of)), want, reason);
+  }
 });
 
 test("an empty permission set covers no key", () => {

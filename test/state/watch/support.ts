@@ -173,9 +173,11 @@ export class WatchHarness {
     const { write } = this.store;
     write.begin();
     for (const step of steps) {
-      if ("put" in step)
+      if ("put" in step) {
         write.put(toKeyValueSpans(fromLatin1(step.put), fromLatin1(step.value)), noLease);
-      else write.deleteKey(fromLatin1(step.del));
+      } else {
+        write.deleteKey(fromLatin1(step.del));
+      }
     }
     return write.end();
   }

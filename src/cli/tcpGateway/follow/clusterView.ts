@@ -458,8 +458,9 @@ export class ClusterView {
       this.#logOnce(endpoint, "other member", `not using ${subject}: it leads to ${found}`);
     } else if (endpoint.isConnected && this.#choice.excludes(endpoint)) {
       const reason = this.#findSign(endpoint)?.reason;
-      if (reason !== undefined)
+      if (reason !== undefined) {
         this.#logOnce(endpoint, "failed", `not using ${subject}: ${reason}`);
+      }
     }
   }
 

@@ -59,8 +59,9 @@ export const snapshotCodec: LegacyCodec = {
     const fields = reader.read(head);
     const body = reader.readRest();
     const checksum = crc32c(body);
-    if (crc !== computeCrc(pack(head, fields), body, checksum))
+    if (crc !== computeCrc(pack(head, fields), body, checksum)) {
       rejectFrame("the checksum is wrong");
+    }
 
     const { kind, transfer, sequence } = fields;
     if (kind === "snapshotChunk") return { kind, transfer, sequence, checksum, payload: body };

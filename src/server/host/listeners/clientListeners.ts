@@ -36,8 +36,9 @@ export async function bindClientListeners(
   const open: (Address & Binding)[] = [];
   const bind = async (at: Address, mode: Binding): Promise<Bound> => {
     // The same address may be given twice, as in http://localhost:2379,http://127.0.0.1:2379.
-    if (open.some((other) => isWithin({ ...at, ...mode }, other)))
+    if (open.some((other) => isWithin({ ...at, ...mode }, other))) {
       return { ...at, close: closeNothing };
+    }
 
     const rules = { ...createRules(mode.secure, mode.serves), allowsPlain: mode.allowsPlain };
     let bound: Bound & Address = { host: at.host, port: 0, close: closeNothing };

@@ -250,8 +250,9 @@ export class ReadView {
     if (slot === noKey) return nothing;
     const version = index.at(slot, revision);
     if (version === undefined) return nothing;
-    if (query.countOnly || !passesFilters(query, version))
+    if (query.countOnly || !passesFilters(query, version)) {
       return { rows: noRows, more: false, count: 1 };
+    }
 
     const read = rows.read(version.modified, version.sub);
     const row = query.keysOnly ? withoutValue(read) : read;

@@ -145,8 +145,9 @@ export class FakeMembers {
       session.ids = member.ids;
       session.pending.clear();
       this.view.onObservation(upstream, { event: "identified", ids: member.ids });
-      if (!member.hasLeader)
+      if (!member.hasLeader) {
         this.view.onObservation(upstream, { event: "listed", members: this.list });
+      }
     }
 
     for (const [kind, sentTick] of [...session.pending]) {
