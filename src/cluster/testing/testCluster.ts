@@ -4,7 +4,7 @@
 import { randomUUID } from "node:crypto";
 import type { Client } from "../../client/client.ts";
 import { connect } from "../../client/connect.ts";
-import type { Credentials } from "../../client/connection/channel.ts";
+import type { ClientOptions, Credentials } from "../../client/connection/channel.ts";
 import { toBytes } from "../../client/kv/requests.ts";
 import { describe } from "../../client/numbers.ts";
 import { type OptionsOf, warnUnknownOptions } from "../../client/unknownOptions.ts";
@@ -59,8 +59,8 @@ export interface TestCluster extends AsyncDisposable {
   readonly clock: ClusterClock;
   /** Plain data for `keySpace(t, { cluster: handle })` in another process. */
   readonly handle: TestClusterHandle;
-  /** Creates a client that closes with the cluster. With `users`, `who` defaults to `root`. */
-  client(who?: Credentials): Client;
+  /** Creates a client that closes with the cluster. With `users`, `user` defaults to `root`. */
+  client(options?: ClientOptions): Client;
   /**
    * Opens dedicated endpoints for one client, to inject faults between it and the cluster. The
    * proxy's clients have the same default user as those of `client`.
@@ -212,7 +212,11 @@ async function startCluster({ users, ...given }: TestClusterOptions): Promise<Te
     }
   }
 
-  const client = (who: Credentials | undefined = credentials): Client => cluster.client(who);
+  const client = (wanted: ClientOptions = {}): Client => {
+    const namesUser = wanted.user !== undefined || wanted.password !== undefined;
+    return cluster.client(namesUser ? wanted : { ...wanted, ...credentials });
+  };
+
   const started: TestCluster = {
     cluster,
     clock: cluster.clock,

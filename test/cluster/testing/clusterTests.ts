@@ -60,6 +60,17 @@ kitTest("each fault can be injected and healed under its 0.2.0 name", async (sta
   );
 });
 
+kitTest("a test client takes options, and keeps the default user", async (start) => {
+  const run = await start({ users: {} });
+  const client = run.client({ retryForMs: 60_000 });
+  await client.put("a", "1");
+  const fault = await run.injectFault("clusterCrash");
+
+  const [stored] = await Promise.all([client.get("a"), fault.heal()]);
+
+  assert.equal(stored?.text(), "1");
+});
+
 kitTest(
   "test clients get certificates and users if the cluster requires them",
   async (start, t) => {
