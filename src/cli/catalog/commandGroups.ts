@@ -54,15 +54,37 @@ export function groupHelp(place: Place): string {
   ].join("\n");
 }
 
-/** Suggests the commands that are within two edits of the word, or that start with it. */
-export function unknownCommand(
-  typed: string,
-  { tool, table, group }: Place,
-): { readonly reason: string; readonly advice: string } {
-  const word = typed.toLowerCase();
-  const near = [...nextWords(table, group).values()]
+/** Words that people know from other programs, with the commands of `quorlet` for that purpose. */
+export const commandsByPurpose: ReadonlyMap<string, readonly string[]> = new Map([
+  ["status", ["endpoint status", "doctor"]],
+  ["info", ["endpoint status", "doctor"]],
+  ["health", ["endpoint health", "doctor"]],
+  ["members", ["member list"]],
+  ["start", ["dev", "init", "serve"]],
+  ["run", ["dev", "init", "serve"]],
+  ["set", ["put"]],
+  ["list", ["ls", "member list"]],
+  ["delete", ["del"]],
+  ["rm", ["del"]],
+  ["dashboard", ["ui"]],
+]);
+
+/** Returns the commands for the word's purpose, or those that it nearly spells or begins. */
+function suggestCommands(word: string, { tool, table, group }: Place): readonly string[] {
+  const byPurpose = tool === "quorlet" && group === "" ? commandsByPurpose.get(word) : undefined;
+  if (byPurpose !== undefined) return byPurpose;
+
+  return [...nextWords(table, group).values()]
     .map(([name = ""]) => name)
     .filter((name) => name.startsWith(word) || editDistance(word, name, 3) < 3);
+}
+
+export function unknownCommand(
+  typed: string,
+  place: Place,
+): { readonly reason: string; readonly advice: string } {
+  const { tool, group } = place;
+  const near = suggestCommands(typed.toLowerCase(), place);
   const suggestions = near.map((one) => `\t${one}\n`).join("");
   const hint = near.length === 0 ? "" : `\n\nDid you mean this?\n${suggestions}`;
 

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { commandDetails } from "../../../src/cli/catalog/commandDetails.ts";
+import { commandsByPurpose } from "../../../src/cli/catalog/commandGroups.ts";
 import { buildCommandTree } from "../../../src/cli/catalog/commandTree.ts";
 import { overview } from "../../../src/cli/catalog/help.ts";
 import { serverCommands } from "../../../src/cli/catalog/serverCommands.ts";
@@ -98,4 +99,26 @@ test("under the name etcd, --help lists the server's flags", () => {
   symlinkSync(serverEntry, link);
   const help = execFileSync(process.execPath, [link, "--help"], { encoding: "utf8" });
   assert.match(help, /^ {2}--log-format/m);
+});
+
+test("quorlet status suggests endpoint status and doctor, but etcdctl status does not", async () => {
+  const own = await ownCtl({ tool: "quorlet", args: ["status"] });
+  const asEtcdctl = await ownCtl({ tool: "etcdctl", args: ["status"] });
+
+  assert.equal(own.code, 1);
+  assert.match(own.stderr, /Did you mean this\?\n\tendpoint status\n\tdoctor\n/);
+  assert.doesNotMatch(asEtcdctl.stderr, /Did you mean/);
+});
+
+test("each word from another program suggests commands that exist", async () => {
+  const tree = buildCommandTree("quorlet");
+
+  for (const [word, commands] of commandsByPurpose) {
+    const { stderr } = await ownCtl({ tool: "quorlet", args: [word] });
+
+    for (const command of commands) {
+      assert.ok(command in tree, command);
+      assert.ok(stderr.includes(`\t${command}\n`), stderr);
+    }
+  }
 });
