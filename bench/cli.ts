@@ -5,6 +5,7 @@ import { maxOf } from "../src/base/collections/extremes.ts";
 import { keepFreedMemory } from "../src/base/memory/allocator.ts";
 import { parseDuration } from "../src/base/time/duration.ts";
 import { tuneThreads } from "../src/base/v8Flags.ts";
+import { fitToTerminal } from "../src/cli/output/terminalMessage.ts";
 import { runInProcess } from "../src/cli/process.ts";
 import { addBackup } from "./backup/command.ts";
 import { type CapacityOptions, runCapacity } from "./capacity.ts";
@@ -111,8 +112,7 @@ const requestEffects: Readonly<Record<RequestKind, string>> = {
 const pipelineEffects =
   "clients total duration warmup warmup-time seed key-size val-size key-space members transport memory durable data-dir peer rounds explain p99 min-rate loss-max time-limit json verbose report out label";
 
-const bareApplyNotice =
-  "Omits the store and responses; see `quorlet bench apply --store lmdb --wanted`.";
+const bareApplyNotice = "This omits LMDB and the responses; `--store lmdb --wanted` includes them.";
 /** A warm server can complete the default total in under a second, which is too short to trust. */
 const warmRunMs = 3_000;
 
@@ -162,6 +162,7 @@ export function benchCommand(commandLine: string): Command {
   const program = new Command("quorlet bench")
     .description(introduction)
     .helpCommand(false)
+    .configureOutput({ outputError: (text, write) => write(fitToTerminal(text, process.stderr)) })
     .option("--help-all", "also describe the specialized commands")
     .configureHelp({ subcommandTerm: (command) => command.name() });
 
@@ -211,7 +212,7 @@ export function benchCommand(commandLine: string): Command {
 
   const apply = add(
     "apply",
-    "measure the state machine and the store, without network or log",
+    "measure the state machine, without network or log; --store lmdb --wanted includes LMDB and the responses",
     [
       workloadFlag("apply the writes of a workload instead of puts: ").implies({ total: 100_000 }),
       ...withLists(applyFlags()),

@@ -3,6 +3,7 @@
 import { constants } from "node:os";
 import { errorMessage, isError } from "../src/base/builtins.ts";
 import { stopSignals } from "../src/cli/hangup.ts";
+import { fitToTerminal } from "../src/cli/output/terminalMessage.ts";
 
 /** Tasks that must complete before an early exit. */
 export const exitTasks = new Set<() => Promise<void>>();
@@ -21,7 +22,7 @@ export function reportError(error: unknown): void {
   if (isError(error) && "suppressed" in error && "error" in error) {
     [error.suppressed, error.error].forEach(reportError);
   } else {
-    console.error(errorMessage(error));
+    console.error(fitToTerminal(errorMessage(error), process.stderr));
   }
 }
 

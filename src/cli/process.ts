@@ -18,7 +18,7 @@ export async function runInProcess(line: ClientLine): Promise<void> {
   try {
     const args = exactArguments(line.args);
     hideProxyPassword();
-    code = await run({ ...line, args }, processIo(stdout), {
+    code = await run({ ...line, args }, processIo(stdout, line.tool), {
       exitsProcess: isKeyValueLine(line),
     });
   } catch (error) {

@@ -1,12 +1,14 @@
 // The streams, variables and signals of this process, as a command uses them.
 
+import type { Tool } from "./command.ts";
 import type { CommandIo } from "./environment.ts";
 import type { LineReader } from "./input/lineReader.ts";
 import { exactVariables } from "./input/processInput.ts";
 import type { StandardOutput } from "./output/standardOutput.ts";
+import { fitToTerminal } from "./output/terminalMessage.ts";
 
 /** Streams are opened when they are first used, since each takes a millisecond. */
-export function processIo(stdout: StandardOutput): CommandIo {
+export function processIo(stdout: StandardOutput, tool: Tool = "quorlet"): CommandIo {
   let interruption: AbortController | undefined;
   let lines: LineReader | undefined;
   const reader = async (): Promise<LineReader> => {
@@ -33,7 +35,9 @@ export function processIo(stdout: StandardOutput): CommandIo {
     write: (output) => stdout.write(output),
     drained: () => new Promise((resolve) => stdout.flush(resolve)),
     writeError: (text) => {
-      process.stderr.write(`${text}\n`);
+      // Scripts for etcd's tools also read their messages through a terminal.
+      const message = tool === "quorlet" ? fitToTerminal(text, process.stderr) : text;
+      process.stderr.write(`${message}\n`);
     },
     readLine: async () => await (await reader()).next(),
     promptSecret: async (prompt) => {

@@ -26,12 +26,13 @@ export class Terminal implements Disposable {
   /**
    * @param command each word as it is; at its end the terminal shows "ended: " and the exit code.
    */
-  constructor(command: readonly string[]) {
+  constructor(command: readonly string[], { columns = 150 } = {}) {
     const line = command.map(quoted).join(" ");
     const script = `${line}; echo "ended: $?"; sleep 600`;
+    const size = ["-x", `${columns}`, "-y", "40"];
     this.#tmux = spawn(
       "tmux",
-      ["-C", "-L", this.#socket, "-f", "/dev/null", "new-session", "-x", "150", "-y", "40", script],
+      ["-C", "-L", this.#socket, "-f", "/dev/null", "new-session", ...size, script],
       { stdio: ["pipe", "pipe", "inherit"] },
     );
     if (this.#tmux.stdout === null) throw new Error("tmux has no output");

@@ -3,6 +3,7 @@
 import { escapeControls, escapeLine } from "../../base/text/controlCharacters.ts";
 import { withTunnelsLast } from "../../protocol/net/tunnelUrl.ts";
 import { alignedLines } from "../output/columns.ts";
+import { fitToTerminal } from "../output/terminalMessage.ts";
 
 export const table = (rows: readonly (readonly string[])[]): string =>
   alignedLines(rows).join("\n");
@@ -11,6 +12,12 @@ export const table = (rows: readonly (readonly string[])[]): string =>
 const printable = (text: string): string => text.split("\n").map(escapeControls).join("\n");
 
 let isJsonWanted = false;
+let fitsErrors = false;
+
+/** From now on, errors and warnings are broken into lines that fit a terminal. */
+export function fitErrorsToTerminal(): void {
+  fitsErrors = true;
+}
 
 /** From now on, messages that do not go to a terminal are JSON log records. */
 export function printAsJson(): void {
@@ -19,7 +26,9 @@ export function printAsJson(): void {
 
 function print(stream: NodeJS.WriteStream, level: string, text: string): void {
   if (!isJsonWanted || stream.isTTY) {
-    stream.write(`${level === "info" ? "" : "quorlet: "}${printable(text)}\n`);
+    const isInfo = level === "info";
+    const message = `${isInfo ? "" : "quorlet: "}${printable(text)}`;
+    stream.write(`${fitsErrors && !isInfo ? fitToTerminal(message, stream) : message}\n`);
     return;
   }
 

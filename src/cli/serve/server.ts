@@ -47,7 +47,15 @@ import { type DevConfig, devConfig } from "./dev.ts";
 import { manageFreedMemory } from "./freedMemory.ts";
 import { firstSteps, formatServerHelp } from "./help.ts";
 import { preferTextAtTerminal } from "./logging.ts";
-import { printAsJson, printError, printInfo, printReady, printWarning, table } from "./print.ts";
+import {
+  fitErrorsToTerminal,
+  printAsJson,
+  printError,
+  printInfo,
+  printReady,
+  printWarning,
+  table,
+} from "./print.ts";
 import { hideProxyPassword, nameProcess } from "./processName.ts";
 import { resolveDataDir, type ServeConfig, serveConfig } from "./serve.ts";
 import { gatherSettings, type Settings } from "./settings.ts";
@@ -394,6 +402,10 @@ async function dispatch(args: readonly string[]): Promise<void> {
   const [word, ...rest] = args;
   const server = serverCommand(args, process.env);
   if (server !== undefined) return runServe(server);
+
+  // Scripts for etcd, such as its own tests, read the errors of its commands through a terminal.
+  if (word !== "gateway") fitErrorsToTerminal();
+
   if (word === undefined) {
     process.stderr.write(firstSteps(ownName(process.env)));
     process.exitCode = 1;
