@@ -1,8 +1,15 @@
 # Runs the steps of .ci/run as parallel jobs. It installs its own tools and needs root on Debian.
 name: check
-on: [push, pull_request]
+on:
+  # For a tag, the workflow `release` calls this one.
+  push:
+    branches: ["**"]
+  pull_request:
+  workflow_call:
+permissions:
+  contents: read
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: check-${{ github.ref }}
   cancel-in-progress: true
 jobs:
   check:
@@ -27,9 +34,10 @@ jobs:
         with:
           # The upgrade test builds the previous release from the history.
           fetch-depth: 0
+          persist-credentials: false
       # The checkout belongs to the runner's user, but the container runs as root.
       - run: for path in "$PWD" "$PWD/.git"; do git config --global --add safe.directory "$path"; done
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@f457c30a868e4760d3a6fcea5f25dc655b8edf39 # v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none

@@ -4,6 +4,8 @@ on:
   schedule:
     - cron: "17 3 * * *"
   workflow_dispatch:
+permissions:
+  contents: read
 jobs:
   mutants:
     strategy:

@@ -1,4 +1,5 @@
-# For a tag such as v1.2.3: attaches the files of .deploy/release to a GitHub release, and pushes the image to GitHub's registry.
+# For a tag such as v1.2.3 that passes the checks: attaches the files of .deploy/release to a GitHub
+# release, and pushes the image to GitHub's registry.
 name: release
 on:
   push:
@@ -9,6 +10,8 @@ defaults:
   run:
     shell: bash
 jobs:
+  check:
+    uses: ./.github/workflows/check.yml
   build:
     strategy:
       matrix:
@@ -32,7 +35,6 @@ jobs:
           version=$(node --print 'require("./package.json").version')
           [[ $GITHUB_REF_NAME == "v$version" ]] || { echo "the tag must be v$version" >&2; exit 1; }
       - run: npm ci --ignore-scripts
-      - run: npx tsc -p tsconfig.json --noEmit
       - run: .deploy/release "$RUNNER_TEMP/files" "ghcr.io/${GITHUB_REPOSITORY,,}"
       - run: docker build --file .deploy/Dockerfile --tag quorlet:${{ matrix.architecture }} .
       - name: Test the packages and the image
@@ -49,7 +51,7 @@ jobs:
           retention-days: 7
   # Only this job can write, and it runs no code of the project or its dependencies.
   publish:
-    needs: build
+    needs: [check, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:
