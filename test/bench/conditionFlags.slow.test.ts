@@ -72,7 +72,9 @@ test("--cpu-limit puts each member in a control group, which an interrupt remove
     assert.ok(found.length > 0 || !bench.running);
     return found;
   }, "a member is in a control group");
-  if (/control group|cgroup v2/.test(bench.output)) return t.skip(bench.output.split("\n").at(-1));
+  // In version 2, the benchmark would have to be the only process of a delegated group.
+  if (/cgroup v2/.test(bench.output)) return t.skip("needs the cpu controller of cgroup v1");
+  if (/control group/.test(bench.output)) return t.skip(bench.output.trim().split("\n").at(-1));
   assert.equal(groups.length, 1, bench.output);
   process.kill(bench.pid, "SIGINT");
   assert.equal(await bench.ended({ timeoutMs: 60_000 }), "ended with 130");
