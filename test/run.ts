@@ -4,26 +4,27 @@ import { writeFileSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
 import { availableParallelism } from "node:os";
 import { join, resolve } from "node:path";
-import { pipeline } from "node:stream/promises";
-import { run } from "node:test";
-import { spec, type TestEvent } from "node:test/reporters";
+import type { TestEvent } from "node:test/reporters";
 import { parseArgs } from "node:util";
 import { tempDir } from "../bench/harness/tempDir.ts";
 import { projectRoot, runnable, testFileOf } from "./support/paths.ts";
 import { recordCoverage } from "./support/runner/coverage.ts";
 import { failureSummary } from "./support/runner/failureSummary.ts";
 import { costsVariable, type FileCost } from "./support/runner/fileCost.ts";
+import { formatEvent, formatFileLine } from "./support/runner/fileReport.ts";
 import { hangPrefix, timeoutVariable } from "./support/runner/hangDetector.ts";
 import { quickFiles, recordCosts } from "./support/runner/recordedCosts.ts";
 import { sharingGroups, writeGroupProgram } from "./support/runner/sharedProcess.ts";
 import { expectedSkipsVariable, type Skip, unexpectedSkips } from "./support/runner/skips.ts";
 import { withSourcePositions } from "./support/runner/sourcePositions.ts";
+import { type FileResult, runTestProcess, type TestProcess } from "./support/runner/testProcess.ts";
 import { repeatOnChange } from "./support/runner/watchMode.ts";
 
 const usage = `Usage: npm test -- [PATH-PART...] [OPTIONS]
 
 Runs the test files whose path contains a PATH-PART. Without one, runs all
-files except *.slow.test.ts.
+files except *.slow.test.ts. Prints a line for each file, and the errors and
+output of those that fail.
 
   --slow        run only *.slow.test.ts, the expensive tests
   --all         run *.slow.test.ts as well
@@ -31,6 +32,7 @@ files except *.slow.test.ts.
   --except PART omit the files whose path contains PART; repeatable
   --isolate     run every file in its own process, also those of unit tests
   --quick       run only the files that were quick when they last passed
+  --verbose     print every test, and the output of files that pass
   --watch       run again whenever a file changes
   --coverage    write a coverage report to .build/coverage
   --seed N      repeat a randomized test
@@ -63,11 +65,10 @@ type Options = ReturnType<typeof parseOptions>;
 interface Outcome {
   /** The title and error of each failed test. A subtest precedes its parent. */
   readonly failures: string[];
-  /** In a shared process, each file is a suite that is named after its path. */
-  readonly failedSuites: Set<string>;
+  readonly failedFiles: Set<string>;
   readonly skips: Skip[];
-  /** The totals that node:test reports: "tests 12", "pass 12" and so on. */
-  readonly totals: string[];
+  /** The sums of what node:test reports for each process: "tests", "pass" and so on. */
+  readonly totals: Map<string, number>;
 }
 
 process.exitCode = await main();
@@ -106,7 +107,7 @@ async function main(): Promise<number> {
   const costs = lines
     .map((line): FileCost => JSON.parse(line))
     .filter(({ path }) => files.includes(path))
-    .map((cost) => (outcome.failedSuites.has(cost.path) ? { ...cost, exitCode: 1 } : cost));
+    .map((cost) => (outcome.failedFiles.has(cost.path) ? { ...cost, exitCode: 1 } : cost));
   // A file that was killed has written no line.
   const passed = new Set(costs.filter(({ exitCode }) => exitCode === 0).map(({ path }) => path));
   const failed = files.filter((path) => !passed.has(path));
@@ -132,6 +133,7 @@ function parseOptions() {
       except: { type: "string", multiple: true, default: [] },
       isolate: { type: "boolean" },
       quick: { type: "boolean" },
+      verbose: { type: "boolean" },
       watch: { type: "boolean" },
       coverage: { type: "boolean" },
       seed: { type: "string" },
@@ -198,19 +200,22 @@ function setEnvironment({ costs, coverage, scale, seed, rewrite }: Options): voi
   process.env.AWS_EC2_METADATA_DISABLED = "true";
 }
 
-/** @returns the program of each process, in the order in which they start. */
-function programsOf(files: readonly string[], isolate = false): readonly string[] {
+/** @returns the processes in the order in which they start. */
+function planProcesses(files: readonly string[], isolate = false): readonly TestProcess[] {
   const groups = isolate ? [] : sharingGroups(files);
   const grouped = new Set(groups.flat());
   const single = files.filter((path) => !grouped.has(path));
   const programOf = (path: string): string =>
     resolve(isBuilt ? `.build/${path.replace(/ts$/, "js")}` : path);
-  return [...groups.map(writeGroupProgram), ...single.map(programOf)];
+  return [
+    ...groups.map((paths) => ({ program: writeGroupProgram(paths), paths })),
+    ...single.map((path) => ({ program: programOf(path), paths: [path] })),
+  ];
 }
 
 async function runFiles(
   files: readonly string[],
-  { jobs, scale, isolate }: Options,
+  { jobs, scale, isolate, verbose = false }: Options,
 ): Promise<Outcome> {
   const execArgv = [
     "--import",
@@ -218,42 +223,60 @@ async function runFiles(
   ];
   // Node 20 has no execArgv option, and passes on the flags of this process.
   process.execArgv.push(...execArgv);
+  // node:test adds listeners for each process that it runs.
+  process.setMaxListeners(0);
   const timeoutMs = files.some((path) => slowFile.test(path)) ? slowFileTimeoutMs : fileTimeoutMs;
-  const settings = {
-    files: programsOf(files, isolate),
-    concurrency: jobs,
-    timeout: timeoutMs * scale,
-    execArgv,
-  };
-  const outcome: Outcome = {
-    failures: [],
-    failedSuites: new Set(),
-    skips: [],
-    totals: [],
-  };
-  await pipeline(
-    run(settings).map((event: TestEvent) => record(outcome, event)),
-    new spec(),
-    async (output) => {
-      for await (const text of output) process.stdout.write(withSourcePositions(`${text}`));
+  const settings = { execArgv, timeoutMs: timeoutMs * scale };
+
+  const outcome: Outcome = { failures: [], failedFiles: new Set(), skips: [], totals: new Map() };
+  const waiting = [...planProcesses(files, isolate)];
+  // The lines of several processes would be mixed, so they are printed when a file ends.
+  const isLive = verbose && files.length === 1;
+  const listener = {
+    onEvent(event: TestEvent): void {
+      record(outcome, event);
+      if (isLive) print(formatEvent(event));
     },
-  );
+    onFileEnd(result: FileResult): void {
+      if (result.status !== "passed") outcome.failedFiles.add(result.path);
+      print(formatFileLine(result));
+      if (!isLive) print(selectDetails(result, verbose).map(formatEvent).join(""));
+    },
+  };
+
+  const startMs = performance.now();
+  const runWaiting = async (): Promise<void> => {
+    for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
+      await runTestProcess(next, settings, listener);
+    }
+  };
+  await Promise.all(Array.from({ length: jobs }, runWaiting));
+  outcome.totals.set("duration_ms", Math.round(performance.now() - startMs));
   return outcome;
 }
 
-function record(outcome: Outcome, event: TestEvent): TestEvent {
-  const { type, data } = event;
+function selectDetails({ status, events }: FileResult, verbose: boolean): readonly TestEvent[] {
+  if (verbose) return events;
+  return status === "failed" ? events.filter(({ type }) => type !== "test:pass") : [];
+}
+
+function print(text: string): void {
+  process.stdout.write(withSourcePositions(text));
+}
+
+function record(outcome: Outcome, { type, data }: TestEvent): void {
   if (type === "test:fail") outcome.failures.push(failureSummary(data.name, data.details.error));
-  if (type === "test:fail" && data.nesting === 0) outcome.failedSuites.add(data.name);
   if (type === "test:stderr" && data.message.startsWith(hangPrefix)) {
     outcome.failures.push(data.message.trim());
   }
-  if (type === "test:diagnostic" && data.file === undefined) outcome.totals.push(data.message);
+  if (type === "test:diagnostic" && data.file === undefined) {
+    const [, name, count] = /^(\w+) ([\d.]+)$/.exec(data.message) ?? [];
+    if (name) outcome.totals.set(name, (outcome.totals.get(name) ?? 0) + Number(count));
+  }
   if (type === "test:pass" && data.skip) {
     const reason = data.skip === true ? "no reason given" : data.skip;
     outcome.skips.push({ title: data.name, reason, path: testFileOf(data.file ?? "") });
   }
-  return event;
 }
 
 function printSummary(
@@ -273,7 +296,7 @@ function printSummary(
     const titles = skips.filter((skip) => skip.reason === reason).map(({ title }) => title);
     console.log(`  ${reason}: ${titles.join("; ")}`);
   }
-  for (const total of totals) console.log(`# ${total}`);
+  for (const [name, count] of totals) console.log(`# ${name} ${count}`);
   if (failed.length > 0) console.log(["Failed files:", ...failed].join("\n  "));
   if (failures.length > 0) {
     console.log(["First failures:", ...failures.slice(0, failuresShown)].join("\n  "));

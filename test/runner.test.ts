@@ -1,8 +1,10 @@
 // The parts of the test command that decide whether a run fails.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { win32 } from "node:path";
+import { writeFileSync } from "node:fs";
+import { join, win32 } from "node:path";
 import { test } from "node:test";
+import { tempDir } from "../bench/harness/tempDir.ts";
 import { loaderFlags, runnable, testFileOf } from "./support/paths.ts";
 import { timeoutVariable } from "./support/runner/hangDetector.ts";
 import { unexpectedSkips } from "./support/runner/skips.ts";
@@ -45,4 +47,46 @@ test("a test that waits for ever fails with its name", () => {
 test("a file that waits for ever before its first test fails with its name", () => {
   const report = reportOfHang('shortenTimeout(); detectHangsOf("file"); await hang();');
   assert.match(report, /No progress in file for 0.05 s; its setup or cleanup has not finished/);
+});
+
+/** @returns the lines of the files that a process with these statements runs, without the times. */
+function reportOfProcess(paths: readonly string[], statements: string, timeoutMs = 60_000): string {
+  const program = join(tempDir(), "program.mjs");
+  writeFileSync(program, `import { describe, test } from "node:test";\n${statements}`);
+  const urlOf = (name: string): URL => runnable(new URL(`support/runner/${name}`, import.meta.url));
+  const runner = join(tempDir(), "runner.mjs");
+  writeFileSync(
+    runner,
+    `import { formatFileLine } from ${JSON.stringify(urlOf("fileReport.ts"))};
+    import { runTestProcess } from ${JSON.stringify(urlOf("testProcess.ts"))};
+    await runTestProcess(${JSON.stringify({ program, paths })}, { execArgv: [], timeoutMs: ${timeoutMs} }, {
+      onEvent() {},
+      onFileEnd: (result) => process.stdout.write(formatFileLine(result)),
+    });`,
+  );
+
+  const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
+  const { stdout } = spawnSync(process.execPath, [...loaderFlags, runner], {
+    env,
+    timeout: 90_000,
+  });
+  return `${stdout}`.replace(/ +[\d.]+ s +| +/g, " ");
+}
+
+test("each file of a shared process has its own result, also if the process ends early", () => {
+  const statements = `
+    const later = () => new Promise((resolve) => setTimeout(resolve, 50));
+    describe("passes", () => { test("a", () => {}); });
+    describe("fails", () => { test("b", () => { throw new Error(); }); });
+    describe("exits", () => { test("c", () => later().then(() => process.exit(0))); });`;
+
+  const report = reportOfProcess(["passes", "fails", "exits", "waits"], statements);
+
+  assert.equal(report, "✔ passes\n✖ fails\n✖ exits\n- not run waits\n");
+});
+
+test("a process in an endless loop is killed, and its file fails", () => {
+  const report = reportOfProcess(["loops"], 'test("a", () => { for (;;); });', 200);
+
+  assert.equal(report, "✖ loops\n");
 });
