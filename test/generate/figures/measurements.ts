@@ -13,9 +13,24 @@ export interface Measurement {
 }
 
 const besideEtcd = "--peer etcd --transport ws --rounds 1";
-const goPuts = `put ${besideEtcd} --client go --warmup 0`;
-const goCommands = [`${goPuts} --clients 1 --conns 1 --total 1500`, `${goPuts} --total 15000`];
+const goPuts = `put ${besideEtcd} --client go`;
+const goCommands = [
+  `${goPuts} --warmup 0 --clients 1 --conns 1 --total 1500`,
+  `${goPuts} --warmup 0 --total 15000`,
+];
+const warmGoCommands = [
+  `${goPuts} --warmup 20000 --clients 1 --conns 1 --total 3000`,
+  `${goPuts} --warmup 60000 --total 30000`,
+];
 const firstPuts = `put ${besideEtcd} --rate 200 --warmup 0 --duration 2s`;
+
+export const gatewayFaults = [
+  "gateway-leader-killed",
+  "gateway-leader-cut-off",
+  "gateway-follower-cut-off",
+  "gateway-leader-frozen",
+  "gateway-follower-frozen",
+] as const;
 
 export const measurements = {
   layers: { node: 26, commands: ["layers --rounds 1"] },
@@ -26,11 +41,17 @@ export const measurements = {
   },
   "go-client": { node: 26, commands: goCommands },
   "go-client-node20": { node: 20, commands: goCommands },
+  "go-client-warm": { node: 26, commands: warmGoCommands },
+  "go-client-warm-node20": { node: 20, commands: warmGoCommands },
   "slow-disk": { node: 26, commands: [`${firstPuts} --sync-delay 10ms`] },
   "small-cpu": { node: 26, commands: [`${firstPuts} --cpu-limit 0.25`] },
   failover: {
     node: 26,
     commands: ["failover leader-killed leader-unreachable --peer etcd --repetitions 1"],
+  },
+  "one-address": {
+    node: 26,
+    commands: [`failover ${gatewayFaults.join(" ")} --peer etcd --repetitions 1`],
   },
   maintenance: {
     node: 26,

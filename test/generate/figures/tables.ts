@@ -1,4 +1,5 @@
 // The tables of the published figures, computed from the committed results.
+import { existsSync } from "node:fs";
 import { readRecords, readResults } from "../../../bench/compare.ts";
 import { faults } from "../../../bench/failover/faults.ts";
 import { formatTrialTimes, isTrial } from "../../../bench/failover/report.ts";
@@ -6,7 +7,7 @@ import { computeRatio, figures } from "../../../bench/pairs.ts";
 import { computeSpread } from "../../../bench/ratio.ts";
 import type { BenchResult } from "../../../bench/result.ts";
 import { groupsOf, table } from "../markdown.ts";
-import { type MeasurementName, resultPath } from "./measurements.ts";
+import { gatewayFaults, type MeasurementName, measurements, resultPath } from "./measurements.ts";
 
 type Runs = readonly BenchResult[];
 type Figure = (run: BenchResult) => number | undefined;
@@ -18,6 +19,9 @@ const isEtcd = ({ name }: { readonly name: string }): boolean => name.startsWith
 const isQuorlet = (run: { readonly name: string }): boolean => !isEtcd(run);
 
 const read = (name: MeasurementName): Runs => readResults(resultPath(name));
+
+const hasResults = (name: MeasurementName): boolean => existsSync(resultPath(name));
+const notMeasured = "not measured";
 
 function formatNumber(value: number): string {
   return value.toLocaleString("en-US", { maximumSignificantDigits: 3 });
@@ -127,10 +131,49 @@ function idleTable(): string {
   });
 }
 
-function goClientTable(): string {
-  const runs = [...read("go-client"), ...read("go-client-node20")];
-  const loads = withRow(runs, ({ row, machine }) => `${row}, Node ${machine.node.slice(1)}`);
-  return tabulate("Load × clients", loads, rateColumns);
+const goClientMeasurements = [
+  { newCluster: "go-client", warmCluster: "go-client-warm" },
+  { newCluster: "go-client-node20", warmCluster: "go-client-warm-node20" },
+] as const;
+
+/** Returns a table with each column twice: for a new cluster, and for a warm one. */
+function tabulateGoClient(columns: Columns): string {
+  const formatCells = (runs: Runs): readonly string[] =>
+    Object.values(columns).map((formatCell) => (runs.length > 0 ? formatCell(runs) : notMeasured));
+
+  const rows: string[][] = [];
+  for (const { newCluster, warmCluster } of goClientMeasurements) {
+    const warm = hasResults(warmCluster) ? read(warmCluster) : [];
+    for (const [clients, newRuns] of groupsOf(read(newCluster), (run) => `${run.clients}`)) {
+      const warmRuns = warm.filter((run) => `${run.clients}` === clients);
+      const node = `${measurements[newCluster].node}`;
+      rows.push([clients, node, ...formatCells(newRuns), ...formatCells(warmRuns)]);
+    }
+  }
+
+  const headings = ["New", "Warm"].flatMap((state) =>
+    Object.keys(columns).map((name) => `${state} cluster: ${name}`),
+  );
+  return table(["Writers", "Node", ...headings], rows);
+}
+
+function goClientSummaryTable(): string {
+  return tabulateGoClient({ "ratio of QPS": (runs) => formatRatio(runs, figures.perSec) });
+}
+
+function goClientRateTable(): string {
+  return tabulateGoClient({
+    QPS: (runs) => formatBoth(runs, figures.perSec),
+    ratio: (runs) => formatRatio(runs, figures.perSec),
+  });
+}
+
+function goClientLatencyTable(): string {
+  return tabulateGoClient({
+    "p50, ms": (runs) => formatBoth(runs, figures.p50),
+    "p99, ms": (runs) => formatBoth(runs, figures.p99),
+    "ratio of p99": (runs) => formatRatio(runs, figures.p99),
+  });
 }
 
 function hardwareTable(): string {
@@ -139,13 +182,20 @@ function hardwareTable(): string {
   return tabulate("Condition", [...slowDisk, ...smallCpu], latencyColumns);
 }
 
-function failoverTable(): string {
-  const trials = readRecords(resultPath("failover"), isTrial);
-  const rows = groupsOf(trials, ({ fault }) => fault).map(([fault, own]) => [
-    faults.get(fault)?.description ?? fault,
-    formatTrialTimes(own.filter(isQuorlet), "outageMs"),
-    formatTrialTimes(own.filter(isEtcd), "outageMs"),
-  ]);
+const directFaults = ["leader-killed", "leader-unreachable"] as const;
+
+function tabulateOutages(faultNames: readonly string[]): string {
+  const trials = (["failover", "one-address"] as const)
+    .filter(hasResults)
+    .flatMap((name) => readRecords(resultPath(name), isTrial));
+
+  const rows = faultNames.map((name) => {
+    const ofFault = trials.filter(({ fault }) => fault === name);
+    const outages = [ofFault.filter(isQuorlet), ofFault.filter(isEtcd)].map((ofServer) =>
+      ofServer.length > 0 ? formatTrialTimes(ofServer, "outageMs") : notMeasured,
+    );
+    return [faults.get(name)?.description ?? name, ...outages];
+  });
   return table(
     ["Fault", "Quorlet's outage, median / worst", "etcd's outage, median / worst"],
     rows,
@@ -179,9 +229,13 @@ export const figureTables: Readonly<Record<string, () => string>> = {
   "low-rates": lowRatesTable,
   cost: costTable,
   idle: idleTable,
-  "go-client": goClientTable,
+  "go-client-summary": goClientSummaryTable,
+  "go-client-rate": goClientRateTable,
+  "go-client-latency": goClientLatencyTable,
   hardware: hardwareTable,
-  failover: failoverTable,
+  "failover-summary": () =>
+    tabulateOutages([...directFaults, "gateway-leader-killed", "gateway-leader-cut-off"]),
+  failover: () => tabulateOutages([...directFaults, ...gatewayFaults]),
   maintenance: maintenanceTable,
   tunnel: tunnelTable,
 };
