@@ -1,6 +1,7 @@
 // Certificates for tests, made by openssl in a folder of their own.
 import { execFileSync } from "node:child_process";
 import { rmSync, writeFileSync } from "node:fs";
+import { devNull } from "node:os";
 import { join } from "node:path";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 
@@ -121,7 +122,13 @@ export class CertificateFolder implements Disposable {
 
   /** Runs within the folder. @param command words with spaces between them. */
   openssl(command: string, ...more: readonly string[]): void {
-    execFileSync("openssl", [...command.split(" "), ...more], { cwd: this.path, stdio: "pipe" });
+    // Reading the system's CAs would take four fifths of the time of signing.
+    const env = { ...process.env, SSL_CERT_FILE: devNull };
+    execFileSync("openssl", [...command.split(" "), ...more], {
+      cwd: this.path,
+      env,
+      stdio: "pipe",
+    });
   }
 
   [Symbol.dispose](): void {

@@ -15,6 +15,7 @@ import type { Membership } from "../../src/raft/types.ts";
 import { MemoryBackend } from "../../src/storage/memory/memoryBackend.ts";
 import { MemoryEngine, type MemoryEngineOptions } from "../../src/storage/memory/memoryEngine.ts";
 import { MemoryLog } from "../../src/storage/wal/memoryLog.ts";
+import { useNativeCrc } from "../../src/storage/wal/nativeCrc.ts";
 
 export interface LocalOptions extends Overrides<MemberSettings> {
   readonly log?: Log;
@@ -72,6 +73,8 @@ export class LocalCluster {
   readonly #first: readonly MemberInfo[];
 
   constructor(count: number, seed = 1, options: LocalOptions = {}) {
+    // As in a real member. The results are the same, and tests with large values are faster.
+    useNativeCrc();
     this.#random = new Prng(seed);
     this.#options = options;
     this.ids = Array.from({ length: count }, (_, i) => MemberId(BigInt(i + 1)));

@@ -19,7 +19,8 @@ function encode(firstByte: number, payload: Uint8Array, mask = 0): Buffer {
   const { length } = payload;
   const extended = length < 65_536 ? [0xfe] : [0xff, 0, 0, 0, 0, 0, length >> 16];
   const size = length < 126 ? [0x80 | length] : [...extended, (length >> 8) & 0xff, length & 0xff];
-  return Buffer.from([firstByte, ...size, mask, mask, mask, mask, ...payload.map((b) => b ^ mask)]);
+  const head = Buffer.from([firstByte, ...size, mask, mask, mask, mask]);
+  return Buffer.concat([head, mask === 0 ? payload : payload.map((byte) => byte ^ mask)]);
 }
 
 test("short, long, masked and fragmented messages and pings arrive in order, wherever reads end", async (t) => {
