@@ -78,9 +78,9 @@ const constantReasons: Readonly<Record<string, string>> = {
   quorlet_build_info: "constant: test/cli/doctor/doctor.test.ts",
   quorlet_slow_commands_total: "no command waits so long: test/member/turn/slowRequests.test.ts",
   etcd_mvcc_db_open_read_transactions:
-    "may be over at once: test/member/snapshots/snapshot.test.ts",
+    "may be over at once: test/member/snapshots/snapshot.slow.test.ts",
   etcd_network_snapshot_send_inflights_total:
-    "may be over at once: test/member/snapshots/snapshot.test.ts",
+    "may be over at once: test/member/snapshots/snapshot.slow.test.ts",
   etcd_network_snapshot_receive_inflights_total: "the same",
   etcd_server_snapshot_apply_in_progress_total: "the same",
   etcd_disk_defrag_inflight: "may be over at once: test/member/store/defragment.test.ts",

@@ -18,7 +18,7 @@ const wordsOf = (example: string): string[] => example.replace(/ > .*/, "").spli
 
 /**
  * These name other hosts, fixed ports or system directories, run for long, or need an old cluster.
- * printedCommands.test.ts checks their flags.
+ * printedCommands.slow.test.ts checks their flags.
  */
 const onlyParsed =
   /^(backup|check|compaction|doctor|downgrade (enable|cancel)|elect|fault|hashkv|lease keep-alive|make-mirror|member (add|promote|update)|revert|snapshot restore|top|ui|watch)/;
