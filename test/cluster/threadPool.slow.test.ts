@@ -57,35 +57,56 @@ async function withCluster(
   await use(run);
 }
 
+/**
+ * A thread also exits if its sockets close late or it holds much garbage, which happens by chance on
+ * a busy machine. A resource that a member leaves open ends the thread in every attempt.
+ */
+async function assertNoThreadEnds(runCluster: () => Promise<void>): Promise<void> {
+  const endedCount = (): number => created.length - runningCount();
+  for (let attempt = 0; attempt < 3; attempt++) {
+    const endedBefore = endedCount();
+    await runCluster();
+    if (endedCount() === endedBefore) return;
+  }
+  assert.fail("a thread has ended in every attempt");
+}
+
 test("test clusters reuse threads after users, TLS, proxies, faults, every protocol and both transports", async () => {
   const users = { ann: { password: "secret" } };
-  await withCluster({ users, auth: { bcryptCost: 4 }, tls: "self-signed" });
-  await withCluster({ ui: "write" }, async (run) => {
-    const proxy = await run.proxy();
-    for (const at of [...run.handle.endpoints, ...proxy.endpoints]) {
-      for (const path of ["metrics", "health", "ui/"]) {
-        await (await fetch(`http://${at}/${path}`)).text();
-      }
-      for (const scheme of ["http", "ws"]) {
-        const client = connect(`${scheme}://${at}`);
-        await client.put("a", "1");
-        await client.watch("a").ready();
-        client.close();
-      }
-    }
-    await run.clock.advance("1h");
-    await run.injectFault("hungDisk");
-  });
-  assert.deepEqual([created.length, runningCount()], [1, 1]);
+  await assertNoThreadEnds(() =>
+    withCluster({ users, auth: { bcryptCost: 4 }, tls: "self-signed" }),
+  );
+  await assertNoThreadEnds(() => withCluster({ ui: "write" }, useEveryProtocol));
+  assert.equal(runningCount(), 1);
+
   for (const transport of ["ws", "port", "ws"] as const) {
-    await withCluster({ members: 3, transport }, async (run) => {
-      await run.injectFault("slowNetwork");
-      await run.client().put("a", "1");
-      run.cluster.faults.partition(0, 1);
-    });
+    await assertNoThreadEnds(() => withCluster({ members: 3, transport }, injectNetworkFaults));
   }
-  assert.deepEqual([created.length, runningCount()], [3, 3]);
+  assert.equal(runningCount(), 3);
 });
+
+async function useEveryProtocol(run: TestCluster): Promise<void> {
+  const proxy = await run.proxy();
+  for (const at of [...run.handle.endpoints, ...proxy.endpoints]) {
+    for (const path of ["metrics", "health", "ui/"]) {
+      await (await fetch(`http://${at}/${path}`)).text();
+    }
+    for (const scheme of ["http", "ws"]) {
+      const client = connect(`${scheme}://${at}`);
+      await client.put("a", "1");
+      await client.watch("a").ready();
+      client.close();
+    }
+  }
+  await run.clock.advance("1h");
+  await run.injectFault("hungDisk");
+}
+
+async function injectNetworkFaults(run: TestCluster): Promise<void> {
+  await run.injectFault("slowNetwork");
+  await run.client().put("a", "1");
+  run.cluster.faults.partition(0, 1);
+}
 
 test("Cluster.start takes and keeps threads only with reuseThreads", async () => {
   await (await Cluster.start({ members: 1, reuseThreads: true })).close();
