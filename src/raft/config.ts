@@ -21,6 +21,11 @@ export interface RaftConfig {
   readonly uncommittedBytesMax: number;
   /** Maximum data bytes of `Ready.committed`; a larger entry comes alone. Default: 1 MiB. */
   readonly committedBytesMax?: number;
+  /**
+   * If set, a peer that has fallen behind receives its backlog in portions of this size, one for
+   * each call of `RaftNode.allowCatchUp`. Otherwise it receives a whole window at once.
+   */
+  readonly catchUpBytes?: number | undefined;
   /** Committed entries wait in the log for as long as this returns false. */
   readonly mayApply?: () => boolean;
 

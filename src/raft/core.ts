@@ -56,6 +56,8 @@ export interface LeaderState {
   /** There may be something to send: new entries, a new commit index, an open window. */
   appendsDue: boolean;
   heartbeatDue: boolean;
+  /** Whether a peer waits for `allowCatchUp`. */
+  isCatchUpDue: boolean;
 
   /** Whether messages that no commit waits for are deferred (deferral.ts). */
   isDeferring: boolean;

@@ -38,6 +38,7 @@ export function becomeLeader(core: Core): void {
     mayHaveRemovedPeers: false,
     appendsDue: true,
     heartbeatDue: false,
+    isCatchUpDue: false,
     isDeferring: false,
     released: { index: log.last, commit: log.commit },
     deferredBytes: 0,
@@ -81,6 +82,7 @@ export function dropPeers(core: Core, leadership: LeaderState): void {
 function append(core: Core, kind: EntryKind, data: Uint8Array): Entry {
   const entry = { term: core.term, index: LogIndex(core.log.last + 1), kind, data };
   core.log.push(entry);
+  for (const peer of core.leadership?.peers.values() ?? []) peer.allowedBytes += data.length;
   return entry;
 }
 
@@ -239,7 +241,7 @@ export function flushLeader(core: Core, leadership: LeaderState): void {
   if (!leadership.appendsDue) return;
   leadership.appendsDue = false;
   for (const peer of leadership.peers.values()) {
-    replicate(core, peer, decideDue(core, leadership, peer));
+    replicate(core, leadership, peer, decideDue(core, leadership, peer));
   }
 }
 
@@ -256,18 +258,42 @@ function sendHeartbeat(core: Core, peer: Progress, match: LogIndex, readId: numb
 }
 
 /** Sends entries as far as the peer's window allows; without any, sends a new commit index. */
-function replicate(core: Core, peer: Progress, due: Due): void {
+function replicate(core: Core, leadership: LeaderState, peer: Progress, due: Due): void {
   if (due === "nothing") return;
 
   const { log } = core;
   let sent = false;
   while (peer.next <= log.last && peer.mayAppend) {
+    if (isPaced(core, peer) && peer.allowedBytes < 0) {
+      leadership.isCatchUpDue = true;
+      return;
+    }
     if (!sendAppend(core, peer, { to: LogIndex(log.last + 1) })) return;
     sent = true;
   }
+  if (peer.next > log.last) peer.allowedBytes = 0;
 
   if (due === "entries") return;
   if (!sent && peer.state === "replicate" && peer.commitSent < log.commit) sendEmpty(core, peer);
+}
+
+/** Whether the next append to the peer is limited by its `allowedBytes`. */
+const isPaced = ({ config, log }: Core, peer: Progress): boolean =>
+  config.catchUpBytes !== undefined && peer.state === "replicate" && peer.next <= log.commit;
+
+/** Lets each peer that waits for it receive the next portion of its backlog. */
+export function allowCatchUp(core: Core, leadership: LeaderState): void {
+  leadership.isCatchUpDue = false;
+  leadership.appendsDue = true;
+  for (const peer of leadership.peers.values()) {
+    if (isPaced(core, peer)) peer.allowedBytes = Math.max(peer.allowedBytes, 0);
+  }
+}
+
+function appendBytesMax(core: Core, peer: Progress): number {
+  const { maxAppendBytes, catchUpBytes = maxAppendBytes } = core.config;
+  if (!isPaced(core, peer)) return maxAppendBytes;
+  return Math.min(maxAppendBytes, peer.allowedBytes + catchUpBytes);
 }
 
 /** Sends an append without entries, which carries `commit` and reveals lost appends. */
@@ -277,7 +303,7 @@ function sendEmpty(core: Core, peer: Progress): void {
 
 /** @returns false when the peer needs a snapshot instead. */
 function sendAppend(core: Core, peer: Progress, { to }: { to: LogIndex }): boolean {
-  const { log, config } = core;
+  const { log } = core;
   const prevIndex = LogIndex(peer.next - 1);
   const prevTerm = log.term(prevIndex);
   if (prevTerm === undefined) {
@@ -286,7 +312,7 @@ function sendAppend(core: Core, peer: Progress, { to }: { to: LogIndex }): boole
   }
 
   const { next } = peer;
-  const bytesMax = config.maxAppendBytes;
+  const bytesMax = appendBytesMax(core, peer);
   const entries = next < to ? log.entries({ from: next, to, bytesMax }) : noEntries;
   const { commit } = log;
   core.send({

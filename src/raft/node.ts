@@ -12,6 +12,7 @@ import { campaign, countOwnVote, mayCampaign, onPeerExited, tickElection } from 
 import { requestEntries } from "./follower.ts";
 import {
   acceptsEntries,
+  allowCatchUp,
   dropPeers,
   flushLeader,
   onOwnPersisted,
@@ -79,6 +80,11 @@ export class RaftNode {
   get isCommitting(): boolean {
     const { role, log } = this.#core;
     return role === "leader" && log.last > log.commit;
+  }
+
+  /** Whether the log has entries that are not on disk yet. */
+  get isPersisting(): boolean {
+    return this.#core.log.last > this.#core.durability.index;
   }
 
   /** Membership at the applied index; a later change may already be in force. */
@@ -345,6 +351,17 @@ export class RaftNode {
   /** Whether this member leads and replicates to `id`. */
   hasPeer(id: MemberId): boolean {
     return this.#core.leadership?.peers.has(id) ?? false;
+  }
+
+  /** Whether a peer that has fallen behind waits for `allowCatchUp`. */
+  get isCatchUpDue(): boolean {
+    return this.#core.leadership?.isCatchUpDue === true;
+  }
+
+  /** Lets the next Ready contain a portion of each backlog; see `RaftConfig.catchUpBytes`. */
+  allowCatchUp(): void {
+    const core = this.#core;
+    if (core.leadership !== undefined) allowCatchUp(core, core.leadership);
   }
 
   /** False means that there is no work; true, that there may be some. */

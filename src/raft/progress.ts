@@ -46,6 +46,12 @@ export class Progress {
   /** Highest commit index that was sent to this peer. */
   commitSent = LogIndex(0);
 
+  /**
+   * The bytes of committed entries that may be sent now; see `RaftConfig.catchUpBytes`. Each new
+   * entry adds its size, so the limit never makes the peer fall further behind.
+   */
+  allowedBytes = 0;
+
   /** Whether the peer was heard from since the last check of the quorum. */
   active = false;
   /** Tick at which the peer was last heard from. */
@@ -87,6 +93,7 @@ export class Progress {
     if (this.state !== "replicate" || count === 0) return;
     this.next = LogIndex(this.next + count);
     this.#window.add({ last: this.next - 1, bytes });
+    this.allowedBytes -= bytes;
   }
 
   noteCommitSent(commit: LogIndex): void {
@@ -202,6 +209,7 @@ export class Progress {
 
   #becomeReplicate(): void {
     this.state = "replicate";
+    this.allowedBytes = 0;
     this.next = LogIndex(this.match + 1);
     this.#probeSent = false;
     this.#snapshotIndex = LogIndex(0);
