@@ -10,9 +10,10 @@ import { drawTermMark } from "../raft/termMark.ts";
 import type { Applier } from "../state/apply/applier.ts";
 import type { IndexBuilder } from "../state/mvcc/index/indexBuilder.ts";
 import { drawHashSeed } from "../state/mvcc/index/keyHash.ts";
-import { defaultReadBounds } from "../state/read/readBounds.ts";
+import { defaultReadBounds, shortenStep } from "../state/read/readBounds.ts";
 import { LogFault, type RaftLog } from "../storage/wal/log.ts";
 import { AppliedState } from "./appliedState.ts";
+import { BackgroundPace } from "./backgroundPace.ts";
 import type { MemberContext } from "./context.ts";
 import { MemberCounters } from "./counters.ts";
 import { EffectiveSettings } from "./effectiveSettings.ts";
@@ -29,6 +30,8 @@ type MemberConfig = Pick<MemberContext, "identity" | "settings">;
 
 /** The maximum data in one append to a peer. A larger entry is sent alone. */
 const appendBytesMax = 1 << 20;
+/** A portion of a peer's backlog is read from the disk and sent in less than a millisecond. */
+const catchUpPortionsPerAppend = 8;
 /** The maximum number of unacknowledged appends to one peer. */
 const inflightAppendsMax = 256;
 
@@ -46,7 +49,8 @@ export function bootMember(
   const { identity, settings } = config;
   const turns = new TurnRequests(ownerPorts);
   const { ports } = turns;
-  const { memory, limits, counters, times, state } = openState(settings, ports, builder);
+  const pace = new BackgroundPace();
+  const { memory, limits, counters, times, state } = openState(settings, ports, { builder, pace });
   if (ports.onState !== undefined) {
     ports.onState(state.current);
     state.onReplaced(ports.onState);
@@ -63,7 +67,11 @@ export function bootMember(
   if (isAlone(raft, identity.id)) raft.campaign();
 
   const fetches = new RowFetches(() => state.current.store.rows);
-  const scheduler = new Scheduler(ports, { stepRowsMax: settings.thresholds.stepRows, fetches });
+  const scheduler = new Scheduler(ports, {
+    stepRowsMax: settings.thresholds.stepRows,
+    fetches,
+    pace,
+  });
   const rateLimitedLog = new RateLimitedLog(ports.log, ports.clock);
   return new Member({
     ...config,
@@ -92,7 +100,7 @@ type StatePorts = Pick<
 export function openState(
   settings: MemberContext["settings"],
   ports: StatePorts,
-  builder?: IndexBuilder,
+  { builder, pace }: { builder?: IndexBuilder | undefined; pace?: BackgroundPace } = {},
 ): Pick<MemberContext, "memory" | "limits" | "counters" | "times" | "state"> {
   const { recentBytesMax, readBounds, longDeletes, keysPerIndexChunk } = settings.thresholds;
   const memory =
@@ -103,6 +111,8 @@ export function openState(
     ? Object.create(memory.limits, Object.getOwnPropertyDescriptors(replaced))
     : memory.limits;
 
+  const bounds = readBounds ?? defaultReadBounds;
+  const shortStep = shortenStep(bounds.step);
   const counters = new MemberCounters(settings.slowMs.request);
   const times = new RequestTimes(ports, counters, settings.slowMs.apply);
   const state = new AppliedState(ports.backend, {
@@ -111,7 +121,11 @@ export function openState(
     recentBytesMax: recentBytesMax ?? limits.recentRowBytes,
     cacheBytesMax: limits.rowCacheBytes,
     readBounds: {
-      ...(readBounds ?? defaultReadBounds),
+      ...bounds,
+      get step() {
+        return pace?.isShort === true ? shortStep : bounds.step;
+      },
+      shouldYield: () => pace?.shouldReadsYield() === true,
       get keptBytesMax() {
         return limits.keptResponseBytes;
       },
@@ -139,12 +153,14 @@ function bootRaft(
 ): RaftNode {
   const { raftLog, random, wallClock } = ports;
   const { applied, members } = state.current;
+  const maxAppendBytes = settings.thresholds.appendBytesMax ?? appendBytesMax;
   return new RaftNode(
     {
       id: identity.id,
       electionTicksMin: settings.timing.electionTicks,
       heartbeatTicks: settings.timing.heartbeatTicks,
-      maxAppendBytes: settings.thresholds.appendBytesMax ?? appendBytesMax,
+      maxAppendBytes,
+      catchUpBytes: Math.ceil(maxAppendBytes / catchUpPortionsPerAppend),
       inflightMax: inflightAppendsMax,
       get inflightBytesMax() {
         return limits.inflightBytes;

@@ -23,6 +23,7 @@ import { BacklogSpace } from "./turn/backlogSpace.ts";
 import { BusyHeartbeat } from "./turn/busyHeartbeat.ts";
 import { LocalClients } from "./turn/localClients.ts";
 import { Outbox } from "./turn/outbox.ts";
+import { PeerCatchUp } from "./turn/peerCatchUp.ts";
 import { Pending } from "./turn/pending.ts";
 import { Pump, type PumpHooks } from "./turn/pump.ts";
 import { Rounds } from "./turn/rounds.ts";
@@ -51,6 +52,8 @@ export interface Components extends MemberContext {
   readonly outbox: Outbox;
   /** Performs the work that Raft requests: sending, persisting and applying. */
   readonly pump: Pump;
+  /** Sends old entries to peers that have fallen behind. */
+  readonly peerCatchUp: PeerCatchUp;
 
   /** The peers whose history differs. */
   readonly divergence: Divergence;
@@ -151,6 +154,7 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
     store,
     outbox,
     pump,
+    peerCatchUp: new PeerCatchUp(context, { pump, outbox }),
     divergence,
     conflicts,
     histories,

@@ -17,6 +17,7 @@ import { RequestService } from "./requestService.ts";
 import type { Job } from "./scheduler.ts";
 import type { MemberService } from "./service.ts";
 import { Ticks } from "./ticks.ts";
+import { DemandMeter } from "./turn/demandMeter.ts";
 import { completeAll } from "./turn/pending.ts";
 
 /** Time for Raft and committed entries in one turn. A backlog continues in the next turn. */
@@ -33,6 +34,7 @@ export class Member {
 
   readonly #components: Components;
   readonly #ticks: Ticks;
+  readonly #demand: DemandMeter;
   /** Continues the reads that are too large for one turn. */
   readonly #longReads: Job;
 
@@ -55,9 +57,13 @@ export class Member {
     this.#components = components;
     this.#ticks = new Ticks(components);
 
-    this.#longReads = context.scheduler.job(() =>
-      components.reads.serveLong(context.scheduler.hasTime),
-    );
+    const { scheduler } = context;
+    this.#demand = new DemandMeter(components);
+    scheduler.demand = this.#demand.take;
+    scheduler.pace.shouldReadsYield = this.#demand.shouldReadsYield;
+    this.#longReads = scheduler.job(() => components.reads.serveLong(scheduler), {
+      servesClients: true,
+    });
     context.memory.addMeter((use) => {
       const { maintenance, watches, state } = components;
       use.indexBytes = maintenance.memory.usedBytes;
@@ -182,6 +188,7 @@ export class Member {
     rounds.wakeWhenDue();
     // 7. Send one frame to each peer, with all of Raft's messages.
     outbox.flush();
+    this.#components.peerCatchUp.turn();
     monitor.turn();
   }
 
@@ -243,6 +250,7 @@ export class Member {
       if (counters.apply.hasAdminCommands) store.writer.trickle.exemptNextBatch();
     }
 
+    this.#demand.onApplied(startMs, counters.apply.commands);
     counters.onApplied(tookMs);
     times.onRound(entries.length, tookMs);
     if (reads.count > 0) reads.onApplied(state.current.applied);

@@ -2,15 +2,19 @@
 // gets an equal share of the remaining time budget. A step that asks for rows of a cold store is
 // followed by the next when they are fetched.
 //
-// Downloads, snapshots and defragmentation share `backgroundBudgetMs`. The steps of other tasks
-// have a fixed number of rows.
+// backgroundPace.ts sets the budget. A task keeps to it with `hasTime`, `repeat` or `fill`.
 
 import type { Clock } from "../base/ports.ts";
 import type { Task, Wait } from "../base/task.ts";
+import { BackgroundPace, type Demand, type Readiness } from "./backgroundPace.ts";
 import type { RowFetches } from "./reads/rowFetches.ts";
 
-/** Time for all tasks in one turn. A step always makes some progress, even after it. */
-export const backgroundBudgetMs = 5;
+/** The rows of one call by `repeat`. They take a small part of the step. */
+const partRows = { short: 32, long: 256 } as const;
+/** The rows of all calls in one step, which limits it if the clock stands still. */
+const repeatedRowsMax = 4_096;
+/** The same limit for the steps of `fill`. */
+const filledStepsMax = 16;
 
 /** A task that can be started repeatedly, and runs at most once at a time. */
 export interface Job {
@@ -20,10 +24,18 @@ export interface Job {
   cancel(): void;
 }
 
+export interface JobOptions {
+  /** The task is itself a request or a stream of a client, so it does not pause for others. */
+  readonly servesClients?: boolean;
+}
+
 interface Running {
   readonly task: Task;
+  readonly servesClients: boolean;
   wait: Wait;
   isFetching: boolean;
+  /** Whether it could not continue after the last turn. */
+  wasBlocked: boolean;
   readonly onFetched: () => void;
 }
 
@@ -38,12 +50,20 @@ export interface SchedulerOptions {
   /** A step also ends after this many rows, for clocks that stand still during a turn. */
   readonly stepRowsMax?: number | undefined;
   readonly fetches?: RowFetches;
+  readonly pace?: BackgroundPace;
 }
 
 /** Tasks belong to no client. */
 const ownRequester = {};
 
 export class Scheduler {
+  /** Reports whether requests need the member. It is called once in each turn that has tasks. */
+  demand = (): Demand => "none";
+
+  /** Whether several tasks take a step in this turn. */
+  isShared = false;
+
+  readonly pace: BackgroundPace;
   readonly #ports: Ports;
   readonly #fetches: RowFetches | undefined;
   readonly #stepRowsMax: number;
@@ -52,7 +72,8 @@ export class Scheduler {
   #deadlineMs = 0;
   #rows = 0;
 
-  constructor(ports: Ports, { stepRowsMax, fetches }: SchedulerOptions = {}) {
+  constructor(ports: Ports, { stepRowsMax, fetches, pace }: SchedulerOptions = {}) {
+    this.pace = pace ?? new BackgroundPace();
     this.#ports = ports;
     this.#fetches = fetches;
     this.#stepRowsMax = stepRowsMax ?? Number.POSITIVE_INFINITY;
@@ -64,17 +85,66 @@ export class Scheduler {
     return this.#rows < this.#stepRowsMax && this.#ports.clock.nowMs() < this.#deadlineMs;
   };
 
+  /**
+   * Fills a step with work that is done a number of rows at a time.
+   * @param work returns whether it can continue at once.
+   * @returns its last result.
+   */
+  repeat(work: (rows: number) => boolean, rowsMax = repeatedRowsMax): boolean {
+    const stepRows = Math.min(this.#stepRowsMax, rowsMax);
+    const rows = Math.min(this.pace.isShort ? partRows.short : partRows.long, stepRows);
+
+    for (let done = rows; work(rows); done += rows) {
+      if (done >= stepRows || this.#fetches?.hasWanted === true) return true;
+      if (this.#ports.clock.nowMs() >= this.#deadlineMs) return true;
+    }
+    return false;
+  }
+
+  /** Like `repeat`, for work that returns undefined until it has a result. */
+  untilResult<T>(work: (rows: number) => T | undefined, rowsMax?: number): T | undefined {
+    let result: T | undefined;
+    this.repeat((rows) => {
+      result = work(rows);
+      return result === undefined;
+    }, rowsMax);
+    return result;
+  }
+
+  /** Runs as many steps of a task as fit into each step. Its steps must be short. */
+  *fill<T>(task: Task<T>): Task<T> {
+    try {
+      for (;;) {
+        let step = task.next();
+        for (let count = 1; !step.done && step.value === undefined; count++) {
+          if (count >= filledStepsMax || !this.hasTime() || this.#fetches?.hasWanted) break;
+          step = task.next();
+        }
+
+        if (step.done) return step.value;
+        yield step.value;
+      }
+    } finally {
+      (task as Task<unknown>).return(undefined);
+    }
+  }
+
+  /** Whether the steps of this turn are shorter than those of an idle member. */
+  get isShort(): boolean {
+    return this.pace.isShort;
+  }
+
   /** Whether any task is running or waiting. */
   get hasTasks(): boolean {
     return this.#running.size > 0;
   }
 
-  job(create: () => Task): Job {
+  job(create: () => Task, { servesClients = false }: JobOptions = {}): Job {
     let running: Running | undefined;
     return {
       start: () => {
         if (running !== undefined && this.#running.has(running)) return;
-        running = this.#newRunning(create());
+        running = this.#newRunning(create(), servesClients);
         this.#running.add(running);
         this.#ports.requestTurn();
       },
@@ -101,26 +171,53 @@ export class Scheduler {
   /** @returns false if there was no task. */
   turn(): boolean {
     if (this.#running.size === 0) return false;
-    const { clock, requestTurn, requestTurnIn = requestTurn } = this.#ports;
 
-    const ready = [...this.#running].filter(isReady);
-    const endMs = clock.nowMs() + backgroundBudgetMs;
+    const { clock, requestTurnIn } = this.#ports;
+    const startMs = clock.nowMs();
+    const budgetMs = this.pace.beginSteps(startMs, this.demand());
+    // Without a timer, nothing would end a pause.
+    const isPaused = this.pace.isPaused && requestTurnIn !== undefined;
+
+    const ready = [...this.#running].filter((each) => mayStep(each, isPaused) && isReady(each));
+    this.isShared = ready.length > 1;
+
+    let nowMs = startMs;
     for (const [position, running] of ready.entries()) {
-      const nowMs = clock.nowMs();
-      this.#deadlineMs = nowMs + (endMs - nowMs) / (ready.length - position);
+      this.#deadlineMs = nowMs + (startMs + budgetMs - nowMs) / (ready.length - position);
       // An earlier step may have taken what this task needs.
       if (isReady(running)) this.#step(running);
+      nowMs = clock.nowMs();
     }
 
-    for (const { wait, isFetching } of this.#running) {
-      if (isFetching) continue;
-      if (typeof wait === "number") {
-        if (Number.isFinite(wait)) requestTurnIn(wait);
-      } else if (wait === undefined || wait()) {
+    const next = this.#requestNextTurn(isPaused, nowMs);
+    this.pace.endSteps(nowMs, ready.length > 0 ? nowMs - startMs : undefined, next);
+    return true;
+  }
+
+  #requestNextTurn(isPaused: boolean, nowMs: number): Readiness {
+    const { requestTurn, requestTurnIn = requestTurn } = this.#ports;
+    let hasReady = false;
+    let hasPaused = false;
+
+    for (const running of this.#running) {
+      running.wasBlocked = !isReady(running);
+      if (running.wasBlocked) continue;
+
+      const { wait } = running;
+      if (!mayStep(running, isPaused)) {
+        // Also for `nextEvent`, since this turn may have brought that event.
+        hasPaused = true;
+        requestTurnIn(Math.max(1, this.pace.pauseLeftMs(nowMs)));
+      } else if (typeof wait !== "number") {
+        hasReady = true;
         requestTurn();
+      } else if (Number.isFinite(wait)) {
+        requestTurnIn(wait);
       }
     }
-    return true;
+
+    if (hasPaused) return "paused";
+    return hasReady ? "ready" : "none";
   }
 
   /** Cancels all tasks. */
@@ -129,12 +226,19 @@ export class Scheduler {
     this.#fetches?.stop();
   }
 
-  #newRunning(task: Task): Running {
+  #newRunning(task: Task, servesClients: boolean): Running {
     const onFetched = (): void => {
       running.isFetching = false;
       if (this.#running.has(running)) this.#ports.requestTurn();
     };
-    const running: Running = { task, wait: undefined, isFetching: false, onFetched };
+    const running: Running = {
+      task,
+      servesClients,
+      wait: undefined,
+      isFetching: false,
+      wasBlocked: false,
+      onFetched,
+    };
     return running;
   }
 
@@ -157,3 +261,7 @@ export class Scheduler {
 
 const isReady = ({ wait, isFetching }: Running): boolean =>
   !isFetching && (typeof wait !== "function" || wait());
+
+/** A condition may hold only for this turn, so a pause does not delay the end of a wait. */
+const mayStep = ({ servesClients, wasBlocked }: Running, isPaused: boolean): boolean =>
+  !isPaused || servesClients || wasBlocked;

@@ -26,7 +26,7 @@ export class WatchDelivery {
     this.#context = context;
     this.#localClients = localClients;
     this.#checkedAuth = state.current.auth;
-    this.#catchUp = scheduler.job(() => this.#catchUpWatchers());
+    this.#catchUp = scheduler.job(() => this.#catchUpWatchers(), { servesClients: true });
 
     this.hub = new WatchHub({
       store: state.current.store,
@@ -65,7 +65,8 @@ export class WatchDelivery {
     const { times, counters } = this.#context;
     const { eventCount } = this.hub;
     const startMs = times.nowMs();
-    this.hub[method]();
+    if (method === "turn") this.hub.turn(this.#context.scheduler.hasTime);
+    else this.hub.deliver();
 
     const sent = this.hub.eventCount - eventCount;
     if (sent > 0) counters.requests.onEventsSent(sent, times.nowMs() - startMs);

@@ -1,6 +1,7 @@
 // Quorum-first replication: what a leader defers during a burst of writes, and when it stops.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { pauseMsMax } from "../../src/member/backgroundPace.ts";
 import type { Member } from "../../src/member/member.ts";
 import {
   broadcastRoundsMax,
@@ -113,7 +114,11 @@ test("a follower's hash includes deferred writes, or is local if the leader is u
       onRejected: assert.fail,
     });
     cluster.settle();
-    if (isCut) cluster.tick(2);
+    if (isCut) {
+      cluster.tick(2);
+      cluster.pass(pauseMsMax);
+      cluster.settle();
+    }
     assert.equal(revision, isCut ? 2 : 4);
   }
 });

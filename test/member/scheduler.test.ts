@@ -2,15 +2,24 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { nextEvent, type Task } from "../../src/base/task.ts";
-import { backgroundBudgetMs, type Job, Scheduler } from "../../src/member/scheduler.ts";
+import {
+  activeMs,
+  type Demand,
+  longStepMs,
+  pauseMsMax,
+  shortStepMs,
+  stepMsMax,
+} from "../../src/member/backgroundPace.ts";
+import { type Job, type JobOptions, Scheduler } from "../../src/member/scheduler.ts";
 
 function setUp() {
-  const world = { nowMs: 0, requested: [] as number[] };
+  const world = { nowMs: 0, requested: [] as number[], demand: "none" as Demand };
   const scheduler = new Scheduler({
     clock: { nowMs: () => world.nowMs },
     requestTurn: () => void world.requested.push(0),
     requestTurnIn: (ms) => void world.requested.push(ms),
   });
+  scheduler.demand = () => world.demand;
   return { world, scheduler };
 }
 
@@ -30,7 +39,7 @@ test("tasks share one budget equally", () => {
   scheduler.job(greedy).start();
   scheduler.job(greedy).start();
   scheduler.turn();
-  assert.deepEqual(ends, [backgroundBudgetMs / 2, backgroundBudgetMs]);
+  assert.deepEqual(ends, [longStepMs / 2, longStepMs]);
 });
 
 test("a turn is requested only for a task that can continue", () => {
@@ -83,3 +92,189 @@ for (const how of ["outside", "inside", "stop"]) {
     scheduler.turn();
   });
 }
+
+const rowMs = 1 / 64;
+
+/** Starts a task that always has work. `takeTurn` returns the duration of its step. */
+function setUpEndlessTask(options?: JobOptions) {
+  const { world, scheduler } = setUp();
+  function* endless(): Task {
+    for (;;) {
+      while (scheduler.hasTime()) world.nowMs += rowMs;
+      yield;
+    }
+  }
+  scheduler.job(endless, options).start();
+
+  function takeTurn(demand: Demand): number {
+    const startMs = world.nowMs;
+    world.demand = demand;
+    world.requested = [];
+    scheduler.turn();
+    return world.nowMs - startMs;
+  }
+  return { world, takeTurn };
+}
+
+const isShortStep = (ms: number): boolean => ms >= shortStepMs && ms < shortStepMs + rowMs;
+
+test("steps are short after a request, and long again when the member is idle", () => {
+  const { world, takeTurn } = setUpEndlessTask();
+  assert.equal(takeTurn("none"), longStepMs);
+
+  const idleFromMs = world.nowMs + activeMs;
+  assert.ok(isShortStep(takeTurn("served")));
+  while (world.nowMs < idleFromMs) assert.ok(isShortStep(takeTurn("none")));
+
+  assert.equal(takeTurn("none"), longStepMs);
+});
+
+test("steps are long under a heavy load", () => {
+  const { takeTurn } = setUpEndlessTask();
+
+  assert.equal(takeTurn("heavy"), longStepMs);
+  assert.equal(takeTurn("waiting"), longStepMs);
+});
+
+test("maintenance pauses during a request, and sets a timer for the end of the pause", () => {
+  const { world, takeTurn } = setUpEndlessTask();
+
+  assert.equal(takeTurn("waiting"), 0);
+  assert.deepEqual(world.requested, [pauseMsMax]);
+
+  world.nowMs += pauseMsMax;
+  assert.ok(isShortStep(takeTurn("waiting")));
+});
+
+test("a task that serves clients does not pause during a request", () => {
+  const { takeTurn } = setUpEndlessTask({ servesClients: true });
+
+  assert.ok(isShortStep(takeTurn("waiting")));
+});
+
+test("large reads cannot keep maintenance paused", () => {
+  const { world, scheduler } = setUp();
+  const usedMs = { reads: 0, maintenance: 0 };
+  function* endless(name: keyof typeof usedMs): Task {
+    for (;;) {
+      while (scheduler.hasTime()) {
+        world.nowMs += rowMs;
+        usedMs[name] += rowMs;
+      }
+      yield;
+    }
+  }
+  scheduler.job(() => endless("reads"), { servesClients: true }).start();
+  scheduler.job(() => endless("maintenance")).start();
+
+  world.demand = "waiting";
+  while (world.nowMs < 1_000) scheduler.turn();
+
+  assert.ok(usedMs.maintenance > 0.9 * usedMs.reads, JSON.stringify(usedMs));
+});
+
+test("a pause does not make a task miss a condition that holds for only one turn", () => {
+  const { world, scheduler } = setUp();
+  let isStoreIdle = false;
+  function* pin(): Task {
+    yield () => isStoreIdle;
+  }
+  scheduler.job(pin).start();
+  scheduler.turn();
+
+  isStoreIdle = true;
+  world.demand = "waiting";
+  scheduler.turn();
+
+  assert.equal(scheduler.hasTasks, false);
+});
+
+test("a paused task does not miss the event that it was waiting for", () => {
+  const { world, scheduler } = setUp();
+  function* waits(): Task {
+    yield nextEvent;
+  }
+  scheduler.job(waits).start();
+  scheduler.turn();
+
+  world.requested = [];
+  world.demand = "waiting";
+  scheduler.turn();
+
+  assert.deepEqual(world.requested, [pauseMsMax]);
+});
+
+for (const { otherWorkMs, shareMin } of [
+  { otherWorkMs: 0.1, shareMin: 0.49 },
+  { otherWorkMs: 2, shareMin: 0.49 },
+  { otherWorkMs: 60, shareMin: 0.19 },
+]) {
+  test(`background work keeps its share if requests never end and take ${otherWorkMs} ms per turn`, () => {
+    const { world, takeTurn } = setUpEndlessTask();
+
+    let backgroundMs = 0;
+    while (world.nowMs < 10_000) {
+      world.nowMs += otherWorkMs;
+      backgroundMs += takeTurn("waiting");
+    }
+
+    const share = backgroundMs / world.nowMs;
+    assert.ok(share >= shareMin, `the share is ${share}`);
+  });
+}
+
+test("a step stays limited after the thread was blocked", () => {
+  const { world, takeTurn } = setUpEndlessTask();
+  takeTurn("none");
+
+  world.nowMs += 60_000;
+
+  assert.equal(takeTurn("waiting"), stepMsMax);
+});
+
+test("work with a fixed number of rows is repeated until the step's time has passed", () => {
+  const { world, scheduler } = setUp();
+  const rowsPerStep: number[] = [];
+  function* sweep(): Task {
+    for (;;) {
+      let total = 0;
+      scheduler.repeat((rows) => {
+        total += rows;
+        world.nowMs += rows / 256;
+        return true;
+      });
+      rowsPerStep.push(total);
+      yield;
+    }
+  }
+  scheduler.job(sweep).start();
+
+  scheduler.turn();
+  world.demand = "served";
+  scheduler.turn();
+
+  assert.deepEqual(rowsPerStep, [1_280, 192]);
+});
+
+test("a filled task takes several steps per turn, and is cancelled with its job", () => {
+  const { world, scheduler } = setUp();
+  let isReleased = false;
+  function* scan(): Task {
+    try {
+      for (;;) {
+        world.nowMs += 1;
+        yield;
+      }
+    } finally {
+      isReleased = true;
+    }
+  }
+  const job = scheduler.job(() => scheduler.fill(scan()));
+  job.start();
+
+  scheduler.turn();
+  assert.equal(world.nowMs, longStepMs);
+
+  job.cancel();
+  assert.ok(isReleased);
+});

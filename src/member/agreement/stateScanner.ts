@@ -2,11 +2,13 @@
 // interrupts a scan, so that it never delays them.
 import type { Task } from "../../base/task.ts";
 import type { Store } from "../../state/mvcc/store.ts";
+import { longStepMs } from "../backgroundPace.ts";
 import type { MemberContext } from "../context.ts";
 import type { PeerMessage } from "../peer/messages.ts";
 import type { Job } from "../scheduler.ts";
 
-const stepRowsDefault = 256;
+/** No client waits for a scan, so even an idle member does little of it in one step. */
+const stepRowsMax = 256;
 /**
  * A scan pauses after each step, since all members scan at once, perhaps on the same processors.
  */
@@ -84,11 +86,23 @@ export class StateScanner {
 
   *#complete(store: Store, step: (rowsMax: number) => number | undefined): Task<number> {
     while (this.#isReadable(store)) {
-      const digest = step(this.#context.settings.thresholds.stepRows ?? stepRowsDefault);
+      const digest = this.#context.scheduler.untilResult(step, stepRowsMax);
       if (digest !== undefined) return digest;
-      yield pauseMs;
+      yield* this.#pause();
     }
     return NoDigest.interrupted;
+  }
+
+  /**
+   * A short step does less, so its pause is shorter too. Any turn ends a pause, and the short steps
+   * of other tasks cause many. Beside those, a scan therefore waits for as long as a long step takes.
+   */
+  *#pause(): Task {
+    const { ports, scheduler } = this.#context;
+    const endMs = ports.clock.nowMs() + longStepMs;
+    do {
+      yield scheduler.isShort ? pauseMs / 2 : pauseMs;
+    } while (scheduler.isShort && scheduler.isShared && ports.clock.nowMs() < endMs);
   }
 
   #isReadable(store: Store): boolean {

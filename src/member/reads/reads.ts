@@ -17,8 +17,10 @@ import { EtcdError, errLeaderChanged, errTimeout, errTooManyRequests } from "../
 import { fullMemoryLimits } from "../../base/memory/memoryLimits.ts";
 import type { Task } from "../../base/task.ts";
 import type { ReadState } from "../../raft/ready.ts";
+import { shortStepsPerStep } from "../../state/read/readBounds.ts";
 import { linkRepeatsMax } from "../events.ts";
 import { clientOf } from "../requester.ts";
+import type { Scheduler } from "../scheduler.ts";
 import type { ReadCompletion } from "../service.ts";
 import { isModerate, isShortWrite, LongReads } from "./longReads.ts";
 import { ReadyReads } from "./readyReads.ts";
@@ -45,6 +47,9 @@ const moderateStepsMax = 4;
  */
 const idsPerIncarnation = 2 ** 32;
 const incarnationsMax = 2 ** 20;
+
+type StepBudget = Pick<Scheduler, "hasTime" | "isShort">;
+const noBudget: StepBudget = { hasTime: () => false, isShort: false };
 
 interface Round {
   readonly completions: readonly ReadCompletion[];
@@ -127,6 +132,11 @@ export class Reads {
   /** Reads rejected since the start of the member. */
   get failedCount(): number {
     return this.#failedCount;
+  }
+
+  /** Whether a read waits for a quorum round, or for its index to be applied. */
+  get isConfirming(): boolean {
+    return this.#queuedReads.length + this.#rounds.size + this.#confirmed.length > 0;
   }
 
   /** Whether `serveDue` has something to do. */
@@ -222,13 +232,16 @@ export class Reads {
   }
 
   /** Continues the reads that take several steps, one after the other. */
-  *serveLong(hasTime: () => boolean = () => false): Task {
+  *serveLong(budget: StepBudget = noBudget): Task {
+    const { hasTime } = budget;
     while (this.hasLong) {
-      this.#stepShortWrites(hasTime);
-      this.#stepRepeatedly(this.#parts, hasTime);
-      this.#stepRepeatedly(this.#moderateReads, hasTime);
-      this.#stepLong(this.#largeReads);
-      this.#scans.step(this.#stepInPlace);
+      const stepsPerStep = budget.isShort ? shortStepsPerStep : 1;
+      const stepsMax = moderateStepsMax * stepsPerStep;
+      this.#stepShortWrites(hasTime, stepsMax);
+      this.#stepRepeatedly(this.#parts, hasTime, stepsMax);
+      this.#stepRepeatedly(this.#moderateReads, hasTime, stepsMax);
+      this.#stepRepeatedly(this.#largeReads, hasTime, stepsPerStep);
+      this.#stepScans(hasTime);
       if (this.hasLong) yield this.#mayStepAny;
     }
   }
@@ -325,22 +338,31 @@ export class Reads {
     if (this.#step(read)) this.#continue(read);
   };
 
-  #stepRepeatedly(reads: LongReads, hasTime: () => boolean): void {
+  #stepRepeatedly(reads: LongReads, hasTime: () => boolean, stepsMax: number): void {
     let steps = 0;
     do {
       this.#stepLong(reads);
       steps++;
-    } while (this.#mayStep(reads) && steps < moderateStepsMax && hasTime());
+    } while (this.#mayStep(reads) && steps < stepsMax && hasTime());
   }
 
   /** A batch can have hundreds of writes that need one step each, so final steps do not count. */
-  #stepShortWrites(hasTime: () => boolean): void {
+  #stepShortWrites(hasTime: () => boolean, stepsMax: number): void {
     const writes = this.#shortWrites;
     let steps = 0;
     do {
       this.#stepLong(writes);
       if (writes.running !== undefined) steps++;
-    } while (this.#mayStep(writes) && steps < moderateStepsMax && hasTime());
+    } while (this.#mayStep(writes) && steps < stepsMax && hasTime());
+  }
+
+  /** The steps of a scan are always short. */
+  #stepScans(hasTime: () => boolean): void {
+    let steps = 0;
+    do {
+      this.#scans.step(this.#stepInPlace);
+      steps++;
+    } while (this.#scans.mayStep && steps < shortStepsPerStep && hasTime());
   }
 
   #stepLong(reads: LongReads): void {

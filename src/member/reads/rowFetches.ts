@@ -14,7 +14,7 @@ const portionBytes = 8 * revisionKeyBytes;
 export const portionsMax = 65_536;
 
 /** The rows of the current store. */
-export type CurrentRows = () => Pick<Rows, "takeWanted" | "fetch">;
+export type CurrentRows = () => Pick<Rows, "hasWanted" | "takeWanted" | "fetch">;
 
 interface Fetch {
   readonly requester: Requester;
@@ -35,6 +35,11 @@ export class RowFetches {
 
   constructor(rows: CurrentRows) {
     this.#rows = rows;
+  }
+
+  /** Whether the current step has asked for rows, and so cannot continue. */
+  get hasWanted(): boolean {
+    return this.#rows().hasWanted;
   }
 
   /**

@@ -20,6 +20,8 @@ import { ackTicks, stalledTicksMax, windowFramesMax } from "./snapshotSender.ts"
 /** Limits of one batch for the new store, and thus of the rows decoded per turn. */
 const addRowsMax = 1_024;
 const addBytesMax = 1 << 20;
+/** A short step decodes this many rows nevertheless, since each commit is costly. */
+const addRowsMin = 256;
 /** Rows that are indexed per turn. A whole batch takes too long while the code is still cold. */
 export const indexedRowsMax = 256;
 /** Ticks without a chunk after which the leader counts as gone. Slow links may need long. */
@@ -36,6 +38,8 @@ export interface ReceiverPorts {
   readonly clock: Clock;
   /** Replaces `indexedRowsMax`. */
   readonly stepRows?: number | undefined;
+  /** Once it returns false, no more rows are decoded for a batch. */
+  readonly hasTime?: () => boolean;
 }
 
 type Step = "building" | "finishing" | "finished" | "taken" | "over";
@@ -210,6 +214,7 @@ export class SnapshotReceiver {
       if (row !== undefined) {
         rows.push(row);
         bytes += row.key.length + row.value.length;
+        if (rows.length >= addRowsMin && this.#ports.hasTime?.() === false) break;
         continue;
       }
 

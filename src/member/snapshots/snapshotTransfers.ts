@@ -322,7 +322,8 @@ export class SnapshotTransfers {
     const send = (message: ResponseMessage): void => this.#send(from, message);
     const state = this.#context.state.newArrivingState();
     const { stepRows } = this.#context.settings.thresholds;
-    const ports = { from, offer, incoming, state, send, wake, clock, stepRows };
+    const { hasTime } = this.#context.scheduler;
+    const ports = { from, offer, incoming, state, send, wake, clock, stepRows, hasTime };
     this.#receiver = new SnapshotReceiver(ports);
     this.#job.start();
     log.info("receiving a snapshot", { from, index: offer.meta.index });

@@ -17,7 +17,7 @@ const firstPart = 0.25;
 const pauseMs = 10_000;
 const pauseGrowthShare = 0.02;
 const samplesPerMinimum = 20;
-const keysPerStep = 1_024;
+const keysPerStep = 256;
 
 export interface EarlyCompactorParts {
   readonly quota: Quota;
@@ -124,7 +124,8 @@ export class EarlyCompactor {
     const { store } = this.#context.state.current;
     for (const quota of this.#fullPrefixes.filter((one) => this.#needsSearch(one))) {
       const epoch = quota.staleEpoch;
-      const revisionMin = yield* store.quotas.firstObsolete(quota, keysPerStep);
+      const search = store.quotas.firstObsolete(quota, keysPerStep);
+      const revisionMin = yield* this.#context.scheduler.fill(search);
       this.#searched.set(quota, { epoch, revisionMin });
     }
   }

@@ -10,8 +10,6 @@ import type { Completion, KeySpaceHash } from "../service.ts";
 import type { Operation } from "./operations.ts";
 import type { StoreLocks } from "./storeLocks.ts";
 
-/** Rows or keys per step; this takes well below a millisecond. */
-const stepRowsDefault = 256;
 /** At most this many hashes wait; further ones are rejected. */
 const hashesMax = 64;
 /** Steps pause, since all members finish a large deletion at once, perhaps on shared processors. */
@@ -33,7 +31,6 @@ interface HashRequest {
 export class HistoryTasks {
   readonly #context: MemberContext;
   readonly #locks: StoreLocks;
-  readonly #stepRows: number;
   readonly #settling: Job;
   readonly #sweeping: Job;
   readonly #hashing: Job;
@@ -44,10 +41,9 @@ export class HistoryTasks {
   #heldTicks = 0;
 
   constructor(context: MemberContext, locks: StoreLocks) {
-    const { settings, scheduler, state } = context;
+    const { scheduler, state } = context;
     this.#context = context;
     this.#locks = locks;
-    this.#stepRows = settings.thresholds.stepRows ?? stepRowsDefault;
 
     this.#settling = scheduler.job(() => this.#settle());
     this.#sweeping = scheduler.job(() => this.#sweep());
@@ -152,7 +148,7 @@ export class HistoryTasks {
   }
 
   *#sweep(): Task {
-    const { ports, counters } = this.#context;
+    const { ports, counters, scheduler } = this.#context;
     const { clock } = ports;
     const startMs = clock.nowMs();
 
@@ -161,7 +157,7 @@ export class HistoryTasks {
 
       const stepStartMs = clock.nowMs();
       if (this.#store.sweepProgress === undefined) this.#passStartMs = stepStartMs;
-      const hasMore = this.#store.sweep(this.#stepRows);
+      const hasMore = scheduler.repeat((rowsMax) => this.#store.sweep(rowsMax));
       if (hasMore || steps === 0) {
         const pauseMs = clock.nowMs() - stepStartMs;
         counters.compactionPauseMs.observe(pauseMs);
@@ -175,13 +171,14 @@ export class HistoryTasks {
   }
 
   *#hash(): Task {
-    const { ports, counters } = this.#context;
+    const { ports, counters, scheduler } = this.#context;
     const { clock } = ports;
 
     for (let request = this.#hashes[0]; request !== undefined; request = this.#hashes[0]) {
-      const result = request.run.step(this.#stepRows);
+      const { run } = request;
+      const result = scheduler.untilResult((rowsMax) => run.step(rowsMax));
       if (result !== undefined) {
-        request.run.end();
+        run.end();
         this.#hashes.shift();
         counters.hashSec.observe((clock.nowMs() - request.startMs) / 1000);
         request.completion.onResult({ ...result, revision: this.#store.revision });

@@ -8,7 +8,7 @@ import type { Task } from "../../base/task.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { countQuota, type QuotaCount, quotaCounts } from "../../state/config/quotaCounts.ts";
 import type { PrefixQuota } from "../../state/mvcc/prefixQuotas.ts";
-import { defaultReadBounds } from "../../state/read/readBounds.ts";
+import { defaultReadBounds, shortenStep } from "../../state/read/readBounds.ts";
 import type { MemberContext } from "../context.ts";
 import type { Job } from "../scheduler.ts";
 
@@ -83,12 +83,14 @@ export class QuotaCounter {
     const { settings, limits, state, scheduler } = this.#context;
     const { store } = state.current;
     const { step } = settings.thresholds.readBounds ?? defaultReadBounds;
-    const bounds = { ...step, batchRows: limits.scanRows };
+    const bounds = { ...shortenStep(step), batchRows: limits.scanRows };
     const uncounted = store.quotas.all.filter(({ isCounted }) => !isCounted);
 
     for (const group of groupBySize(uncounted)) {
       const counts: QuotaCount[] = [];
-      for (const quota of group) counts.push(yield* countQuota(store, quota, bounds));
+      for (const quota of group) {
+        counts.push(yield* scheduler.fill(countQuota(store, quota, bounds)));
+      }
 
       // A prefix may use its space again only when the compacted rows have left the store.
       const { compactedRevision } = store;

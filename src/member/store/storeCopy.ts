@@ -24,6 +24,8 @@ import type { StoreLocks } from "./storeLocks.ts";
 /** Limits of one batch for the new store, and thus of the rows read per turn. */
 export const copyRowsMax = 1_024;
 const copyBytesMax = 1 << 20;
+/** Several short steps read one batch, since each commit is costly. It is this much smaller. */
+const shortBatchDivisor = 2;
 /**
  * The limit on changed keys that await a second look-up. At it, the copy restarts or writes pause.
  */
@@ -137,8 +139,7 @@ export class StoreCopy {
     let bytes = 0;
     this.#isMeasuring = true;
     while (this.#tableIndex < tables.length && this.#rowsLeft >= 0) {
-      while (this.#wantsRows()) yield;
-      bytes += sumPutBytes(this.#readNext(buffer));
+      bytes += sumPutBytes(yield* this.#readBatch(buffer));
       yield;
     }
 
@@ -171,9 +172,8 @@ export class StoreCopy {
     while (this.#tableIndex < tables.length) {
       // After the rows that existed at the start, new ones may be written as fast as they are read.
       if (this.#rowsLeft < 0 || this.#isFull) locks.exclude("sweep", "write");
-      while (this.#wantsRows()) yield;
 
-      const batch = this.#readNext(reading);
+      const batch = yield* this.#readBatch(reading);
       const error = written && (yield* written);
       if (error !== undefined) return error;
 
@@ -280,11 +280,28 @@ export class StoreCopy {
     return this.#readAhead?.want(key ?? lowestKey) === true;
   }
 
-  #readNext(buffer: RowBuffer): EngineBatch {
-    const { scheduler, engine } = this.#parts;
+  *#readBatch(buffer: RowBuffer): Task<EngineBatch> {
+    const { scheduler } = this.#parts;
     const rows: TableRow[] = [];
     let bytes = 0;
     buffer.clear();
+
+    for (;;) {
+      while (this.#wantsRows()) yield;
+      bytes = this.#readRows(buffer, rows, bytes);
+
+      const filled = Math.max(rows.length / copyRowsMax, bytes / copyBytesMax);
+      const isEnough = !scheduler.isShort || filled >= 1 / shortBatchDivisor;
+      if (isEnough || this.#tableIndex >= tables.length) return { puts: rows, deletes: [] };
+      yield;
+    }
+  }
+
+  /** Adds the rows of one step to `rows`. @returns their total size. */
+  #readRows(buffer: RowBuffer, rows: TableRow[], bytesBefore: number): number {
+    const { scheduler, engine } = this.#parts;
+    const countBefore = rows.length;
+    let bytes = bytesBefore;
     const isFull = (): boolean =>
       rows.length >= copyRowsMax || bytes >= copyBytesMax || !scheduler.hasTime();
 
@@ -296,7 +313,9 @@ export class StoreCopy {
       const from = last ?? lowestKey;
       let isBatchFull = false;
       engine.scan({ table, from, isBulk: true }, (key, value) => {
-        if (rows.length === 0 && last !== undefined && compareBytes(key, last) === 0) return true;
+        const isFirst = rows.length === countBefore;
+        if (isFirst && last !== undefined && compareBytes(key, last) === 0) return true;
+
         rows.push({ table, key: buffer.copy(key), value: buffer.copy(value) });
         bytes += key.length + value.length;
         isBatchFull = isFull();
@@ -308,8 +327,8 @@ export class StoreCopy {
       if (isBatchFull) break;
     }
 
-    this.#rowsLeft -= rows.length;
-    return { puts: rows, deletes: [] };
+    this.#rowsLeft -= rows.length - countBefore;
+    return bytes;
   }
 
   #takeChanged(): EngineBatch {
@@ -324,7 +343,10 @@ export class StoreCopy {
       else puts.push({ table, key, value });
 
       bytes += key.length + (value?.length ?? 0);
-      if (puts.length + deletes.length >= copyRowsMax || bytes >= copyBytesMax) break;
+      const rowCount = puts.length + deletes.length;
+      const filled = Math.max(rowCount / copyRowsMax, bytes / copyBytesMax);
+      const isLate = filled >= 1 / shortBatchDivisor && !this.#parts.scheduler.hasTime();
+      if (filled >= 1 || isLate) break;
     }
     return { puts, deletes };
   }

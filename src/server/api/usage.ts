@@ -14,7 +14,7 @@ import {
   type UsageRequest,
   usageRequestProblem,
 } from "../../protocol/usage/report.ts";
-import { defaultReadBounds } from "../../state/read/readBounds.ts";
+import { defaultReadBounds, shortenStep } from "../../state/read/readBounds.ts";
 import { ReadTask } from "../../state/read/readTask.ts";
 import type { StreamCall, StreamHandler } from "./call.ts";
 import { readableQuotas } from "./config.ts";
@@ -85,7 +85,7 @@ function scanTask(member: MemberService, request: UsageRequest): ReadTask<UsageR
   let checked = { revision: member.auth.revision, isEnabled: member.auth.isEnabled };
   return new ReadTask(
     function* (store) {
-      const bounds = { ...defaultReadBounds.step, batchRows: member.limits.scanRows };
+      const bounds = { ...shortenStep(defaultReadBounds.step), batchRows: member.limits.scanRows };
       const lists = yield* store.read.usage(request, bounds).run(ranges);
       const quotas = readableQuotas(member).filter(
         ({ prefix }) => prefix.startsWith(request.prefix) || request.prefix.startsWith(prefix),

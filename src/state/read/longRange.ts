@@ -21,6 +21,9 @@ export interface LongReadLimits {
   readonly bounds: ReadBounds;
 }
 
+/** With `shouldYield`, a range is read at once only if it is this much shorter than usual. */
+const yieldingDivisor = 8;
+
 export type LongRange = ReadTask<LongRangeOutcome>;
 
 /** @throws {EtcdError} for a compacted or future revision, or a response that is too large. */
@@ -61,13 +64,13 @@ export function* readRange(
   request: RangeRequest,
   { revision, bounds, size, progress }: RangeContext,
 ): Task<LongRangeOutcome> {
-  const { step, keptBytesMax = Infinity, sortBytesMax = Infinity } = bounds;
+  const { keptBytesMax = Infinity, sortBytesMax = Infinity } = bounds;
   const source = store.read.source(request, request.revision > 0 ? request.revision : revision);
   const steps = source.open();
   const rows = new ResponseRows(source);
 
   for (;;) {
-    rows.measure(steps, step, size);
+    rows.measure(steps, bounds.step, size);
     size.expect(steps.waitingBytes);
     if (rows.sortBytes > sortBytesMax) throw errSortTooLarge(sortBytesMax);
     if (size.bytes > keptBytesMax) {
@@ -99,7 +102,9 @@ export function beginRange(
   const keys = keysToScan(store, request);
   // Only the steps can ask for rows that are selected by sorting.
   const isLong =
-    keys >= bounds.singleStepKeysMax || (isSorted(request) && store.read.mayWait(request));
+    keys >= bounds.singleStepKeysMax ||
+    (keys > bounds.singleStepKeysMax / yieldingDivisor && bounds.shouldYield?.() === true) ||
+    (isSorted(request) && store.read.mayWait(request));
   if (isLong) return startLongRange(store, request, parts, keys);
 
   try {

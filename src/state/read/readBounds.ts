@@ -13,7 +13,10 @@ export interface ReadBounds {
   readonly singleStepKeysMax: number;
   /** A read that exceeds this starts again in steps. */
   readonly singleStepBytesMax: number;
+  /** It may change between the steps of a read. */
   readonly step: StepBounds;
+  /** Whether writes would wait behind a range of some hundred keys, so that it should take steps. */
+  readonly shouldYield?: () => boolean;
   /**
    * The rows of a longer response are measured and dropped; see responseRows.ts. Default: no limit.
    */
@@ -28,6 +31,18 @@ export const defaultReadBounds: ReadBounds = {
   singleStepBytesMax: 2 * partBytesMin,
   step: { keys: 1_024, rows: 256, bytes: partBytesMin },
 };
+
+/** How many short steps do the work of an ordinary one. */
+export const shortStepsPerStep = 4;
+
+/** The bounds of a step while other requests need the member. */
+export function shortenStep({ keys, rows, bytes }: StepBounds): StepBounds {
+  return {
+    keys: Math.ceil(keys / shortStepsPerStep),
+    rows: Math.ceil(rows / shortStepsPerStep),
+    bytes: Math.ceil(bytes / shortStepsPerStep),
+  };
+}
 
 /** Measures a read that is tried at once, for a response of at most `bytesMax`. */
 export const beginReadAttempt = (

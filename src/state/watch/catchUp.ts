@@ -149,12 +149,13 @@ export class CatchUp {
   }
 
   /** Serves some watchers from the index, and takes one step in the history. */
-  round(store: Store): void {
+  round(store: Store, hasTime: () => boolean = () => true): void {
     for (let cost = 0; cost < roundRowsMax; ) {
       const stream = this.#indexQueue.shift();
       if (stream === undefined) break;
       cost += this.#takeIndexTurn(store, stream);
       if (this.#fetching.at(-1) !== stream) this.#endTurn(stream);
+      if (!hasTime()) break;
     }
     for (const stream of this.#fetching.splice(0)) this.#endTurn(stream);
 

@@ -198,12 +198,12 @@ export class WatchHub implements WatchStreamHost {
    * Sends the turn's changes and reads a bounded piece of history.
    * @returns true if there is more to do now.
    */
-  turn(): boolean {
+  turn(hasTime?: () => boolean): boolean {
     this.deliver();
     if (!this.isCatchingUp) return false;
 
     this.#deliveries.round();
-    this.#catchUp.round(this.#store);
+    this.#catchUp.round(this.#store, hasTime);
     this.#deferrals.update(this.#store);
     return this.isCatchingUp;
   }

@@ -5,7 +5,11 @@ import { RowFetches } from "../../../src/member/reads/rowFetches.ts";
 
 export const newReads = (options: Partial<ConstructorParameters<typeof Reads>[0]> = {}): Reads =>
   new Reads({
-    fetches: new RowFetches(() => ({ takeWanted: () => undefined, fetch: () => {} })),
+    fetches: new RowFetches(() => ({
+      hasWanted: false,
+      takeWanted: () => undefined,
+      fetch: () => {},
+    })),
     requestTurn: () => {},
     incarnation: 0,
     waitTicksMax: 70,

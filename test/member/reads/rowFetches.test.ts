@@ -10,6 +10,7 @@ test("in a full queue, a request gets only its first rows fetched, and still end
   let fetchedRows = 0;
   let ended = 0;
   const fetches = new RowFetches(() => ({
+    hasWanted: false,
     takeWanted: () => ({ keys: new Uint8Array(wantedRows * revisionKeyBytes), runs: [] }),
     fetch: (keys, done) => {
       fetchedRows += keys.length / revisionKeyBytes;

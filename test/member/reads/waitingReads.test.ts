@@ -59,6 +59,7 @@ test("the reserve for further clients ends at one and a half times the limit", (
 test("a read that waits for the disk is rejected with all others, and is not served afterwards", () => {
   const pending: (() => void)[] = [];
   const fetches = new RowFetches(() => ({
+    hasWanted: false,
     takeWanted: () => ({ keys: new Uint8Array(revisionKeyBytes), runs: [] }),
     fetch: (_keys, done) => void pending.push(done),
   }));

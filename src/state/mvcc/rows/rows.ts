@@ -132,11 +132,16 @@ export class Rows {
     return ahead.want(this.#key);
   }
 
+  /** Whether `takeWanted` would return something. */
+  get hasWanted(): boolean {
+    return this.#wanted.length > 0 || this.#wantedRuns.length > 0;
+  }
+
   /** @returns what was asked for since the last call, if anything. */
   takeWanted(): Wanted | undefined {
     const wanted = this.#wanted;
     const runs = this.#wantedRuns;
-    if (wanted.length === 0 && runs.length === 0) return undefined;
+    if (!this.hasWanted) return undefined;
     this.#wanted = [];
     this.#wantedRuns = [];
 
