@@ -25,6 +25,7 @@ const releases = [
 for (let seed = first; seed <= last; seed++) {
   const { etcd, reason, changesMembers } = releases[seed % releases.length] ?? {};
   const skip = !etcd && reason;
+
   test(`a conversion under load keeps every acknowledged write: seed ${seed}`, {
     skip,
   }, async (t) => {
@@ -43,6 +44,7 @@ for (let seed = first; seed <= last; seed++) {
       hasLearner: random.oneIn(3),
     };
     t.diagnostic(`etcd ${etcd.version} ${flags.join(" ")} ${JSON.stringify(layout)}`);
+
     const options = { ...layout, etcd: etcd.path, flags: () => flags };
     const isChanged = changesMembers || random.oneIn(4);
     await using cluster = await MixedCluster.start({ ...options, hasLearner: false });
@@ -55,6 +57,7 @@ for (let seed = first; seed <= last; seed++) {
       for (const host of [moved, added]) await cluster.move(host);
     }
     if (layout.hasLearner) await cluster.add(options, { isLearner: true });
+
     const identity = await identityAt(cluster.voters[0]);
     const load = new RecordedLoad(cluster.voters);
     try {
@@ -62,6 +65,7 @@ for (let seed = first; seed <= last; seed++) {
     } finally {
       await load[Symbol.asyncDispose]();
     }
+
     assert.equal(new Set(load.revisions).size, load.revisions.length, "two puts have one revision");
     for (const host of cluster.voters) await assertWrites(host, load);
     for (const host of cluster.voters) assert.deepEqual(await identityAt(host), identity);
@@ -81,12 +85,14 @@ interface Run {
  */
 async function convertAll(cluster: MixedCluster, { load, random, log }: Run): Promise<void> {
   await load.progress(60);
+
   for (;;) {
     const pending = cluster.hosts.filter(
       ({ program, isRemoved }) => program === "etcd" && !isRemoved,
     );
     const host = pending[random.integer(Math.max(1, pending.length))];
     if (host === undefined) return;
+
     if (!host.isRunning) {
       log(`convert ${host.name}`);
       host.start("quorlet");
@@ -123,10 +129,12 @@ async function assertWrites(host: Host, load: RecordedLoad): Promise<void> {
   const found = new Map(
     rowsOf(kvs).map((kv) => [`${kv.value}`, `${kv.mod_revision} ${kv.lease ?? 0}`]),
   );
+
   for (const [key, wanted] of load.keys) {
     assert.equal(found.get(key), wanted, `${key} at ${host.name}`);
   }
   for (const key of load.deleted) assert.ok(!found.has(key), `${key} at ${host.name}`);
+
   const users = new Set(rowsOf((await host.call("Auth/UserList")).users).map(String));
   for (const user of load.users) assert.ok(users.has(user), `user ${user} at ${host.name}`);
 }
@@ -145,6 +153,7 @@ async function assertEqualData({ hosts, voters }: MixedCluster): Promise<void> {
     );
   }
   assert.equal(hashes.size, 1);
+
   for (const host of hosts.filter(({ isRemoved }) => !isRemoved)) {
     await host.call("KV/Range", { key: Buffer.of(1), revision, serializable: true });
     assert.doesNotMatch(host.child.output, /differs|inconsistency|contradict/);

@@ -58,6 +58,7 @@ async function assertExplainsWait(waiting: Host, other: Host): Promise<void> {
     assert.equal(response.status, /livez|metrics/.test(path) ? 200 : 503, path);
     if (!response.ok) assert.match(text, reason);
   }
+
   for (const { endpoint } of [waiting, other]) {
     const args = ["doctor", `--endpoints=${endpoint}`, "--command-timeout=60s"];
     const { stdout, code } = await ownCtl({ tool: "quorlet", args });
@@ -71,16 +72,19 @@ test("a converted minority serves nothing, and can return to etcd", options, asy
   await using cluster = await MixedCluster.start(layout);
   const [a, b] = threeOf(cluster);
   await put(a, "before");
+
   await convert(a);
   await a.says(/"waiting-for":"m[23], m[23]".*serving no clients until 2 of the 3 voters/);
   await a.says(/the peer still runs etcd/);
   await assertExplainsWait(a, b);
+
   using early = new UserSession(a.endpoint);
   const read = early.call("KV/Range", { key: Buffer.from("after"), serializable: true });
   const body = JSON.stringify({ key: btoa("after"), serializable: true });
   const json = fetch(`http://${a.endpoint}/v3/kv/range`, { method: "POST", body });
   await put(b, "after");
   await convert(b);
+
   assert.match(await (await json).text(), /"count":"1"/);
   assert.equal(`${(await read).count}`, "1", "the read has waited until the member caught up");
 
@@ -88,9 +92,11 @@ test("a converted minority serves nothing, and can return to etcd", options, asy
   const [first, second] = threeOf(other);
   await convert(first);
   await put(second, "meanwhile");
+
   await first.child.stop();
   first.start("etcd");
   await assertFails(first, /member\/snap/);
+
   await revert(first);
   assert.equal(await keysAt(first), "meanwhile");
 });
@@ -102,17 +108,21 @@ test("a write that only a deposed leader has is replaced", options, async () => 
   const deposed = cluster.hosts[ids.findIndex((id) => `${id}` === `${leader}`)];
   const [b, c] = cluster.hosts.filter((host) => host !== deposed);
   assert.ok(deposed && b && c);
+
   using session = new UserSession(deposed.endpoint);
   await session.put("before");
   await Promise.all([b.child.kill9(), c.child.kill9()]);
   // More entries than the others will have.
   const lost = Array.from({ length: 20 }, (_, i) => session.put(`lost${i}`).catch(() => {}));
   await deposed.says(/stepped down to follower/);
+
   await convert(deposed);
   await Promise.all(lost);
+
   for (const host of [b, c]) host.start("etcd");
   await put(b, "kept");
   await convert(b);
+
   assert.equal(await keysAt(deposed), "before kept");
 });
 
@@ -122,17 +132,21 @@ test("members that etcd has replaced meanwhile are followed", options, async () 
   const [via] = rest;
   assert.ok(removed && behind && via);
   const ID = await removed.id();
+
   await convert(removed, behind);
   await via.call("Cluster/MemberRemove", { ID });
   removed.isRemoved = true;
   const added = await cluster.add(layout, { isLearner: true });
   await put(via, "after");
+
   for (const host of [...rest, added]) {
     await host.call("KV/Range", { key: Buffer.of(1), revision: 2, serializable: true });
   }
   await convert(added, ...rest);
+
   assert.equal(await keysAt(behind), "after");
   await assertFails(removed, /it was removed.*snapshot save.*and replace it/);
+
   await via.call("Cluster/MemberPromote", { ID: await added.id() });
   assert.equal(await keysAt(added), "after");
 
@@ -143,18 +157,22 @@ test("members that etcd has replaced meanwhile are followed", options, async () 
 test("histories that continued with both programs are never merged", options, async () => {
   await using cluster = await MixedCluster.start(layout);
   const [a, b, c] = threeOf(cluster);
+
   await convert(a, b);
   await put(a, "quorlet");
+
   await a.child.kill9();
   fs.renameSync(join(a.dataDir, "member"), join(a.dataDir, "converted"));
   fs.renameSync(join(a.dataDir, "member.etcd"), join(a.dataDir, "member"));
   a.start("etcd");
   await put(c, "etcd");
+
   await c.child.stop();
   await a.child.kill9();
   fs.rmSync(join(a.dataDir, "member"), { recursive: true });
   fs.renameSync(join(a.dataDir, "converted"), join(a.dataDir, "member"));
   a.start("quorlet");
+
   await convert(c);
   await assertFails(c, /etcd has run on it after the others were converted/);
   assert.equal(await keysAt(b), "quorlet");
@@ -168,14 +186,18 @@ test("a conversion that cannot proceed changes nothing", options, async (t) => {
   const visible = (): string[] =>
     fs.readdirSync(dataDir).filter((name) => name !== ".quorlet.lock");
   await put(host, "kept");
+
   await assert.rejects(convertEtcd(host), /in use by a running etcd: stop it first/);
   await host.child.stop();
+
   host.start("quorlet", []);
   await assertFails(host, new RegExp(`add --from-etcd=${dataDir}`));
+
   const statfs = t.mock.method(fsPromises, "statfs", async () => ({ bavail: 1, bsize: 4_096 }));
   await assert.rejects(convertEtcd(host), /less than 32 MiB/);
   statfs.mock.restore();
   assert.deepEqual(visible(), ["member"]);
+
   host.start("etcd");
   assert.equal(await keysAt(host), "kept");
   await host.child.stop();
@@ -184,6 +206,7 @@ test("a conversion that cannot proceed changes nothing", options, async (t) => {
   fs.mkdirSync(join(dataDir, "member.etcd/earlier"), { recursive: true });
   await convertEtcd(host);
   assert.deepEqual(fs.readdirSync(join(dataDir, "member.etcd.2")), ["earlier"]);
+
   fs.mkdirSync(join(dataDir, ".importing"));
   fs.renameSync(join(dataDir, "member"), join(dataDir, ".importing/member"));
   host.start("quorlet");
@@ -194,6 +217,7 @@ test("a conversion that cannot proceed changes nothing", options, async (t) => {
   fs.rmSync(dataDir, { recursive: true });
   fs.mkdirSync(dataDir);
   host.start("quorlet");
+
   await assertFails(host, /contains no data of etcd or Quorlet/);
   assert.deepEqual(fs.readdirSync(dataDir), []);
 });
@@ -213,10 +237,13 @@ test("users, leases and a separate log directory are converted", options, async 
   await ann.logIn("ann");
   await assert.rejects(ann.put("b"), /permission denied/);
   const wanted = await contentOf(a.endpoint);
+
   await convert(...cluster.hosts);
   for (const host of cluster.hosts) await host.says(ready);
+
   for (const { endpoint } of cluster.hosts) assert.deepEqual(await contentOf(endpoint), wanted);
   assert.ok(fs.readdirSync(join(walDirOf(a), ".etcd")).some((name) => name.endsWith(".wal")));
+
   await a.child.stop();
   a.start("quorlet");
   await a.says(ready);
@@ -235,11 +262,13 @@ test(
     await using cluster = await MixedCluster.start({ ...layout, voters: 1, flags: slow });
     const [host] = cluster.hosts;
     assert.ok(host);
+
     using ann = new UserSession(host.endpoint);
     await ann.enableUsers();
     await ann.logIn("ann");
     const success = [{ request_put: { key: Buffer.from("b") } }];
     await assert.rejects(ann.call("KV/Txn", { success }), /permission denied/);
+
     await host.child.kill9();
     await assert.rejects(convertEtcd(host), /some releases of etcd permit.*start etcd on it again/);
 
@@ -250,17 +279,23 @@ test(
     await root.logIn("root");
     await root.put("any");
     await host.child.stop();
+
     host.start("etcd");
     await host.says(/serving client traffic/);
     using before = new UserSession(host.endpoint);
     await before.logIn("root");
     const { TTL } = await before.call("Lease/LeaseGrant", { ID: 7, TTL: 1 });
+
     await convert(host);
     await host.says(ready);
+
     using after = new UserSession(host.endpoint);
     await after.logIn("root");
     const { grantedTTL } = await after.call("Lease/LeaseTimeToLive", { ID: 7 });
-    assert.deepEqual([`${TTL}`, `${grantedTTL}`], ["4", "4"]);
+    assert.deepEqual(
+      { byEtcd: `${TTL}`, byQuorlet: `${grantedTTL}` },
+      { byEtcd: "4", byQuorlet: "4" },
+    );
   },
 );
 
@@ -276,6 +311,7 @@ test("a database that a killed etcd has received but not installed is used", opt
   const outdated = fs.readFileSync(at("db"));
   for (const key of ["a", "b", "c", "d"]) await put(host, key);
   await host.child.stop();
+
   const newest = fs
     .readdirSync(at(""))
     .filter((name) => name.endsWith(".snap"))
@@ -283,6 +319,7 @@ test("a database that a killed etcd has received but not installed is used", opt
     .at(-1);
   fs.renameSync(at("db"), at(`${newest?.slice(17)}.db`));
   fs.writeFileSync(at("db"), outdated);
+
   await convert(host);
   assert.equal(await keysAt(host), "a b c d");
 });
@@ -292,6 +329,7 @@ test("an import into another directory warns if the flags omit members", options
   const [first] = cluster.hosts;
   assert.ok(first);
   await first.child.stop();
+
   first.start("quorlet", [`--from-etcd=${first.dataDir}`, `--data-dir=${first.dataDir}.new`]);
   await first.says(/lists 2 members, but the new cluster gets 1/);
   await first.says(ready);

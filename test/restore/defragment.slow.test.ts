@@ -27,12 +27,14 @@ for (const engine of engines) {
     const root = stateDirectory(dataDir);
     const member = readdirSync(root).find((name) => name.startsWith("member-")) ?? "";
     const file = join(root, member, "store/data.mdb");
+
     using before = new UserSession(server.endpoint);
     for (let i = 0; i < 8; i++) await before.put("a", { value: Buffer.alloc(500_000, i) });
     // The first compaction waits until the rows are in the store.
     for (const revision of [2, 9]) await before.call("KV/Compact", { revision, physical: true });
     await before.put("last");
     const { hash } = await before.call("Maintenance/HashKV");
+
     assert.match(await defrag(), /^1 .*Failed to defragment etcd data\[.*is in use by/);
     await server.kill();
 
@@ -41,6 +43,7 @@ for (const engine of engines) {
     assert.match(await defrag(), /^0 defragmented m1: from /);
     assert.ok(statSync(file).size < size / 4);
     assert.equal(statSync(file).uid, statSync(dirname(file)).uid);
+
     using after = new UserSession((await server.run()).endpoint);
     await after.call("KV/Range", { key: Buffer.from("last") });
     assert.equal((await after.call("Maintenance/HashKV")).hash, hash);
@@ -50,6 +53,7 @@ for (const engine of engines) {
     writeFileSync(file, damaged);
     assert.match(await defrag(), /^1 .*data\.mdb is damaged/);
     assert.ok(readFileSync(file).equals(damaged));
+
     assert.match(await defrag(`${dataDir}.none`), /^1 .*it contains no member data/);
     assert.ok(!existsSync(`${dataDir}.none`));
   });

@@ -17,7 +17,8 @@ import {
 import { type Host, MixedCluster } from "./mixedCluster.ts";
 import { UserSession } from "./movedCluster.ts";
 
-const [etcd = "", debianEtcd = ""] = [findEtcd()?.path, findDebianEtcd()?.path];
+const etcd = findEtcd()?.path ?? "";
+const debianEtcd = findDebianEtcd()?.path ?? "";
 const options = { skip: etcd === "" && noEtcdReason };
 
 async function single(program: string, ...flags: string[]): Promise<[MixedCluster, Host]> {
@@ -45,7 +46,8 @@ test("an updated peer URL is read from a snapshot, or from the log if the snapsh
   await cluster.move(host);
   for (const key of "abcdefgh") await host.call("KV/Put", { key: Buffer.from(key) });
   await host.child.stop();
-  const convertCopy = async (damagedCount: number, hasLog = true): Promise<unknown> => {
+
+  const convertCopy = async (damagedCount: number, { hasLog = true } = {}): Promise<unknown> => {
     const dataDir = fs.mkdtempSync(host.dataDir);
     for (const folder of ["member/snap", "member/wal"]) {
       fs.mkdirSync(join(dataDir, folder), { recursive: true });
@@ -54,18 +56,24 @@ test("an updated peer URL is read from a snapshot, or from the log if the snapsh
         fs.linkSync(join(host.dataDir, folder, name), join(dataDir, folder, kept));
       }
     }
+
     const snapshots = snapshotsIn(join(dataDir, "member/snap")).toReversed();
     assert.ok(snapshots.length > 1);
     for (const { file } of snapshots.slice(0, damagedCount)) {
       fs.rmSync(file);
       fs.writeFileSync(file, "damaged");
     }
+
     await convertEtcd({ dataDir, name: host.name });
     const state = await inspectDataDir(dataDir);
     return state.kind === "ours" && state.marker.peers?.[0]?.peerUrls;
   };
+
   for (const count of [0, 1, Infinity]) assert.deepEqual(await convertCopy(count), [host.peerUrl]);
-  await assert.rejects(convertCopy(Infinity, false), /\.snap is damaged, so remove this member/);
+  await assert.rejects(
+    convertCopy(Infinity, { hasLog: false }),
+    /\.snap is damaged, so remove this member/,
+  );
 });
 
 test("a conversion whose data outgrow the quota names the quota it needs", options, async () => {
@@ -80,6 +88,7 @@ test("a conversion whose data outgrow the quota names the quota it needs", optio
   await host.call("Maintenance/Defragment");
   const quotaBytes = Number((await host.call("Maintenance/Status")).dbSize) + 100_000;
   await host.child.stop();
+
   host.start("quorlet", [`--from-etcd=${host.dataDir}`, `--quota-backend-bytes=${quotaBytes}`]);
   const advice = /set --quota-backend-bytes to (\d+) or more/;
   assert.notEqual(await host.child.ended({ timeoutMs: 120_000 }), "ended with 0");
@@ -90,10 +99,12 @@ test("a conversion whose data outgrow the quota names the quota it needs", optio
   host.start("etcd");
   await host.call("KV/Put", { key: Buffer.from("etcd") });
   await host.child.stop();
+
   // With this quota, etcd would be full too.
   const copy = { name: host.name, dataDir: `${host.dataDir}.copy`, quotaBytes: 100_000 };
   fs.cpSync(host.dataDir, copy.dataDir, { recursive: true });
   await convertEtcd(copy);
+
   host.start("quorlet", [`--from-etcd=${host.dataDir}`, `--quota-backend-bytes=${needed}`]);
   await host.call("KV/Put", { key: Buffer.from("quorlet") });
 });
@@ -128,6 +139,7 @@ for (const [request, send] of Object.entries(replays)) {
       await host.child.kill9();
       fs.writeFileSync(database, early);
     };
+
     using before = new UserSession(host.endpoint);
     await before.call("Auth/RoleAdd", { name: "r" });
     for (const type of [0, 2]) await grant(before, "b", type);
@@ -139,6 +151,7 @@ for (const [request, send] of Object.entries(replays)) {
     using root = new UserSession(host.endpoint);
     await send(root);
     await killEarly();
+
     await assert.rejects(convertEtcd(host), new RegExp(`outcome of ${request}: start etcd`));
     assert.match(await importLines(host), new RegExp(`the log has ${request}`));
 

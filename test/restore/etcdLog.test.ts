@@ -24,7 +24,9 @@ const entry = (index: number, term = 1, text = `${index}@${term}`): Written => [
   EtcdRecordType.entry,
   messageOf([0, term, index], Buffer.from(text)),
 ];
+
 const commit = (index: number): Written => [EtcdRecordType.state, messageOf([1, 1, index])];
+
 const snapshot = (index: number, term: number): Written => [
   EtcdRecordType.snapshot,
   messageOf([index, term]),
@@ -78,6 +80,7 @@ test("a torn last record ends the log, and other corruption is rejected", () => 
   const long = (): Buffer => fileOf(entry(1), entry(2, 1, "x".repeat(2000)));
   assert.equal(requestsAfter(0, { 0: long().fill(0, 1024, 1536) }), "1@1");
   assert.equal(requestsAfter(0, { 0: long().subarray(0, 1024) }), "1@1");
+
   const damaged = /its log is damaged: byte \d+ of/;
   assert.throws(() => requestsAfter(0, { 0: long().fill(1, 1024, 1025) }), damaged);
   assert.throws(() => requestsAfter(0, { 0: long().fill(0, 1024), 3: fileOf() }), damaged);

@@ -11,6 +11,7 @@ const addVoter = 0;
 const remove = 1;
 const update = 2;
 const addLearner = 3;
+
 const json = (peerURLs?: readonly string[]): Buffer => Buffer.from(JSON.stringify({ peerURLs }));
 
 const described = (id: number, url = `${id}`): MemberAttributes =>
@@ -46,6 +47,7 @@ const textOf = ({ present, learners }: EtcdMembers): string =>
 
 test("the log decides who is a member, and the database which changes etcd has accepted", () => {
   const members = membersWith([1, 2, 3, 4, 9]);
+
   for (const stored of [
     change(addLearner, 3, ["3"]),
     change(addVoter, 3),
@@ -55,12 +57,14 @@ test("the log decides who is a member, and the database which changes etcd has a
   ]) {
     assert.ok(members.apply(stored, { isStored: true }));
   }
+
   assert.equal(textOf(members), "1=1; 3=3; 4=4 (learner)");
   assert.deepEqual(members.removed, [2n]);
 });
 
 test("changes that the database lacks are validated as in etcd", () => {
   const members = membersWith([1, 2]);
+
   for (const missing of [
     change(addVoter, 3, ["1"]),
     change(update, 1, ["1", "more"]),
@@ -70,12 +74,14 @@ test("changes that the database lacks are validated as in etcd", () => {
   ]) {
     assert.ok(members.apply(missing, { isStored: false }));
   }
+
   assert.equal(textOf(members), "1=1,more; 2=2; 4=4 (learner)");
   assert.equal(members.apply(change(addLearner, 5, ["5"]), { isStored: false }), false);
 });
 
 test("the snapshot and the log take precedence over the rows of the database", () => {
   const members = membersWith([1, 2, 3], [described(1, "moved"), described(2)]);
+
   for (const stored of [
     change(addLearner, 3, ["3"]),
     change(update, 3, ["1"]),
@@ -88,6 +94,7 @@ test("the snapshot and the log take precedence over the rows of the database", (
   ]) {
     assert.ok(members.apply(stored, { isStored: true }));
   }
+
   assert.equal(textOf(members), "1=moved; 2=4; 3=1");
 });
 
@@ -102,6 +109,7 @@ test("a member publishes its name and client URLs in a request of either version
   const value = JSON.stringify({ name: "one", clientURLs: ["a", "b"] });
   const attributes = message([2, message([1, "two"], [2, "c"], [2, "d"])]);
   const members = membersWith([1, 2]);
+
   for (const request of [
     message([2, "PUT"], [3, "/0/members/1/attributes"], [4, value]),
     // Field 1301, which begins with the member ID 2.
@@ -111,6 +119,7 @@ test("a member publishes its name and client URLs in a request of either version
     assert.ok(publication);
     members.publish(publication);
   }
+
   const texts = members.present.map(({ name, clientUrls }) => `${name} ${clientUrls}`);
   assert.deepEqual(texts, ["one a,b", "two c,d"]);
   assert.equal(publicationIn(message([2, "PUT"], [3, "/0/version"], [4, "3.5.0"])), undefined);

@@ -19,6 +19,7 @@ import { retryTransient } from "../support/turns.ts";
 const etcd = findEtcd();
 const client = findEtcdctls().at(0);
 const skip = etcd === undefined ? noEtcdReason : client === undefined && noEtcdctlReason;
+
 const run = promisify(execFile);
 const keyCount = scaled(2_000);
 const keysPerTxn = 100;
@@ -39,6 +40,7 @@ test("a new cluster restored from an etcd snapshot continues with its data", {
   await using source = await Etcd.start({ binary: etcd });
   const before = new Gateway(source.endpoints[0] ?? "");
   t.after(() => before.close());
+
   for (let from = 0; from < keyCount; from += keysPerTxn) {
     const success = Array.from({ length: keysPerTxn }, (_, i) => {
       return { request_put: { key: base64(`a/${from + i}`), value: base64(`${from}`) } };
@@ -54,6 +56,7 @@ test("a new cluster restored from an etcd snapshot continues with its data", {
     await run(process.execPath, [serverEntry, "utl", "snapshot", "restore", file, ...flags]);
   }
   await processes.runAll();
+
   await using theirs = await Etcd.start({ binary: etcd, snapshot: file });
   const other = new Gateway(theirs.endpoints[0] ?? "");
   t.after(() => other.close());
@@ -65,6 +68,7 @@ test("a new cluster restored from an etcd snapshot continues with its data", {
   t.after(() => {
     for (const member of members) member.close();
   });
+
   for (const member of members) {
     await retryTransient(async () => {
       assert.equal((await member.request("/v3/maintenance/alarm", {})).alarms, undefined);
@@ -101,6 +105,7 @@ test("a new cluster restored from an etcd snapshot continues with its data", {
   const copy = join(processes.folder, "back.db");
   await save(added.endpoint, copy);
   await using again = await Etcd.start({ binary: etcd, snapshot: copy });
+
   const { revision } = filled;
   const hashed = await hashOf(source, revision);
   assert.deepEqual(await hashOf(again, revision), hashed);

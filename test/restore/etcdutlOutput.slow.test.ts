@@ -30,6 +30,7 @@ test("an import keeps the IDs and the original, and resumes after a crash", { sk
   const at = (name: string): string => join(dataDir, name);
   await using etcd = await Etcd.start({ binary });
   await ownCtl({ args: [`--endpoints=${etcd.endpoints}`, "snapshot", "save", file] });
+
   const url = "http://127.0.0.1:2";
   const flags = `--name=b --initial-cluster=a=http://127.0.0.1:1,b=${url} --initial-advertise-peer-urls=${url} --initial-cluster-token=t`;
   const args = ["snapshot", "restore", file, "--data-dir", dataDir, ...flags.split(" ")];
@@ -37,6 +38,7 @@ test("an import keeps the IDs and the original, and resumes after a crash", { sk
   // The log is preallocated to 64 MB, which would be slow to copy and to hash.
   fs.truncateSync(at("member/wal/0000000000000000-0000000000000000.wal"), 4_096);
   const original = fs.readFileSync(at("member/snap/db"));
+
   const importAndCheck = async (): Promise<void> => {
     assert.equal(await importEtcdutlOutput({ dataDir }), true);
     const state = await inspectDataDir(dataDir);
@@ -45,7 +47,9 @@ test("an import keeps the IDs and the original, and resumes after a crash", { sk
     assert.equal(state.marker.peers?.length, 2);
     assert.ok(original.equals(fs.readFileSync(at("member.etcd/snap/db"))));
   };
+
   await importAndCheck();
+
   for (const isOriginalRenamed of [true, false]) {
     fs.mkdirSync(at(".importing"));
     fs.renameSync(at("member"), at(".importing/member"));
@@ -62,6 +66,7 @@ test("an import keeps the IDs and the original, and resumes after a crash", { sk
       assert.ok(!unsynced().some((name) => /^name of member\.etcd(\.2)?$/.test(name)));
     }
   });
+
   await importAndCheck();
   assert.ok(fs.existsSync(at("member.etcd.2/snap/db")));
   assert.ok(!unsynced().includes("name of member"));
@@ -91,10 +96,12 @@ test("a snapshot has one fingerprint, whichever program has raised its revision"
       0,
     );
   }
+
   const args = ["snapshot", "restore", file, "--bump-revision=1000", "--mark-compacted"];
   await ownCtl({ tool: "quorlet", args: [...args, `--data-dir=${own}`] });
   execFileSync(etcdutlOf(binary), [...args, `--data-dir=${theirs}`], { stdio: "pipe" });
   await importEtcdutlOutput({ dataDir: theirs });
+
   const restoredIn = async (dataDir: string): Promise<RestoredState | undefined> => {
     const state = await inspectDataDir(dataDir);
     assert.ok(state.kind === "ours" && state.marker.members[0]);
@@ -105,6 +112,7 @@ test("a snapshot has one fingerprint, whichever program has raised its revision"
     await engine.close();
     return restored;
   };
+
   const expected = await restoredIn(own);
   assert.ok(expected?.fingerprint);
   assert.deepEqual(await restoredIn(theirs), expected);

@@ -28,11 +28,14 @@ test("members imported from different states never form one cluster", async () =
     assert.ok(state.kind === "ours" && state.complete);
     return state.marker.clusterId;
   };
+
   const one = await clusterOf(5, "m1");
   const same = await clusterOf(5, "m2");
   const other = await clusterOf(6, "m2");
+
   assert.equal(one, same);
   assert.notEqual(one, other);
+
   const unlike: readonly Record<string, readonly Row[]>[] = [
     { lease: [["\0\0\0\0\0\0\0\x07", "\x08\x07\x10\x3c"]] },
     { auth: [["authRevision", "\0\0\0\0\0\0\0\x02"]] },
@@ -42,6 +45,7 @@ test("members imported from different states never form one cluster", async () =
   for (const more of unlike) {
     assert.notEqual(await clusterOf(5, "m2", more), one, `${Object.keys(more)}`);
   }
+
   // These rows are all that the files of 3.6 and 3.7 add.
   for (const version of ["3.6.0", "3.7.0"]) {
     const downgrade = '{"target-version":"","enabled":false}';
@@ -54,6 +58,7 @@ test("members imported from different states never form one cluster", async () =
     });
     assert.equal(newer, one, version);
   }
+
   assert.equal(tokenFor("t", undefined), "t");
 });
 
@@ -64,6 +69,7 @@ test("an imported NOSPACE alarm is cleared if there is free space", {
   const source = join(folder, "full.db");
   const alarm = [7, 8].map((member): Row => [Uint8Array.of(0x08, member, 0x10, 1), ""]);
   writeWithSum(source, etcdFileOf({ key: [], alarm }));
+
   await using moved = await moveFrom([source]);
   using client = new UserSession(moved.endpoints[0] ?? "");
   while ((await client.call("Maintenance/Alarm")).alarms !== undefined) t.signal.throwIfAborted();
@@ -79,6 +85,7 @@ test("every reader rejects a snapshot whose checksum is truncated, wrong or not 
   const intact = readFileSync(source);
   const database = intact.subarray(0, -32);
   const reason = /truncated or has trailing data|expected sha256|missing hash/;
+
   for (const damaged of [
     intact.subarray(0, -1),
     intact.subarray(0, -31),
@@ -98,6 +105,7 @@ test("every reader rejects a snapshot whose checksum is truncated, wrong or not 
     }
     assert.equal(existsSync(dataDir), false);
   }
+
   // Without any checksum, the file cannot be distinguished from a copy of etcd's database.
   writeFileSync(source, database);
   const lines: string[] = [];

@@ -42,12 +42,14 @@ for (const { name, binary, reason } of releases) {
       const { code, stderr } = await ownCtl({ args });
       assert.equal(code, 0, stderr);
     };
+
     using root = new UserSession(endpoint);
     await root.put("early");
     await save(`${source}.early.db`);
     await changeEverything(root, endpoint);
     const wanted = await contentOf(endpoint);
     await save(`${source}.late.db`, "--user=root:root");
+
     await assert.rejects(
       clusterIdFrom(source, "running"),
       /is in use by a running etcd: stop it first/,
@@ -59,11 +61,13 @@ for (const { name, binary, reason } of releases) {
     assert.equal(await clusterIdFrom(source, "directory"), ofSnapshot);
     copyFileSync(`${source}.early.db`, join(source, "member/snap/db"));
     assert.equal(await clusterIdFrom(source, "replayed"), ofSnapshot);
+
     await using moved = await moveFrom([source]);
     const [ours = ""] = moved.endpoints;
     assert.match(moved.output, /replaying entries \d+ to \d+/);
     assert.match(moved.output, /skipped for lack of permission: 3\./);
     assert.deepEqual(await contentOf(ours), wanted);
+
     using ann = new UserSession(ours);
     await assert.rejects(ann.logIn("ann"), /authentication failed/);
     await ann.logIn("ann", "changed");
@@ -77,11 +81,14 @@ for (const { name, binary, reason } of releases) {
     using client = new UserSession(etcd.endpoints[0] ?? "");
     for (const key of ["a", "b", "c"]) await client.put(key);
     await etcd.kill9();
+
     const source = etcd.dataDir(0);
     const begin = (dataDir: string): Promise<number> =>
       importEtcd({ source, dataDir, name: "m", members, token: "t" });
+
     // Members that start at the same time may read the same directory.
     assert.deepEqual(await Promise.all([begin(`${source}.1`), begin(`${source}.2`)]), [4, 4]);
+
     await assert.rejects(begin(source), /holds etcd data/);
     assert.deepEqual(readdirSync(source), ["member"]);
   });
@@ -94,24 +101,29 @@ async function changeEverything(root: UserSession, endpoint: string): Promise<vo
     await root.put(`leased${ID}`, { lease: ID });
   }
   await assert.rejects(root.put("orphan", { lease: 9 }), /lease not found/);
+
   await root.enableUsers();
   await root.call("Auth/AuthDisable");
   using nobody = new UserSession(endpoint);
   await nobody.put("open");
   await nobody.call("Auth/AuthEnable");
   await root.logIn("root");
+
   using ann = new UserSession(endpoint);
   await ann.logIn("ann");
   await ann.put("a");
   await assert.rejects(ann.put("b"), /permission denied/);
   await assert.rejects(ann.call("Lease/LeaseRevoke", { ID: 7 }), /permission denied/);
   await assert.rejects(ann.call("Auth/RoleAdd", { name: "own" }), /permission denied/);
+
   await root.call("KV/DeleteRange", { key: Buffer.from("early") });
   await root.call("KV/Compact", { revision: 7, physical: true });
   await root.call("Lease/LeaseRevoke", { ID: 8 });
+
   await root.call("Maintenance/Alarm", { action: 1, memberID: 1, alarm: 1 });
   await assert.rejects(root.put("full"), /space exceeded/);
   await root.call("Maintenance/Alarm", { action: 2, memberID: 1, alarm: 1 });
+
   await root.call("Auth/UserChangePassword", { name: "ann", password: "changed" });
   for (const name of ["kept", "gone"]) {
     const key = Buffer.from(name);

@@ -35,25 +35,34 @@ let count = 0;
 const place = (): string => join(folder, `${++count}`);
 
 const kv = (fields: object): Uint8Array => encodeMessage("mvccpb.KeyValue", fields);
-const put = (key: string, [create, mod, version]: readonly number[], lease = 0): Uint8Array =>
+
+interface Revisions {
+  readonly created: number;
+  readonly modified: number;
+  readonly version: number;
+}
+
+const put = (key: string, { created, modified, version }: Revisions, lease = 0): Uint8Array =>
   kv({
     key: Buffer.from(key),
-    create_revision: create,
-    mod_revision: mod,
+    create_revision: created,
+    mod_revision: modified,
     version,
-    value: Buffer.from(`${key}@${mod}`),
+    value: Buffer.from(`${key}@${modified}`),
     lease,
   });
+
 const tombstone = (key: string): Uint8Array => kv({ key: Buffer.from(key) });
 
 const keys: readonly Row[] = [
-  [revisionOf(2), put("a", [2, 2, 1])],
-  [revisionOf(3), put("b", [3, 3, 1], 77)],
-  [revisionOf(4), put("a", [2, 4, 2])],
-  [revisionOf(4, 1), put("c", [4, 4, 1], 78)],
+  [revisionOf(2), put("a", { created: 2, modified: 2, version: 1 })],
+  [revisionOf(3), put("b", { created: 3, modified: 3, version: 1 }, 77)],
+  [revisionOf(4), put("a", { created: 2, modified: 4, version: 2 })],
+  [revisionOf(4, 1), put("c", { created: 4, modified: 4, version: 1 }, 78)],
   [revisionOf(5, 0, "t"), tombstone("a")],
-  [revisionOf(6), put("a", [6, 6, 1])],
+  [revisionOf(6), put("a", { created: 6, modified: 6, version: 1 })],
 ];
+
 const lease = (ID: number, TTL: number, RemainingTTL = 0): Row => {
   const key = Buffer.alloc(8);
   key.writeBigInt64BE(BigInt(ID));
@@ -63,6 +72,7 @@ const lease = (ID: number, TTL: number, RemainingTTL = 0): Row => {
   writer.integer(0x08, ID);
   return [key, Buffer.from(writer.finish())];
 };
+
 const state = {
   key: keys,
   lease: [lease(77, 100, 40), lease(79, 5)],
@@ -109,6 +119,7 @@ function keysAt(applier: Applier, revision = 0): readonly string[] {
 
 test("a restore keeps keys with their history, leases, alarms and members", async () => {
   const { code, stdout, stderr, dataDir } = await restore({});
+
   assert.deepEqual({ code, stdout }, { code: 0, stdout: "" }, stderr);
   await opened(dataDir, (applier) => {
     assert.equal(applier.revision, 6);
@@ -116,13 +127,15 @@ test("a restore keeps keys with their history, leases, alarms and members", asyn
       [2, 3, 4, 5, 0].map((revision) => keysAt(applier, revision).join()),
       ["a@2", "a@2,b@3", "a@4,b@3,c@4", "b@3,c@4", "a@6,b@3,c@4"],
     );
+
     const leases = [...applier.lessor.all()].map(({ id, ttlSec, remainingSec }) => {
-      return [id, ttlSec, remainingSec, applier.lessor.listKeys(id).join()];
+      return { id, ttlSec, remainingSec, keys: applier.lessor.listKeys(id).join() };
     });
     assert.deepEqual(leases, [
-      [77n, 100, 40, "b"],
-      [79n, 5, 0, ""],
+      { id: 77n, ttlSec: 100, remainingSec: 40, keys: "b" },
+      { id: 79n, ttlSec: 5, remainingSec: 0, keys: "" },
     ]);
+
     const [owner] = applier.members.all();
     assert.deepEqual(applier.alarms.list(), [{ memberId: owner?.id, kind: 1 }]);
     assert.deepEqual(
@@ -135,7 +148,9 @@ test("a restore keeps keys with their history, leases, alarms and members", asyn
 
 test("a restore keeps a CORRUPT alarm, and warns about it", async () => {
   const file = etcdFileOf({ ...state, alarm: [[Buffer.of(0x08, 9, 0x10, 2), ""]] });
+
   const { stderr, dataDir } = await restore({ file });
+
   assert.match(stderr, /has a CORRUPT alarm.* quorlet alarm disarm/);
   await opened(dataDir, ({ alarms }) =>
     assert.deepEqual(alarms.list(), [{ memberId: 9n, kind: 2 }]),
@@ -146,6 +161,7 @@ test("a restore keeps users and whether authentication is enabled", async () => 
   const user = { name: "ann", passwordHash: "$2a$04$x", roles: ["r"], hasNoPassword: false };
   const revision = Buffer.alloc(8, 0);
   revision[7] = 5;
+
   const { dataDir } = await restore({
     file: etcdFileOf({
       key: [],
@@ -156,8 +172,12 @@ test("a restore keeps users and whether authentication is enabled", async () => 
       authUsers: [["ann", Buffer.from(encodeUser(new Writer(), user))]],
     }),
   });
+
   await opened(dataDir, ({ auth, revision: now }) => {
-    assert.deepEqual([auth.isEnabled, auth.revision, now], [true, 5, 1]);
+    assert.deepEqual(
+      { isEnabled: auth.isEnabled, authRevision: auth.revision, storeRevision: now },
+      { isEnabled: true, authRevision: 5, storeRevision: 1 },
+    );
     assert.deepEqual([...auth.users.values()], [user]);
   });
 });
@@ -167,7 +187,9 @@ test("an unfinished compaction resumes after a restore", async () => {
     ["finishedCompactRev", revisionOf(2)],
     ["scheduledCompactRev", revisionOf(5)],
   ];
+
   const { dataDir } = await restore({ file: etcdFileOf({ ...state, meta }) });
+
   await opened(dataDir, (applier) => {
     assert.equal(applier.store.compactedRevision, 5);
     assert.equal(applier.store.compactionSettled, false);
@@ -195,6 +217,7 @@ test("a restore bumps the revision as etcd's tools do", async () => {
   ] as const;
   for (const { tool, flags, revision, ...more } of cases) {
     const { dataDir, stderr } = await restore({ tool, flags });
+
     const compacted = "compacted" in more ? more.compacted : revision;
     await opened(dataDir, ({ store }) => {
       const found = { revision: store.revision, compacted: store.compactedRevision };
@@ -217,6 +240,7 @@ test("a failed restore reports etcd's error message and leaves no files", async 
   const bare = place();
   writeFileSync(bare, bytes);
   const dataDir = place();
+
   const cases: readonly (readonly [line: string, code: number, message: string | RegExp])[] = [
     [`${good}`, 128, "--mark-compacted required if --revision-bump > 0"],
     ["", 128, "snapshot restore requires exactly one argument"],
@@ -230,18 +254,22 @@ test("a failed restore reports etcd's error message and leaves no files", async 
     [bare, 1, "snapshot missing hash but --skip-hash-check=false"],
     [wrong, 1, /^expected sha256 \[1 1 1 .*\], got \[\d+ \d+ /],
   ];
+
   for (const [line, code, message] of cases) {
     const more = code === 128 && line === good ? ["--bump-revision=3"] : [];
     const words = line.split(" ").filter((word) => word !== "");
     const target = words.includes("--data-dir") ? [] : ["--data-dir", dataDir];
     const args = ["snapshot", "restore", ...target, ...words, ...more];
+
     const got = await ownCtl({ args });
     const output = got.stderr.replace(/^Deprecated.*\n\n/, "").trimEnd();
+
     assert.equal(got.code, code, `${line}: ${output}`);
     if (typeof message === "string") assert.equal(output, `Error: ${message}`);
     else assert.match(output.replace("Error: ", ""), message);
     assert.equal(existsSync(dataDir), false, line);
   }
+
   const without = await ownCtl({
     args: ["snapshot", "restore", bare, "--data-dir", dataDir, "--skip-hash-check"],
   });
@@ -251,8 +279,11 @@ test("a failed restore reports etcd's error message and leaves no files", async 
 test("a damaged snapshot is rejected or restored completely, never partially", async () => {
   const random = new Prng(seed);
   const many: Row[] = [];
-  for (let i = 2; i < 400; i++) many.push([revisionOf(i), put(`k${i}`, [i, i, 1])]);
+  for (let i = 2; i < 400; i++) {
+    many.push([revisionOf(i), put(`k${i}`, { created: i, modified: i, version: 1 })]);
+  }
   const whole = etcdFileOf({ ...state, key: many });
+
   let rejected = 0;
   for (let round = 0; round < 40; round++) {
     const file = Buffer.from(whole);
@@ -262,12 +293,14 @@ test("a damaged snapshot is rejected or restored completely, never partially", a
       const page = 4_096 * random.integer(file.length / 4_096);
       file[page + random.integer(round % 2 === 0 ? 48 : 4_096)] = random.integer(256);
     }
+
     const { code, stderr, dataDir } = await restore({ file: file.subarray(0, cut) });
     assert.ok(code === 0 || code === 1, `seed ${seed}, round ${round}: ${stderr}`);
     assert.equal(existsSync(dataDir), code === 0);
     if (code === 0) await opened(dataDir, (applier) => assert.ok(applier.revision >= 1));
     else rejected++;
   }
+
   assert.ok(rejected > 10, `seed ${seed}: ${rejected} refused`);
 });
 
@@ -278,6 +311,7 @@ test("a restore accepts an empty directory and replaces files left by a crash", 
     inspectDataDir(dataDir),
     /contains an unfinished restore; run the restore again/,
   );
+
   const { code, stderr } = await restore({ dataDir });
   assert.equal(code, 0, stderr);
   assert.equal(existsSync(join(dataDir, ".restoring")), false);
@@ -291,7 +325,9 @@ test("a failed restore keeps a directory that it did not create", async () => {
   const dataDir = place();
   mkdirSync(join(dataDir, "lost+found"), { recursive: true });
   const file = etcdFileOf({ key: keys, [configBucket]: [["config/unknown", ""]] });
+
   const { stderr } = await restore({ file, dataDir });
+
   assert.match(stderr, /needs a later release/);
   assert.ok(existsSync(join(dataDir, "lost+found")));
 });
@@ -306,15 +342,18 @@ test("a restore keeps a member that another process has created meanwhile", asyn
     t.mock.reset();
     syncBuiltinESMExports();
   });
+
   assert.equal((await restore({ dataDir })).code, 1);
   assert.equal((await inspectDataDir(dataDir)).kind, "ours");
 });
 
 test("a directory with a restored quota is marked, so that earlier releases refuse it", async () => {
   const quota: Row = [quotaKey("a"), encodeNumbers([100, 10])];
+
   const { dataDir, stderr } = await restore({
     file: etcdFileOf({ key: keys, [configBucket]: [quota] }),
   });
+
   const found = await inspectDataDir(dataDir);
   assert.ok(found.kind === "ours", stderr);
   assert.equal(found.marker.featureLevel, features.settings.level);

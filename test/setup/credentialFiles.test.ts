@@ -18,6 +18,7 @@ import { tempDir } from "../../bench/harness/tempDir.ts";
 import { CredentialFiles, type Credentials } from "../../src/setup/credentialFiles.ts";
 
 const needsLinks = { skip: process.platform === "win32" && "needs symbolic links" };
+
 const version = (n: number): Credentials => ({ ca: `ca ${n}`, cert: `cert ${n}`, key: `key ${n}` });
 
 async function written(): Promise<CredentialFiles> {
@@ -35,19 +36,23 @@ test(
     t.mock.method(fs, "rename", (from: string, to: string) =>
       left-- > 0 ? rename(from, to) : Promise.reject(new Error("killed")),
     );
+
     let renames = 0;
     for (let isComplete = false; !isComplete; renames++) {
       const files = await written();
+
       left = renames;
       isComplete = await files.replace(version(2)).then(
         () => true,
         () => false,
       );
       left = Infinity;
+
       assert.deepEqual(files.read(), version(isComplete || files.read().ca === "ca 2" ? 2 : 1));
       await files.replace(version(3));
       assert.deepEqual(files.read(), version(3));
     }
+
     assert.ok(renames > 3);
   },
 );
@@ -57,13 +62,15 @@ test("the files keep their mode, and old keys are removed", needsLinks, async ()
   chmodSync(files.file("key"), 0o640);
   const versions = (): string[] =>
     readdirSync(files.path).filter((name) => name.startsWith(".version-"));
+
   for (const n of [2, 3, 4]) {
     for (const name of versions()) utimesSync(join(files.path, name), 0, 0);
     await files.replace(version(n));
   }
+
   assert.equal(versions().length, 2);
-  const modes = (["key", "cert"] as const).map((part) => statSync(files.file(part)).mode & 0o777);
-  assert.deepEqual(modes, [0o640, 0o600]);
+  const modeOf = (part: "key" | "cert"): number => statSync(files.file(part)).mode & 0o777;
+  assert.deepEqual({ key: modeOf("key"), cert: modeOf("cert") }, { key: 0o640, cert: 0o600 });
 });
 
 test("a copy that followed the links can be renewed", needsLinks, async () => {
@@ -74,6 +81,7 @@ test("a copy that followed the links can be renewed", needsLinks, async () => {
     recursive: true,
     dereference: true,
   });
+
   await copy.replace(version(3));
   assert.deepEqual(copy.read(), version(3));
 });
@@ -83,12 +91,14 @@ test(
   needsLinks,
   async () => {
     const files = await written();
+
     await files.replace(version(2));
     await Promise.all([3, 4].map((n) => files.replace(version(n))));
+
     assert.deepEqual(files.read(), version(files.read().ca === "ca 3" ? 3 : 4));
     for (const part of ["ca", "key", "cert"] as const) {
       const stats = lstatSync(files.file(part));
-      assert.deepEqual([stats.isFile(), stats.nlink], [true, 1]);
+      assert.deepEqual({ isFile: stats.isFile(), links: stats.nlink }, { isFile: true, links: 1 });
     }
   },
 );
@@ -111,23 +121,29 @@ test("the files are intact where cp shares the descriptor, as on macOS", needsLi
   const files = await written();
   for (const part of ["ca", "key"] as const) chmodSync(files.file(part), 0o640);
   replaceCp(t, "echo contents >&3");
+
   await files.replace(version(2));
   await files.saveEndpoints("https://a:1");
-  assert.deepEqual([files.read(), files.endpoints], [version(2), "https://a:1"]);
+
+  assert.deepEqual(files.read(), version(2));
+  assert.equal(files.endpoints, "https://a:1");
 });
 
 test("files that are overwritten match whenever the daemon can exit", needsLinks, async (t) => {
   const files = await written();
   chmodSync(files.file("key"), 0o640);
   replaceCp(t, "exit 1");
+
   const replaced = files.replace(version(2)).then(() => true);
   while (!(await Promise.race([replaced, nextTurn(false)]))) {
     assert.deepEqual(files.read(), version(files.read().ca === "ca 2" ? 2 : 1));
   }
+
   assert.deepEqual(files.read(), version(2));
 });
 
 const setfacl = (...args: readonly string[]): boolean => spawnSync("setfacl", args).status === 0;
+
 const needsRoot = { skip: process.getuid?.() !== 0 && "needs root" };
 const needsAcls = {
   skip:
@@ -135,6 +151,7 @@ const needsAcls = {
     (process.platform !== "linux" && "needs Linux") ||
     (!setfacl("-m", "u:1:r", tempDir()) && "needs setfacl"),
 };
+
 const app = 1234;
 const other = 1235;
 const group = 4321;
@@ -147,19 +164,23 @@ async function shared(): Promise<CredentialFiles> {
 }
 
 /** Whether the user `app`, and another user in the files' group, can read the file. */
-const readersOf = (file: string): readonly boolean[] =>
-  [
-    { uid: app, gid: app },
-    { uid: other, gid: group },
-  ].map((user) => spawnSync("cat", [file], user).status === 0);
+function readersOf(file: string): { app: boolean; groupMember: boolean } {
+  const canRead = (user: { uid: number; gid: number }): boolean =>
+    spawnSync("cat", [file], user).status === 0;
+
+  return { app: canRead({ uid: app, gid: app }), groupMember: canRead({ uid: other, gid: group }) };
+}
 
 test("a renewal keeps an ACL, also where cp cannot copy it", needsAcls, async (t) => {
   const files = await shared();
   setfacl("-m", `u:${app}:r`, files.file("key"));
+
   for (const n of [2, 3, 4]) {
     if (n === 4) replaceCp(t, "exit 1");
     await files.replace(version(n));
-    assert.deepEqual([files.read(), readersOf(files.file("key"))], [version(n), [true, false]]);
+
+    assert.deepEqual(files.read(), version(n));
+    assert.deepEqual(readersOf(files.file("key")), { app: true, groupMember: false });
   }
 });
 
@@ -173,8 +194,11 @@ for (const hasGetfacl of [true, false]) {
       setfacl("-m", `u:${app}:r`, key);
       const cp = 'echo "cp (uutils coreutils)"';
       replacePrograms(t, { cp, gnucp: "exit 1", ...(!hasGetfacl && { getfacl: "exit 1" }) });
+
       await files.replace(version(2));
-      assert.deepEqual([files.read(), readersOf(key)], [version(2), [true, false]]);
+
+      assert.deepEqual(files.read(), version(2));
+      assert.deepEqual(readersOf(key), { app: true, groupMember: false });
       assert.equal(files.wasRenewed, hasGetfacl, "whether the files were replaced in one step");
     },
   );
@@ -184,9 +208,11 @@ test("the directory's default ACL neither adds a reader nor keeps one out", need
   const files = await shared();
   chmodSync(files.file("key"), 0o640);
   setfacl("-d", "-m", `u:${app}:r,u:${other}:r`, files.path);
+
   await files.replace(version(2));
+
   for (const file of [files.file("key"), join(files.path, ".current/client.key")]) {
-    assert.deepEqual(readersOf(file), [false, true]);
+    assert.deepEqual(readersOf(file), { app: false, groupMember: true });
   }
 });
 
@@ -195,8 +221,11 @@ test("a default ACL that ls does not show keeps no reader out", needsAcls, async
   setfacl("-m", `u:${app}:r`, files.file("key"));
   setfacl("-d", "-m", `u:${app}:r`, files.path);
   replacePrograms(t, { ls: 'echo "drwx------ 2 root root"' });
+
   await files.replace(version(2));
-  assert.deepEqual(readersOf(join(files.path, ".current/client.key")), [true, false]);
+
+  const readers = readersOf(join(files.path, ".current/client.key"));
+  assert.deepEqual(readers, { app: true, groupMember: false });
 });
 
 test(
@@ -212,23 +241,24 @@ test(
         process.setgroups?.(groups);
       });
     };
-    for (const [owner, gid, isKept] of [
-      [0, group, true],
-      [app, group, false],
-      [other, other, false],
-    ] as const) {
+
+    for (const { owner, gid, isKept } of [
+      { owner: 0, gid: group, isKept: true },
+      { owner: app, gid: group, isKept: false },
+      { owner: other, gid: other, isKept: false },
+    ]) {
       const files = await shared();
       chmodSync(files.path, 0o777);
       for (const part of ["ca", "key", "cert"] as const) {
         chownSync(files.file(part), owner, group);
         chmodSync(files.file(part), 0o640);
       }
+
       if (isKept) await replaceAs(gid, files);
       else await assert.rejects(replaceAs(gid, files), /must keep its owner and group/);
-      assert.deepEqual(
-        [files.read(), statSync(files.file("key")).gid],
-        [version(isKept ? 2 : 1), group],
-      );
+
+      assert.deepEqual(files.read(), version(isKept ? 2 : 1));
+      assert.equal(statSync(files.file("key")).gid, group);
       if (!isKept) assert.equal(readdirSync(files.path).length, 3);
     }
   },
@@ -238,11 +268,15 @@ test("writing credentials again keeps the access rights of the files", needsLink
   const files = await written();
   const modeOfKey = (): number => statSync(files.file("key")).mode & 0o777;
   chmodSync(files.file("key"), 0o604);
+
   await files.write(version(2));
-  assert.deepEqual([files.read(), modeOfKey()], [version(2), 0o604]);
+  assert.deepEqual(files.read(), version(2));
+  assert.equal(modeOfKey(), 0o604);
+
   await fs.rm(files.file("cert"));
   await files.write(version(3));
-  assert.deepEqual([files.read(), modeOfKey()], [version(3), 0o604]);
+  assert.deepEqual(files.read(), version(3));
+  assert.equal(modeOfKey(), 0o604);
 });
 
 test("the endpoints follow the members unless the user has written them", async () => {
@@ -250,6 +284,7 @@ test("the endpoints follow the members unless the user has written them", async 
     fs.writeFile(join(files.path, "endpoints"), text);
   const generate = (files: CredentialFiles) => files.saveEndpoints("a,b");
   const choose = (files: CredentialFiles) => files.chooseEndpoints("a");
+
   for (const [steps, expected] of [
     [[generate], "a,c"],
     [[generate, edit("lb\n")], "lb"],

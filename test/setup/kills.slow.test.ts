@@ -46,6 +46,7 @@ async function killEverywhere(t: TestContext, scenario: Scenario): Promise<reado
   const { start, run, phases, result = phases.at(-1), check, only = () => true } = scenario;
   writeTree(root, start);
   const trees = (await killPoints(root, run)).filter(only);
+
   const seen: Phase[] = [];
   // Later states come first, because a repeated join changes the cluster.
   for (const tree of trees.toReversed()) {
@@ -60,6 +61,7 @@ async function killEverywhere(t: TestContext, scenario: Scenario): Promise<reado
       throw new Error(`after a kill that left ${[...tree.keys()].join(" ")}`, { cause });
     }
   }
+
   assert.deepEqual(seen, phases);
   t.diagnostic(`${trees.length} states`);
   return trees;
@@ -73,8 +75,8 @@ const authoritiesOf = ({ pki } = local) => [pki.read("peer-ca"), pki.read("clien
 async function checkData(): Promise<void> {
   const { members = [] } = (await readStoppedDirectory(local.dataDir)) ?? {};
   assert.deepEqual(
-    members.map(({ revision, faults }) => [revision, faults]),
-    [[1_000_000_002, []]],
+    members.map(({ revision, faults }) => ({ revision, faults })),
+    [{ revision: 1_000_000_002, faults: [] }],
   );
 }
 
@@ -96,11 +98,13 @@ async function checkServerRejects(trees: readonly Tree[]): Promise<void> {
 
 test("init can be repeated after a kill", async (t) => {
   const scenario = { run: init, check: async () => assert.ok(plannedIn(await local.record())) };
+
   const trees = await killEverywhere(t, {
     ...scenario,
     start: empty,
     phases: ["empty", "creating"],
   });
+
   await checkServerRejects(trees.slice(0, -1));
   await killEverywhere(t, { ...scenario, start: trees.at(-1) ?? empty, phases: ["creating"] });
 });
@@ -113,14 +117,14 @@ test("init adopts a restored snapshot after a kill", async (t) => {
 test("init --from-backup --wal-dir resumes, also after a second kill", async (t) => {
   const run = (): Promise<void> => init(...source, `--wal-dir=${join(root, "log")}`);
   const phases = ["empty", "restoring", "unconfigured", "restored"] as const;
+
   const trees = await killEverywhere(t, { start: empty, run, phases, check: checkRecovered });
   await checkServerRejects(trees.slice(0, -1));
+
   writeTree(root, trees.findLast(isStaging) ?? assert.fail());
   const again = await killPoints(root, run);
-  for (const tree of again.slice(
-    0,
-    again.findIndex((one) => !isStaging(one)),
-  )) {
+  const stagingCount = again.findIndex((one) => !isStaging(one));
+  for (const tree of again.slice(0, stagingCount)) {
     writeTree(root, tree);
     await run();
     await checkRecovered();
@@ -169,6 +173,7 @@ test("join adds one learner, and keeps the CAs of the directory's previous clust
   const previous = ["peer-ca.pem", "client-ca.pem"].map((name) =>
     start.get(join("data", "quorlet-pki", name)),
   );
+
   const check = async (): Promise<void> => {
     const { members = [] } = parseMembers(await cluster.request("members")) ?? {};
     assert.equal(members.length, 2);
@@ -178,30 +183,34 @@ test("join adds one learner, and keeps the CAs of the directory's previous clust
     const files = [...readTree(root).values()];
     assert.ok(previous.every((key) => files.some((file) => key && file?.equals(key))));
   };
+
   const phases = ["dataLost", "joining", "empty", "joining"] as const;
-  await checkServerRejects(
-    (await killEverywhere(t, { start, run: joinCluster, phases, check })).slice(0, -1),
-  );
+  const trees = await killEverywhere(t, { start, run: joinCluster, phases, check });
+
+  await checkServerRejects(trees.slice(0, -1));
 });
 
 test("an interrupted first start of the server keeps its cluster ID and CAs", async (t) => {
   const start = await derive(empty, init);
   const { seed } = plannedIn(await local.record()) ?? assert.fail();
   const authorities = authoritiesOf();
+
   const check = async (): Promise<void> => {
     const found = await local.inspect();
-    assert.deepEqual(found.kind === "ours" && [found.complete, found.marker.clusterId], [
-      true,
-      seed.clusterId,
-    ]);
+    assert.deepEqual(
+      found.kind === "ours" && { complete: found.complete, clusterId: found.marker.clusterId },
+      { complete: true, clusterId: seed.clusterId },
+    );
     assert.deepEqual(authoritiesOf(), authorities);
   };
+
   const trees = await killEverywhere(t, {
     start,
     run: serve,
     phases: ["creating", "member"],
     check,
   });
+
   // `autojoin` would take `restored` data for the start of another cluster.
   for (const tree of trees.filter((one) => has(one, /quorlet\.json$/))) {
     writeTree(root, tree);
@@ -221,6 +230,7 @@ test("the removal of a member deletes its keys, and keeps its data", async (t) =
     assert.equal(has(readTree(root), /\.pem/), false);
     await checkData();
   };
+
   await killEverywhere(t, { start: member, run, phases: ["member", "removed"], check });
 });
 
@@ -235,6 +245,7 @@ test("autojoin discards the data of a removed member, but only for its own clust
     if ((await local.phase()) !== "removed") return;
     await discardRemoved({ local, reporter }, listed).finally(() => local.unlock());
   };
+
   for (const other of [
     { clusterId: "c2", historyId: "a1" },
     { clusterId, historyId: "a2" },
@@ -242,6 +253,7 @@ test("autojoin discards the data of a removed member, but only for its own clust
     await assert.rejects(discard(other), /data of a different cluster.*snapshot save.*delete/);
     await checkData();
   }
+
   const run = (): Promise<void> => discard({ clusterId, historyId: "a1" });
   const check = (): void => assert.equal(has(readTree(root), /\.mdb/), false);
   await killEverywhere(t, { start, run, phases: ["removed", "empty"], check });

@@ -18,6 +18,7 @@ import { LocalMember } from "../../src/setup/localMember.ts";
 import { writeMarker } from "../../src/storage/directory/markerFile.ts";
 
 type Volume = "empty" | "restored" | "member";
+
 const url = "https://m0:2380";
 
 /** Member 0 of three. Its data has the cluster ID c1 and, once it has served, the history a1. */
@@ -26,6 +27,7 @@ async function container(volume: Volume, others: Json = { isEmpty: true }): Prom
   const group = readGroup(parseSetupLine("autojoin", words, {}).settings);
   group.platform.size = async () => 3;
   group.coordination.ask = async () => others;
+
   const local = new LocalMember(tempDir());
   mkdirSync(local.pki.path);
   if (volume !== "empty") {
@@ -42,19 +44,23 @@ async function container(volume: Volume, others: Json = { isEmpty: true }): Prom
     await writeMarker(local.dataDir, marker, true);
   }
   if (volume === "member") await markSecured(local.dataDir);
+
   return { local, group, recovery: undefined, reporter };
 }
 
 test("a member restarts unless the platform records another cluster or history", async () => {
   const one = await container("member");
+
   for (const text of [undefined, "", "true", "cluster c1", "cluster c1 with history a1"]) {
     await one.group.platform.write("created", text);
     assert.deepEqual(await nextStep(one), { kind: "restart" });
   }
+
   for (const text of ["cluster c2", "cluster c1 with history a2"]) {
     await one.group.platform.write("created", text);
     await assert.rejects(nextStep(one), /belongs to another cluster.*snapshot save.*delete/);
   }
+
   one.group.platform.read = () => Promise.reject(new Error("the API is down"));
   assert.deepEqual(await nextStep(one), { kind: "restart" });
 });
@@ -66,9 +72,11 @@ test("a restored volume starts only when all other containers are empty", async 
       /m1, m2 still have data.*snapshot save.*delete/,
     );
   }
+
   const one = await container("restored");
   await one.group.platform.write("created", "cluster c2");
   assert.deepEqual(await nextStep(one), { kind: "create" });
+
   one.group.coordination.ask = () => Promise.reject(new Error("no response"));
   await assert.rejects(nextStep(one), /all members must respond/);
 });
@@ -77,6 +85,7 @@ test("a creation that was interrupted after it was recorded continues", async ()
   const one = await container("empty");
   await one.group.platform.write("created", "cluster c1");
   await assert.rejects(nextStep(one), /a cluster existed here/);
+
   await one.local.update({ firstStart: { clusterId: "c1" } });
   assert.deepEqual(await nextStep(one), { kind: "create" });
 });
@@ -88,13 +97,16 @@ test("a running member completes the record, and stops if it names another histo
     local.request = async () => ({ clusterId: "c1", historyId, members: [] });
     return new Resizer({ local, group, recovery: undefined, reporter }).check();
   };
+
   await group.platform.write("created", "true");
   await check("a1");
   assert.equal(await group.platform.read("created"), "cluster c1 with history a1");
+
   // As after --force-new-cluster on this volume.
   await check("a2");
   assert.equal(await group.platform.read("created"), "cluster c1 with history a2");
   assert.equal(kill.mock.callCount(), 0);
+
   await group.platform.write("created", "cluster c1 with history a3");
   await assert.rejects(check("a2"), /belongs to another cluster/);
   assert.equal(kill.mock.callCount(), 1);
@@ -108,12 +120,15 @@ test("recovery flags that a working cluster has seen apply again only after thei
     () => autojoinRecovery(line, { ...variables, QUORLET_TO_TIME: "1h" }),
     /with a zone/,
   );
+
   const recovery = autojoinRecovery(line, variables);
   const { local, group } = await container("member");
   local.request = async () => ({ clusterId: "c1", historyId: "a1", members: [] });
   const afterLoss = { local: (await container("empty")).local, group, recovery, reporter };
+
   await new Resizer({ local, group, recovery, reporter }).check();
   await assert.rejects(nextStep(afterLoss), /has been used/);
+
   await new Resizer({ local, group, recovery: undefined, reporter }).check();
   assert.deepEqual(await nextStep(afterLoss), { kind: "create" });
 });
@@ -123,6 +138,7 @@ test("a volume does not start under another host or port, unless --move-from nam
   const secretFile = join(tempDir(), "secret");
   writeFileSync(secretFile, "a".repeat(32));
   const common = [`--data-dir=${local.dataDir}`, "--statefulset=s", `--secret-file=${secretFile}`];
+
   for (const line of [
     "--hosts=n{} --advertise=n0",
     "--hosts=m{} --advertise=m1",
@@ -134,5 +150,6 @@ test("a volume does not start under another host or port, unless --move-from nam
       /pass --move-from m0:2380/,
     );
   }
+
   assert.deepEqual((await local.record()).peerUrls, [url]);
 });

@@ -20,10 +20,12 @@ const full: SetupRecord = {
   removed: true,
   isRecovering: true,
 };
+
 const records = Object.entries(full).reduce<readonly SetupRecord[]>(
   (known, [field, value]) => known.flatMap((record) => [record, { ...record, [field]: value }]),
   [{}],
 );
+
 const both = [false, true];
 const all: readonly DirectoryFacts[] = [undefined, ...records].flatMap((record) =>
   both.flatMap((hasData) =>

@@ -38,6 +38,7 @@ import { stoppedReport } from "./support.ts";
 const unconfigured = await derive(restored, () =>
   writeFileSync(local.pki.file("member.json"), '{"format":1,"isRecovering":true}'),
 );
+
 const directories: Readonly<Record<Phase, Tree>> = {
   empty: await derive(empty, () => mkdirSync(local.pki.path, { recursive: true })),
   creating: await derive(empty, init),
@@ -115,6 +116,7 @@ for (const [phase, tree] of Object.entries(directories)) {
     for (const [name, run] of Object.entries(commands)) {
       writeTree(root, tree);
       assert.equal(await local.phase(), phase);
+
       const result = await run().then(
         (step) => (typeof step === "string" ? step : local.phase()),
         (error) => {
@@ -123,13 +125,16 @@ for (const [phase, tree] of Object.entries(directories)) {
         },
       );
       results.push(result);
+
       const data = only(tree, /\.(mdb|log)$/).size > 0 ? /data\.mdb$|\.log$|quorlet\.json$/ : /^$/;
       assert.deepEqual(only(readTree(root), data), only(tree, data), `${name} keeps the data`);
       if (!(result in errors) || phase === "removed") continue;
       const keys = /\.(pem|json)$/;
       assert.deepEqual(only(readTree(root), keys), only(tree, keys), `${name} changes nothing`);
     }
+
     assert.equal(results.join(" "), table[phase as Phase]);
+
     if (phase === "empty") return;
     writeTree(root, tree);
     assert.equal((await stoppedReport(local.dataDir)).phase, phase);
@@ -163,12 +168,14 @@ test("a resumed restore never removes the log of another member from --wal-dir",
   await derive(empty, () => init(...source, walDir));
   const log = only(readTree(root), /^log.*(log|json)$/);
   assert.equal(log.size, 2);
+
   // A later recovery was interrupted while it was building another member.
   remove("member");
   await local.beginRecovery("later");
   mkdirSync(join(local.dataDir, ".restoring"));
   const marker = member.get(join("data", "member", "quorlet.json")) ?? assert.fail();
   writeFileSync(join(local.dataDir, ".restoring", "quorlet.json"), marker);
+
   await assert.rejects(init(...source, walDir), /--wal-dir must be empty/);
   assert.deepEqual(only(readTree(root), /^log.*(log|json)$/), log);
 });
@@ -180,7 +187,9 @@ test("a restore that fails removes its log from a --wal-dir that existed before"
   const failing = t.mock.method(fs, "rename", (from: string, to: string) =>
     from.endsWith(".restoring") ? Promise.reject(new Error("the disk failed")) : rename(from, to),
   );
+
   await assert.rejects(init(...source, `--wal-dir=${walDir}`), /the disk failed/);
+
   failing.mock.restore();
   await init(...source, `--wal-dir=${walDir}`);
   assert.equal(await local.phase(), "restored");
@@ -192,6 +201,7 @@ test("autojoin continues an unfinished move only with --move-from", async () => 
   const group = readGroup(parseSetupLine("autojoin", words, {}).settings);
   const container = { local, group, recovery: undefined, reporter };
   const { peerUrls = [] } = await local.record();
+
   await assert.rejects(checkNotMoved(container, peerUrls, ""), /has not finished its move/);
   await checkNotMoved(container, peerUrls, "old{}");
 });

@@ -8,9 +8,11 @@ test("a failure is reported when it is new, and again while it persists", (t) =>
   t.mock.method(performance, "now", () => nowMs);
   const lines: string[] = [];
   const warning = new RepeatedWarning((line) => lines.push(line), reminderMs);
+
   for (; nowMs <= 2 * reminderMs; nowMs += 1_000) warning.failed("down");
   warning.failed("denied");
   warning.succeeded();
   warning.failed("denied");
+
   assert.deepEqual(lines, ["down", "down (failing for 2 min)", "denied"]);
 });

@@ -14,6 +14,7 @@ import { contentsOf, stoppedReport } from "./support.ts";
 
 const host = new SetupHost();
 after(() => host.kill());
+
 const [client, peer] = await freePorts(2);
 const walDir = join(tempDir(), "log");
 const init = `init --advertise=127.0.0.1 --client-port=${client} --peer-port=${peer}`.split(" ");
@@ -41,16 +42,18 @@ function copy(): string {
 before(async () => {
   const first = await ready(host.quorlet([...init, `--wal-dir=${walDir}`]));
   for (const key of ["a", "b", "c"]) await quorlet("put", key, "old");
-  historyId = JSON.parse((await quorlet("doctor", "-w", "json")).stdout).members[0].status
-    .historyId;
+  const report = JSON.parse((await quorlet("doctor", "-w", "json")).stdout);
+  historyId = report.members[0].status.historyId;
   await first.stop();
   cpSync(storeOf(host.dataDir), earlyStore);
+
   await ready(host.quorlet(init));
   // Whether these create a revision depends on the rows in the store.
   for (const line of ["put a new", "del missing", "del b", "del b", "put c --ignore-value"]) {
     assert.equal((await quorlet(...line.split(" "))).code, 0);
   }
   revision = JSON.parse((await quorlet("get", "a", "-w", "json")).stdout).header.revision;
+
   await host.kill();
   // As if the member had been killed before its store received these writes.
   cpSync(earlyStore, storeOf(host.dataDir));
@@ -58,13 +61,17 @@ before(async () => {
 
 test("the revision includes the entries that only the log holds, and no file changes", async () => {
   const contents = [host.dataDir, walDir].map(contentsOf);
+
   const { phase, members, problems } = await stoppedReport(host.dataDir);
   const [member = assert.fail()] = members;
-  assert.deepEqual(
-    [phase, member.historyId, member.revision, member.storeRevision, member.logDirectory],
-    ["member", historyId, revision, revision - 3, walDir],
-  );
-  assert.deepEqual([member.lastEntry?.term, problems.length], [2, 1]);
+  assert.equal(phase, "member");
+  assert.equal(member.historyId, historyId);
+  assert.equal(member.revision, revision);
+  assert.equal(member.storeRevision, revision - 3);
+  assert.equal(member.logDirectory, walDir);
+  assert.equal(member.lastEntry?.term, 2);
+  assert.equal(problems.length, 1);
+
   const { stdout } = await quorlet("doctor");
   assert.match(
     stdout,
@@ -105,6 +112,7 @@ test("a removed member's data can be saved, and doctor advises that first", asyn
     ...json,
     members: [{ ...json.members[0], removed: true }],
   }));
+
   assert.match(await savedFrom(dataDir), allWrites);
   const { problems } = await stoppedReport(dataDir);
   assert.match(problems[0]?.remedy ?? "", /snapshot save FILE --data-dir .* empty data directory/);
@@ -113,9 +121,12 @@ test("a removed member's data can be saved, and doctor advises that first", asyn
 test("a log that was moved is reported as missing, and is read from --wal-dir", async (t) => {
   renameSync(walDir, `${walDir}.moved`);
   t.after(() => renameSync(`${walDir}.moved`, walDir));
+
   const { members, problems } = await stoppedReport(host.dataDir);
-  assert.deepEqual([members[0]?.lastEntry, members[0]?.revision], [undefined, undefined]);
+  assert.equal(members[0]?.lastEntry, undefined);
+  assert.equal(members[0]?.revision, undefined);
   assert.match(problems[1]?.remedy ?? "", /--wal-dir/);
+
   const moved = await stoppedReport(host.dataDir, `--wal-dir=${walDir}.moved`);
   assert.equal(moved.members[0]?.revision, revision);
 });
@@ -127,44 +138,57 @@ test("a damaged store and a damaged log are each named, and give no revision", a
     assert.ok(bytes.includes(text));
     writeFileSync(file, bytes.replaceAll(text, "???"), "latin1");
   };
+
   damage(storeOf(dataDir), "old");
   const store = await stoppedReport(dataDir);
   assert.match(store.problems[1]?.problem ?? "", /^The store of .* is damaged at page/);
-  assert.deepEqual([store.members[0]?.revision, store.members[0]?.lastEntry?.term], [undefined, 2]);
+  assert.equal(store.members[0]?.revision, undefined);
+  assert.equal(store.members[0]?.lastEntry?.term, 2);
   assert.match(await savedFrom(dataDir), /^1 Error: cannot save .* is damaged at page/);
 
   const log = tempDir();
   cpSync(walDir, log, { recursive: true });
   damage(join(log, "0000000001.log"), "old");
   const contents = contentsOf(log);
+
   const { members, problems } = await stoppedReport(host.dataDir, `--wal-dir=${log}`);
   assert.match(problems[1]?.problem ?? "", /^The log of .* is damaged at offset/);
-  assert.deepEqual([members[0]?.revision, members[0]?.lastEntry], [undefined, undefined]);
+  assert.equal(members[0]?.revision, undefined);
+  assert.equal(members[0]?.lastEntry, undefined);
   assert.deepEqual(contentsOf(log), contents);
 });
 
 test("a missing store is rebuilt from a log that begins with the first entry", async () => {
   const dataDir = copy();
   rmSync(dirname(storeOf(dataDir)), { recursive: true });
+
   const [member] = (await stoppedReport(dataDir)).members;
-  assert.deepEqual([member?.revision, member?.historyId], [revision, historyId]);
+
+  assert.deepEqual(
+    { revision: member?.revision, historyId: member?.historyId },
+    { revision, historyId },
+  );
   assert.match(await savedFrom(dataDir), allWrites);
 });
 
 test("a directory without its data or its keys is reported with its phase", async () => {
-  for (const [lost, phase, count] of [
-    ["member", "dataLost", 0],
-    ["quorlet-pki", "keysLost", 1],
+  for (const { lost, phase, memberCount } of [
+    { lost: "member", phase: "dataLost", memberCount: 0 },
+    { lost: "quorlet-pki", phase: "keysLost", memberCount: 1 },
   ] as const) {
     const dataDir = copy();
     rmSync(join(dataDir, lost), { recursive: true });
+
     const report = await stoppedReport(dataDir);
-    assert.deepEqual([report.phase, report.members.length], [phase, count]);
+
+    assert.equal(report.phase, phase);
+    assert.equal(report.members.length, memberCount);
   }
 });
 
 test("the files of running members are not read, and a member that fell behind has an earlier entry", async () => {
   const dataDir = tempDir();
+
   {
     await using cluster = await Cluster.start({ members: 3, dataDir });
     const { stderr } = await ownCtl({ tool: "quorlet", args: ["doctor", `--data-dir=${dataDir}`] });
@@ -174,10 +198,14 @@ test("the files of running members are not read, and a member that fell behind h
     await others.get("a");
     await others.put("a", "1");
   }
+
   const { phase, members } = await stoppedReport(dataDir);
-  assert.deepEqual([phase, members.map((one) => one.revision)], ["unmanaged", [2, 2, 1]]);
+
+  const revisions = members.map((one) => one.revision);
+  assert.deepEqual({ phase, revisions }, { phase: "unmanaged", revisions: [2, 2, 1] });
   const [first = 0, , third = 0] = members.map(({ lastEntry }) => lastEntry?.index);
   assert.ok(first > third);
+
   assert.match(await savedFrom(dataDir), /^0 The member m[12] .*"key":"a"/);
 });
 
@@ -193,12 +221,14 @@ test("the member starts at the reported revision, and after a restore doctor ask
     /was recovered/,
     "it always had one member",
   );
+
   const file = join(tempDir(), "snapshot.db");
   await quorlet("snapshot", "save", file);
   await first.stop();
   rmSync(join(dataDir, "member"), { recursive: true });
   assert.equal((await quorlet("snapshot", "restore", file)).code, 0);
   assert.equal((await stoppedReport(dataDir)).phase, "restored");
+
   await ready(host.quorlet(init));
   const { code, stdout } = await quorlet("doctor");
   assert.match(stdout, /^Problem: The cluster was recovered, but has only one voter.*run join/ms);

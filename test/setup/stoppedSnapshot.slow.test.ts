@@ -40,11 +40,13 @@ test("a stopped member's snapshot has its whole log, and its directory is unchan
   const file = join(folder, "state.db");
   const on = (at: number, ...args: string[]): Promise<string> =>
     quorlet([...args, `--endpoints=${cluster.endpoints[at]}`], { ETCDCTL_COMMAND_TIMEOUT: "60s" });
+
   await using client = connect(cluster.endpoint);
   const lease = await client.lease({ ttl: 600 });
   await client.put("leased", "value", { lease: lease.id });
   assert.match(await on(0, "user", "add", "alice", "--no-password"), /^0 /);
   await client.put("acknowledged", "value");
+
   const status = await on(0, "endpoint", "status", "-w", "json");
   const leader = /"member_id":(\d+).*"leader":\1\b/.test(status) ? 0 : 1;
   const dataDir = cluster.dataDir(leader);
@@ -89,10 +91,13 @@ test("a stopped member's snapshot has its whole log, and its directory is unchan
     await quorlet(["export", "--from-snapshot", file]),
     /^0 .*"acknowledged".*"leased".*"unconfirmed"/,
   );
-  const counts = await withDatabase(file, (database) =>
-    ["lease", "authUsers", "members"].map((bucket) => [...database.rows(bucket)].length),
-  );
-  assert.deepEqual(counts, [1, 1, 2]);
+
+  const counts = await withDatabase(file, (database) => {
+    const count = (bucket: string): number => [...database.rows(bucket)].length;
+    return { leases: count("lease"), users: count("authUsers"), members: count("members") };
+  });
+  assert.deepEqual(counts, { leases: 1, users: 1, members: 2 });
+
   assert.match(
     await quorlet(["snapshot", "restore", file, "--data-dir", join(tempDir(), "new")]),
     /^0 /,
@@ -103,6 +108,7 @@ test("a stopped member's snapshot has its whole log, and its directory is unchan
   assert.match(await save(), /^1 Error: cannot save .* the log is missing.*--wal-dir/);
   assert.deepEqual(readdirSync(folder), ["state.db"]);
   assert.match(await save("--wal-dir", moved), /^0 .* revision 4,/);
+
   assert.match(await quorlet(["snapshot", "save", file, "--data-dir", folder]), /^1 .* has none/);
 });
 
@@ -113,6 +119,7 @@ test("after a partition, the snapshot comes from the log with the latest term, n
   const others = cluster.members.filter((member) => member.name !== name);
   await using stale = connect(endpoint);
   await stale.put("before", "value");
+
   for (const other of others) cluster.faults.partition(name, other.name);
   await cluster.faults.applied();
   const logDirectory = join(memberDirectory(stateDirectory(dataDir), MemberId(id)), "log");
@@ -120,6 +127,7 @@ test("after a partition, the snapshot comes from the log with the latest term, n
     stale.put(`uncommitted${i}`, "value").catch(() => {});
     await untilLogged(logDirectory, `uncommitted${i}`);
   }
+
   await cluster.faults.kill(name);
   cluster.faults.heal();
   await using current = connect((await cluster.leader({ except: name })).endpoint);
@@ -131,6 +139,7 @@ test("after a partition, the snapshot comes from the log with the latest term, n
   const longest = members.toSorted((a, b) => (b.lastEntry?.index ?? 0) - (a.lastEntry?.index ?? 0));
   assert.equal(longest[0]?.name, name);
   assert.notEqual(longest[0]?.lastEntry?.index, longest[1]?.lastEntry?.index);
+
   const file = join(tempDir(), "state.db");
   assert.match(await quorlet(["snapshot", "save", file, "--data-dir", dataDir]), /^0 /);
   const exported = await quorlet(["export", "--from-snapshot", file]);

@@ -23,20 +23,25 @@ import { contentsOf, stoppedReport } from "./support.ts";
 const a = new SetupHost();
 const b = new SetupHost();
 after(() => Promise.all([a.kill(), b.kill()]));
+
 const first = new LocalMember(a.dataDir);
 const second = new LocalMember(b.dataDir);
 const ports = await freePorts(5);
+
 const at = (n: number): readonly string[] =>
   `--advertise=127.0.0.1 --name=m${n} --client-port=${ports[2 * n]} --peer-port=${ports[2 * n + 1]}`.split(
     " ",
   );
+
 const quorlet = async (...words: readonly string[]): Promise<void> => {
   const args = [...words, `--data-dir=${a.dataDir}`, "--command-timeout=60s"];
   assert.equal((await ownCtl({ tool: "quorlet", args })).code, 0);
 };
+
 /** As releases before 0.7.0 create it. */
 const withoutIds = (token: string): string =>
   formatToken({ ...parseToken(token), cluster: undefined });
+
 const accepts = async (local: LocalMember, token: string): Promise<void> =>
   assert.equal(await checkJoin(local, parseToken(token)), "restart");
 
@@ -82,7 +87,9 @@ test("a member restarts with its cluster's token while all others are down", asy
 test("after --force-new-cluster, only the survivor accepts a new token", async () => {
   await ready(a.quorlet(["init", ...at(0), "--force-new-cluster", "--name=renamed"]));
   const token = await first.createToken(timeoutMs);
+
   await rejects(second, withoutIds(token));
+
   await a.kill();
   await rejects(second, token);
   await accepts(first, token);
@@ -95,9 +102,11 @@ test("after a restore, the data of the previous cluster is rejected", async () =
   await quorlet("snapshot", "restore", snapshot);
   await ready(a.quorlet(["serve"]));
   const token = await first.createToken(timeoutMs);
+
   await rejects(second, withoutIds(token));
   const empty = [original, `--data-dir=${tempDir()}`, ...at(1)];
   await assert.rejects(runSetup("join", empty), /different cluster than the token.*token create/);
+
   await a.kill();
   await rejects(second, token);
   await rejects(first, original);
