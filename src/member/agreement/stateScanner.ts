@@ -2,7 +2,7 @@
 // interrupts a scan, so that it never delays them.
 import type { Task } from "../../base/task.ts";
 import type { Store } from "../../state/mvcc/store.ts";
-import { longStepMs } from "../backgroundPace.ts";
+import { longStepMs, shortStepMs } from "../backgroundPace.ts";
 import type { MemberContext } from "../context.ts";
 import type { PeerMessage } from "../peer/messages.ts";
 import type { Job } from "../scheduler.ts";
@@ -95,14 +95,15 @@ export class StateScanner {
 
   /**
    * A short step does less, so its pause is shorter too. Any turn ends a pause, and the short steps
-   * of other tasks cause many. Beside those, a scan therefore waits for as long as a long step takes.
+   * of other tasks cause many. Beside those, a scan therefore waits for several turns.
    */
   *#pause(): Task {
-    const { ports, scheduler } = this.#context;
-    const endMs = ports.clock.nowMs() + longStepMs;
+    const { scheduler } = this.#context;
+    let turnsLeft = longStepMs / shortStepMs;
     do {
       yield scheduler.isShort ? pauseMs / 2 : pauseMs;
-    } while (scheduler.isShort && scheduler.isShared && ports.clock.nowMs() < endMs);
+      turnsLeft--;
+    } while (scheduler.isShort && scheduler.isShared && turnsLeft > 0);
   }
 
   #isReadable(store: Store): boolean {
