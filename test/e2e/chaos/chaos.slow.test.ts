@@ -33,8 +33,10 @@ test(`${roundsWanted} rounds of faults from seed ${from} violate no invariant`, 
     msMax: isBound ? msMax : Number.POSITIVE_INFINITY,
     onRound: (report: RoundReport) => void lines.push(describeRound(report)),
   };
+
   const result = await runSideBySide(options, clusters);
   t.diagnostic(`seeds from ${from}: ${describeResult(result)}`);
+
   const { failed, rounds } = result;
   assert.ok(failed === undefined, failed && [...lines, describeFailure(failed)].join("\n"));
   if (rounds >= rebuildsFromRounds) assert.ok(result.storeRebuilds > 0, "no store was built anew");
@@ -51,8 +53,10 @@ test("the same seed draws the same fault schedule, and another seed a different 
       .map((step) => `${step.atMs}: ${describeStep(step)}`)
       .join("\n");
   const all = Array.from({ length: 200 }, (_, seed) => received(seed));
+
   assert.equal(new Set(all).size, 200, "seeds differ");
   for (const [seed, text] of all.entries()) assert.equal(received(seed), text, `seed ${seed}`);
+
   for (const fault of [
     "kill -9",
     "kill leader",

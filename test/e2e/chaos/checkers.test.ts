@@ -16,19 +16,21 @@ const [a = "", b = ""] = space.keys;
 
 const pair = (
   value: string,
-  [created, modified, version]: [number, number, number],
+  { created, modified, version }: { created: number; modified: number; version: number },
 ): ObservedKeyValue => ({
   value,
   created,
   modified,
   version,
 });
+
 const state = (pairs: Record<string, ObservedKeyValue>): ReadonlyMap<string, ObservedKeyValue> =>
   new Map(Object.entries(pairs));
 
-const first = pair("v1", [11, 11, 1]);
-const second = pair("v2", [11, 12, 2]);
-const both = pair("v3", [13, 13, 1]);
+const first = pair("v1", { created: 11, modified: 11, version: 1 });
+const second = pair("v2", { created: 11, modified: 12, version: 2 });
+const both = pair("v3", { created: 13, modified: 13, version: 1 });
+
 /** 11 puts a, 12 puts it again, 13 puts a and b, 14 deletes b. */
 const history: History = {
   from: 10,
@@ -36,8 +38,8 @@ const history: History = {
     state({}),
     state({ [a]: first }),
     state({ [a]: second }),
-    state({ [a]: pair("v3", [11, 13, 3]), [b]: both }),
-    state({ [a]: pair("v3", [11, 13, 3]) }),
+    state({ [a]: pair("v3", { created: 11, modified: 13, version: 3 }), [b]: both }),
+    state({ [a]: pair("v3", { created: 11, modified: 13, version: 3 }) }),
   ],
 };
 
@@ -74,6 +76,7 @@ function call(action: CallAction, known: Partial<Call>): Call {
 
 test("the revision checker accepts a valid history and rejects altered ones", () => {
   checkRevisions(calls, space, history);
+
   const get = { kind: "get", key: a, serializable: false } as const;
   const swap = { kind: "swap", key: a, value: "v9" } as const;
   const rows: readonly { tamper: readonly Call[]; history?: History; want: RegExp }[] = [
@@ -108,6 +111,7 @@ test("the revision checker accepts a valid history and rejects altered ones", ()
     { tamper: [], history: again(history), want: /happens at 12 and at 15/ },
     { tamper: [], history: { ...history, from: 9 }, want: /acknowledged at 11|which is lost/ },
   ];
+
   for (const { tamper, history: received = history, want } of rows) {
     assert.throws(
       () => checkRevisions([...calls, ...tamper], space, received),
@@ -115,6 +119,7 @@ test("the revision checker accepts a valid history and rejects altered ones", ()
       `${want}`,
     );
   }
+
   const without = (i: number): readonly Call[] => calls.filter((_, at) => at !== i);
   assert.throws(() => checkRevisions(without(2), space, history), /nobody asked for v3/);
   assert.throws(() => checkRevisions(without(3), space, history), /nobody deleted k7\/1/);
@@ -123,7 +128,8 @@ test("the revision checker accepts a valid history and rejects altered ones", ()
 /** The second put happens once more. */
 function again({ from, states }: History): History {
   const last = states.at(-1) ?? new Map();
-  return { from, states: [...states, new Map([...last, [a, pair("v2", [11, 15, 4])]])] };
+  const repeated = pair("v2", { created: 11, modified: 15, version: 4 });
+  return { from, states: [...states, new Map([...last, [a, repeated]])] };
 }
 
 test("the settled-state checker allows only late changes by requests without a response", () => {
@@ -131,9 +137,11 @@ test("the settled-state checker allows only late changes by requests without a r
   const late = call({ kind: "put", key: b, value: "v8" }, { state: "unknown" });
   const lateDelete = call({ kind: "delete", key: b }, { state: "unknown" });
   settled.add(space, state({ [a]: second, [b]: both }), [late, lateDelete]);
+
   settled.check(state({ [a]: second, [b]: both }));
-  settled.check(state({ [a]: second, [b]: pair("v8", [13, 20, 2]) }));
+  settled.check(state({ [a]: second, [b]: pair("v8", { created: 13, modified: 20, version: 2 }) }));
   settled.check(state({ [a]: second }));
+
   assert.throws(() => settled.check(state({ [b]: both })), /k7\/0 was left as v2 .* is nothing/);
   assert.throws(() => settled.check(state({ [a]: first, [b]: both })), /k7\/0 was left as v2/);
 });
@@ -150,6 +158,7 @@ test("the membership checker requires equal member lists, and the initial list a
     ["2", "1", "3"],
     ["1", "2", "3"],
   ]);
+
   members.agree([
     ["1", "2", "3", "4"],
     ["4", "1", "2", "3"],
@@ -162,6 +171,7 @@ test("the membership checker requires equal member lists, and the initial list a
       ]),
     /members differ/,
   );
+
   members.settled([["1", "2", "3"]]);
   assert.throws(() => members.settled([["1", "2", "3", "4"]]), /1 2 3 4 where 1 2 3 should be/);
   assert.throws(() => members.settled([["1", "2"]]), /1 2 where 1 2 3 should be/);
@@ -179,7 +189,8 @@ test("the watch checker rejects wrong, missing and repeated events", () => {
     pair: now,
     previous,
   });
-  const third = pair("v3", [11, 13, 3]);
+
+  const third = pair("v3", { created: 11, modified: 13, version: 3 });
   const received: readonly WatchedEvent[] = [
     event(11, a, first),
     event(12, a, second, first),
@@ -189,9 +200,11 @@ test("the watch checker rejects wrong, missing and repeated events", () => {
   ];
   const range = { from: space.from, to: space.to, prevKv: true };
   const parts = { keys: space.keys, history };
+
   checkWatch(received, range, parts);
   checkWatch([...received, event(15, a, first, third)], range, parts);
   checkWatch([event(13, b, both), event(14, b)], { from: b, to: undefined, prevKv: false }, parts);
+
   const [e1, e2, e3, e4, e5] = received;
   assert.ok(e1 && e2 && e3 && e4 && e5, "there are five");
   const rows: readonly (readonly [string, readonly WatchedEvent[]])[] = [
@@ -204,6 +217,7 @@ test("the watch checker rejects wrong, missing and repeated events", () => {
     ["another previous pair", [e1, event(12, a, second, second), e3, e4, e5]],
     ["a put for a deletion", [e1, e2, e3, e4, event(14, b, both, both)]],
   ];
+
   for (const [reason, tamper] of rows) {
     assert.throws(
       () => checkWatch(tamper, range, parts),

@@ -87,11 +87,13 @@ test("members and backups report each metric and label that the alert rules name
   assert.equal((await client.post("/v3/maintenance/alarm", alarm)).status, 200);
   const { text } = await client.request({ method: "GET", path: "/metrics" });
   client.close();
+
   const samples = [...parseMetrics(text + metricsPage(idleBackup)).values()].flatMap(
     (family) => family.samples,
   );
   const reported = new Map(samples.map(({ name, labels }) => [name, Object.keys(labels)]));
   reported.set("up", []);
+
   // Only a cluster of `init`, or one whose members differ, has these.
   const page = new MetricsText();
   writeAgreement(page, { status: {}, ...differingPeer });
@@ -99,6 +101,7 @@ test("members and backups report each metric and label that the alert rules name
   for (const { samples } of parseMetrics(page.take()).values()) {
     for (const { name, labels } of samples) reported.set(name, Object.keys(labels));
   }
+
   assert.ok(rules.length > 0);
   for (const rule of rules) {
     const { metrics, labels } = namesReadBy(rule);
@@ -107,6 +110,7 @@ test("members and backups report each metric and label that the alert rules name
     const known = [...addedLabels, ...metrics.flatMap((name) => reported.get(name) ?? [])];
     for (const label of labels) assert.ok(known.includes(label), `${rule.alert} names ${label}`);
   }
+
   const alarms = samples.filter(({ name }) => name === "etcd_debugging_server_alarms");
   assert.deepEqual(alarms, [
     {
@@ -124,6 +128,7 @@ function checkWithPromtool(tests: readonly object[]): void {
   const file = join(tempDir(), "alerts.json");
   const rule_files = [join(projectRoot, ".deploy/alerts.yml")];
   writeFileSync(file, JSON.stringify({ rule_files, tests }));
+
   const { status, stdout, stderr } = spawnSync("promtool", ["test", "rules", file], {
     encoding: "utf8",
   });
@@ -133,7 +138,10 @@ function checkWithPromtool(tests: readonly object[]): void {
 test("disk alerts fire once for a full or nearly full disk, but not for a large one with 10 GB free", {
   skip,
 }, () => {
-  const scenario = (firing: string[], sizeBytes: number, freeBytes: number): object => {
+  const scenario = (
+    firing: string[],
+    { sizeBytes, freeBytes }: { sizeBytes: number; freeBytes: number },
+  ): object => {
     const values = ["log", "store"].flatMap((directory) => [
       [`quorlet_disk_size_bytes{directory="${directory}"}`, sizeBytes],
       [`quorlet_disk_available_bytes{directory="${directory}"}`, freeBytes],
@@ -145,11 +153,12 @@ test("disk alerts fire once for a full or nearly full disk, but not for a large 
     const promql_expr_test = [{ expr, eval_time: "10m", exp_samples }];
     return { interval: "1m", input_series, promql_expr_test };
   };
+
   checkWithPromtool([
-    scenario([], 1e9, 2e8),
-    scenario([], 1e12, 1e10),
-    scenario(["QuorletDiskNearlyFull"], 1e9, 9e7),
-    scenario(["QuorletDiskFull", "QuorletDiskNearlyFull"], 1e9, 0),
+    scenario([], { sizeBytes: 1e9, freeBytes: 2e8 }),
+    scenario([], { sizeBytes: 1e12, freeBytes: 1e10 }),
+    scenario(["QuorletDiskNearlyFull"], { sizeBytes: 1e9, freeBytes: 9e7 }),
+    scenario(["QuorletDiskFull", "QuorletDiskNearlyFull"], { sizeBytes: 1e9, freeBytes: 0 }),
   ]);
 });
 
@@ -162,6 +171,7 @@ test("alerts fire for a different history, also since a restore, and for a diffe
     const promql_expr_test = [{ expr, eval_time: "5m", exp_samples }];
     return { interval: "1m", input_series: [{ series, values: `${value}+0x5` }], promql_expr_test };
   };
+
   checkWithPromtool([
     scenario(["QuorletHistoryConflict"], "quorlet_history_conflict", 1),
     scenario(["QuorletHistoryDiffers"], 'quorlet_peer_history_difference_index{peer="a"}', 0),
@@ -189,6 +199,7 @@ test("backup alerts fire for a stale, stopped or interrupted backup, but not for
     const promql_expr_test = [{ expr, eval_time: "90m", exp_samples }];
     return { interval: "1m", input_series, promql_expr_test };
   }
+
   const isLate = (nowMs: number): boolean => nowMs > 70 * 60_000;
   const tests = [
     scenario([], () => ({})),
@@ -205,5 +216,6 @@ test("backup alerts fire for a stale, stopped or interrupted backup, but not for
     // A gap is usually found at startup, before the first scrape.
     scenario(["QuorletBackupGap"], (nowMs) => (isLate(nowMs) ? { gaps: 1 } : undefined)),
   ];
+
   checkWithPromtool(tests);
 });

@@ -49,6 +49,7 @@ test("the members get --production only if the value is set", needsHelm, () => {
 test("numbers keep their digits, or are rejected", needsHelm, () => {
   const recovery = { from: backup.to, toRevision: 220_000_000_000_001 };
   const objects = render({ image: { tag: 20261226 }, storage: { size: 8e9 }, backup, recovery });
+
   const containers = podsOf(objects).map(({ spec }) => spec.containers[0]);
   assert.deepEqual(
     containers.map(({ image }) => image),
@@ -57,6 +58,7 @@ test("numbers keep their digits, or are rejected", needsHelm, () => {
   assert.ok(containers[0].args.includes("--to-revision=220000000000001"));
   const [claim] = ofKind(objects, "StatefulSet")[0].spec.volumeClaimTemplates;
   assert.equal(claim.spec.resources.requests.storage, 8e9);
+
   for (const tag of ["1.10", "12345678901234567890", "1234e56"]) {
     assert.throws(() => render(`image: { tag: ${tag} }`), /must be in quotes/, tag);
   }
@@ -75,6 +77,7 @@ test("a misspelt value is rejected at every level", needsHelm, () => {
     values[typo] = 1;
   };
   addTypos(defaults);
+
   assert.throws(
     () => render(defaults),
     ({ message }: Error) => typos.every((typo) => message.includes(typo)),
@@ -86,7 +89,9 @@ test("the values of 0.4.1 render the same pods without the new defaults", needsH
   const old = join(tempDir(), "quorlet");
   cpSync(chart, old, { recursive: true });
   cpSync(join(projectRoot, "test/e2e/deploy/values-0.4.1.yaml"), join(old, "values.yaml"));
+
   const pods = podsOf(render({ backup }, [old]));
+
   assert.deepEqual(pods, podsOf(render({ backup })));
   for (const { spec } of pods) assert.equal(spec.securityContext.runAsUser, 10_001);
 });
@@ -106,14 +111,17 @@ test("OpenShift assigns the IDs, and values override security contexts", needsHe
       assert.equal(context.runAsNonRoot, true);
       return [context.runAsUser, context.runAsGroup, context.fsGroup].join();
     });
+
   assert.deepEqual(ids(render({ backup }, onOpenShift)), [",,", ",,"]);
   assert.deepEqual(ids(render({ platformAssignsIds: true })), [",,"]);
+
   const values = {
     platformAssignsIds: false,
     podSecurityContext: { runAsUser: 1000, fsGroup: 0 },
     securityContext: { readOnlyRootFilesystem: false },
   };
   const objects = render({ ...values, backup }, onOpenShift);
+
   assert.deepEqual(ids(objects), ["1000,10001,0", "1000,10001,0"]);
   for (const { spec } of podsOf(objects)) {
     assert.deepEqual(spec.containers[0].securityContext, {
@@ -136,12 +144,14 @@ test("labels, variables and annotations are added, and selectors still match", n
     serviceMonitor: { enabled: true },
     prometheusRule: { enabled: true },
   });
+
   for (const { metadata } of objects) assert.equal(metadata.labels.team, "true");
   for (const { spec } of objects.filter((object) => object.spec?.template)) {
     const { labels } = spec.template.metadata;
     assert.deepEqual(labels, { ...labels, ...spec.selector.matchLabels, team: "true", tier: "1" });
     assert.deepEqual(spec.template.spec.containers[0].env.at(-1), extraEnv[0]);
   }
+
   const annotated = ofKind(objects, "ServiceAccount").filter((one) => one.metadata.annotations);
   assert.deepEqual(
     annotated.map(({ metadata }) => [metadata.name, metadata.annotations]),
@@ -165,6 +175,7 @@ test("a recovery reaches S3 with the backup's CA file and proxy", needsHelm, () 
     );
     return { files: volume?.secret, env: members.containers[0].env.slice(2) };
   };
+
   assert.deepEqual(accessOf({ from: backup.to }), {
     files: { secretName: "files", optional: true },
     env: [...values.extraEnv, variable("AWS_CA_BUNDLE"), variable("https_proxy")],
@@ -188,8 +199,10 @@ test("a recovery gets the variables that the backup's proxy refers to", needsHel
     const [members] = podsOf(render({ ...values, recovery: { from: backup.to, envSecret } }));
     return members.spec.containers[0].env.slice(2);
   };
+
   const copies = extraEnv.toSpliced(1, 1);
   assert.deepEqual(envOf("s3"), copies);
+
   const secretKeyRef = { name: "s3", key: "NAME", optional: true };
   assert.deepEqual(envOf("other"), [{ name: "NAME", valueFrom: { secretKeyRef } }, ...copies]);
 });
@@ -204,6 +217,7 @@ test("the PrometheusRule alerts for the monitored Services only", {
     .filter(({ spec }) => spec.ports.some(({ name }: Parsed) => name === port))
     .map(({ metadata }) => metadata.name);
   assert.deepEqual(jobs.toSorted(), ["quorlet-backup", "quorlet-members"]);
+
   const targets = [
     ...jobs.map((job) => `{job="${job}",namespace="default"}`),
     '{job="quorlet-members",namespace="staging"}',
@@ -222,11 +236,13 @@ test("the PrometheusRule alerts for the monitored Services only", {
       },
     ],
   };
+
   const directory = tempDir();
   const rules = join(directory, "rules.json");
   const tests = join(directory, "tests.json");
   writeFileSync(rules, JSON.stringify(ofKind(objects, "PrometheusRule")[0].spec));
   writeFileSync(tests, JSON.stringify({ rule_files: [rules], tests: [scenario] }));
+
   const result = spawnSync("promtool", ["test", "rules", tests], { encoding: "utf8" });
   assert.equal(result.status, 0, result.stdout + result.stderr);
 });

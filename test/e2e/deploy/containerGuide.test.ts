@@ -10,6 +10,7 @@ import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { projectRoot } from "../../support/paths.ts";
 
 const guide = readFileSync(join(projectRoot, "src/docs/guide/containers.md"), "utf8");
+
 const blockWith = (text: string): string =>
   [...guide.matchAll(/^```sh\n(.*?)^```$/gms)].find(([block]) => block.includes(text))?.[1] ??
   assert.fail(`no block contains ${text}`);
@@ -39,14 +40,16 @@ test("the renewal CronJob pulls its image as the members do", () => {
         apply*) cat ;;
       esac
     }\n`;
+
     const applied = run(kubectl + blockWith("renew-secret.yml"), projectRoot, {
       SECRETS: secrets ? JSON.stringify(secrets) : "",
     });
+
     const { spec } = parseAllDocuments(applied).at(-1)?.toJS().spec.jobTemplate.spec.template ?? {};
     const [{ image, imagePullPolicy }] = spec.containers;
     assert.deepEqual(
-      [image, imagePullPolicy, spec.imagePullSecrets],
-      ["registry:5000/quorlet:1", "Never", secrets],
+      { image, imagePullPolicy, imagePullSecrets: spec.imagePullSecrets },
+      { image: "registry:5000/quorlet:1", imagePullPolicy: "Never", imagePullSecrets: secrets },
     );
   }
 });
@@ -61,6 +64,7 @@ test("the copy of a key from a pod is private, and is deleted", () => {
   }\n`;
   const directory = tempDir();
   const variables = { ISSUED: issuedDirectory(), TMPDIR: directory };
+
   assert.match(run(kubectl + blockWith("create secret"), directory, variables), /^-rw-------/);
   assert.deepEqual(readdirSync(directory), []);
 });
@@ -70,7 +74,9 @@ test("the copy of a key from Compose is private, and outside the checkout", () =
   const checkout = tempDir();
   const home = tempDir();
   mkdirSync(join(checkout, ".deploy"));
+
   run(mocks + blockWith("COMPOSE_FILE"), checkout, { ISSUED: issuedDirectory(), HOME: home });
+
   const settings = readFileSync(join(checkout, ".deploy/.env"), "utf8");
   const [, directory = ""] = /^QUORLET_APP_DIR=(.*)/m.exec(settings) ?? [];
   assert.ok(directory.startsWith(home), settings);

@@ -83,19 +83,24 @@ async function post(endpoint: string, path: string, body: object): Promise<void>
 test("the check follows a member through a hang, a crash and an alarm", { skip }, async (t) => {
   const container = new Container(t);
   assert.equal(await container.check(), "ran probe\n");
+
   const { flags, client } = await newMember();
   const first = await container.run([...flags, "--host-whitelist=example.org"]);
   assert.doesNotMatch(first.output, /ETCD_DATA_DIR|only on localhost/);
   await container.until(/^healthy$/);
+
   process.kill(first.pid, "SIGSTOP");
   assert.match(await container.check(), /has not responded/);
+
   await first.kill9();
   assert.match(await container.check(), /is not listening/);
 
   const second = await container.run(flags);
   await container.until(/^healthy$/);
+
   await post(client, "maintenance/alarm", { action: "ACTIVATE", alarm: "NOSPACE", memberID: "1" });
   assert.match(await container.check(), /ALARM NOSPACE/);
+
   await second.stop();
   assert.equal(container.sockets.length, 1, "only the killed process has left its socket");
 });
@@ -115,6 +120,7 @@ test("a learner is unhealthy, and so is a member without a quorum", { skip }, as
   const a = await newMember();
   const b = await newMember();
   const absent = await newMember();
+
   await voter.run(["--name=a", ...a.flags]);
   await post(a.client, "cluster/member/add", { peerURLs: [b.peerUrl], isLearner: true });
   const cluster = `--initial-cluster=a=${a.peerUrl},b=${b.peerUrl}`;
@@ -126,6 +132,7 @@ test("a learner is unhealthy, and so is a member without a quorum", { skip }, as
   const pair = `--initial-cluster=c=${c.peerUrl},d=${absent.peerUrl}`;
   await alone.run(["--name=c", ...c.flags, pair], /Waiting for a leader/);
   assert.match(await alone.check(), /WAITING: .*waiting for d/);
+
   // A second member in the container does not hide the first.
   await alone.run((await newMember()).flags, /^ready /, "second");
   assert.match(await alone.check(), /WAITING: .*waiting for d/);

@@ -32,6 +32,7 @@ test("autojoin forms a cluster on hosts that have only IPv6", {
   const args = [...namespaces, "sh", "-ec", script, "sh", tempDir(), process.execPath, serverEntry];
   const child = new Child({ command: "unshare", args });
   t.after(() => child.kill9());
+
   await child.line({ pattern: /^both are ready$/, timeoutMs: 120_000 });
   assert.match(child.output, /Joining the cluster/);
 });

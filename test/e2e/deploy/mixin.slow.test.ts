@@ -21,6 +21,7 @@ const used = "etcd_mvcc_db_total_size_in_use_in_bytes";
 const quota = "etcd_server_quota_backend_bytes";
 const failures =
   "DataLoss|DeadlineExceeded|FailedPrecondition|Internal|ResourceExhausted|Unavailable|Unknown";
+
 const calls = (codes: string): string =>
   `sum by (grpc_method) (rate(grpc_server_handled_total{grpc_code=~"${codes}"}[5m]))`;
 const p99 = (name: string): string => `histogram_quantile(0.99, rate(${name}_seconds_bucket[5m]))`;
@@ -29,22 +30,38 @@ const p99 = (name: string): string => `histogram_quantile(0.99, rate(${name}_sec
  * What each alert reads, and when it fires. Times depend on the machine: they only have to be
  * numbers.
  */
-const mixin: Readonly<Record<string, readonly [reads: string, fires?: string]>> = {
-  etcdMembersDown: ["rate(etcd_network_peer_sent_failures_total[2m])", "> 0.01"],
-  etcdNoLeader: ["etcd_server_has_leader", "== 0"],
-  etcdHighNumberOfLeaderChanges: ["increase(etcd_server_leader_changes_seen_total[15m])", ">= 4"],
-  etcdHighNumberOfFailedGRPCRequests: [`${calls(failures)} / ${calls(".*")}`, "> 0.01"],
-  etcdHighNumberOfFailedProposals: ["rate(etcd_server_proposals_failed_total[15m])", "> 5"],
-  etcdDatabaseQuotaLowSpace: [`${size} / ${quota}`, "> 0.95"],
-  etcdExcessiveDatabaseGrowth: [`predict_linear(${size}[4h], 14400)`, `> ${quota}`],
-  etcdDatabaseHighFragmentationRatio: [`${used} / ${size}`, `< 0.5 and ${used} > 100 * 2^20`],
-  etcdGRPCRequestsSlow: [p99("grpc_server_handling")],
-  etcdMemberCommunicationSlow: [p99("etcd_network_peer_round_trip_time")],
-  etcdHighFsyncDurations: [p99("etcd_disk_wal_fsync_duration")],
-  etcdHighCommitDurations: [p99("etcd_disk_backend_commit_duration")],
+const mixin: Readonly<Record<string, { readonly reads: string; readonly fires?: string }>> = {
+  etcdMembersDown: { reads: "rate(etcd_network_peer_sent_failures_total[2m])", fires: "> 0.01" },
+  etcdNoLeader: { reads: "etcd_server_has_leader", fires: "== 0" },
+  etcdHighNumberOfLeaderChanges: {
+    reads: "increase(etcd_server_leader_changes_seen_total[15m])",
+    fires: ">= 4",
+  },
+  etcdHighNumberOfFailedGRPCRequests: {
+    reads: `${calls(failures)} / ${calls(".*")}`,
+    fires: "> 0.01",
+  },
+  etcdHighNumberOfFailedProposals: {
+    reads: "rate(etcd_server_proposals_failed_total[15m])",
+    fires: "> 5",
+  },
+  etcdDatabaseQuotaLowSpace: { reads: `${size} / ${quota}`, fires: "> 0.95" },
+  etcdExcessiveDatabaseGrowth: { reads: `predict_linear(${size}[4h], 14400)`, fires: `> ${quota}` },
+  etcdDatabaseHighFragmentationRatio: {
+    reads: `${used} / ${size}`,
+    fires: `< 0.5 and ${used} > 100 * 2^20`,
+  },
+  etcdGRPCRequestsSlow: { reads: p99("grpc_server_handling") },
+  etcdMemberCommunicationSlow: { reads: p99("etcd_network_peer_round_trip_time") },
+  etcdHighFsyncDurations: { reads: p99("etcd_disk_wal_fsync_duration") },
+  etcdHighCommitDurations: { reads: p99("etcd_disk_backend_commit_duration") },
 };
 
-const condition = (alert: string): string => mixin[alert]?.join(" ") ?? assert.fail(alert);
+function condition(alert: string): string {
+  const { reads, fires } = mixin[alert] ?? assert.fail(alert);
+  return fires === undefined ? reads : `${reads} ${fires}`;
+}
+
 const firingOwnAlerts = (alerts: string): string =>
   `ALERTS{alertstate="firing", alertname=~"Quorlet(${alerts})"}`;
 
@@ -56,16 +73,18 @@ test("alert expressions evaluate, stay inactive in a healthy cluster, and fire w
     () => Promise.any(cluster.endpoints.map(scrapeActiveLeader)),
     "a leader serves without an election",
   );
+
   await cluster.kill9(cluster.endpoints.findIndex((other) => other !== endpoint));
   const alone = await retryTransient(async () => {
     const page = await scrape(endpoint);
     assert.equal(numberOf(page, "etcd_server_has_leader"), 0);
     return page;
   }, "the leader steps down");
-  const withThreshold = Object.keys(mixin).filter((alert) => mixin[alert]?.[1] !== undefined);
+
+  const withThreshold = Object.keys(mixin).filter((alert) => mixin[alert]?.fires !== undefined);
   const tests = [
     promTest([before, healthy], {
-      some: Object.values(mixin).map(([reads]) => `${reads} >= 0`),
+      some: Object.values(mixin).map(({ reads }) => `${reads} >= 0`),
       none: [
         ...withThreshold.map(condition),
         firingOwnAlerts("NoLeader|Many.*|Peer.*|Failed.*|Quota.*|Alarm"),
@@ -81,6 +100,7 @@ test("alert expressions evaluate, stay inactive in a healthy cluster, and fire w
       none: [condition("etcdDatabaseQuotaLowSpace"), firingOwnAlerts("Quota.*|Alarm")],
     }),
   ];
+
   const file = join(cluster.folder, "alerts.json");
   writeFileSync(
     file,
@@ -103,6 +123,7 @@ async function scrape(endpoint: string): Promise<Page> {
 async function scrapeActiveLeader(endpoint: string) {
   const before = await scrape(endpoint);
   assert.equal(numberOf(before, "etcd_server_is_leader"), 1);
+
   assert.equal((await ownCtl({ args: ["put", "a", "1", "--endpoints", endpoint] })).code, 0);
   const hasMoved = (page: Page, name: string): boolean =>
     numberOf(page, name) !== numberOf(before, name);
@@ -111,6 +132,7 @@ async function scrapeActiveLeader(endpoint: string) {
     assert.ok(hasMoved(page, "etcd_disk_backend_commit_duration_seconds_count"));
     return page;
   }, "the store is written");
+
   assert.ok(
     !hasMoved(healthy, "etcd_server_leader_changes_seen_total") &&
       !hasMoved(healthy, "etcd_server_is_leader"),
@@ -139,6 +161,7 @@ function promTest(
       };
     }),
   );
+
   const expectation = (expr: string, samples: readonly object[]) => ({
     expr,
     eval_time: `${minutes}m`,

@@ -25,6 +25,7 @@ for (const name of ["quorlet.service", "quorlet-backup.service", "quorlet-renew@
       });
       return stderr.split("\n").filter((line) => line.includes(name));
     };
+
     assert.deepEqual(complaints(text), []);
     assert.equal(complaints(text.replace("RestartSec", "RestartSek")).length, 1);
   });

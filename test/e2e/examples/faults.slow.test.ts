@@ -18,9 +18,11 @@ const faults: readonly FaultName[] = [
 ];
 
 let run: TestCluster;
+
 before(async () => {
   run = await testCluster(undefined, { members: 3 });
 });
+
 after(() => run.close());
 
 /** Each fault for as long as `meanwhile` takes. */
@@ -43,6 +45,7 @@ test("the discovery example lists the live services during cluster faults", asyn
   const sees = (wanted: readonly string[], when: string): Promise<void> =>
     turnsUntil(() => [...addresses.keys()].toSorted().join() === wanted.join(), when);
   await sees(names, "all are there");
+
   await runDuringFaults(async (name) => {
     const address = `10.0.1.${faults.indexOf(name)}:80`;
     const added = await announce(run.client(), "web", address);
@@ -50,6 +53,7 @@ test("the discovery example lists the live services during cluster faults", asyn
     await added.close();
     await sees(names, `${name}: one leaves`);
   });
+
   for (const service of services) await service.close();
   await sees([], "all are gone");
 });
@@ -61,6 +65,7 @@ test("the configuration example delivers every change in order during cluster fa
   const client = run.client();
   let changes = 0;
   let unsure = 0;
+
   await runDuringFaults(async () => {
     const writers = Array.from({ length: 4 }, async () => {
       try {
@@ -75,6 +80,7 @@ test("the configuration example delivers every change in order during cluster fa
     await Promise.all(writers);
     await turnsUntil(() => (seen.at(-1)?.requestsMax ?? 0) >= changes, "the last one is seen");
   });
+
   const counts = seen.map(({ requestsMax }) => requestsMax);
   assert.deepEqual(
     counts,
@@ -102,8 +108,10 @@ test("the cron example runs no job twice when its leader changes", async () => {
     const wanted = runs.length + 5;
     await turnsUntil(() => runs.length >= wanted, when);
   };
+
   await goesOn("the first runs");
   await runDuringFaults(goesOn);
   for (const worker of workers) await worker.close();
+
   assert.deepEqual(runs, [...new Set(runs)].toSorted());
 });

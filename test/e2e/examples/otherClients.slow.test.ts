@@ -13,6 +13,7 @@ import { projectRoot } from "../../support/paths.ts";
 
 const cluster = await Cluster.start({ members: 1 });
 after(() => cluster.close());
+
 const port = cluster.endpoints[0]?.split(":").at(-1) ?? "";
 const page = readFileSync(join(projectRoot, "src/docs/guide/other-clients.md"), "utf8");
 const python = "/usr/bin/python3";
@@ -37,6 +38,7 @@ async function checkSession(session: string, env = {}): Promise<void> {
   const commands = session.match(/(?<=^\$ ).*/gm) ?? [];
   // A response of the JSON API does not end with a line break.
   const printed = await output("sh", ["-ec", commands.join("\necho\n")], env);
+
   const expected = session
     .replace(/^\$ .*\n/gm, "")
     .replace(/[^\w\n…]/g, "\\$&")
@@ -63,6 +65,7 @@ test("the example for Go works", { skip: noGo }, async () => {
   const source = join(tempDir(), "main.go");
   // Debian packages the client under its import path of etcd 3.4.
   writeFileSync(source, program.replace("etcd/client/v3", "etcd/clientv3"));
+
   const command = await buildGo(source, join(dirname(source), "example"));
   assert.equal(await output(command, []), expectedOutputOf(program));
 });

@@ -17,9 +17,11 @@ test("the README's three commands form a cluster of three voters", async (t) => 
     const local = line.replace(/(?<=-port )\d+/g, () => `${ports.pop()}`);
     return await ready(host.quorlet(local.split(" ")));
   };
+
   const first = new SetupHost();
   const token = printedToken(await start(init, first));
   await Promise.all(joins.map((line) => start(line.replace("TOKEN", token))));
+
   const members = await succeeds(first.quorlet(["member", "list"]));
   assert.equal(members.match(/, started, .*, false$/gm)?.length, 3, members);
 });

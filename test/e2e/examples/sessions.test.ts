@@ -17,10 +17,13 @@ test("a session expires after half an hour without activity", async (t) => {
   const run = await testCluster(t);
   const client = run.client();
   const id = await logIn(client, "ann");
+
   await run.clock.advance("20m");
   assert.equal(await userOf(client, id), "ann");
+
   await run.clock.advance("20m");
   assert.equal(await userOf(client, id), "ann", "she was seen 20 minutes ago");
+
   await run.clock.advance("30m");
   assert.equal(await userOf(client, id), undefined);
 });

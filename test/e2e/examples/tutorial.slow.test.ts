@@ -44,6 +44,7 @@ async function startInstance(t: TestContext, cwd: string) {
     stdio: ["ignore", "pipe", "inherit"],
   });
   t.after(() => child.kill("SIGKILL"));
+
   const exited = once(child, "exit");
   const [line] = await Promise.race([once(child.stdout, "data"), exited]);
   const address = /^listening on (.*)\n/.exec(String(line))?.[1] ?? assert.fail(String(line));
@@ -64,6 +65,7 @@ test("the tutorial's service behaves as the tutorial shows", async (t) => {
     retryTransient(async () => {
       assert.equal((await client.get("reports/greeter"))?.text(), `written by ${address}`);
     }, `${address} leads`);
+
   const first = await startInstance(t, project);
   await leads(first);
   const second = await startInstance(t, project);
@@ -74,6 +76,7 @@ test("the tutorial's service behaves as the tutorial shows", async (t) => {
     text.replace(/127\.0\.0\.1:800(.)/g, (_all, n) => (n === "1" ? first : second).address);
   // The ports are arbitrary, so the keys can be in either order.
   const linesOf = (text: string): string[] => text.split("\n").toSorted();
+
   for (const [, command = "", expected = ""] of commands) {
     const [program, , ...args] = localized(command).replaceAll("'", "").split(" ");
     const cli = [join(projectRoot, ".build/bundle/main.js"), `--endpoints=${endpoint}`, ...args];
@@ -93,6 +96,7 @@ test("the tutorial's service behaves as the tutorial shows", async (t) => {
     const command = await buildGo(join(project, "discover.go"), join(project, "discover"));
     assert.equal(await output(project, command, []), `${second.address}\n`);
   });
+
   second.child.kill("SIGTERM");
   assert.deepEqual(await second.exited, [0, null]);
 });

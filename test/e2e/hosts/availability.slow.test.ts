@@ -22,6 +22,7 @@ test(`histories are linearizable under partial faults (seed ${seed})`, { skip },
   await using lab = await Lab.start(members);
   await using cluster = new HostCluster(lab, timing, (host) => disks.environment(host));
   await cluster.begin(hosts);
+
   const phases = Array.from({ length: rounds }, () => Object.entries(partialFaults)).flat();
   for (const [i, [name, inject]] of phases.entries()) {
     await t.test(name, async (phase) => {
@@ -32,6 +33,7 @@ test(`histories are linearizable under partial faults (seed ${seed})`, { skip },
           const leader = await cluster.leader();
           const [first, ...rest] = hosts.filter((host) => host !== leader);
           assert.ok(leader !== 0 && first !== undefined, "there is a leader and a follower");
+
           const startMs = performance.now();
           try {
             await inject({ lab, disks, cluster, leader, followers: [first, ...rest] });

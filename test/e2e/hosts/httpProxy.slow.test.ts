@@ -28,12 +28,14 @@ test("members, commands and the typed client work through a proxy", { skip }, as
   const one = host(1);
   const two = host(2);
   const outside = host(3);
+
   for (const from of [1, 2, 3]) {
     for (const to of [1, 2, 3]) await lab.cut(from, to);
   }
   const proxy = await startTinyproxy(t, lab.address(254));
   const flag = `--http-proxy=${proxy.url}`;
   const env = { HTTPS_PROXY: proxy.url };
+
   const children: Child[] = [];
   const seen = (child: Child): Child => {
     children.push(child);
@@ -47,6 +49,7 @@ test("members, commands and the typed client work through a proxy", { skip }, as
   const init = ["init", "--advertise", lab.address(1), "--log-level=debug", "--production"];
   const first = await ready(seen(one.quorlet([...init, "--http-proxy", proxy.url])));
   assertHidden(first);
+
   const joining = ["join", printedToken(first), "--advertise", lab.address(2)];
   const brief = [...joining, "--join-timeout=1s"];
   await fails(seen(two.quorlet(brief, env)), /timed out \(HTTPS_PROXY is ignored without --http-/);
@@ -55,6 +58,7 @@ test("members, commands and the typed client work through a proxy", { skip }, as
     seen(two.quorlet([...joining, wrong])),
     /cannot join: .*proxy rejected the user and password/,
   );
+
   const second = await ready(seen(two.quorlet([...joining, "--http-proxy=env"], env)));
 
   // A restart and the commands on a member's host use the stored flag.
@@ -73,11 +77,14 @@ test("members, commands and the typed client work through a proxy", { skip }, as
     command([...asEtcdctl, "--command-timeout=1s"], env),
     /HTTPS_PROXY is ignored.*\nError: context deadline exceeded$/m,
   );
+
   await succeeds(command(["credentials", "renew", directory, flag]));
   await succeeds(command(["credentials", "list", ...access, flag]));
+
   const doctor = command(["doctor", ...access, "-w=json"], { ETCDCTL_HTTP_PROXY: proxy.url });
   await doctor.ended({ timeoutMs: 60_000 });
   assert.equal(doctor.output.match(/"state": ?"direct"/g)?.length, 2, doctor.output);
+
   const watch = command(["watch", "key", "--rev=1", ...access, flag]);
   await watch.line({ pattern: /^value$/, timeoutMs: 60_000 });
   assertHidden(watch);

@@ -24,6 +24,7 @@ import { Lab, noLabReason } from "./lab.ts";
 const guide = ["cluster-across-machines.md", "operations.md", "recovery.md"]
   .map((page) => readFileSync(join(projectRoot, "src/docs/guide", page), "utf8"))
   .join("\n");
+
 const [binary] = findEtcdctls();
 const skip =
   noLabReason() ||
@@ -42,6 +43,7 @@ test("the guide's commands create and maintain a secure cluster", { skip }, asyn
   const three = host(3);
   const four = host(4);
   const gateway = host(5);
+
   // Host 3 is connected only to the gateway, which forwards no ports to it.
   await succeeds(
     gateway.spawn([
@@ -78,11 +80,13 @@ test("the guide's commands create and maintain a secure cluster", { skip }, asyn
       .map((word) => values[word] ?? words[word] ?? word);
     return on.quorlet(line.includes("--advertise") ? [...args, "--cert-ttl", "10s"] : args);
   };
+
   const fromGuide = (on: SetupHost, part: string, values: typeof words = {}): Child => {
     const line = guide.match(/^quorlet [^#\n]*/gm)?.find((each) => each.includes(part));
     assert.ok(line, `the guide has no command with "${part}"`);
     return run(on, line, values);
   };
+
   // The runbook's command, which has its own test, replaces a host under the same name.
   const replaceFirstHost = (TOKEN: string): Child =>
     run(four, "quorlet join TOKEN --advertise host4 --replace host1", { TOKEN });
@@ -92,6 +96,7 @@ test("the guide's commands create and maintain a secure cluster", { skip }, asyn
   await Promise.all(
     [fromGuide(two, "host2", { TOKEN }), fromGuide(three, "host3", { TOKEN })].map(ready),
   );
+
   const variables = exportedVariables(await succeeds(fromGuide(one, "credentials")));
   const local = { ETCDCTL_ENDPOINTS: "https://127.0.0.1:2379" };
   const etcdctl = (on: SetupHost, line: string, env: Environment = local): Child =>
@@ -103,6 +108,7 @@ test("the guide's commands create and maintain a secure cluster", { skip }, asyn
       .map((row) => /started, ([^,]+),.*false$/.exec(row)?.[1] ?? row)
       .sort();
   };
+
   await succeeds(etcdctl(four, "put greeting hello", {}));
   t.diagnostic(`three voters served etcdctl after ${Math.round(performance.now() - startMs)} ms`);
   assert.deepEqual(await voters(), [words.host1, words.host2, words.host3]);
@@ -120,6 +126,7 @@ test("the guide's commands create and maintain a secure cluster", { skip }, asyn
         const pem = readFileSync(join(dataDir, "quorlet-pki/server.pem"));
         return Date.parse(new X509Certificate(pem).validTo);
       });
+
       for (let isLast = false; !isLast; await sleep(200)) {
         isLast = Date.now() > Math.max(...expiries) + 1000;
         for (const on of [one, two, three]) await succeeds(etcdctl(on, `put key${writes++} value`));
@@ -134,6 +141,7 @@ test("the guide's commands create and maintain a secure cluster", { skip }, asyn
       const revoked = await succeeds(fromGuide(three, "token create"));
       await succeeds(fromGuide(one, "token revoke", { ID: revoked }));
       await Promise.all([one.kill(), sleep(1000)]);
+
       const unknown = formatToken({ ...parseToken(revoked), secret: newSecret() });
       for (const [state, TOKEN] of Object.entries({ expired, revoked, unknown })) {
         await fails(replaceFirstHost(TOKEN), new RegExp(`token is ${state}`));

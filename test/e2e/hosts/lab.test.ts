@@ -29,23 +29,28 @@ suite("the network namespace lab", { skip: noLabReason() }, () => {
       const [command = "", ...args] = lab.on(host, [process.execPath, "-e", relayScript]);
       return new Child({ command, args });
     });
+
     try {
       const listens = { pattern: /^listens$/, timeoutMs: waitMsMax };
       await Promise.all(children.map((child) => child.line(listens)));
       const [one, two] = children;
       assert.ok(one && two);
       const tell = createSender(socket, lab);
+
       await tell(1, `${lab.address(2)} hello`);
       await two.line({ pattern: /^heard hello$/, timeoutMs: waitMsMax });
+
       await lab.cut(1, 2);
       await tell(1, `${lab.address(2)} lost`);
       await one.line({ pattern: /lost$/, timeoutMs: waitMsMax });
       await tell(2, `${lab.address(1)} back`);
       await one.line({ pattern: /^heard back$/, timeoutMs: waitMsMax });
+
       await lab.heal();
       await tell(1, `${lab.address(2)} whole`);
       await two.line({ pattern: /^heard whole$/, timeoutMs: waitMsMax });
       assert.doesNotMatch(two.output, /heard lost/, "what came later is there, this is not");
+
       await lab.lose(1, 50);
       for (let i = 0; i < 200; i++) await tell(1, `${lab.address(2)} many`);
       // Host 1 must have forwarded every datagram before the loss ends.
@@ -54,6 +59,7 @@ suite("the network namespace lab", { skip: noLabReason() }, () => {
       await lab.heal();
       await tell(1, `${lab.address(2)} end`);
       await two.line({ pattern: /^heard end$/, timeoutMs: waitMsMax });
+
       const received = two.output.match(/many/g)?.length ?? 0;
       assert.ok(received > 50 && received < 150, `${received} of 200`);
     } finally {
@@ -67,6 +73,7 @@ suite("the network namespace lab", { skip: noLabReason() }, () => {
       await using lab = await Lab.start(2);
       throw new Error(`in ${lab.address(1)}`);
     };
+
     await assert.rejects(broken());
     const text = ["netns", "link"].map((what) => execFileSync("ip", [what], { encoding: "utf8" }));
     assert.doesNotMatch(text.join("\n"), new RegExp(`\\bq${process.pid}(n|v|br)`));

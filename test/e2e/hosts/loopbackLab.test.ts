@@ -73,21 +73,25 @@ const directions = [
   { name: "the data from a caller", from: 1, to: 2 },
   { name: "the data to a caller", from: 2, to: 1 },
 ];
+
 for (const { name, from, to } of directions) {
   test(`the loopback lab partitions only ${name}, and heals`, { skip }, async () => {
     await using calls = await Calls.start();
     const one = await calls.from(1);
     const three = await calls.from(3);
     const [sender, observer] = from === 1 ? [one.near, one.far] : [one.far, one.near];
-    const [another, etcdObserver] = from === 1 ? [three.near, three.far] : [three.far, three.near];
+    const [another, anotherObserver] =
+      from === 1 ? [three.near, three.far] : [three.far, three.near];
+
     await calls.lab.cut(from, to);
     sender.socket.write("lost");
     observer.socket.write("back");
     await sender.waitFor("back");
     // What were let through would have come with this one.
     another.socket.write("other");
-    await etcdObserver.waitFor("other");
+    await anotherObserver.waitFor("other");
     assert.ok(!observer.received.includes("lost"), "what was said before the others is not heard");
+
     await calls.lab.heal();
     await observer.waitFor("lost");
   });
@@ -98,12 +102,14 @@ test("in the loopback lab, a new connection across a one-way partition sends but
 }, async () => {
   await using calls = await Calls.start();
   const three = await calls.from(3);
+
   await calls.lab.cut(2, 1);
   const { near, far } = await calls.from(1);
   far.socket.write("welcome");
   three.far.socket.write("other");
   await three.near.waitFor("other");
   assert.equal(near.received, "");
+
   await calls.lab.heal();
   await near.waitFor("welcome");
 });

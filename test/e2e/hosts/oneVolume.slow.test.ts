@@ -42,11 +42,13 @@ suite("containers with one volume", { skip: noLabReason() }, () => {
     await using lab = await Lab.start(containers);
     const load = new AckedLoad();
     const members = Array.from({ length: containers }, (_, i) => startOn(lab, i + 1, dataDir));
+
     try {
       for (let kill = 1; kill <= kills; kill++) {
         const i = await servingOf(members);
         const serving = members[i];
         assert.ok(serving);
+
         let killed: Promise<void> | undefined;
         let readyCount = 0;
         await load.write([lab.endpoint(i + 1)], (count) => {
@@ -56,11 +58,14 @@ suite("containers with one volume", { skip: noLabReason() }, () => {
           killed = serving.kill9();
           return true;
         });
+
         assert.ok(killed, `its calls failed while it lived:\n${serving.output}`);
         assert.equal(readyCount, 1, `members serving before kill ${kill}`);
+
         await killed;
         members[i] = startOn(lab, i + 1, dataDir);
       }
+
       assert.ok(load.ackedCount >= kills * writesPerProcess);
       await load.verify([lab.endpoint((await servingOf(members)) + 1)]);
     } finally {

@@ -23,6 +23,7 @@ test("a member that is asked to stop relays until the others are linked, or stop
     retryTransient(async () => assert.match(cluster.host(host).output, pattern), `${pattern}`);
   const put = (host: number): Promise<void> =>
     retryTransient(() => post(lab.endpoint(host), "kv/put", { key: btoa("k") }), "a put");
+
   /** Resolves when the relay has begun to wait. */
   const stopRelay = async (relay: number, a: number, b: number) => {
     const id = (await cluster.members()).find(({ host }) => host === b)?.id.toString(16);
@@ -35,6 +36,7 @@ test("a member that is asked to stop relays until the others are linked, or stop
     await logs(relay, /delaying the shutdown/);
     return { stopped };
   };
+
   await cluster.begin([1, 2, 3]);
   const leader = await cluster.leader();
   const [a = 0, b = 0] = [1, 2, 3].filter((host) => host !== leader);
@@ -43,6 +45,7 @@ test("a member that is asked to stop relays until the others are linked, or stop
   await Promise.all([put(a), put(b)]);
   await assert.rejects(fetch(`http://${lab.endpoint(leader)}/version`));
   assert.ok(cluster.host(leader).isRunning);
+
   await lab.heal();
   await first.stopped;
   assert.match(cluster.host(leader).output, /no voter needs this relay/);
@@ -60,10 +63,12 @@ test("a member that is asked to stop relays until the others are linked, or stop
 test("a member is ready only after the initial corruption check", { skip }, async () => {
   const flags = ["--initial-corrupt-check", "--log-format=json"];
   await using cluster = await ProcessCluster.start({ members: 2, flags });
+
   // The check waits three seconds for the learner, but the election does not.
   const { peerUrl } = await cluster.plan();
   const learner = { peerURLs: [peerUrl], isLearner: true };
   await retryTransient(() => post(cluster.endpoint, "cluster/member/add", learner), "it is added");
+
   // In this order, the member has a peer even if its store lacks the latest changes at the restart.
   const status = { method: "POST", body: "{}" };
   const other = await fetch(`http://${cluster.member(1).endpoint}/v3/maintenance/status`, status);
@@ -72,8 +77,10 @@ test("a member is ready only after the initial corruption check", { skip }, asyn
     () => post(cluster.endpoint, "cluster/member/remove", { ID }),
     "it is removed",
   );
+
   await cluster.stop(0);
   await cluster.run(0);
+
   const timeOf = async (message: string): Promise<number> => {
     const pattern = new RegExp(`^\\{.*"${message}.*`);
     const match = await cluster.member(0).child?.line({ pattern, timeoutMs: 30_000 });

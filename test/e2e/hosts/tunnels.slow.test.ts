@@ -59,6 +59,7 @@ test("a cluster works through nginx, Caddy and tinyproxy alone", { skip }, async
   const four = host(4);
   const five = host(5);
   const tester = lab.address(254);
+
   const filter = (on: SetupHost, hook: string, allowed: string): Promise<string> => {
     const rules = `ct state established accept; ip daddr 127.0.0.0/8 accept; ${allowed}; meta l4proto tcp reject with tcp reset`;
     const chain = `chain ${hook} { type filter hook ${hook} priority 0; ${rules}; }`;
@@ -76,11 +77,13 @@ test("a cluster works through nginx, Caddy and tinyproxy alone", { skip }, async
   process.env.NODE_EXTRA_CA_CERTS = folder.ca.cert;
   const upstream = `${lab.address(1)}:2380`;
   using recorder = await WebSocketProxy.start({ upstream, host: tester, tls: site });
+
   const caddyEnv = { XDG_DATA_HOME: folder.path, XDG_CONFIG_HOME: folder.path };
   const caddyConfig = configIn("Caddy, tunnel", folder).replace("a.example.org", lab.address(2));
   const caddy = (...args: readonly string[]): Child =>
     two.spawn(["caddy", ...args, "--config", folder.write("Caddyfile", caddyConfig)], caddyEnv);
   await caddy("run").line({ pattern: /serving initial configuration/, timeoutMs });
+
   const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
     (kind) => `${kind}_temp_path .;`,
   );
@@ -93,6 +96,7 @@ test("a cluster works through nginx, Caddy and tinyproxy alone", { skip }, async
   // Its worker would survive SIGKILL.
   await using _ = { [Symbol.asyncDispose]: () => nginx.stop() };
   await nginx.line({ pattern: /start worker process \d/, timeoutMs });
+
   const tinyproxy = five.spawn([
     "tinyproxy",
     "-d",
@@ -111,6 +115,7 @@ test("a cluster works through nginx, Caddy and tinyproxy alone", { skip }, async
     member(two, "join", token, `--tunnel=${urls[1]}`, "--name=two"),
     member(three, "join", token, `--tunnel=${urls[2]}`, "--name=three"),
   ]);
+
   const admin = join(tempDir(), "admin");
   await succeeds(one.quorlet(["credentials", "root", `--out=${admin}`]));
   const outside = (...args: readonly string[]): Promise<string> =>
@@ -124,6 +129,7 @@ test("a cluster works through nginx, Caddy and tinyproxy alone", { skip }, async
       ]),
     );
   using client = connectFromDirectory(admin);
+
   const acked: string[] = [];
   const write = async (count: number): Promise<void> => {
     for (let i = 0; i < count; i++) {
@@ -132,6 +138,7 @@ test("a cluster works through nginx, Caddy and tinyproxy alone", { skip }, async
       acked.push(key);
     }
   };
+
   const underLoad = async (action: () => Promise<void>): Promise<void> => {
     let isOver = false;
     const load = (async () => {
@@ -150,11 +157,13 @@ test("a cluster works through nginx, Caddy and tinyproxy alone", { skip }, async
       certFile: `${admin}/client.crt`,
       keyFile: `${admin}/client.key`,
     };
+
     for (const url of urls) {
       using direct = connect(url, { tls });
       await direct.put(url, value);
       assert.match(await outside("get", url, `--endpoints=${url}`), new RegExp(value));
     }
+
     await client.put("large", randomBytes(600_000).toString("hex"));
     // On a busy machine, doctor may find a slow disk.
     const doctor = five.spawn([process.execPath, serverEntry, "doctor", `--credentials=${admin}`]);
@@ -164,6 +173,7 @@ test("a cluster works through nginx, Caddy and tinyproxy alone", { skip }, async
       3,
       doctor.output,
     );
+
     assert.match(
       await outside("snapshot", "save", folder.file("saved.db"), `--endpoints=${urls[1]}`),
       /saved/i,
@@ -181,6 +191,7 @@ test("a cluster works through nginx, Caddy and tinyproxy alone", { skip }, async
         );
       }
     });
+
     for (const { output } of voters) assert.doesNotMatch(output, /MASK must be set/);
   });
 
@@ -209,6 +220,7 @@ test("a cluster works through nginx, Caddy and tinyproxy alone", { skip }, async
         await assert.rejects(guess(), /unknown to this cluster/);
       }
       await assert.rejects(guess(), /too many join attempts/);
+
       await write(40);
       const proxy = `--http-proxy=http://${lab.address(5)}:8888`;
       const joined = await member(
@@ -220,6 +232,7 @@ test("a cluster works through nginx, Caddy and tinyproxy alone", { skip }, async
         proxy,
         "--read-replica",
       );
+
       assert.match(joined.output, /receiving a snapshot/);
       assert.match(tinyproxy.output, new RegExp(`CONNECT ${lab.address(2)}:443`));
       const keys = await succeeds(four.quorlet(["get", "key/", "--prefix", "--keys-only"]));

@@ -18,15 +18,18 @@ function audit(report: object): { readonly status: number | null; readonly stdou
 }
 
 test("an advisory fails the audit only if users receive the package", needsShell, () => {
-  for (const [name, status] of [
-    ["ws", 1],
-    ["preact", 1],
-    ["typescript", 0],
-  ] as const) {
+  const rows = [
+    { name: "ws", status: 1 },
+    { name: "preact", status: 1 },
+    { name: "typescript", status: 0 },
+  ];
+
+  for (const { name, status } of rows) {
     const via = [{ severity: "high", title: "example", url: "" }];
     const result = audit({
       vulnerabilities: { [name]: { name, nodes: [`node_modules/${name}`], via } },
     });
+
     assert.equal(result.status, status, name);
     assert.match(result.stdout, new RegExp(`bundled packages: ${status}$`, "m"));
   }

@@ -17,6 +17,7 @@ test("a bundled client works, and a bundled cluster names the package to mark ex
     import { Cluster } from "quorlet";
     import { connect } from "quorlet/client";
     connect("${cluster.endpoints}").put("k", "v").then(() => Cluster.start()).catch(console.log);`;
+
   for (const format of ["esm", "cjs"] as const) {
     const outfile = join(directory, format === "esm" ? "app.mjs" : "app.cjs");
     await build({
@@ -27,6 +28,7 @@ test("a bundled client works, and a bundled cluster names the package to mark ex
       format,
       outfile,
     });
+
     assert.match(
       (await promisify(execFile)(process.execPath, [outfile])).stdout,
       /--external:quorlet/,
@@ -43,6 +45,7 @@ test("quorlet/client contains no server or native code", async () => {
     format: "esm",
     write: false,
   });
+
   assert.equal(
     /lmdb|piscina|worker_threads|msgpackr-extract/.exec(outputFiles[0]?.text ?? "")?.[0],
     undefined,

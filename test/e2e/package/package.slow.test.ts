@@ -68,6 +68,7 @@ test("the package contains only code, types, the manual and the listed files", (
   const others = files.filter(
     (path) => !/^(src\/docs\/|\.build\/bundle\/.*\.(c?js|d\.ts|sources\.json)$)/.test(path),
   );
+
   assert.deepEqual(others.toSorted(), [
     ".build/bundle/LICENSES.txt",
     ".build/bundle/flameGraph.css",
@@ -98,8 +99,10 @@ test("the package loads with both import and require", async () => {
     console.log((await cluster.client().get("a"))?.text());
     await cluster.client().put("a", "kept");
     await cluster.close();`;
+
   const imported = await program("a.mjs", `import { Cluster } from "quorlet";${use}`);
   assert.deepEqual(imported, ["undefined"]);
+
   const required = `const { Cluster } = require("quorlet"); (async () => {${use}})();`;
   assert.deepEqual(await program("b.cjs", required), ["kept"]);
 });
@@ -110,6 +113,7 @@ test("CommonJS entry points share their classes, with or without require(esm)", 
     for (const name of ["browser", "testing", "testing/setup", "testing/teardown"]) require("quorlet/" + name);
     import("quorlet").then(({ CallError }) =>
       console.log(all.CallError === client.CallError, all.CallError === CallError));`;
+
   assert.deepEqual(await program("same.cjs", text), ["true true"]);
   const args = ["--no-experimental-require-module", "same.cjs"];
   assert.equal((await run(process.execPath, args, { cwd: project })).stdout, "true false\n");
@@ -121,6 +125,7 @@ test("the SBOM lists the bundled packages, and dependencies are not bundled", ()
     read(".build/bundle/sbom.cdx.json"),
   );
   const listed = components.map(({ name }) => name);
+
   // esbuild names the source file above each module of an unminified bundle.
   const inCode = files
     .filter((path) => path.endsWith(".js"))
@@ -132,6 +137,7 @@ test("the SBOM lists the bundled packages, and dependencies are not bundled", ()
   for (const name of [...inCode, "preact", "@aws-sdk/client-s3"]) {
     assert.ok(listed.includes(name), name);
   }
+
   const { dependencies } = JSON.parse(read("package.json"));
   // Browsers need msgpackr, and applications that are bundled again need ws.
   assert.deepEqual(
@@ -147,6 +153,7 @@ test("the package has the license text of every bundled package", () => {
   const { components }: { components: { name: string; version: string }[] } = JSON.parse(
     read("sbom.cdx.json"),
   );
+
   assert.notEqual(components.length, 0);
   for (const { name, version } of components) {
     const entry = entries.find((text) => text.startsWith(`${name} ${version}\n`));
@@ -159,17 +166,22 @@ test("the bytecode cache is reused by the next run, and replaced only if it is i
   const bundle = join(project, "node_modules/quorlet/.build/bundle");
   const help = (env = {}) => run(process.execPath, [join(bundle, "main.js"), "put", "-h"], { env });
   const caches = () => readdirSync(bundle).filter((name) => /^ctl-.*\.cache$/.test(name));
+
   const plain = await help({ NODE_DISABLE_COMPILE_CACHE: "1" });
   assert.deepEqual(caches(), []);
+
   assert.deepEqual(await help(), plain);
   assert.equal(caches().length, 1);
+
   const file = join(bundle, caches().join());
   const { ino } = statSync(file);
   assert.deepEqual(await help(), plain);
   assert.equal(statSync(file).ino, ino);
+
   truncateSync(file, 1_000);
   assert.deepEqual(await help(), plain);
   assert.ok(statSync(file).size > 1_000);
+
   const damaged = readFileSync(file).fill(0, 4_096, 8_192);
   writeFileSync(file, damaged);
   assert.deepEqual(await help(), plain);
@@ -181,6 +193,7 @@ test("an encrypted backup does not require() an ES module, which Yarn Plug'n'Pla
   writeFileSync(keyFile, await generateIdentity());
   const main = join(project, "node_modules/quorlet/.build/bundle/main.js");
   const args = [main, "backup", "list", "--from", tempDir(), "--key-file", keyFile];
+
   await assert.rejects(run(process.execPath, ["--no-experimental-require-module", ...args]), {
     stderr: /^Error: .* contains no backup/,
   });
@@ -190,6 +203,7 @@ test("the AWS SDK is bundled, and prints no warning", async () => {
   const s3 = await ScriptedS3.start();
   const env = { ...keys, AWS_ENDPOINT_URL: s3.url, AWS_EC2_METADATA_DISABLED: "true" };
   const main = join(project, "node_modules/quorlet/.build/bundle/main.js");
+
   await assert.rejects(run(process.execPath, [main, "backup", "list", "--from=s3://b"], { env }), {
     stderr: /^Error: cannot open s3:\/\/b: .* responded with 418 .*\n$/,
   });
@@ -221,6 +235,7 @@ test("the installed command without arguments prints what to run", async () => {
     );
     return error.stderr;
   };
+
   assert.match(await printed({}), /^ {2}quorlet dev$/m);
   assert.match(await printed({ npm_command: "exec" }), /^ {2}npx quorlet dev$/m);
 });
@@ -234,12 +249,14 @@ test("the type declarations resolve from ES modules, CommonJS and browser code",
     const map: Promise<ReadonlyMap<string, string>> = client.view("a/");
     void [text, map];`;
   const cluster = "export const one: Promise<Cluster> = Cluster.start({ members: 1 });";
+
   for (const module of ["node16", "nodenext"]) {
     await compile(["--module", module, "--lib", "es2022", "--types", "node"], {
       "a.mts": `import { type Client, Cluster, connect } from "quorlet"; ${cluster} ${use}`,
       "b.cts": `import { type Client, Cluster, connect } from "quorlet"; ${cluster} ${use}`,
     });
   }
+
   const forPages = ["--module", "esnext", "--moduleResolution", "bundler", "--types", ""];
   await compile([...forPages, "--lib", "es2022,dom"], {
     "c.ts": `import { type Client, connect } from "quorlet/browser"; ${use} document.title = "";`,
@@ -247,12 +264,13 @@ test("the type declarations resolve from ES modules, CommonJS and browser code",
 });
 
 test("the type declarations contain the public API and no internals", async () => {
-  const freeSpaces = files.map((path) => /types\/(\w+)\//.exec(path)?.[1]);
+  const folders = files.map((path) => /types\/(\w+)\//.exec(path)?.[1]);
   const inner = ["raft", "transport", "host", "door", "mvcc", "watch"];
   assert.deepEqual(
-    inner.filter((freeSpace) => freeSpaces.includes(freeSpace)),
+    inner.filter((folder) => folders.includes(folder)),
     [],
   );
+
   const members = `
     import type { Lease, Lock, Watch } from "quorlet/browser";
     import type { Condition, Lease as Same, Operation } from "quorlet";
@@ -261,6 +279,7 @@ test("the type declarations contain the public API and no internals", async () =
     type Hidden = Lease["onLost"] | Watch["onEvents"];
     export const is: (lease: Same) => Lease = (lease) => lease;
     export type All = [Found, Hidden];`;
+
   await compile(["--module", "nodenext", "--lib", "es2022", "--types", "node"], {
     "members.mts": members,
   });
@@ -270,6 +289,7 @@ test("the guide's embedded cluster also works as TypeScript and as CommonJS", as
   const [text = ""] = examplesIn(guide);
   const [line = "", ...rest] = text.split("\n");
   assert.equal(line, 'import { Cluster } from "quorlet";');
+
   // The settings that `tsc --init` writes.
   const strict = [
     "--noUncheckedIndexedAccess",
@@ -279,6 +299,7 @@ test("the guide's embedded cluster also works as TypeScript and as CommonJS", as
   await compile(["--module", "nodenext", "--lib", "esnext", "--types", "node", ...strict], {
     "embedded.mts": `${text}\nexport const map: ReadonlyMap<string, string> = await client.view("");`,
   });
+
   const required = `const { Cluster } = require("quorlet");\n(async () => {${rest.join("\n")}})();`;
   assert.deepEqual(await program("embedded.cjs", required), ["hello"]);
 });
@@ -307,10 +328,12 @@ test("quorlet/client works without any dependency, and as a small bundle", async
     client.modify("k", () => "v").then(console.log).finally(() => client.close());`;
   writeFileSync(join(cwd, "app.mjs"), `import { connect } from "quorlet/client";${use}`);
   writeFileSync(join(cwd, "app.cjs"), `const { connect } = require("quorlet/client");${use}`);
+
   const check = async (...args: string[]): Promise<void> =>
     assert.equal((await run(process.execPath, args, { cwd, timeout: timeoutMs })).stdout, "v\n");
   await check("app.mjs");
   await check("--no-experimental-require-module", "app.cjs");
+
   const entry = join(cwd, "app.mjs");
   const outfile = join(cwd, "bundle.mjs");
   await build({ entryPoints: [entry], outfile, bundle: true, platform: "node", format: "esm" });
@@ -324,6 +347,7 @@ test("the examples in the README and the manual run unchanged", async () => {
   // Their cluster has the ports of `npm start`, which others may have here.
   await using cluster = await Cluster.start();
   const ports = ["127.0.0.1:2379", "127.0.0.1:22379", "127.0.0.1:32379"];
+
   for (const example of examples) {
     const text = ports.reduce(
       (all, port, i) => all.replaceAll(port, cluster.endpoints[i] ?? ""),
@@ -333,6 +357,7 @@ test("the examples in the README and the manual run unchanged", async () => {
     const expected = [...example.matchAll(/console\.log\(.*\); \/\/ (.*)/g)].map(
       ([, line]) => line,
     );
+
     const printed = await program("example.mjs", text);
     if (expected.length > 0) assert.deepEqual(printed, expected, example);
     else assert.match(printed.join("\n"), /^. pass 1$/m, example);

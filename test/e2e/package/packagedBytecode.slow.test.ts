@@ -17,7 +17,9 @@ test("servers accept the packaged bytecode, whatever their memory limit", async 
   cpSync(join(projectRoot, ".build/bundle"), bundle, { recursive: true, filter });
   cpSync(join(projectRoot, "package.json"), join(home, "package.json"));
   symlinkSync(join(projectRoot, "node_modules"), join(home, "node_modules"));
+
   await run(join(projectRoot, ".deploy/cache-bytecode"), [process.execPath, bundle]);
+
   const caches = (): readonly string[] =>
     readdirSync(bundle)
       .filter((name) => name.endsWith(".cache"))

@@ -11,12 +11,15 @@ test("a global installation fails if it would install no command", () => {
   const cwd = tempDir();
   const args = [join(projectRoot, ".config/build.mjs"), "--where-possible"];
   const prepare = (env: NodeJS.ProcessEnv) => spawnSync(process.execPath, args, { cwd, env });
+
   assert.equal(prepare({}).status, 0, "npm ci --omit=dev succeeds");
+
   for (const env of [{ npm_config_global: "true" }, { npm_config_location: "global" }]) {
     const { status, stderr } = prepare(env);
     assert.equal(status, 1);
     assert.match(`${stderr}`, /npm pack/);
   }
+
   mkdirSync(join(cwd, ".build/bundle"), { recursive: true });
   writeFileSync(join(cwd, ".build/bundle/main.cjs"), "");
   assert.equal(prepare({ npm_config_global: "true" }).status, 0, "a built checkout is linked");
@@ -30,7 +33,9 @@ test("npx builds a checkout only if it has no build", () => {
   const args = [join(projectRoot, ".config/build.mjs"), "--where-possible"];
   const statusOf = (command: string): number | null =>
     spawnSync(process.execPath, args, { cwd, env: { npm_command: command } }).status;
+
   assert.equal(statusOf("exec"), compilerStatus);
+
   mkdirSync(join(cwd, ".build/bundle"), { recursive: true });
   writeFileSync(join(cwd, ".build/bundle/main.cjs"), "");
   assert.equal(statusOf("exec"), 0);

@@ -134,6 +134,7 @@ suite("the packed package", { skip }, () => {
         cacheDirectory: join(project, "node_modules/.cache"),
         ...(environment === "node" && hooks),
       });
+
       const [part, testsTotal] = selectionOf(environment);
       const output = await runTool("jest", [`${part}jest.test`, "--runInBand", "--config", config]);
       assert.match(output, new RegExp(`Tests: +${testsTotal} passed, ${testsTotal} total`));
@@ -160,6 +161,7 @@ suite("the packed package", { skip }, () => {
       const settings = { pool, environment, globalSetup, testTimeout: 60_000, maxWorkers: 1 };
       const config = `export default ${JSON.stringify({ test: settings })};`;
       writeFileSync(join(project, "vitest.config.mjs"), config);
+
       const [part, testsTotal] = selectionOf(environment);
       const output = await runTool("vitest", ["run", `${part}vitest.test`]);
       assert.match(output, new RegExp(`Tests +${testsTotal} passed \\(${testsTotal}\\)`));

@@ -16,12 +16,14 @@ const path = join(folder, "access");
 const secret = "nobody-may-read-this";
 let member: ServedMember;
 let wire: WireClient;
+
 before(async () => {
   const flags = ["--bcrypt-cost", "4", "--access-log", path, "--access-log-reads"];
   member = await serveMember(flags);
   wire = new WireClient(member.endpoint);
   await makeUsers(wire);
 });
+
 after(async () => {
   wire.close();
   await member[Symbol.asyncDispose]();
@@ -40,6 +42,7 @@ async function lines(
     const all = readFileSync(path, "utf8").split("\n").slice(0, -1);
     return all.slice(from).map((line) => JSON.parse(line));
   };
+
   await turnsUntil(() => read().filter(isWanted).length >= count, `${count} lines are told`);
   const found = read();
   from += found.length;
@@ -57,6 +60,7 @@ test("writes on every protocol are logged with their user, keys, revision and ou
   const client = connect(member.endpoint, { user: "ann", password: "ann" });
   const ann = await new User(wire).logIn("ann");
   const value = Buffer.from(secret);
+
   await ann.put("a", { value });
   await client.put("w", secret);
   await assert.rejects(client.put("secret", secret));
@@ -67,10 +71,12 @@ test("writes on every protocol are logged with their user, keys, revision and ou
     .commit()
     .catch(() => {});
   await client.delete("a");
+
   const body = JSON.stringify({ key: "dw==", value: value.toString("base64") });
   const token = await ann.token("ann");
   const json = { method: "POST", body, headers: { authorization: token } };
   await (await fetch(`http://${member.endpoint}/v3/kv/put`, json)).text();
+
   const records = await lines(6, ({ method }) => /KV\/(Put|Txn|Delete)/.test(`${method}`));
   const put = { user: "ann", method: "KV/Put" };
   assert.deepEqual(records.map(plain), [
@@ -109,6 +115,7 @@ test("a lease revocation that deletes keys is logged", async () => {
   const ann = await new User(wire).logIn("ann");
   await ann.requestOk("Lease/LeaseGrant", "LeaseGrantRequest", { ID: 0xabc, TTL: 1 });
   await ann.put("w", { lease: 0xabc });
+
   const [expired] = await lines(1, ({ method }) => method === "lease expired");
   const { time, ...line } = expired ?? {};
   assert.deepEqual(line, { method: "lease expired", lease: "abc", keys: ["w"] });
@@ -116,6 +123,7 @@ test("a lease revocation that deletes keys is logged", async () => {
 
 test("reads and watches are logged when enabled", async () => {
   const ann = await new User(wire).logIn("ann");
+
   await ann.request("KV/Range", "RangeRequest", { key: Buffer.from([0xff, 0]) });
   const allowed = ann.watch("a");
   const denied = ann.watch("a", "z");
@@ -123,16 +131,21 @@ test("reads and watches are logged when enabled", async () => {
     await watch.next();
     watch.cancel();
   }
+
   const records = await lines(3, ({ method }) => /Range$|Watch$/.test(`${method}`));
-  const outcomes = records.map(({ request, outcome, error }) => [request, outcome, error]);
+  const outcomes = records.map(({ request, outcome, error }) => ({ request, outcome, error }));
   const reason = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
   const [read, ...watches] = outcomes;
-  assert.deepEqual(read, [{ key: "0xff00" }, "PermissionDenied", "etcdserver: permission denied"]);
+  assert.deepEqual(read, {
+    request: { key: "0xff00" },
+    outcome: "PermissionDenied",
+    error: "etcdserver: permission denied",
+  });
   assert.deepEqual(
     new Set(watches),
     new Set([
-      [{ key: "a" }, "OK", undefined],
-      [{ key: "a", range_end: "z" }, "Canceled", reason],
+      { request: { key: "a" }, outcome: "OK", error: undefined },
+      { request: { key: "a", range_end: "z" }, outcome: "Canceled", error: reason },
     ]),
   );
 });
@@ -142,10 +155,12 @@ test("the log contains every login, but no values or passwords", async () => {
     name: "ann",
     password: secret,
   });
+
   const [login] = await lines(1, ({ outcome, method }) => {
     return method === "Auth/Authenticate" && outcome !== "OK";
   });
   assert.deepEqual(login?.request, { name: "ann" });
+
   assert.equal(readFileSync(path, "utf8").includes(secret), false);
   assert.equal(readFileSync(path, "utf8").includes(Buffer.from(secret).toString("base64")), false);
 });

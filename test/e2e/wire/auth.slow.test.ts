@@ -29,7 +29,9 @@ before(async () => {
   member = await serveMember(["--bcrypt-cost", "4"]);
   anonymous = new User(new WireClient(member.endpoint));
   await makeUsers(anonymous.client);
-  [root, ann] = [await anonymous.logIn("root"), await anonymous.logIn("ann")];
+  root = await anonymous.logIn("root");
+  ann = await anonymous.logIn("ann");
+
   await root.put("secret", { value: Buffer.from("x") });
   await root.request("Lease/LeaseGrant", "LeaseGrantRequest", { ID: 7, TTL: 9000 });
   await root.put("leased", { lease: 7 });
@@ -51,6 +53,7 @@ test("CVE-2026-33413: member, alarm, lease and compaction requests require a use
     ["Lease/LeaseLeases", "LeaseLeasesRequest", {}],
     ["KV/Compact", "CompactionRequest", { revision: 1 }],
   ];
+
   for (const [method, name, fields] of calls) {
     assert.equal(await anonymous.request(method, name, fields), nobody, method);
   }
@@ -61,6 +64,7 @@ test("CVE-2026-33343: a txn within a txn needs the same permissions", async () =
   const inner = { success: [{ request_range: { key } }] };
   const txn = { success: [{ request_txn: { failure: [{ request_txn: inner }] } }] };
   assert.equal(await ann.request("KV/Txn", "TxnRequest", txn), denied);
+
   const compared = { compare: [{ key, target: 0, version: 1 }] };
   assert.equal(
     await ann.request("KV/Txn", "TxnRequest", compared),
@@ -82,9 +86,11 @@ test("CVE-2026-44283: prev_kv and leases require extra permissions, also in a tx
 });
 
 test("CVE-2023-32082: a lease does not reveal the keys of other users", async () => {
-  const send = (keys: boolean): Promise<string> =>
+  const timeToLive = ({ keys }: { keys: boolean }): Promise<string> =>
     ann.request("Lease/LeaseTimeToLive", "LeaseTimeToLiveRequest", { ID: 7, keys });
-  assert.deepEqual([await send(false), await send(true)], ["ok", denied]);
+
+  assert.equal(await timeToLive({ keys: false }), "ok");
+  assert.equal(await timeToLive({ keys: true }), denied);
   assert.equal(await ann.request("Lease/LeaseRevoke", "LeaseRevokeRequest", { ID: 7 }), denied);
 });
 
@@ -101,26 +107,30 @@ test("GHSA-xg4h-6gfc-h4m8: permission for one key does not allow watching others
 test("permissions are checked while an alarm is active", async () => {
   const alarm = { alarm: 1, memberID: 1 };
   await root.requestOk("Maintenance/Alarm", "AlarmRequest", { action: 1, ...alarm });
+
   const key = Buffer.from("secret");
   assert.equal(await ann.request("KV/DeleteRange", "DeleteRangeRequest", { key }), denied);
   assert.equal(
     await ann.request("Maintenance/Alarm", "AlarmRequest", { action: 2, ...alarm }),
     denied,
   );
+
   await root.requestOk("Maintenance/Alarm", "AlarmRequest", { action: 2, ...alarm });
 });
 
 test("a watch is cancelled with a reason when its permission is revoked", async () => {
   const stream = ann.watch("a");
   await stream.next();
+
   const change = { role: "r", key: Buffer.from("a") };
   await root.requestOk("Auth/RoleRevokePermission", "AuthRoleRevokePermissionRequest", change);
   await root.put("a");
   const last = await stream.next();
   stream.cancel();
+
   assert.ok(last.kind === "ok");
   const { canceled, cancel_reason, events } = decodeMessage("WatchResponse", last.message);
-  assert.deepEqual([canceled, events], [true, undefined]);
+  assert.deepEqual({ canceled, events }, { canceled: true, events: undefined });
   assert.match(`${cancel_reason}`, /permission denied/);
 });
 
@@ -134,6 +144,7 @@ test("lock requests use the permissions of the caller", async () => {
 test("a token stays valid after a restart, until its user's password changes", async () => {
   await member.restart();
   assert.equal(await ann.put("w"), "ok");
+
   const change = { name: "ann", password: "other" };
   await root.requestOk("Auth/UserChangePassword", "AuthUserChangePasswordRequest", change);
   assert.equal(await ann.put("w"), "16 etcdserver: invalid auth token");
@@ -141,10 +152,11 @@ test("a token stays valid after a restart, until its user's password changes", a
 
 test("a burst of logins does not delay puts", async () => {
   // Each hashes for tens of milliseconds: together they take seconds.
-  await using dear = await serveMember(["--bcrypt-cost", "10"]);
-  const client = new WireClient(dear.endpoint);
+  await using costly = await serveMember(["--bcrypt-cost", "10"]);
+  const client = new WireClient(costly.endpoint);
   await makeUsers(client);
   const user = await new User(client).logIn("ann");
+
   let pending = 120;
   const responses = Array.from({ length: pending }, async (_, number) => {
     const fields = { name: "ann", password: `wrong ${number}` };
@@ -152,8 +164,10 @@ test("a burst of logins does not delay puts", async () => {
     pending--;
     return response;
   });
+
   for (let put = 0; put < 20; put++) assert.equal(await user.put("w"), "ok");
   assert.ok(pending > 0, "puts are done before the logins are");
+
   // Those that wait are given up: a server that is busy otherwise may take long for all of them.
   const first = await Promise.race(responses);
   assert.match(first, /too many requests|authentication failed/);
@@ -166,18 +180,22 @@ test("a new token is valid on every member at once, even just after auth is enab
   const [first] = clients;
   assert.ok(first);
   await makeUsers(first);
+
   for (let round = 0; round < 20; round++) {
     const giver = new User(clients[round % clients.length] ?? first);
     // Members that have not yet applied AuthEnable treat every caller as anonymous.
     const root = await giver.logIn("root");
     await root.requestOk("Auth/AuthDisable", "AuthDisableRequest", {});
     await giver.requestOk("Auth/AuthEnable", "AuthEnableRequest", {});
+
     const token = await giver.token("ann");
     const puts = clients.map((client) => new User(client, token).put("w"));
     assert.deepEqual(await Promise.all(puts), ["ok", "ok", "ok"]);
+
     const seen = await Promise.all(clients.map((c) => new User(c, token).watch("a").next()));
     for (const response of seen) assert.equal(textOf(response), "ok");
   }
+
   for (const client of clients) client.close();
 });
 
@@ -199,6 +217,7 @@ test("a client certificate identifies the user over gRPC, but not over JSON", {
   ];
   const flags = [...files, "--client-cert-auth", "--bcrypt-cost", "4"];
   await using secure = await serveMember(flags, "https");
+
   const filesOf = ({ cert, key }: Issued) => ({
     ca: readFileSync(folder.ca.cert),
     key: readFileSync(key),
@@ -211,14 +230,18 @@ test("a client certificate identifies the user over gRPC, but not over JSON", {
   const anns = clientOf(annsPair);
   const eves = clientOf(strangers);
   await makeUsers(anns);
+
   assert.equal(await new User(anns).put("w"), "ok");
   assert.equal(await new User(anns).put("secret"), denied);
   assert.equal(await new User(eves).put("w"), denied, "nobody of that name");
+
   const token = await new User(eves).token("root");
   assert.equal(await new User(anns, token).put("secret"), "ok", "a token goes first");
+
   const body = JSON.stringify({ key: Buffer.from("w").toString("base64") });
   const printed = await postJson(`https://${secure.endpoint}/v3/kv/put`, body, filesOf(annsPair));
   assert.match(printed, /user name is empty/);
+
   for (const client of [anns, eves]) client.close();
 });
 

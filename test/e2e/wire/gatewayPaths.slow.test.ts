@@ -33,6 +33,7 @@ interface KnownIds {
 }
 
 type Body = string | ((known: KnownIds) => object);
+
 /** A number: of a stream, so many lines are read. */
 type Row = readonly [path: string, body: Body, lines?: number];
 
@@ -299,6 +300,7 @@ function shapeOfSnapshot({ contentType, text }: GatewayResponse): string {
     .map((line) => JSON.parse(line).result as { remaining_bytes?: string; blob: string });
   const blobs = messages.map(({ blob }) => Buffer.from(blob, "base64"));
   const file = Buffer.concat(blobs.slice(0, -1));
+
   let leftBytes = file.length;
   for (const [i, blob] of blobs.slice(0, -1).entries()) {
     leftBytes -= blob.length;
@@ -307,6 +309,7 @@ function shapeOfSnapshot({ contentType, text }: GatewayResponse): string {
   }
   assert.deepEqual(blobs.at(-1), createHash("sha256").update(file).digest());
   assert.ok(messages.length > 3 && file.length % 4096 === 0);
+
   // `version` is a field of etcd 3.6.
   const fieldsOf = (i: number): string[] => Object.keys(messages.at(i) ?? {});
   const fields = [0, -2, -1].map((i) =>
@@ -358,24 +361,30 @@ test("every gateway path responds to valid and invalid requests as etcd does", {
   await using etcd = await Etcd.start({ binary });
   await using server = await Server.start({ members: 1 });
   const sides = [etcd, server].map((cluster) => new Side(cluster));
+
   const seen = new Set<string>();
   const differences: string[] = [];
   for (const row of steps) {
+    const [path, body] = row;
     const [wanted, got] = await Promise.all(
-      sides.map((side) => within(`${row[0]} ${row[1]} of ${side.name}`, side.runStep(row))),
+      sides.map((side) => within(`${path} ${body} of ${side.name}`, side.runStep(row))),
     );
     assert.ok(wanted && got);
+
     // etcd responds to a membership change before Raft counts it as applied, and until then drops
     // the next one. Listing the alarms goes through the log, so it completes only afterwards.
-    if (row[0].startsWith("/v3/cluster/member/")) {
+    if (path.startsWith("/v3/cluster/member/")) {
       await Promise.all(sides.map((side) => side.runStep(["/v3/maintenance/alarm", "{}"])));
     }
-    seen.add(`${row[0]} ${wanted.isSuccess ? "right" : "wrong"}`);
+
+    seen.add(`${path} ${wanted.isSuccess ? "right" : "wrong"}`);
     if (wanted.text === got.text) continue;
-    differences.push(`${row[0]} ${row[1]}\n  etcd: ${wanted.text}\n  ours: ${got.text}`);
+    differences.push(`${path} ${body}\n  etcd: ${wanted.text}\n  ours: ${got.text}`);
   }
   for (const side of sides) side.close();
+
   assert.equal(differences.join("\n"), "");
+
   const lacking = [...gatewayPaths.keys()]
     .flatMap((path) =>
       errorOnlyPaths.includes(path) ? [`${path} wrong`] : [`${path} right`, `${path} wrong`],

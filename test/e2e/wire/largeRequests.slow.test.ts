@@ -28,6 +28,7 @@ before(async () => {
     timing: { tickMs: 100, electionTicks: 300, heartbeatTicks: 1 },
   });
 });
+
 after(async () => {
   await cluster.close();
   rmSync(folder, { recursive: true, force: true });
@@ -53,6 +54,7 @@ test("a follower accepts a large gRPC request up to the limit, and rejects a lar
   const client = new WireClient(follower());
   const response = await client.call("/etcdserverpb.KV/Put", putOf("grpc", value));
   assert.equal(response.kind, "ok", JSON.stringify(response).slice(0, 500));
+
   const longer = Buffer.alloc(valueBytes + 2_048);
   assert.deepEqual(await client.call("/etcdserverpb.KV/Put", putOf("grpc", longer)), {
     kind: "error",
@@ -69,6 +71,7 @@ test("a large JSON value written to one member is readable from another", async 
   const put = await client.request({ method: "POST", path: "/v3/kv/put", body });
   assert.equal(put.status, 200, put.text.slice(0, 500));
   client.close();
+
   const reader = connect(
     cluster.endpoints.map((endpoint) => `ws://${endpoint}`),
     { limits },
@@ -85,9 +88,11 @@ test("a large value arrives as a WebSocket event, and an oversized request is re
   try {
     const watch = client.watch("socket");
     await watch.ready();
+
     await client.put("socket", value);
     const { value: event } = await watch[Symbol.asyncIterator]().next();
     assert.equal(event?.pair.value.length, valueBytes);
+
     await assert.rejects(client.put("k", Buffer.alloc(valueBytes + (8 << 20))), /is too large/);
   } finally {
     client.close();
@@ -97,8 +102,10 @@ test("a large value arrives as a WebSocket event, and an oversized request is re
 test("large values survive a member restart", async () => {
   const member = cluster.members.find(({ role }) => role === "follower");
   assert.ok(member);
+
   await member.kill();
   await member.restart();
+
   const client = connect([`ws://${member.endpoint}`], { limits });
   const lengths = ["grpc", "json", "socket"].map(
     async (key) => (await client.get(key))?.value.length,

@@ -46,7 +46,7 @@ function assertAllValues(values: readonly string[]): void {
   assert.ok(keys.every((key, i) => values[i] === valueFor(key)));
 }
 
-const createRequest = (fragment: boolean) => ({
+const createRequest = ({ fragment }: { fragment: boolean }) => ({
   key: Buffer.from("k/"),
   range_end: Buffer.from("k0"),
   start_revision: `${revision}`,
@@ -58,8 +58,9 @@ for (const fragment of [false, true]) {
   test(`gRPC, ${fragment ? "with" : "without"} fragments: other responses follow the whole revision`, async (t) => {
     const watcher = new WatchClient(address);
     t.after(() => watcher.close());
-    watcher.create(createRequest(fragment));
+    watcher.create(createRequest({ fragment }));
     await watcher.until("the watch is created", () => watcher.responses.length > 0);
+
     // Each of these is answered before or after the revision, depending on when it arrives.
     const requestMore = setInterval(() => watcher.create({ key: Buffer.from("other") }), 5);
     t.after(() => clearInterval(requestMore));
@@ -69,6 +70,7 @@ for (const fragment of [false, true]) {
       "a response follows the revision",
       () => lastIndex() > 0 && watcher.responses.at(-1)?.created === true,
     );
+
     const firstIndex = watcher.responses.findIndex(({ events }) => events?.length);
     const responses = watcher.responses.slice(firstIndex, lastIndex() + 1);
     assert.equal(responses.length > 1, fragment);
@@ -90,7 +92,11 @@ test("the typed client receives the revision as one batch", async () => {
 
 const jsonRequest = (): string =>
   JSON.stringify({
-    create_request: { ...createRequest(false), key: btoa("k/"), range_end: btoa("k0") },
+    create_request: {
+      ...createRequest({ fragment: false }),
+      key: btoa("k/"),
+      range_end: btoa("k0"),
+    },
   });
 
 async function assertJson(lines: AsyncIterable<unknown>): Promise<void> {
@@ -121,6 +127,7 @@ test("JSON over HTTP/1.1, HTTP/2 and a WebSocket has the revision in one message
     socket.terminate();
   });
   await once(socket, "open");
+
   socket.send(jsonRequest());
   await Promise.all([
     assertJson(createInterface({ input }).on("error", () => {})),

@@ -82,10 +82,12 @@ class Side {
     const sentMs = performance.now();
     const reply = await responseOf(client, call);
     if ("rejection" in reply) return textOf(reply);
+
     const { header, ID, TTL, grantedTTL } = reply.fields;
     const { raft_term: term }: Header = header ?? {};
     if (call.method === "Lease/LeaseGrant") this.#grants.set(ID, { sentMs, term });
     if (call.method !== "Lease/LeaseTimeToLive" || TTL === "-1") return textOf(reply);
+
     const grant = this.#grants.get(ID) ?? assert.fail(`lease ${ID} was never granted`);
     const gone = Math.ceil((performance.now() - grant.sentMs) / 1000);
     const most = Number(grantedTTL) + (term === grant.term ? 0 : leaderExtensionSec);
@@ -103,20 +105,26 @@ const grant = (ID: string | number, TTL: string | number): Call => ({
   method: "Lease/LeaseGrant",
   fields: { ID, TTL },
 });
+
 const revoke = (ID: string | number): Call => ({ method: "Lease/LeaseRevoke", fields: { ID } });
-const timeToLive = (ID: string | number, keys = false): Call => ({
+
+const timeToLive = (ID: string | number, { keys = false } = {}): Call => ({
   method: "Lease/LeaseTimeToLive",
   fields: { ID, keys },
 });
+
 const list: Call = { method: "Lease/LeaseLeases", fields: {} };
+
 const put = (key: string, lease: string | number, more: object = {}): Call => ({
   method: "KV/Put",
   fields: { key: Buffer.from(key), value: Buffer.from("v"), lease, ...more },
 });
+
 const remove = (key: string): Call => ({
   method: "KV/DeleteRange",
   fields: { key: Buffer.from(key) },
 });
+
 const everything: Call = {
   method: "KV/Range",
   fields: { key: Buffer.from([0]), range_end: Buffer.from([0]) },
@@ -124,6 +132,7 @@ const everything: Call = {
 
 /** Granted for less than the shortest time: for that, then. */
 const shortIds = [6, 7, 8];
+
 const unusualCalls: readonly Call[] = [
   grant(5, 100),
   grant(5, 100),
@@ -139,8 +148,8 @@ const unusualCalls: readonly Call[] = [
   grant(11, "9000000001"),
   timeToLive(10),
   timeToLive(0),
-  timeToLive(int64Min, true),
-  timeToLive("-6", true),
+  timeToLive(int64Min, { keys: true }),
+  timeToLive("-6", { keys: true }),
   revoke(0),
   revoke(-6),
   revoke(int64Min),
@@ -152,12 +161,12 @@ const unusualCalls: readonly Call[] = [
   put("c", 0, { ignore_lease: true }),
   put("a", 5, { ignore_lease: true }),
   put("a", 0, { ignore_lease: true }),
-  timeToLive(-5, true),
-  timeToLive(int64Max, true),
+  timeToLive(-5, { keys: true }),
+  timeToLive(int64Max, { keys: true }),
   put("a", 0),
-  timeToLive(-5, true),
+  timeToLive(-5, { keys: true }),
   remove("b"),
-  timeToLive(-5, true),
+  timeToLive(-5, { keys: true }),
   {
     method: "KV/Txn",
     fields: {
@@ -186,10 +195,12 @@ const unusualCalls: readonly Call[] = [
 const kept: { oracle?: Etcd; subject?: Server } = {};
 const wanted = new Side();
 const given = new Side();
+
 before(async () => {
   if (binary) kept.oracle = await Etcd.start({ binary, flags: ["--unsafe-no-fsync"] });
   kept.subject = await Server.start({ members: 3 });
 });
+
 after(async () => {
   await kept.oracle?.[Symbol.asyncDispose]();
   await kept.subject?.stop();
@@ -215,16 +226,18 @@ test("unusual lease requests get the same responses as from etcd, on every membe
 test("random lease requests get the same responses as from etcd", { skip }, async (t) => {
   t.diagnostic(`seed ${seed}`);
   const random = new Prng(seed);
+
   const pick = <T>(...choices: readonly T[]): T =>
     choices[random.integer(choices.length)] ?? assert.fail("no choice");
   const id = (): string => pick("1", "2", "3", "-4", int64Max, int64Min, "0");
   const key = (): string => pick("a", "b", "c", "ab");
+
   const calls = Array.from({ length: scaled(200) }, () => {
     const call = pick<() => Call>(
       () =>
         grant(pick("1", "2", "3", "-4", int64Max, int64Min), pick("1000", "5000", "9000000001")),
       () => revoke(id()),
-      () => timeToLive(id(), random.integer(2) === 0),
+      () => timeToLive(id(), { keys: random.integer(2) === 0 }),
       () => list,
       () => put(key(), id(), { ignore_lease: random.integer(5) === 0 }),
       () => put(key(), pick("1", "2", "3")),
@@ -233,6 +246,7 @@ test("random lease requests get the same responses as from etcd", { skip }, asyn
     )();
     return { call, member: random.integer(3) };
   });
+
   const { oracle, subject } = both();
   for (const endpoint of [...oracle.endpoints, ...subject.endpoints]) await untilGone(endpoint);
   await compare({ oracle, subject }, calls);
@@ -287,19 +301,25 @@ async function keepAlives(endpoint: string): Promise<readonly string[]> {
     new KeepAliveClient(endpoint),
     new KeepAliveClient(endpoint, { hasleader: "true" }),
   ];
-  const [plain, led] = streams;
+  const [plain, withLeader] = streams;
   const bad = new KeepAliveClient(endpoint);
+
   try {
-    assert.ok(plain && led);
+    assert.ok(plain && withLeader);
     for (const id of ["5", "999", "-6", "0", "5"]) {
       plain.send(id);
       await plain.awaitResponses(plain.responses.length + 1);
     }
+
     plain.halfClose();
-    led.halfClose();
+    withLeader.halfClose();
     bad.sendBytes(Buffer.from("0aff", "hex"));
     const end = (await bad.awaitResponses(1))[0] ?? "";
-    return [...(await plain.awaitResponses(6)), ...(await led.awaitResponses(1)), end.slice(0, 6)];
+    return [
+      ...(await plain.awaitResponses(6)),
+      ...(await withLeader.awaitResponses(1)),
+      end.slice(0, 6),
+    ];
   } finally {
     for (const stream of [...streams, bad]) stream.close();
     wire.close();
@@ -318,17 +338,20 @@ test("keep-alives preserve a lease; on expiry, watchers see its keys deleted in 
   const wire = new WireClient(first);
   const watch = new WatchClient(second);
   const stream = new KeepAliveClient(third);
+
   try {
     // Another test may have left it.
     await send(wire, revoke(5));
     await send(wire, grant(5, 2));
     const prefix = { key: Buffer.from("mine/"), range_end: Buffer.from("mine0") };
     for (const key of ["mine/b", "mine/a"]) await send(wire, put(key, 5));
+
     // A member that has not applied the puts yet would report them to the watcher.
     const reader = new WireClient(second);
     await send(reader, everything).finally(() => reader.close());
     watch.create(prefix);
     await watch.until("the watch", () => watch.responses.length === 1);
+
     const begunMs = performance.now();
     let renewedMs = begunMs;
     while (renewedMs - begunMs < 4_000) {
@@ -337,15 +360,19 @@ test("keep-alives preserve a lease; on expiry, watchers see its keys deleted in 
       const responses = await stream.awaitResponses(stream.responses.length + 1);
       assert.equal(responses.at(-1), "5 for 2");
     }
+
     const events = () => watch.responses.flatMap((reply) => reply.events ?? []);
     assert.equal(events().length, 0);
+
     await watch.until("the end of the lease", () => events().length === 2);
     const livedMs = performance.now() - renewedMs;
     assert.ok(livedMs >= 1_900, `${livedMs} ms after the last renewal was sent`);
+
     const seen = events().map(({ type, kv }) => `${type} ${kv?.key}`);
     assert.deepEqual(seen, ["1 mine/a", "1 mine/b"]);
     const [one, two] = events().map(({ kv }) => kv?.mod_revision);
     assert.equal(one, two, "one revision");
+
     stream.send("5");
     assert.equal((await stream.awaitResponses(stream.responses.length + 1)).at(-1), "5 for 0");
   } finally {

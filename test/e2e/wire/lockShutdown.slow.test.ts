@@ -43,12 +43,14 @@ test("SIGTERM removes the keys of waiting calls, and ends the member without a q
   const { errors } = await queueAt(first.endpoint);
   const last = post(second.endpoint, "lock/lock", { name });
   await retryTransient(async () => assert.equal(await keysAt(second.endpoint), 4), "a third waits");
+
   await cluster.stop(0);
   assert.deepEqual(await errors, stopped);
   assert.doesNotMatch(cluster.output, /may remain/);
   const count = async (): Promise<void> =>
     assert.equal(await keysAt(second.endpoint, { serializable: true }), 2);
   await retryTransient(count, "the other member applies the deletions");
+
   await cluster.stop(1);
   assert.equal((await last).message, stopped[0]);
   assert.equal(second.child?.ending, "ended with 0");
@@ -60,9 +62,11 @@ test("Cluster.close removes the keys of waiting calls from its data directory", 
   {
     await using cluster = await Cluster.start(options);
     const { errors } = await queueAt(cluster.endpoints[0] ?? assert.fail());
+
     await cluster.close();
     assert.deepEqual(await errors, stopped);
   }
+
   await using cluster = await Cluster.start(options);
   assert.equal(await keysAt(cluster.endpoints[0] ?? assert.fail()), 1);
 });

@@ -9,16 +9,19 @@ import { type RunningCluster, Server } from "../../support/servers/server.ts";
 
 const binary = findEtcd();
 const skip = binary ? false : noEtcdReason;
+
 const lock = (verb: string): readonly [string, string, string] => [
   `/v3lockpb.Lock/${verb}`,
   `v3lockpb.${verb}Request`,
   `v3lockpb.${verb}Response`,
 ];
+
 const election = (verb: string): readonly [string, string, string] => [
   `/v3electionpb.Election/${verb}`,
   `v3electionpb.${verb}Request`,
   `v3electionpb.${verb}Response`,
 ];
+
 const grant = [
   "/etcdserverpb.Lease/LeaseGrant",
   "LeaseGrantRequest",
@@ -30,6 +33,7 @@ const revoke = [
   "LeaseRevokeResponse",
 ] as const;
 const range = ["/etcdserverpb.KV/Range", "RangeRequest", "RangeResponse"] as const;
+
 const name = Buffer.from("line");
 const all = { key: name, range_end: Buffer.from("linf") };
 
@@ -68,6 +72,7 @@ async function play(cluster: RunningCluster): Promise<readonly string[]> {
   assert.ok(first !== undefined && last !== undefined);
   const printed: string[] = [];
   const record = async (reply: Promise<string>): Promise<void> => void printed.push(await reply);
+
   for (const ID of [16, 32, 48, -5]) await record(send(first, grant, { ID, TTL: 500 }));
   const missing = { name, lease: 999, value: Buffer.from("v") };
   await record(send(first, lock("Lock"), missing));
@@ -104,9 +109,11 @@ async function play(cluster: RunningCluster): Promise<readonly string[]> {
   await record(send(first, lock("Unlock"), { key: Buffer.from("line/10") }));
   await record(next);
   await record(send(first, range, all));
+
   // Unlike in etcd, a repeated call adds a revision, so that no earlier call can delete the key.
   const repeated = await send(first, lock("Lock"), { name, lease: 32 });
   printed.push(repeated.replace(/^@\d+/, ""));
+
   for (const client of clients) client.close();
   return printed;
 }
@@ -115,8 +122,10 @@ test("lock and election requests get the same responses as from etcd", { skip },
   assert.ok(binary);
   await using oracle = await Etcd.start({ binary, flags: ["--unsafe-no-fsync"] });
   await using subject = await Server.start({ members: 3 });
+
   const wanted = await play(oracle);
   const got = await play(subject);
+
   assert.deepEqual(got, wanted);
 });
 
@@ -127,8 +136,10 @@ test("trap: a lock is not granted to a waiter whose lease has expired (#11456)",
   await send(client, lock("Lock"), { name, lease: 1 });
   const waiting = send(client, lock("Lock"), { name, lease: 2 });
   await awaitWaiters(client, 2);
+
   await send(client, revoke, { ID: 2 });
   await send(client, revoke, { ID: 1 });
+
   assert.equal(await waiting, "2 mutex: session is expired");
   client.close();
 });
@@ -139,6 +150,7 @@ test("a thousand cancelled lock requests leave the queue, and the lock stays usa
   const client = new WireClient(endpoint);
   await send(client, grant, { ID: 1, TTL: 500 });
   await send(client, lock("Lock"), { name, lease: 1 });
+
   const channel = new Client(endpoint, credentials.createInsecure());
   const [path, request] = lock("Lock");
   const same = (bytes: Buffer): Buffer => bytes;
@@ -147,6 +159,7 @@ test("a thousand cancelled lock requests leave the queue, and the lock stays usa
     return channel.makeUnaryRequest(path, same, same, body, () => {});
   });
   await awaitWaiters(client, 1001);
+
   for (const call of calls) call.cancel();
   await awaitWaiters(client, 1);
   channel.close();
@@ -197,6 +210,7 @@ async function observe(cluster: RunningCluster): Promise<readonly string[]> {
   const observer = new Observer(cluster.endpoints.at(-1) ?? "");
   const value = Buffer.from("a");
   for (const ID of [1, 2]) await send(client, grant, { ID, TTL: 500 });
+
   const won = await client.call(
     "/v3electionpb.Election/Campaign",
     encodeMessage("v3electionpb.CampaignRequest", { name, lease: 1, value }),
@@ -205,16 +219,20 @@ async function observe(cluster: RunningCluster): Promise<readonly string[]> {
   const { leader } = decodeMessage("v3electionpb.CampaignResponse", won.message);
   assert.ok(typeof leader === "object" && leader !== null);
   await observer.count(1);
+
   await send(client, election("Proclaim"), { leader, value: Buffer.from("b") });
   await observer.count(2);
+
   const next = send(client, election("Campaign"), { name, lease: 2, value: Buffer.from("c") });
   await awaitWaiters(client, 2);
   await send(client, election("Resign"), { leader });
   await next;
   await observer.count(3);
+
   await send(client, revoke, { ID: 2 });
   await send(client, election("Campaign"), { name, lease: 1, value: Buffer.from("d") });
   await observer.count(4);
+
   observer.close();
   client.close();
   return observer.leaders;
@@ -224,8 +242,10 @@ test("an election observer sees the same leaders as with etcd", { skip }, async 
   assert.ok(binary);
   await using oracle = await Etcd.start({ binary, flags: ["--unsafe-no-fsync"] });
   await using subject = await Server.start({ members: 3 });
+
   const wanted = await observe(oracle);
   const got = await observe(subject);
+
   assert.equal(wanted.length, 4);
   assert.deepEqual(got, wanted);
 });

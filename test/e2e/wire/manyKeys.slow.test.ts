@@ -29,19 +29,23 @@ test("a member restarts with a large store, and a watcher receives every event o
     filler.close();
     await first.stop();
   }
+
   const root = stateDirectory(dataDir);
   const member = readdirSync(root).find((name) => name.startsWith("member-")) ?? "";
   const store = join(root, member, "store");
   assert.ok(statSync(join(store, "data.mdb")).size >= surveyedBytesMin);
   writeFileSync(join(store, "keys.cache"), "of an earlier release");
+
   await using server = await Server.start({ members: 1, dataDir });
   assert.ok(!readdirSync(store).includes("keys.cache"));
+
   const [endpoint = ""] = server.endpoints;
   const doomed = Array.from({ length: 5_000 }, (_, i) => buildNumberedPut(i));
   const range = { key: buildNumberedPut(0).key, range_end: buildNumberedPut(doomed.length).key };
   const stream = new WatchClient(endpoint, { hasleader: "true" });
   stream.create({ ...range, prev_kv: true });
   await stream.until("created", () => stream.responses.length === 1);
+
   const caller = await GrpcConnection.open(endpoint);
   await callOnce(
     caller,
@@ -50,6 +54,7 @@ test("a member restarts with a large store, and a watcher receives every event o
   );
   await stream.until("the events", () => stream.responses.length === 2);
   for (const each of [caller, stream]) each.close();
+
   assert.deepEqual(
     stream.responses[1]?.events?.map(({ kv, prev_kv }) => [kv?.key, prev_kv?.value]),
     doomed.map(({ key, value }) => [key, value]),

@@ -59,6 +59,7 @@ test("the typed client receives a long range in either order", async () => {
     keys,
   );
   assert.ok(pairs.every(({ key, value }) => textOf(value) === valueFor(textOf(key))));
+
   const reversed = await client.getAll({ prefix: "k/" }, { ...patient, order: "descend" });
   assert.deepEqual(
     reversed.pairs.map(({ key }) => textOf(key)),
@@ -80,10 +81,12 @@ test("a JSON client receives a transaction with a long range", async () => {
     { request_range: { key, range_end } },
     { request_range: { key, range_end, limit: 1 } },
   ];
+
   const response = await fetch(`http://${address}/v3/kv/txn`, {
     method: "POST",
     body: JSON.stringify({ success }),
   });
+
   const { responses } = (await response.json()) as {
     responses: { response_range: { kvs: { value: string }[] } }[];
   };
@@ -99,10 +102,12 @@ test("many connections that read a large value at once take turns", async (t) =>
   const sessions = Array.from({ length: 40 }, () => connectHttp2(`http://${address}`));
   t.after(() => sessions.map((session) => session.destroy()));
   await Promise.all(sessions.map((session) => once(session, "remoteSettings")));
+
   const request = Buffer.from("\x0a\x05large", "latin1");
   const responses = await Promise.all(
     sessions.map((session) => grpcCall(session, "Range", request).toArray()),
   );
+
   assert.ok(responses.every((parts) => Buffer.concat(parts).length > 1_000_000));
 });
 
@@ -112,8 +117,10 @@ test("only a limited number of long JSON requests wait for memory", async (t) =>
     httpRequest(`http://${address}/v3/kv/put`, options).on("error", () => {}),
   );
   t.after(() => requests.map((request) => request.destroy()));
+
   for (const request of requests) request.write("{");
   const [response] = await Promise.any(requests.map((request) => once(request, "response")));
+
   assert.equal(response.statusCode, 429);
   await client.put("small", "is served", patient);
 });
@@ -124,6 +131,7 @@ test("a deletion returns more previous values than fit into memory", async () =>
       keys.slice(from, from + 20).map((key) => client.put(`d${key}`, valueFor(key), patient)),
     );
   }
+
   const key = btoa("dk/");
   const range_end = btoa("dk0");
   const success = [
@@ -134,6 +142,7 @@ test("a deletion returns more previous values than fit into memory", async () =>
     method: "POST",
     body: JSON.stringify({ success }),
   });
+
   assert.equal(
     response.status,
     200,
@@ -142,6 +151,7 @@ test("a deletion returns more previous values than fit into memory", async () =>
       .text()
       .then((text) => text.slice(0, 200)),
   );
+
   type Rows = { value: string }[];
   const { responses } = (await response.json()) as {
     responses: [{ response_range: { kvs: Rows } }, { response_delete_range: { prev_kvs: Rows } }];
@@ -160,11 +170,14 @@ test("a long gRPC response shows one revision, although its keys are deleted and
   const read = grpcCall(session, "Range", rangeRequest);
   const abandoned = grpcCall(session, "Range", rangeRequest);
   await Promise.all([once(read, "response"), once(abandoned, "response")]);
+
   await client.compact((await client.delete({ prefix: "k/" })).header.revision);
   abandoned.destroy();
+
   const response = decodeRangeResponse(Buffer.concat(await read.toArray()).subarray(5));
   assert.ok(!(response instanceof Malformed));
   assert.ok(keys.every((key, i) => textOf(response.kvs[i]?.value) === valueFor(key)));
+
   // This waits until neither response holds its revision.
   await client.compact((await client.put("other", "")).header.revision, { physical: true });
   const metrics = await (await fetch(`http://${address}/metrics`)).text();

@@ -9,10 +9,10 @@ import { Etcd, findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
 import { Server } from "../../support/servers/server.ts";
 
 /** Parts that are not here, and that etcd's boards do not read. */
-const omittedFamilies: readonly (readonly [names: RegExp, reason: string])[] = [
-  [/^etcd_grpc_proxy_/, "counts of the proxy, which a server never moves either"],
-  [/^etcd_debugging_store_/, "the store of version 2, which etcd itself gave up"],
-  [/^go_(memstats_|gc_go|sched_)/, "how Go's runtime keeps its memory"],
+const omittedFamilies: readonly { readonly names: RegExp; readonly reason: string }[] = [
+  { names: /^etcd_grpc_proxy_/, reason: "counts of the proxy, which a server never moves either" },
+  { names: /^etcd_debugging_store_/, reason: "the store of version 2, which etcd itself gave up" },
+  { names: /^go_(memstats_|gc_go|sched_)/, reason: "how Go's runtime keeps its memory" },
 ];
 
 /** Families that etcd has since 3.6 or 3.7. */
@@ -26,6 +26,7 @@ test("metric families shared with etcd have the same type, labels and buckets", 
   assert.ok(binary);
   await using etcd = await Etcd.start({ binary });
   await using server = await Server.start({ members: 1 });
+
   const [wanted, got] = await Promise.all(
     [etcd, server].map(async ({ endpoints }) => {
       const client = new GatewayClient(endpoints[0] ?? "");
@@ -39,16 +40,19 @@ test("metric families shared with etcd have the same type, labels and buckets", 
     }),
   );
   assert.ok(wanted && got);
+
   const shared = [...got.keys()].filter((name) => wanted.has(name));
   assert.ok(shared.length > 40, shared.join());
   for (const name of shared) {
     assert.equal(got.get(name)?.type, wanted.get(name)?.type, `type of ${name}`);
     assert.deepEqual(shapeOf(got.get(name)), shapeOf(wanted.get(name)), `labels of ${name}`);
   }
+
   const lacking = [...wanted.keys()].filter(
-    (name) => !got.has(name) && !omittedFamilies.some(([names]) => names.test(name)),
+    (name) => !got.has(name) && !omittedFamilies.some(({ names }) => names.test(name)),
   );
   assert.deepEqual(lacking, []);
+
   const ours = [...got.keys()].filter((name) => !wanted.has(name) && !name.startsWith("quorlet_"));
   // Neither has peers. Every other family without the Quorlet prefix must exist in etcd.
   assert.deepEqual(

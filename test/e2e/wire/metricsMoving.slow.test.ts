@@ -112,6 +112,7 @@ class Pages {
     client.close();
     assert.equal(status, 200);
     assert.equal(contentType, "text/plain; version=0.0.4; charset=utf-8");
+
     const families = parseMetrics(text);
     const isFirst = !this.#known.has(member);
     for (const [name, { samples }] of families) {
@@ -127,6 +128,7 @@ class Pages {
       this.#first.set(`${member} ${name}`, before);
       if (before !== now) this.changed.add(name);
     }
+
     this.#known.add(member);
     return families;
   }
@@ -142,6 +144,7 @@ test("every metric family changes under load, or has a listed reason to stay con
   const leader = cluster.members.find(({ role }) => role === "leader");
   assert.ok(leader);
   const gateway = new GatewayClient(leader.endpoint);
+
   await gateway.post("/v3/lease/grant", { ID: 5, TTL: 1 });
   await typicalLoad(gateway);
   await slowWatcher(pages, leader, gateway);
@@ -152,16 +155,19 @@ test("every metric family changes under load, or has a listed reason to stay con
   await lostQuorum(pages, cluster, leader, gateway);
   gateway.close();
   await pages.sample(cluster.members.filter(({ state }) => state === "serving"));
+
   const absent = [...usedByDashboards, ...Object.keys(constantReasons)].filter(
     (name) => !pages.seen.has(name),
   );
   assert.deepEqual(absent, [], "not on any page");
+
   // It is either 1 or absent, and a page may miss it.
   pages.seen.delete("quorlet_peer_state_uncompared");
   const still = [...pages.seen].filter(
     (name) => !pages.changed.has(name) && !(name in constantReasons),
   );
   assert.deepEqual(still, [], "never moved");
+
   // Nor may a reason outlive what it is the reason for.
   const moving = constantFamilies.filter(({ name }) => pages.changed.has(name));
   assert.deepEqual(moving, []);
@@ -170,6 +176,7 @@ test("every metric family changes under load, or has a listed reason to stay con
 test("each request is counted once, by type and outcome", async () => {
   await using cluster = await Cluster.start({ members: 1 });
   const client = cluster.client();
+
   await Promise.all([
     client.put("a", ""),
     client.put("b", ""),
@@ -179,21 +186,23 @@ test("each request is counted once, by type and outcome", async () => {
   await client.get("b");
   await assert.rejects(client.get("b", { revision: 99 }));
   await client.txn().then(op.get("b")).commit();
+
   const [page = assert.fail()] = await new Pages().sample(cluster.members);
   const requests = (type: string, success = "true"): number | undefined =>
     numberOf(page, "etcd_server_request_duration_seconds_count", { type, success });
-  assert.deepEqual([requests("Put"), requests("DeleteRange"), requests("Put", "false")], [3, 1, 0]);
-  assert.deepEqual(
-    [requests("Range"), requests("Range", "false"), requests("ReadonlyTxn")],
-    [1, 1, 1],
-  );
+  assert.equal(requests("Put"), 3);
+  assert.equal(requests("DeleteRange"), 1);
+  assert.equal(requests("Put", "false"), 0);
+  assert.equal(requests("Range"), 1);
+  assert.equal(requests("Range", "false"), 1);
+  assert.equal(requests("ReadonlyTxn"), 1);
   for (const success of ["true", "false"]) {
     assert.equal(numberOf(page, "etcd_server_range_duration_seconds_count", { success }), 1);
   }
 });
 
 test("request durations are recorded when enabled", () => {
-  const page = (isTimed: boolean): ReadonlyMap<string, Family> => {
+  const page = ({ isTimed }: { isTimed: boolean }): ReadonlyMap<string, Family> => {
     const stats = new GrpcStats({ isTimed });
     stats.of("/etcdserverpb.KV/Put").handling.observe(0.2);
     const text = new MetricsText();
@@ -202,9 +211,11 @@ test("request durations are recorded when enabled", () => {
   };
   const name = "grpc_server_handling_seconds";
   const labels = { grpc_method: "Put", grpc_service: "etcdserverpb.KV", grpc_type: "unary" };
-  assert.equal(numberOf(page(true), `${name}_bucket`, { ...labels, le: "0.1" }), 0);
-  assert.equal(numberOf(page(true), `${name}_bucket`, { ...labels, le: "0.25" }), 1);
-  assert.ok(!page(false).has(name));
+
+  const timed = page({ isTimed: true });
+  assert.equal(numberOf(timed, `${name}_bucket`, { ...labels, le: "0.1" }), 0);
+  assert.equal(numberOf(timed, `${name}_bucket`, { ...labels, le: "0.25" }), 1);
+  assert.ok(!page({ isTimed: false }).has(name));
 });
 
 async function untilChanged(
@@ -235,19 +246,23 @@ async function typicalLoad(gateway: GatewayClient): Promise<void> {
     await good(gateway.post("/v3/kv/put", put(`k${i}`, "v")));
     await good(gateway.post("/v3/kv/range", { key: base64(`k${i}`) }));
   }
+
   const success = [{ request_put: put("a") }, { request_put: put("b") }];
   await good(gateway.post("/v3/kv/txn", { success }));
   await good(gateway.post("/v3/kv/deleterange", { key: base64("k1") }));
   assert.equal((await gateway.post("/v3/kv/put", { ...put("c"), lease: 4711 })).status, 404);
   assert.equal((await gateway.post("/v3/kv/range", {})).status, 400);
+
   await good(gateway.post("/v3/lease/grant", { ID: 77, TTL: 60 }));
   await good(gateway.post("/v3/lease/keepalive", { ID: 77 }));
   await good(gateway.post("/v3/lease/revoke", { ID: 77 }));
+
   const { header } = JSON.parse(await good(gateway.post("/v3/maintenance/hashkv", {})));
   await good(gateway.post("/v3/kv/compaction", { revision: header.revision, physical: true }));
   await good(gateway.post("/v3/auth/role/add", { name: "r" }));
   await good(gateway.post("/v3/maintenance/alarm", { action: "DEACTIVATE", alarm: "NOSPACE" }));
   await good(gateway.post("/v3/maintenance/defragment", {}));
+
   for (const path of ["/health", "/livez", "/readyz"]) {
     await gateway.request({ method: "GET", path });
   }
@@ -265,6 +280,7 @@ async function slowWatcher(
   watch.send({ progress_request: {} });
   await watch.until("its progress", () => watch.responses.length === 2);
   watch.pause();
+
   const names = [
     "etcd_debugging_mvcc_slow_watcher_total",
     "etcd_debugging_mvcc_pending_events_total",
@@ -275,10 +291,11 @@ async function slowWatcher(
     await pages.sample([leader]);
   }
   watch.close();
-  const mad = new WatchClient(leader.endpoint);
-  mad.sendBytes(Buffer.from("ff", "hex"));
-  assert.equal((await mad.ended()).code, 13);
-  mad.close();
+
+  const malformed = new WatchClient(leader.endpoint);
+  malformed.sendBytes(Buffer.from("ff", "hex"));
+  assert.equal((await malformed.ended()).code, 13);
+  malformed.close();
 }
 
 /**
@@ -291,6 +308,7 @@ async function newMember(pages: Pages, cluster: Cluster, gateway: GatewayClient)
     assert.equal(numberOf(page, "etcd_server_is_learner"), 1);
   }, "the learner has caught up");
   await pages.sample([added]);
+
   const [first] = cluster.members;
   assert.ok(first);
   const promote = (id: bigint): Promise<GatewayResponse> =>
@@ -301,6 +319,7 @@ async function newMember(pages: Pages, cluster: Cluster, gateway: GatewayClient)
     if (status === 200) break;
     assert.ok(performance.now() < endMs, text);
   }
+
   // Only the leader accepts a transfer, and the earlier pause may have caused an election.
   await retryTransient(async () => {
     const leader =
@@ -322,12 +341,14 @@ async function lostQuorum(
 ): Promise<void> {
   const others = cluster.members.filter(({ name }) => name !== leader.name).slice(0, 2);
   await Promise.all(others.map((member) => member.kill()));
+
   const late = Promise.all([
     gateway.post("/v3/kv/put", put("late")),
     gateway.post("/v3/kv/range", { key: base64("late") }),
   ]);
   const left = cluster.members.filter(({ state }) => state === "serving");
   await untilChanged(pages, left, "etcd_server_proposals_pending", "quorlet_pending_reads");
+
   for (const { status } of await late) assert.notEqual(status, 200);
   assert.equal((await gateway.request({ method: "GET", path: "/health" })).status, 503);
   await pages.sample(left);

@@ -115,6 +115,7 @@ test("unusual requests get the listed responses from every member", async () => 
 });
 
 const binary = findEtcd();
+
 test("a real etcd returns the responses that the table of unusual requests expects", {
   skip: binary ? false : noEtcdReason,
 }, async () => {
@@ -124,6 +125,7 @@ test("a real etcd returns the responses that the table of unusual requests expec
   const known = rows.filter(
     ({ since = version, before }) => since <= version && (before === undefined || version < before),
   );
+
   await sendAll(etcd, etcd.endpoints[0] ?? "", known);
 });
 

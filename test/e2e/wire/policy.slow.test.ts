@@ -28,9 +28,11 @@ test("flags enable automatic promotion, non-strict reconfiguration and a forced 
     assert.equal(code, 0, `${args.join(" ")}: ${stderr}`);
     return stdout;
   };
+
   await ctl("put", "kept", "yes");
   await cluster.member("m3").kill();
   await retryTransient(() => ctl("get", "kept"), "the remaining members have a leader");
+
   // With one of three down, the strict check rejects even a learner.
   const learner = await cluster.plan();
   await ctl("member", "add", "m4", "--learner", `--peer-urls=${learner.peerUrl}`);
@@ -39,8 +41,10 @@ test("flags enable automatic promotion, non-strict reconfiguration and a forced 
     async () => assert.match(await ctl("member", "list"), /started, m4, .*, false$/m),
     "the learner is promoted",
   );
+
   for (const member of cluster.members) await member.kill();
   await first.run([...first.serverFlags, "--force-new-cluster"]);
+
   await first.says(/"msg":"Continuing alone: all other members are removed\."/);
   assert.doesNotMatch(first.output, /must be running/);
   assert.equal(await ctl("get", "kept"), "kept\nyes\n");

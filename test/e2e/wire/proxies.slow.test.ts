@@ -58,6 +58,7 @@ async function startPair(t: TestContext, section: string, edit = (config: string
   });
   const { cert, key } = folder.issue("peer");
   folder.write("peer.pem", `${readFileSync(cert)}${readFileSync(key)}`);
+
   const members: MemberProcess[] = [];
   const start = async (name: string, existing?: string) => {
     const [front, back, client] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
@@ -66,6 +67,7 @@ async function startPair(t: TestContext, section: string, edit = (config: string
       .replace("*:443", `${front}`)
       .replaceAll("/etc/quorlet", folder.path);
     children.push(startProxy(command, config, folder, `${name}.conf`));
+
     const url = isTcp ? `https://${front}` : `wss://${front}/mesh`;
     const member = new MemberProcess({
       name,
@@ -75,6 +77,7 @@ async function startPair(t: TestContext, section: string, edit = (config: string
       peerListenUrl: `${isTcp ? "https" : "http"}://${back}`,
     });
     members.push(member);
+
     if (existing) {
       assert.match(await ctl(existing, "member", "add", name, `--peer-urls=${url}`), /added/);
     }
@@ -89,6 +92,7 @@ async function startPair(t: TestContext, section: string, edit = (config: string
     children.push(child);
     return { child, endpoint: `http://${client}`, url, ca: folder.ca.cert };
   };
+
   const first = await start("m1");
   await first.child.line({ pattern: /^ready /, timeoutMs });
   return [first, await start("m2", first.endpoint)] as const;
@@ -100,13 +104,16 @@ for (const section of ["nginx, HTTP", "HAProxy, HTTP", "HAProxy, TCP"]) {
   }, async (t) => {
     const [first, second] = await startPair(t, section);
     await second.child.line({ pattern: /^ready /, timeoutMs });
+
     const value = "v".repeat(1_200_000);
     assert.equal(await ctl(second.endpoint, "put", "key", value), "OK\n");
     assert.ok((await ctl(first.endpoint, "get", "key")).includes(value));
+
     assert.match(
       await ctl(first.endpoint, "doctor"),
       /direct [\s\S]*peer certificate of m1 expires in 2.0 days/,
     );
+
     const anonymous = new PeerTls({ trustedCaFile: first.ca }, silentLog);
     await assert.rejects(
       fetchMembers(first.url, anonymous),
@@ -119,6 +126,7 @@ test("both ends log that a proxy drops the upgrade", { skip }, async (t) => {
   const [{ child }] = await startPair(t, "nginx, HTTP", (config) =>
     config.replace(/proxy_set_header.*/g, ""),
   );
+
   for (const message of ["could not connect to a peer", "refused a peer connection"]) {
     await child.line({
       pattern: new RegExp(`a proxy dropped the WebSocket.*${message}`),

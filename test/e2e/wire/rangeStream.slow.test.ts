@@ -22,11 +22,13 @@ async function fill(client: Client): Promise<void> {
 /** Reads all of the range while its keys go, and must not notice. */
 async function scanDuringDeletes(client: Client): Promise<void> {
   await fill(client);
+
   const keys: string[] = [];
   for await (const pair of client.scan({ prefix: "big/" })) {
     if (keys.length === 0) await client.delete({ from: keyOf(1), to: keyOf(keyCount) });
     keys.push(pair.keyText());
   }
+
   assert.deepEqual(
     keys,
     Array.from({ length: keyCount }, (_, i) => keyOf(i)),
@@ -47,11 +49,13 @@ test("a scan resumes on another member when its member dies", async () => {
   await using cluster = await Cluster.start({ members: 3 });
   const client = cluster.client();
   await fill(client);
+
   let count = 0;
   for await (const pair of client.scan({ prefix: "big/" })) {
     assert.equal(pair.keyText(), keyOf(count++));
     if (count === 1_500) await cluster.members.find(({ role }) => role === "leader")?.kill();
   }
+
   assert.equal(count, keyCount);
 });
 

@@ -100,6 +100,7 @@ for (const { name, skip, start } of servers) {
       "delete app/new",
     ];
     const counts = { put: 4, deleted: 1, kept: 0, skipped: 0 };
+
     for (const dryRun of [true, false]) {
       assert.equal((await client.getAll("other")).header.revision, header.revision);
       const changes: string[] = [];
@@ -108,16 +109,19 @@ for (const { name, skip, start } of servers) {
       assert.deepEqual(await client.revert(range, options), counts);
       assert.deepEqual(changes, want);
     }
+
     assert.deepEqual(await valuesOf(client), before);
     assert.equal((await client.get("app/alive"))?.lease, alive.id);
     assert.equal((await client.get("app/ended"))?.lease, 0n);
     assert.equal((await client.get("other"))?.text(), "2");
+
     const nothing = { put: 0, deleted: 0, kept: 0, skipped: 0 };
     assert.deepEqual(
       await client.revert(range, { revision, includeLeased: true }),
       nothing,
       "a second time",
     );
+
     const within = client.namespace("app/");
     await client.delete("app/same");
     assert.deepEqual(await within.revert({ all: true }, { revision }), {
@@ -138,6 +142,7 @@ for (const { name, skip, start } of servers) {
     await client.put("app/lost", "1", { lease: lease.id });
     await client.put("app/rewritten", "1", { lease: lease.id });
     const { revision } = (await client.put("app/plain", "1")).header;
+
     await former.unlock();
     const current = await client.lock("app/lock");
     await client.put("app/gained", "2", { lease: lease.id });
@@ -147,9 +152,11 @@ for (const { name, skip, start } of servers) {
     await client.put("app/plain", "2");
 
     const counts = await client.revert(range, { revision });
+
     assert.deepEqual(counts, { put: 1, deleted: 0, kept: 0, skipped: 4 });
     assert.deepEqual(await valuesOf(client), before);
     assert.equal(await client.tryLock("app/lock"), undefined);
+
     await current.unlock();
     assert.notEqual(await client.tryLock("app/lock"), undefined);
   });
@@ -173,9 +180,11 @@ for (const { name, skip, start } of servers) {
       }
       return await commit();
     });
+
     const changes: string[] = [];
     const onChange = (change: RevertChange): void => void changes.push(describeChange(change));
     const counts = await revertRange(store, range, { revision, includeLeased: true, onChange });
+
     assert.deepEqual(counts, { put: 2, deleted: 1, kept: 2, skipped: 0 });
     assert.deepEqual(changes, [
       "kept app/a=3",
@@ -208,8 +217,10 @@ for (const { name, skip, start } of servers) {
       }
       return await commit();
     });
+
     const { put, deleted, kept } = await revertRange(store, range, { revision });
     await Promise.all(writes);
+
     assert.equal(put + kept, keys.length);
     assert.equal(deleted, 0);
     assert.ok(sent >= 11, `at most 100 keys in a transaction: ${sent} transactions`);
@@ -224,7 +235,9 @@ for (const { name, skip, start } of servers) {
     const large = "v".repeat(700_000);
     for (const key of ["a", "b", "c"]) await client.put(`app/${key}`, large);
     const { header } = await client.delete(range);
+
     const { put } = await client.revert(range, { revision: header.revision - 1 });
+
     assert.equal(put, 3);
     assert.equal((await client.get("app/c"))?.text(), large);
     client.close();
@@ -238,6 +251,7 @@ for (const { name, skip, start } of servers) {
     const { revision } = (await client.put("app/a", "1")).header;
     await client.put("app/a", "2");
     await client.put("app/b", "2");
+
     let isFirst = true;
     const store = withTxnInterceptor(client, async (commit) => {
       const result = await commit();
@@ -245,7 +259,9 @@ for (const { name, skip, start } of servers) {
       isFirst = false;
       throw new EtcdError(StatusCode.unavailable, "the connection was lost");
     });
+
     const counts = await revertRange(store, range, { revision });
+
     assert.deepEqual(counts, { put: 1, deleted: 1, kept: 0, skipped: 0 });
     assert.deepEqual(await valuesOf(client), { "app/a": "1" });
     client.close();
@@ -260,6 +276,7 @@ for (const { name, skip, start } of servers) {
     await client.put("app/a", "2");
     const { revision } = (await client.put("app/a", "3")).header;
     await client.compact(revision - 1);
+
     const rejections = [
       { revision: revision - 2, message: "etcdserver: mvcc: required revision has been compacted" },
       {
@@ -270,18 +287,22 @@ for (const { name, skip, start } of servers) {
     for (const { revision: wanted, message } of rejections) {
       await assert.rejects(client.revert(range, { revision: wanted }), { message });
     }
+
     for (const wanted of [0, -1, 1.5, Number.NaN]) {
       await assert.rejects(client.revert(range, { revision: wanted }), RangeError);
     }
+
     const signal = AbortSignal.abort();
     await assert.rejects(
       client.revert(range, { revision: revision - 1, signal }),
       (error: CallError) => error.reason === "aborted",
     );
+
     await assert.rejects(revertRange(client, range, { revision: revision - 1 }, 100), {
       code: StatusCode.resourceExhausted,
       message: `more than 100 bytes have changed since revision ${revision - 1}: revert smaller ranges`,
     });
+
     assert.equal((await client.get("app/a"))?.modRevision, revision);
     client.close();
   });
@@ -294,6 +315,7 @@ for (const { name, skip, start } of servers) {
         tool: "quorlet",
         args: ["revert", `--endpoints=${server.endpoints.join(",")}`, ...args],
       });
+
     const lease = await client.lease({ ttl: 600 });
     await client.put("app/a", "\x1b[2Jone\ntwo");
     await client.put("app/b", "é".repeat(50), { lease: lease.id });
@@ -301,6 +323,7 @@ for (const { name, skip, start } of servers) {
     await lease.revoke();
     await client.delete(range);
     await client.put("app/\x07new", "1");
+
     const lines = [
       'delete "app/\\anew"',
       'put "app/a" "\\x1b[2Jone\\ntwo"',
@@ -308,28 +331,33 @@ for (const { name, skip, start } of servers) {
       'put "app/c" "\\xff"',
     ];
     const target = ["--prefix", "app/", "--to-revision", `${revision}`];
+
     const skipping = await send(...target, "--dry-run");
     assert.equal(skipping.code, 0);
     assert.match(skipping.stdout, /^skip "app\/b", which had a lease\n.*0 kept, 1 skipped \(dry/s);
     assert.match(skipping.stderr, /^Keys with leases were skipped.*--include-leased/s);
+
     const flags = [...target, "--include-leased"];
     assert.deepEqual(await send(...flags, "--dry-run"), {
       code: 0,
       stdout: `${[...lines, "3 put back, 1 deleted, 0 kept (dry run: nothing was written)"].join("\n")}\n`,
       stderr: "",
     });
+
     assert.deepEqual(await send(...flags, "-w", "json"), {
       code: 4,
       stdout: "",
       stderr: "Error: json not supported as output format\n",
     });
     assert.equal((await client.getAll(range)).count, 1);
+
     assert.deepEqual(await send(...flags), {
       code: 0,
       stdout: `${[...lines, "3 put back, 1 deleted, 0 kept"].join("\n")}\n`,
       stderr: "",
     });
     assert.equal((await send(...flags)).stdout, "0 put back, 0 deleted, 0 kept\n");
+
     await client.compact(revision + 1);
     const compacted = await send(...flags);
     assert.equal(compacted.code, 1);
@@ -351,6 +379,7 @@ for (const { name, skip, start } of servers) {
     await ended.revoke();
     await client.put("app/a", "2");
     await client.put("other", "2");
+
     const send = async (line: string): Promise<string> => {
       const args = [...line.split(" "), `--endpoints=${server.endpoints.join(",")}`];
       const { code, stdout, stderr } = await ownCtl({ tool: "quorlet", args });
@@ -367,6 +396,7 @@ for (const { name, skip, start } of servers) {
     ]) {
       assert.match(await send(line), /\n0$/, line);
     }
+
     const flags = `--to-revision=${revision} --include-leased --user=alice:a`;
     assert.equal(
       await send(`revert --prefix=app/ ${flags}`),
@@ -388,6 +418,7 @@ test("quorlet revert completes when its output is closed, and stops when interru
   await Promise.all(keys.map((key) => client.put(key, "new")));
   const endpoints = `--endpoints=${server.endpoints.join(",")}`;
   const args = ["revert", endpoints, "--prefix=app/", `--to-revision=${revision}`];
+
   const interrupted = AbortSignal.abort();
   assert.deepEqual(await ownCtl({ tool: "quorlet", args, interrupted }), {
     code: 5,
@@ -395,6 +426,7 @@ test("quorlet revert completes when its output is closed, and stops when interru
     stderr: "Error: interrupted\n",
   });
   assert.equal((await client.getAll(range)).count, keys.length);
+
   let writes = 0;
   const onWrite = (): void => {
     // The first one is the check of the format, which prints nothing.
@@ -411,12 +443,14 @@ test("quorlet revert reports a skipped key in its exit code", async (t) => {
   const { revision } = (await client.put("app/a", "1")).header;
   await client.put("app/a", "2");
   await client.put("app/b", "2");
+
   const { commit } = Txn.prototype;
   const afterWrite = async function (this: Txn, options?: CallOptions): Promise<TxnResult> {
     await client.put("app/a", "3");
     return await commit.call(this, options);
   };
   t.mock.method(Txn.prototype, "commit", afterWrite, { times: 1 });
+
   const endpoints = `--endpoints=${server.endpoints.join(",")}`;
   const args = ["revert", endpoints, "--prefix=app/", `--to-revision=${revision}`];
   assert.deepEqual(await ownCtl({ tool: "quorlet", args }), {
@@ -424,6 +458,7 @@ test("quorlet revert reports a skipped key in its exit code", async (t) => {
     stdout: 'keep "app/a" "3", written meanwhile\ndelete "app/b"\n0 put back, 1 deleted, 1 kept\n',
     stderr: "",
   });
+
   assert.deepEqual(await ownCtl({ tool: "quorlet", args }), {
     code: 0,
     stdout: 'put "app/a" "1"\n1 put back, 0 deleted, 0 kept\n',
@@ -438,11 +473,13 @@ test("quorlet revert fails with the reason when no member responds", async () =>
   await once(closing, "listening");
   const endpoint = `127.0.0.1:${(closing.address() as AddressInfo).port}`;
   const args = ["revert", "--endpoints", endpoint, "--command-timeout=300ms"];
+
   try {
     const response = await ownCtl({
       tool: "quorlet",
       args: [...args, "--prefix=app/", "--to-revision=3"],
     });
+
     assert.equal(response.code, 1);
     assert.match(response.stderr, /^Error: no response from 127\.0\.0\.1:\d+ within 300ms/);
   } finally {
@@ -460,6 +497,7 @@ test("quorlet revert rejects a command line that does not specify what to revert
       reason: "revert takes no arguments, only flags",
     },
   ];
+
   for (const { args, reason } of rows) {
     const { code, stderr } = await ownCtl({ tool: "quorlet", args: ["revert", ...args] });
     assert.notEqual(code, 0);

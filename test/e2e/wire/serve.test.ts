@@ -57,18 +57,22 @@ test("an etcd compose file works with only the binary name changed", {
     const written = i === 2 ? args.map((arg) => arg.replace(/^--/, "-")) : args;
     return new Child({ command: process.execPath, args: [serverEntry, ...written] });
   });
+
   try {
     const ready = { pattern: /^ready /, timeoutMs: startTimeoutMs };
     await Promise.all(children.map((child) => child.line(ready)));
     const endpoints = [2, 3, 4].map((i) => `127.0.0.${i}:${ports[0]}`);
     const run = (args: readonly string[], at = endpoints) =>
       etcdctl({ binary, endpoints: at, args });
+
     assert.equal((await run(["put", "a", "b"], endpoints.slice(0, 1))).stdout, "OK\n");
     assert.equal((await run(["get", "a"], endpoints.slice(2))).stdout, "a\nb\n");
+
     const list = (await run(["member", "list"])).stdout;
     for (const [i, name] of names.entries()) {
       assert.match(list, new RegExp(`started, ${name}, http://127.0.0.${i + 2}:${ports[1]}`));
     }
+
     const health = await run(["endpoint", "health"]);
     assert.equal(health.code, 0, health.stdout + health.stderr);
   } finally {
@@ -101,6 +105,7 @@ test("environment variables alone configure a member with TLS and client certifi
       ETCD_CLIENT_CERT_AUTH: "true",
     },
   });
+
   try {
     await child.line({ pattern: /^ready /, timeoutMs: startTimeoutMs });
     const secure = [`https://127.0.0.1:${client}`];
@@ -109,12 +114,14 @@ test("environment variables alone configure a member with TLS and client certifi
     const shown = ["--cert", guest.cert, "--key", guest.key];
     const run = (args: readonly string[], endpoints: readonly string[]) =>
       etcdctl({ binary, endpoints, args });
+
     assert.equal((await run([...trust, ...shown, "put", "k", "v"], secure)).stdout, "OK\n");
     assert.notEqual(
       (await run([...trust, ...timeouts, "put", "k", "w"], secure)).code,
       0,
       "no certificate",
     );
+
     const open = await run(["get", "k"], [`127.0.0.1:${plain}`]);
     assert.equal(open.stdout, "k\nv\n", "the plain address beside it, as in etcd");
   } finally {
@@ -126,16 +133,25 @@ test("environment variables alone configure a member with TLS and client certifi
 test("a configuration error prints one line and exits with etcd's code", async () => {
   const url = "https://127.0.0.1:0";
   const secure = ["--listen-client-urls", url, "--advertise-client-urls", url];
-  const rows: readonly [args: readonly string[], line: RegExp, code: number][] = [
-    [["--nmae", "x"], /^quorlet: flag provided but not defined: --nmae; did you mean --name\?$/, 2],
-    [
-      ["serve", ...secure, "--cert-file", "/nowhere"],
-      /^quorlet: --cert-file and --key-file must be set together/,
-      1,
-    ],
-    [["serve", "--config-file", "/nowhere"], /^quorlet: \/nowhere: no such file/, 1],
+  const rows: readonly { args: readonly string[]; line: RegExp; code: number }[] = [
+    {
+      args: ["--nmae", "x"],
+      line: /^quorlet: flag provided but not defined: --nmae; did you mean --name\?$/,
+      code: 2,
+    },
+    {
+      args: ["serve", ...secure, "--cert-file", "/nowhere"],
+      line: /^quorlet: --cert-file and --key-file must be set together/,
+      code: 1,
+    },
+    {
+      args: ["serve", "--config-file", "/nowhere"],
+      line: /^quorlet: \/nowhere: no such file/,
+      code: 1,
+    },
   ];
-  for (const [args, line, code] of rows) {
+
+  for (const { args, line, code } of rows) {
     const child = new Child({ command: process.execPath, args: [serverEntry, ...args] });
     assert.equal(await child.ended({ timeoutMs: startTimeoutMs }), `ended with ${code}`);
     assert.match(child.output, line);

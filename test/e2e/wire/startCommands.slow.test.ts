@@ -266,6 +266,7 @@ for (const [name, start] of Object.entries(starts)) {
     if (binary === undefined) return t.skip(noEtcdctlReason);
     if (noDevFull && start.args?.includes("/dev/full")) return t.skip(noDevFull);
     if (start.isTls === true && certificates.folder === undefined) return t.skip(noOpensslReason);
+
     const folder = tempDir();
     const own = start.isTls === true ? certificates.folder?.issue("own") : undefined;
     const ports = await freePorts(4);
@@ -283,28 +284,33 @@ for (const [name, start] of Object.entries(starts)) {
         /\b(CLIENT|PEER|METRICS|MORE|DIR|CA|CERT|KEY)\b/g,
         (word) => words[word] ?? "",
       );
+
     const { args = "", environment = {}, file, check, checkEnd } = start;
     if (file !== undefined) writeFileSync(join(folder, "etcd.yml"), fill(file));
     if (args.includes("DIR/pipe")) execFileSync("mkfifo", [join(folder, "pipe")]);
     mkdirSync(join(folder, "wal"));
-    const printed = Object.entries(environment).map(([key, text]) => [key, fill(text)]);
+
+    const variables = Object.entries(environment).map(([key, text]) => [key, fill(text)]);
     const flags = args === "" ? [] : fill(args).split(" ");
     const child = new Child({
       command: process.execPath,
       args: [serverEntry, ...flags],
-      env: Object.fromEntries(printed),
+      env: Object.fromEntries(variables),
     });
     t.after(() => child.kill9());
     await child.line({ pattern: /^ready /, timeoutMs: startTimeoutMs });
+
     const trust = own ? ["--cacert", words.CA ?? "", "--cert", own.cert, "--key", own.key] : [];
     const endpoints = [fill(`${own ? "https" : "http"}://127.0.0.1:CLIENT`)];
     const response = await etcdctl({ binary, endpoints, args: [...trust, "put", "k", "v"] });
     assert.equal(response.stdout, "OK\n", `${response.stderr}\n${child.output}`);
+
     const get = async (url: string, init?: RequestInit): Promise<string> => {
       const response = await fetch(fill(url), init);
       return `${response.status} ${await response.text()}`;
     };
     await check?.({ fill, get });
+
     await child.stop();
     assert.equal(child.ending, "ended with 0", child.output);
     checkEnd?.({ fill, get });

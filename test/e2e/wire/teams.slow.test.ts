@@ -31,10 +31,12 @@ test("a team that floods its prefix during failovers causes no error for the oth
       "/c/": { bytes: "150kB" },
     },
   });
+
   // A test cluster does not keep the process running.
   const { port1 } = new MessageChannel();
   port1.ref();
   t.after(() => port1.close());
+
   const { cluster } = kit;
   const root = kit.client();
   const login = (team: string, host: string): Etcd3 => {
@@ -66,6 +68,7 @@ test("a team that floods its prefix during failovers causes no error for the oth
       }
     };
     await work();
+
     let sent = 0;
     let rejections = 0;
     let failover: Promise<unknown> | undefined;
@@ -90,6 +93,7 @@ test("a team that floods its prefix during failovers causes no error for the oth
     await failover;
     await work();
     await leader.restart();
+
     const [quota] = await root.quotas.list({ retryForMs: 60_000 });
     assert.ok(
       quota && quota.usedBytes <= 600_000 && quota.usedBytes > 595_000,
@@ -104,11 +108,13 @@ test("a team that floods its prefix during failovers causes no error for the oth
 
   // Tiny keys have the most overhead in the store.
   await flood((n) => `/a/${n}`, "");
+
   await root.delete({ prefix: "/a/" });
   await root.compact((await root.put("/mark", "")).header.revision, { physical: true });
   await retryTransient(
     async () => assert.equal((await root.quotas.list())[0]?.usedBytes, 0),
     "the count",
   );
+
   await flood(() => "/a/hot", "x".repeat(1_000));
 });

@@ -31,6 +31,7 @@ test("keys are read and reverted at a time", async (t) => {
   using client = connect(cluster.endpoints);
   const quorlet = commandLine(cluster.endpoints);
   const range = { prefix: "app/" };
+
   const start = new Date(Date.now() - 1_000);
   await client.put("app/a", "good");
   const { revision } = (await client.put("app/b", "good")).header;
@@ -53,11 +54,13 @@ test("keys are read and reverted at a time", async (t) => {
     assert.equal((await client.get("app/a", { at, timeoutMs: 60_000 }))?.text(), "good");
     assert.equal((await client.namespace("app/").get("b", { at: at.toJSON() }))?.text(), "good");
     assert.equal(await valuesOf(client.scan(range, { at })), "good,good");
+
     const pages: string[] = [];
     for await (const { pairs } of client.pages(range, { at, size: 1 })) {
       pages.push(`${pairs[0]?.text()}`);
     }
     assert.deepEqual(pages, ["good", "good"]);
+
     const counts = await client.revert(range, { at, dryRun: true });
     assert.deepEqual(counts, { put: 2, deleted: 0, kept: 0, skipped: 0 });
   });
@@ -65,6 +68,7 @@ test("keys are read and reverted at a time", async (t) => {
   await t.test("history shows times that select the same values again", async () => {
     const [good, bad] = (await client.history("app/a")).map(({ time }) => time);
     assert.ok(good && bad && start <= good && good < at && at < bad && bad <= end);
+
     const lines = (await quorlet("history app/a")).stdout.trimEnd().split("\n");
     assert.equal(lines.length, 2);
     for (const [, , value, time] of lines.map((line) => line.split(" "))) {
@@ -77,6 +81,7 @@ test("keys are read and reverted at a time", async (t) => {
     await assert.rejects(client.get("app/a", { at, revision }), TypeError);
     await assert.rejects(client.revert(range, { at: 5 as never }), /must be a Date or a string/);
     await assert.rejects(client.revisionAt(new Date(Number.NaN)), /must be a valid Date/);
+
     for (const [line, reason] of [
       ["revert --prefix=app/ --to-time=1h", /no write was recorded before that time; the earliest/],
       ["revert --prefix=app/ --to-time=2999-01-01T00:00Z", /in the future/],
@@ -87,7 +92,8 @@ test("keys are read and reverted at a time", async (t) => {
       ["export --at=0s --from-snapshot=x.db", /must not be combined/],
     ] as const) {
       const { code, stdout, stderr } = await quorlet(line);
-      assert.deepEqual([code === 0, stdout], [false, ""], line);
+      assert.notEqual(code, 0, line);
+      assert.equal(stdout, "", line);
       assert.match(stderr, reason);
     }
   });
@@ -97,6 +103,7 @@ test("keys are read and reverted at a time", async (t) => {
     assert.match(exported.stderr, summary);
     assert.equal(exported.stdout, (await quorlet(`export --rev ${revision}`)).stdout);
     assert.equal(exported.stdout.match(/"good"/g)?.length, 2);
+
     assert.match((await quorlet(`revert --prefix app/ --to-time ${at.toJSON()}`)).stderr, summary);
     assert.equal(await valuesOf(client.scan(range)), "good,good");
   });
@@ -116,6 +123,7 @@ test("keys are read and reverted at a time", async (t) => {
   await t.test("a lookup requires a user, but no permission beyond the read", async () => {
     const users = { root: { password: "r" }, ann: { password: "a", read: ["app/a"] } };
     await cluster.asOwner((channel) => enableTestUsers(channel, users));
+
     using ann = connect(cluster.endpoints, { user: "ann", password: "a" });
     assert.equal((await ann.get("app/a", { at: "0s" }))?.text(), "good");
     assert.ok((await ann.history("app/a")).at(-1)?.time);
@@ -135,6 +143,7 @@ test("with etcd, a time is rejected and history has no times", { skip }, async (
   using client = connect(etcd.endpoints);
   const quorlet = commandLine(etcd.endpoints);
   await client.put("a", "1");
+
   const reason = /etcd or an earlier Quorlet.*give a revision/;
   await assert.rejects(client.get("a", { at: "0s" }), reason);
   assert.match((await quorlet("revert --prefix=a --to-time=0s")).stderr, reason);

@@ -28,6 +28,7 @@ test("a limited user is rejected and named, keeps its lease, and can be released
     const { stdout, stderr } = await ownCtl({ tool: "quorlet", args });
     return `${stdout}${stderr}`.replaceAll(/\s+/g, " ");
   };
+
   for (const user of ["root", "alice"]) {
     await run(`user add ${user}:secret`);
     await run(`user grant-role ${user} root`);
@@ -41,9 +42,11 @@ test("a limited user is rejected and named, keeps its lease, and can be released
   assert.match(await run("get a --user=alice:secret"), /too many requests/);
   assert.equal(await alice.renewLease(id), 600);
   await root.put("a", "unlimited");
+
   await alice.watch("a").ready();
   await assert.rejects(alice.watch("b").ready(), /too many watchers/);
   await root.watch("b").ready();
+
   const report = /slowing user alice, which exceeds its limit/;
   assert.match(await run("doctor --user=root:secret"), report);
   assert.match(await run("top --once --user=root:secret"), report);
@@ -63,6 +66,7 @@ test("a limited user can release a lock and resign as the Go client does, but de
     const response = await fetch(url, { method: "POST", headers, body: JSON.stringify(body) });
     return (await response.json()) as Record<string, unknown>;
   };
+
   for (const name of ["root", "alice"]) {
     await post("auth/user/add", { name, password: "secret" });
     await post("auth/user/grant", { user: name, role: "root" });
@@ -86,18 +90,19 @@ test("a limited user can release a lock and resign as the Go client does, but de
     success: [{ requestDeleteRange: { key } }, ...more],
   });
   const rows = [
-    ["kv/deleterange", { key: "plain/4e" }, false],
-    ["kv/deleterange", { key: "other", range_end: "p" }, false],
-    ["kv/deleterange", { key: "other", prev_kv: true }, false],
-    ["kv/txn", resign("other", { requestPut: { key: "more" } }), false],
-    ["kv/deleterange", { key: "lock/4d" }, true],
-    ["kv/deleterange", { key: "not applied yet/4d" }, true],
-    ["kv/txn", resign("election/4d"), true],
-    ["kv/txn", resign("locks/name"), true],
-    ["lease/revoke", { ID: 0x4d }, true],
+    { path: "kv/deleterange", body: { key: "plain/4e" }, served: false },
+    { path: "kv/deleterange", body: { key: "other", range_end: "p" }, served: false },
+    { path: "kv/deleterange", body: { key: "other", prev_kv: true }, served: false },
+    { path: "kv/txn", body: resign("other", { requestPut: { key: "more" } }), served: false },
+    { path: "kv/deleterange", body: { key: "lock/4d" }, served: true },
+    { path: "kv/deleterange", body: { key: "not applied yet/4d" }, served: true },
+    { path: "kv/txn", body: resign("election/4d"), served: true },
+    { path: "kv/txn", body: resign("locks/name"), served: true },
+    { path: "lease/revoke", body: { ID: 0x4d }, served: true },
   ] as const;
-  for (const [path, body, expected] of rows) {
-    assert.equal(await isServed(path, body), expected, JSON.stringify(body));
+
+  for (const { path, body, served } of rows) {
+    assert.equal(await isServed(path, body), served, JSON.stringify(body));
   }
 });
 
@@ -109,6 +114,7 @@ test("a rate allows a burst of one second, and a large response delays the next 
   let responseBytes = 0;
   const respond = (call: UnaryCall): void => call.respond(new Uint8Array(responseBytes));
   const { unary } = limits.wrap("alice", { unary: new Map([[path, respond]]), stream: new Map() });
+
   const isServedAt = (atMs: number): boolean => {
     let isServed = false;
     nowMs = atMs;
@@ -121,14 +127,23 @@ test("a rate allows a burst of one second, and a large response delays the next 
     unary.get(path)?.(call as UnaryCall, new Uint8Array());
     return isServed;
   };
-  assert.deepEqual([0, 0, 0, 500, 500].map(isServedAt), [true, true, false, true, false]);
+
+  assert.equal(isServedAt(0), true);
+  assert.equal(isServedAt(0), true);
+  assert.equal(isServedAt(0), false);
+  assert.equal(isServedAt(500), true);
+  assert.equal(isServedAt(500), false);
+
   responseBytes = 400;
-  assert.deepEqual([9_000, 11_900, 12_100].map(isServedAt), [true, false, true]);
+  assert.equal(isServedAt(9_000), true);
+  assert.equal(isServedAt(11_900), false);
+  assert.equal(isServedAt(12_100), true);
 });
 
 test("a file of limits may be UTF-16, and an invalid one is rejected with the reason", () => {
   const utf16 = Buffer.from('\ufeff{"é": {"watchers": 5}}\r\n', "utf16le");
   assert.deepEqual([...readUserLimits(limitsFile(utf16))], [["é", { watchers: 5 }]]);
+
   const rows = [
     ["", /limits\.json: .*JSON/],
     ["[]", /the file must be a JSON object/],
@@ -152,11 +167,14 @@ test("the client with the longest queue is reported for a limited time", () => {
   let nowMs = 0;
   const slowed = new SlowedClients({ nowMs: () => nowMs });
   const backlog = (client: string, count: number) => ({ client, count, cost: count });
+
   slowed.sample([backlog("light", 2)], "reads");
   slowed.sample([backlog("light", 9), backlog("heavy", 500)], "writes");
   assert.deepEqual(slowed.list(), [{ client: "heavy", reason: "writes" }]);
+
   nowMs = 31_000;
   assert.deepEqual(slowed.list(), []);
+
   for (let i = 0; i < 100; i++) slowed.add(`client ${i}`, "reads");
   assert.equal(slowed.list().length, slowedClientsMax);
 });

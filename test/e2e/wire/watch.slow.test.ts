@@ -20,6 +20,7 @@ interface Case {
   /** Each step is sent after the `responses` of the previous ones have arrived. */
   readonly steps: readonly Step[];
 }
+
 type Step =
   /** Waits for this many more responses. */
   | { readonly send: object; readonly responses: number }
@@ -28,15 +29,20 @@ type Step =
   | { readonly txn: readonly string[]; readonly responses: number }
   | { readonly compact: number };
 
-const create = (fields: object, responses = 1): Step => ({
+const create = (fields: object, { responses = 1 } = {}): Step => ({
   send: { create_request: fields },
   responses,
 });
-const cancel = (watch_id: string | number, responses = 1): Step => ({
+
+const cancel = (watch_id: string | number, { responses = 1 } = {}): Step => ({
   send: { cancel_request: { watch_id } },
   responses,
 });
-const progress = (responses: number): Step => ({ send: { progress_request: {} }, responses });
+
+const progress = ({ responses }: { responses: number }): Step => ({
+  send: { progress_request: {} },
+  responses,
+});
 
 /**
  * Each case starts with revisions 2 to 6 of "k", compacted at 4. A request without a response is
@@ -71,7 +77,7 @@ const cases: readonly Case[] = [
   },
   {
     name: "cancelling an unknown watch",
-    steps: [cancel(0, 0), cancel(77, 0), create({ key: k })],
+    steps: [cancel(0, { responses: 0 }), cancel(77, { responses: 0 }), create({ key: k })],
   },
   {
     name: "reusing the ID of a cancelled watch",
@@ -81,10 +87,10 @@ const cases: readonly Case[] = [
   {
     name: "start revisions below, at and above the compacted revision",
     steps: [
-      create({ key: k, start_revision: 1 }, 2),
-      create({ key: k, start_revision: 3 }, 2),
-      create({ key: k, start_revision: 4 }, 2),
-      create({ key: k, start_revision: 6, prev_kv: true }, 2),
+      create({ key: k, start_revision: 1 }, { responses: 2 }),
+      create({ key: k, start_revision: 3 }, { responses: 2 }),
+      create({ key: k, start_revision: 4 }, { responses: 2 }),
+      create({ key: k, start_revision: 6, prev_kv: true }, { responses: 2 }),
       create({ key: k, start_revision: 7, watch_id: 50 }),
       cancel(0),
       create({ key: bytes("other") }),
@@ -93,7 +99,7 @@ const cases: readonly Case[] = [
   {
     name: "previous values that were compacted",
     steps: [
-      create({ key: k, start_revision: 4, prev_kv: true }, 2),
+      create({ key: k, start_revision: 4, prev_kv: true }, { responses: 2 }),
       { put: "k", value: "new", responses: 1 },
       { txn: ["-k", "+l"], responses: 1 },
     ],
@@ -111,12 +117,12 @@ const cases: readonly Case[] = [
   {
     name: "progress requests with no watcher, a future watcher and a current watcher",
     steps: [
-      progress(0),
+      progress({ responses: 0 }),
       create({ key: k, start_revision: 9 }),
-      progress(0),
+      progress({ responses: 0 }),
       cancel(0),
       create({ key: k }),
-      progress(1),
+      progress({ responses: 1 }),
     ],
   },
   {
@@ -140,6 +146,7 @@ async function play(cluster: RunningCluster, { steps }: Case): Promise<string[]>
   const stream = new WatchClient(endpoint);
   let wanted = 0;
   const shown: string[] = [];
+
   try {
     for (const step of steps) {
       if ("send" in step) stream.send(step.send);
@@ -230,6 +237,7 @@ suite("watch streams behave as in etcd", { skip: binary ? false : noEtcdReason }
   };
   const isReading = ({ steps }: Case): boolean =>
     steps.every((step) => "send" in step || "raw" in step);
+
   const kept: { pair?: Pair } = {};
   before(async () => {
     kept.pair = await Pair.start();
@@ -254,8 +262,10 @@ test("a malformed watch request ends only its own stream", async () => {
   const good = new WatchClient(endpoint);
   good.create({ key: k });
   await good.until("created", () => good.responses.length === 1);
+
   bad.sendBytes(Buffer.from("0a7f", "hex"));
   assert.equal((await bad.ended()).code, 13);
+
   const kv = new WireClient(endpoint);
   await put(kv, "k", "v");
   await good.until("an event", () => good.responses.length === 2);
@@ -269,8 +279,10 @@ test("events continue after a half-close, and server shutdown ends the stream wi
   stream.halfClose();
   const kv = new WireClient(server.endpoints[0] ?? "");
   await stream.until("created", () => stream.responses.length === 1);
+
   await put(kv, "k", "v");
   await stream.until("an event", () => stream.responses.length === 2);
+
   await server.stop();
   assert.equal((await stream.ended()).code, 14);
   stream.close();
@@ -288,8 +300,10 @@ test("a member that loses its leader ends only the streams that require a leader
     stream.create({ key: k });
     await stream.until("created", () => stream.responses.length === 1);
   }
+
   await Promise.all(others.map((name) => processes.member(name).child.kill9()));
   assert.deepEqual(await led.ended(), { code: 14, text: "etcdserver: no leader" });
+
   const late = new WatchClient(endpoint, { hasleader: "true" });
   assert.deepEqual(await late.ended(), { code: 14, text: "etcdserver: no leader" });
   assert.equal(free.end, undefined);
@@ -302,6 +316,7 @@ test("memory and service recover after a burst of 10,000 watch creations and dro
   const kv = new WireClient(endpoint);
   await put(kv, "k", "v");
   const before = rssMib(server);
+
   for (let round = 0; round < 3; round++) {
     const stream = new WatchClient(endpoint);
     for (let i = 0; i < 10_000; i++) {
@@ -311,14 +326,17 @@ test("memory and service recover after a burst of 10,000 watch creations and dro
     await stream.until("creations", () => stream.responses.length >= enough);
     stream.close();
   }
+
   const after = new WatchClient(endpoint);
   after.create({ key: k });
   await after.until("created", () => after.responses.length === 1);
   await put(kv, "k", "v");
   await after.until("an event", () => after.responses.length === 2);
+
   const grownMib = rssMib(server) - before;
   t.diagnostic(`grown by ${grownMib} MiB`);
   assert.ok(grownMib < 200, `grown by ${grownMib} MiB`);
+
   // None is left of the streams that went, nor of what is cancelled.
   await awaitWatchers(endpoint, 1);
   after.send({ cancel_request: { watch_id: 0 } });
@@ -337,6 +355,7 @@ test("a stalled watch client blocks no others, uses bounded memory, and later re
     stream.create({ key: k });
     await stream.until("created", () => stream.responses.length === 1);
   }
+
   slow.pause();
   const value = "x".repeat(400_000);
   const puts = 400;
@@ -346,12 +365,14 @@ test("a stalled watch client blocks no others, uses bounded memory, and later re
       events.map(({ kv: pair }) => Number(pair?.mod_revision)),
     );
   await fast.until("all events", () => revisions(fast).length === puts);
+
   // Heap and buffers, of which code and caches take about 50 MiB; garbage counts at first. Resident
   // memory would also count the store's mapped file, and what the allocator keeps for later.
   await retryTransient(async () => {
     const usedMib = (await metric(endpoint, "go_memstats_alloc_bytes")) / 2 ** 20;
     assert.ok(usedMib < 100, `${usedMib} MiB are in use`);
   }, "160 MB that are not read cost no memory");
+
   slow.resume();
   await slow.until("all events", () => revisions(slow).length === puts);
   assert.deepEqual(revisions(slow), revisions(fast));

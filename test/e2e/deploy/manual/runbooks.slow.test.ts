@@ -28,6 +28,7 @@ const backup = "--from s3://backups/main --key-file /etc/quorlet/backup-key.txt"
 const printedValues = { TOKEN: /(qjt1\.\S+)/, ID: /^Cluster ID: +(\w+)/m };
 const isFullRun = Boolean(process.env.QUORLET_CI_FULL);
 const pollMs = 300;
+
 /** Ends with an error at the first write that fails. */
 const writerProgram = `
 import { existsSync } from "node:fs";
@@ -98,6 +99,7 @@ class Operator {
       this.#files.set(copiedFile, archive);
       for (const host of hosts) this.#hosts.write(host, archive);
     }
+
     const filled = withShortIntervals(this.#tunnel?.adapt(script) ?? script).replace(
       /\b[A-Z]+\b/g,
       (word) => this.values.get(word) ?? word,
@@ -105,6 +107,7 @@ class Operator {
     const output = (await Promise.all(hosts.map((host) => this.#hosts.run(host, filled)))).join(
       "\n",
     );
+
     for (const [word, pattern] of Object.entries(printedValues)) {
       const [, value] = pattern.exec(output) ?? [];
       if (value !== undefined) this.values.set(word, value);
@@ -173,6 +176,7 @@ class Operator {
 async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel): Promise<void> {
   const operator = new Operator(hosts, tunnel);
   const follow = (section: string): Promise<string> => operator.follow(stepsOf(section));
+
   /** Each part continues from the previous one, so the first failure ends the test. */
   const part = async (title: string, run: () => Promise<unknown>): Promise<void> => {
     let hasPassed = false;
@@ -184,16 +188,19 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
     console.log(await hosts.logs());
     assert.fail(`"${title}" failed. The hosts' logs are printed above.`);
   };
+
   const hasAllParts = tunnel === undefined || isFullRun;
   /** A part that opens no new connection between hosts, so only a full run repeats it. */
   const localPart = (title: string, run: () => Promise<unknown>): Promise<void> =>
     hasAllParts ? part(title, run) : Promise.resolve();
+
   /** Also checks that the last write before the loss survives it. */
   const recovers = async (lost: readonly string[], section: string): Promise<string> => {
     const before = await operator.asClient("get /app/check");
     const steps = stepsOf(section);
     const checkAt = steps.findIndex((step) => step.section === checkSection);
     assert.ok(checkAt > 0, `${section} ends with the check`);
+
     await hosts.replace(lost);
     const output = await operator.follow(steps.slice(0, checkAt));
     assert.equal(await operator.asClient("get /app/check"), before);
@@ -212,6 +219,7 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
     assert.match(renewal, /^Keeping the certificate in \S+app renewed\.$/);
     assert.match(output, /"user":"app".*"method":"KV\/Put"/);
   });
+
   // The walkthroughs of earlier releases cannot be repeated.
   if (releasedGuide === undefined && hasAllParts) {
     await part("repeating the walkthrough restarts no member and fails no write", async () => {
@@ -221,6 +229,7 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
         `exec node --input-type=module <<'END'\n${writerProgram}\nEND`,
       );
       await writer.line({ pattern: /^writing$/, timeoutMs });
+
       operator.forget("app");
       const steps = walkthrough.filter(({ section }) => section !== checkSection);
       const [init, join, ...rest] = steps.map((step) => [step]);
@@ -228,21 +237,26 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
       // A provisioning tool runs on all hosts at once.
       await Promise.all([operator.follow(init), operator.follow(join)]);
       await operator.follow(rest.flat());
+
       await hosts.run("client", "touch stop-writing");
       await succeeds(writer);
       assert.deepEqual(await Promise.all(members.map(servicesOf)), before);
       await follow(checkSection);
     });
+
     await part("a changed setting restarts the member, and an invalid one does not", async () => {
       const [{ script } = assert.fail()] = stepsOf("production.md#join-the-other-hosts");
       const join = script.trim().replace("TOKEN", "");
       const before = await servicesOf("host3");
+
       await assert.rejects(hosts.run("host3", `${join} --join-timeout 0`), /join-timeout/);
       assert.equal(await servicesOf("host3"), before);
+
       await hosts.run("host3", `${join} --tls-san other`);
       assert.notEqual(await servicesOf("host3"), before);
     });
   }
+
   // Taken before the drill, because members know the time of a write only to within a second.
   operator.values.set("TIME", new Date().toISOString());
   await localPart("a drill restores the data beside the running cluster", async () => {
@@ -251,23 +265,29 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
     await operator.follow(erase);
     assert.equal(await hosts.run("spare", "find . /var/lib/quorlet -type f"), "");
   });
+
   await localPart("deleted keys return from the history, and from the backup", async () => {
     const [revert, ...rest] = stepsOf("recovery.md#some-keys");
+
     await operator.asClient("del --prefix /app/");
     await operator.follow(revert ? [revert] : []);
     assert.match(await operator.asClient("get /app/greeting"), /hello/);
+
     const { header } = JSON.parse(await operator.asClient("del --prefix /app/ -w json"));
     await hosts.run("host1", `quorlet compaction ${header.revision} ${local}`);
     await operator.follow(rest);
   });
+
   // The next part also ends with this runbook.
   if (hasAllParts) {
     await part("a lost host is replaced", () => recovers(["host3"], "recovery.md#one-host"));
   }
+
   await part("a host that a restore has missed is saved, compared and replaced", async () => {
     const on = (names: readonly string[], script: string): Promise<unknown> =>
       Promise.all(names.map((name) => hosts.run(name, script)));
     const restored = ["host1", "host2"];
+
     await on(members, "systemctl stop quorlet-backup quorlet");
     await on(members, "cp -a /var/lib/quorlet/member image; systemctl start quorlet");
     await hosts.run("host3", `quorlet put /app/undone value ${local}`);
@@ -278,12 +298,14 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
     await hosts.run("host1", `quorlet put /app/new value ${local}`);
     await hosts.run("host1", `quorlet put /app/both cluster ${local}`);
     await on(members, "systemctl start quorlet quorlet-backup");
+
     const steps = stepsOf("recovery.md#members-with-different-data");
     const importAt = steps.findIndex(({ copiedFile }) => copiedFile === "keep.jsonl");
     const output = await operator.follow(steps.slice(0, importAt));
     const kept = await hosts.run("host3", "grep /app/both member.jsonl");
     await hosts.run("host1", `echo '${kept.trim()}' > keep.jsonl`);
     await operator.follow(steps.slice(importAt));
+
     assert.match(await hosts.run("host1", `quorlet get /app/both ${local}`), /^member$/m);
     const others = tunnel ? "host1" : "host1, host2";
     assert.match(
@@ -292,13 +314,17 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
     );
     assert.match(output, /^< .*"\/app\/new"/m);
     assert.match(output, /^> .*"\/app\/undone"/m);
+
     await follow("recovery.md#one-host");
   });
+
   await part("one member survives", async () => {
     const output = await recovers(["host2", "host3"], "recovery.md#the-majority");
     assert.match(output, /^Last log entry: +term \d+, index \d+$/m);
   });
+
   await part("all hosts are lost", () => recovers(members, "recovery.md#everything"));
+
   await localPart("the state before the loss is released", async () => {
     const list = (): Promise<string> => hosts.run("host1", `quorlet backup list ${backup}`);
     operator.values.set("PERIOD", "1");
@@ -308,6 +334,7 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
     );
     assert.equal((await list()).match(/held:/g)?.length, 1);
   });
+
   await part("a snapshot file is restored, with and without the CAs", async () => {
     await hosts.run("host1", `quorlet snapshot save state.db ${local}`);
     await recovers([], "recovery.md#from-a-snapshot-file");
@@ -329,6 +356,7 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
       await write();
       assert.equal(await servicesOf("host2"), before);
     });
+
     await part("the tunnel's host is lost, and another member gets a tunnel", async () => {
       const [name, move, renew] = stepsOf(newUrlSection);
       assert.ok(name && move && renew);

@@ -112,6 +112,7 @@ for (const { path, version } of findEtcdctls()) {
       }
       return responses;
     });
+
     assert.match(printed[0] ?? "", /0 OK/);
     assert.match(printed[2] ?? "", /permission denied/);
   });
@@ -138,6 +139,7 @@ test("python3-etcd3 authenticates as it does with etcd", { skip: noPython }, asy
   await using ownSecure = await serveMember(flags, "https");
   await using realSecure = await Etcd.start({ binary, flags, scheme: "https" });
   const secure = [ownSecure.endpoint, realSecure.endpoints[0] ?? ""];
+
   const send = async (endpoint: string): Promise<Lines> => {
     const wire = new WireClient(endpoint, credentials.createSsl(readFileSync(files.ca.cert)));
     await makeUsers(wire);
@@ -156,6 +158,7 @@ for user, password in [("ann", "ann"), ("root", "root"), ("ann", "wrong")]:
 `;
     return linesOf(python ?? "", ["-c", script]);
   };
+
   const printed = await sameFromBoth(send, secure);
   assert.equal(printed[0], "ann a True b'py'");
   assert.match(printed[1] ?? "", /permission denied/);
@@ -183,6 +186,7 @@ test("npm's etcd3 authenticates as it does with etcd", { skip: noEtcd }, async (
     }
     return responses;
   });
+
   assert.equal(printed[0], "ann a js");
   assert.match(printed[1] ?? "", /permission denied/);
 });
@@ -195,6 +199,7 @@ test("curl authenticates as it does with etcd", { skip: noEtcd }, async () => {
       const lines = await linesOf("curl", ["-sS", "-d", JSON.stringify(body), ...header, url]);
       return lines.join("");
     };
+
     const ann = { name: "ann", password: "ann" };
     const { token } = JSON.parse(await post("auth/authenticate", ann));
     const key = Buffer.from("a").toString("base64");
@@ -208,11 +213,13 @@ test("curl authenticates as it does with etcd", { skip: noEtcd }, async () => {
       await post("auth/authenticate", { ...ann, password: "x" }),
       await post("auth/user/list", {}, token),
     ];
+
     return responses.map((response) => {
       const { message, code, kvs } = JSON.parse(response);
       return JSON.stringify([message, code, kvs?.[0]?.value]);
     });
   });
+
   assert.equal(printed[1], '[null,null,"YQ=="]');
   assert.match(printed[2] ?? "", /permission denied/);
 });

@@ -70,15 +70,18 @@ test("a browser page can put, watch and read keys", { skip }, async () => {
   );
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+
   try {
     await using both = await startBothListeners(["--cors", origin]);
     await using strict = await startBothListeners(["--cors", "http://other.example"]);
+
     for (const [i, { name, endpoint, caFile }] of both.listeners.entries()) {
       const s = caFile === undefined ? "" : "s";
       const foreign = strict.listeners[i]?.endpoint;
       const urls = [`ws${s}://${endpoint}`, `http${s}://${endpoint}`, `http${s}://${foreign}`];
       const path = "/v3/kv/range";
       const query = urls.map((url, at) => `url=${encodeURIComponent(at > 0 ? url + path : url)}`);
+
       const child = new Child({
         command: browser ?? "",
         args: [
@@ -101,6 +104,7 @@ test("a browser page can put, watch and read keys", { skip }, async () => {
       } finally {
         await child.kill9();
       }
+
       const output = `pages of ${origin} may not connect: see --cors of the server`;
       const wanted = `put page/a=1, put page/b=2, count,1 host,ready é,ready, 1, 2, was kept out, ${output}`;
       assert.equal(reports.at(-1), wanted, name);

@@ -31,10 +31,12 @@ for (const { name, skip, start } of servers) {
   describe(`with ${name}`, { skip }, () => {
     let server: Cluster | Etcd;
     let client: Client;
+
     before(async () => {
       server = await start();
       client = connect(server.endpoints);
     });
+
     after(async () => {
       client.close();
       await server[Symbol.asyncDispose]();
@@ -45,20 +47,24 @@ for (const { name, skip, start } of servers) {
       const inner = team.namespace(new TextEncoder().encode("in/"));
       const watch = team.watch({ all: true });
       await watch.ready();
+
       await client.put("tean", "outside");
       await team.put("a", "1");
       await inner.put("b", "2");
+
       assert.equal((await client.get("team/in/b"))?.text(), "2");
       const all = await team.getAll({ all: true });
       assert.deepEqual(
         all.pairs.map((pair) => pair.keyText()),
         ["a", "in/b"],
       );
+
       const events: string[] = [];
       for await (const { pair } of watch) {
         if (events.push(pair.keyText()) === 2) break;
       }
       assert.deepEqual(events, ["a", "in/b"]);
+
       const lock = await team.lock("job");
       assert.equal((await client.getAll({ prefix: "team/job/" })).count, 1);
       const { succeeded, results } = await team
@@ -70,8 +76,10 @@ for (const { name, skip, start } of servers) {
       const [first, second] = results;
       assert.equal(first?.kind === "put" && first.previous?.keyText(), "a");
       assert.equal(second?.kind === "range" && second.pairs[0]?.text(), "by the holder");
+
       await lock.unlock();
       assert.equal((await team.txn().if(lock.held).then(op.get("a")).commit()).succeeded, false);
+
       assert.equal((await team.delete({ all: true })).deleted, 2);
       assert.equal((await client.get("tean"))?.text(), "outside");
       await assert.rejects(team.put("", "x"), { code: StatusCode.invalidArgument });
@@ -80,6 +88,7 @@ for (const { name, skip, start } of servers) {
     test("paginated reads use one revision and return each key once", async () => {
       const keys = Array.from({ length: 25 }, (_, i) => `page/${String(i).padStart(2, "0")}`);
       await Promise.all(keys.map((key) => client.put(key, "")));
+
       const seen: string[] = [];
       const sizes: number[] = [];
       for await (const { pairs } of client.pages({ prefix: "page/" }, { size: 10 })) {
@@ -87,13 +96,16 @@ for (const { name, skip, start } of servers) {
         seen.push(...pairs.map((pair) => pair.keyText()));
         await client.delete("page/20");
       }
-      assert.deepEqual([seen, sizes], [keys, [10, 10, 5]]);
+
+      assert.deepEqual(seen, keys);
+      assert.deepEqual(sizes, [10, 10, 5]);
       await assert.rejects(client.pages("k", { size: 0 }).next(), RangeError);
     });
 
     test("follow yields a snapshot and then changes, and resumes after a restart", async () => {
       const range = { prefix: "follow/" };
       await client.put("follow/a", "1");
+
       const batches: string[] = [];
       let revision = 0;
       for await (const batch of client.follow(range)) {
@@ -108,6 +120,7 @@ for (const { name, skip, start } of servers) {
         "then: put follow/b=2",
         "then: delete follow/a=",
       ]);
+
       await client.put("follow/c", "3");
       const next = client.follow(range, { from: revision + 1 });
       assert.equal(
@@ -115,6 +128,7 @@ for (const { name, skip, start } of servers) {
         "then: put follow/c=3",
       );
       await next.return();
+
       const { header } = await client.put("follow/b", "4");
       await client.compact(header.revision);
       const late = client.follow(range, { from: revision + 1 });
@@ -126,6 +140,7 @@ for (const { name, skip, start } of servers) {
     test("create succeeds only once, and a conditional update only if the key is unchanged", async () => {
       assert.ok(await client.create("once", "1"));
       assert.equal(await client.create("once", "2"), undefined);
+
       const pair = (await client.get("once")) ?? assert.fail();
       const revision = pair.modRevision;
       const updated = await client.update("once", "3", { revision, previous: true });
@@ -138,6 +153,7 @@ for (const { name, skip, start } of servers) {
       const lock = (await client.tryLock("try")) ?? assert.fail("it is free");
       assert.equal(await client.tryLock("try"), undefined);
       assert.equal((await client.getAll({ prefix: "try/" })).count, 1);
+
       await lock.unlock();
       const again = await client.tryLock("try");
       await again?.unlock();
@@ -148,8 +164,10 @@ for (const { name, skip, start } of servers) {
       const lease = await client.lease({ ttl: 30 });
       lease.letGo();
       assert.ok((await client.leases()).includes(lease.id));
+
       const kept = await client.keepLease(lease.id);
       assert.equal((await client.timeToLive(kept.id)).grantedTtl, 30);
+
       await client.revokeLease(lease.id);
       await client.revokeLease(lease.id);
       assert.equal((await client.timeToLive(lease.id)).ttl, -1);
@@ -160,13 +178,17 @@ for (const { name, skip, start } of servers) {
       const { maintenance } = client;
       assert.deepEqual(await maintenance.alarms(), []);
       await maintenance.defragment();
+
       const { hash } = await maintenance.hash();
       assert.ok(hash > 0);
+
       const { leader } = await client.status();
       await maintenance.moveLeader(leader);
+
       let bytes = 0;
       for await (const part of maintenance.snapshot()) bytes += part.length;
       assert.ok(bytes > 10_000, `${bytes} bytes`);
+
       const added = await maintenance.addMember(["http://127.0.0.1:1"], { learner: true });
       const learner = added.find(({ isLearner }) => isLearner) ?? assert.fail();
       const moved = await maintenance.updateMember(learner.id, ["http://127.0.0.1:2"]);
@@ -180,6 +202,7 @@ for (const { name, skip, start } of servers) {
 test("typed values are validated by their schema", async () => {
   await using cluster = await startCluster({ members: 1 });
   const client = cluster.client();
+
   interface Config {
     readonly port: number;
   }
@@ -194,9 +217,11 @@ test("typed values are validated by their schema", async () => {
         isConfig(value) ? { value } : { issues: [{ message: "a port is a number" }] },
     },
   });
+
   await client.put("config", config.encode({ port: 80 }));
   const pair = (await client.get("config")) ?? assert.fail();
   assert.equal(pair.as(config).port, 80);
+
   await client.put("config", '{"port":"eighty"}');
   const wrong = (await client.get("config")) ?? assert.fail();
   assert.throws(() => wrong.as(config), /a port is a number/);
@@ -209,6 +234,7 @@ test("a key-value is displayed as text, or as base64 if it is binary", async () 
   await client.put("k", Uint8Array.of(255, 0));
   const pair = (await client.get("k")) ?? assert.fail();
   const { modRevision } = pair;
+
   assert.deepEqual(JSON.parse(JSON.stringify(pair)), {
     key: "k",
     valueBase64: "/wA=",
@@ -225,16 +251,19 @@ test("the client reports connection events, and calls can wait for a connection"
   const client = connect(cluster.endpoints, { retryForMs: 60_000 });
   const events: ConnectionEvent[] = [];
   const stop = client.on("connection", (event) => events.push(event));
+
   await client.put("k", "1");
   await cluster.member(0).kill();
   await turnsUntil(() => events.length === 2, "the loss is told");
   const waiting = client.get("k");
   await cluster.member(0).restart();
   await waiting;
+
   assert.deepEqual(
     events.map(({ kind }) => kind),
     ["connected", "lost", "connected"],
   );
+
   stop();
   client.close();
   await turnsUntil(() => true, "nothing more is told");

@@ -23,7 +23,10 @@ interface Server {
   client(user: Credentials): Client;
 }
 
-async function onCluster(isEmbedded: boolean, use: (server: Server) => Promise<void>) {
+async function onCluster(
+  { isEmbedded }: { isEmbedded: boolean },
+  use: (server: Server) => Promise<void>,
+) {
   await using cluster = await startCluster({ members: 1, auth });
   const [endpoint = ""] = cluster.endpoints;
   const client = (user: Credentials): Client =>
@@ -39,8 +42,8 @@ async function onEtcd(use: (server: Server) => Promise<void>) {
 }
 
 const ways = [
-  { name: "embedded", skip: false, on: onCluster.bind(undefined, true) },
-  { name: "over WebSockets", skip: false, on: onCluster.bind(undefined, false) },
+  { name: "embedded", skip: false, on: onCluster.bind(undefined, { isEmbedded: true }) },
+  { name: "over WebSockets", skip: false, on: onCluster.bind(undefined, { isEmbedded: false }) },
   { name: "with a real etcd", skip: binary ? false : noEtcdReason, on: onEtcd },
 ] as const;
 
@@ -60,27 +63,33 @@ for (const { name, skip, on } of ways) {
       await client.put("a", "before users are on");
       const watch = client.watch("a");
       await watch.ready();
+
       await makeUsers(wire);
       await client.put("a", "1");
       const denied = rejectedWith(7, "etcdserver: permission denied");
       await assert.rejects(client.put("secret", "x"), denied);
+
       const root = await new User(wire).logIn("root");
       // Changing a password invalidates the user's tokens.
       const change = { name: "ann", password: "ann" };
       await root.requestOk("Auth/UserChangePassword", "AuthUserChangePasswordRequest", change);
       await Promise.all([client.put("a", "2"), client.get("a"), client.put("w", "2")]);
+
       const late = client.watch("a", { from: 1 });
       for (const events of [watch, late]) {
         const values: string[] = [];
         for await (const { pair } of events) {
-          if (values.push(pair.text()) && pair.text() === "2") break;
+          values.push(pair.text());
+          if (pair.text() === "2") break;
         }
         assert.deepEqual(values.slice(-2), ["1", "2"]);
       }
+
       const outsider = clientOf({ user: "ann", password: "wrong" });
       const text = "etcdserver: authentication failed, invalid user ID or password";
       await assert.rejects(outsider.put("a", "3"), rejectedWith(3, text));
       await assert.rejects(outsider.watch("a").ready(), /authentication failed/);
+
       for (const one of [client, outsider, wire]) one.close();
     });
   });
@@ -94,22 +103,26 @@ test("a client with a signed token follows every change of users and roles", asy
   await using member = await serveMember(["--bcrypt-cost", "4", "--auth-token", jwt]);
   const wire = new WireClient(member.endpoint);
   await makeUsers(wire);
+
   const client = connect(member.endpoint, ann);
   const watch = client.watch("a");
   await watch.ready();
   const lease = await client.lease({ ttl: 2 });
   await client.put("w", "here", { lease: lease.id });
+
   for (let round = 0; round < 5; round++) {
     const root = await new User(wire).logIn("root");
     await root.requestOk("Auth/RoleAdd", "AuthRoleAddRequest", { name: `more${round}` });
     await client.put("a", `${round}`);
   }
+
   const values: string[] = [];
   for await (const { pair } of watch) {
     if (values.push(pair.text()) === 5) break;
   }
   assert.deepEqual(values, ["0", "1", "2", "3", "4"]);
   assert.equal(lease.lost.aborted, false);
+
   client.close();
   wire.close();
   rmSync(folder, { recursive: true });
@@ -123,9 +136,11 @@ test("a cluster with auth enabled restarts, and its handle can add and remove me
     await makeUsers(wire);
     wire.close();
   }
+
   await using cluster = await startCluster({ members: 1, dataDir, auth });
   const added = await cluster.addMember();
   await cluster.removeMember(added.id);
+
   await assert.rejects(cluster.client().put("a", "1"), /user name is empty/);
   await cluster.client(ann).put("a", "1");
 });

@@ -57,10 +57,12 @@ for (const { name, skip, start } of servers) {
     const client = overGrpc(server.endpoints);
     const watch = client.watch({ prefix: "a/" });
     await watch.ready();
+
     const { header } = await client.put("a/1", "one");
     const large = new Uint8Array(1 << 20).fill(7);
     await client.put("large", large);
     assert.equal(Buffer.compare((await client.get("large"))?.value ?? new Uint8Array(), large), 0);
+
     const { succeeded } = await client
       .txn()
       .if(compare("a/1").modRevision("=", header.revision))
@@ -68,25 +70,31 @@ for (const { name, skip, start } of servers) {
       .commit();
     assert.ok(succeeded);
     assert.deepEqual(await take(watch, 3), ["put a/1=one", "delete a/1=", "put a/2=two"]);
+
     await assert.rejects(
       client.put("", "no key"),
       (error: EtcdError) =>
         error.code === StatusCode.invalidArgument &&
         error.message === "etcdserver: key is not provided",
     );
+
     const keys = Array.from({ length: 2_000 }, (_, i) => `many/${i}`);
     await Promise.all(keys.map((key) => client.put(key, "v".repeat(500))));
     assert.equal((await client.getAll({ prefix: "many/" })).pairs.length, keys.length);
+
     const lease = await client.lease({ ttl: 30 });
     await client.put("leased", "v", { lease: lease.id });
     await lease.revoke();
     await lease.revoke();
     assert.equal(await client.get("leased"), undefined);
+
     const first = await client.lock("job", { ttl: 30 });
     const second = client.lock("job", { ttl: 30 });
     await first.unlock();
     await (await second).unlock();
+
     assert.equal((await client.memberList()).members.length, 1);
+
     const { revision } = (await client.put("a/3", "three")).header;
     await client.compact(revision);
     await assert.rejects(client.watch("a/1", { from: 1 }).ready(), CompactedError);
@@ -100,6 +108,7 @@ for (const { name, skip, start } of servers) {
     await using server = await start();
     const [endpoint = ""] = server.endpoints;
     const port = endpoint.replace(/.*:/, "");
+
     for (const address of [server.endpoints, `localhost:${port}`, `http://${endpoint}`]) {
       const client = connect(address);
       await client.put("k", "v");
@@ -114,8 +123,10 @@ test("a stalled reader applies backpressure to its stream without blocking other
   const client = overGrpc(cluster.endpoints);
   const lazy = client.watch({ prefix: "slow/" }, { bufferBytesMax: 100_000 });
   await lazy.ready();
+
   const value = new Uint8Array(50_000);
   for (let i = 0; i < 200; i++) await client.put(`slow/${i}`, value);
+
   let count = 0;
   for await (const _ of lazy) {
     if (++count === 200) break;
@@ -129,10 +140,12 @@ test("a read and a watch over gRPC survive the kill of their member", async () =
   const client = overGrpc(cluster.endpoints);
   const watch = client.watch("k");
   await watch.ready();
+
   await client.put("k", "1");
   await cluster.member(0).kill();
   await turnsUntil(() => cluster.members.some(({ role }) => role === "leader"), "a leader");
   assert.equal((await client.get("k"))?.text(), "1");
+
   await cluster.member(0).restart();
   const writer = cluster.client();
   await writer.put("k", "2");
@@ -162,9 +175,11 @@ test("a client with a certificate is accepted, and one without is rejected", {
   server.on("unknownProtocol", (socket) => socket.destroy());
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;
+
   const known = connect(`127.0.0.1:${port}`, { tls: { ca, ...read(folder.issue("me")) } });
   await known.put("k", "v");
   known.close();
+
   for (const tls of [{ ca }, read(folder.issue("other"))]) {
     const outsider = connect(`127.0.0.1:${port}`, { tls });
     await assert.rejects(outsider.put("k", "v"), {
@@ -173,6 +188,7 @@ test("a client with a certificate is accepted, and one without is rejected", {
     });
     outsider.close();
   }
+
   await new Promise((resolve) => server.close(resolve));
 });
 

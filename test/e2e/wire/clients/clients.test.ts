@@ -23,7 +23,9 @@ const noTls = hasOpenssl() ? false : noOpensslReason;
 const noCurl = works("curl", ["--version"]) ? false : "no curl on the path";
 const noGateway = hasModule("etcd3gw");
 const noGrpcio = hasModule("etcd3");
+
 const kept: { both?: BothListeners } = {};
+
 before(async () => {
   if (noTls === false) kept.both = await startBothListeners();
 });
@@ -83,16 +85,20 @@ test("curl can use the JSON gateway over HTTP/1.1 and HTTP/2", {
           url + path,
           ...args,
         ]);
+
       const key = Buffer.from(`curl ${name} ${version}`).toString("base64");
       const [put, status] = await curl("/v3/kv/put", "-d", `{"key":"${key}","value":"${key}"}`);
       assert.match(put ?? "", /^{"header":{.*"revision":"\d+"/);
       assert.equal(status, `200 ${version}`, `${name} ${flag}`);
+
       const [got = ""] = await curl("/v3/kv/range", "-d", `{"key": "${key}"}`);
       assert.equal(JSON.parse(got).kvs[0].value, key);
+
       // Above a megabyte curl asks before it sends.
       const large = join(both().folder, "large.json");
       writeFileSync(large, `{"key":"${key}","value":"${"A".repeat(1_200_000)}"}`);
       assert.match((await curl("/v3/kv/put", "-d", `@${large}`)).join(" "), /"revision".* 200 /);
+
       assert.match((await curl("/version")).join(" "), /^{"etcdserver":"3\.5\.\d+".*} 200 /);
       assert.match((await curl("/health")).join(" "), /^{"health":"true".*} 200 /);
     }
@@ -126,6 +132,7 @@ print(client.delete("gw/a"), client.delete("gw/a"), "leader" in client.status(),
 try: client.put("", "x")
 except etcd3gw.exceptions.Etcd3Exception as e: print(type(e).__name__, e.detail_text)
 `;
+
     const printed = await lines(python, ["-c", script]);
     assert.deepEqual(printed.slice(0, -1), [
       "True 1",
@@ -156,6 +163,7 @@ lease = client.lease(30)
 print([r.TTL for r in lease.refresh()], client.delete("io/a")); lease.revoke()
 `,
     ]);
+
     assert.deepEqual(printed, ["1 1", "[30] True"]);
   });
 });
@@ -179,10 +187,12 @@ test("grpc-js receives both responses and errors", { skip: noTls }, async () => 
           (error, response) => (error ? reject(error) : resolve(response ?? Buffer.alloc(0))),
         );
       });
+
     const key = Buffer.from(`js ${name}`);
     await call("Put", encodeMessage("PutRequest", { key, value: key }));
     const response = await call("Range", encodeMessage("RangeRequest", { key }));
     assert.equal(decodeMessage("RangeResponse", response).count, "1");
+
     await assert.rejects(
       call("Put", new Uint8Array(0)),
       /3 INVALID_ARGUMENT: etcdserver: key is not/,
@@ -198,6 +208,7 @@ test("the Go client can use keys, watches, locks and reflection", {
   await onBoth(async ({ endpoint, caFile }) => {
     const args = caFile === undefined ? [endpoint] : [`https://${endpoint}`, caFile];
     const printed = await lines(command, args);
+
     assert.deepEqual(printed.slice(0, -1), [
       "get go/key=value",
       "watch PUT go/key",

@@ -38,6 +38,7 @@ for (const binary of binaries) {
       });
       const { endpoints } = oracle;
       const transcript = await runScript({ binary, endpoints, everyMember: true });
+
       mkdirSync(join(path, ".."), { recursive: true });
       writeFileSync(path, transcript);
     });
@@ -49,6 +50,7 @@ for (const binary of binaries) {
   }, async () => {
     await using server = await Server.start({ members: 3 });
     const { endpoints } = server;
+
     // Formatting happens in the client, so the default format is enough for an older one.
     const transcript = await runScript({ binary, endpoints, everyMember: binary === newest });
     assertSame(transcript, readFileSync(path, "utf8"));
@@ -63,6 +65,7 @@ function assertSame(got: string, want: string): void {
   const [gotSections, wantSections] = [got, want].map((text) =>
     text.split(/^(?=\$ )/m).map((each) => each.trimEnd()),
   );
+
   const length = gotSections?.length ?? 0;
   const differences: string[] = [];
   for (let i = 0; i < length; i++) {
@@ -70,6 +73,7 @@ function assertSame(got: string, want: string): void {
     const expected = wantSections?.[i] ?? "(nothing)";
     if (have !== expected) differences.push(`wanted:\n${expected}\ngot:\n${have}`);
   }
+
   if (differences.length === 0) return;
   assert.fail(
     `${differences.length} commands differ:\n${differences.slice(0, shownMax).join("\n")}`,

@@ -62,6 +62,7 @@ async function run(client: EtcdctlBinary, cluster: RunningCluster): Promise<stri
       transcript.push(`${hide(text, lease)}exit ${response.code}`);
       return response.stdout;
     };
+
     for (const ttl of i === 0 ? grants : []) {
       lease = "none";
       const printed = await etcdctl({
@@ -73,6 +74,7 @@ async function run(client: EtcdctlBinary, cluster: RunningCluster): Promise<stri
       transcript.push(hide(printed.stdout, lease));
       await send(["lease", "revoke", "LEASE"]);
     }
+
     const granted = await etcdctl({ binary: client, endpoints, args: ["lease", "grant", "500"] });
     lease = /lease (\w+)/.exec(granted.stdout)?.[1] ?? "none";
     // Errors look the same in every format.
@@ -105,13 +107,16 @@ function hide(text: string, lease: string): string {
 }
 
 const skip = binary === undefined ? noEtcdReason : false;
+
 /** Each client leaves both as it found them, and as alike. */
 const kept: { oracle?: Etcd; subject?: Server } = {};
+
 before(async () => {
   if (binary === undefined || clients.length === 0) return;
   kept.oracle = await Etcd.start({ binary, members: 3, flags: ["--unsafe-no-fsync"] });
   kept.subject = await Server.start({ members: 3 });
 });
+
 after(async () => {
   await kept.oracle?.[Symbol.asyncDispose]();
   await kept.subject?.stop();
@@ -123,7 +128,9 @@ for (const client of clients) {
   }, async () => {
     const { oracle, subject } = kept;
     assert.ok(oracle && subject);
+
     const [want, got] = await Promise.all([run(client, oracle), run(client, subject)]);
+
     const wanted = want.split("\n$ ");
     for (const [i, section] of got.split("\n$ ").entries()) assert.equal(section, wanted[i]);
     assert.equal(got.length, want.length);

@@ -99,12 +99,14 @@ async function locks(line: WaitQueue, name: string, lease: number): Promise<void
   const key = Buffer.from(`${name}/${lease.toString(16)}`);
   const fields = { name: Buffer.from(name), lease };
   await line.grant(lease);
+
   const holder = line.spawn("lock");
   await line.awaitOutput(holder, new RegExp(`^${name}/[0-9a-f]+$`));
   const waiting = line.send("Lock", fields);
   await line.awaitWaiters(2);
   await holder.stop();
   line.record(await waiting);
+
   // Now the other way round: etcdctl waits, and runs a command once it has the lock.
   const runner = line.spawn("lock", "echo", "inside");
   await line.awaitWaiters(2);
@@ -119,12 +121,14 @@ async function elections(line: WaitQueue, name: string, lease: number): Promise<
   const key = Buffer.from(`${name}/${lease.toString(16)}`);
   const fields = { name: Buffer.from(name), lease, value: Buffer.from("service") };
   await line.grant(lease);
+
   const leader = line.spawn("elect", "tool");
   await line.awaitOutput(leader, /^tool$/);
   const waiting = line.send("Campaign", fields);
   await line.awaitWaiters(2);
   await leader.stop();
   line.record(await waiting);
+
   const candidate = line.spawn("elect", "again");
   await line.awaitWaiters(2);
   assert.ok(!candidate.output.includes("again"), candidate.output);
@@ -136,12 +140,16 @@ async function elections(line: WaitQueue, name: string, lease: number): Promise<
 
 async function play(etcdctl: EtcdctlBinary, cluster: RunningCluster): Promise<readonly string[]> {
   const transcript: string[] = [];
-  for (const [i, [name, script]] of [
-    ["lock", locks] as const,
-    ["boss", elections] as const,
-  ].entries()) {
-    const line = new WaitQueue({ etcdctl, cluster, name: `${name}${etcdctl.version}` });
-    await script(line, `${name}${etcdctl.version}`, 100 + 16 * i + Number(etcdctl.version.at(-1)));
+  const plays = [
+    { prefix: "lock", script: locks },
+    { prefix: "boss", script: elections },
+  ];
+
+  for (const [i, { prefix, script }] of plays.entries()) {
+    const name = `${prefix}${etcdctl.version}`;
+    const lease = 100 + 16 * i + Number(etcdctl.version.at(-1));
+    const line = new WaitQueue({ etcdctl, cluster, name });
+    await script(line, name, lease);
     transcript.push(...line.transcript);
     line.close();
   }
@@ -155,10 +163,12 @@ test("etcdctl and callers of the lock and election services share one wait queue
   const got: (readonly string[])[] = [];
   for (const client of clients) got.push(await play(client, subject));
   for (const transcript of got) assert.equal(transcript.length, 9, transcript.join("\n"));
+
   if (binary === undefined) {
     t.diagnostic(noEtcdReason);
     return;
   }
+
   await using oracle = await Etcd.start({ binary, flags: ["--unsafe-no-fsync"] });
   for (const [i, client] of clients.entries()) assert.deepEqual(got[i], await play(client, oracle));
 });

@@ -144,6 +144,7 @@ async function run(client: EtcdctlBinary, cluster: RunningCluster, each: Case): 
     assert.equal(response.code, 0, `${args.join(" ")}: ${response.stderr}`);
   };
   if (each.last === undefined) await send(["compact", "4"]);
+
   const watching = new WatchProcess(client, endpoints[0] ?? "", each);
   try {
     await watching.awaitOutput(each.first);
@@ -185,7 +186,9 @@ for (const [i, each] of cases.entries()) {
       members: i === 0 ? 3 : 1,
       flags: ["--watch-progress-notify-interval", "300ms"],
     });
+
     const [want, got] = await Promise.all([run(ctl, oracle, each), run(ctl, subject, each)]);
+
     const sorted = (text: string): string => text.split("\n").sort().join("\n");
     // Two watches of one client have no order among them.
     if (each.input !== undefined) assert.equal(sorted(got), sorted(want));

@@ -8,10 +8,12 @@ import { turnsUntil } from "../../../support/turns.ts";
 
 let cluster: Cluster;
 let client: Etcd3;
+
 before(async () => {
   cluster = await Cluster.start({ members: 3 });
   client = new Etcd3({ hosts: [...cluster.endpoints] });
 });
+
 after(async () => {
   client?.close();
   await cluster?.close();
@@ -22,6 +24,7 @@ test("npm's etcd3 can use keys, ranges and transactions", async () => {
   await client.put("n/b").value("2");
   assert.equal(await client.get("n/a").string(), "1");
   assert.deepEqual(await client.getAll().prefix("n/").strings(), { "n/a": "1", "n/b": "2" });
+
   const swap = () =>
     client
       .if("n/a", "Value", "==", "1")
@@ -30,6 +33,7 @@ test("npm's etcd3 can use keys, ranges and transactions", async () => {
       .commit();
   assert.equal((await swap()).succeeded, true);
   assert.equal((await swap()).succeeded, false);
+
   const deleted = await client.delete().prefix("n/");
   assert.equal(deleted.deleted, "2");
 });
@@ -39,8 +43,10 @@ test("npm's etcd3 receives put and delete events from a watch", async () => {
   const seen: string[] = [];
   watcher.on("put", ({ key }) => seen.push(`put ${key}`));
   watcher.on("delete", ({ key }) => seen.push(`delete ${key}`));
+
   await client.put("nw/a").value("1");
   await client.delete().key("nw/a");
+
   await turnsUntil(() => seen.length === 2, "both are heard");
   assert.deepEqual(seen, ["put nw/a", "delete nw/a"]);
   await watcher.cancel();
@@ -49,11 +55,14 @@ test("npm's etcd3 receives put and delete events from a watch", async () => {
 test("npm's etcd3 keeps a lease alive, and revoking it deletes its keys", async () => {
   const lease = client.lease(5);
   await lease.put("nl").value("v");
+
   const { keys, grantedTTL } = await client.leaseClient.leaseTimeToLive({
     ID: await lease.grant(),
     keys: true,
   });
-  assert.deepEqual([keys.map(String), grantedTTL], [["nl"], "5"]);
+  assert.deepEqual(keys.map(String), ["nl"]);
+  assert.equal(grantedTTL, "5");
+
   await lease.keepaliveOnce();
   await lease.revoke();
   assert.equal(await client.get("nl").string(), null);
@@ -72,6 +81,7 @@ test("npm's etcd3 and the typed client take part in the same election", async ()
   const first = await election.campaign("ours", { ttl: 30 });
   const theirs = client.election("shared", 30);
   assert.equal(await theirs.leader(), "ours");
+
   const campaign = theirs.campaign("theirs");
   let elected = false;
   campaign.on("elected", () => {
@@ -82,9 +92,11 @@ test("npm's etcd3 and the typed client take part in the same election", async ()
   const third = election.campaign("ours again", { ttl: 30 });
   while ((await line()) < 3);
   assert.equal(elected, false);
+
   await first.resign();
   await turnsUntil(() => elected, "theirs leads");
   assert.equal((await election.leader())?.text(), "theirs");
+
   await campaign.resign();
   const last = await third;
   assert.equal(await theirs.leader(), "ours again");

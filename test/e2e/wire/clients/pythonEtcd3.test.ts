@@ -6,6 +6,7 @@ import { findPython, noPythonReason, runPython } from "../../../support/clients/
 
 const found = findPython();
 const options = { skip: found === undefined && noPythonReason };
+
 let cluster: Cluster;
 before(async () => {
   if (found !== undefined) cluster = await Cluster.start({ members: 3 });
@@ -25,6 +26,7 @@ print(client.replace("py/a", "1", "3"), client.replace("py/a", "1", "4"))
 print(client.put_if_not_exists("py/a", "5"), client.delete("py/b"), client.get("py/b")[0])
 print(client.delete_prefix("py/").deleted)
 `);
+
   assert.deepEqual(lines, ["1", "['py/b=2', 'py/a=1']", "True False", "False True None", "1"]);
 });
 
@@ -39,6 +41,7 @@ def swap():
 first, second = swap(), swap()
 print(first[0], second[0], second[1][1][0][0].decode())
 `);
+
   assert.deepEqual(lines, ["False True new"]);
 });
 
@@ -65,6 +68,7 @@ events, cancel = client.watch("w/b", start_revision=1)
 try: next(events)
 except etcd3.exceptions.RevisionCompactedError as e: print("compacted", e.compacted_revision == revision)
 `);
+
     assert.deepEqual(lines, [
       "['PutEvent w/a', 'PutEvent w/b', 'DeleteEvent w/a']",
       "2",
@@ -85,6 +89,7 @@ print([r.TTL for r in lease.refresh()], client.get("leased")[1].lease_id == leas
 lease.revoke()
 print(client.get("leased")[0])
 `);
+
     assert.deepEqual(lines, ["30 True [b'leased']", "[30] True", "None"]);
   },
 );
@@ -103,6 +108,7 @@ except TypeError: print("would wait")
 print(second.is_acquired(), first.release(), first.is_acquired())
 print(second.acquire(timeout=10), second.is_acquired(), second.release())
 `);
+
     assert.deepEqual(lines, ["True True", "would wait", "False True False", "True True True"]);
   },
 );

@@ -18,10 +18,12 @@ import { turnsUntil } from "../../../support/turns.ts";
 
 let cluster: Cluster;
 let client: Client;
+
 before(async () => {
   cluster = await Cluster.start({ members: 3 });
   client = connect(urls());
 });
+
 after(async () => {
   client.close();
   await cluster.close();
@@ -54,11 +56,13 @@ test("pipelined WebSocket calls get the same responses and errors as on other tr
     responses.map((pair) => pair?.text()),
     keys,
   );
+
   await assert.rejects(
     client.put("", "no key"),
     (error: EtcdError) =>
       error.code === StatusCode.invalidArgument && /key is not provided/.test(error.message),
   );
+
   const large = new Uint8Array(1 << 20).fill(7);
   await client.put("ws-large", large);
   assert.equal(Buffer.compare((await client.get("ws-large"))?.value ?? new Uint8Array(), large), 0);
@@ -68,6 +72,7 @@ test("a range over many keys arrives complete, in several chunks", async () => {
   const keys = Array.from({ length: 3_000 }, (_, i) => `ws-many/${String(i).padStart(5, "0")}`);
   const value = "v".repeat(200);
   await Promise.all(keys.map((key) => client.put(key, value)));
+
   const { pairs } = await client.getAll({ prefix: "ws-many/" });
   assert.deepEqual(
     pairs.map(({ key, value: found }) => [Buffer.from(key).toString(), found.length]),
@@ -80,8 +85,10 @@ test("a watcher receives a revision that exceeds the flow-control window of its 
   for (const key of keys) await client.put(key, key.padEnd(1 << 20));
   const watch = client.watch({ prefix: "ws-long/" }, { previous: true });
   await watch.ready();
+
   await client.delete({ prefix: "ws-long/" });
   await client.put("ws-long/z", "");
+
   const seen: (string | undefined)[] = [];
   for await (const { previous } of watch) {
     if (seen.push(previous?.text().trimEnd()) > keys.length) break;
@@ -96,6 +103,7 @@ test("a watch continues when its member is killed, and reconnects to it", async 
   const reading = (async () => {
     for await (const event of watch) seen.push(event);
   })();
+
   let count = 0;
   const putSome = async (): Promise<void> => {
     for (let i = 0; i < 20; ) {
@@ -109,12 +117,14 @@ test("a watch continues when its member is killed, and reconnects to it", async 
       }
     }
   };
+
   await putSome();
   const leader = cluster.members.find(({ role }) => role === "leader");
   await leader?.kill();
   await putSome();
   await leader?.restart();
   await putSome();
+
   const keys = (): Set<string> => new Set(seen.map(({ pair }) => pair.keyText()));
   await turnsUntil(() => keys().size === count, "all is told", 30_000);
   const revisions = seen.map(({ pair }) => pair.modRevision);
@@ -123,6 +133,7 @@ test("a watch continues when its member is killed, and reconnects to it", async 
     revisions,
     revisions.toSorted((a, b) => a - b),
   );
+
   watch.close();
   await reading;
 });
@@ -134,6 +145,7 @@ test("calls fail immediately with a reason when no member is reachable", async (
     (error: EtcdError) =>
       error.code === StatusCode.unavailable && /ECONNREFUSED/.test(error.message),
   );
+
   nowhere.close();
   await assert.rejects(nowhere.put("k", "v"), /client is closed/);
   assert.throws(() => connect("ftp://127.0.0.1"), TypeError);
@@ -142,17 +154,19 @@ test("calls fail immediately with a reason when no member is reachable", async (
 test("the WebSocket protocol works with a generic msgpack library", async () => {
   const { socket, frames } = await rawSocket();
   const [hello] = unpackMultiple(frames[0] ?? Buffer.alloc(0)) as unknown[][];
-  assert.deepEqual([hello?.[0], hello?.length], [6, 4]);
+  assert.deepEqual({ kind: hello?.[0], length: hello?.length }, { kind: 6, length: 4 });
+
   const rangeRequest = Buffer.from("0a0477732f30", "hex");
   socket.send(
     Buffer.concat([pack([1, 0, "/etcdserverpb.KV/Range"]), pack([2, 9, 0, 5_000, rangeRequest])]),
   );
+
   // The member can send another leader record (6) at any time.
   const response = (): unknown[] | undefined =>
     frames.flatMap((frame) => unpackMultiple(frame) as unknown[][]).find(([kind]) => kind !== 6);
   await turnsUntil(() => response() !== undefined, "a response");
   const reply = response();
-  assert.deepEqual([reply?.[0], reply?.[1]], [4, 9]);
+  assert.deepEqual({ kind: reply?.[0], id: reply?.[1] }, { kind: 4, id: 9 });
   assert.ok(Buffer.from(reply?.[2] as Uint8Array).includes("ws/0"));
   socket.terminate();
 });
@@ -166,6 +180,7 @@ test("garbage closes the client that sends it, and no other", async () => {
     Buffer.from("d57200", "hex"),
     Buffer.alloc(9 << 20),
   ];
+
   for (const row of rows) {
     const { socket, isClosed } = await rawSocket();
     socket.send(row);
@@ -181,6 +196,7 @@ test("pages of other origins are refused, the member's own and programs are not"
     { origin: `http://${"é".repeat(200)}.example`, end: /^1008 pages of http:/ },
     { origin: `http://${cluster.endpoints[0]}`, end: /^$/ },
   ];
+
   for (const { origin, end } of rows) {
     const raw = await rawSocket({ origin });
     assert.match(raw.end(), end, origin);
@@ -197,6 +213,7 @@ test("a cluster accepts pages from the configured origins", async () => {
   const origin = "https://app.example";
   await using open = await Cluster.start({ members: 1, cors: [origin] });
   const url = `ws://${open.endpoints[0]}/v1/ws`;
+
   const ends = [origin, "https://other.example"].map(async (from) => {
     const raw = await rawSocket({ url, origin: from });
     raw.socket.terminate();
@@ -211,13 +228,16 @@ test("the member stops reading from a client that does not read, and bounds its 
   const { socket, frames } = await rawSocket();
   socket.pause();
   const heard = frames.length;
+
   const request = Buffer.from(`0a0777732d62756c6b`, "hex");
   socket.send(pack([1, 0, "/etcdserverpb.KV/Range"]));
   for (let id = 1; id <= 1_000; id++) socket.send(pack([2, id, 0, 60_000, request]));
+
   // The member's memory is this process's: a gigabyte would show.
   for (let i = 0; i < 50; i++) assert.ok(await client.get("ws/0"));
   const rss = process.memoryUsage().rss;
   assert.ok(rss < 1_200 << 20, `${rss >> 20} MiB`);
+
   socket.resume();
   await turnsUntil(() => frames.length > heard, "it goes on when it reads again", 30_000);
   socket.terminate();
@@ -243,9 +263,11 @@ test("the client works without Buffer, and lets a finished program exit", async 
   `;
   const node = (text: string) =>
     promisify(execFile)(process.execPath, ["--input-type=module", "-e", text], { timeout: 60_000 });
+
   // An unused MessageChannel would keep the Node.js process alive.
   const browser = await node(`${program} process.exit(0);`);
   assert.equal(browser.stdout, "browser grüß\n");
+
   const plain = await node(`
     const { connect } = await import(${href(".build/src/quorlet.js")});
     const client = connect(${JSON.stringify(urls())});

@@ -42,11 +42,13 @@ test("random requests by random users get the same responses as from etcd", { sk
   await using oracle = await Etcd.start({ binary, flags: ["--unsafe-no-fsync", ...cheap] });
   await using subject = await serveMember(cheap);
   t.diagnostic(`seed ${seed}`);
+
   const endpoints = { oracle: oracle.endpoints[0] ?? "", subject: subject.endpoint };
   const { counts, known: found } = await runAuthDifferential(
     { seed, callCount, ...endpoints },
     known,
   );
+
   t.diagnostic(
     [...counts]
       .map(([label, count]) => `${label}: ${count}`)

@@ -20,6 +20,7 @@ test("random KV requests get the same responses as from etcd", { skip }, async (
   await using oracle = await Etcd.start({ binary, flags });
   await using subject = await Server.start({ members: 3 });
   t.diagnostic(`seed ${seed}`);
+
   const { counts, revision } = await runDifferential({ seed, requestCount, oracle, subject });
   t.diagnostic(`${requestCount} requests up to revision ${revision}: ${show(counts)}`);
 });
@@ -31,6 +32,7 @@ test("the differential test finds no difference between two etcds, but detects a
   await using oracle = await Etcd.start({ binary, flags });
   await using subject = await Etcd.start({ binary, flags });
   t.diagnostic(`seed ${seed}`);
+
   const changedAt = 100;
   let reached = 0;
   const tamper = (_: unknown, response: WireResponse, number: number): WireResponse => {
@@ -40,6 +42,7 @@ test("the differential test finds no difference between two etcds, but detects a
       ? changed(response.message)
       : { ...response, text: `${response.text}.` };
   };
+
   const run = runDifferential({ seed, requestCount: changedAt, oracle, subject, tamper });
   await assert.rejects(run, new RegExp(`seed ${seed}, request ${changedAt} of`));
   assert.equal(reached, changedAt, "the answers before the changed one agree");

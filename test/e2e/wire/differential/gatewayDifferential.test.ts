@@ -198,12 +198,14 @@ test("unusual requests get the same status, code and message as from etcd", { sk
   const [first, ...others] = oddRequests;
   assert.ok(first);
   assert.equal(await differenceOf(first), undefined);
+
   for (let i = 0; i < others.length; i += atOnce) {
     const some = others.slice(i, i + atOnce);
     const found = await Promise.all(some.map((request) => differenceOf(request)));
     compared += some.length;
     differences.push(...found.filter((difference) => difference !== undefined));
   }
+
   assert.equal(differences.join("\n"), "");
   assert.ok(compared > 100);
 });
@@ -213,6 +215,7 @@ test(`random JSON requests get the same responses as from etcd, seed ${seed}`, {
 }, async () => {
   const generator = new GatewayGenerator(new Prng(seed));
   const kinds = new Map<string, number>();
+
   for (let i = 0; i < randomRequests; i++) {
     const request = generator.next();
     const difference = await differenceOf(request, (kind) =>
@@ -220,6 +223,7 @@ test(`random JSON requests get the same responses as from etcd, seed ${seed}`, {
     );
     assert.equal(difference, undefined, `request ${i} of seed ${seed}`);
   }
+
   // Some requests must be rejected, and some accepted.
   assert.ok((kinds.get("200") ?? 0) > randomRequests / 4, JSON.stringify([...kinds]));
   assert.ok((kinds.get("400") ?? 0) > randomRequests / 10, JSON.stringify([...kinds]));
@@ -231,18 +235,23 @@ test("JSON watches stream the same lines as etcd", { skip }, async () => {
     await client.post("/v3/kv/put", { key: "d2F0Y2g=", value: "MQ==" });
     await client.post("/v3/kv/deleterange", { key: "d2F0Y2g=" });
   }
+
   const from = JSON.parse((await oracle.post("/v3/kv/range", { key: "eA==" })).text);
   const start = Number(from.header.revision) - 1;
   const create = `{"create_request":{"key":"d2F0Y2g=","start_revision":${start},"watch_id":"5"}}`;
-  const rows: readonly (readonly [body: string, lineCount: number])[] = [
-    [create, 2],
+  const rows: readonly { readonly body: string; readonly lineCount: number }[] = [
+    { body: create, lineCount: 2 },
     // No start revision: etcd sends past events on a timer, before or after the cancellation.
-    ['{"create_request":{"key":"d2F0Y2g=","watch_id":"5"}}{"cancel_request":{"watch_id":5}}', 2],
-    [`${create}\n{"progressRequest":{}}`, 2],
-    ['{"createRequest":{"key":"AA==","startRevision":-1}}', 1],
-    ['{"create_request":{"key":"Yg==","range_end":"YQ=="}}', 1],
+    {
+      body: '{"create_request":{"key":"d2F0Y2g=","watch_id":"5"}}{"cancel_request":{"watch_id":5}}',
+      lineCount: 2,
+    },
+    { body: `${create}\n{"progressRequest":{}}`, lineCount: 2 },
+    { body: '{"createRequest":{"key":"AA==","startRevision":-1}}', lineCount: 1 },
+    { body: '{"create_request":{"key":"Yg==","range_end":"YQ=="}}', lineCount: 1 },
   ];
-  for (const [body, lineCount] of rows) {
+
+  for (const { body, lineCount } of rows) {
     const [wanted, got] = await Promise.all(
       [oracle, subject].map((client) => client.lines(post("/v3/watch", body), lineCount)),
     );

@@ -49,6 +49,7 @@ test("the comparison detects responses that differ in one field", () => {
     { method: "Txn", one: { succeeded: true }, two: {}, reason: "succeeded" },
     { method: "Txn", one: put({ header }), two: put({}), reason: "ids in a nested header" },
   ];
+
   for (const { method, one, two, reason } of rows) {
     const request = requestOf(method, {});
     const texts = [one, two].map((fields) =>
@@ -57,6 +58,7 @@ test("the comparison detects responses that differ in one field", () => {
     assert.notEqual(texts[0], texts[1], reason);
     assert.ok(!isPlainlySame(request, responseOf(method, one), responseOf(method, two)), reason);
   }
+
   const other = { ...header, member_id: "200000", raft_term: "4" };
   const same = [header, other].map((head) => responseOf("Put", { header: head, prev_kv: a }));
   const [one, two] = same;
@@ -74,6 +76,7 @@ test("the comparison detects errors that differ in code or message", () => {
     { ...error, text: "key is not provided" },
     responseOf("Put", {}),
   ];
+
   for (const other of others) {
     assert.notEqual(canonicalResponse(request, error), canonicalResponse(request, other));
   }
@@ -85,6 +88,7 @@ test("the comparison ignores the order of sort ties, but not of other keys", () 
   const same = (one: object, two: object) =>
     canonicalResponse(byMod, responseOf("Range", one)) ===
     canonicalResponse(byMod, responseOf("Range", two));
+
   assert.ok(same({ kvs: [a, b, late] }, { kvs: [b, a, late] }), "a and b tie");
   assert.ok(!same({ kvs: [a, b, late] }, { kvs: [a, late, b] }), "the late one is last");
   assert.ok(!same({ kvs: [a, b] }, { kvs: [a, c] }), "a run of ties holds the same pairs");
@@ -100,6 +104,7 @@ test("explicitly encoded zero values are reported as an encoding error", () => {
     encodeMessage("DeleteRangeResponse", { header }),
     Buffer.from([16, 0]),
   ]);
+
   assert.match(encodingFault("DeleteRange", { kind: "ok", message }) ?? "", /canonical/);
   assert.equal(
     encodingFault("DeleteRange", responseOf("DeleteRange", { header, deleted: 2 })),

@@ -62,6 +62,7 @@ class Side {
           stream.send({ cancel_request: { watch_id } });
         }
       };
+
       let seen = 0;
       const heard = (): boolean => {
         while (seen < stream.responses.length) {
@@ -71,6 +72,7 @@ class Side {
         }
         return false;
       };
+
       // etcd drops the request while a watcher of the stream is behind.
       const askOnce = (): void => {
         letGo();
@@ -100,8 +102,10 @@ test("random writes, compactions and watches produce the same streams as in etcd
   await using subject = await Server.start({ members: 3 });
   t.diagnostic(`seed ${seed}`);
   const sides = [new Side(oracle), new Side(subject)] as const;
+
   try {
     await play(sides, new Prng(seed));
+
     const [want, got] = sides.map((side) => side.streams.map(eventsByWatcher));
     let events = 0;
     for (const [s, watchers] of (want ?? []).entries()) {
@@ -111,6 +115,7 @@ test("random writes, compactions and watches produce the same streams as in etcd
       }
       assert.deepEqual([...(got?.[s]?.keys() ?? [])].sort(), [...watchers.keys()].sort());
     }
+
     for (const side of sides) {
       for (const stream of side.streams) checkMessages(stream.responses);
     }
@@ -132,16 +137,19 @@ async function play(sides: readonly [Side, Side], random: Prng): Promise<void> {
     while (sides[0].revision < latestStart);
     await Promise.all(sides.map((side) => side.barrier()));
   };
+
   let latestStart = 0;
   let watchId = 100;
   let floor = 0;
   const creations = [1, 1];
   const live: { stream: number; id: number }[] = [];
+
   // A permanent watcher, so that progress is always sent.
   for (const stream of sides.flatMap((side) => side.streams)) {
     stream.create({ key: Buffer.from("~") });
     await created(stream, 1);
   }
+
   for (let act = 0; act < actCount; act++) {
     const kind = random.integer(100);
     if (kind < 55) {
@@ -163,11 +171,11 @@ async function play(sides: readonly [Side, Side], random: Prng): Promise<void> {
         await created(side.streams[stream], creations[stream] ?? 0);
       }
     } else if (kind < 96 && live.length > 0) {
-      const [compactedIds] = live.splice(random.integer(live.length), 1);
+      const [watcher] = live.splice(random.integer(live.length), 1);
       // What is on its way when it is cancelled may or may not arrive.
       await settle();
       for (const side of sides) {
-        await cancelled(side.streams[compactedIds?.stream ?? 0], compactedIds?.id ?? 0);
+        await cancelled(side.streams[watcher?.stream ?? 0], watcher?.id ?? 0);
       }
     } else if (kind >= 96) {
       await settle();
@@ -175,6 +183,7 @@ async function play(sides: readonly [Side, Side], random: Prng): Promise<void> {
       await both("Compaction", { revision: floor });
     }
   }
+
   await settle();
 }
 

@@ -81,6 +81,7 @@ test("a member that a restore has missed serves no data, is named everywhere, an
   await expect(cluster, 2, "put undone value", /OK/);
   // A member stores its commit index with the next write, or else only after a delay.
   await expect(cluster, 2, "put next value", /OK/);
+
   await restore();
   await Promise.all([cluster.run(0), cluster.run(1)]);
   await expect(cluster, 0, "put new value", /OK/);
@@ -97,10 +98,12 @@ test("a member that a restore has missed serves no data, is named everywhere, an
   await logged(cluster, 2, difference);
   await expect(cluster, 0, "doctor", difference);
   await expect(cluster, 2, "doctor", /m3 isolated .* survive 0 more/);
+
   const file = join(cluster.folder, "m3.db");
   await expect(cluster, 2, ["snapshot", "save", file], /saved/i);
   const { stdout } = await ownCtl({ tool: "quorlet", args: ["export", "--from-snapshot", file] });
   assert.match(stdout, /"undone"/);
+
   await expect(cluster, 1, "put last value", /OK/);
 });
 
@@ -112,8 +115,10 @@ test("an old host that starts first stops no restored member, and joins once it 
   await expect(cluster, 2, "member list", /(\bstarted.*){3}/);
   await expect(cluster, 2, "put old value", /OK/);
   await expect(cluster, 0, ["snapshot", "save", file], /saved/i);
+
   await cluster.stop();
   await Promise.all([restore(0), restore(1)]);
+
   cluster.spawn(2);
   cluster.spawn(0);
   await logged(cluster, 0, /differs since a restore/);
@@ -140,13 +145,16 @@ test("a member that was restored from another file exits, and joins with the rig
   await expect(cluster, 0, ["snapshot", "save", older], /saved/i);
   await expect(cluster, 0, "role add team", /team|role name already exists/);
   await expect(cluster, 0, ["snapshot", "save", newer], /saved/i);
+
   await cluster.stop();
   for (const at of cluster.all) await restoreFile(cluster, flags, at, at === 2 ? older : newer);
+
   await Promise.all([
     assert.rejects(cluster.run(2), /from the same file/),
     cluster.run(0),
     cluster.run(1),
   ]);
+
   await restoreFile(cluster, flags, 2, newer);
   await cluster.run(2);
   await expect(cluster, 2, "role list", /team/);
@@ -160,14 +168,17 @@ test("a missed host does not stop a member whose removal the restore has undone"
   await expect(cluster, 2, "member list", new RegExp(`\\b${id},`));
   await expect(cluster, 2, `member remove ${id}`, /removed|member not found/);
   await expect(cluster, 2, "put undone value", /OK/);
+
   await restore();
   await Promise.all([cluster.run(0), cluster.run(1)]);
   await expect(cluster, 1, "put new value", /OK/);
+
   await cluster.stop();
   cluster.spawn(2);
   cluster.spawn(0);
   await logged(cluster, 0, /refused with 503: the sender seems/);
   await cluster.run(1);
+
   await expect(cluster, 0, "put last value", /OK/);
   await expectPage(cluster, 2, "/health", /HISTORY DIFFERS/);
 });
@@ -177,10 +188,12 @@ test("members that import again after losing their disks give way to the one tha
   writeWithSum(file, etcdFileOf({ key: [[revisionOf(5), ""]] }));
   await using cluster = await ProcessCluster.start({ flags: [`--from-etcd=${file}`] });
   for (const at of cluster.all) await expect(cluster, at, "put setting current", /OK/);
+
   await cluster.stop();
   for (const at of [0, 1]) rmSync(cluster.dataDir(at), { recursive: true });
   await Promise.all([cluster.run(0), cluster.run(1)]);
   await expect(cluster, 0, "put setting outdated", /OK/);
+
   cluster.spawn(2);
   for (const at of [0, 1]) {
     assert.equal(await cluster.member(at).child?.ended({ timeoutMs: 60_000 }), "ended with 78");
@@ -195,13 +208,16 @@ test("with etcd's flags, a force beside a quorum warns, and the members that it 
   await expect(cluster, 2, "put first value", /OK/);
   await cluster.stop(2);
   await expect(cluster, 0, "put order paid", /OK/);
+
   flags.push("--force-new-cluster");
   await cluster.run(2);
   flags.pop();
   await logged(cluster, 2, /quorum, and m1, m2 may have newer data/);
+
   for (const at of [0, 1]) {
     assert.equal(await cluster.member(at).child?.ended({ timeoutMs: 60_000 }), "ended with 78");
   }
+
   await cluster.stop(2);
   await Promise.all([cluster.run(0), cluster.run(1)]);
   await expect(cluster, 1, "get order", /paid/);

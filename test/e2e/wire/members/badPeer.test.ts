@@ -33,6 +33,7 @@ function frameOf(header: Uint8Array, claimedBytes = header.length): Uint8Array {
   prefix.writeUInt32LE(claimedBytes, 2);
   return Buffer.concat([prefix, header]);
 }
+
 const packed = (...numbers: readonly unknown[]): Uint8Array => Buffer.from(pack(numbers));
 const message = { append: 1, heartbeat: 3 } as const;
 
@@ -40,6 +41,7 @@ suite("a three-process cluster withstands a bad peer", () => {
   let cluster: MemberProcesses;
   let members: { readonly id: MemberId; readonly url: string }[];
   let clusterId: bigint;
+
   before(async () => {
     cluster = await MemberProcesses.start();
     const seed = seedMembers(
@@ -51,6 +53,7 @@ suite("a three-process cluster withstands a bad peer", () => {
     // By ascending id: of two members the first one dials.
     members.sort((a, b) => (a.id < b.id ? -1 : 1));
   });
+
   after(() => cluster[Symbol.asyncDispose]());
 
   const at = (i: number) => members[i] ?? assert.fail(`there is a member ${i}`);
@@ -111,6 +114,7 @@ suite("a three-process cluster withstands a bad peer", () => {
       { what: "version text", headers: { "x-quorlet-protocol": "1-" }, status: 400 },
       { what: "lane", headers: { "x-quorlet-lane": "fast" }, status: 400 },
     ];
+
     for (const { what, headers, status } of rows) await assertRejected(headers, status, what);
     await allServe("after upgrades");
   });
@@ -142,6 +146,7 @@ suite("a three-process cluster withstands a bad peer", () => {
       "record definition": frameOf(Buffer.of(0xd4, 0x72, 0x40)),
       "trailing bytes": frameOf(Buffer.concat([packed(10, 1), Buffer.of(7)])),
     });
+
     await allServe("after msgpack");
   });
 
@@ -154,6 +159,7 @@ suite("a three-process cluster withstands a bad peer", () => {
       "half a lease question": Buffer.of(1, messageTypes.leaseQueries.number, 0, 0, 0, 0),
       "half a change of version 4": Buffer.of(1, 4, 0, 0, 0, 0),
     });
+
     await allServe("after frames");
   });
 
@@ -162,6 +168,7 @@ suite("a three-process cluster withstands a bad peer", () => {
       "a heartbeat": frameOf(packed(message.heartbeat, 2 ** 53, 0, 0)),
       "an append": frameOf(packed(message.append, 2 ** 53, 0, 0, 0, 0, 0)),
     });
+
     await allServe("after terms");
   });
 
@@ -171,6 +178,7 @@ suite("a three-process cluster withstands a bad peer", () => {
       "a heartbeat": frameOf(packed(message.heartbeat, 1_000, 1e9, 0)),
       "an append": frameOf(packed(message.append, 1_001, 0, 0, 1e9, 0, 0)),
     });
+
     await allServe("after commits");
   });
 
@@ -180,6 +188,7 @@ suite("a three-process cluster withstands a bad peer", () => {
     const { child } = cluster.members.find(({ peerUrl }) => peerUrl === high.url) ?? assert.fail();
     const linesOf = (): number => child.output.split("\n").length;
     const before = linesOf();
+
     for (let round = 0; round < 10; round++) {
       const socket = await upgrade(high.url, handshakeHeaders({ clusterId, id: low.id }, high.id));
       assert.ok(socket instanceof WebSocket);
@@ -190,11 +199,13 @@ suite("a three-process cluster withstands a bad peer", () => {
         socket.ping();
       });
       socket.terminate();
+
       for (const origin of ["http://a", "http://b", "http://c"]) {
         const headers = { ...handshakeHeaders({ clusterId, id: low.id }, high.id), origin };
         assert.equal(await upgrade(high.url, headers), 403);
       }
     }
+
     await allServe("after a flood");
     assert.ok(linesOf() - before < 20, child.output);
   });

@@ -17,6 +17,7 @@ import { turnsUntil } from "../../../support/turns.ts";
 /** Longer than a connection without open requests is kept. */
 const delayMs = 1_500;
 const body = JSON.stringify({ key: btoa("json"), value: btoa("v") });
+
 const metricsOf = async (endpoint: string): Promise<string> =>
   (await fetch(`http://${endpoint}/metrics`)).text();
 
@@ -56,9 +57,11 @@ test("a follower finishes its open writes before it exits", {
     typed.put("typed", "v"),
   ]);
   while (!/^etcd_server_proposals_pending [3-9]/m.test(await metricsOf(endpoint))) await sleep(20);
+
   const stopped = cluster.stop(1 - leader);
   await sleep(delayMs);
   process.kill(cluster.pid(leader), "SIGCONT");
+
   const [response] = await writes;
   assert.equal(response.status, 200);
   await stopped;
@@ -80,14 +83,17 @@ test("a threaded cluster that shuts down completes a slow upload, but does not w
     ({ ok }) => ok,
     () => false,
   );
+
   const upload = request(`${url}/kv/put`, { method: "POST", agent: false });
   const responded = once(upload, "response");
   upload.write(body.slice(0, 5));
   const started = /^grpc_server_started_total\{grpc_method="Put".* 1$/m;
   while (!started.test(await metricsOf(cluster.endpoint))) await sleep(20);
+
   const stopped = cluster.stop();
   await sleep(delayMs);
   upload.end(body.slice(5));
+
   const [response] = await responded;
   assert.equal(response.resume().statusCode, 200);
   await stopped;
@@ -178,6 +184,7 @@ for (const threads of [false, true]) {
     const writer = new KvClient(cluster.endpoint);
     for (let i = 0; i < 9; i++) await writer.put(`k${i}`, "v".repeat(1e6));
     await writer.close();
+
     const resume = new AbortController();
     const resumed = once(resume.signal, "abort");
     const reads: Promise<void>[] = [];
@@ -191,10 +198,12 @@ for (const threads of [false, true]) {
         await stalled;
       }
     }
+
     const stopped = cluster.stop();
     // Threads are otherwise terminated 3 s after the drain.
     setTimeout(() => resume.abort(), threads ? 3_500 : 2_500);
     await Promise.all([...reads, stopped]);
+
     assert.doesNotMatch(cluster.output, /shutdown timeout/);
   });
 }

@@ -27,6 +27,7 @@ async function withFarHosts(
   }));
   const proxies = await Promise.all(ways.map((way) => DelayProxy.start(way)));
   const clients: KvClient[] = [];
+
   try {
     await using cluster = await MemberProcesses.start(3, (i) => ({
       peerUrl: `http://127.0.0.1:${ports[i]}`,
@@ -61,8 +62,10 @@ async function measure(leader: KvClient, name: string): Promise<Medians> {
     }
   };
   const sortedMs = (): readonly number[] => timesMs.splice(0).sort((a, b) => a - b);
+
   await puts("alone", 3);
   const [aloneMs = 0] = sortedMs();
+
   // Another caller each few milliseconds: a round is always on its way when one comes.
   const callers = Array.from({ length: 40 }, async (_, i) => {
     await setTimeout(5 * i);
@@ -79,6 +82,7 @@ test("a put between distant hosts takes one round trip, with or without concurre
       const { aloneMs, manyMs } = await measure(await leader(), `${attempt}`);
       const shown = `${aloneMs.toFixed(1)} ms alone, ${manyMs.toFixed(1)} among many`;
       t.diagnostic(`${delayMs} ms each way: ${shown}`);
+
       assert.ok(aloneMs >= roundTripMs, `${shown}: it waits for a majority`);
       if (Math.max(aloneMs, manyMs) < 1.9 * roundTripMs) return;
       assert.ok(attempt < attemptsMax, `${shown}, at the ${attempt}th attempt`);

@@ -16,6 +16,7 @@ test("a member without quorum is live but not ready, and is ready again when quo
   const client = connect(`http://${first.endpoint}`);
   await client.put("k", "v");
   assert.match(await get("/readyz"), /^200 /);
+
   await Promise.all(others.map((member) => member.kill()));
   // Until the member has detected the loss, the probe fails with its own timeout.
   let readiness = await get("/readyz");
@@ -23,6 +24,7 @@ test("a member without quorum is live but not ready, and is ready again when quo
   assert.match(readiness, /^503 .*\[-\]linearizable_read failed: etcdserver: no leader/s);
   assert.match(await get("/livez"), /^200 /);
   assert.equal((await client.get("k", { serializable: true }))?.text(), "v");
+
   await Promise.all(others.map((member) => member.restart()));
   while (!/^200 /.test(await get("/readyz")));
   client.close();

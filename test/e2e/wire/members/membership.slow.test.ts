@@ -130,6 +130,7 @@ async function play(subject: Subject): Promise<Readonly<Record<string, CommandRe
   const taken = "http://127.0.0.1:39091";
   const [first] = await subject.members();
   assert.ok(first);
+
   output["add a bad URL"] = await subject.ctl("member", "add", "x", "--peer-urls=http://nowhere");
   output["add a path"] = await subject.ctl("member", "add", "x", "--peer-urls=http://a:1/b");
   output["remove a stranger"] = await subject.ctl("member", "remove", "abcdef");
@@ -140,6 +141,7 @@ async function play(subject: Subject): Promise<Readonly<Record<string, CommandRe
     `--peer-urls=${taken}`,
   );
   output["promote a voter"] = await subject.ctl("member", "promote", first.id);
+
   const add = ["member", "add", "l1", `--peer-urls=${taken}`];
   output["add a learner"] = await subject.ctlWhenHealthy(...add, "--learner");
   // With another beside it: the same URLs within the same second would have the same id.
@@ -156,6 +158,7 @@ async function play(subject: Subject): Promise<Readonly<Record<string, CommandRe
     "--peer-urls=http://127.0.0.1:39092",
     "--learner",
   );
+
   const learner = (await subject.members()).find((member) => member.learner);
   assert.ok(learner);
   output["promote too early"] = await subject.ctl("member", "promote", learner.id);
@@ -171,13 +174,16 @@ async function play(subject: Subject): Promise<Readonly<Record<string, CommandRe
     first.id,
     "--peer-urls=http://127.0.0.1:39093",
   );
+
   output["remove it"] = await subject.ctl("member", "remove", learner.id);
   output["remove it again"] = await subject.ctl("member", "remove", learner.id);
+
   await promoteOne(subject, output);
   const leader = await subject.leader();
   output["lead to a stranger"] = await subject.ctl("move-leader", "abcdef");
   output["lead to itself"] = await subject.ctl("move-leader", leader.id);
   output["lead to another"] = await subject.ctl("move-leader", leader.other);
+
   output["the list"] = await subject.ctl("member", "list");
   for (const args of [
     ["member", "list"],
@@ -200,6 +206,7 @@ async function promoteOne(subject: Subject, output: Record<string, CommandResult
   const add = ["member", "add", planned.name, `--peer-urls=${planned.peerUrl}`, "--learner"];
   output["add one that comes"] = await subject.ctlWhenHealthy(...add);
   await planned.run();
+
   const id = (await subject.members()).find((member) => member.learner)?.id ?? "";
   const endMs = performance.now() + waitMsMax;
   let printed = await subject.ctl("member", "promote", id);
@@ -247,10 +254,12 @@ suite("membership changes with etcdctl", { skip: !isModern && noEtcdctlReason },
     assert.ok(binary && newest);
     await using etcd = await Etcd.start({ binary, members: 3 });
     await using ours = await MemberProcesses.start(3);
+
     const [want, got] = await Promise.all([
       play(new Subject(newest, etcd.endpoints, () => etcd.plan())),
       play(new Subject(newest, ours.endpoints, () => ours.plan())),
     ]);
+
     for (const [step, printed] of Object.entries(want)) {
       if (step === "the list") continue;
       assert.ok(
@@ -272,26 +281,31 @@ suite("membership changes with etcdctl", { skip: !isModern && noEtcdctlReason },
     const load = new Load(cluster.member("m1").endpoint);
     const idOf = async (name: string): Promise<string> =>
       (await subject.members()).find((member) => member.name === name)?.id ?? "";
+
     for (let i = 0; i < 2; i++) {
       const { name, peerUrl } = await cluster.plan();
       const printed = await subject.ctlWhenHealthy("member", "add", name, `--peer-urls=${peerUrl}`);
       assert.ok(printed.ok, printed.text);
       await cluster.member(name).run();
     }
+
     for (const name of ["m2", "m3"]) {
       const printed = await subject.ctlWhenHealthy("member", "remove", await idOf(name));
       assert.ok(printed.ok, printed.text);
       const { child } = cluster.member(name);
       await child.line({ pattern: /is no longer in the cluster/, timeoutMs: waitMsMax });
     }
+
     const acked = await load.end();
     assert.ok(acked.size > 0, "it wrote meanwhile");
     const reader = new KvClient(cluster.member("m5").endpoint);
     const found = new Map((await reader.all()).map(({ key, value }) => [key, value]));
     for (const [key, value] of acked) assert.equal(found.get(key), value, key);
     reader.close();
+
     const names = (await subject.members()).map(({ name }) => name).sort();
     assert.deepEqual(names, ["m1", "m4", "m5"]);
+
     // A removed member that restarts learns of its removal from any peer.
     const again = cluster.member("m2").launch();
     await again.line({ pattern: /m2 was removed from the cluster/, timeoutMs: waitMsMax });
@@ -306,10 +320,12 @@ suite("membership changes with etcdctl", { skip: !isModern && noEtcdctlReason },
     const isKnown = async (): Promise<boolean> =>
       ((await subject.ctl("member", "list")).text.match(/URL/g) ?? []).length === 6;
     while (!(await isKnown())) assert.ok(performance.now() < endMs, "all make themselves known");
+
     await cluster.member("m2").child.kill9();
     rmSync(cluster.member("m2").dataDir, { recursive: true });
     const wiped = cluster.member("m2").launch();
     await wiped.line({ pattern: /remove this member from the cluster/, timeoutMs: waitMsMax });
+
     const client = new KvClient(cluster.member("m1").endpoint);
     await client.put("others", "go on");
     client.close();

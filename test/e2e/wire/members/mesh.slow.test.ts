@@ -80,6 +80,7 @@ suite("three members in three processes", () => {
       peerUrl: `ws://${address}`,
     }));
   });
+
   after(() => cluster[Symbol.asyncDispose]());
 
   /** Starts a member with flags that override its own. */
@@ -112,6 +113,7 @@ suite("three members in three processes", () => {
       peerURLs: [peerUrl],
       clientURLs: [`http://${endpoint}`],
     }));
+
     for (const endpoint of cluster.endpoints) {
       // A member makes its URLs known once it is ready: it may take another moment.
       let listed: readonly Record<string, unknown>[] = [];
@@ -119,6 +121,7 @@ suite("three members in three processes", () => {
       do {
         listed = await membersAt(endpoint);
       } while (!listed.every(({ clientURLs }) => clientURLs) && performance.now() < endMs);
+
       const byName = listed
         .map(({ name, peerURLs, clientURLs }) => ({ name, peerURLs, clientURLs }))
         .toSorted((a, b) => `${a.name}`.localeCompare(`${b.name}`));
@@ -129,15 +132,18 @@ suite("three members in three processes", () => {
   test("writes continue after the leader process dies, and it catches up after a restart", async () => {
     const victim = await leaderName();
     await cluster.member(victim).child.kill9();
+
     const rest = cluster.names.filter((name) => name !== victim);
     for (const name of rest) {
       await putSoon(cluster.member(name).endpoint, `without-${victim}`, name);
     }
     const [one = "", two = ""] = rest.map((name) => cluster.member(name).endpoint);
     for (let i = 0; i < 100; i++) await put(i % 2 === 0 ? one : two, `missed${i}`, `${i}`);
+
     const { endpoint } = await cluster.member(victim).run();
     // A linearizable read waits until the member has applied all that was acknowledged.
     assert.equal(await valueAt(endpoint, "missed99"), "99");
+
     await putSoon(endpoint, "back", victim);
     assert.equal(await valueAt(one, "back"), victim);
   });
@@ -149,16 +155,20 @@ suite("three members in three processes", () => {
     const endpointsLeft = rest.map((name) => cluster.member(name).endpoint);
     await cluster.member(absent).child.kill9();
     const termBefore = (await statusOf(endpointsLeft[0] ?? "")).raftTerm;
+
     const dataDir = join(cluster.folder, "stranger");
     const outsider = launchWith(absent, `--data-dir=${dataDir}`, "--initial-cluster-token=another");
     await outsider.line({ pattern: /cluster ID mismatch/, timeoutMs: 30_000 });
+
     for (const endpoint of endpointsLeft) await put(endpoint, "stranger", endpoint);
     for (const endpoint of endpointsLeft) {
       assert.equal((await statusOf(endpoint)).raftTerm, termBefore, "no election was held");
     }
     assert.doesNotMatch(outsider.output, /^ready/m);
+
     await outsider.stop();
     assert.equal(outsider.ending, "ended with 0", "it leaves in order while it waits");
+
     const { endpoint } = await cluster.member(absent).run();
     assert.equal(await valueAt(endpoint, "stranger"), endpointsLeft.at(-1));
   });
@@ -166,9 +176,11 @@ suite("three members in three processes", () => {
   test("SIGTERM stops a member gracefully, and it restarts with its data", async () => {
     const [name = ""] = cluster.names;
     await put(cluster.member(name).endpoint, "before-stop", "kept");
+
     const { child } = cluster.member(name);
     await child.stop();
     assert.equal(child.ending, "ended with 0");
+
     const { endpoint } = await cluster.member(name).run();
     assert.equal(await valueAt(endpoint, "before-stop"), "kept");
   });
@@ -177,10 +189,12 @@ suite("three members in three processes", () => {
     const [name = "", other = ""] = cluster.names;
     await cluster.member(name).child.stop();
     const dataDir = cluster.member(name).dataDir;
+
     const changed = launchWith(name, "--initial-cluster-token=another");
     await changed.line({ pattern: /^{"level":"warn".* are ignored"}$/, timeoutMs: 30_000 });
     await changed.line({ pattern: /^ready /, timeoutMs: 30_000 });
     await changed.stop();
+
     const second = launchWith(name, `--data-dir=${cluster.member(other).dataDir}`);
     // Only the lock of Linux records its owner.
     const owner = process.platform === "linux" ? `: ${other}, process \\d+ on ` : "";
@@ -190,9 +204,11 @@ suite("three members in three processes", () => {
     });
     await second.stop();
     assert.equal(second.ending, "ended with 0", "it leaves in order while it waits");
+
     const dev = runToEnd(["dev", "--data-dir", dataDir]);
     assert.equal(dev.status, 1);
     assert.match(dev.stderr, /^quorlet: \S+ holds one member of a larger cluster: [^\n]+\n$/);
+
     const { endpoint } = await cluster.member(name).run();
     assert.equal(await valueAt(endpoint, "before-stop"), "kept");
   });
@@ -205,6 +221,7 @@ test("a port in use causes a one-line error and creates no data", async (t) => {
   const address = busy.address();
   assert.ok(address !== null && typeof address === "object");
   const taken = `127.0.0.1:${address.port}`;
+
   const dataDir = join(tempDir(), "never");
   const members = `--initial-cluster=m1=ws://127.0.0.1:${await freePorts(1)}`;
   const args = ["member", "--name=m1", `--data-dir=${dataDir}`, members];
@@ -215,6 +232,7 @@ test("a port in use causes a one-line error and creates no data", async (t) => {
     },
     { line: [...args, "--listen-client", taken], reason: "the client port" },
   ];
+
   for (const { line, reason } of rows) {
     const { status, stdout, stderr } = runToEnd(line);
     assert.equal(status, 1, reason);

@@ -49,9 +49,11 @@ test("three processes form a cluster over peer TLS", { skip }, async (t) => {
       folder.ca.cert,
     ];
   });
+
   await t.test("members connect with certificates from one CA", async (t) => {
     await putAndGet(await run(t, own));
   });
+
   await t.test("members connect with self-signed certificates", async (t) => {
     await putAndGet(await run(t, [["--peer-auto-tls"], ["--peer-auto-tls"], ["--peer-auto-tls"]]));
   });
@@ -73,8 +75,10 @@ test("bad peer: a member with another issuer's certificate changes nothing", {
       from.ca.cert,
     ];
   };
+
   const members = await run(t, [flags(folder, "a"), flags(folder, "b"), flags(foreign, "c")]);
   await putAndGet(members.slice(0, 2));
+
   assert.doesNotMatch(members[2]?.output ?? "", /^ready/m);
 });
 
@@ -93,6 +97,7 @@ test("unusable certificates cause a one-line error", async (t) => {
       says: /^quorlet: KeyFile and CertFile must both be present\[key: \/none.key, cert: \]$/m,
     },
   ];
+
   for (const { flags, says } of rows) {
     const { child } = (await run(t, [flags]))[0] ?? assert.fail();
     await child.ended({ timeoutMs: 60_000 });

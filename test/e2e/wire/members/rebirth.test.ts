@@ -17,10 +17,12 @@ test("a voter with a replaced log is detected from the stored log ID", async () 
     const files = readdirSync(cluster.member("m1").dataDir, { recursive: true, encoding: "utf8" });
     assert.ok(files.some((file) => file.endsWith(logIdsFileName)));
   }, "m1 stores the log ID of m2");
+
   await Promise.all(first.map((child) => child.kill9()));
   rmSync(cluster.member("m2").dataDir, { recursive: true });
   start("m1");
   const emptied = start("m2");
+
   assert.equal(await emptied.ended({ timeoutMs: 60_000 }), "ended with 78");
   assert.match(emptied.output, /knows this member with a different data directory/);
 });

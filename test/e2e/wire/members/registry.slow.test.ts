@@ -38,16 +38,20 @@ test("discovery waits for all members, which agree on the registration order", a
   await client.put(`${folderOf("t")}/_config/size`, "2");
   const news = new EventEmitter();
   const onWaiting = (awaited: string): boolean => news.emit("waiting", awaited);
+
   const first = register(registry.endpoints, "t", { name: "b", onWaiting });
   assert.deepEqual(await once(news, "waiting"), ["1 of 2 members are in the registry"]);
+
   const wanted = ["b", "a"].map((name) => ({ name, peerUrls: [urlOf(name)] }));
   assert.deepEqual(await register(registry.endpoints, "t", { name: "a" }), wanted);
   assert.deepEqual(await first, wanted);
+
   // A registered member may register again, but the registry is full for others.
   assert.deepEqual(await register(registry.endpoints, "t", { name: "a" }), wanted);
   await assert.rejects(register(registry.endpoints, "t", { name: "c" }), {
     message: "failed to join discovery cluster (discovery: cluster is full)",
   });
+
   const entered = await client.getAll({ prefix: `${folderOf("t")}/members/` });
   const ownKey = `${folderOf("t")}/members/${memberId([urlOf("a")], "t").toString(16)}`;
   assert.equal(entered.pairs.find((pair) => pair.keyText() === ownKey)?.text(), `a=${urlOf("a")}`);
@@ -57,15 +61,18 @@ test("an unprepared discovery registry is reported, and an abort signal ends the
   await using registry = await Cluster.start({ members: 1 });
   const { endpoints } = registry;
   const client = registry.client();
+
   await assert.rejects(register(endpoints, "none", { name: "a" }), (error) => {
     assert.ok(error instanceof StartError);
     assert.match(error.message, /discovery: size key not found/);
     return true;
   });
+
   for (const size of ["0", "-1", "three", ""]) {
     await client.put(`${folderOf("bad")}/_config/size`, size);
     await assert.rejects(register(endpoints, "bad", { name: "a" }), /discovery: size key is bad/);
   }
+
   await client.put(`${folderOf("odd")}/_config/size`, "2");
   await client.put(`${folderOf("odd")}/members/1`, "no address");
   await assert.rejects(register(endpoints, "odd", { name: "a" }), /discovery: invalid peer URL/);
@@ -90,10 +97,12 @@ async function startThree(endpoint: string): Promise<void> {
   const registry = connect(endpoint);
   await registry.put(`${folderOf("three")}/_config/size`, "3");
   registry.close();
+
   const flags = ["--discovery-token=three", `--discovery-endpoints=${endpoint}`, "--warm-up=false"];
   const members = (await freePorts(3)).map(
     (port, i) => new MemberProcess({ name: `n${i}`, peerUrl: `http://127.0.0.1:${port}`, flags }),
   );
+
   try {
     await Promise.all(members.map((member) => member.run()));
     const clients = members.map((member) => connect(member.endpoint));

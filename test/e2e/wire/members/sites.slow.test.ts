@@ -20,20 +20,25 @@ test("a read replica serves clients as a learner, and leads by priority once pro
     });
     return stdout + stderr;
   };
+
   const { name, peerUrl, run } = await cluster.plan();
   const id = /Member +(\w+) added/.exec(
     await ctl(0, `member add ${name} --learner --peer-urls=${peerUrl}`),
   )?.[1];
   await run();
+
   assert.equal(await ctl(1, "put a 1"), "OK\n");
   assert.equal(await ctl(0, "put a 2"), "OK\n");
   assert.equal(await ctl(1, "get a"), "a\n2\n");
   assert.equal(await ctl(1, "lock l echo held"), "held\n");
+
   const lease = (await ctl(1, "lease grant 60")).split(" ")[1];
   assert.match(await ctl(1, `lease keep-alive --once ${lease}`), /TTL\(60\)/);
+
   const args = [serverEntry, "watch", "a", "--rev=3", `--endpoints=${cluster.endpoints[1]}`];
   const watch = new Child({ command: process.execPath, args });
   await watch.line({ pattern: /^2$/, timeoutMs: 30_000 }).finally(() => watch.kill9());
+
   assert.equal((await fetch(`http://${cluster.endpoints[1]}/readyz/non_learner`)).status, 200);
   assert.match(await ctl(1, "member list"), /m2, .*true/);
 

@@ -25,6 +25,7 @@ onEachEngine(
       );
       return statSync(join(dataDir, path ?? assert.fail("there is a store"))).size;
     };
+
     {
       await using cluster = await Cluster.start({ members: 1, dataDir, storeEngine });
       const { endpoints } = cluster;
@@ -39,6 +40,7 @@ onEachEngine(
       };
       const status = async (): Promise<Record<"dbSize" | "dbSizeInUse", number>> =>
         JSON.parse(await run("endpoint", "status", "-w", "json"))[0].Status;
+
       const client = connect(`ws://${endpoints[0]}`);
       const value = new Uint8Array(valueBytes).fill(7);
       await Promise.all(Array.from({ length: keyCount }, (_, i) => client.put(`gone/${i}`, value)));
@@ -48,12 +50,15 @@ onEachEngine(
       await run("compaction", `${keyCount + 3}`, "--physical");
       const before = { ...(await status()), file: storeBytes() };
       assert.ok(before.file > keyCount * valueBytes, `${before.file} bytes`);
+
       assert.match(await run("defrag"), /^Finished defragmenting etcd member\[.*\]\n$/);
+
       const after = { ...(await status()), file: storeBytes() };
       assert.ok(after.file < before.file / 10, `${before.file} to ${after.file} bytes`);
       assert.ok(after.dbSize <= after.file && after.dbSizeInUse <= after.dbSize);
       assert.equal(await run("get", "left"), "left\nhere\n");
     }
+
     await using again = await Cluster.start({ members: 1, dataDir, storeEngine });
     const client = connect(`ws://${again.endpoints[0]}`);
     assert.equal((await client.get("left"))?.text(), "here");

@@ -84,11 +84,13 @@ function patch(file: string, offset: number, bytes: Uint8Array): void {
 test("a damaged store is set aside and rebuilt from the log", async () => {
   const { cluster, load } = running();
   await writeThrough(load, { cluster, names: cluster.names, count: 150 });
+
   await cluster.member(victim).child.kill9();
   const member = dirname(dirname(logFileOf(cluster)));
   const file = join(member, "store", "data.mdb");
   patch(file, 2 * pageBytes, Buffer.alloc(readFileSync(file).length - 2 * pageBytes, 0x5a));
   await writeThrough(load, { cluster, names: others, count: 150 });
+
   const { child } = await cluster.member(victim).run();
   // Lines of the log come a moment after `ready`.
   const isDamaged = /the store \S+data\.mdb is damaged at page \d+, offset \d+: /;
@@ -101,6 +103,7 @@ test("a damaged store is set aside and rebuilt from the log", async () => {
     "store.damaged-1",
   ]);
   await load.verify(cluster.endpoints);
+
   // It never stopped voting: the log, which vouches for its promises, was whole.
   await cluster.member("m1").child.kill9();
   await writeThrough(load, { cluster, names: ["m2", victim], count: 150 });
@@ -111,6 +114,7 @@ test("a damaged store is set aside and rebuilt from the log", async () => {
 test("a write torn by a crash is truncated, and all earlier writes survive", async () => {
   const { cluster, load } = running();
   await writeThrough(load, { cluster, names: cluster.names, count: 150 });
+
   await cluster.member(victim).child.kill9();
   const file = logFileOf(cluster);
   const { bytes, sector } = lastSector(file);
@@ -118,6 +122,7 @@ test("a write torn by a crash is truncated, and all earlier writes survive", asy
   const torn = Buffer.from(bytes.subarray(sector, sector + sectorBytes));
   torn[20] = (torn[20] ?? 0) ^ 1;
   patch(file, sector + sectorBytes, torn);
+
   await cluster.member(victim).run();
   await load.verify(cluster.endpoints);
 });
@@ -133,12 +138,14 @@ function lastSector(file: string): { readonly bytes: Buffer; readonly sector: nu
 test("a bit flip in the middle of the log is reported with its position and repaired from peers", async () => {
   const { cluster, load } = running();
   await writeThrough(load, { cluster, names: cluster.names, count: 150 });
+
   const needle = "value of the needle";
   // In the middle, and in bytes that count: behind the records of a batch there is only padding.
   const client = new KvClient(cluster.member(victim).endpoint);
   await client.put("needle", needle);
   client.close();
   await writeThrough(load, { cluster, names: cluster.names, count: 150 });
+
   await cluster.member(victim).child.kill9();
   const file = logFilesOf(cluster).find((each) => readFileSync(each).includes(needle));
   assert.ok(file, "the needle is in the log");
@@ -157,6 +164,7 @@ test("a bit flip in the middle of the log is reported with its position and repa
   assert.ok(name !== "" && file.endsWith(name), child.output);
   assert.ok(Number(offset) <= at && Number(offset) > at - 4096, `${offset}, flipped at ${at}`);
   await load.verify(cluster.endpoints);
+
   // Whole again: its vote makes a majority with one other.
   await cluster.member("m1").child.kill9();
   await writeThrough(load, { cluster, names: ["m2", victim], count: 150 });
@@ -167,11 +175,13 @@ test("a bit flip in the middle of the log is reported with its position and repa
 test("a last log record that the disk lost is restored from peers", async () => {
   const { cluster, load } = running();
   await writeThrough(load, { cluster, names: cluster.names, count: 150 });
+
   await cluster.member(victim).child.kill9();
   const file = logFileOf(cluster);
   patch(file, lastSector(file).sector, Buffer.alloc(sectorBytes));
   // A store that is ahead of the log would reveal the loss, and the member would not start.
   rmSync(join(dirname(dirname(file)), "store"), { recursive: true });
+
   await writeThrough(load, { cluster, names: others, count: 150 });
   await cluster.member(victim).run();
   await load.verify(cluster.endpoints);
@@ -186,6 +196,7 @@ onEachEngine(
       const load = new AckedLoad();
       await cluster.runAll();
       await writeThrough(load, { cluster, names: cluster.names, count: 200 });
+
       const filler = join(cluster.folder, "filler");
       const { bavail, bsize } = statfsSync(cluster.folder);
       writeFileSync(filler, Buffer.alloc(Math.max(0, bavail * bsize - freeBytes)));
@@ -195,6 +206,7 @@ onEachEngine(
         await assert.rejects(client.put("full", "1"), noSpace, "at any time");
         assert.equal((await client.get("full"))?.value, undefined, "a read needs no disk");
       }
+
       rmSync(filler);
       const sinceMs = performance.now();
       for (const client of clients) {
@@ -209,6 +221,7 @@ onEachEngine(
       }
       t.diagnostic(`written again after ${Math.round(performance.now() - sinceMs)} ms`);
       for (const client of clients) client.close();
+
       assert.deepEqual(
         cluster.names.map((name) => cluster.member(name).child.ending),
         [undefined, undefined, undefined],

@@ -63,6 +63,7 @@ test("etcd's tools accept a snapshot, and etcd starts from it", {
   const theirs = new Gateway(restored.endpoints[0] ?? "");
   t.after(() => theirs.close());
   assert.deepEqual(await dumpState(theirs, filled), await dumpState(ours, filled));
+
   // Key versions continue too.
   for (const side of [ours, theirs]) {
     for (const memberID of ["7", "18446744073709551615"]) {
@@ -71,6 +72,7 @@ test("etcd's tools accept a snapshot, and etcd starts from it", {
     }
     await side.put("k2", "anew");
   }
+
   const query = { key: base64("k2") };
   const [mine, yours] = await Promise.all(
     [ours, theirs].map(async (side) => (await side.request("/v3/kv/range", query)).kvs),
@@ -89,6 +91,7 @@ test("etcd's tools accept a snapshot, and etcd starts from it", {
       /"isLearner":true/,
     );
   }, "the learner has it all");
+
   const { buckets } = readBolt(await saved(learner.endpoint, join(folder, "learner.db")));
   assert.equal(buckets.get("key")?.length, (state.buckets.get("key")?.length ?? 0) + 1);
   assert.match(`${buckets.get("meta")?.[0]?.value}`, /^\{"voters":\[\d+\],"learners":\[\d+\],/);
@@ -107,10 +110,12 @@ test("a snapshot restored by etcd keeps users, roles and the auth setting", {
   await using cluster = await Cluster.start({ members: 1, auth: { bcryptCost: 4 } });
   const wire = new WireClient(cluster.endpoints[0] ?? "");
   await makeUsers(wire);
+
   const snapshot = join(folder, "snapshot");
   const save = ["--user", "root:root", "snapshot", "save", snapshot];
   const saved = await etcdctl({ binary: client, endpoints: cluster.endpoints, args: save });
   assert.equal(saved.code, 0, saved.stderr);
+
   await using real = await Etcd.start({ binary: etcd, snapshot });
   const copy = new WireClient(real.endpoints[0] ?? "");
   const questions: readonly (readonly [string, string, object])[] = [
@@ -119,6 +124,7 @@ test("a snapshot restored by etcd keeps users, roles and the auth setting", {
     ["RoleGet", "AuthRoleGetRequest", { role: "r" }],
     ["AuthStatus", "AuthStatusRequest", {}],
   ];
+
   const output: string[] = [];
   for (const server of [wire, copy]) {
     const root = await new User(server).logIn("root");
@@ -131,6 +137,7 @@ test("a snapshot restored by etcd keeps users, roles and the auth setting", {
     output.push(responses.join("\n"));
     server.close();
   }
+
   assert.equal(output[1], output[0]);
   assert.match(output[0] ?? "", /^ok\n7 etcdserver: permission denied\n.*ann/);
   rmSync(folder, { recursive: true });

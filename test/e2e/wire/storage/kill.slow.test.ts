@@ -34,6 +34,7 @@ test("acknowledged writes survive kill -9", async (t) => {
   const load = new AckedLoad();
   const dataDir = tempDir();
   let server = await Server.start({ dataDir, flags: flagsOf(0) });
+
   try {
     for (let round = 1; round <= rounds; round++) {
       const revisionBefore = load.revisionMax;
@@ -43,12 +44,14 @@ test("acknowledged writes survive kill -9", async (t) => {
         if (count >= killAt) killed ??= server.kill9();
         return true;
       });
+
       assert.ok(
         killed,
         `seed ${seed}, round ${round}: the server failed by itself\n${server.output}`,
       );
       await killed;
       assert.ok(load.revisionMax > revisionBefore, "revisions go on");
+
       server = await Server.start({ dataDir, flags: flagsOf(round) });
       await load.verify(server.endpoints);
     }
@@ -71,14 +74,17 @@ test("the checker detects a lost key and a value that was never written", async 
       want: /w0k0 holds x, which no writer/,
     },
   ];
+
   for (const { damage, want } of rows) {
     const load = new AckedLoad();
     // The first write goes to w0k0.
     await load.write(server.endpoints, (count) => count < 200);
     await load.verify(server.endpoints);
+
     const client = new KvClient(server.endpoints[0] ?? "");
     await damage(client);
     client.close();
+
     await assert.rejects(load.verify(server.endpoints), want);
   }
 });

@@ -57,6 +57,7 @@ onEachEngine(
     const quota = { bytes: quotaBytes };
     await using cluster = await Cluster.start({ members: 1, dataDir, storeEngine, quota });
     const client = connect(`http://${cluster.endpoints[0]}`);
+
     const bytes = (await fill(client)) * value.length;
     assert.ok(bytes > 0.8 * quotaBytes && bytes <= 1.1 * quotaBytes, `${bytes} bytes`);
     const alarms = await client.maintenance.alarms();
@@ -64,6 +65,7 @@ onEachEngine(
       alarms.map(({ kind }) => kind),
       ["noSpace"],
     );
+
     await makeSpace(client);
     await retryTransient(
       async () => assert.deepEqual(await client.maintenance.alarms(), []),
@@ -78,13 +80,17 @@ test("etcd also rejects writes over the quota, but needs a manual alarm disarm",
   const etcdBinary = findEtcd();
   if (etcdBinary === undefined) return t.skip(noEtcdReason);
   if (binary === undefined) return t.skip(noEtcdctlReason);
+
   const flags = [`--quota-backend-bytes=${quotaBytes}`];
   await using etcd = await Etcd.start({ binary: etcdBinary, flags });
   const client = connect(`http://${etcd.endpoints[0]}`);
+
   const acked = await fill(client);
   assert.ok(acked * value.length > 0.8 * quotaBytes, `${acked} puts`);
+
   await makeSpace(client);
   assert.equal(await rejectionOf(client, "after"), rejection);
+
   for (const args of [
     ["defrag", "--command-timeout=30s"],
     ["alarm", "disarm"],

@@ -77,12 +77,14 @@ async function underLoad(
     members.map(({ endpoint }) => endpoint),
     () => !isOver,
   );
+
   try {
     await act();
   } finally {
     isOver = true;
     await writing;
   }
+
   assert.ok(load.ackedCount > 0);
   await load.verify(cluster.members.map(({ endpoint }) => endpoint));
 }
@@ -104,6 +106,7 @@ for (const { where, run } of [
       await writeEntries(leader, 30);
       await away.kill();
       await writeEntries(leader, 80);
+
       await underLoad(fixture, [leader, other], async () => {
         const revision = await revisionOf(leader);
         await away.restart();
@@ -121,9 +124,11 @@ onEachEngine(
       await away.kill();
       await writeEntries(leader, 80);
       const revision = await revisionOf(leader);
+
       await away.restart();
       await leader.kill();
       await untilCaughtUp(away, revision);
+
       await leader.restart();
       await underLoad(fixture, [other, away], () => untilCaughtUp(leader, revision));
     }),
@@ -138,6 +143,7 @@ onEachEngine(
       await away.kill();
       await writeEntries(leader, 80);
       const revision = await revisionOf(leader);
+
       await underLoad(fixture, [leader, other], async () => {
         for (let i = 0; i < 2; i++) {
           await away.restart();

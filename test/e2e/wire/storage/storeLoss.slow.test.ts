@@ -82,6 +82,7 @@ for (const [name, lose] of Object.entries(losses)) {
       const leader = members.find(({ role }) => role === "leader") ?? assert.fail();
       const [victim, other] = members.filter((member) => member !== leader);
       assert.ok(victim && other);
+
       let lives = 0;
       const folder = await untilCompacted(dataDir, async (count) => {
         // A handle describes its member at the time when the handle was obtained.
@@ -92,14 +93,17 @@ for (const [name, lose] of Object.entries(losses)) {
         await victim.kill();
         return victim.id;
       });
+
       lose(join(folder, "store"));
       const load = new AckedLoad();
       await load.write([leader.endpoint, other.endpoint], (acked) => acked < 60);
       await victim.restart();
       await untilServes(victim);
+
       await load.verify(cluster.members.map(({ endpoint }) => endpoint));
       const asides = readdirSync(folder).filter((each) => each.startsWith("store."));
       assert.deepEqual(asides, name === "damaged" ? ["store.damaged-1"] : []);
+
       // It votes again: the majority is it and one other.
       await leader.kill();
       await load.write([victim.endpoint, other.endpoint], (acked) => acked < 30);
@@ -118,11 +122,13 @@ for (const [name, lose] of Object.entries(losses)) {
           await writeEntries(cluster.member(0), count);
           return cluster.member(0).id;
         });
+
         lose(join(folder, "store"));
         const start = async (): Promise<void> => {
           await using cluster = await Cluster.start(alone);
           assert.fail(`${cluster.endpoints} serves without what was lost`);
         };
+
         const what = name === "damaged" ? "is damaged at page \\d+, offset \\d+: .*" : "is missing";
         await assert.rejects(start, {
           message: new RegExp(

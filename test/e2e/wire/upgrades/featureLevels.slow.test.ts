@@ -69,9 +69,11 @@ test("members of 0.6.0 prevent settings, and are refused once settings are in us
     "config set retention 1h",
     /upgrade and start m2 \(before 0\.7\.0\), m3 \(before/,
   );
+
   await switchTo(quorlet.path, 1, 2);
   await switchTo(release, 2);
   await expect(0, "config set retention 1h", /upgrade and start m3 \(before 0\.7\.0\)$/m);
+
   // No feature was used, so the whole cluster can return.
   await switchTo(release, 0, 1);
   await expect(2, "get from- --prefix --keys-only", /from-0\s+from-1\s+from-2/);
@@ -109,14 +111,17 @@ test("quorlet join of 0.6.0 is refused before it becomes a member", { skip }, as
     `--advertise 127.0.0.1 --name h${at} --client-port ${ports[2 * at]} --peer-port ${ports[2 * at + 1]}`.split(
       " ",
     );
+
   const token = printedToken(await ready(first.quorlet(["init", ...flagsOf(0)])));
   await succeeds(first.quorlet(["config", "set", "storage-quota", "2GiB"]));
+
   const join = ["join", token, ...flagsOf(1)];
   await fails(
     second.spawn([process.execPath, release, ...join, "--data-dir", second.dataDir]),
     tooOld,
   );
   assert.doesNotMatch(await succeeds(first.quorlet(["member", "list"])), new RegExp(`${ports[3]}`));
+
   await ready(second.quorlet(join));
   assert.match(await succeeds(second.quorlet(["config", "get", "storage-quota"])), /2GiB/);
 });

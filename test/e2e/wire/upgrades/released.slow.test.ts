@@ -79,6 +79,7 @@ async function checkPermissions(endpoint: string): Promise<void> {
   const alice = await logIn(endpoint, "alice:alice");
   const call = async (path: string, key: string, token?: string): Promise<string> =>
     (await post(endpoint, path, { key: base64(key) }, token)).text();
+
   assert.match(await call("kv/range", "app/leased"), /user name is empty/);
   assert.match(await call("kv/range", "app/leased", alice), /"kvs"/);
   assert.match(await call("kv/range", "counter", alice), /permission denied/);
@@ -93,6 +94,7 @@ async function checkQuotas(endpoint: string, credentials: string, prefix: string
     assert.equal(code, 0, stderr);
     return stdout;
   };
+
   assert.match(await output("config", "get", "storage-quota"), /^1GiB$/m);
   assert.match(await output("quota", "list"), new RegExp(` ${prefix}$`, "m"));
 }
@@ -105,6 +107,7 @@ async function savedKeys(dataDir: string): Promise<readonly string[]> {
     args: ["snapshot", "save", file, "--data-dir", dataDir],
   });
   assert.equal(saved.code, 0, saved.stderr);
+
   const { stdout } = await ownCtl({ tool: "quorlet", args: ["export", "--from-snapshot", file] });
   return stdout
     .trim()
@@ -152,19 +155,25 @@ function testArchive(archive: string, position: number): void {
       : ["--client-ports", "0,0,0"];
     const verb = name.endsWith("serve") ? "serve" : "dev";
     const want = expectedOf(`${name}.expected`);
+
     const before = contentsOf(place);
     const { members } = await stoppedReport(dataDir);
     assert.deepEqual(await savedKeys(dataDir), want.keyValues);
     assert.deepEqual(contentsOf(place), before, "doctor and snapshot save change nothing");
     assert.deepEqual(
-      members.map(({ revision, faults }) => [`${revision}`, faults]),
-      Array.from({ length: verb === "dev" ? 3 : 1 }, () => [want.revision, []]),
+      members.map(({ revision, faults }) => ({ revision: `${revision}`, faults })),
+      Array.from({ length: verb === "dev" ? 3 : 1 }, () => ({
+        revision: want.revision,
+        faults: [],
+      })),
     );
+
     const hasIds = members.every(({ historyId }) => historyId !== undefined);
     assert.equal(
       hasIds,
       withHistoryIds.some((release) => archive.startsWith(release)),
     );
+
     // Once as it was left, and once as this build left it.
     for (const engine of order) {
       const member = new MemberProcess({ dataDir });
@@ -176,6 +185,7 @@ function testArchive(archive: string, position: number): void {
         if (existsSync(`${name}.quota`)) {
           await checkQuotas(endpoint, textIn(login), textIn(`${name}.quota`));
         }
+
         const { kvs = [], header } = await range(
           endpoint,
           { key: "AA==", range_end: "AA==" },
@@ -183,6 +193,7 @@ function testArchive(archive: string, position: number): void {
         );
         assert.deepEqual(kvs.map(textOf), want.pairs);
         assert.equal(header.revision, want.revision);
+
         const revision = `${Number(want.revision) - 3}`;
         const old = await range(endpoint, { key: base64(want.key), revision }, token);
         assert.equal(old.kvs?.[0]?.value, base64(want.value));

@@ -39,6 +39,7 @@ const rows = [
   { version: "0.10.0", commit: "0a17e514", isRestored: false },
   { version: "0.11.0", commit: "f62fbd5d", isRestored: false },
 ];
+
 const releases = new Map<string, string | undefined>();
 // On a busy machine, the builds together can take minutes. The file's time limit still applies.
 for (const { commit } of rows) {
@@ -49,7 +50,7 @@ for (const { version, commit, isRestored } of rows) {
   const release = releases.get(commit) ?? "";
   const skip = release === "" && `the checkout lacks release ${version} (commit ${commit})`;
   const title = `a ${isRestored ? "restored" : "new"} cluster of ${version} keeps its writes, settings and quotas through rolling upgrades and a rollback${isRestored ? "" : ", through a relay"}`;
-  test(title, { skip }, () => upgradeAndRollBack(release, isRestored));
+  test(title, { skip }, () => upgradeAndRollBack({ release, isRestored }));
 }
 
 /** @returns a function that restores one member. The two releases take turns. */
@@ -66,6 +67,7 @@ async function newRestorer(
   ]) {
     await ownCtl({ tool: "quorlet", args: [...args, `--endpoints=${source.endpoint}`] });
   }
+
   let count = 0;
   return (flags) => {
     const program = count++ % 2 === 0 ? quorlet.path : release;
@@ -77,19 +79,27 @@ async function metricsOf(endpoint: string | undefined): Promise<string> {
   return (await fetch(`http://${endpoint}/metrics`)).text();
 }
 
-async function upgradeAndRollBack(release: string, isRestored: boolean): Promise<void> {
+async function upgradeAndRollBack({
+  release,
+  isRestored,
+}: {
+  release: string;
+  isRestored: boolean;
+}): Promise<void> {
   const program = { ...quorlet, path: release };
   const restore = isRestored && { prepare: await newRestorer(release) };
   await using network = new PeerNetwork();
   const peerProxy = network.addProxy;
   if (!isRestored) network.partition(0, [2]);
   await using cluster = await ProcessCluster.start({ program, flags, peerProxy, ...restore });
+
   const expect = (at: number, line: string, output: RegExp): Promise<void> =>
     retryTransient(async () => {
       const args = [...line.split(" "), `--endpoints=${cluster.endpoints[at]}`];
       const { stdout, stderr } = await ownCtl({ tool: "quorlet", args });
       assert.match(stdout + stderr, output);
     }, line);
+
   await expect(0, "config set retention 1h", /retention is 1h/);
   await expect(0, "quota set team/ --keys 1", /team\//);
   await expect(0, "put team/a value", /OK/);
@@ -99,6 +109,7 @@ async function upgradeAndRollBack(release: string, isRestored: boolean): Promise
     cluster.member(at).child?.line({ pattern, timeoutMs });
   const writeBeside = (at: number, writes: number): Promise<void> =>
     load.write(cluster.endpoints.toSpliced(at, 1), (count) => count < writes);
+
   /** Writes until the log of the leader no longer has the entries that the stopped member needs. */
   const writeUntilCompaction = async (at: number, leader: number): Promise<void> => {
     const batches = async (): Promise<number> =>
@@ -113,6 +124,7 @@ async function upgradeAndRollBack(release: string, isRestored: boolean): Promise
       assert.ok((await batches()) >= wanted);
     }, "the leader writes its store");
   };
+
   const replace = async (at: number, path: string): Promise<void> => {
     const writing = writeBeside(at, 5 * writesPerStep);
     // A relay that is asked to stop would wait for a direct link.
@@ -121,6 +133,7 @@ async function upgradeAndRollBack(release: string, isRestored: boolean): Promise
     await cluster.run(at);
     await writing;
   };
+
   /** The other end leads, and sends the member a snapshot through the relay. */
   const replaceWithSnapshot = async (at: number, path: string): Promise<void> => {
     await retryTransient(async () => {
@@ -130,6 +143,7 @@ async function upgradeAndRollBack(release: string, isRestored: boolean): Promise
       const args = ["move-leader", `${id}`, endpoints];
       assert.equal((await ownCtl({ tool: "quorlet", args })).code, 0);
     }, "the other end leads");
+
     await cluster.stop(at);
     await writeUntilCompaction(at, 2 - at);
     if (at === 0) {
@@ -140,6 +154,7 @@ async function upgradeAndRollBack(release: string, isRestored: boolean): Promise
       await cluster.kill9(at);
       network.link(1, at).heal();
     }
+
     program.path = path;
     await Promise.all([
       cluster.run(at),
@@ -150,17 +165,22 @@ async function upgradeAndRollBack(release: string, isRestored: boolean): Promise
 
   for (const [pass, path] of [quorlet.path, release, quorlet.path].entries()) {
     for (const at of [0, 2, 1]) {
-      await (isRestored || at === 1 || pass === 2 ? replace : replaceWithSnapshot)(at, path);
+      const isPlainRestart = isRestored || at === 1 || pass === 2;
+      if (isPlainRestart) await replace(at, path);
+      else await replaceWithSnapshot(at, path);
       await expect(at, "put probe value", /OK/);
+
       const before = load.ackedCount;
       await load.write(cluster.endpoints, (count) => count < writesPerStep);
       assert.ok(load.ackedCount > before, "the members accept writes");
       await load.verify(cluster.endpoints);
+
       await expect(at, "config get retention", /^1h$/m);
       await expect(at, "put team/b value", /quota exceeded for prefix/);
       assert.doesNotMatch(cluster.output, falseAlarm);
     }
   }
+
   for (const endpoint of cluster.endpoints) {
     await retryTransient(async () => {
       const metrics = await metricsOf(endpoint);

@@ -32,6 +32,7 @@ test("a member moves to a tunnel and back once all members can dial one", { skip
       host.spawn([process.execPath, entry, ...args, ...flags, `--data-dir=${host.dataDir}`]);
     return { host, run, upstream: `127.0.0.1:${peer}` };
   };
+
   const a = await member("a");
   const b = await member("b");
   const c = await member("c");
@@ -45,12 +46,14 @@ test("a member moves to a tunnel and back once all members can dial one", { skip
     c.run(serverEntry, "join", token, "--tunnel=http://127.0.0.1:1"),
     /--tunnel requires Quorlet 0\.11\.0 or later on all members.*upgrade the member at https:/,
   );
+
   await first.stop();
   const record = (): string =>
     readFileSync(join(a.host.dataDir, "quorlet-pki/member.json"), "utf8");
   const before = record();
   await fails(a.run(serverEntry, "init", tunnel), /cannot dial a tunnel: upgrade b first/);
   assert.equal(record(), before);
+
   first = await ready(a.run(serverEntry, "init", direct));
   await fails(
     c.run(serverEntry, "join", token, "--tunnel=http://127.0.0.1:1"),
@@ -59,6 +62,7 @@ test("a member moves to a tunnel and back once all members can dial one", { skip
 
   await second.stop();
   await ready(b.run(serverEntry, "join", direct));
+
   const moveTo = async (flag: string, url: string): Promise<void> => {
     await first.stop();
     first = await ready(a.run(serverEntry, "init", flag));
@@ -69,14 +73,17 @@ test("a member moves to a tunnel and back once all members can dial one", { skip
     }, `the membership has ${url}`);
     await succeeds(b.host.quorlet(["endpoint", "health", "--cluster"]));
   };
+
   await moveTo(tunnel, `tunnel+${proxy.url}`);
   const later = await succeeds(b.host.quorlet(["token", "create"]));
   await fails(
     c.run(release, "join", /qjt1\S+/.exec(later)?.[0] ?? "", direct),
     /uses tunnels, so its members must run Quorlet 0\.11\.0 or later/,
   );
+
   await moveTo(`${tunnel}/other/`, `tunnel+${proxy.url}/other`);
   await moveTo(direct, `https://${a.upstream}`);
+
   await fails(
     b.host.spawn([process.execPath, serverEntry, "get", "k", `--endpoints=tunnel+${proxy.url}`]),
     /HTTP status 502/,
