@@ -15,6 +15,7 @@ test("invalid ranges and conditions throw a TypeError and send nothing", async (
   t.mock.method(channel, "stream", () => assert.fail("a stream was opened"));
   const root = new Client(channel);
   t.after(() => root.close());
+
   const ranges = [
     { prefix: "a", all: false },
     { prefix: "a", all: undefined },
@@ -39,6 +40,7 @@ test("invalid ranges and conditions throw a TypeError and send nothing", async (
     null,
     undefined,
   ];
+
   for (const client of [root, root.namespace("n/")]) {
     const calls: readonly ((range: KeyRange) => unknown)[] = [
       op.get,
@@ -61,6 +63,7 @@ test("invalid ranges and conditions throw a TypeError and send nothing", async (
       }
     }
   }
+
   const missing = untyped(undefined);
   for (const call of [
     () => root.update("k", "v", untyped({ revision: undefined })),
@@ -84,6 +87,7 @@ test("invalid ranges and conditions throw a TypeError and send nothing", async (
   ]) {
     await assert.rejects(async () => call(), /^TypeError: .*received/, String(call));
   }
+
   for (const name of ["dryrun", "dry_run", "dry-run", "dyrRun", "isDryRun", "dry"]) {
     await assert.rejects(
       root.revert("k", { revision: 1, [name]: true }),
@@ -91,6 +95,7 @@ test("invalid ranges and conditions throw a TypeError and send nothing", async (
     );
   }
   await assert.rejects(root.put("k", "", untyped({ ignore_value: true })), /"ignoreValue"/);
+
   const dryRun = untyped({ dryRun: true });
   for (const call of [
     () => root.delete("k", dryRun),
@@ -104,9 +109,12 @@ test("invalid ranges and conditions throw a TypeError and send nothing", async (
   ]) {
     await assert.rejects(async () => call(), /^TypeError: .*has no dry run/);
   }
+
   t.mock.method(process, "emitWarning", () => {});
   assert.deepEqual(op.put("k", "v", untyped({ dryRun: false, value: "v" })), op.put("k", "v"));
+
   assert.throws(() => root.watch("k", { filters: [untyped("delete")] }), /noDelete/);
+
   assert.deepEqual(
     parseKeyRange(untyped({ prefix: "a", from: undefined })),
     parseKeyRange({ prefix: "a" }),
@@ -117,8 +125,10 @@ test("option values match in any letter case, and null selects the default", asy
   const client = (await testCluster(t)).client();
   const { header } = await client.put("a", "1", untyped({ lease: null }));
   await client.put("b", "2");
+
   const sorted = untyped({ order: "DESCEND", sortBy: "Key", limit: null, revision: null });
   assert.equal((await client.getAll({ all: true }, sorted)).pairs[0]?.keyText(), "b");
+
   await client.delete("a");
   await client.put("a", "2");
   for (const [filter, expected] of [
@@ -136,11 +146,13 @@ test("option values match in any letter case, and null selects the default", asy
 test("an unknown option warns once with a suggestion, and valid options never warn", async (t) => {
   const warnings: string[] = [];
   t.mock.method(process, "emitWarning", (message: string) => warnings.push(message));
+
   const run = await testCluster(t, untyped({ datadir: "x", requests: { txnOpMax: 5 } }));
   assert.deepEqual(warnings.splice(0), [
     'testCluster: unknown option "datadir"; did you mean "dataDir"?',
     'Cluster.start: unknown option "requests.txnOpMax"; did you mean "requests.txnOpsMax"?',
   ]);
+
   const client = run.client();
   const { endpoints } = run.cluster;
   const timeout = untyped({ timeout: 1, retryForMs: 1 });
@@ -170,6 +182,7 @@ test("an unknown option warns once with a suggestion, and valid options never wa
     ["ttl", async () => (await client.lock("l", untyped({ TTL: 5 }))).unlock()],
     ["seed", () => keySpace(t, untyped({ seeds: {}, cluster: run }))],
   ];
+
   for (const [intended, call] of rows) {
     await call();
     await call();
@@ -184,8 +197,10 @@ test("dryRun does not revoke a lease or publish a leader's value", async (t) => 
   const { client } = await keySpace(t);
   const leadership = await client.election("e").campaign("old", { ttl: 600 });
   const dryRun = untyped({ dryRun: true });
+
   await assert.rejects(leadership.proclaim("new", dryRun), /has no dry run/);
   await assert.rejects(async () => leadership.lease.revoke(dryRun), /has no dry run/);
+
   assert.equal((await client.get(leadership.key))?.text(), "old");
   await leadership.resign();
 });
@@ -195,6 +210,7 @@ test("addMember suggests learner for etcd's isLearner", async (t) => {
   t.mock.method(process, "emitWarning", (message: string) => warnings.push(message));
   using client = new Client(new BatchChannel());
   const options = untyped({ isLearner: true, signal: AbortSignal.abort() });
+
   await assert.rejects(client.maintenance.addMember(["http://127.0.0.1:1"], options));
   assert.deepEqual(warnings, ['MemberAdd: unknown option "isLearner"; did you mean "learner"?']);
 });

@@ -21,10 +21,14 @@ test("a call error has etcd's code and message, the request and the caller's sta
   async function linesOfTheProgram(): Promise<void> {
     await client.get("web/1", { revision: 1 });
   }
+
   const error = await failureOf(linesOfTheProgram());
+
   assert.ok(error instanceof EtcdError);
-  assert.deepEqual([error.code, error.message], [errCompacted.code, errCompacted.message]);
-  assert.deepEqual([error.reason, error.operation], ["compacted", 'get "web/1"']);
+  assert.equal(error.code, errCompacted.code);
+  assert.equal(error.message, errCompacted.message);
+  assert.equal(error.reason, "compacted");
+  assert.equal(error.operation, 'get "web/1"');
   assert.match(error.stack ?? "", /^EtcdError: get "web\/1": etcdserver: mvcc: .*\n +at /);
   assert.match(error.stack ?? "", /linesOfTheProgram/);
 });
@@ -38,6 +42,7 @@ test("a failed write reports whether it may have been applied", async (t) => {
   for (const { rejection, maybeApplied } of rows) {
     const { client: channel } = world(t, [(call) => call.fail(rejection)]);
     const client = new Client(channel);
+
     assert.equal((await failureOf(client.put("k", "v"))).maybeApplied, maybeApplied);
     assert.equal((await failureOf(client.get("k"))).maybeApplied, false, "a read changes nothing");
   }
@@ -49,21 +54,27 @@ test("an aborted call carries the signal's reason, and a closed call names what 
   const stop = new AbortController();
   const put = failureOf(client.put("k", "v", { signal: stop.signal }));
   await turnsUntil(() => members[0]?.requests.length === 1, "it is sent");
+
   const reason = new Error("the user went away");
   stop.abort(reason);
+
   const aborted = await put;
-  assert.deepEqual([aborted.reason, aborted.maybeApplied], ["aborted", true]);
+  assert.equal(aborted.reason, "aborted");
+  assert.equal(aborted.maybeApplied, true);
   assert.equal(aborted.cause, reason);
+
   const open = failureOf(client.put("k", "v"));
   client.close();
   for (const error of [await open, await failureOf(client.get("k"))]) {
-    assert.deepEqual([error.reason, error.message], ["closed", "the client is closed"]);
+    assert.equal(error.reason, "closed");
+    assert.equal(error.message, "the client is closed");
   }
 });
 
 test("a key or value that is not a string or bytes is rejected before sending", async (t) => {
   const { client: channel, members } = world(t, [(call) => call.respond(new Uint8Array())]);
   const client = new Client(channel);
+
   for (const wrong of [8080, { a: 1 }, true, undefined, null, ["a"]]) {
     // As plain JavaScript would call it.
     const value = wrong as unknown as Bytes;
@@ -74,6 +85,7 @@ test("a key or value that is not a string or bytes is rejected before sending", 
     assert.throws(() => compare("k").value("=", value), TypeError);
     assert.throws(() => client.watch(value), TypeError);
   }
+
   for (const limit of [Number.NaN, Number.POSITIVE_INFINITY, 0.5, 2 ** 60]) {
     await assert.rejects(client.getAll("k", { limit }), RangeError);
     await assert.rejects(client.get("k", { revision: limit }), RangeError);
@@ -81,10 +93,12 @@ test("a key or value that is not a string or bytes is rejected before sending", 
     assert.throws(() => client.watch("k", { from: limit }), RangeError);
     assert.throws(() => compare("k").version("=", limit), RangeError);
   }
+
   for (const ttl of [Number.NaN, Number.POSITIVE_INFINITY, -1]) {
     await assert.rejects(client.lease({ ttl }), RangeError);
   }
   assert.deepEqual(members[0]?.requests, []);
+
   await client.put("k", Uint8Array.of(1, 2).buffer);
   assert.equal(members[0]?.requests.length, 1, "a buffer is its bytes");
 });

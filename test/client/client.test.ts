@@ -34,6 +34,7 @@ const responseHeader = {
   raftTerm: 3,
 };
 const header = { clusterId: 0xffff_ffff_ffff_fff0n, memberId: 7n, revision: 5, term: 3 };
+
 const row = encodeKeyValue({
   key: Buffer.from("k"),
   value: Buffer.from('{"a":1}'),
@@ -75,6 +76,7 @@ class FakeChannel implements Channel {
 
 const utf8 = (value: unknown): unknown =>
   value instanceof Uint8Array ? Buffer.from(value).toString("latin1") : value;
+
 /** The fields that are not zero, bytes as text. */
 const fieldsOf = (request: object): Record<string, unknown> =>
   Object.fromEntries(
@@ -95,22 +97,27 @@ test("range options are encoded as the correct key and range end", async () => {
     { range: { from: "" }, want: { key: "\0", rangeEnd: "\0" } },
     { range: { all: true }, want: { key: "\0", rangeEnd: "\0" } },
   ] as const;
+
   for (const { range, want } of rows) {
     const channel = new FakeChannel();
     const client = new Client(channel);
+
     await client.getAll(range);
     assert.equal(channel.path, "/etcdserverpb.KV/Range");
     assert.deepEqual(fieldsOf(decodeRangeRequest(channel.message)), want);
+
     await client.delete(range);
     assert.equal(channel.path, "/etcdserverpb.KV/DeleteRange");
     assert.deepEqual(fieldsOf(decodeDeleteRangeRequest(channel.message)), want);
   }
+
   assert.deepEqual([...prefixEnd(Uint8Array.of(255, 255))], [0], "no key comes after all of 0xff");
 });
 
 test("every option is encoded in its request field", async () => {
   const channel = new FakeChannel();
   const client = new Client(channel);
+
   await client.getAll("k", {
     limit: 1,
     revision: 2,
@@ -140,6 +147,7 @@ test("every option is encoded in its request field", async () => {
     maxCreateRevision: 6,
   });
   assert.equal(channel.options.timeoutMs, 77);
+
   await client.put("k", "ü", {
     lease: -1n,
     previous: true,
@@ -155,8 +163,10 @@ test("every option is encoded in its request field", async () => {
     ignoreValue: true,
     ignoreLease: true,
   });
+
   await client.delete("k", { previous: true });
   assert.deepEqual(fieldsOf(decodeDeleteRangeRequest(channel.message)), { key: "k", prevKv: true });
+
   await client.compact(9, { physical: true });
   assert.deepEqual(fieldsOf(decodeCompactionRequest(channel.message)), {
     revision: 9,
@@ -167,14 +177,23 @@ test("every option is encoded in its request field", async () => {
 test("a key-value has text accessors and does not retain its batch buffer", async () => {
   const response = { kind: "range", revision: 5, rows: [row], more: true, count: 9 } as const;
   const client = new Client(new FakeChannel(encodeRangeResponse(writer, responseHeader, response)));
+
   const pair = await client.get("k");
   assert.ok(pair);
-  assert.deepEqual([pair.keyText(), pair.text(), pair.json()], ["k", '{"a":1}', { a: 1 }]);
-  assert.deepEqual([pair.createRevision, pair.modRevision, pair.version], [2, 4, 3]);
+  assert.equal(pair.keyText(), "k");
+  assert.equal(pair.text(), '{"a":1}');
+  assert.deepEqual(pair.json(), { a: 1 });
+  assert.equal(pair.createRevision, 2);
+  assert.equal(pair.modRevision, 4);
+  assert.equal(pair.version, 3);
   assert.equal(pair.lease, -9n);
   assert.ok(pair.value.buffer.byteLength < 200);
+
   const all = await client.getAll("k");
-  assert.deepEqual([all.header, all.more, all.count, all.pairs.length], [header, true, 9, 1]);
+  assert.deepEqual(all.header, header);
+  assert.equal(all.more, true);
+  assert.equal(all.count, 9);
+  assert.equal(all.pairs.length, 1);
 });
 
 test("get returns undefined for a missing key", async () => {
@@ -187,11 +206,15 @@ test("put, delete and compact return the header and any previous key-values", as
   const putResponse = { kind: "put", revision: 5, prevRow: row } as const;
   const put = new Client(new FakeChannel(encodePutResponse(writer, responseHeader, putResponse)));
   const putResult = await put.put("k", "v", { previous: true });
-  assert.deepEqual([putResult.header, putResult.previous?.keyText()], [header, "k"]);
+  assert.deepEqual(putResult.header, header);
+  assert.equal(putResult.previous?.keyText(), "k");
+
   const deletion = { kind: "deleteRange", revision: 5, deleted: 1, prevRows: [row] } as const;
   const deleting = new FakeChannel(encodeDeleteRangeResponse(writer, responseHeader, deletion));
   const deleted = await new Client(deleting).delete("k");
-  assert.deepEqual([deleted.deleted, deleted.previous[0]?.keyText()], [1, "k"]);
+  assert.equal(deleted.deleted, 1);
+  assert.equal(deleted.previous[0]?.keyText(), "k");
+
   const compacting = new FakeChannel(encodeCompactionResponse(writer, responseHeader));
   assert.deepEqual(await new Client(compacting).compact(3), header);
 });
@@ -204,6 +227,7 @@ test("a transaction is encoded, sent once and returns its results", async () => 
   const response = { kind: "txn", revision: 5, succeeded: true, results } as const;
   const channel = new FakeChannel(encodeTxnResponse(writer, responseHeader, response));
   const client = new Client(channel);
+
   const result = await client
     .txn()
     .if(compare("a").version("=", 0), compare("b").value("!=", "x"), compare("c").lease(">", 4n))
@@ -211,25 +235,33 @@ test("a transaction is encoded, sent once and returns its results", async () => 
     .then(op.put("k", "v"), op.get({ prefix: "p" }))
     .else(op.delete("k"), op.txn(client.txn().then(op.put("in", "ner"))))
     .commit();
+
   const request = decodeTxnRequest(channel.message);
   assert.ok("compare" in request);
   assert.deepEqual(
-    request.compare.map((row) => [utf8(row.key), row.target, row.result, row.operand?.kind]),
+    request.compare.map((row) => ({
+      key: utf8(row.key),
+      target: row.target,
+      result: row.result,
+      operand: row.operand?.kind,
+    })),
     [
-      ["a", 0, 0, "version"],
-      ["b", 3, 3, "value"],
-      ["c", 4, 1, "lease"],
-      ["d", 2, 2, "mod"],
-      ["e", 1, 0, "create"],
+      { key: "a", target: 0, result: 0, operand: "version" },
+      { key: "b", target: 3, result: 3, operand: "value" },
+      { key: "c", target: 4, result: 1, operand: "lease" },
+      { key: "d", target: 2, result: 2, operand: "mod" },
+      { key: "e", target: 1, result: 0, operand: "create" },
     ],
   );
   assert.deepEqual(
-    [request.success, request.failure].map((ops) => ops.map(({ kind }) => kind)),
-    [
-      ["put", "range"],
-      ["deleteRange", "txn"],
-    ],
+    request.success.map(({ kind }) => kind),
+    ["put", "range"],
   );
+  assert.deepEqual(
+    request.failure.map(({ kind }) => kind),
+    ["deleteRange", "txn"],
+  );
+
   assert.equal(result.succeeded, true);
   const [first, second] = result.results;
   assert.equal(first?.kind, "put");
@@ -255,6 +287,7 @@ test("member list and status responses are decoded", async () => {
   const list = new FakeChannel(encodeMemberListResponse(writer, responseHeader, { members }));
   assert.deepEqual(await new Client(list).memberList(), { header, members });
   assert.deepEqual([...list.message], [8, 1], "linearizable");
+
   const response = {
     version: "3.5.0",
     leader: 2n ** 63n,
@@ -278,7 +311,9 @@ test("member list and status responses are decoded", async () => {
 test("a malformed response fails the call, and close() closes the channel", async () => {
   const channel = new FakeChannel(Uint8Array.of(0x0a, 0xff));
   const client = new Client(channel);
+
   await assert.rejects(client.get("k"), (error: EtcdError) => error.code === StatusCode.internal);
+
   client.close();
   assert.ok(channel.closed);
 });

@@ -13,6 +13,7 @@ test("endpoints are separated by commas or lines, and an empty list is an error"
   for (const { endpoints } of [directoryFlags(directory), new CredentialFiles(directory)]) {
     assert.equal(endpoints, "a:1,b:2,c:3");
   }
+
   writeFileSync(join(directory, "endpoints"), "\n");
   assert.throws(() => directoryFlags(directory), /endpoints: it lists no client URL/);
   assert.equal(directoryFlags(directory, "d:4").endpoints, "d:4");

@@ -14,10 +14,12 @@ test("common client operations work against a cluster", async (t) => {
   await t.test("a key with a TTL expires, and a failed write leaves no lease", async () => {
     await client.put("session", "1", { ttl: 600 });
     assert.equal(await client.create("session", "2", { ttl: 600 }), undefined);
+
     await assert.rejects(client.put("", "1", { ttl: 600 }));
     await assert.rejects(client.put("k", "1", { ttl: 0 }), /ttl must be a positive/);
     await assert.rejects(client.put("k", "1", { ttl: 1, lease: 1n }), /cannot be combined/);
     assert.equal((await client.leases()).length, 1);
+
     await run.clock.advance("11m");
     assert.equal(await client.get("session"), undefined);
   });
@@ -29,14 +31,18 @@ test("common client operations work against a cluster", async (t) => {
         .map(({ kind, pair }) => (kind === "put" ? pair.text() : "-"))
         .join("");
     assert.equal(await changes(), "");
+
     await space.put("k", "a");
     await space.put("k", "b");
     const { header } = await space.put("other", "");
     await space.delete("k");
     await space.put("other", "");
     assert.equal(await changes(), "ab-");
+
     await space.put("k", "c");
-    assert.deepEqual([await changes(), await changes(1)], ["ab-c", "c"]);
+    assert.equal(await changes(), "ab-c");
+    assert.equal(await changes(1), "c");
+
     await client.compact(header.revision);
     assert.equal(await changes(), "b-c");
   });
@@ -46,7 +52,9 @@ test("common client operations work against a cluster", async (t) => {
       client.withLock("job", () => client.lock("job", { timeoutMs: 50 })),
       { reason: "deadline" },
     );
+
     assert.equal(await client.withLock("job", () => 42), 42);
+
     await assert.rejects(
       client.withLock("job", ({ lease }) => lease.revoke()),
       /lease not found/,
@@ -63,6 +71,7 @@ test("common client operations work against a cluster", async (t) => {
       client.leases(),
       lock,
     ];
+
     for (const result of results) assert.match(JSON.stringify(await result), /"\d+"/);
   });
 
@@ -78,10 +87,12 @@ test("common client operations work against a cluster", async (t) => {
     const real = process;
     t.after(() => Object.assign(globalThis, { process: real }));
     globalThis.process = Object.create(real, { nextTick: { value: () => {} } });
+
     const { dialGrpc } = await import("../../src/client/connection/grpcTransport.ts");
     using grpc = new Client(
       new SocketChannel([memberUrl(`${endpoint}`, { isSecure: false })], dialGrpc),
     );
+
     assert.equal((await grpc.get("k"))?.text(), "v");
   });
 
@@ -89,9 +100,11 @@ test("common client operations work against a cluster", async (t) => {
     await assert.rejects(client.watch("idle", { timeoutMs: 20 }).batches().next(), {
       reason: "deadline",
     });
+
     const stop = new AbortController();
     const batches = client.follow("idle", { timeoutMs: 60_000, signal: stop.signal });
     assert.ok((await batches.next()).value?.isSnapshot);
+
     stop.abort("enough");
     await assert.rejects(batches.next(), { reason: "aborted", cause: "enough" });
   });
@@ -122,6 +135,7 @@ test("common client operations work against a cluster", async (t) => {
       offline.revert("a", { revision: 1, ...wait }),
       run.cluster.leader(wait),
     ];
+
     await Promise.all(calls.map((call) => assert.rejects(call, { reason: "deadline" })));
   });
 });

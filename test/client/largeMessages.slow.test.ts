@@ -40,6 +40,7 @@ async function limitedClient(t: TestContext, bytesMax: number, error: EtcdError)
   });
   const client = new Client(channel);
   t.after(() => client.close());
+
   await client.delete({ prefix: "k/" });
   for (let i = 0; i < keyCount; i++) await client.put(`k/${i}`.padEnd(keyBytes), "");
   return client;
@@ -50,23 +51,31 @@ const tooLarge = errResponseTooLarge(keyCount * keyBytes, 1);
 test("a watch continues with fragments, and yields the revision as one batch", async (t) => {
   const client = await limitedClient(t, 2_200_000, tooLarge);
   const { revision } = (await client.delete({ prefix: "k/" })).header;
+
   const { value } = await client.watch({ prefix: "k/" }, { from: revision }).batches().next();
-  assert.deepEqual([value.revision, value.events.length], [revision, keyCount]);
+  assert.equal(value.revision, revision);
+  assert.equal(value.events.length, keyCount);
 });
 
 test("follow yields a snapshot if even the fragments are too large", async (t) => {
   const client = await limitedClient(t, keyBytes, tooLarge);
   const { revision } = (await client.delete({ prefix: "k/" })).header;
+
   const { value } = await client.follow({ prefix: "k/" }, { from: revision }).next();
-  assert.deepEqual([value?.isSnapshot, value?.revision, value?.events], [true, revision, []]);
+  assert.deepEqual(
+    { isSnapshot: value?.isSnapshot, revision: value?.revision, events: value?.events },
+    { isSnapshot: true, revision, events: [] },
+  );
 });
 
 test("a watch that is always interrupted within one message emits a warning", async (t) => {
   const client = await limitedClient(t, keyBytes, errStreamEnded);
   const { revision } = (await client.delete({ prefix: "k/" })).header;
+
   const watch = client.watch({ prefix: "k/" }, { from: revision });
   const [warning] = await once(process, "warning");
   watch.close();
+
   assert.equal(warning.code, "QUORLET_WATCH_INTERRUPTED");
 });
 
@@ -76,9 +85,11 @@ for (const error of [tooLarge, errStreamEnded]) {
     const errors: Error[] = [];
     await using view = await client.view("k/", { onError: (each) => void errors.push(each) });
     assert.equal(view.size, keyCount);
+
     await client.delete({ prefix: "k/" });
     await view.waitUntil(() => view.size === 0);
     assert.equal(errors.length > 0, error === errStreamEnded);
+
     await client.put("k/later", "");
     await view.waitUntil(() => view.has("later"));
   });

@@ -31,12 +31,14 @@ test("every method rejects its promise for an invalid numeric argument", async (
     ["lease ID", (id) => client.renewLease(id as unknown as bigint)],
     ["lease ID", (id) => client.timeToLive(id as unknown as bigint)],
   ];
+
   for (const [name, call] of rows) {
     const isRejected = (error: Error): boolean =>
       (error instanceof RangeError || error instanceof TypeError) && error.message.includes(name);
     await assert.rejects(call(Number.NaN), isRejected, name);
     await assert.rejects(call("5" as unknown as number), isRejected, name);
   }
+
   for (const value of wrong) {
     if (value === null) continue;
     assert.throws(
@@ -44,5 +46,6 @@ test("every method rejects its promise for an invalid numeric argument", async (
       /bufferBytesMax must be a number/,
     );
   }
+
   client.close();
 });

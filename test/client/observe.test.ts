@@ -41,6 +41,7 @@ test("subscribers of quorlet.call receive each call in the caller's async contex
     const { operation, error } = call;
     received.push(`${stage} ${operation}${error instanceof CallError ? ` ${error.reason}` : ""}`);
   };
+
   const request = new AsyncLocalStorage<unknown>();
   const channel = tracingChannel("quorlet.call");
   const listeners = {
@@ -53,6 +54,7 @@ test("subscribers of quorlet.call receive each call in the caller's async contex
   channel.start.bindStore(request, (call) => (call as ObservedCall).path);
   channel.subscribe(listeners);
   const client = new Client(halfBroken());
+
   try {
     await client.put("a", "1");
     const isOurs = ({ stack }: Error): boolean => stack?.includes("observe.test") === true;
@@ -62,6 +64,7 @@ test("subscribers of quorlet.call receive each call in the caller's async contex
     channel.start.unbindStore(request);
   }
   await client.put("c", "3");
+
   assert.deepEqual(received, [
     'start put "a"',
     'end put "a"',
@@ -91,8 +94,10 @@ test("a tracer records a span for each call, including its error", async () => {
     },
   };
   const client = new Client(halfBroken(tracer));
+
   await client.put("a", "1");
   await assert.rejects(client.put("b", "2"), CallError);
+
   assert.deepEqual(reported, [
     'quorlet put 2 put "a"',
     "end",

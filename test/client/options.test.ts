@@ -35,6 +35,7 @@ async function subjectsOf(client: Client, tx: Transaction): Promise<readonly Sub
   const deletion = "dryRun limit maxModRevision";
   const plain: Row = [[]];
   const write: Row = [[], "dryRun"];
+
   return [
     {
       target: client,
@@ -191,6 +192,7 @@ test("every method warns about an unknown option, and rejects one that is unsafe
   t.mock.method(process, "emitWarning", (message: string) => warnings.push(message));
   const unset = Object.fromEntries(Object.keys(values).map((option) => [option, undefined]));
   let rows = 0;
+
   const check = async (tx: Transaction): Promise<void> => {
     for (const { target, methods, withoutOptions } of await subjectsOf(client, tx)) {
       const listed = [...Object.keys(methods), ...wordsOf(withoutOptions)];
@@ -198,6 +200,7 @@ test("every method warns about an unknown option, and rejects one that is unsafe
         methodsOf(target).filter((name) => !listed.includes(name)),
         [],
       );
+
       for (const [name, [args, rejected]] of Object.entries(methods)) {
         const method = `${target.constructor.name}.${name}`;
         const unknown = `unknown${++rows}`;
@@ -211,6 +214,7 @@ test("every method warns about an unknown option, and rejects one that is unsafe
           if (/^TypeError: .*(unknown|no) option/.test(error)) refused.push(option);
         }
         assert.deepEqual(refused.sort(), wordsOf(rejected).sort(), method);
+
         const shared = {
           ...unset,
           dryRun: false,
@@ -221,8 +225,10 @@ test("every method warns about an unknown option, and rejects one that is unsafe
         assert.doesNotMatch(await call(target, name, args, shared), /(unknown|no) option/, method);
       }
     }
+
     throw new EtcdError(0, "checked");
   };
+
   await assert.rejects(client.transaction(check, { timeoutMs: 600_000 }), /checked/);
 });
 
@@ -231,11 +237,13 @@ test("options that are shared with other calls do not prevent a correct write", 
   t.mock.method(process, "emitWarning", () => {});
   const isNew = compare("k").version("=", 0);
   const shared = { if: isNew, limit: 10, previous: true, timeoutMs: 60_000 };
+
   await client
     .txn()
     .if(isNew)
     .then(op.put("k", "v", shared))
     .commit(shared);
+
   const page = { limit: 10, timeoutMs: 60_000 };
   assert.equal((await client.delete("k", page)).deleted, 1);
 });
@@ -244,12 +252,14 @@ test("the options of getAll do not make pages and scan skip or repeat keys", asy
   const seed = Object.fromEntries(Array.from({ length: 120 }, (_, i) => [`k${100 + i}`, `${-i}`]));
   const { client } = await keySpace(t, { seed });
   t.mock.method(process, "emitWarning", () => {});
+
   const count = async (items: AsyncIterable<unknown>): Promise<number> => {
     let total = 0;
     for await (const _ of items) total++;
     return total;
   };
   const range = { prefix: "k" };
+
   const sortings: object[] = [{ order: "descend" }, { sortBy: "value" }];
   for (const sorting of sortings) {
     assert.equal(await count(client.pages(range, sorting)), 1);
@@ -259,6 +269,7 @@ test("the options of getAll do not make pages and scan skip or repeat keys", asy
     );
     await assert.rejects(count(client.scan(range, sorting)), /use getAll to sort/);
   }
+
   const harmless: object = { sortBy: "key", order: "ascend", limit: 5 };
   assert.equal(await count(client.scan(range, harmless)), 120);
 });

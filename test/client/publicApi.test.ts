@@ -43,6 +43,7 @@ const types: readonly [type: string, file: string, instance?: string][] = [
   ["TestCluster", "cluster/testing/testCluster", "run"],
   ["Fault", "cluster/testing/namedFaults"],
 ];
+
 const method = /(\/\*\*(?:(?!\*\/).)*\*\/)?\n {2}(?:private |static |async |\*)*(get )?(\w+)[(<]/gs;
 
 test("every public method is in the reference, and those of Client and Cluster have examples", async () => {
@@ -58,6 +59,7 @@ test("every public method is in the reference, and those of Client and Cluster h
     ...Object.keys(op).map((name) => `op.${name}`),
     ...[...publicOptions, ...testingNames].map((name) => `\`${name}`),
   ];
+
   for (const [type, file, instance = type] of types) {
     const body = new RegExp(`^export (class|abstract class|interface) ${type}[ <].*?^}`, "ms").exec(
       read(`${file}.ts`),
@@ -72,6 +74,7 @@ test("every public method is in the reference, and those of Client and Cluster h
       if (!getter && /Client$|^Cluster$/.test(type)) assert.match(comment, /@example/, name);
     }
   }
+
   assert.deepEqual(
     expected.filter((name) => !new RegExp(`${name.replace(".", "\\.")}\\b`, "i").test(reference)),
     [],
@@ -81,13 +84,14 @@ test("every public method is in the reference, and those of Client and Cluster h
 test("the names of release 0.2.0 are aliases of the current ones", async (t) => {
   assert.equal(Pair, KeyValue);
   const { floor, compactRevision } = new CompactedError(7);
-  assert.deepEqual([floor, compactRevision], [7, 7]);
+  assert.deepEqual({ floor, compactRevision }, { floor: 7, compactRevision: 7 });
 
   const notices: MemberNotice[] = [];
   const run = await testCluster(t, { onMember: (notice) => notices.push(notice) });
   const client = run.client();
   const { value: batch } = await client.follow("k").next();
-  assert.deepEqual([batch?.isWhole, batch?.isSnapshot], [true, true]);
+  assert.equal(batch?.isWhole, true);
+  assert.equal(batch?.isSnapshot, true);
 
   const { faults } = run.cluster;
   const lease = await client.lease({ ttl: 60 });
@@ -96,9 +100,11 @@ test("the names of release 0.2.0 are aliases of the current ones", async (t) => 
     t.mock.method(faults, "heal"),
     t.mock.method(lease, "stopKeepAlive"),
   ];
+
   faults.cut("m1", "m2", "oneWay");
   faults.mend();
   lease.letGo();
+
   assert.deepEqual(
     spies.map(({ mock }) => mock.calls[0]?.arguments),
     [["m1", "m2", "oneWay"], [], []],
@@ -107,6 +113,7 @@ test("the names of release 0.2.0 are aliases of the current ones", async (t) => 
   const events: ConnectionEvent[] = [];
   client.on("connection", (event) => events.push(event));
   await (await run.harm("allDie")).mend();
+
   assert.equal(typeof events[0]?.reason, "string");
   assert.equal(events[0]?.why, events[0]?.reason);
   assert.ok(notices[0]?.reason);

@@ -18,6 +18,7 @@ import { turnsUntil } from "../support/turns.ts";
 
 let cluster: Cluster;
 let client: Client;
+
 before(async () => {
   cluster = await Cluster.start({ members: 1 });
   client = cluster.client();
@@ -72,14 +73,18 @@ test("a leader loop reports a loss at once, and survives an unfamiliar abort err
     throw new Error("canceled");
   };
   const onError = ({ message }: Error): void => void errors.push(message);
+
   const loop = client.election("loss").lead("", run, { onError });
   await turnsUntil(() => loop.isLeader, "the first term");
+
   await client.delete({ prefix: "loss/" });
   await turnsUntil(() => errors.length > 0, "the report");
+
   finish.abort();
   await turnsUntil(() => terms === 2, "the second term");
   await loop.close();
   await loop.done;
+
   assert.match(errors.join(), /^key "loss\/\w+" was deleted,canceled,canceled$/);
 });
 
@@ -90,9 +95,16 @@ test("leaders, locks and registrations consult the clock before any timer runs",
   const lock = await own.lock("clock-lock", options);
   const registration = await own.register("clock-key", "", options);
   await turnsUntil(() => loop.isLeader, "the first term");
+
   mockClock(t)(3_600_000);
-  const states = [loop.isLeader, !lock.lost.aborted, registration.isRegistered];
-  assert.deepEqual(states, [false, false, false]);
+  assert.deepEqual(
+    {
+      isLeader: loop.isLeader,
+      isLockHeld: !lock.lost.aborted,
+      isRegistered: registration.isRegistered,
+    },
+    { isLeader: false, isLockHeld: false, isRegistered: false },
+  );
 });
 
 test("pages adapt to the limit of responses and to a slow link", async (t) => {
@@ -101,6 +113,7 @@ test("pages adapt to the limit of responses and to a slow link", async (t) => {
     .then(...Array.from({ length: 120 }, (_, i) => op.put(`pages/${i}`, new Uint8Array(10_000))))
     .commit();
   const advance = mockClock(t);
+
   async function sizesWith(onPage: (size: number) => void, options: PageOptions = {}) {
     const getAll: KeyStore["getAll"] = async (range, request) => {
       const page = await client.getAll(range, request);
@@ -117,17 +130,20 @@ test("pages adapt to the limit of responses and to a slow link", async (t) => {
     );
     return sizes;
   }
+
   const limited = (size: number): void => {
     if (size > 50) throw errResponseTooLarge(size, 50);
   };
   assert.equal((await sizesWith(limited))[0], 10);
   assert.deepEqual(await sizesWith(limited, { size: 50 }), [50, 50, 20]);
+
   let timeouts = 0;
   const slow = (size: number): void => {
     advance(size * 1_000);
     if (size > 30 && ++timeouts) throw deadlineExceeded();
   };
-  assert.deepEqual([Math.max(...(await sizesWith(slow))), timeouts], [10, 1]);
+  const largestPage = Math.max(...(await sizesWith(slow)));
+  assert.deepEqual({ largestPage, timeouts }, { largestPage: 10, timeouts: 1 });
 });
 
 test("a view is disconnected and reports errors while its reload fails", async () => {
@@ -137,15 +153,21 @@ test("a view is disconnected and reports errors while its reload fails", async (
   );
   const errors: Error[] = [];
   await using view = await own.view("reload/", { onError: (error) => errors.push(error) });
+
   readsLeft = 0;
   own.interrupt();
   await turnsUntil(() => !view.isConnected, "the first outage");
+
   await client.put("reload/a", "1");
   await client.compact((await client.put("other", "")).header.revision);
   // The view learns of the compaction, and then cannot read its keys.
   readsLeft = 1;
   await turnsUntil(() => readsLeft < -1, "the reload fails");
-  assert.deepEqual([view.isConnected, errors.length > 0], [false, true]);
+  assert.deepEqual(
+    { isConnected: view.isConnected, hasErrors: errors.length > 0 },
+    { isConnected: false, hasErrors: true },
+  );
+
   readsLeft = Infinity;
   assert.equal(await view.waitUntil(() => view.get("a")), "1");
 });
@@ -153,17 +175,23 @@ test("a view is disconnected and reports errors while its reload fails", async (
 test("a view has key order and revisions, and waits for a condition", async () => {
   await using view = await client.view("order/", { codec: json<number>() });
   const sawTwo = view.waitUntil(({ size }) => size === 2);
+
   // In UTF-16, the last two keys have the opposite order.
   const keys = ["a", "b", "\uffff", "😀"];
   for (const key of keys.toReversed()) await client.put(`order/${key}`, "1");
   const { revision } = (await client.put("order/a", "1")).header;
   await view.waitFor((await client.put("order/a", "invalid")).header.revision);
-  assert.deepEqual([[...view.keys()], await sawTwo], [keys, true]);
-  assert.deepEqual([view.revisionOf("a"), view.revisionOf("absent")], [revision, undefined]);
+
+  assert.deepEqual([...view.keys()], keys);
+  assert.equal(await sawTwo, true);
+  assert.equal(view.revisionOf("a"), revision);
+  assert.equal(view.revisionOf("absent"), undefined);
+
   await assert.rejects(
     view.waitUntil(async () => false),
     /must be synchronous/,
   );
+
   const failing = view.waitUntil(() => view.has("c") && assert.fail("from the condition"));
   await Promise.all([assert.rejects(failing, /from the condition/), client.put("order/c", "1")]);
   assert.ok(view.isConnected);
@@ -185,26 +213,28 @@ test("a response from a proxy is a temporary error that names the HTTP status", 
     stream.on("error", () => {}).respond(headers, { endStream: true });
   });
   const proxied = await connectTo(t, http2);
-  const responses: [OutgoingHttpHeaders, string, maybeApplied: boolean][] = [
-    [{ ":status": 404 }, "404", false],
-    [{ ":status": 403 }, "403", false],
-    [{ ":status": 408 }, "408", true],
-    [{ ":status": 500 }, "500", true],
-    [{ "content-type": "text/html" }, "200 with text/html", true],
-    [{ "grpc-status": 12 }, "200 with gRPC status 12", true],
+  const responses: { response: OutgoingHttpHeaders; status: string; maybeApplied: boolean }[] = [
+    { response: { ":status": 404 }, status: "404", maybeApplied: false },
+    { response: { ":status": 403 }, status: "403", maybeApplied: false },
+    { response: { ":status": 408 }, status: "408", maybeApplied: true },
+    { response: { ":status": 500 }, status: "500", maybeApplied: true },
+    { response: { "content-type": "text/html" }, status: "200 with text/html", maybeApplied: true },
+    { response: { "grpc-status": 12 }, status: "200 with gRPC status 12", maybeApplied: true },
   ];
-  for (const [response, status, maybeApplied] of responses) {
+
+  for (const { response, status, maybeApplied } of responses) {
     headers = response;
     const error = await proxied.put("k", "").catch((error: unknown) => error);
     assert.ok(error instanceof CallError && !isPermanent(error));
-    assert.deepEqual(
-      [error.message, error.reason, error.maybeApplied],
-      [`HTTP status ${status}`, "unavailable", maybeApplied],
-    );
+    assert.equal(error.message, `HTTP status ${status}`);
+    assert.equal(error.reason, "unavailable");
+    assert.equal(error.maybeApplied, maybeApplied);
   }
+
   // A missing route for one of Quorlet's own services is not waited for.
   headers = { ":status": 404 };
   assert.equal(await proxied.historyId({ retryForMs: 3_600_000 }), undefined);
+
   const http1 = createHttp1Server((_, response) => response.writeHead(404).end());
   await assert.rejects((await connectTo(t, http1)).get("k"), /HTTP status 404 from a server/);
 });
@@ -215,6 +245,7 @@ test("keep-alives continue after their stream was rejected", async () => {
   using own = clientWith((path) =>
     path.endsWith("KeepAlive") && ++opens === 1 ? noRoute : undefined,
   );
+
   // The first keep-alive of an adopted lease is sent at once.
   await own.keepLease((await client.lease({ ttl: 3_600 })).id);
   await turnsUntil(() => opens === 2, "the stream is opened again");
@@ -227,11 +258,17 @@ test("many helpers share one listener of a signal, and one report of an outage",
   const stop = new AbortController();
   let reports = 0;
   const options = { signal: stop.signal, onError: () => reports++ };
+
   const loops = Array.from({ length: 50 }, () => own.election("many").lead("", () => {}, options));
   await turnsUntil(() => failures > 150, "each helper has retried");
-  assert.deepEqual([getEventListeners(stop.signal, "abort").length, reports], [1, 1]);
+  assert.deepEqual(
+    { listeners: getEventListeners(stop.signal, "abort").length, reports },
+    { listeners: 1, reports: 1 },
+  );
+
   t.mock.method(realTime, "nowMs", () => 10_000);
   await turnsUntil(() => reports === 2, "the report is repeated");
+
   stop.abort();
   await Promise.all(loops.map(({ done }) => done));
   assert.deepEqual(getEventListeners(stop.signal, "abort"), []);
@@ -245,10 +282,12 @@ test("helpers that close in turn wait for an outage only once", async (t) => {
     timeouts.push(timeoutMs);
     return Promise.reject(deadlineExceeded());
   };
+
   await assert.rejects(cleanup.run(timeOut));
   await assert.rejects(cleanup.run(timeOut));
   t.mock.method(realTime, "nowMs", () => 5_000);
   await assert.rejects(cleanup.run(timeOut));
+
   assert.deepEqual(timeouts, [5_000, 250, 5_000]);
 });
 

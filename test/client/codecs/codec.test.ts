@@ -18,15 +18,24 @@ const stored = (value: Bytes): KeyValue =>
   });
 
 test("a schema transform is applied only once", () => {
-  const rows: readonly [z.ZodType, unknown, unknown][] = [
-    [z.number().transform((seconds) => seconds * 1000), 5, 5000],
-    [z.string().transform((text) => text.split(",")), "a,b", ["a", "b"]],
-    [z.string().transform((text) => BigInt(text)), "7", 7n],
-    [z.coerce.date(), new Date(5), new Date(5)],
-    [z.looseObject({}).transform((all) => new Set(Object.keys(all))), { a: 1 }, new Set(["a"])],
-    [z.custom<number[]>().transform((list) => list.reverse()), [1, 2], [2, 1]],
+  const rows: readonly { schema: z.ZodType; input: unknown; output: unknown }[] = [
+    { schema: z.number().transform((seconds) => seconds * 1000), input: 5, output: 5000 },
+    { schema: z.string().transform((text) => text.split(",")), input: "a,b", output: ["a", "b"] },
+    { schema: z.string().transform((text) => BigInt(text)), input: "7", output: 7n },
+    { schema: z.coerce.date(), input: new Date(5), output: new Date(5) },
+    {
+      schema: z.looseObject({}).transform((all) => new Set(Object.keys(all))),
+      input: { a: 1 },
+      output: new Set(["a"]),
+    },
+    {
+      schema: z.custom<number[]>().transform((list) => list.reverse()),
+      input: [1, 2],
+      output: [2, 1],
+    },
   ];
-  for (const [schema, input, output] of rows) {
+
+  for (const { schema, input, output } of rows) {
     const codec = json(schema);
     assert.deepEqual(stored(codec.encode(input)).as(codec), output);
   }
@@ -54,9 +63,11 @@ test("a field whose contents JSON would lose is rejected", () => {
         /^TypeError: .*received \w+ in the field "field"/,
       );
     }
+
     const kept = { a: null, b: {}, c: undefined, d: new Date(0) };
     assert.equal(codec.encode(kept), JSON.stringify(kept));
   }
+
   const limit = json(z.any().transform((value) => value ?? 1 / 0));
   assert.equal(limit.encode(1 / 0), "null");
 });
@@ -67,12 +78,15 @@ test("a field that the schema derives again is accepted, but not a lost one besi
     derived: [new Set(flag.users), new RegExp(flag.users.join("|")), Number.NaN],
     generated: [Math.random(), new URL("http://a"), () => {}],
   }));
+
   for (const codec of [json(schema), json(schema, (flag) => flag)]) {
     const flag = { ...stored('{"users":["ann"]}').as(codec), users: ["ann", "bob"] };
     assert.deepEqual(stored(codec.encode(flag)).as(codec).derived[0], new Set(flag.users));
+
     const damaged = { ...flag, other: new Set([1]) };
     assert.throws(() => codec.encode(damaged), /Set in the field "other"/);
   }
+
   for (const move of [
     (set: Set<number>) => ({ set }),
     (set: Set<number>) => Array.from(set, (n) => n + 1),
@@ -97,8 +111,10 @@ test("only the first write of a converted field causes a warning", (t) => {
   const fields = z.object({ tags, delay: z.number().transform((seconds) => seconds * 1000) });
   const codec = json(fields.transform((show) => ({ count: show.tags.length, ...show })));
   const show = stored('{"tags":"a,b","delay":5}').as(codec);
+
   for (const delay of [5, 6]) codec.encode({ ...show, tags: "a", delay });
   assert.equal(mock.callCount(), 0);
+
   for (const tags of ["a", "b"]) assert.match(`${codec.encode({ ...show, tags })}`, /:5000/);
   assert.equal(mock.callCount(), 1);
   assert.match(`${mock.calls[0]?.arguments[0]}`, /^value\.delay .*json\(schema, schema\.encode\)/);
@@ -108,12 +124,15 @@ test("with the inverse conversion, a codec writes the type that it reads", () =>
   const at = z.codec(z.number(), z.date(), { decode: (ms) => new Date(ms), encode: Number });
   const schema = z.object({ at });
   const codec = json(schema, schema.encode);
+
   assert.equal(codec.encode(stored('{"at":5}').as(codec)), '{"at":5}');
   // @ts-expect-error This is the schema's input.
   assert.throws(() => codec.encode({ at: 5 }));
+
   assert.equal(json(z.coerce.date(), Number).encode(new Date(5)), "5");
   assert.throws(() => json(z.int(), (n) => n / 2).encode(1), /would not match the schema/);
   assert.throws(() => json(z.unknown(), async () => 1).encode(1), /asynchronous/);
+
   assert.throws(() => json(schema, {} as never), /inverse must be a function/);
   assert.equal([schema].map(json)[0]?.encode({ at: 5 } as never), '{"at":5}');
 });

@@ -36,11 +36,13 @@ test("a delayed response extends the lease from its own request, not from a retr
     close() {},
   });
   const lease = await keeper.grant({ ttl: 9 });
+
   // The first keep-alive is sent at 3 s and repeated every second. Only that one succeeds.
   advanceTo(8_000);
   readers[0]?.onMessage(response);
   advanceTo(11_900);
   assert.equal(lease.lost.aborted, false);
+
   advanceTo(12_000);
   assert.equal(lease.lost.aborted, true);
 });
@@ -67,6 +69,7 @@ test("a lease that may not be renewed does not end the other leases", async (t) 
     close() {},
   });
   const leases = await Promise.all([1, 2, 3, 4].map(() => keeper.grant({ ttl: 9 })));
+
   for (let nowMs = 100; nowMs <= 30_000; nowMs += 100) {
     advanceTo(nowMs);
     // Lease 2 loses its permission for good, and lease 3 for a short time.
@@ -80,6 +83,7 @@ test("a lease that may not be renewed does not end the other leases", async (t) 
       }
     }
   }
+
   assert.deepEqual(
     leases.map(({ lost }) => lost.aborted),
     [false, true, false, false],

@@ -9,6 +9,7 @@ import { retryTransient, turnsUntil } from "../../support/turns.ts";
 const ttl = 3_600;
 let cluster: Cluster;
 let other: Client;
+
 before(async () => {
   cluster = await Cluster.start({ members: 1 });
   other = cluster.client();
@@ -23,6 +24,7 @@ function faultyClient(beforeRequest?: () => Promise<unknown>) {
   const faults: Fault[] = [];
   const delayed: (() => void)[] = [];
   let pending = 0;
+
   async function unary(path: string, message: Uint8Array, options?: CallOptions) {
     const fault = path.includes(".KV/") ? faults.shift() : undefined;
     const copy = Uint8Array.from(message);
@@ -34,6 +36,7 @@ function faultyClient(beforeRequest?: () => Promise<unknown>) {
     if (fault === "loseResponse") throw errTimeoutConnectionLost;
     return response;
   }
+
   const channel: Channel = {
     closed: false,
     unary,
@@ -41,6 +44,7 @@ function faultyClient(beforeRequest?: () => Promise<unknown>) {
     close: () => inner.close(),
   };
   const client = new Client(channel);
+
   /** Also waits for the requests that follow from the responses. */
   async function deliver(): Promise<void> {
     for (const send of delayed.splice(0)) send();
@@ -53,6 +57,7 @@ function faultyClient(beforeRequest?: () => Promise<unknown>) {
 
 const countOf = async (name: string): Promise<number> =>
   (await other.getAll({ prefix: `${name}/` })).count;
+
 const untilCount = (name: string, count: number): Promise<void> =>
   retryTransient(async () => assert.equal(await countOf(name), count), `${count} keys`);
 
@@ -61,6 +66,7 @@ const kinds = {
   campaign: (client: Client, name: string, options: LockOptions) =>
     client.election(name).campaign("me", options),
 };
+
 const laterCallers = {
   "the same client": async (client: Client, lease: Lease) => ({ client, lease }),
   "another process": async (_: Client, { id }: Lease) => ({
@@ -82,14 +88,17 @@ for (const [kind, acquire] of Object.entries(kinds)) {
       await untilCount(name, 2);
       await link.client.get("x");
       await link.deliver();
+
       link.faults.push("delay");
       stop.abort();
       await link.untilDelayed();
       await first.unlock();
+
       const later = await callerOf(link.client, lease);
       await using holder = await acquire(later.client, name, { lease: later.lease });
       await link.deliver();
       await aborted;
+
       assert.ok((await other.txn().if(holder.held).commit()).succeeded);
     });
 
@@ -99,10 +108,12 @@ for (const [kind, acquire] of Object.entries(kinds)) {
       const first = await link.client.lock(name, { lease });
       link.faults.push("delay");
       await assert.rejects(first.unlock({ timeoutMs: 1 }), { reason: "deadline" });
+
       const later = await callerOf(link.client, lease);
       await using holder = await acquire(later.client, name, { lease: later.lease });
       await link.deliver();
       await first.unlock();
+
       assert.ok((await other.txn().if(holder.held).commit()).succeeded);
     });
 
@@ -110,14 +121,17 @@ for (const [kind, acquire] of Object.entries(kinds)) {
       using link = faultyClient();
       const lease = await link.client.lease({ ttl });
       const stop = new AbortController();
+
       link.faults.push("loseRequest", "delay");
       const aborted = assert.rejects(acquire(link.client, name, { lease, signal: stop.signal }));
       stop.abort();
       await link.untilDelayed();
+
       const later = await callerOf(link.client, lease);
       await using holder = await acquire(later.client, name, { lease: later.lease });
       await link.deliver();
       await aborted;
+
       assert.ok((await other.txn().if(holder.held).commit()).succeeded);
     });
 
@@ -126,11 +140,13 @@ for (const [kind, acquire] of Object.entries(kinds)) {
       const lease = await link.client.lease({ ttl });
       const earlier = await callerOf(link.client, lease);
       await using holder = await acquire(earlier.client, name, { lease: earlier.lease });
+
       const stop = new AbortController();
       const aborted = acquire(link.client, name, { lease, signal: stop.signal });
       stop.abort();
       await assert.rejects(aborted, { reason: "aborted" });
       await link.deliver();
+
       assert.ok((await other.txn().if(holder.held).commit()).succeeded);
     });
   }
@@ -147,6 +163,7 @@ for (const [kind, acquire] of Object.entries(kinds)) {
           leaseKind === "a given lease" ? { lease: await other.lease({ ttl }) } : { ttl };
         const aborted = assert.rejects(acquire(other, name, { ...given, signal: stop.signal }));
         await untilCount(name, 2);
+
         const { pairs } = await other.getAll({ prefix: `${name}/` });
         const { key, lease, value } =
           pairs.find((pair) => pair.lease !== holder.lease.id) ?? assert.fail();
@@ -155,6 +172,7 @@ for (const [kind, acquire] of Object.entries(kinds)) {
           write === "with the same value" ? value : "host",
           write === "without the lease" ? {} : { lease },
         );
+
         stop.abort();
         await aborted;
         await untilCount(name, 1);
@@ -167,9 +185,11 @@ for (const [kind, acquire] of Object.entries(kinds)) {
     const lease = await other.lease({ ttl });
     const holder = await other.lock(name, { lease });
     using link = faultyClient(() => other.put(holder.key, "progress", { lease: lease.id }));
+
     const repeated = await acquire(link.client, name, {
       lease: await link.client.keepLease(lease.id),
     });
+
     assert.equal(repeated.revision, holder.revision);
   });
 }
@@ -190,7 +210,9 @@ for (const [kind, acquire] of Object.entries({ ...kinds, tryLock })) {
       await first.unlock();
     });
     const lease = await link.client.lease({ ttl });
+
     const holder = await acquire(link.client, name, { lease });
+
     const pair = (await other.get(holder.key)) ?? assert.fail();
     assert.ok(claimRevision > 0 && pair.modRevision > claimRevision, "the deletion has no effect");
     assert.deepEqual([Buffer.from(pair.value).toString(), pair.lease], ["host", lease.id]);
@@ -211,22 +233,19 @@ for (const value of ["the same value", "another value"]) {
       other.election(value).campaign("the same value", { lease, signal: stop.signal }),
     );
     await untilCount(value, 2);
+
     const adopted = await link.client.keepLease(lease.id);
     const repeated = link.client.election(value).campaign(value, { lease: adopted });
     const key = `${value}/${lease.id.toString(16)}`;
     await retryTransient(async () => assert.equal((await other.get(key))?.version, 2), "a write");
+
     stop.abort();
     await aborted;
     assert.equal(await countOf(value), 1);
+
     await holder.unlock();
-    assert.ok(
-      (
-        await other
-          .txn()
-          .if((await repeated).held)
-          .commit()
-      ).succeeded,
-    );
+    const { held } = await repeated;
+    assert.ok((await other.txn().if(held).commit()).succeeded);
   });
 }
 
@@ -235,10 +254,12 @@ test("an aborted call deletes its key although the response was lost", async () 
   const lease = await link.client.lease({ ttl });
   // The lock of the same name in another namespace has another key.
   await link.client.namespace("other/").lock("lost", { lease });
+
   const stop = new AbortController();
   link.faults.push("loseResponse");
   const aborted = link.client.lock("lost", { lease, signal: stop.signal });
   stop.abort();
+
   await assert.rejects(aborted, { reason: "aborted" });
   await untilCount("lost", 0);
 });
@@ -246,10 +267,12 @@ test("an aborted call deletes its key although the response was lost", async () 
 test("a release deletes a key whose last change the holder has not seen", async () => {
   const lease = await other.lease({ ttl });
   const leadership = await other.election("changed").campaign("a", { lease });
+
   // This also stops the holder's watch.
   lease.stopKeepAlive();
   await other.put(leadership.key, "b", { lease: lease.id });
   await leadership.resign();
+
   assert.equal(await countOf("changed"), 0);
 });
 

@@ -7,6 +7,7 @@ import { withEachServer } from "../../support/servers/clientServers.ts";
 
 /** Long enough that no keep-alive can reveal a loss during a test. */
 const ttl = 3_600;
+
 const untilAborted = async (signal: AbortSignal): Promise<unknown> =>
   signal.aborted || once(signal, "abort");
 
@@ -21,6 +22,7 @@ withEachServer(({ client, server }) => {
     "another client revokes the lease": ({ lease }) => client().revokeLease(lease.id),
     "the holder revokes the lease": ({ lease }) => lease.revoke(),
   };
+
   for (const [name, cause] of Object.entries(losses)) {
     test(`the lost signal aborts when ${name}`, async () => {
       const own = server().newClient();
@@ -31,6 +33,7 @@ withEachServer(({ client, server }) => {
       ]) {
         await using holder = (await acquire()) ?? assert.fail("the lock was not released");
         assert.equal(holder.lost.aborted, false);
+
         await cause(holder);
         await untilAborted(holder.lost);
       }
@@ -41,9 +44,11 @@ withEachServer(({ client, server }) => {
     const leadership = await client().election("calm").campaign("a", { ttl });
     const watch = client().watch(leadership.key, { filters: ["noPut"] });
     await watch.ready();
+
     await leadership.proclaim("b");
     await leadership.resign();
     for await (const _ of watch) break;
+
     assert.equal(leadership.lost.aborted, false);
   });
 
@@ -52,10 +57,12 @@ withEachServer(({ client, server }) => {
     await using lease = await scoped.lease({ ttl });
     await scoped.lock("job", { lease });
     const first = (await scoped.tryLock("job", { lease })) ?? assert.fail("not reentrant");
+
     await scoped.delete(first.key);
     await untilAborted(first.lost);
     await using second = await scoped.lock("job", { lease });
     await first.unlock();
+
     assert.ok((await scoped.txn().if(second.held).commit()).succeeded);
     assert.equal(lease.lost.aborted, false);
   });

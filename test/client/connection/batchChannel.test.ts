@@ -29,7 +29,9 @@ import {
 test("calls made in one event loop turn share a batch, and each gets its own response", async (t) => {
   const { client, members } = world(t, [echo]);
   const names = Array.from({ length: 500 }, (_, i) => `call ${i}`);
+
   const responses = await Promise.all(names.map((name) => client.unary(put, bytes(name))));
+
   assert.deepEqual(responses.map(text), names);
   assert.deepEqual(members[0]?.requests, names);
   // One for the greeting, one for the responses of the turn.
@@ -38,19 +40,23 @@ test("calls made in one event loop turn share a batch, and each gets its own res
 
 test("a request buffer may be reused after the call, and may be very large or empty", async (t) => {
   const { client } = world(t, [echo]);
+
   const shared = Buffer.from("one");
   const one = client.unary(put, shared);
   shared.write("two");
   const two = client.unary(put, shared);
   const huge = new Uint8Array(5_000_000).fill(7);
-  const [a, b, c, d] = await Promise.all([
+  const [toOne, toTwo, toHuge, toEmpty] = await Promise.all([
     one,
     two,
     client.unary(put, huge),
     client.unary(put, new Uint8Array()),
   ]);
-  assert.deepEqual([text(a), text(b), d.length], ["one", "two", 0]);
-  assert.equal(Buffer.compare(c, huge), 0);
+
+  assert.equal(text(toOne), "one");
+  assert.equal(text(toTwo), "two");
+  assert.equal(toEmpty.length, 0);
+  assert.equal(Buffer.compare(toHuge, huge), 0);
 });
 
 test("a large response is sent in chunks, does not block others, and stops when cancelled", async (t) => {
@@ -66,21 +72,26 @@ test("a large response is sent in chunks, does not block others, and stops when 
     order.push(what);
     return response;
   };
+
   const two = [send("long"), send("long")];
   const few = send("few");
+
   for (const response of await Promise.all(two)) {
     assert.equal(Buffer.compare(response, Buffer.concat(parts)), 0);
   }
   await few;
   assert.deepEqual(order, ["few", "long", "long"]);
+
   const [member] = members;
   assert.ok(member);
   const whole = member.flushes;
   assert.ok(whole >= 2 * parts.length, `${whole} flushes`);
+
   const ending = new AbortController();
   const given = send("long", ending.signal);
   await turnsUntil(() => member.flushes > whole + 3, "some parts are sent");
   ending.abort();
+
   await assert.rejects(given);
   await send("after");
   assert.ok(member.flushes < whole + parts.length, `${member.flushes - whole} flushes`);
@@ -89,6 +100,7 @@ test("a large response is sent in chunks, does not block others, and stops when 
 test("errors keep their code and message, and unknown methods fail as in gRPC", async (t) => {
   const { client } = world(t, [(call) => call.fail(errNoLeader)]);
   await assert.rejects(client.unary(put, bytes("x")), errNoLeader);
+
   const rows = [
     {
       path: "/etcdserverpb.KV/Nothing",
@@ -108,9 +120,11 @@ test("a request sent before a member is ready completes once it is ready", async
   t.after(() => member.server.close());
   t.after(() => client.close());
   attach(client, first, member);
+
   const early = client.unary(put, bytes("early"));
   await new Promise(setImmediate);
   assert.equal(member.requests.length, 0);
+
   member.serve();
   assert.equal(text(await early), "early");
 });
@@ -118,8 +132,10 @@ test("a request sent before a member is ready completes once it is ready", async
 test("the leader is preferred as soon as it is known", async (t) => {
   const { client, members } = world(t, [echo, echo]);
   await client.unary(put, bytes("anyone"));
+
   members[0]?.server.notifyLeader(second, Term(1));
   await turnsUntil(() => client.leader === second, "the leader is heard of");
+
   await client.unary(put, bytes("leader"));
   assert.deepEqual(members[1]?.requests, ["leader"]);
 });
@@ -133,18 +149,23 @@ test("when a member crashes, reads are retried elsewhere and writes fail with an
     failsWith(StatusCode.unavailable, /possibly due to connection lost/),
   );
   await turnsUntil(() => members[0]?.requests.length === 2, "the member has both");
+
   members[0]?.port?.close();
+
   assert.equal(text(await read), "read");
   await rejected;
   assert.deepEqual(members[1]?.requests, ["read"], "the write was not repeated");
+
   assert.equal(text(await client.unary(put, bytes("next"))), "next");
 });
 
 test("a member without a leader is tried last, and its reads are retried on the others", async (t) => {
   const leaderless: UnaryMethod = (call) => call.fail(errNoLeader);
   const { client, members } = world(t, [leaderless, echo]);
+
   assert.equal(text(await client.unary(range, bytes("read"))), "read");
   assert.deepEqual(members[0]?.requests, ["read"]);
+
   assert.equal(text(await client.unary(put, bytes("write"))), "write");
   assert.deepEqual(members[0]?.requests, ["read"], "the write went to the other one at once");
 });
@@ -152,10 +173,12 @@ test("a member without a leader is tried last, and its reads are retried on the 
 test("if no member has a leader, a read fails after a few attempts", async (t) => {
   const leaderless: UnaryMethod = (call) => call.fail(errNoLeader);
   const { client, members } = world(t, [leaderless, leaderless], { attemptsMax: 3 });
+
   await assert.rejects(
     client.unary(range, bytes("read")),
     failsWith(StatusCode.unavailable, /no leader/),
   );
+
   assert.equal(
     members.reduce((sum, { requests }) => sum + requests.length, 0),
     3,
@@ -166,12 +189,15 @@ test("read retries are limited, and calls fail immediately without members", asy
   const { client, members } = world(t, [silent, silent, silent], { attemptsMax: 2 });
   const read = client.unary(range, bytes("read"));
   const rejected = assert.rejects(read, failsWith(StatusCode.unavailable, /connection lost/));
+
   for (const member of members.slice(0, 2)) {
     await turnsUntil(() => member.requests.length === 1, "the read arrives");
     member.port?.close();
   }
+
   await rejected;
   assert.equal(members[2]?.requests.length, 0);
+
   members[2]?.port?.close();
   await assert.rejects(untilNoMember(client), errNoLeader);
 });
@@ -190,23 +216,28 @@ async function untilNoMember(client: BatchChannel): Promise<void> {
 test("a member that reconnects is used again", async (t) => {
   const { client, members } = world(t, [echo]);
   await client.unary(put, bytes("before"));
+
   members[0]?.port?.close();
   const next = new FakeMember(echo);
   t.after(() => next.server.close());
   attach(client, first, next);
   next.serve();
+
   assert.equal(text(await client.unary(put, bytes("after"))), "after");
   assert.deepEqual(next.requests, ["after"]);
 });
 
 test("an expired deadline fails the call, cancels it on the member, and ignores a late response", async (t) => {
   const { client, members } = world(t, [silent]);
+
   const late = client.unary(put, bytes("late"), { timeoutMs: 5 });
   await assert.rejects(late, failsWith(StatusCode.deadlineExceeded, /context deadline exceeded/));
+
   await turnsUntil(() => members[0]?.open.length === 1, "the call arrives");
   const call = members[0]?.open[0];
   assert.ok(call);
   await turnsUntil(() => call.cancelled, "the member hears of it");
+
   call.respond(bytes("too late"));
   const other = client.unary(put, bytes("other"));
   await turnsUntil(() => members[0]?.open.length === 2, "the client goes on");
@@ -220,9 +251,11 @@ test("an abort signal cancels the call on the client and on the member", async (
   const { signal } = abort;
   const call = client.unary(put, bytes("x"), { signal });
   await turnsUntil(() => members[0]?.open.length === 1, "the call arrives");
+
   abort.abort();
   await assert.rejects(call, failsWith(StatusCode.canceled, /canceled/));
   await turnsUntil(() => members[0]?.open[0]?.cancelled === true, "the member hears of it");
+
   const again = client.unary(put, bytes("x"), { signal });
   await assert.rejects(again, failsWith(StatusCode.canceled, /canceled/));
 });
@@ -231,12 +264,16 @@ test("exceeding the call, byte or method limit fails with too many requests", as
   const tooMany = failsWith(StatusCode.unknown, /too many requests/);
   const limits = { callsMax: 3, callBytesMax: 100, methodsMax: 2 };
   const { client, members } = world(t, [silent], limits);
+
   const held = [0, 1, 2].map(() => client.unary(put, bytes("x")));
   await assert.rejects(client.unary(put, bytes("x")), tooMany, "callsMax");
+
   await turnsUntil(() => members[0]?.open.length === 3, "the calls arrive");
   for (const call of members[0]?.open ?? []) call.respond(bytes(""));
   await Promise.all(held);
+
   await assert.rejects(client.unary(put, new Uint8Array(101)), tooMany, "callBytesMax");
+
   const known = client.unary(range, bytes(""));
   await assert.rejects(client.unary("/a.B/C", bytes("")), tooMany, "methodsMax");
   await turnsUntil(() => members[0]?.open.length === 4, "a known method still works");
@@ -251,8 +288,10 @@ test("the server rejects calls beyond its limit of open calls", async (t) => {
   t.after(() => client.close());
   attach(client, first, member);
   member.serve();
+
   const held = [1, 2].map(() => client.unary(put, bytes("x")));
   for (const call of held) call.catch(() => {});
+
   await assert.rejects(
     client.unary(put, bytes("x")),
     failsWith(StatusCode.unknown, /too many requests/),
@@ -267,8 +306,10 @@ test("an exception in a method is reported as the member's internal error, not t
       throw failure;
     },
   ]);
+
   client.unary(put, bytes("x")).catch(() => {});
   await turnsUntil(() => members[0]?.internalErrors.length === 1, "it is reported");
+
   assert.equal(members[0]?.internalErrors[0], failure);
 });
 
@@ -281,6 +322,7 @@ test("the server closes a port that sends an invalid message", async (t) => {
     { sent: Buffer.from("95020100 00c6ffffffff00".replace(" ", ""), "hex"), reason: "4 GiB" },
     { sent: Buffer.from("9301cdffffa0", "hex"), reason: "too many methods" },
   ];
+
   for (const { sent, reason } of rows) {
     const member = new FakeMember(echo);
     member.serve();
@@ -290,8 +332,10 @@ test("the server closes a port that sends an invalid message", async (t) => {
     port.on("close", () => {
       closed = true;
     });
+
     port.postMessage(sent);
     await turnsUntil(() => closed, reason);
+
     assert.equal(member.requests.length, 0, reason);
   }
 });
@@ -301,9 +345,12 @@ test("the calls of a disconnected client are cancelled", async (t) => {
   const call = client.unary(put, bytes("x"));
   const rejected = assert.rejects(call, failsWith(StatusCode.unavailable, /client is closed/));
   await turnsUntil(() => members[0]?.open.length === 1, "the call arrives");
+
   client.close();
+
   await rejected;
   await turnsUntil(() => members[0]?.open[0]?.cancelled === true, "the member notices");
+
   await assert.rejects(
     client.unary(put, bytes("x")),
     failsWith(StatusCode.unavailable, /client is closed/),
@@ -316,8 +363,10 @@ test("only a pending call keeps the process alive, and closing leaves no handle"
     process.getActiveResourcesInfo().filter((name) => name === "MessagePort").length;
   await turnsUntil(() => members[0]?.port !== undefined, "attached");
   const idle = ports();
+
   const call = client.unary(put, bytes("x"));
   assert.equal(ports(), idle + 1, "a call in flight keeps the port alive");
+
   await turnsUntil(() => members[0]?.open.length === 1, "the call arrives");
   members[0]?.open[0]?.respond(bytes(""));
   await call;
@@ -328,7 +377,9 @@ test("queued calls are sent when earlier calls fail", async (t) => {
   const reject: UnaryMethod = (call) => call.fail(errTooManyRequests);
   const { client, members } = world(t, [reject], { callsAtOnceMax: 2 });
   const requests = ["1", "2", "3", "4", "5"];
+
   const calls = await Promise.allSettled(requests.map((name) => client.unary(put, bytes(name))));
+
   assert.ok(calls.every(({ status }) => status === "rejected"));
   assert.deepEqual(
     members[0]?.requests,

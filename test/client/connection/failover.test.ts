@@ -15,9 +15,11 @@ for (const error of [errNoLeader, errStopped, errTimeout]) {
     const ended = new Promise((onEnd) =>
       client.stream(watchPath, { onMessage() {}, onEnd }, { followsLeader: true }),
     );
+
     await assert.rejects(client.unary(put, bytes("failed")), { message: error.message });
     await ended;
     await client.unary(put, bytes("next"));
+
     assert.deepEqual(members[1]?.requests, ["next"], "the failed write is not repeated");
   });
 }
@@ -29,6 +31,7 @@ test("a read finds the healthy member, even one that failed earlier", async (t) 
     (call) =>
       i === healthy ? call.respond(bytes(`${i}`)) : call.fail(errTimeout);
   const { client } = world(t, [0, 1, 2].map(member));
+
   for (healthy of [2, 1, 0, 2]) {
     assert.equal(text(await client.unary(range, bytes("k"))), `${healthy}`);
   }
@@ -45,6 +48,7 @@ test("an error about the whole cluster causes no failover", async (t) => {
   const { client, members } = world(t, [(call) => call.fail(errUnhealthy), echo]);
   members[0]?.server.notifyLeader(first, Term(1));
   await turnsUntil(() => client.leader === first, "the leader is known");
+
   for (const key of ["a", "b"]) await assert.rejects(client.unary(put, bytes(key)));
   assert.deepEqual(members[1]?.requests, []);
 });

@@ -25,6 +25,7 @@ function member(name: string) {
     onInternalError: (error) => assert.fail(`${error}`),
     clock: { nowMs: () => state.nowMs },
   });
+
   const onPut = (call: UnaryCall, message: Uint8Array): void => {
     if (text(message) === "slow") state.open.push(call);
     else call.respond(bytes(name));
@@ -33,6 +34,7 @@ function member(name: string) {
     state.streams++;
     return noopStreamHandler;
   };
+
   server.serve({ unary: new Map([[put, onPut]]), stream: new Map([[watchPath, onWatch]]) });
   return { server, state };
 }
@@ -52,6 +54,7 @@ async function listen(members: readonly BatchServer[]): Promise<string> {
     });
     if (remaining.length === 0) balancer.close();
   });
+
   await once(balancer, "listening");
   const { port } = balancer.address() as AddressInfo;
   return `ws://127.0.0.1:${port}/`;
@@ -70,6 +73,7 @@ async function drain(channel: SocketChannel, { server, state }: ReturnType<typeo
     channel.stream(watchPath, { onMessage: () => {}, onEnd }),
   );
   await turnsUntil(() => state.open.length + state.streams === 2, "the member has both");
+
   server.drain();
   const inTransit = channel.unary(put, bytes("put"));
   assert.equal((await ended)?.message, errStopped.message);
@@ -80,9 +84,11 @@ test("a stopping member finishes the calls in transit, and later ones use a new 
   const stopping = member("stopping");
   const other = member("other");
   const channel = await connectTo(t, [stopping.server, other.server]);
+
   const { slow, inTransit } = await drain(channel, stopping);
   assert.equal(text(await inTransit), "stopping");
   assert.equal(text(await channel.unary(put, bytes("put"))), "other");
+
   stopping.state.open[0]?.respond(bytes("late"));
   assert.equal(text(await slow), "late");
   await turnsUntil(() => !stopping.server.hasOpenRequests, "the client closes the connection");
@@ -91,12 +97,14 @@ test("a stopping member finishes the calls in transit, and later ones use a new 
 test("without another member, later calls fail without effect, and open ones finish", async (t) => {
   const stopping = member("stopping");
   const channel = await connectTo(t, [stopping.server]);
+
   const { slow, inTransit } = await drain(channel, stopping);
   await inTransit;
   await assert.rejects(channel.unary(put, bytes("put")), {
     reason: "unavailable",
     maybeApplied: false,
   });
+
   stopping.state.open[0]?.respond(bytes("late"));
   assert.equal(text(await slow), "late");
 });
@@ -119,12 +127,15 @@ test("an earlier outage does not lengthen the pauses after a member has stopped"
     if (++attempts === 4) dialNode(undefined)(url, listener);
     else setImmediate(() => listener.onClose("refused"));
   };
+
   const channel = new SocketChannel([url], dial);
   t.after(() => channel.close());
   await new Promise((resolve) => channel.onConnection(resolve));
   await channel.unary(put, bytes("put"));
   pauses.mock.resetCalls();
+
   stopping.server.drain();
   await turnsUntil(() => pauses.mock.callCount() > 0, "the next attempt fails");
+
   assert.equal(pauses.mock.calls[0]?.result, 0);
 });

@@ -17,6 +17,7 @@ const echo: Script = (stream) => {
   stream.respond({}, { waitForTrailers: true });
   stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": 0 })).pipe(stream);
 };
+
 const failWith =
   ({ code, message }: typeof errNoLeader): Script =>
   (stream) =>
@@ -31,6 +32,7 @@ async function serve(t: TestContext, scripts: readonly Script[], commandTimeoutM
     scripts[Math.min(requests++, scripts.length - 1)]?.(stream);
   });
   await once(server, "listening");
+
   const cluster = new ClusterConnection({
     endpoints: [`127.0.0.1:${(server.address() as AddressInfo).port}`],
     isSecure: false,
@@ -46,16 +48,19 @@ async function serve(t: TestContext, scripts: readonly Script[], commandTimeoutM
     cluster.close();
     server.close();
   });
+
   return { cluster, requests: () => requests };
 }
 
 test("a stream opened before the connection sends a copy of its message", async (t) => {
   const { cluster } = await serve(t, [echo]);
+
   const received = await new Promise((onMessage, onEnd) => {
     const reused = message.slice();
     cluster.channel.stream(range, { onMessage, onEnd }).send(reused);
     reused.fill(0);
   });
+
   assert.deepEqual(received, message);
 });
 
@@ -66,6 +71,7 @@ test("GOAWAY ends a stream, and a write in progress still completes", async (t) 
   };
   const { cluster } = await serve(t, [() => {}, drain]);
   const ended = new Promise((onEnd) => cluster.channel.stream(range, { onMessage() {}, onEnd }));
+
   assert.deepEqual(await cluster.call(put, message), message);
   assert.match(`${await ended}`, /the connection is draining/);
 });
@@ -74,6 +80,7 @@ test("the command line retries a read, but not a write that may have been applie
   const disconnect: Script = (stream) => stream.session?.destroy();
   for (const fail of [failWith(errTimeout), disconnect]) {
     const { cluster, requests } = await serve(t, [fail, fail, echo]);
+
     await assert.rejects(cluster.call(put, message), { code: errTimeout.code });
     assert.equal(requests(), 1);
     assert.deepEqual(await cluster.call(range, message), message);

@@ -10,13 +10,16 @@ test("a connection ends after three intervals without a heartbeat", async (t) =>
   const listeners: TransportListener[] = [];
   const channel = new SocketChannel(["m1"], (_, listener) => listeners.push(listener));
   t.after(() => channel.close());
+
   for (let i = 0; i < 5; i++) {
     listeners[0]?.onActivity();
     t.mock.timers.tick(heartbeatMs);
   }
+
   for (let i = 0; i < 3; i++) {
     assert.equal(listeners[0]?.signal.aborted, false);
     t.mock.timers.tick(heartbeatMs);
   }
+
   assert.equal(channel.errors.get("m1"), "the member stopped responding");
 });

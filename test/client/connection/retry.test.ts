@@ -44,6 +44,7 @@ async function check(failures: readonly Temporary[], end: End): Promise<void> {
   const last = end === "success" || end === "abort" ? undefined : finalErrors[end];
   const abort = new AbortController();
   let attempts = 0;
+
   const abortIfDue = (): void => {
     if (end === "abort" && attempts === errors.length) abort.abort();
   };
@@ -53,19 +54,21 @@ async function check(failures: readonly Temporary[], end: End): Promise<void> {
     if (error !== undefined) throw error;
     return "result";
   };
+
   abortIfDue();
   const result = await retryTransient(run, abort.signal, (error) => error !== unsafeError).catch(
     ({ reason, maybeApplied }: CallError) => ({ reason, maybeApplied }),
   );
+
   const maybeApplied = [...errors, last].some(
     (one) => one instanceof CallError && one.maybeApplied,
   );
   assert.deepEqual(
-    [result, attempts],
-    [
-      end === "success" ? "result" : { reason: last?.reason ?? "aborted", maybeApplied },
-      errors.length + (end === "abort" ? 0 : 1),
-    ],
+    { result, attempts },
+    {
+      result: end === "success" ? "result" : { reason: last?.reason ?? "aborted", maybeApplied },
+      attempts: errors.length + (end === "abort" ? 0 : 1),
+    },
     `${failures.join(", ")}, then ${end}`,
   );
 }

@@ -28,6 +28,7 @@ async function startServer(etcd?: EtcdProgram) {
   });
   const client = connect(cluster.endpoints);
   const file = join(cluster.folder, "snapshot.db");
+
   const restartAfter = async (prepare?: () => Promise<unknown>): Promise<void> => {
     await cluster.kill9();
     await rm(cluster.dataDir(0), { recursive: true });
@@ -37,6 +38,7 @@ async function startServer(etcd?: EtcdProgram) {
   };
   const command = etcd ? etcdutlOf(etcd) : process.execPath;
   const args = [...(etcd ? [] : [quorlet.path]), "snapshot", "restore", file];
+
   return {
     client,
     save: () => writeFile(file, client.maintenance.snapshot()),
@@ -60,12 +62,14 @@ async function checkRestore(etcd?: EtcdProgram): Promise<void> {
     }, `${count} candidates`);
   const lead = (name: string) =>
     client.election("e").lead(name, ({ signal }: LeaderTerm) => once(signal, "abort"), { ttl });
+
   const first = lead("first");
   await candidates(1);
   const second = lead("second");
   await candidates(2);
   const third = lead("third");
   const [, secondKey = assert.fail()] = await candidates(3);
+
   const view = await client.view("hosts/");
   const updated = await client.register("hosts/updated", "old", { ttl });
   const displaced = await client.register("hosts/displaced", "up", { ttl });
@@ -82,13 +86,15 @@ async function checkRestore(etcd?: EtcdProgram): Promise<void> {
   await server.restore();
 
   await view.waitFor((await client.put("hosts/found", "up")).header.revision);
-  assert.deepEqual([view.has("found"), view.has("lost")], [true, false]);
+  assert.equal(view.has("found"), true);
+  assert.equal(view.has("lost"), false);
   await retryTransient(async () => {
     const hosts = { updated: "new", displaced: "up", late: "up", found: "up" };
     assert.deepEqual(Object.fromEntries(view), hosts);
     assert.ok(updated.isRegistered && displaced.isRegistered && late.isRegistered);
   }, "all are registered again");
   assert.ok(first.isLeader && !third.isLeader);
+
   await client.revokeLease(secondKey.lease);
   await first.close();
   await turnsUntil(() => third.isLeader, "the last candidate takes over");
@@ -103,12 +109,15 @@ test("a view reloads if etcd returns with other data at a higher revision", { sk
   const { client } = server;
   for (let i = 0; i < 5; i++) await client.put("hosts/found", "up");
   await server.save();
+
   await server.erase();
   await client.put("hosts/lost", "up");
   const view = await client.view("hosts/");
+
   await server.restore();
   await view.waitFor((await client.put("outside the view", "")).header.revision, {
     timeoutMs: 30_000,
   });
+
   assert.deepEqual([...view.keys()], ["found"]);
 });

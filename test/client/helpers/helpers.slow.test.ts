@@ -34,15 +34,18 @@ withEachServer(({ server, client: root }) => {
       () => client.put("k", "with its lease", { ignoreLease: true }),
       async () => client.revokeLease((await current()).lease),
     ];
+
     for (const disturb of disturbances) {
       const { revision } = registration;
       await disturb();
       await turnsUntil(() => registration.revision > revision, "the key is written again");
       const pair = await current();
-      assert.deepEqual([pair.text(), pair.lease !== 0n], ["1", true]);
+      assert.equal(pair.text(), "1");
+      assert.notEqual(pair.lease, 0n);
     }
     assert.deepEqual(errors.slice(0, 2), ['key "k" was deleted', 'key "k" was overwritten']);
     assert.ok(registration.isRegistered);
+
     await registration.close();
     assert.equal(await root().get(`space${spaces}/k`), undefined);
     assert.ok(!registration.isRegistered);
@@ -52,21 +55,26 @@ withEachServer(({ server, client: root }) => {
   test("a registration stores its latest value, and survives a rejected one", async () => {
     const client = newSpace();
     await using registration = await client.register("k", "1");
+
     await Promise.all(["2", "3", "4"].map((value) => registration.update(value)));
     await assert.rejects(registration.update(new Uint8Array(1_600_000)), /too large/);
     assert.equal((await client.get("k"))?.text(), "4");
+
     await registration.update("5");
     const pair = await client.get("k");
-    assert.deepEqual([pair?.text(), pair?.modRevision], ["5", registration.revision]);
+    assert.equal(pair?.text(), "5");
+    assert.equal(pair?.modRevision, registration.revision);
   });
 
   test("a second registration of a key waits for the first to close", async () => {
     const client = newSpace();
     const errors: string[] = [];
     const first = await client.register("k", "first");
+
     const waiting = client.register("k", "second", collect(errors));
     await turnsUntil(() => errors.length > 0, "the conflict is reported");
     assert.match(errors.join(), /^key "k" belongs to lease \w+; waiting until it is released$/);
+
     await retryTransient(async () => {
       await assert.rejects(client.register("k", "third", { timeoutMs: 50 }), (error: CallError) => {
         assert.match(`${error.reason} ${error.cause}`, /^deadline .* belongs to lease/);
@@ -74,6 +82,7 @@ withEachServer(({ server, client: root }) => {
       });
     }, "a timeout has the conflict as its cause");
     assert.equal((await client.get("k"))?.version, 1);
+
     await first.close();
     await using second = await waiting;
     assert.equal((await client.get("k"))?.text(), "second");
@@ -91,13 +100,19 @@ withEachServer(({ server, client: root }) => {
     });
     await turnsUntil(() => loop.isLeader, "the first term");
     const [first = assert.fail()] = terms;
+
     await client.delete({ prefix: "e/" });
     await turnsUntil(() => first.signal.aborted, "the loss");
-    assert.deepEqual([loop.isLeader, await election.leader()], [false, undefined]);
+    assert.deepEqual(
+      { isLeader: loop.isLeader, leader: await election.leader() },
+      { isLeader: false, leader: undefined },
+    );
+
     finish.abort();
     await turnsUntil(() => loop.isLeader, "the second term");
     const commits = terms.map(async ({ held }) => (await client.txn().if(held).commit()).succeeded);
     assert.deepEqual(await Promise.all(commits), [false, true]);
+
     await loop.close();
     await loop.done;
     assert.equal(await election.leader(), undefined);
@@ -109,9 +124,11 @@ withEachServer(({ server, client: root }) => {
     const election = client.election("e");
     await using loop = election.lead("a", ({ signal }) => ++terms && once(signal, "abort"));
     await turnsUntil(() => loop.isLeader, "the first term");
+
     const { key } = (await election.leader()) ?? assert.fail();
     await client.put(key, "without a lease");
     await turnsUntil(() => terms === 2, "the second term");
+
     assert.equal(await client.get(key), undefined);
   });
 
@@ -122,6 +139,7 @@ withEachServer(({ server, client: root }) => {
       // The loop itself would retry this error.
       if (signals.push(signal) === 3) await client.put("k", "", { lease: 1n });
     });
+
     await assert.rejects(loop.done, /lease not found/);
     assert.deepEqual(
       signals.map(({ aborted }) => aborted),
@@ -137,10 +155,12 @@ withEachServer(({ server, client: root }) => {
     await using view = await client.view("n/", { codec: json(z.number()), ...collect(errors) });
     const seen: [readonly ViewChange<number>[], object][] = [];
     view.on("change", (changes) => seen.push([changes, Object.fromEntries(view)]));
+
     await client.txn().then(op.put("n/b", "2"), op.delete("n/a")).commit();
     await client.put("n/b", '"text"');
     await client.put(Uint8Array.of(110, 47, 255), "3");
     await view.waitFor((await client.put("n/c", "4")).header.revision);
+
     const change = (key: string, value?: number, previous?: number) => ({ key, value, previous });
     assert.deepEqual(seen, [
       [[change("b", 2), change("a", undefined, 1)], { b: 2 }],
@@ -154,6 +174,7 @@ withEachServer(({ server, client: root }) => {
     await view.waitFor(header.revision);
     assert.equal(view.revision, header.revision);
     await view.waitFor((await client.delete("n/absent")).header.revision);
+
     const { signal } = new AbortController();
     await assert.rejects(view.waitFor(header.revision + 9, { timeoutMs: 1, signal }), {
       reason: "deadline",
@@ -171,6 +192,7 @@ withEachServer(({ server, client: root }) => {
       removeSecond();
     });
     const removeSecond = view.on("change", () => calls.push("second"));
+
     await view.waitFor((await client.put("k", "")).header.revision);
     assert.deepEqual(calls, ["first"]);
   });
@@ -186,11 +208,14 @@ withEachServer(({ server, client: root }) => {
       const view = await client.view("v/", options);
       const helpers = [loop, view, await client.register("k", "", options)];
       await turnsUntil(() => loop.isLeader, "the loop leads");
+
       if (end === "abort") stop.abort();
       else client.close();
+
       await Promise.all(helpers.map(({ done }) => done));
       assert.ok(!view.isConnected);
     }
+
     assert.equal((await root().getAll({ prefix: "abort" })).count, 0);
   });
 
@@ -202,6 +227,7 @@ withEachServer(({ server, client: root }) => {
     await assert.rejects(root().view("v", { timeoutMs: Number.NaN }), /timeoutMs must be/);
     const signal = new AbortController() as never;
     await assert.rejects(root().view("v", { signal }), /signal must be an AbortSignal/);
+
     const election = root().election("e");
     assert.throws(() => election.lead("v", () => {}, { ttl: -1 }), RangeError);
     assert.throws(() => election.lead("v", undefined as never), /run must be a function/);

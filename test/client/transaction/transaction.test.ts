@@ -23,17 +23,20 @@ let fieldCount = 0;
 
 withEachServer(({ server, client: root }) => {
   let spaces = 0;
+
   /** A namespace with the keys, whose values are "0". */
   async function spaceWith(...keys: string[]): Promise<Client> {
     const client = root().namespace(`space${++spaces}/`);
     await Promise.all(keys.map((key) => client.put(key, "0")));
     return client;
   }
+
   const contentsOf = async (client: Client): Promise<string> =>
     textOf((await client.getAll({ all: true })).pairs);
 
   test("a transaction sees its own writes, and commits them together", async () => {
     const client = await spaceWith("a", "b/1", "b/2", "b/3", "c", "d");
+
     const seen = await client.transaction(async (tx) => {
       const before = tx.get("a");
       tx.put("a", "1");
@@ -43,36 +46,45 @@ withEachServer(({ server, client: root }) => {
       tx.delete("c");
       tx.delete({ from: "d" });
       tx.put("e", "1");
-      assert.deepEqual([(await before)?.text(), (await tx.get("a"))?.text()], ["0", "1"]);
+
+      assert.equal((await before)?.text(), "0");
+      assert.equal((await tx.get("a"))?.text(), "1");
       assert.equal(await tx.get("b/1"), undefined);
       assert.equal(textOf(await tx.getAll({ from: "b" }, { limit: 1 })), "b/2=1");
       assert.equal((await client.get("a"))?.text(), "0");
       return textOf(await tx.getAll({ all: true }));
     });
-    assert.deepEqual([seen, await contentsOf(client)], ["a=1 b/2=1 e=1", seen]);
+
+    assert.equal(seen, "a=1 b/2=1 e=1");
+    assert.equal(await contentsOf(client), seen);
   });
 
   test("a transaction runs again exactly if something that it read has changed", async () => {
-    type Case = [(tx: Transaction) => Promise<unknown>, (c: Client) => Promise<unknown>, number];
+    interface Case {
+      readonly read: (tx: Transaction) => Promise<unknown>;
+      readonly change: (client: Client) => Promise<unknown>;
+      readonly runs: number;
+    }
     const all = (tx: Transaction) => tx.getAll({ prefix: "k" });
     const firstTwo = (tx: Transaction) => tx.getAll({ prefix: "k" }, { limit: 2 });
     const cases: Case[] = [
-      [(tx) => tx.get("k1"), (c) => c.put("k1", "0"), 2],
-      [(tx) => tx.get("k1"), (c) => c.delete("k1"), 2],
-      [(tx) => tx.get("k2"), (c) => c.put("k2", ""), 2],
-      [(tx) => tx.get("k1"), (c) => c.put("k3", ""), 1],
-      [all, (c) => c.put("k9", ""), 2],
-      [all, (c) => c.put("k3", ""), 2],
-      [all, (c) => c.delete("k3"), 2],
-      [all, (c) => c.delete({ prefix: "k" }), 2],
-      [all, (c) => c.put("l", ""), 1],
-      [(tx) => tx.getAll({ prefix: "empty/" }), (c) => c.put("empty/1", ""), 2],
-      [firstTwo, (c) => c.put("k2", ""), 2],
-      [firstTwo, (c) => c.delete("k3"), 2],
-      [firstTwo, (c) => c.put("k4", ""), 1],
-      [firstTwo, (c) => c.delete("k5"), 1],
+      { read: (tx) => tx.get("k1"), change: (c) => c.put("k1", "0"), runs: 2 },
+      { read: (tx) => tx.get("k1"), change: (c) => c.delete("k1"), runs: 2 },
+      { read: (tx) => tx.get("k2"), change: (c) => c.put("k2", ""), runs: 2 },
+      { read: (tx) => tx.get("k1"), change: (c) => c.put("k3", ""), runs: 1 },
+      { read: all, change: (c) => c.put("k9", ""), runs: 2 },
+      { read: all, change: (c) => c.put("k3", ""), runs: 2 },
+      { read: all, change: (c) => c.delete("k3"), runs: 2 },
+      { read: all, change: (c) => c.delete({ prefix: "k" }), runs: 2 },
+      { read: all, change: (c) => c.put("l", ""), runs: 1 },
+      { read: (tx) => tx.getAll({ prefix: "empty/" }), change: (c) => c.put("empty/1", ""), runs: 2 },
+      { read: firstTwo, change: (c) => c.put("k2", ""), runs: 2 },
+      { read: firstTwo, change: (c) => c.delete("k3"), runs: 2 },
+      { read: firstTwo, change: (c) => c.put("k4", ""), runs: 1 },
+      { read: firstTwo, change: (c) => c.delete("k5"), runs: 1 },
     ];
-    const check = async ([read, change, expected]: Case): Promise<void> => {
+
+    const check = async ({ read, change, runs: expected }: Case): Promise<void> => {
       const client = await spaceWith("k1", "k3", "k5");
       let runs = 0;
       await client.transaction(async (tx) => {
@@ -82,6 +94,7 @@ withEachServer(({ server, client: root }) => {
       });
       assert.equal((await client.get("result"))?.text(), `${expected}`, `${read} ${change}`);
     };
+
     await Promise.all(cases.map(check));
   });
 
@@ -93,15 +106,18 @@ withEachServer(({ server, client: root }) => {
       await tx.getAll({ from: "a" }, { limit: 1 });
       if (++runs === 1) await client.delete("a");
     };
+
     await client.transaction(append);
-    assert.deepEqual([await contentsOf(client), runs], ["a=+", 2]);
+    assert.deepEqual({ contents: await contentsOf(client), runs }, { contents: "a=+", runs: 2 });
+
     await client.transaction(append);
-    assert.deepEqual([await contentsOf(client), runs], ["a=++", 3]);
+    assert.deepEqual({ contents: await contentsOf(client), runs }, { contents: "a=++", runs: 3 });
   });
 
   test("reads show one revision, and a function that throws writes nothing", async () => {
     const client = await spaceWith("a", "b");
     let ended: Transaction | undefined;
+
     const failing = client.transaction(async (tx) => {
       ended = tx;
       await tx.get("a");
@@ -109,6 +125,7 @@ withEachServer(({ server, client: root }) => {
       tx.put("a", "1");
       throw new Error(`b is ${(await tx.get("b"))?.text()}`);
     });
+
     await assert.rejects(failing, /b is 0/);
     assert.equal(await contentsOf(client), "a=0 b=1");
     assert.throws(() => ended?.put("a", "2"), /the transaction has ended/);
@@ -120,6 +137,7 @@ withEachServer(({ server, client: root }) => {
       const text = (await tx.get(key))?.text();
       tx.put(key, `${text}+`);
     };
+
     // The test awaits this work, which must not reject: nothing would handle that in a program.
     const late: Promise<unknown>[] = [];
     const runs: ((tx: Transaction) => unknown)[] = [
@@ -135,6 +153,7 @@ withEachServer(({ server, client: root }) => {
         late.push(all.then(() => tx.put("b", "1")));
       },
     ];
+
     for (const run of runs) {
       await assert.rejects(
         client.transaction(run),
@@ -152,8 +171,10 @@ withEachServer(({ server, client: root }) => {
       last = tx;
       tx.put("a", "1");
     };
+
     await client.transaction(run);
     assert.throws(() => last?.put("b", "1"), /the transaction has ended/);
+
     const start = client.txn.bind(client);
     t.mock.method(client, "txn", () => {
       last?.put("b", "1");
@@ -170,7 +191,8 @@ withEachServer(({ server, client: root }) => {
     const client = await spaceWith("a", "b");
     const first = await client.transaction((tx) => Promise.race([tx.get("a"), tx.get("b")]));
     const { read } = await client.transaction((tx) => ({ read: tx.get("b") }));
-    assert.deepEqual([first?.keyText(), (await read)?.keyText()], ["a", "b"]);
+    assert.equal(first?.keyText(), "a");
+    assert.equal((await read)?.keyText(), "b");
   });
 
   test("reads that end after the function are conditions of the commit", async () => {
@@ -184,6 +206,7 @@ withEachServer(({ server, client: root }) => {
       (tx) => Promise.all([Promise.reject(new Error("missing")), tx.get("b")]).catch(() => {}),
       (tx) => Promise.race([Promise.resolve(), readForever(tx)]),
     ];
+
     for (const [index, read] of reads.entries()) {
       let runs = 0;
       await client.transaction(async (tx) => {
@@ -192,7 +215,12 @@ withEachServer(({ server, client: root }) => {
         if (++runs === 1) await client.put("b", "1");
         await read(tx);
       });
-      assert.deepEqual([await contentsOf(client), runs], [`a=${index} b=1`, 2], `${read}`);
+
+      assert.deepEqual(
+        { contents: await contentsOf(client), runs },
+        { contents: `a=${index} b=1`, runs: 2 },
+        `${read}`,
+      );
     }
   });
 
@@ -206,6 +234,7 @@ withEachServer(({ server, client: root }) => {
       });
       return await job;
     };
+
     assert.equal((await Promise.all([take(), take(), take()])).filter(Boolean).length, 1);
   });
 
@@ -218,10 +247,12 @@ withEachServer(({ server, client: root }) => {
       rejected = assert.rejects(async () => last?.get("a"), /the transaction has ended/);
       return start();
     });
+
     await client.transaction((tx) => {
       last = tx;
       tx.put("b", "1");
     });
+
     await (rejected ?? assert.fail("nothing was committed"));
   });
 
@@ -230,14 +261,17 @@ withEachServer(({ server, client: root }) => {
     await using view = await client.view("");
     const revisions: number[] = [];
     const options = { onCommit: (revision: number) => revisions.push(revision) };
+
     let runs = 0;
     const change = async () => (++runs === 1 ? `${await client.put("a", "")}` : "1");
     await client.modify("a", change, options);
     await client.transaction((tx) => tx.put("b", "2", { ttl: 60 }), options);
     await client.transaction((tx) => tx.get("a"), options);
     await assert.rejects(client.transaction(() => assert.fail(), options));
+
     const [a, b] = (await client.getAll({ all: true })).pairs.map((pair) => pair.modRevision);
     assert.deepEqual(revisions, [a, b, b]);
+
     await view.waitFor(b ?? 0);
     assert.deepEqual([...view.values()], ["1", "2"]);
   });
@@ -248,6 +282,7 @@ withEachServer(({ server, client: root }) => {
       ["k2", (client, run) => client.delete(`k${run}`)],
       ["k2/new", (client, run) => client.put(`k${run}/new`, "")],
     ];
+
     for (const [key, change] of changes) {
       const client = await spaceWith("k0", "k1", "k2");
       const stop = new AbortController();
@@ -258,6 +293,7 @@ withEachServer(({ server, client: root }) => {
         await change(client, runs);
         tx.put("result", "");
       };
+
       await assert.rejects(client.transaction(run, { signal: stop.signal }), {
         message: new RegExp(`after 3 runs of the transaction, 2 with a conflict: key "${key}" had`),
         reason: "aborted",
@@ -280,15 +316,33 @@ withEachServer(({ server, client: root }) => {
     const copy = async (from: Client | Transaction, codec: typeof first) =>
       from.put("a", codec.encode({ ...(await from.get("a"))?.as(codec) }));
     const withInverse = { codec: json(schema, schema.encode) };
-    const writes: [(field: string) => Promise<unknown>, stored: number, warnings: number][] = [
-      [() => client.modify("a", (old) => old, { codec: json(schema) }), 1, 1],
-      [() => client.modify("a", (old) => ({ ...old }), { codec: custom }), 1, 1],
-      [() => client.transaction((tx) => copy(tx, first)), 1, 1],
-      [() => copy(client, second), 1, 1],
-      [() => client.modify("a", (old) => old, withInverse), 100, 0],
-      [(field) => client.modify("a", () => ({ [field]: 0.01 }), withInverse), 1, 0],
+
+    const writes: {
+      write: (field: string) => Promise<unknown>;
+      stored: number;
+      warnings: number;
+    }[] = [
+      {
+        write: () => client.modify("a", (old) => old, { codec: json(schema) }),
+        stored: 1,
+        warnings: 1,
+      },
+      {
+        write: () => client.modify("a", (old) => ({ ...old }), { codec: custom }),
+        stored: 1,
+        warnings: 1,
+      },
+      { write: () => client.transaction((tx) => copy(tx, first)), stored: 1, warnings: 1 },
+      { write: () => copy(client, second), stored: 1, warnings: 1 },
+      { write: () => client.modify("a", (old) => old, withInverse), stored: 100, warnings: 0 },
+      {
+        write: (field) => client.modify("a", () => ({ [field]: 0.01 }), withInverse),
+        stored: 1,
+        warnings: 0,
+      },
     ];
-    for (const [write, stored, warnings] of writes) {
+
+    for (const { write, stored, warnings } of writes) {
       // A process reports each field once.
       const field = `rollout${++fieldCount}`;
       mock.resetCalls();
@@ -309,11 +363,13 @@ withEachServer(({ server, client: root }) => {
     await client.modify("holds", (holds) => holds?.slice(1).map((seconds) => seconds / 60), {
       codec: json(z.array(z.number().transform((minutes) => minutes * 60))),
     });
+
     const long = "x".repeat(100);
     await client.put("path", `"${long}"`);
     await client.modify("path", (path) => path?.replace("/", "y"), {
       codec: json(z.string().transform((path) => `${path}/`)),
     });
+
     assert.equal(await contentsOf(client), `holds=[60] path="${long}y"`);
   });
 
@@ -323,11 +379,13 @@ withEachServer(({ server, client: root }) => {
       .object({ name: z.string().trim(), at: z.coerce.date(), n: z.number().default(1) })
       .transform((fields) => ({ ...fields, total: fields.n * 10 }));
     await client.put("order", '{"name":" a ","at":0,"total":3,"unknown":1}');
+
     for (let i = 0; i < 2; i++) {
       await client.modify("order", (old) => old && { ...old, n: old.n + 1 }, {
         codec: json(order),
       });
     }
+
     const expected = { name: "a", at: new Date(0), n: 3, total: 30 };
     assert.deepEqual((await client.get("order"))?.as(json(order)), expected);
 
@@ -340,9 +398,11 @@ withEachServer(({ server, client: root }) => {
         ms: plain.decode(bytes).ms * 1000,
       }),
     };
+
     for (let i = 0; i < 3; i++) {
       await client.modify("timer", (timer = { ms: 5000, version: 0 }) => timer, { codec });
     }
+
     assert.equal((await client.get("timer"))?.text(), '{"ms":5,"version":3}');
   });
 
@@ -361,11 +421,13 @@ withEachServer(({ server, client: root }) => {
     const options = { codec: json<object>() };
     const stored = '{"id":-9007199254740993,"text":"9007199254740995","exact":9007199254740996}';
     await client.put("a", stored);
+
     await assert.rejects(
       client.modify("a", (old) => ({ ...old, n: 1 }), options),
       /^TypeError: .*9007199254740993 would be rounded to 9007199254740992/,
     );
     assert.equal(await contentsOf(client), `a=${stored}`);
+
     await client.modify("a", (old) => ({ ...old, id: 1 }), options);
     assert.equal(await contentsOf(client), `a=${stored.replace(/-\d+/, "1")}`);
   });
@@ -377,6 +439,7 @@ withEachServer(({ server, client: root }) => {
       client.modify("a", (text) => `${text}.`),
       /^TypeError: .*is not UTF-8/,
     );
+
     await client.modify("a", () => "\u00ff");
     assert.equal(await client.modify("a", (text) => `${text}\ufffd`), "\u00ff\ufffd");
   });
@@ -385,12 +448,15 @@ withEachServer(({ server, client: root }) => {
     const client = await spaceWith();
     type Seat = { state: "free"; isPaid: boolean } | { state: "sold"; isPaid: boolean; row: 1 | 2 };
     const options = { codec: json<Seat>() };
+
     await client.modify("a", (seat) => seat ?? { state: "free", isPaid: false }, options);
     await client.modify("a", async (seat) => seat && { ...seat, state: "sold", row: 1 }, options);
+
     type Tree = string | Tree[];
     await client.modify("missing", (tree) => tree && [tree], { codec: json<Tree>() });
     // @ts-expect-error There is no such state.
     await client.modify("missing", (seat) => seat && { ...seat, state: "gone" }, options);
+
     const paid = await client.modify("a", (seat) => seat && { ...seat, isPaid: true }, options);
     // This compiles only if the field has the type `boolean`.
     assert.ok(paid?.isPaid !== false);
@@ -400,24 +466,29 @@ withEachServer(({ server, client: root }) => {
   test("a compaction repeats the function, even if it catches the error", async () => {
     const client = await spaceWith("a", "b");
     let runs = 0;
+
     const seen = await client.transaction(async (tx) => {
       await tx.get("a");
       if (++runs === 1) await client.compact((await client.put("other", "")).header.revision);
       return (await tx.get("b").catch(() => undefined))?.text();
     });
-    assert.deepEqual([seen, runs], ["0", 2]);
+
+    assert.deepEqual({ seen, runs }, { seen: "0", runs: 2 });
   });
 
   test("only a transaction that writes is limited in what it reads", async () => {
     const client = await spaceWith(...Array.from({ length: 128 }, (_, i) => `k${i}`));
     const count = async (tx: Transaction, limit = 0) =>
       (await tx.getAll({ prefix: "k" }, { limit })).length;
+
     assert.equal(await client.transaction(count), 128);
     await client.transaction(async (tx) => tx.put("count", `${await count(tx, 127)}`));
+
     await assert.rejects(
       client.transaction(async (tx) => tx.put("count", `${await count(tx)}`)),
       { message: /too many operations.* 129 comparisons.*--max-txn-ops/, maybeApplied: false },
     );
+
     const guard = { if: compare("count").version("=", 1) };
     await assert.rejects(
       client.transaction(async (tx) => tx.put("count", `${await count(tx, 127)}`), guard),
@@ -434,7 +505,9 @@ withEachServer(({ server, client: root }) => {
       if (++runs === 1) await client.put("a", "1");
       return `${text}+`;
     };
+
     assert.equal(await client.modify("a", append, { if: lock.held }), "1+");
+
     await lock.unlock();
     const rejection = { code: StatusCode.failedPrecondition, maybeApplied: false };
     await assert.rejects(client.modify("a", append, { if: lock.held }), rejection);
@@ -442,6 +515,7 @@ withEachServer(({ server, client: root }) => {
       client.transaction((tx) => tx.get("a"), { if: [lock.held] }),
       rejection,
     );
+
     await assert.rejects(client.modify("a", append, { if: undefined as never }), TypeError);
     assert.equal(await contentsOf(client), "a=1+");
   });
@@ -450,6 +524,7 @@ withEachServer(({ server, client: root }) => {
     const client = await spaceWith("a");
     const hanging = client.transaction(() => new Promise(() => {}), { timeoutMs: 1 });
     await assert.rejects(hanging, { reason: "deadline", maybeApplied: false });
+
     const stop = new AbortController();
     let runs = 0;
     const conflict = async (): Promise<string> => {
@@ -457,6 +532,7 @@ withEachServer(({ server, client: root }) => {
       if (++runs === 3) stop.abort();
       return "mine";
     };
+
     await assert.rejects(client.modify("a", conflict, { signal: stop.signal }), {
       reason: "aborted",
       maybeApplied: false,
@@ -468,13 +544,16 @@ withEachServer(({ server, client: root }) => {
     const client = await spaceWith();
     const leases = new Set(await client.leases());
     const options = { codec: json(z.number()), ttl: 3_600 };
+
     // Asynchronous functions run concurrently, and so have conflicts.
     const admit = () =>
       client.modify("hits", async (n = 0) => (n < 3 ? n + 1 : undefined), options);
     const admitted = await Promise.all([admit(), admit(), admit(), admit()]);
+
     assert.deepEqual(admitted.toSorted(), [1, 2, 3, undefined]);
     const added = (await client.leases()).filter((id) => !leases.has(id));
     assert.deepEqual(added, [(await client.get("hits"))?.lease]);
+
     // @ts-expect-error The codec requires a number.
     const invalid = client.modify("hits", () => "text", options);
     await assert.rejects(invalid, /does not match the schema/);
@@ -485,8 +564,10 @@ withEachServer(({ server, client: root }) => {
     let runs = 0;
     const count = (n = 0): number => (++runs === 2 ? assert.fail("once") : n + 1);
     const add = () => client.modify("n", count, { codec: json<number>() });
+
     await Promise.allSettled(Array.from({ length: 10 }, add));
-    assert.deepEqual([await contentsOf(client), runs], ["n=9", 10]);
+    assert.deepEqual({ contents: await contentsOf(client), runs }, { contents: "n=9", runs: 10 });
+
     await client.modify("n", async () => void (await add()));
     assert.equal(await contentsOf(client), "n=10");
   });
@@ -494,7 +575,9 @@ withEachServer(({ server, client: root }) => {
   test("the results of txn have the types of its operations", async () => {
     const client = await spaceWith("a", "b");
     const { results } = await client.txn().then(op.get("a"), op.delete("b")).commit();
-    assert.deepEqual([results[0].count, results[1].deleted], [1, 1]);
+    assert.equal(results[0].count, 1);
+    assert.equal(results[1].deleted, 1);
+
     const create = (prefix: string) =>
       client
         .txn()
@@ -502,6 +585,7 @@ withEachServer(({ server, client: root }) => {
         .then(op.put(prefix, "new"))
         .else(op.get({ prefix }))
         .commit();
+
     const taken = await create("a");
     const free = await create("b");
     assert.equal(taken.succeeded || textOf(taken.results[0].pairs), "a=0");

@@ -29,6 +29,7 @@ test("the total never changes and no transfer is applied twice, under every faul
   );
   const bank = await Bank.open(clients);
   await run.client().lease({ ttl: 3_600 });
+
   for (const name of Object.keys(allowsWrites) as FaultName[]) {
     await t.test(name, async () => {
       await bank.untilCommitted(10);
@@ -36,8 +37,10 @@ test("the total never changes and no transfer is applied twice, under every faul
       await (allowsWrites[name] ? bank.untilCommitted(10) : bank.untilDisturbed());
     });
   }
+
   for (let i = 0; i < 5; i++) await proxy.loseResponse();
   while (proxy.lostResponses < 5) await bank.untilCommitted(1);
+
   await bank.closeAndAudit();
   assert.ok(bank.unknownCount >= 5);
 });
