@@ -31,14 +31,17 @@ test("a stalled reader causes lines to be dropped and counted, without blocking 
   execFileSync("mkfifo", [pipe]);
   const held = openSync(pipe, constants.O_RDWR);
   const file = new AccessFile({ to: pipe, hasReads: false }, parts, { charsMax: 200_000 });
+
   const sent = 1_000;
   for (let number = 0; number < sent; number++) file.write(line(number));
+
   const reader = createReadStream(pipe, "utf8");
   let text = "";
   reader.on("data", (part) => {
     text += part;
   });
   await turnsUntil(() => /"dropped".*\n/.test(text), "what is missing is counted");
+
   const reported = text
     .split("\n")
     .slice(0, -1)
@@ -48,6 +51,7 @@ test("a stalled reader causes lines to be dropped and counted, without blocking 
   assert.ok(dropped > 0 && numbers.length > 0);
   assert.equal(numbers.length + dropped, sent);
   assert.deepEqual(numbers, [...numbers.keys()], "those that came first, whole and in order");
+
   await file.close();
   reader.destroy();
   closeSync(held);
@@ -57,12 +61,14 @@ test("a pipe without a reader does not block startup", async () => {
   const pipe = join(folder, "late");
   execFileSync("mkfifo", [pipe]);
   const file = new AccessFile({ to: pipe, hasReads: false }, parts);
+
   file.write(line(1));
   const reader = createReadStream(pipe, "utf8");
   let text = "";
   reader.on("data", (part) => {
     text += part;
   });
+
   await turnsUntil(() => text === line(1), "the line is there");
   await file.close();
 });
@@ -80,12 +86,15 @@ for (const isReplaced of [false, true]) {
       };
       return turnsUntil(isIn, "lines go to the file of that name");
     };
+
     await writeUntilIn();
+
     renameSync(path, `${path}.1`);
     if (isReplaced) writeFileSync(path, "");
     requestLogReopen();
     await writeUntilIn();
     await file.close();
+
     const all = readFileSync(`${path}.1`, "utf8") + readFileSync(path, "utf8");
     assert.equal(all, Array.from({ length: number }, (_, i) => `${i + 1}\n`).join(""));
   });
@@ -97,11 +106,13 @@ test("a moved access log file stays in use while the new one cannot be opened", 
   const file = new AccessFile({ to: path, hasReads: false }, parts);
   file.write("1\n");
   await turnsUntil(() => readFileSync(path, "utf8") === "1\n", "the first line is written");
+
   renameSync(path, `${path}.1`);
   mkdirSync(path);
   t.mock.timers.tick(checkEveryMs);
   file.write("2\n");
   await file.close();
+
   assert.equal(readFileSync(`${path}.1`, "utf8"), "1\n2\n");
 });
 

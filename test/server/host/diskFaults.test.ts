@@ -10,9 +10,11 @@ test("the measured syncs include the delay of a slow disk while it lasts", () =>
   cluster.tick(50);
   const { syncSec } = new DiskCounters();
   const faults = new DiskFaults(cluster.leader().internals.raftLog, syncSec);
+
   for (const fault of [500, "hung", 0] as const) {
     faults.set(fault);
     syncSec.observe(1);
   }
+
   assert.equal(syncSec.sum, 3.5);
 });

@@ -15,6 +15,7 @@ function recordingLoop(t: TestContext, onTurn: (loop: EventLoop) => void = () =>
   const flush = (): void => void work.push("flush");
   const loop = new EventLoop({ turn, flush });
   t.after(() => loop.stop());
+
   const request = async (): Promise<void> => {
     loop.requestTurn();
     await nextIteration();
@@ -38,19 +39,23 @@ function manualTimers(t: TestContext) {
 
 test("the requests of one iteration share one turn", async (t) => {
   const { loop, request, work } = recordingLoop(t);
+
   loop.requestTurn();
   await Promise.resolve();
   loop.requestFlush();
   await request();
+
   assert.deepEqual(work, ["turn", "flush"]);
 });
 
 test("a flush causes no turn, and a flush that a turn requests causes no second run", async (t) => {
   const { loop, work, request } = recordingLoop(t, ({ requestFlush }) => requestFlush());
+
   loop.requestFlush();
   await nextIteration();
   await request();
   await nextIteration();
+
   assert.deepEqual(work, ["flush", "turn", "flush"]);
 });
 
@@ -74,9 +79,12 @@ test("a timer causes a turn only at the deadline that the last turn requested", 
     await nextIteration();
     return work.length / 2;
   };
+
   await request();
   await request();
-  assert.deepEqual([await turnsAfter(5), await turnsAfter(10)], [0, 1]);
+  assert.equal(await turnsAfter(5), 0);
+  assert.equal(await turnsAfter(10), 1);
+
   await request();
   assert.equal(await turnsAfter(30), 0);
   assert.deepEqual(delays(), [5, 10, 30]);

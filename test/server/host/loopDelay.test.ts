@@ -18,6 +18,7 @@ test("sampling starts with a scrape and stops when scrapes stop", (t) => {
     reset: () => {},
   }));
   const text = new MetricsText();
+
   for (const scrapes of [3, 1]) {
     assert.equal(isEnabled, false);
     for (let i = 0; i < scrapes; i++) {
@@ -27,5 +28,6 @@ test("sampling starts with a scrape and stops when scrapes stop", (t) => {
     }
     t.mock.timers.tick(1);
   }
+
   assert.match(text.take(), /^quorlet_event_loop_delay_seconds\{quantile="1"\} 0\.005$/m);
 });

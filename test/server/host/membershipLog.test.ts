@@ -12,7 +12,8 @@ test("added, promoted, updated and removed members are logged, but the initial l
   const update = (message: string, fields: LogFields = {}): void =>
     void lines.push([message, ...Object.values(fields).slice(1)].join(" "));
   const news = new MembershipLog({ debug() {}, info: update, warn: update, error: update }, 1n);
-  const member = (id: number, url = `http://${id}`, isLearner = false): LinkInfo => ({
+
+  const member = (id: number, { url = `http://${id}`, isLearner = false } = {}): LinkInfo => ({
     id: MemberId(BigInt(id)),
     name: `m${id}`,
     peerUrls: [url],
@@ -22,13 +23,15 @@ test("added, promoted, updated and removed members are logged, but the initial l
   });
   const lists = [
     [member(1), member(2)],
-    [member(1), member(2), member(3, "http://3", true)],
-    [member(1), member(2), member(3, "http://3", true)],
+    [member(1), member(2), member(3, { isLearner: true })],
+    [member(1), member(2), member(3, { isLearner: true })],
     [member(1), member(2), member(3)],
-    [member(1), member(2, "http://other"), member(3)],
+    [member(1), member(2, { url: "http://other" }), member(3)],
     [member(1), member(3)],
   ];
+
   for (const list of lists) news.update(list);
+
   assert.deepEqual(lines, [
     "added member 3 http://3 true",
     "promoted member 3",
@@ -40,6 +43,7 @@ test("added, promoted, updated and removed members are logged, but the initial l
 test("a membership change is logged as a readable text line", () => {
   const time = new Date("2026-01-02T03:04:05.678Z");
   const fields = { leader: 0xabcn, why: "no such file", isWell: false, empty: "" };
+
   assert.equal(
     textLine({ time, level: "warn", caller: "m1", message: "slow", fields }),
     '03:04:05.678 WARN  m1  slow  leader=abc  why="no such file"  isWell=false  empty=\n',

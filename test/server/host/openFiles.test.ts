@@ -25,6 +25,7 @@ async function openListener(t: TestContext, options: ListenerOptions) {
   t.after(() => listener.close({ graceMs: 0 }));
   const clients = await listener.listen({ host, port: 0 });
   const metrics = await listener.listen({ host, port: 0 }, { serves: "metrics" });
+
   const methods = { unary: new Map(), stream: new Map() };
   const http = openHttpFrontend({
     methods,
@@ -56,11 +57,13 @@ test("the shares never exceed the limit, and every listener has one", () => {
   assert.deepEqual(divideFiles(1_024, 1, all), { peers: 64, metrics: 16, clients: 840 });
   assert.deepEqual(divideFiles(1_024, 3, none), { peers: 0, metrics: 0, clients: 828 });
   assert.deepEqual(divideFiles(Infinity, 1, all), { peers: 256, metrics: 64, clients: Infinity });
+
   for (let filesMax = 64; filesMax < 20_000; filesMax += 7) {
     const { peers, metrics, clients } = divideFiles(filesMax, 1, all);
     assert.ok(peers > 0 && metrics > 0 && clients > 0, `${filesMax}`);
     assert.ok(peers + metrics + clients + 32 < filesMax, `${filesMax}`);
   }
+
   checkOpenFiles(3, 52);
   assert.throws(() => checkOpenFiles(3, 51), StartError);
 });
@@ -75,10 +78,13 @@ test("members share the descriptors for clients, and one that exits returns its 
     while (budget.take()) taken++;
     return taken;
   };
+
   assert.equal(takeAll(a), divideFiles(1_024, 2, none).clients);
   assert.equal(takeAll(b), 0);
+
   a.give();
   assert.equal(takeAll(b), 1);
+
   releaseFiles(first);
   assert.equal(takeAll(b), divideFiles(1_024, 1, none).clients - 1);
   releaseFiles(second);
@@ -91,6 +97,7 @@ test("a client is rejected while the clients of another member use all descripto
     counters.map((each) => openListener(t, { files: new FileBudget(each, none) })),
   );
   assert.ok(a && b);
+
   assert.ok(await isServed(t, a.clients));
   assert.ok(await isServed(t, a.clients));
   assert.equal(await isServed(t, b.clients), false);
@@ -102,9 +109,11 @@ test("the metrics port serves /health while it and the client port are full", as
   const oldest = await open(t, ports.metrics);
   const replaced = once(oldest, "close");
   await open(t, ports.metrics);
+
   for (const isAccepted of [true, true, false]) {
     assert.equal(await isServed(t, ports.clients), isAccepted);
   }
+
   assert.ok(await isServed(t, ports.metrics));
   await replaced;
 });
@@ -112,6 +121,7 @@ test("the metrics port serves /health while it and the client port are full", as
 test("a member restarts after it ran out of descriptors, but not after an I/O error", () => {
   const fault = (code: string): LogFault =>
     new LogFault({ kind: "io", file: "a", code }, { cause: Object.assign(new Error(), { code }) });
+
   assert.equal(isPermanent(fault("EMFILE"), "run"), false);
   assert.equal(isPermanent(fault("EIO"), "run"), true);
 });

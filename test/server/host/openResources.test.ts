@@ -54,9 +54,11 @@ const program = `
 test("timers, sockets, ports and threads count until they are closed", async (t) => {
   const worker = new Worker(program, { eval: true, execArgv: [], workerData: moduleUrl.href });
   t.after(() => worker.terminate());
+
   const results = await new Promise((resolve, reject) =>
     worker.on("message", resolve).on("error", reject),
   );
+
   const names = ["timeout", "interval", "listener", "socket", "port", "thread"];
   assert.deepEqual(results, Object.fromEntries(names.map((name) => [name, [false, true]])));
 });

@@ -27,8 +27,10 @@ const check = (password: string, of: string | undefined): Promise<boolean | Etcd
 test("password hashes use bcrypt with Go's version prefix and a unique salt", async () => {
   const one = await hash("right");
   const other = await hash("right");
+
   assert.match(`${one}`, /^\$2a\$04\$[./A-Za-z0-9]{53}$/);
   assert.notEqual(one, other);
+
   assert.equal(await check("right", `${one}`), true);
   assert.equal(await check("wrong", `${one}`), false);
   assert.equal(await check("right", undefined), false);
@@ -43,10 +45,12 @@ test("checking an unknown user takes as much work as checking a wrong password",
 test("a recently verified password is cached", async () => {
   const known = `${await hash("right")}`;
   await check("right", known);
+
   let response: boolean | EtcdError | undefined;
   pool.check({ password: "right", hash: known }, activeRequester, (isRight) => {
     response = isRight;
   });
+
   assert.equal(response, true);
 });
 
@@ -55,10 +59,12 @@ test("160 simultaneous logins are all served by several threads", async (t) => {
   t.after(() => own.close());
   const known = `${await hash("password 7")}`;
   const passwords = Array.from({ length: 160 }, (_, i) => `password ${i}`);
+
   const logins = passwords.map(
     (password) =>
       new Promise((resolve) => own.check({ password, hash: known }, activeRequester, resolve)),
   );
+
   assert.deepEqual(
     await Promise.all(logins),
     passwords.map((_, i) => i === 7),
@@ -69,19 +75,23 @@ for (const address of ["10.0.0.1:2", "10.0.0.2:1"]) {
   test(`a client that fills the queue is rejected, and a login from ${address} passes it`, async () => {
     const heavy = { cancelled: false, address: "10.0.0.1:1" };
     const results: (boolean | EtcdError)[] = [];
+
     // One more than the queue holds, besides the running one.
     for (let i = 0; i < queueMax / 10 + 2; i++) {
       const password = `${i}`.padEnd(9 * charactersPerPlace, "x");
       pool.check({ password, hash: undefined }, heavy, (result) => results.push(result));
     }
     assert.deepEqual(results, [errTooManyRequests]);
+
     const login = await new Promise((resolve) =>
       pool.check({ password: "light", hash: undefined }, { cancelled: false, address }, resolve),
     );
     heavy.cancelled = true;
+
     assert.equal(login, false);
     assert.deepEqual(results.slice(0, 2), [errTooManyRequests, errTooManyRequests]);
     assert.ok(results.length <= 4);
+
     await check("after the cancelled ones", undefined);
     await check("after all of them", undefined);
   });
@@ -91,14 +101,14 @@ test("password tasks of cancelled requests are skipped", async () => {
   const known = `${await hash("right")}`;
   const gone = { cancelled: false };
   const responses: (boolean | EtcdError)[] = [];
+
   const first = check("wrong", known);
   for (let i = 0; i < 50; i++) {
-    pool.check({ password: `late ${i}`, hash: known }, gone, (messages) =>
-      responses.push(messages),
-    );
+    pool.check({ password: `late ${i}`, hash: known }, gone, (result) => responses.push(result));
   }
   const last = check("also wrong", known);
   gone.cancelled = true;
+
   assert.deepEqual(await Promise.all([first, last]), [false, false]);
   assert.deepEqual(responses, Array(50).fill(errCanceled));
 });

@@ -18,5 +18,6 @@ test("the resident memory is omitted if it cannot be read", (t) => {
   t.mock.method(process.memoryUsage, "rss", () => {
     throw new Error("EMFILE: too many open files");
   });
+
   assert.doesNotMatch(pageWithoutProc(), /process_resident_memory_bytes/);
 });

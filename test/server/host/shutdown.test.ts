@@ -68,6 +68,7 @@ class StoppingLeader {
     };
     const clock = { nowMs: () => this.elapsedMs, sleep: async (ms: number) => this.#pass(ms) };
     const running = { member: observed, claims, dashboard: undefined };
+
     return new Shutdown(host, running, clock).stop({ handOver: true });
   }
 
@@ -83,7 +84,9 @@ test("a leader hands over before it closes its listener, and stops when its requ
   const leader = new StoppingLeader();
   leader.stats.hasOpenRequests = true;
   leader.script.set(700, () => Object.assign(leader.stats, { hasOpenRequests: false }));
+
   await leader.stop();
+
   assert.deepEqual(Object.fromEntries(leader.steps), {
     closed: { atMs: 10, isLeader: false },
     stopped: { atMs: 700, isLeader: false },
@@ -96,8 +99,10 @@ test("a handover ends at its time limit, or at once if the other members have st
   const alone = new StoppingLeader();
   for (const id of unanswered.others) unanswered.cluster.paused.add(id);
   for (const id of alone.others) alone.cluster.crash(id);
+
   await unanswered.stop();
   await alone.stop();
+
   assert.equal(unanswered.steps.get("closed")?.atMs, handOverMsMax);
   assert.equal(alone.steps.get("closed")?.atMs, 10);
 });
@@ -113,7 +118,9 @@ test("a member that is elected again while it relays hands over a second time", 
     assert.ok(leader.isLeader);
     leader.dependents = [];
   });
+
   await leader.stop();
+
   assert.deepEqual(leader.steps.get("stopped"), { atMs: 2_010, isLeader: false });
   assert.ok(leader.others.includes(leader.cluster.leader().id));
   assert.match(leader.warnings.join("\n"), /^delaying the shutdown[^\n]*$/);
@@ -122,7 +129,9 @@ test("a member that is elected again while it relays hands over a second time", 
 test("relaying ends at its time limit, with a warning", async () => {
   const leader = new StoppingLeader();
   leader.dependents = leader.others;
+
   await leader.stop();
+
   assert.equal(leader.steps.get("stopped")?.atMs, relayMsMax + 10);
   assert.match(leader.warnings.at(-1) ?? "", /^stopping although other voters/);
 });
@@ -133,7 +142,9 @@ test("lock calls and open requests are given up at their time limits, with warni
   leader.stats.hasOpenRequests = true;
   leader.script.set(endWaitersMsMax, () => assert.deepEqual(leader.warnings, []));
   leader.script.set(endWaitersMsMax + 500, () => assert.equal(leader.warnings.length, 1));
+
   await leader.stop();
+
   assert.equal(leader.steps.get("stopped")?.atMs, 10 + drainMsMax(defaultTiming));
   assert.match(leader.warnings.join("\n"), /^the keys of lock .*\nshutdown timeout expired.*$/);
 });
@@ -142,6 +153,8 @@ test("a stopped member waits while its clients read their responses", async () =
   const leader = new StoppingLeader();
   leader.output.isInTransit = true;
   leader.script.set(3_010, () => Object.assign(leader.output, { isInTransit: false }));
+
   await leader.stop();
+
   assert.equal(leader.elapsedMs, 3_000 + graceMs);
 });

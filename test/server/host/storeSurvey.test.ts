@@ -57,6 +57,7 @@ test("an index built by the check thread gives the same results after crashes du
   const crashing = new Machine({ longDeletes });
   const running = new Machine();
   const onProgress = () => assert.fail("the rows were read again");
+
   for (let round = 0; round < scaled(10); round++) {
     const endsAhead = round % 2 === 0;
     for (let i = 0; i < 200 || crashing.applier.store.isPartlyWritten !== endsAhead; i++) {
@@ -66,6 +67,7 @@ test("an index built by the check thread gives the same results after crashes du
       crashing.applier.store.sweep(10);
       if (random.oneIn(10)) crashing.flush();
     }
+
     crashing.disk.crash();
     const built =
       round % 5 === 3
@@ -73,6 +75,7 @@ test("an index built by the check thread gives the same results after crashes du
         : arrive(crashing, random);
     crashing.applier = Applier.open(crashing.disk.engine, { ...built, longDeletes, onProgress });
     for (const entry of crashing.log) crashing.applier.apply(entry, false);
+
     for (const { id } of running.applier.lessor.all()) {
       assert.deepEqual(crashing.applier.lessor.listKeys(id), running.applier.lessor.listKeys(id));
     }
@@ -86,10 +89,12 @@ test("a damaged or missing file yields no index", async () => {
   const file = await fileOf(machine);
   const whole = fs.readFileSync(file);
   const at = whole.indexOf("second");
+
   for (const bytes of [whole.with(at, 0), whole.subarray(0, 8_192)]) {
     fs.writeFileSync(file, bytes);
     assert.equal(await survey(file), undefined);
   }
+
   assert.equal(await survey(`${file}.missing`), undefined);
 });
 
@@ -98,5 +103,6 @@ test("all messages arrive when their number exceeds the unread message limit", a
   const count = unreadMessagesMax + 2;
   for (let i = 0; i < count; i++) machine.apply(command.put(`${i}`.padEnd(groupKeyBytesMax)));
   machine.flush();
+
   assert.equal((await survey(await fileOf(machine)))?.rows, count);
 });

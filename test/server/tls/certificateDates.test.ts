@@ -12,6 +12,7 @@ test("both ends report the dates of an expired certificate and their own time", 
   const issuer = issueCertificate({ commonName: "CA", isCa: true, validMs: yearMs });
   const expired = issueCertificate({ issuer, nowMs: Date.UTC(2020, 0, 2), validMs: 60_000 });
   const dates = /valid from 2020-01-01T00:00Z to 2020-01-02T00:01Z, and this host's time is 2/;
+
   const ca = issuer.cert;
   const server = createServer({ ...expired, ca, requestCert: true, rejectUnauthorized: false });
   t.after(() => server.close());
@@ -23,7 +24,9 @@ test("both ends report the dates of an expired certificate and their own time", 
       socket.destroy();
     });
   });
+
   await assert.rejects(send({ url, ...expired, rejectUnauthorized: false }, "ca"));
   assert.match((await reason) ?? "", dates);
+
   await assert.rejects(send({ url, ca }, "ca"), dates);
 });

@@ -17,6 +17,7 @@ test("certificate and key pairs are read in the formats that common tools write"
   folder.openssl("x509 -in own.crt -outform DER -out der");
   const certText = readFileSync(cert, "utf8");
   const keyText = readFileSync(key, "utf8");
+
   const rows: readonly [reason: string, certFile: string, keyFile: string][] = [
     ["SEC 1", cert, folder.file("sec1")],
     ["DER", folder.file("der"), key],
@@ -39,6 +40,7 @@ test("certificate and key pairs are read in the formats that common tools write"
       folder.write("cr.key", keyText.replaceAll("\n", "\r")),
     ],
   ];
+
   for (const [reason, certFile, keyFile] of rows) {
     const pair = readPair(certFile, keyFile);
     assert.equal(pair.cert, certText, reason);
@@ -61,10 +63,12 @@ test("a certificate chain is presented in chain order, regardless of the file or
     [root, issuer, own],
     [issuer, own, root],
   ];
+
   for (const parts of rows) {
     const chain = folder.write("chain", parts.join("some words\n"));
     assert.equal(readPair(chain, key).cert, `${own}${issuer}${root}`);
   }
+
   const more = folder.write("more", `${other}${root}${own}`);
   assert.equal(readPair(more, key).cert, `${own}${other}${root}`, "the others stay as they are");
 });
@@ -75,8 +79,10 @@ test("RSA and Ed25519 keys are read", { skip }, () => {
   const key = folder.file("key");
   const old = folder.file("old");
   const selfSigned = "req -x509 -nodes -subj /CN=a -keyout key -out cert";
+
   folder.openssl(`${selfSigned} -newkey ed25519`);
   assert.match(readPair(cert, key).key, /PRIVATE KEY/);
+
   folder.openssl(`${selfSigned} -newkey rsa:2048`);
   folder.openssl("rsa -in key -traditional -out old");
   assert.match(readFileSync(old, "utf8"), /BEGIN RSA PRIVATE KEY/);
@@ -97,6 +103,7 @@ test("an unusable certificate file is rejected with an error that names it", { s
   const utf32 = folder.write("utf32", Uint8Array.of(0xff, 0xfe, 0, 0, 0x2d, 0, 0, 0));
   const list = readFileSync(folder.revoke(other));
   const half = folder.write("half", Buffer.concat([list, list.subarray(0, 200)]));
+
   const rows: readonly [read: () => unknown, message: RegExp][] = [
     [() => readPair(folder.file("none"), key), /none: no such file or directory$/],
     [() => readPair(folder.path, key), /^\S+: illegal operation on a directory$/],
@@ -121,6 +128,7 @@ test("an unusable certificate file is rejected with an error that names it", { s
       /own\.crt: not a certificate revocation list in PEM or DER format$/,
     ],
   ];
+
   for (const [read, message] of rows) {
     assert.throws(read, { name: "CertificateFileError", message });
   }
@@ -137,15 +145,19 @@ test("system CA certificates are loaded from the paths in the environment variab
     );
   const [one] = readCertificates(folder.ca.cert);
   const [two] = readCertificates(other.ca.cert);
+
   assert.deepEqual(subjects({}), []);
   assert.deepEqual(subjects({ SSL_CERT_FILE: folder.ca.cert }), [one?.fingerprint256]);
+
   // Each folder also holds keys and settings, which are passed over; so are parts of certificates.
   const start = readFileSync(other.ca.cert, "utf8").slice(0, 300);
   folder.write("part", `${start}\n${readFileSync(folder.ca.cert)}${start}`);
   assert.deepEqual(subjects({ SSL_CERT_FILE: folder.file("part") }), [one?.fingerprint256]);
+
   const folders = `${folder.path}:${other.path}`;
   const both = [one?.fingerprint256, two?.fingerprint256];
   assert.deepEqual(subjects({ SSL_CERT_DIR: folders }), both);
+
   const twice = { SSL_CERT_FILE: folder.ca.cert, NODE_EXTRA_CA_CERTS: other.ca.cert };
   assert.deepEqual(subjects({ ...twice, SSL_CERT_DIR: folder.path }), both);
 });
@@ -168,11 +180,14 @@ test("a revocation list with 20,000 entries is read, and a truncated one is not"
   folder.write("index", rows.join(""));
   folder.openssl("ca -config ca.cnf -gencrl -cert ca.crt -keyfile ca.key -out pem");
   folder.openssl("crl -in pem -outform DER -out der");
+
   const lists = RevocationLists.read(folder.file("der"));
   const isRevoked = (at: number): boolean =>
     lists.findRevoked(readCertificates(folder.issue("leaf", { serial: 0x1000 + at }).cert)) !==
     undefined;
-  assert.deepEqual([19_999, 20_000].map(isRevoked), [true, false]);
+  assert.equal(isRevoked(19_999), true);
+  assert.equal(isRevoked(20_000), false);
+
   const truncated = folder.write("truncated", readFileSync(folder.file("der")).subarray(0, -200));
   assert.throws(() => RevocationLists.read(truncated), /not a certificate revocation list/);
 });

@@ -41,6 +41,7 @@ async function openListeners(
   const listener = new Listener({ onInternalError });
   listener.serve(methods, openHttpFrontend({ methods, onInternalError }));
   t.after(() => listener.close({ graceMs: 0 }));
+
   const address = { host: "127.0.0.1", port: 0 };
   const clients = await listener.listen(address, { tls });
   const peers = await listenForPeers(
@@ -48,6 +49,7 @@ async function openListeners(
     { ...address, tls: new PeerTls(tls, silentLog) },
   );
   t.after(() => peers.close());
+
   const sessions = new Map<string, Buffer>();
   return async (callers, offer = {}) => {
     const found: string[] = [];
@@ -78,6 +80,7 @@ function isAccepted(
     key: readFileSync(caller.key),
     ...offer,
   });
+
   socket.on("session", keep);
   socket.write("GET / HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n");
   return new Promise((resolve) => {
@@ -107,6 +110,7 @@ test("any trusted certificate can be the anchor of a chain, as in etcd", { skip 
   };
   const read = ({ cert }: Issued): string => readFileSync(cert, "utf8");
   folder.openssl("x509 -in middle.crt -outform DER -out der");
+
   const all = ["alone", "chain", "odd order"];
   const rows: readonly [reason: string, trustedCaFile: string, wanted: readonly string[]][] = [
     ["an intermediate", middle.cert, all],
@@ -121,6 +125,7 @@ test("any trusted certificate can be the anchor of a chain, as in etcd", { skip 
     ["UTF-16", folder.write("c", Buffer.from(`\uFEFF${read(middle)}`, "utf16le")), all],
     ["DER", folder.file("der"), all],
   ];
+
   for (const [reason, trustedCaFile, wanted] of rows) {
     const acceptedOf = await openListeners(t, leaf, { trustedCaFile });
     assert.deepEqual(await acceptedOf(callers), atBoth(...wanted), reason);
@@ -142,6 +147,7 @@ test("only certificates whose serial number is on a revocation list are rejected
   const ofMiddle = folder.revocationList("middle", { revoked: [middle] });
   folder.openssl("crl -in fresh -outform DER -out der");
   const both = folder.write("both", `of the root\n${readFileSync(ofRoot)}\n${readFileSync(fresh)}`);
+
   const rows: readonly [reason: string, crlFile: string, wanted: readonly string[]][] = [
     ["one of an intermediate", fresh, ["good", "other"]],
     ["one whose time has passed", old, ["good", "other"]],
@@ -149,6 +155,7 @@ test("only certificates whose serial number is on a revocation list are rejected
     ["several", both, ["good"]],
     ["one with the intermediate itself", ofMiddle, ["other"]],
   ];
+
   for (const [reason, crlFile, wanted] of rows) {
     const acceptedOf = await openListeners(t, good, { trustedCaFile: folder.ca.cert, crlFile });
     assert.deepEqual(await acceptedOf(callers), atBoth(...wanted), reason);
@@ -171,17 +178,23 @@ test("a changed revocation list applies to new connections, and an invalid one r
     copyFileSync(list, crlFile);
     utimesSync(crlFile, count, count);
   };
+
   use(folder.revocationList("first", { revoked: [one] }), 1);
   const acceptedOf = await openListeners(t, one, { trustedCaFile: folder.ca.cert, crlFile });
   assert.deepEqual(await acceptedOf(callers), atBoth("two", "far"));
+
   use(folder.revocationList("second", { revoked: [two] }), 2);
   assert.deepEqual(await acceptedOf(callers), atBoth("one", "far"));
+
   use(folder.revocationList("third", { revoked: [middle] }), 3);
   assert.deepEqual(await acceptedOf(callers), atBoth("one", "two"));
+
   use(one.cert, 4);
   assert.deepEqual(await acceptedOf(callers), [], "it is no list");
+
   rmSync(crlFile);
   assert.deepEqual(await acceptedOf(callers), [], "it is gone");
+
   use(folder.file("first"), 5);
   assert.deepEqual(await acceptedOf(callers), atBoth("two", "far"));
 });
@@ -201,10 +214,12 @@ test("a revoked serial number applies only to the issuer of the revocation list"
     folder.revocationList("other.crl", { by: other, revoked: [] }),
   ];
   const trustedCaFile = join("issuers", one.cert, other.cert);
+
   const acceptedOf = await openListeners(t, bad, {
     trustedCaFile,
     crlFile: join("lists", ...lists),
   });
+
   assert.deepEqual(await acceptedOf({ bad, good }), atBoth("good"));
 });
 
@@ -212,12 +227,14 @@ test("without a trusted CA file, the system's CA certificates are used", { skip 
   using folder = new CertificateFolder();
   using foreign = new CertificateFolder();
   const callers = { known: folder.issue("known"), untrusted: foreign.issue("untrusted") };
+
   const { SSL_CERT_FILE: before } = process.env;
   t.after(() => {
     if (before === undefined) delete process.env.SSL_CERT_FILE;
     else process.env.SSL_CERT_FILE = before;
   });
   process.env.SSL_CERT_FILE = folder.ca.cert;
+
   const acceptedOf = await openListeners(t, callers.known, {});
   assert.deepEqual(await acceptedOf(callers), atBoth("known"));
 });
@@ -239,6 +256,7 @@ test("a client certificate must match one of the allowed host names", { skip }, 
     ["d.b.c, fd00:0::1, fe80::1%eth0", ["star", "address6"]],
   ];
   const rules = { trustedCaFile: folder.ca.cert, skipAddressCheck: true };
+
   for (const [allowedHostname, wanted] of rows) {
     const acceptedOf = await openListeners(t, callers.name, { ...rules, allowedHostname });
     assert.deepEqual(await acceptedOf(callers), atBoth(...wanted), allowedHostname);
@@ -260,6 +278,7 @@ test("certificate key usages are enforced as in Go", { skip }, async (t) => {
     "encipherment of a server": issue("server2", `${encipherment}\nextendedKeyUsage=serverAuth`),
     "encipherment of an untrusted CA": issue("untrusted", encipherment, foreign.ca),
   };
+
   const acceptedOf = await openListeners(t, callers.none, { trustedCaFile: folder.ca.cert });
   assert.deepEqual(await acceptedOf(callers), atBoth("none", "client", "any", "encipherment"));
 });
@@ -281,6 +300,7 @@ test("TLS version and cipher suite limits apply to both client and peer listener
       [],
     ],
   ];
+
   for (const [rules, offer, wanted] of rows) {
     const acceptedOf = await openListeners(t, callers.one, {
       trustedCaFile: folder.ca.cert,
@@ -295,6 +315,7 @@ test("serial numbers are compared by value, including zero", { skip }, async (t)
   const revoked = [0, 1, 128, 4096].map((serial) => folder.issue(`n${serial}`, { serial }));
   const good = folder.issue("good", { serial: -128 });
   const rules = { trustedCaFile: folder.ca.cert, crlFile: folder.revoke(...revoked) };
+
   const acceptedOf = await openListeners(t, good, rules);
   assert.deepEqual(
     await acceptedOf({ ...Object.fromEntries(revoked.entries()), good }),
@@ -313,6 +334,7 @@ test("a revoked intermediate is rejected in any order and on reconnection", { sk
     good: { ...folder.issue("good", { by: other }), with: [folder.ca, other] },
   };
   const rules = { trustedCaFile: folder.ca.cert, crlFile: folder.revoke(middle) };
+
   const acceptedOf = await openListeners(t, leaf, rules);
   for (const maxVersion of ["TLSv1.2", "TLSv1.2", "TLSv1.3", "TLSv1.3"] as const) {
     assert.deepEqual(await acceptedOf(callers, { maxVersion }), atBoth("good"));
@@ -340,6 +362,7 @@ test("the last common name counts, and the leaking API of Node.js is unused", {
     crlFile: folder.revoke(),
     allowedCn: "alice,undefined",
   };
+
   const acceptedOf = await openListeners(t, callers.last, rules);
   assert.deepEqual(await acceptedOf(callers), atBoth("last"));
   assert.equal(leaking.mock.callCount(), 0);
@@ -354,9 +377,12 @@ test("an aborted handshake is logged with the remote address", async (t) => {
     { host: "127.0.0.1", port: 0, tls },
   );
   t.after(() => peers.close());
+
   createConnection(peers.port, "127.0.0.1")
     .resume()
     .end(Buffer.of(0x16, 3, 1));
+
   const [message, fields] = await once(warnings, "line");
-  assert.deepEqual([message, fields["remote-addr"]], ["rejected connection", "127.0.0.1"]);
+  assert.equal(message, "rejected connection");
+  assert.equal(fields["remote-addr"], "127.0.0.1");
 });

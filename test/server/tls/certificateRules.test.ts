@@ -60,7 +60,9 @@ test("each rule about certificates requires one", () => {
     assert.equal(requiresClientCert(policy), true);
     assert.equal(accepts([], [ca], policy), false);
   }
-  assert.deepEqual([{}, { clientCertAuth: false }].map(requiresClientCert), [false, false]);
+
+  assert.equal(requiresClientCert({}), false);
+  assert.equal(requiresClientCert({ clientCertAuth: false }), false);
 });
 
 test("a certificate must have one of the allowed names", () => {
@@ -79,6 +81,7 @@ test("a certificate must have one of the allowed names", () => {
   ] as const) {
     assert.equal(accepts([ann], [ca], policy), expected, JSON.stringify(policy));
   }
+
   assert.equal(accepts([bob], [ca], { allowedCn: "bob, jr" }), true);
   assert.equal(accepts([middle], [ca], { allowedHostname: "middle" }), false);
 });
@@ -86,6 +89,7 @@ test("a certificate must have one of the allowed names", () => {
 test("a certificate that OpenSSL rejects is accepted only where Go accepts it", () => {
   const purpose = "INVALID_PURPOSE";
   const unknown = "UNABLE_TO_VERIFY_LEAF_SIGNATURE";
+
   for (const [what, certificate, issuer, error, expected] of [
     ["listed itself", bob, bob, unknown, true],
     ["only the key usage", ann, ca, purpose, true],
@@ -119,20 +123,30 @@ test("a certificate that OpenSSL rejects is accepted only where Go accepts it", 
 test("revocation is checked along a verified chain, except for its root", () => {
   const impostor = issue("middle", { isCa: true, issuer: ca });
   const outdated = issue("middle", { isCa: true, issuer: ca, key: middle.key, ...expired });
-  for (const [what, chain, issuers, revoked, expected] of [
-    ["another certificate", [bob, middle], [unrelated, ca], ann, true],
-    ["the caller", [bob, middle, ca], [ca], bob, false],
-    ["its issuer", [bob, middle, ca], [ca], middle, false],
-    ["the root", [bob, middle, ca], [ca], ca, true],
-    ["a self-signed caller", [ca], [ca], ca, false],
-    ["a listed caller", [bob], [bob], ann, true],
-    ["an issuer of the same name", [bob, impostor, ca], [ca], middle, false],
-    ["an expired copy of the issuer", [bob, outdated, ca], [ca], middle, false],
-    ["an omitted issuer", [bob], [ca], middle, false],
-    ["another root", [bob, middle, ca], [unrelated], ann, false],
-    ["a root of the system", [bob, middle, ca], [], ann, true],
-    ["no root", [bob, middle], [], ann, false],
-  ] as const) {
+
+  const full = [bob, middle, ca];
+  const rows = [
+    {
+      what: "another certificate",
+      chain: [bob, middle],
+      issuers: [unrelated, ca],
+      revoked: ann,
+      expected: true,
+    },
+    { what: "the caller", chain: full, revoked: bob },
+    { what: "its issuer", chain: full, revoked: middle },
+    { what: "the root", chain: full, revoked: ca, expected: true },
+    { what: "a self-signed caller", chain: [ca], revoked: ca },
+    { what: "a listed caller", chain: [bob], issuers: [bob], revoked: ann, expected: true },
+    { what: "an issuer of the same name", chain: [bob, impostor, ca], revoked: middle },
+    { what: "an expired copy of the issuer", chain: [bob, outdated, ca], revoked: middle },
+    { what: "an omitted issuer", chain: [bob], revoked: middle },
+    { what: "another root", chain: full, issuers: [unrelated], revoked: ann },
+    { what: "a root of the system", chain: full, issuers: [], revoked: ann, expected: true },
+    { what: "no root", chain: [bob, middle], issuers: [], revoked: ann },
+  ];
+
+  for (const { what, chain, issuers = [ca], revoked, expected = false } of rows) {
     assert.equal(accepts(chain, issuers, { crlFile: "crl" }, undefined, revoked), expected, what);
   }
 });
@@ -162,6 +176,7 @@ function listOf(issuer: X509Certificate, ...revoked: Chain): Buffer {
     thisUpdate: time,
     ...optional,
   });
+
   return Buffer.from(
     AsnConvert.serialize(new x509.CertificateList({ tbsCertList, signatureAlgorithm: signature })),
   );
@@ -175,6 +190,7 @@ test("the lists of a certificate's issuer decide, and without one, any list does
   };
   const pem = (der: Buffer): string =>
     `-----BEGIN X509 CRL-----\n${der.toString("base64")}\n-----END X509 CRL-----\n`;
+
   for (const [lists, expected] of [
     [[listOf(middle, ann)], undefined],
     [[listOf(middle, ann, bob)], bob],
@@ -186,6 +202,7 @@ test("the lists of a certificate's issuer decide, and without one, any list does
   ] as const) {
     assert.equal(read(ca.cert + lists.map(pem).join("")).findRevoked([bob, middle]), expected);
   }
+
   for (const serialPrefix of ["01", "0080", "80", "f1", "1001"]) {
     const certificate = issue("x", { issuer: ca, serialPrefix });
     assert.equal(
@@ -194,6 +211,7 @@ test("the lists of a certificate's issuer decide, and without one, any list does
       serialPrefix,
     );
   }
+
   for (const content of ["", ca.cert, ca.raw, listOf(ca, ann).subarray(0, -30)]) {
     assert.throws(() => read(content), /revocation list|empty/);
   }
@@ -204,6 +222,7 @@ test("the TLS URLs that a member's certificate does not cover are found", () => 
   writeFileSync(file, ann.cert + ann.key);
   const tls = new PeerTls({ certFile: file, keyFile: file, trustedCaFile: file }, silentLog);
   const uncovered = ["https://bob.invalid:1", "wss://[::1]:1"];
+
   assert.deepEqual(
     tls.uncoveredUrls([...uncovered, "https://ann.invalid:1", "http://bob.invalid:1"]),
     uncovered,

@@ -16,6 +16,7 @@ const listed = "https://listed.example";
 const other = "https://other.example";
 const { cluster, variablesOf } = await startMutualTls({ members: 1, cors: [listed, "*"] });
 after(() => cluster.close());
+
 const [endpoint = ""] = cluster.endpoints;
 const host = endpoint.replace("https://", "");
 const alice = variablesOf("alice");
@@ -28,11 +29,13 @@ const tls = {
 test("connectFromEnv uses the certificate's user, unless a user and password are set", async () => {
   using client = connectFromEnv({}, alice);
   const { revision } = (await client.put("app/a", "1")).header;
+
   for await (const event of client.watch("app/a", { from: revision })) {
     assert.equal(event.kind, "put");
     break;
   }
   await assert.rejects(client.put("other", "1"), /permission denied/);
+
   using root = connectFromEnv({}, { ...alice, ETCDCTL_USER: "root:secret" });
   await root.put("other", "1");
 });
@@ -61,6 +64,7 @@ test("a WebSocket of another origin or of a proxy does not get the certificate's
     }
     const dial = dialWith(Socket as unknown as WebSocketClass);
     using client = new Client(new SocketChannel([`wss://${host}/v1/ws`], dial));
+
     const outcome = await client.put("app/b", "1").then(() => "written", String);
     assert.match(outcome, expected, JSON.stringify(headers));
   }
@@ -69,6 +73,7 @@ test("a WebSocket of another origin or of a proxy does not get the certificate's
 test("the JSON API and its WebSockets reject a page whose origin --cors does not list", async () => {
   const session = connectHttp2(`https://${host}`, tls);
   after(() => session.close());
+
   // Status 400 is the response to a request without a user.
   for (const [origin, status] of [
     [other, 403],
@@ -78,10 +83,13 @@ test("the JSON API and its WebSockets reject a page whose origin --cors does not
     const path = "/v3/kv/put";
     const body = '{"key":"YXBwL2E="}';
     const options = { ...tls, method: "POST", headers: { origin }, agent: false };
+
     const [response] = await once(request(`https://${host}${path}`, options).end(body), "response");
     assert.equal(response.resume().statusCode, status, origin);
+
     const stream = session.request({ ":method": "POST", ":path": path, origin }).end(body);
     assert.equal((await once(stream.resume(), "response"))[0][":status"], status, origin);
+
     const socket = new WebSocket(`wss://${host}/v3/watch`, { ...tls, origin });
     const outcome = await once(socket, "open").then(() => "open", String);
     assert.match(outcome, status === 403 ? /403/ : /open/, origin);
@@ -98,7 +106,9 @@ test("a gRPC request of a page does not get the certificate's user", async () =>
     "content-type": "application/grpc",
     origin: listed,
   });
+
   stream.end(Buffer.from("\0\0\0\0\x07\x0a\x05app/a", "latin1")).resume();
+
   const [headers] = await once(stream, "response");
   assert.match(headers["grpc-message"], /user name is empty/);
 });
@@ -108,6 +118,7 @@ test("a client without TLS or without a certificate reports what the port requir
     using client = connect(address);
     await assert.rejects(client.get("a", { timeoutMs: 1_500 }), /the port requires TLS/, address);
   }
+
   const get = ["get", "a", "--command-timeout=1500ms", `--endpoints=${host}`];
   const [plain, anonymous] = await Promise.all([
     ownCtl({ tool: "quorlet", args: get }),

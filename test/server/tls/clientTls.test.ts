@@ -103,8 +103,10 @@ test("one TLS port serves gRPC, and JSON over HTTP/1.1 and HTTP/2", { skip }, as
   const { cert, key } = folder.issue("server");
   const port = await portOf(openListener(t), { tls: { certFile: cert, keyFile: key } });
   const ca = readFileSync(folder.ca.cert);
+
   assert.equal(await putJson(port, { ca }), text);
   assert.equal(await putGrpc(port, { ca }), `revision ${response.length}`);
+
   const session = connectHttp2(`https://127.0.0.1:${port}`, { ca });
   const stream = session.request({ ":method": "POST", ":path": "/v3/kv/put" });
   stream.end("{}");
@@ -118,17 +120,20 @@ test("a half-closed TLS client gets its response, and an aborted handshake frees
   const tls = { auto: true, own: makeCertificate(["127.0.0.1"], Date.now()) } as const;
   const listener = openListener(t, { http2: { handshakeMsMax: 600_000 } });
   const port = await portOf(listener, { tls });
+
   for (const first of ["", "\x16\x03\x01\x02\x00"]) {
     const probe = connectPlain({ port, host: "127.0.0.1", allowHalfOpen: true });
     probe.on("error", () => {}).resume();
     probe.end(first, "latin1");
     await once(probe, "close");
   }
+
   const options = { port, host: "127.0.0.1", allowHalfOpen: true, rejectUnauthorized: false };
   const socket = connectTls(options);
   socket.end("POST /v3/kv/put HTTP/1.1\r\nhost: a\r\ncontent-length: 2\r\n\r\n{}");
   let got = "";
   for await (const chunk of socket) got += `${chunk}`;
+
   assert.ok(got.endsWith(text), got);
 });
 
@@ -142,8 +147,10 @@ test("a TLS address does not serve plaintext requests", { skip }, async (t) => {
     got += chunk.toString("latin1");
   });
   socket.on("error", () => {});
+
   socket.write("POST /v3/kv/put HTTP/1.1\r\nhost: a\r\ncontent-length: 2\r\n\r\n{}");
   await new Promise((resolve) => socket.on("close", resolve));
+
   assert.doesNotMatch(got, /HTTP/);
 });
 
@@ -162,17 +169,20 @@ test("clients without a valid certificate are rejected on every address", { skip
     crlFile,
     clientCertAuth: true,
   };
+
   const lines: LogFields[] = [];
   const warn = (_message: string, fields: LogFields = {}): void => void lines.push(fields);
   const log = { debug() {}, info: warn, warn, error: warn };
   const listener = openListener(t, { log });
   const ports = [await portOf(listener, { tls }), await portOf(listener, { tls })];
+
   const ca = readFileSync(folder.ca.cert);
   const withFiles = (issued: { cert: string; key: string }): Caller => ({
     ca,
     cert: readFileSync(issued.cert),
     key: readFileSync(issued.key),
   });
+
   for (const port of ports) {
     assert.equal(await putJson(port, withFiles(good)), text);
     assert.equal(await putGrpc(port, withFiles(good)), `revision ${response.length}`);
@@ -185,6 +195,7 @@ test("clients without a valid certificate are rejected on every address", { skip
       assert.equal(await putGrpc(port, caller), "error 14", who);
     }
   }
+
   // Each connected several times, and is logged once per address, with its identity.
   const reported = lines.map(({ error, subject }) => `${error} ${subject}`);
   const wanted = ["revoked bad", "SIGNATURE good", "didn't provide a certificate undefined"];
@@ -217,13 +228,18 @@ test("changed certificate files are reloaded, and invalid ones are ignored", {
     socket.destroy();
     return `${name}`;
   };
+
   assert.equal(await shown(), "first");
+
   use(second.cert, second.key, 2);
   assert.equal(await shown(), "second");
+
   use(first.cert, second.key, 3);
   assert.equal(await shown(), "second", "a key of another certificate");
+
   rmSync(certFile);
   assert.equal(await shown(), "second", "a missing file");
+
   use(first.cert, first.key, 4);
   assert.equal(await shown(), "first");
 });
@@ -234,9 +250,11 @@ test("the configured TLS versions and cipher suites are enforced", { skip }, asy
   const files = { certFile: cert, keyFile: key };
   const listener = openListener(t);
   const ca = readFileSync(folder.ca.cert);
+
   const newest = await portOf(listener, { tls: { ...files, minVersion: "TLSv1.3" } });
   await assert.rejects(handshake({ port: newest, ca, maxVersion: "TLSv1.2" }));
   (await handshake({ port: newest, ca })).destroy();
+
   const cipherSuites = ["TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"];
   const strictServer = await portOf(listener, {
     tls: { ...files, cipherSuites, maxVersion: "TLSv1.2" },
@@ -244,10 +262,12 @@ test("the configured TLS versions and cipher suites are enforced", { skip }, asy
   const socket = await handshake({ port: strictServer, ca });
   assert.equal(socket.getCipher().standardName, cipherSuites[0]);
   socket.destroy();
+
   const others = "ECDHE-ECDSA-AES128-GCM-SHA256";
   await assert.rejects(
     handshake({ port: strictServer, ca, ciphers: others, maxVersion: "TLSv1.2" }),
   );
+
   assert.throws(() => opensslCiphers(["NONE"]), /unexpected TLS cipher suite "NONE"/);
 });
 
@@ -259,6 +279,7 @@ test("a connection with a missing or partial ClientHello times out", {
   // Long enough for a handshake on a busy machine, as the last of these makes one.
   const listener = openListener(t, { http2: { handshakeMsMax: 1_500 } });
   const port = await portOf(listener, { tls: { certFile: cert, keyFile: key } });
+
   const ends = ["", "\x16\x03\x01\x02\x00\x01"].map((first) => {
     const socket = connectPlain(port, "127.0.0.1");
     socket.on("error", () => {});
@@ -266,6 +287,7 @@ test("a connection with a missing or partial ClientHello times out", {
     if (first !== "") socket.write(Buffer.from(first, "latin1"));
     return new Promise((resolve) => socket.on("close", resolve));
   });
+
   // Behind the handshake the same deadline holds for the first bytes.
   const silent = await retryTransient(
     () => handshake({ port, ca: readFileSync(folder.ca.cert) }),
@@ -273,14 +295,17 @@ test("a connection with a missing or partial ClientHello times out", {
   );
   silent.resume();
   ends.push(new Promise((resolve) => silent.on("close", resolve)));
+
   await Promise.all(ends);
 });
 
 test("a self-signed certificate is valid for the hosts that it names", async (t) => {
   const own = makeCertificate(["127.0.0.1", "::1", "localhost"], Date.now());
   const port = await portOf(openListener(t), { tls: { auto: true, own } });
+
   assert.equal(await putJson(port, { ca: own.cert }), text);
   assert.equal(await putGrpc(port, { ca: own.cert }), `revision ${response.length}`);
+
   const socket = await handshake({ port, ca: own.cert, servername: "localhost" });
   assert.equal(socket.authorized, true);
   assert.match(
@@ -288,8 +313,10 @@ test("a self-signed certificate is valid for the hosts that it names", async (t)
     /127\.0\.0\.1.*0:0:0:0:0:0:0:1.*localhost/,
   );
   socket.destroy();
+
   const { validTo } = new X509Certificate(makeCertificate(["long"], 0, 10).cert);
   assert.equal(new Date(validTo).getTime(), 10 * 365 * 86_400_000);
+
   const elsewhere = makeCertificate(["elsewhere"], Date.now());
   const other = await portOf(openListener(t), { tls: { auto: true, own: elsewhere } });
   assert.match(await putJson(other, { ca: elsewhere.cert }), /^error ERR_TLS_CERT_ALTNAME_INVALID/);
@@ -308,9 +335,12 @@ test("Unix sockets serve every protocol, and an address can disable HTTP/1", asy
       asked.on("error", (error: NodeJS.ErrnoException) => resolve(`error ${error.code}`));
       asked.end("{}");
     });
+
   assert.equal(await put({ socketPath: path }), text);
+
   const grpcOnly = await portOf(listener, { serves: "grpc" });
   assert.match(await put({ host: "127.0.0.1", port: grpcOnly }), /^error /);
+
   const httpOnly = await portOf(listener, { serves: "http" });
   assert.equal(await put({ host: "127.0.0.1", port: httpOnly }), text);
 });

@@ -35,7 +35,7 @@ interface Opened {
   readonly called: SocketLink;
   readonly url: string;
   /** The log lines of each end. */
-  readonly said: { readonly caller: string[]; readonly called: string[] };
+  readonly messages: { readonly caller: string[]; readonly called: string[] };
 }
 
 function recordingLogger(lines: string[]): Log {
@@ -63,6 +63,7 @@ async function open(t: TestContext, { caller, called }: Ends): Promise<Opened> {
     });
     return [made, tls];
   };
+
   const [calling] = link(one, caller, recordingLogger(messages.caller));
   const [responding, tls] = link(two, called, recordingLogger(messages.called));
   const listener = await listenForPeers(
@@ -77,10 +78,11 @@ async function open(t: TestContext, { caller, called }: Ends): Promise<Opened> {
     responding.close();
     return listener.close();
   });
+
   const url = `https://127.0.0.1:${listener.port}`;
   responding.setPeer(one, "https://127.0.0.1:1");
   calling.setPeer(two, url);
-  return { caller: calling, called: responding, url, said: messages };
+  return { caller: calling, called: responding, url, messages };
 }
 
 const files = ({ cert, key }: Issued): PeerTlsSettings => ({ certFile: cert, keyFile: key });
@@ -94,11 +96,13 @@ test("members with certificates from the same CA connect", { skip }, async (t) =
   });
   const { caller, called, url } = await open(t, { caller: own("one"), called: own("two") });
   await turnsUntil(() => caller.connected(two) && called.connected(one), "they meet");
+
   const got: Uint8Array[] = [];
   called.onFrame = (_from, frame) => got.push(frame);
   caller.send(two, Uint8Array.of(7));
   await turnsUntil(() => got.length === 1, "a frame arrives");
   assert.deepEqual([...(got[0] ?? [])], [7]);
+
   const requesting = new PeerTls(own("three"), silentLog);
   assert.equal(await fetchMembers(url, requesting), "[]", "whoever joins may ask");
   await assert.rejects(fetchMembers(url, undefined), "but not without a certificate");
@@ -150,8 +154,10 @@ test("bad peer: a missing or untrusted client certificate is rejected", { skip }
       called,
     },
   ];
+
   for (const { reason, listenerLog, ...ends } of rows) {
-    const { caller, called: responding, said: messages } = await open(t, ends);
+    const { caller, called: responding, messages } = await open(t, ends);
+
     await turnsUntil(() => messages.called.length > 0, reason);
     assert.match(messages.called[0] ?? "", listenerLog, reason);
     await turnsUntil(() => messages.caller.length > 0, reason);
@@ -176,6 +182,7 @@ test("an etcd never receives the status 403, on which it would stop", { skip }, 
         .on("error", ({ message }) => resolve(message))
         .end();
     });
+
   assert.equal(await outcomeWith({}), 403);
   assert.equal(await outcomeWith({ "X-Etcd-Cluster-ID": "9" }), "socket hang up");
 });
@@ -185,6 +192,7 @@ test("a peer with an allowed common name or host name is accepted", { skip }, as
   const trustedCaFile = folder.ca.cert;
   const issued = folder.issue("one", { extensions: "subjectAltName=IP:10.9.9.9,DNS:one" });
   const caller = { ...files(issued), trustedCaFile };
+
   for (const name of [{ allowedCn: "one" }, { allowedHostname: "one" }]) {
     const allowed = { ...name, skipAddressCheck: true };
     const called = { ...files(folder.issue("two")), trustedCaFile, ...allowed };
@@ -198,10 +206,12 @@ test("bad peer: a server with an untrusted certificate receives no frame", {
 }, async (t) => {
   using folder = new CertificateFolder();
   using foreign = new CertificateFolder();
-  const { caller, said: messages } = await open(t, {
+
+  const { caller, messages } = await open(t, {
     caller: { trustedCaFile: folder.ca.cert },
     called: files(foreign.issue("two")),
   });
+
   await turnsUntil(() => messages.caller.length > 0, "it says why");
   assert.match(messages.caller[0] ?? "", /certificate/);
   assert.equal(caller.connected(two), false);
@@ -211,6 +221,7 @@ test("a separate client certificate is used for outgoing connections", { skip },
   using folder = new CertificateFolder();
   const client = folder.issue("caller");
   const trustedCaFile = folder.ca.cert;
+
   const { called } = await open(t, {
     caller: {
       ...files(folder.issue("one")),
@@ -220,6 +231,7 @@ test("a separate client certificate is used for outgoing connections", { skip },
     },
     called: { ...files(folder.issue("two")), trustedCaFile, allowedCn: "caller" },
   });
+
   await turnsUntil(() => called.connected(one), "it is let in by that name");
 });
 
@@ -245,18 +257,16 @@ test("both peers reload their certificates when the files change", { skip }, asy
     copyFileSync(from.ca.cert, trusted);
     for (const path of [paths.cert, paths.key, trusted]) utimesSync(path, changes, changes);
   };
+
   put(folder);
   const settings = { ...files(paths), trustedCaFile: trusted };
-  const {
-    caller,
-    called,
-    url,
-    said: messages,
-  } = await open(t, { caller: settings, called: settings });
+  const { caller, called, url, messages } = await open(t, { caller: settings, called: settings });
   await turnsUntil(() => called.connected(one), "with the first");
+
   put(later);
   called.removePeer(one);
   called.setPeer(one, "https://127.0.0.1:1");
+
   await turnsUntil(() => messages.called.some((line) => /reloaded/.test(line)), "it is noticed");
   await turnsUntil(() => called.connected(one) && caller.connected(two), "with the second");
   assert.equal(await presentedBy(url), "live1");
@@ -272,6 +282,7 @@ test("a renewed certificate is presented on every address", { skip }, async (t) 
     copyFileSync(key, live.key);
     for (const path of [live.cert, live.key]) utimesSync(path, count, count);
   };
+
   use(first, 1);
   const tls = new PeerTls(files(live), silentLog);
   const link = { accept: () => assert.fail("nobody upgrades") };
@@ -281,7 +292,9 @@ test("a renewed certificate is presented on every address", { skip }, async (t) 
     t.after(close);
     urls.push(`https://127.0.0.1:${port}`);
   }
+
   assert.deepEqual(await Promise.all(urls.map(presentedBy)), ["first", "first"]);
+
   use(second, 2);
   assert.deepEqual(await Promise.all(urls.map(presentedBy)), ["second", "second"]);
 });

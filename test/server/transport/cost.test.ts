@@ -33,12 +33,14 @@ async function connectPair(t: TestContext): Promise<Pair> {
     });
     return [link, `http://127.0.0.1:${listener.port}`];
   };
+
   const [first] = await open(one);
   const [second, url] = await open(two);
   first.setPeer(two, url);
   // The second member dials itself in vain, so that no duplicate connection has to be closed.
   second.setPeer(one, url);
   await turnsUntil(() => first.bulkConnection(two) > 0, "both connections are open");
+
   const exchange: Pair["exchange"] = async (frames, method = "send") => {
     for (const [sender, receiver, to] of [
       [first, second, two],
@@ -58,11 +60,13 @@ test("small frames bypass the streams of ws and Node, and stay in order with lar
   const { exchange } = await connectPair(t);
   const sizes = [1, 125, 126, 127, 1 << 20, copiedBytesMax, copiedBytesMax + 1, 0, 256];
   await exchange(sizes.map((size) => randomBytes(size)));
+
   const write = t.mock.method(Socket.prototype, "write");
   const push = t.mock.method(Socket.prototype, "push");
   const emit = t.mock.method(WebSocket.prototype, "emit");
   const frame = Buffer.from("payload");
   await exchange([frame]);
+
   const chunks = [...write.mock.calls, ...push.mock.calls].map(({ arguments: [chunk] }) => chunk);
   assert.ok(!chunks.some((chunk) => Buffer.from(chunk ?? "").includes(frame)));
   assert.ok(!emit.mock.calls.some(({ arguments: [event] }) => event === "message"));
@@ -84,23 +88,26 @@ test("only connections without traffic are pinged, by one end and without the st
     mock.restore();
     syncBuiltinESMExports();
   });
+
   /** Pings and pongs have no payload, so they consist of a header and at most a mask. */
   const controlCount = (): number =>
     mock.calls.filter(({ arguments: args }) => [2, 6].includes((args as unknown[])[3] as number))
       .length;
-  const runInterval = async (nowMs: number, expected: number): Promise<void> => {
+  const runInterval = async (nowMs: number, { controlFrames }: { controlFrames: number }) => {
     mock.resetCalls();
     links[0].tick(nowMs);
-    await turnsUntil(() => controlCount() === expected, `${expected} pings and pongs`);
+    await turnsUntil(() => controlCount() === controlFrames, `${controlFrames} pings and pongs`);
     links[1].tick(nowMs);
     for (const link of links) link.tick(nowMs + heartbeatMs / 2);
-    assert.equal(controlCount(), expected);
+    assert.equal(controlCount(), controlFrames);
   };
+
   // The first read of a connection uses its stream.
   await exchange([Buffer.of(1)]);
   await exchange([Buffer.of(1)], "sendBulk");
-  await runInterval(0, 0);
+  await runInterval(0, { controlFrames: 0 });
+
   await exchange([Buffer.of(1)]);
-  await runInterval(heartbeatMs, 2);
-  await runInterval(2 * heartbeatMs, 4);
+  await runInterval(heartbeatMs, { controlFrames: 2 });
+  await runInterval(2 * heartbeatMs, { controlFrames: 4 });
 });

@@ -34,11 +34,13 @@ test("short, long, masked and fragmented messages and pings arrive in order, whe
     client.destroy();
     server.close();
   });
+
   const responses: Buffer[] = [];
   client.on("data", (chunk: Buffer) => responses.push(chunk));
   client.setNoDelay().write(upgrade);
   const [socket, request] = await once(server, "connection");
   const stream: Socket = request.socket;
+
   const received: Buffer[] = [];
   let directCount = 0;
   let longestDirect = 0;
@@ -71,6 +73,7 @@ test("short, long, masked and fragmented messages and pings arrive in order, whe
     ];
     const bytes = forms[random.integer(forms.length)] ?? assert.fail();
     if (bytes[0] === 0x89) pingCount++;
+
     const split = random.integer(2) * random.integer(20);
     for (const part of [bytes.subarray(0, split), bytes.subarray(split)]) {
       client.write(part);
@@ -78,6 +81,7 @@ test("short, long, masked and fragmented messages and pings arrive in order, whe
     }
     sent.push(payload);
   }
+
   assert.deepEqual(received, sent);
   const pongCount = (): number => Buffer.concat(responses).filter((byte) => byte === 0x8a).length;
   await turnsUntil(() => pongCount() === pingCount, "each ping is answered once");

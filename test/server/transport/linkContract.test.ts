@@ -64,6 +64,7 @@ function joinedByPorts(one: Transport, two: Transport): Pair {
 }
 
 const socketLimits = { backlogBytesMax, redialMsMin: 1, redialMsMax: 4 };
+
 const socketLinkOf = (id: MemberId, local?: PortLink): SocketLink =>
   new SocketLink({
     self: { clusterId: 9n, id },
@@ -119,6 +120,7 @@ function frameOf(number: number, lengthBytes = 8): Uint8Array {
   frame.writeUInt32LE(number, 4);
   return frame;
 }
+
 const numberOf = (frame: Uint8Array): number =>
   new DataView(frame.buffer, frame.byteOffset).getUint32(4, true);
 
@@ -188,6 +190,7 @@ for (const { name, open } of implementations) {
       const pair = await open();
       t.after(pair.close);
       await pair.connect();
+
       const senders = new Set<MemberId>();
       const received: number[] = [];
       pair.two.onFrame = (from, frame) => {
@@ -195,9 +198,11 @@ for (const { name, open } of implementations) {
         received.push(numberOf(frame));
       };
       const back = collect(pair.one);
+
       for (let i = 0; i < 200; i++) pair.one.send(second, frameOf(i, 8 + (i % 7) * 100));
       pair.two.send(first, frameOf(77));
       await turnsUntil(() => received.length === 200 && back.length === 1, "all arrive");
+
       assert.deepEqual(
         received,
         Array.from({ length: 200 }, (_, i) => i),
@@ -213,6 +218,7 @@ for (const { name, open } of implementations) {
       await pair.connect();
       const received = collect(pair.two);
       const sizes = [8, 63, 64, 65, 1_023, 1_024, 65_535, 65_536, 8 * 1_048_576];
+
       for (const [i, size] of sizes.entries()) {
         pair.one.send(second, frameOf(i, size));
         await turnsUntil(() => received.length === i + 1, `${size} bytes arrive`);
@@ -225,8 +231,10 @@ for (const { name, open } of implementations) {
       t.after(pair.close);
       await pair.connect();
       const received = collect(pair.two);
+
       for (let i = 0; i < 50; i++) pair.one.send(second, frameOf(i, 300));
       await turnsUntil(() => received.length === 50, "all arrive");
+
       for (const frame of received) {
         assert.ok(frame.buffer.byteLength <= 600, "pins a larger array");
       }
@@ -236,11 +244,14 @@ for (const { name, open } of implementations) {
       const pair = await open();
       t.after(pair.close);
       assert.equal(pair.one.sendBulk(second, frameOf(0)), false, "no peer yet");
+
       await pair.connect();
       assert.equal(pair.one.sendBulk(unknownPeer, frameOf(0)), false);
       const received = collect(pair.two);
+
       // Bulk may have a connection of its own, which comes later.
       await turnsUntil(() => pair.one.sendBulk(second, frameOf(0, 262_144)), "the lane opens");
+
       let sent = 1;
       for (let round = 0; round < 3; round++) {
         const before = sent;
@@ -251,6 +262,7 @@ for (const { name, open } of implementations) {
         await turnsUntil(() => pair.one.sendBulk(second, frameOf(sent, 262_144)), "the lane opens");
         sent++;
       }
+
       await turnsUntil(() => received.length === sent, "the last arrives");
       assert.deepEqual(
         received.map(numberOf),
@@ -263,12 +275,15 @@ for (const { name, open } of implementations) {
     test("drops frames for an unreachable peer, and returns false", async (t) => {
       const pair = await open();
       t.after(pair.close);
+
       assert.equal(pair.one.connected(second), false);
       assert.equal(pair.one.send(second, frameOf(1)), false);
+
       await pair.connect();
       assert.equal(pair.one.send(unknownPeer, frameOf(2)), false);
       assert.equal(pair.transport.counters.droppedFrames, 2);
       assert.equal(pair.one.connected(unknownPeer), false);
+
       const received = collect(pair.two);
       assert.equal(pair.one.send(second, frameOf(3)), true);
       await turnsUntil(() => received.length === 1, "the third arrives");
@@ -280,11 +295,14 @@ for (const { name, open } of implementations) {
       t.after(pair.close);
       await pair.connect();
       const received = collect(pair.two);
+
       pair.one.send(second, frameOf(1));
       await turnsUntil(() => received.length === 1, "the first arrives");
+
       await pair.reconnect();
       pair.one.send(second, frameOf(2));
       await turnsUntil(() => received.length === 2, "the second arrives");
+
       assert.deepEqual(received.map(numberOf), [1, 2]);
     });
 
@@ -293,6 +311,7 @@ for (const { name, open } of implementations) {
       t.after(pair.close);
       await pair.connect();
       const received = collect(pair.two);
+
       // The peer cannot read within this turn. The kernel may take some megabytes of a socket.
       const frameBytes = 65_536;
       let sent = 0;
@@ -300,7 +319,9 @@ for (const { name, open } of implementations) {
         pair.one.send(second, frameOf(sent++, frameBytes));
       }
       assert.equal(pair.transport.counters.droppedFrames, 10, "the bound was reached");
+
       await turnsUntil(() => received.length === sent - 10, "what was taken arrives");
+
       const sendsAgain = (): boolean => {
         const { droppedFrames } = pair.transport.counters;
         pair.one.send(second, frameOf(4_000));
@@ -317,11 +338,13 @@ for (const { name, open } of implementations) {
       t.after(pair.close);
       await pair.connect();
       pair.one.send(second, frameOf(1));
+
       await pair.close();
       await turnsUntil(
         () => handles() <= before,
         `handles go: ${process.getActiveResourcesInfo()}`,
       );
+
       pair.one.send(second, frameOf(2));
       assert.equal(pair.one.connected(second), false);
     });
@@ -339,21 +362,25 @@ test("a mixed link reaches peers by port or socket, and a peer can switch betwee
     for (const link of [one, near, movedHere, acceptor]) link.close();
     await listener.close();
   });
+
   const heard: MemberId[] = [];
   one.onFrame = (from) => heard.push(from);
   const received = { near: collect(near), far: collect(acceptor) };
+
   const ports = new MessageChannel();
   one.attach(second, ports.port1);
   near.attach(first, ports.port2);
   acceptor.setPeer(first, "ws://127.0.0.1:1");
   one.setPeer(third, `ws://127.0.0.1:${listener.port}`);
   await turnsUntil(() => one.connected(third) && acceptor.connected(first), "the socket opens");
+
   one.send(second, frameOf(2));
   one.send(third, frameOf(3));
   near.send(first, frameOf(4));
   acceptor.send(first, frameOf(5));
   await turnsUntil(() => heard.length === 2, "both are heard");
   await turnsUntil(() => received.near.length + received.far.length === 2, "both hear");
+
   assert.deepEqual(received.near.map(numberOf), [2]);
   assert.deepEqual(received.far.map(numberOf), [3]);
   assert.deepEqual(new Set(heard), new Set([second, third]));
@@ -365,6 +392,7 @@ test("a mixed link reaches peers by port or socket, and a peer can switch betwee
   await turnsUntil(() => !acceptor.connected(first), "the socket closes");
   one.send(third, frameOf(6));
   await turnsUntil(() => receivedHere.length === 1, "the port is used");
+
   one.setPeer(second, "ws://127.0.0.1:1");
   await turnsUntil(() => !near.connected(first), "the port closes");
   assert.equal(one.connected(second), false);
@@ -381,9 +409,11 @@ test("a link over sockets frees a long frame after sending it, but no memory tha
   t.after(pair.close);
   await pair.connect();
   const received = collect(pair.two);
+
   const bulk = frameOf(1, freedBytesMin);
   await turnsUntil(() => pair.one.sendBulk(second, bulk), "the bulk connection opens");
   await turnsUntil(() => received.length === 1, "the bulk frame arrives");
+
   const shared = frameOf(2, 2 * freedBytesMin);
   // More than the kernel accepts at once.
   const ownBytes = 8 << 20;
@@ -391,8 +421,10 @@ test("a link over sockets frees a long frame after sending it, but no memory tha
   pair.one.send(second, shared.subarray(0, freedBytesMin), true);
   pair.one.send(second, own, true);
   await turnsUntil(() => received.length === 3, "all frames arrive");
+
   assert.equal(Buffer.compare(received[2] ?? Buffer.of(), frameOf(3, ownBytes)), 0);
   const remainingBytes = "transfer" in ArrayBuffer.prototype ? 0 : ownBytes;
   await turnsUntil(() => own.length === remainingBytes, "the frame is freed");
-  assert.deepEqual([bulk.length, shared.length], [freedBytesMin, 2 * freedBytesMin]);
+  assert.equal(bulk.length, freedBytesMin);
+  assert.equal(shared.length, 2 * freedBytesMin);
 });

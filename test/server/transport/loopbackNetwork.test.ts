@@ -24,6 +24,7 @@ async function startMember(t: TestContext, number: bigint) {
   });
   network.link.onFrame = (_, frame) => frames.push(frame.length);
   t.after(() => network.close());
+
   return {
     id,
     network,
@@ -50,9 +51,11 @@ async function startConnected(t: TestContext) {
 test("a caller without the key is rejected, although it has a member's IDs, and learns no key", async (t) => {
   const [a, b] = await startConnected(t);
   const headers = handshakeHeaders({ clusterId: 1n, id: a.id }, b.id);
+
   const socket = new WebSocket(`${b.address.url}${peerPath}`, { headers }).on("error", () => {});
   const [, response] = await once(socket, "unexpected-response");
   socket.terminate();
+
   assert.equal(response.statusCode, 403);
   assert.equal(response.headers["x-quorlet-refused"], "the sender belongs to another process");
   assert.equal(response.headers["x-quorlet-key"], undefined);
@@ -62,8 +65,10 @@ test("a member does not connect to a copy that has taken its peer's port", async
   const a = await startMember(t, 1n);
   const b = await startMember(t, 2n);
   const [copyOfA, copyOfB] = await startConnected(t);
+
   a.network.setPeer(b.id, { ...b.address, url: copyOfB.address.url });
   await turnsUntil(() => a.logged.some((why) => why.includes("another process")), "it is rejected");
+
   assert.deepEqual(a.events, []);
   assert.ok(copyOfB.link.connected(copyOfA.id));
 });
@@ -71,6 +76,7 @@ test("a member does not connect to a copy that has taken its peer's port", async
 test("a partition is not bypassed through a third member, and hides the peer's exit", async (t) => {
   const [a, b, c] = await startConnected(t);
   a.network.faults.mute(new Set([b.id]));
+
   for (let tick = 0; tick < 20; tick++) {
     for (const { network } of [a, b, c]) network.tick();
     assert.equal(a.link.send(b.id, new Uint8Array(10)), false);
@@ -79,20 +85,21 @@ test("a partition is not bypassed through a third member, and hides the peer's e
     await turnsUntil(() => a.frames.length > tick, "the other direction is open");
   }
   assert.equal(a.link.route(b.id).state, "down");
+
   for (const { network } of [a, c]) network.setPeer(b.id, undefined);
-  assert.deepEqual(
-    [a, c].map(({ events }) => events.includes("peerExited")),
-    [false, true],
-  );
+  assert.equal(a.events.includes("peerExited"), false);
+  assert.equal(c.events.includes("peerExited"), true);
 });
 
 test("delayed frames are limited, and arrive when the link is healed", async (t) => {
   const [a, b] = await startConnected(t);
   a.network.faults.slow(new Map([[b.id, { latencyMs: 60_000 }]]));
   const sizes = [10, 20, delayedBytesMax];
+
   for (const size of sizes) assert.ok(a.link.send(b.id, new Uint8Array(size)));
   assert.equal(a.link.send(b.id, new Uint8Array(1)), false);
   assert.equal(a.link.sendBulk(b.id, new Uint8Array(1)), false);
+
   a.network.faults.slow(new Map());
   await turnsUntil(() => b.frames.length === sizes.length, "all arrive");
   assert.deepEqual(b.frames, sizes);

@@ -45,6 +45,7 @@ async function member(
     log,
     limits: { redialMsMin: 1, redialMsMax: 2 },
   });
+
   // Reserved, so that connections are rejected after `stopListening`.
   const [port = 0] = await freePorts(1);
   const listener = await listenForPeers(link, { host: "127.0.0.1", port });
@@ -83,6 +84,7 @@ async function fakePeer(t: TestContext): Promise<{ url: string; lanes: Map<strin
   server.on("connection", (socket, request) => {
     lanes.set(String(request.headers["x-quorlet-lane"] ?? "main"), socket);
   });
+
   await new Promise((resolve) => server.on("listening", resolve));
   t.after(() => {
     for (const client of server.clients) client.terminate();
@@ -96,6 +98,7 @@ test("a heartbeat is not blocked by unread bulk frames", async (t) => {
   const { link } = await member(t, one);
   link.setPeer(two, url);
   await turnsUntil(() => lanes.size === 2, "both lanes open");
+
   const got = { main: [] as Buffer[], bulkBytes: 0 };
   lanes.get("main")?.on("message", (frame: Buffer) => got.main.push(frame));
   lanes.get("bulk")?.on("message", (frame: Buffer) => {
@@ -103,6 +106,7 @@ test("a heartbeat is not blocked by unread bulk frames", async (t) => {
   });
   lanes.get("bulk")?.pause();
   await turnsUntil(() => link.sendBulk(two, new Uint8Array(1)), "bulk is taken");
+
   // The kernel takes some megabytes of what is not read; then the bound is reached, and stays so.
   const chunk = 262_144;
   let sentBytes = 1;
@@ -113,9 +117,11 @@ test("a heartbeat is not blocked by unread bulk frames", async (t) => {
     await new Promise(setImmediate);
   }
   assert.ok(sentBytes < 64 << 20, `${sentBytes} bytes are taken for a peer that does not read`);
+
   link.send(two, Uint8Array.of(7));
   await turnsUntil(() => got.main.length === 1, "the heartbeat arrives");
   assert.equal(got.bulkBytes, 0, "before any of the bulk");
+
   lanes.get("bulk")?.resume();
   await turnsUntil(() => got.bulkBytes === sentBytes, "all that was taken arrives");
   assert.ok(link.sendBulk(two, new Uint8Array(1)), "and there is room again");
@@ -126,17 +132,20 @@ test("long frames keep their order, and a heartbeat overtakes them", async (t) =
   const { link } = await member(t, one);
   link.setPeer(two, url);
   await turnsUntil(() => lanes.size === 2, "both lanes open");
+
   const got: number[] = [];
   for (const socket of lanes.values()) {
     socket.on("message", (frame: Buffer) => got.push(frame.length));
   }
   lanes.get("bulk")?.pause();
   await turnsUntil(() => link.sendBulk(two, new Uint8Array(1)), "the lane is known to be open");
+
   // More than the kernel takes of what is not read.
   const longBytes = 16 << 20;
   for (const bytes of [longBytes, 2, longBytes, 3]) link.send(two, new Uint8Array(bytes), true);
   link.send(two, new Uint8Array(7));
   await turnsUntil(() => got.length === 1, "the heartbeat arrives");
+
   lanes.get("bulk")?.resume();
   await turnsUntil(() => got.length === 6, "and then the others");
   assert.deepEqual(got, [7, 1, longBytes, 2, longBytes, 3]);
@@ -149,8 +158,10 @@ test("one bulk connection carries frames in both directions", async (t) => {
   low.link.onFrame = (from, frame) => got.push(`1 from ${from}: ${frame}`);
   high.link.onFrame = (from, frame) => got.push(`2 from ${from}: ${frame}`);
   assert.equal(low.link.sendBulk(two, Uint8Array.of(1)), false, "there is no peer");
+
   high.link.setPeer(one, low.url);
   low.link.setPeer(two, high.url);
+
   await turnsUntil(() => low.link.sendBulk(two, Uint8Array.of(1)), "up");
   await turnsUntil(() => high.link.sendBulk(one, Uint8Array.of(2)), "down");
   await turnsUntil(() => got.length === 2, "both arrive");
@@ -162,8 +173,10 @@ test("a broken bulk connection is reopened without affecting the main connection
   const { link } = await member(t, one);
   link.setPeer(two, url);
   await turnsUntil(() => lanes.size === 2, "both lanes open");
+
   const first = lanes.get("bulk");
   first?.terminate();
+
   await turnsUntil(() => lanes.get("bulk") !== first, "it is opened again");
   assert.ok(link.connected(two));
   await turnsUntil(() => link.sendBulk(two, Uint8Array.of(1)), "and used");
@@ -183,6 +196,7 @@ test("when both peers dial at once, no frame is lost or duplicated", async (t) =
       link.onDisconnected = () => disconnects++;
       link.setPeer(peer, url);
     }
+
     const count = 200;
     await turnsUntil(() => {
       for (const side of sides) {
@@ -191,8 +205,10 @@ test("when both peers dial at once, no frame is lost or duplicated", async (t) =
       }
       return sides.every(({ received }) => received.length >= count);
     }, "all frames arrive");
+
     for (const { received } of sides) {
-      assert.deepEqual([received.length, new Set(received).size], [count, count]);
+      assert.equal(received.length, count);
+      assert.equal(new Set(received).size, count);
     }
     assert.equal(disconnects, 0);
   }
@@ -207,8 +223,10 @@ test("a member that cannot be dialled opens both connections, whatever its ID", 
     const open = await member(t, openId);
     const received: number[] = [];
     hidden.link.onFrame = (_from, frame) => received.push(...frame);
+
     open.link.setPeer(hiddenId, nowhere);
     hidden.link.setPeer(openId, open.url);
+
     await turnsUntil(() => open.link.sendBulk(hiddenId, Uint8Array.of(1)), "bulk connection");
     open.link.send(hiddenId, Uint8Array.of(2));
     await turnsUntil(() => received.length === 2, "both frames");
@@ -231,15 +249,19 @@ test("a peer's exit is reported only after a lost connection and a refused recon
       lines.length = 0;
       return turnsUntil(() => lines.length > 100, "more attempts");
     };
+
     own.link.setPeer(peerId, nowhere);
     await manyAttempts();
     assert.equal(gone.length, 0, "it was never connected");
+
     own.link.setPeer(peerId, nowhere, peer.url);
     peer.link.setPeer(ownId, own.url);
     await turnsUntil(() => own.link.connected(peerId), "connected");
+
     peer.link.close();
     await manyAttempts();
     assert.equal(gone.length, 0, "one of its addresses still listens");
+
     peer.stopListening();
     await turnsUntil(() => gone.length > 0, "the report");
     await manyAttempts();
@@ -253,13 +275,17 @@ test("an older and a newer release negotiate their highest common protocol versi
     { low: { min: 1, max: 3 }, high: { min: 2, max: 5 }, want: 3 },
     { low: { min: 4, max: 9 }, high: { min: 1, max: 4 }, want: 4 },
   ];
+
   for (const { low, high, want } of rows) {
     const a = await member(t, one, { versions: low });
     const b = await member(t, two, { versions: high });
+
     b.link.setPeer(one, a.url);
     a.link.setPeer(two, b.url);
+
     await turnsUntil(() => a.link.connected(two) && b.link.connected(one), `${want}`);
-    assert.deepEqual([a.link.versionWith(two), b.link.versionWith(one)], [want, want]);
+    assert.equal(a.link.versionWith(two), want);
+    assert.equal(b.link.versionWith(one), want);
   }
 });
 
@@ -268,12 +294,15 @@ test("trap: a peer with an unknown protocol version is rejected, and both ends l
     { low: { min: 1, max: 1 }, high: { min: 2, max: 3 }, says: /: 1, this member supports 2-3$/ },
     { low: { min: 5, max: 6 }, high: { min: 2, max: 3 }, says: /: 5-6, this member supports 2-3$/ },
   ];
+
   for (const { low, high, says } of rows) {
     const lines = { low: [] as Line[], high: [] as Line[] };
     const a = await member(t, one, { versions: low, log: recordingLogger(lines.low) });
     const b = await member(t, two, { versions: high, log: recordingLogger(lines.high) });
+
     a.link.setPeer(two, b.url);
     await turnsUntil(() => lines.low.length > 3 && lines.high.length > 3, "it tries on");
+
     for (const messages of [lines.low, lines.high]) {
       const loud = messages.filter(({ level }) => level === "warn");
       assert.equal(loud.length, 1, "once, not for each try");
@@ -288,8 +317,10 @@ test("bad peer: a member with the higher ID logs once that it is in another clus
   const { url } = await member(t, one);
   const lines: Line[] = [];
   const { link } = await member(t, two, { clusterId: 5n, log: recordingLogger(lines) });
+
   link.setPeer(one, url);
   await turnsUntil(() => lines.length > 5, "it retries");
+
   const warnings = lines.filter(({ level }) => level === "warn").map(({ reason }) => reason);
   assert.deepEqual(warnings, ["refused with 412: cluster ID mismatch"]);
 });
@@ -298,24 +329,29 @@ test("bad peer: a rejection is logged as a warning once per sender, reason and i
   const lines: Line[] = [];
   let nowMs = 0;
   const rejections = new RejectionLog(recordingLogger(lines), { nowMs: () => nowMs });
-  const levelOf = (sender: string, reason: string, expected = false): string | undefined => {
-    rejections.note({ sender, reason }, expected);
+  const levelOf = (sender: string, reason: string, { isExpected = false } = {}) => {
+    rejections.note({ sender, reason }, isExpected);
     return lines.at(-1)?.level;
   };
   const loud = (): number => lines.filter(({ level }) => level === "warn").length;
+
   assert.equal(levelOf("a", "x"), "warn");
   assert.equal(levelOf("a", "x"), "debug");
   assert.equal(levelOf("a", "y"), "warn");
   assert.equal(levelOf("b", "x"), "warn");
-  assert.equal(levelOf("c", "x", true), "debug");
+  assert.equal(levelOf("c", "x", { isExpected: true }), "debug");
+
   rejections.forget("a");
   assert.equal(levelOf("a", "x"), "warn");
   assert.equal(levelOf("b", "x"), "debug");
+
   nowMs = repeatIntervalMs;
   assert.equal(levelOf("b", "x"), "warn", "again, once the interval is over");
+
   const before = loud();
   for (let i = 0; i < 10 * trackedKindsMax; i++) levelOf(`n${i}`, "x");
   assert.equal(loud() - before, trackedKindsMax, "and one that says that there are more");
+
   nowMs = 2 * repeatIntervalMs;
   assert.equal(levelOf("late", "x"), "warn");
 });

@@ -38,6 +38,7 @@ async function openPort(t: TestContext, isTls: boolean) {
     for (const socket of sockets) socket.destroy();
     return close();
   });
+
   const send = async (text: string): Promise<Socket> => {
     const isSecure = isTls && text !== "";
     const socket = isSecure
@@ -53,6 +54,7 @@ async function openPort(t: TestContext, isTls: boolean) {
     await once(socket, "data");
     return socket;
   };
+
   return { timers, send, dial };
 }
 
@@ -68,9 +70,11 @@ for (const isTls of [false, true]) {
     const { timers, send, dial } = await openPort(t, isTls);
     const idle = [await send(""), await send("GET /quorlet/peer HTTP/1.1\r\n")];
     const peer = await dial();
+
     timers.advance(helloMsMax - 1);
     await assertOpen(peer);
     assert.ok(idle.every(({ closed }) => !closed));
+
     timers.advance(1);
     await turnsUntil(() => idle.every(({ closed }) => closed), "the idle connections are closed");
     await assertOpen(peer);
@@ -79,8 +83,10 @@ for (const isTls of [false, true]) {
   test(`${kind}, idle connections neither lock out nor displace peers`, async (t) => {
     const { send, dial } = await openPort(t, isTls);
     const early = await dial();
+
     const idle: Socket[] = [];
     for (let i = 0; i < 20; i++) idle.push(await send(""));
+
     await assertOpen(await dial());
     await assertOpen(early);
     await turnsUntil(() => idle.filter(({ closed }) => !closed).length === 2, "two stay open");
@@ -94,14 +100,17 @@ test("at the connection limit, the oldest idle connection of the busiest address
     limit.add(socket);
     return socket;
   };
+
   const distant = add("a");
   const busy = add("b");
   limit.mark(busy, "busy");
   const idle = Array.from({ length: 4 }, () => add("b"));
+
   assert.deepEqual(
     [distant, busy, ...idle].map(({ destroyed }) => destroyed),
     [false, false, true, true, false, false],
   );
+
   for (const socket of [distant, busy, ...idle]) limit.mark(socket, "trusted");
   assert.ok(add("c").destroyed, "all others are trusted");
 });

@@ -29,6 +29,7 @@ async function open(id: bigint, { tls, clusterId = 1n, logs }: End) {
     if (logs.test(text)) events.emit("logged");
   };
   const logged = once(events, "logged", { signal: AbortSignal.timeout(20_000) }).catch(() => {});
+
   const network = new PeerNetwork({ debug() {}, info() {}, warn, error: warn });
   const listen = [{ host: "127.0.0.1", port, isTls: tls !== undefined }];
   await network.listen({ listen, urls: [`https://127.0.0.1:${port}`], ...(tls && { tls }) });
@@ -39,6 +40,7 @@ async function open(id: bigint, { tls, clusterId = 1n, logs }: End) {
     acceptsRelayed: () => true,
     members: () => "",
   });
+
   const verify = (): Promise<void> => logged.then(() => assert.match(text, logs));
   return { network, port, verify, [Symbol.dispose]: () => network.close() };
 }
@@ -47,9 +49,11 @@ async function connect(from: End, to: End): Promise<void> {
   using dialler = await open(1n, from);
   using listener = await open(2n, to);
   const peerUrls = [`${from.tls ? "https" : "http"}://127.0.0.1:${listener.port}`];
+
   dialler.network.follow([
     { id: MemberId(2n), name: "", logId: 0, peerUrls, clientUrls: [], isLearner: false },
   ]);
+
   await Promise.all([dialler.verify(), listener.verify()]);
   assert.equal(dialler.network.link.connected(MemberId(2n)), false);
 }
@@ -62,6 +66,7 @@ describe("both ends log the cause of a connection failure", {
   after(() => {
     for (const folder of [own, other]) folder[Symbol.dispose]();
   });
+
   const tlsOf = ({ cert, key }: Issued): PeerTlsSettings => ({
     certFile: cert,
     keyFile: key,

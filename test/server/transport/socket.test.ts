@@ -107,12 +107,14 @@ test("an invalid handshake is rejected with a reason", async (t) => {
       reason: /malformed/,
     },
   ];
+
   for (const { status, reason, ...dial } of rows) {
     const response = await dialRaw(address, dial);
     assert.ok(!(response instanceof WebSocket), `let in: ${JSON.stringify(dial)}`);
     assert.equal(response.status, status, response.reason);
     assert.match(response.reason, reason);
   }
+
   assert.equal(link.counters.rejectedHandshakes, rows.length);
   assert.equal(link.connected(one), false);
 });
@@ -138,6 +140,7 @@ test("bad peer: a removed member learns of its removal from any peer that it dia
     target.close();
     return listener.close();
   });
+
   const reported: string[] = [];
   const self = { clusterId, id: one, logId: 7, peerUrls: ["http://me:1"] };
   const link = new SocketLink({
@@ -151,10 +154,12 @@ test("bad peer: a removed member learns of its removal from any peer that it dia
     },
   });
   t.after(() => link.close());
+
   link.setPeer(two, `http://127.0.0.1:${listener.port}`);
   await turnsUntil(() => reported.length > 0, "the one that dials");
   assert.equal(reported[0], "1 removed by 2");
   assert.equal(seen[0], "1 7 http://me:1");
+
   const higher = new SocketLink({
     self: { clusterId, id: three },
     random: new Prng(3),
@@ -175,14 +180,16 @@ test("each address of a peer is dialled in turn, and its failure is logged once"
   const warn: Log["warn"] = (_message, fields) => void warnings.push(String(fields?.address));
   const link = linkOf(t, one, { log: { ...silentLog, warn } });
   const dead = ["ws://127.0.0.1:1", "http://127.0.0.1:2"];
+
   link.setPeer(two, ...dead, `http://${address}`);
   await turnsUntil(() => link.connected(two) && target.connected(one), "the third one answers");
   assert.deepEqual(warnings.slice(0, 2), dead);
+
   target.removePeer(one);
   await turnsUntil(() => !link.connected(two), "it is left");
   const rejected = target.counters.rejectedHandshakes;
   await turnsUntil(() => target.counters.rejectedHandshakes > rejected + 1, "it comes round again");
-  const each = new Set(warnings.slice(2).map((line) => line));
+  const each = new Set(warnings.slice(2));
   assert.deepEqual(each, new Set([...dead, `http://${address}`]));
 });
 
@@ -199,8 +206,10 @@ test("a peer is rejected if its log ID changes", async (t) => {
     peerStatus: () => "logReplaced",
   });
   t.after(() => link.close());
+
   link.setPeer(two, `ws://${address}`);
   await turnsUntil(() => warnings.length > 0, "it says why");
+
   assert.match(warnings[0] ?? "", /lost the data/);
   assert.equal(link.connected(two), false);
 });
@@ -222,6 +231,7 @@ test("a sender's handshake details are either fully accepted or ignored", async 
     target.close();
     return listener.close();
   });
+
   const rows = [
     { logId: "ff", url: "https://[::1]:2", want: "255 https://[::1]:2" },
     { logId: "1", url: "http://a:1,ws://b:2", want: "1 http://a:1,ws://b:2" },
@@ -232,6 +242,7 @@ test("a sender's handshake details are either fully accepted or ignored", async 
     { logId: "", url: `http://${"a".repeat(peerUrlLengthMax)}:1`, want: "0 " },
     { logId: "0", url: "http://user@evil:1", want: "0 " },
   ];
+
   for (const { logId, url, want } of rows) {
     const headers = { ...goodHeaders, "x-quorlet-birth": logId, "x-quorlet-peer-url": url };
     await dialRaw(`127.0.0.1:${listener.port}`, { headers });
@@ -247,13 +258,17 @@ test("a joining member may fetch the member list, but a web page may not", async
   );
   t.after(() => listener.close());
   const url = `http://127.0.0.1:${listener.port}${membersPath}`;
+
   assert.equal((await fetch(url)).status, 503, "it does not know yet");
+
   members = `{"clusterId":"a","members":[]}`;
   assert.equal(await (await fetch(url)).text(), members);
   assert.equal((await fetch(url, { headers: { origin: "http://evil" } })).status, 426);
   assert.equal((await fetch(url, { method: "POST" })).status, 426);
+
   const other = await fetch(`${url}/else`);
-  assert.deepEqual([other.status, other.headers.get("upgrade")], [426, "websocket"]);
+  assert.equal(other.status, 426);
+  assert.equal(other.headers.get("upgrade"), "websocket");
 });
 
 test("a removed member is disconnected and rejected", async (t) => {
@@ -264,8 +279,10 @@ test("a removed member is disconnected and rejected", async (t) => {
   socket.on("close", () => {
     closed = true;
   });
+
   link.removePeer(one);
   await turnsUntil(() => closed, "it is disconnected");
+
   const again = await dialRaw(address);
   assert.equal(again instanceof WebSocket ? 101 : again.status, 403);
 });
@@ -276,6 +293,7 @@ test("an invalid or oversized frame closes only its connection", async (t) => {
     { sent: "text", reason: "text" },
     { sent: new Uint8Array(1_001), reason: "too large" },
   ];
+
   for (const [i, { sent, reason }] of rows.entries()) {
     const socket = await dialRaw(address);
     assert.ok(socket instanceof WebSocket, reason);
@@ -288,9 +306,11 @@ test("an invalid or oversized frame closes only its connection", async (t) => {
 
 test("an unresponsive peer is disconnected", async (t) => {
   const { link, address } = await acceptor(t, { heartbeatMs: 2, missedHeartbeatsMax: 30 });
+
   const dead = await dialRaw(address, { autoPong: false });
   assert.ok(dead instanceof WebSocket);
   await turnsUntil(() => !link.connected(one), "the half-open connection dies");
+
   const alive = await dialRaw(address);
   assert.ok(alive instanceof WebSocket);
   let pings = 0;
@@ -306,8 +326,10 @@ test("a peer does not time out while one frame takes many heartbeat intervals to
   assert.ok(slow instanceof WebSocket);
   const frames: Uint8Array[] = [];
   link.onFrame = (_from, frame) => frames.push(frame);
+
   let parts = 0;
   slow.on("ping", () => slow.send(Buffer.alloc(10), { fin: ++parts === 100 }));
+
   await turnsUntil(() => frames.length === 1, "the last part arrives");
   assert.equal(frames[0]?.length, 1_000);
   slow.terminate();
@@ -317,9 +339,11 @@ test("a newer connection of the same peer replaces the older", async (t) => {
   const { link, address } = await acceptor(t);
   const older = await dialRaw(address);
   assert.ok(older instanceof WebSocket);
+
   const newer = await dialRaw(address);
   assert.ok(newer instanceof WebSocket);
   await turnsUntil(() => older.readyState === WebSocket.CLOSED, "the older is closed");
+
   const frames: Buffer[] = [];
   newer.on("message", (frame: Buffer) => frames.push(frame));
   link.send(one, Uint8Array.of(5));
@@ -339,12 +363,15 @@ test("a rejected dialler learns the reason and keeps retrying", async (t) => {
     debug: (_message, fields) => quiet.push(String(fields?.why)),
   };
   const link = linkOf(t, one, { log });
+
   link.setPeer(two, `http://${address}`);
   await turnsUntil(() => quiet.length >= 2, "it tries again");
   assert.deepEqual(loud, ["refused with 403: the sender is not a member"], "said once");
   assert.deepEqual(new Set(quiet), new Set(loud));
+
   target.setPeer(one, nowhere);
   await turnsUntil(() => link.connected(two), "it gets in at last");
+
   target.removePeer(one);
   await turnsUntil(() => loud.length === 2, "after a success it is news again");
 });
@@ -359,22 +386,26 @@ test("a handshake response from the wrong member is rejected", async (t) => {
     { headers: handshakeHeaders({ clusterId, id: two }, three), reason: /another member/ },
     { headers: {}, reason: /protocol version/ },
   ];
+
   for (const { headers, reason } of rows) {
     const server = new WebSocketServer({ port: 0, host: "127.0.0.1" });
     server.on("headers", (lines) => {
       for (const [name, value] of Object.entries(headers)) lines.push(`${name}: ${value}`);
     });
     await new Promise((resolve) => server.on("listening", resolve));
+
     const reasons: string[] = [];
     const log: Log = {
       ...silentLog,
       warn: (_text, fields) => reasons.push(String(fields?.why)),
     };
     const link = linkOf(t, one, { log });
+
     link.setPeer(two, `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
     await turnsUntil(() => reasons.length > 0, "it is noticed");
     assert.match(reasons[0] ?? "", reason);
     assert.equal(link.connected(two), false);
+
     link.close();
     server.close();
     for (const client of server.clients) client.terminate();
@@ -385,6 +416,7 @@ test("the redial delay grows up to its limit", async (t) => {
   const server = createServer((_request, response) => response.writeHead(503).end());
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   t.after(() => server.close());
+
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const pauses: number[] = [];
   const set = globalThis.setTimeout;
@@ -392,6 +424,7 @@ test("the redial delay grows up to its limit", async (t) => {
     if (delayMs <= 80) pauses.push(delayMs);
     return set(run, delayMs);
   });
+
   const link = linkOf(t, one, { limits: { redialMsMin: 10, redialMsMax: 80 } });
   link.setPeer(two, `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
   const bounds = [10, 20, 40, 80, 80];
@@ -415,11 +448,14 @@ test("frames are sent unmasked, which avoids an extra pass over large payloads",
     request.socket.prependListener("data", (chunk: Buffer) => chunks.push(Buffer.from(chunk)));
   });
   await new Promise((resolve) => server.on("listening", resolve));
+
   const link = linkOf(t, one);
   link.setPeer(two, `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
   await turnsUntil(() => link.connected(two), "connected");
+
   link.send(two, Buffer.from("plain to see"));
   await turnsUntil(() => Buffer.concat(chunks).includes("plain to see"), "as it is");
+
   link.close();
   for (const client of server.clients) client.terminate();
 });

@@ -51,6 +51,7 @@ process.env.SSL_CERT_FILE = web.write(
   "invalid.pem",
   "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
 );
+
 const own = cluster.issue("member");
 const site = web.issue("proxy");
 const tls = new PeerTls(
@@ -63,6 +64,7 @@ const tls = new PeerTls(
   },
   silentLog,
 );
+
 const one = MemberId(1n);
 const two = MemberId(2n);
 const idle: PeerAcceptor = { accept: (_, stream) => stream.destroy(), members: () => "[]" };
@@ -126,11 +128,12 @@ test("large frames pass in both directions, in small messages that the proxy can
   const second = linkOf(t, two);
   using proxy = await WebSocketProxy.start({ upstream: await listen(t, second), tls: site });
   await connectLinks(first, second, proxy.url);
+
   const frame = Buffer.alloc(3 << 20, "a secret value ");
   const received = Promise.all([nextFrame(first), nextFrame(second)]);
-  assert.ok(
-    first.send(two, Buffer.from(frame), true) && second.send(one, Buffer.from(frame), true),
-  );
+  assert.ok(first.send(two, Buffer.from(frame), true));
+  assert.ok(second.send(one, Buffer.from(frame), true));
+
   for (const copy of await received) assert.ok(copy.equals(frame));
   assert.equal(Math.max(...proxy.seen.map(({ length }) => length)), sentBytesMax);
   assert.doesNotMatch(Buffer.concat(proxy.seen).toString("latin1"), /secret|x-quorlet/);
@@ -146,15 +149,19 @@ test("each frame from the caller has its own mask", async (t) => {
   }).listen(0, "127.0.0.1");
   t.after(() => tap.close());
   await once(tap, "listening");
+
   await fetchMembers(`tunnel+http://127.0.0.1:${(tap.address() as AddressInfo).port}`, tls);
+
   const bytes = Buffer.concat(chunks);
   const masks: number[] = [];
   for (let at = bytes.indexOf("\r\n\r\n") + 4; at < bytes.length; ) {
     const short = bytes.readUInt8(at + 1) - 0x80;
-    const [length, head] = short === 126 ? [bytes.readUInt16BE(at + 2), 4] : [short, 2];
+    const length = short === 126 ? bytes.readUInt16BE(at + 2) : short;
+    const head = short === 126 ? 4 : 2;
     masks.push(bytes.readUInt32BE(at + head));
     at += head + 4 + length;
   }
+
   assert.ok(masks.length >= 2);
   assert.equal(new Set([0, ...masks]).size, masks.length + 1);
 });
@@ -167,6 +174,7 @@ test("a writer waits while the other end does not read, and nothing is lost", as
   const writer = await dialTunnel(`tunnel+http://${await listen(t, acceptor)}`);
   writer.write("GET / HTTP/1.1\r\nHost: a\r\nConnection: upgrade\r\nUpgrade: raw\r\n\r\n");
   const reader = await accepted;
+
   // The kernel's buffers hold a few megabytes.
   const chunk = randomBytes(1 << 20);
   const countMax = 64;
@@ -177,11 +185,14 @@ test("a writer waits while the other end does not read, and nothing is lost", as
     }
     writer.end();
   })();
-  for (let [turns, last] = [0, 0]; turns < 500; last = count) {
+
+  let stalledTurns = 0;
+  for (let last = 0; stalledTurns < 500; last = count) {
     await new Promise(setImmediate);
-    turns = count === last ? turns + 1 : 0;
+    stalledTurns = count === last ? stalledTurns + 1 : 0;
   }
   assert.ok(count < countMax / 2, `${count} MiB were accepted`);
+
   let bytes = 0;
   for await (const part of reader) bytes += part.length;
   await writing;
@@ -191,6 +202,7 @@ test("a writer waits while the other end does not read, and nothing is lost", as
 
 test("the proxy's certificate is verified, and so is the member's", async (t) => {
   const upstream = await listen(t, idle);
+
   using unknown = await WebSocketProxy.start({ upstream, tls: own });
   await assert.rejects(fetchMembers(`tunnel+${unknown.url}`, tls), ({ message }: Error) => {
     assert.match(message, /^the tunnel to https:.* unable to verify.*NODE_EXTRA_CA_CERTS$/);
@@ -198,9 +210,11 @@ test("the proxy's certificate is verified, and so is the member's", async (t) =>
     assert.deepEqual(outgoingHint(unknown.url, message, true), {});
     return true;
   });
+
   using trusted = await WebSocketProxy.start({ upstream, tls: site });
   const otherTls = new PeerTls({ trustedCaFile: web.ca.cert }, silentLog);
   await assert.rejects(fetchMembers(`tunnel+${trusted.url}`, otherTls), /^Error: (self|unable)/);
+
   const anonymous = new PeerTls({ trustedCaFile: cluster.ca.cert }, silentLog);
   await assert.rejects(fetchMembers(`tunnel+${trusted.url}`, anonymous), /provide a certificate/);
 });
@@ -210,6 +224,7 @@ test("a client names an untrusted proxy, unless the server may be a member", asy
   using proxy = await WebSocketProxy.start({ upstream, tls: own });
   const open = (origin: string, ALPNProtocols: string[]): Promise<Socket> =>
     dial(new URL(origin), { tunnel: tunnelTo("client", origin), tls: { ALPNProtocols } });
+
   await assert.rejects(open(new URL(proxy.url).origin, ["h2"]), /protocol.*NODE_EXTRA_CA_CERTS$/s);
   await assert.rejects(open(`https://${upstream}`, []), /^(?!.*tunnel).*certificate/s);
 });
@@ -219,9 +234,11 @@ test("a port without the option accepts no tunnel, and one with it still accepts
     upstream: await listen(t, idle, { tunnels: undefined }),
   });
   await assert.rejects(fetchMembers(`tunnel+${proxy.url}`, tls), /status 502.*with --tunnel/);
+
   const address = await listen(t, idle);
   assert.equal(await fetchMembers(`https://${address}`, tls), "[]");
   assert.equal((await fetch(`http://${address}/quorlet/members`)).status, 426);
+
   const page = new WebSocket(`ws://${address}`, tunnelProtocols.peer, { origin: "http://a.test" });
   assert.match(`${await once(page, "error")}`, /426/);
 });
@@ -241,6 +258,7 @@ test("an error names what the proxy responded with", async (t) => {
     [429, {}, /429: the proxy limits the rate/],
     [502, {}, /502: the proxy cannot reach the member/],
   ] as const;
+
   for (const [status, headers, message] of rows) {
     const url = await serve(t, (_, response) => response.writeHead(status, headers).end());
     await assert.rejects(dialTunnel(`tunnel+${url}/q`), message);
@@ -266,7 +284,9 @@ test("a member logs that a proxy closed a connection for the size of a message",
     maxPayload: 8_192,
   });
   await connectLinks(first, second, proxy.url);
+
   first.send(two, new Uint8Array(1 << 20), true);
+
   assert.match(`${await warned}`, /for the size of a message \(status 1009\).*32 KiB/);
 });
 
@@ -286,6 +306,7 @@ test("an anonymous tunnel is closed after its time, its bytes or its messages", 
     },
     (socket) => socket.send("text"),
   ];
+
   for (const abuse of abuses) {
     const socket = await openAnonymous(address);
     abuse(socket);
@@ -300,8 +321,10 @@ test("anonymous tunnels that send at once are served in separate turns", async (
   const address = await listen(t, idle, { tunnels });
   const open = () => openAnonymous(address, tunnelProtocols.client);
   const sockets = await Promise.all(Array.from({ length: 10 }, open));
+
   for (const socket of sockets) socket.send(Buffer.of(1));
   for (; turns.length < sockets.length; turn++) await new Promise(setImmediate);
+
   assert.equal(new Set(turns).size, sockets.length);
   for (const socket of sockets) socket.terminate();
 });
@@ -318,6 +341,7 @@ test("anonymous callers at one address displace neither a link nor a new connect
   const address = await listen(t, acceptor, { limit: new ConnectionLimit(8) });
   await connectLinks(first, second, `http://${address}`);
   const lane = first.bulkConnection(two);
+
   const flood: Socket[] = [];
   t.after(() => flood.map((socket) => socket.destroy()));
   for (let i = 0; i < 20; i++) {
@@ -329,6 +353,7 @@ test("anonymous callers at one address displace neither a link nor a new connect
       onRequest = resolve;
     });
   }
+
   const newest = await openAnonymous(address);
   const later = await openAnonymous(address);
   newest.ping();
@@ -337,7 +362,9 @@ test("anonymous callers at one address displace neither a link nor a new connect
     () => assert.equal(flood.filter(({ destroyed }) => !destroyed).length, 4),
     "the oldest callers are closed",
   );
+
   assert.equal(await fetchMembers(`tunnel+http://${address}`, tls), "[]");
+
   const received = nextFrame(second);
   first.send(two, Uint8Array.of(7), true);
   assert.deepEqual([...(await received)], [7]);
@@ -433,7 +460,8 @@ test("a health check gets an empty 200, and a handshake without Upgrade gets 426
     ["OPTIONS", "/quorlet"],
   ] as const) {
     const response = await fetch(`http://${address}${path}`, { method });
-    assert.deepEqual([response.status, await response.text()], [200, ""]);
+    assert.equal(response.status, 200);
+    assert.equal(await response.text(), "");
     assert.deepEqual(
       [...response.headers.keys()],
       ["cache-control", "connection", "content-length"],
@@ -442,7 +470,8 @@ test("a health check gets an empty 200, and a handshake without Upgrade gets 426
 
   for (const request of [{ headers: { "sec-websocket-key": "a" } }, { method: "POST" }]) {
     const { status, headers } = await fetch(`http://${address}/`, request);
-    assert.deepEqual([status, headers.get("upgrade")], [426, "websocket"]);
+    assert.equal(status, 426);
+    assert.equal(headers.get("upgrade"), "websocket");
   }
 });
 

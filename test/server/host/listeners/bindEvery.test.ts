@@ -24,6 +24,7 @@ async function bind({ host, port }: Address): Promise<Bound & Address> {
   await new Promise<void>((resolve, reject) => {
     server.once("error", reject).listen(port, host, resolve);
   });
+
   const address = server.address();
   assert.ok(address !== null && typeof address === "object");
   const close = (): Promise<void> => new Promise((resolve) => server.close(() => resolve()));
@@ -37,20 +38,25 @@ test("all addresses of a host name are bound on one port, and non-local ones are
 }, async () => {
   // "::2" stands for IPv6 that is off.
   const addresses = named("::2", "127.0.0.1", "127.0.0.2");
+
   const bound = await bindEvery({ host: "name", port: 0 }, bind, addresses);
+
   const chosen = bound[0]?.port ?? 0;
   assert.deepEqual(hostsOf(bound), ["127.0.0.1", "127.0.0.2"]);
   assert.ok(chosen > 0 && bound.every((one) => one.port === chosen));
   await Promise.all(bound.map((one) => one.close()));
+
   // Taken on one of them: nothing stays bound on the others.
   const [port = 0] = await freePorts(1);
   const occupant = await bind({ host: "127.0.0.2", port });
+
   await assert.rejects(
     bindEvery({ host: "name", port }, bind, addresses),
     new BindError(
       `name:${port} (127.0.0.2:${port}) is in use by another process: stop that process or choose another port`,
     ),
   );
+
   await (await bind({ host: "127.0.0.1", port })).close();
   await occupant.close();
 });
@@ -66,11 +72,13 @@ test("with port 0, another port is tried if the chosen one is in use on a later 
     first = false;
     return bind({ host: at.host, port });
   };
+
   const bound = await bindEvery(
     { host: "name", port: 0 },
     unlucky,
     named("127.0.0.1", "127.0.0.2"),
   );
+
   assert.equal(bound.length, 2);
   assert.notEqual(bound[0]?.port, other.port);
   await Promise.all([other, ...bound].map((one) => one.close()));
@@ -100,7 +108,9 @@ test("a client address that is listed twice is bound once", async () => {
   const manner = { secure: false, serves: "all" } as const;
   const again = [{ at: { host: "127.0.0.1", port }, ...manner }];
   const other = new Listener();
+
   await assert.rejects(bindClientListeners(other, { host: "127.0.0.1", port }), BindError);
+
   await listener.close({ graceMs: 0 });
   assert.equal(
     await bindClientListeners(other, { host: "127.0.0.1", port }, { more: again }),

@@ -21,9 +21,11 @@ class Thread {
   busyShare(): number {
     return this.busy;
   }
+
   usedBytes(): number {
     return this.used;
   }
+
   collect(onDone: () => void): void {
     this.collections++;
     this.used = this.needed;
@@ -35,15 +37,19 @@ test("garbage is collected once after a thread has been idle for several checks"
   const thread = new Thread();
   const idle = new IdleMemory(silentLog, thread);
   idle.check();
+
   thread.used += grownBytesMin;
   thread.busy = 2 * busyShareMax;
   for (let i = 0; i < 9; i++) idle.check();
   assert.equal(thread.collections, 0, "it is busy");
+
   thread.busy = 0;
   for (let i = 1; i < idleChecksMin; i++) idle.check();
   assert.equal(thread.collections, 0, "it may only have paused");
+
   idle.check();
   assert.equal(thread.collections, 1);
+
   for (let i = 0; i < 9; i++) idle.check();
   assert.equal(thread.collections, 1, "there is nothing to gain");
 });
@@ -52,10 +58,12 @@ test("memory that is still in use triggers only one collection", () => {
   const thread = new Thread();
   const idle = new IdleMemory(silentLog, thread);
   idle.check();
+
   thread.needed = 50 * grownBytesMin;
   thread.used = thread.needed;
   for (let i = 0; i < 9; i++) idle.check();
   assert.equal(thread.collections, 1);
+
   thread.used += grownBytesMin - 1;
   for (let i = 0; i < 9; i++) idle.check();
   assert.equal(thread.collections, 1, "little more is no reason");
@@ -64,8 +72,10 @@ test("memory that is still in use triggers only one collection", () => {
 test("the garbage of a load that began before the first check is collected", () => {
   const thread = new Thread();
   const idle = new IdleMemory(silentLog, thread);
+
   thread.used += grownBytesMin;
   for (let i = 0; i < idleChecksMin; i++) idle.check();
+
   assert.equal(thread.collections, 1);
 });
 
@@ -84,8 +94,10 @@ test("a thread collects its garbage without changing V8 flags", async (t) => {
   let garbage: object[] | undefined = Array.from({ length: 1_000_000 }, (_, i) => ({ i }));
   const before = usedBytes();
   assert.equal(garbage.length, 1_000_000);
+
   garbage = undefined;
   await new Promise<void>((resolve) => collect(resolve));
+
   assert.equal(cachedDataVersionTag(), flags);
   assert.ok(usedBytes() < before - (16 << 20), `${usedBytes()} of ${before} bytes`);
 });

@@ -49,6 +49,7 @@ test("without a lower limit, the members of a process divide the machine's memor
     "/proc/self/cgroup": "4:memory:/\n",
     "/sys/fs/cgroup/memory/memory.limit_in_bytes": noLimitV1,
   };
+
   for (const files of [{}, unlimited]) {
     assert.deepEqual(computeMemoryBudget(4, 0, systemWith(files)), {
       bytes: 2048 * mib,

@@ -25,6 +25,7 @@ function watched(t: TestContext, configuredBytes = 0) {
     machineBytes: () => 8192 * mib,
     heapBytes: () => 512 * mib,
   };
+
   const warnings: string[] = [];
   const host = {
     memory: new MemoryAccounts(computeMemoryBudget(2, configuredBytes, system)),
@@ -33,6 +34,7 @@ function watched(t: TestContext, configuredBytes = 0) {
     log: { ...silentLog, warn: (text: string) => void warnings.push(text) },
   };
   t.after(watchMemory(host, system));
+
   /** @param text undefined removes the file. */
   const budgetMibWith = (text: string | undefined): number => {
     if (text === undefined) rmSync(file);
@@ -45,16 +47,22 @@ function watched(t: TestContext, configuredBytes = 0) {
 
 test("a member follows a changed limit in both directions", (t) => {
   const { host, budgetMibWith } = watched(t);
+
   assert.equal(budgetMibWith(`${512 * mib}\n`), 256);
   assert.equal(host.memory.limits.indexBytes, 48 * mib);
+
   assert.equal(budgetMibWith(`${2048 * mib}\n`), 1024);
   assert.equal(host.memory.limits.indexBytes, 304 * mib);
+
   assert.equal(budgetMibWith("max\n"), 4096);
 });
 
 test("a limit still applies while its file cannot be read", (t) => {
   const { budgetMibWith } = watched(t);
-  assert.deepEqual(["", undefined, `${512 * mib}\n`].map(budgetMibWith), [512, 512, 256]);
+
+  assert.equal(budgetMibWith(""), 512);
+  assert.equal(budgetMibWith(undefined), 512);
+  assert.equal(budgetMibWith(`${512 * mib}\n`), 256);
 });
 
 test("a configured budget does not follow the limit", (t) => {
@@ -63,8 +71,10 @@ test("a configured budget does not follow the limit", (t) => {
 
 test("a long wait for the memory of responses is logged", (t) => {
   const { host, warnings } = watched(t);
+
   t.mock.timers.tick(5_000);
   assert.equal(warnings.length, 0);
+
   host.clientMemory.responses.longestWaitMs = 11_000;
   t.mock.timers.tick(5_000);
   assert.deepEqual(warnings, ["large responses wait until slow clients have read theirs"]);
