@@ -40,14 +40,18 @@ const marker = { clusterId: 0xabcn, members: [{ name: "m1", id }] };
 test("the model reports unsynced names, contents and removals, and a rename before the sync", (t) => {
   const root = tempDir();
   const unsynced = trackUnsynced(t, root);
+
   fs.writeFileSync(join(root, "a"), "first");
   syncFile(join(root, "a"));
   assert.deepEqual(unsynced(), ["name of a"]);
+
   fs.appendFileSync(join(root, "a"), "second");
   assert.deepEqual(unsynced(), ["name of a", "contents of a"]);
+
   fs.renameSync(join(root, "a"), join(root, "b"));
   syncFile(join(root, "b"));
   assert.deepEqual(unsynced(), ["name of b", "contents of a when b appeared"]);
+
   syncDirectory(root);
   fs.rmSync(join(root, "b"));
   assert.deepEqual(unsynced({ removals: true }), [...unsynced(), "removal of b"]);
@@ -62,19 +66,25 @@ for (const layout of ["flat", "nested"] as const) {
       // Nor may any file declare a copy of the log complete too early.
       assert.doesNotMatch(unsynced().join(), /segment/);
     });
+
     fs.mkdirSync(join(root, "existing"));
     assert.deepEqual(unsynced(), ["name of existing"]);
+
     const claimed = await claimDataDir(join(root, "existing/new/data"), marker, { layout });
     t.after(() => claimed.release());
     assert.deepEqual(unsynced(), []);
+
     await claimed.addToMarker({ name: "m2", id: MemberId(2n) });
     assert.deepEqual(unsynced(), []);
+
     const boot = await claimed.boot(id, { logDirectory: join(root, "disk1/wal") });
     assert.deepEqual(unsynced(), []);
+
     fs.writeFileSync(join(boot.logDirectory, "segment"), "renamed by a killed process");
     syncFile(join(boot.logDirectory, "segment"));
     new FsLogDisk(boot.logDirectory);
     assert.deepEqual(unsynced(), []);
+
     await boot.markStarted();
     await claimed.boot(id, { logDirectory: join(root, "disk2/wal") });
     assert.deepEqual(unsynced(), []);
@@ -91,6 +101,7 @@ for (const mode of ["blocking", "background"] as const) {
     const disk = new FsLogDisk(join(root, "wal"));
     t.after(() => disk.close());
     if (mode === "background") disk.runInBackground(silentLog);
+
     const bytes = 4_096;
     for (const name of ["unprepared", "prepared"]) {
       if (name === "prepared") {
@@ -98,16 +109,20 @@ for (const mode of ["blocking", "background"] as const) {
       }
       const segment = disk.create(name, Buffer.from("head"), bytes);
       t.after(() => segment.close());
+
       segment.writeParts([Buffer.from("first")], 512);
       assert.ifError(await new Promise((done) => segment.sync(done)));
       assert.deepEqual(unsynced(), []);
+
       segment.writeParts([Buffer.from("second")], 1_024);
       segment.syncNow();
       await disk.settled();
       assert.deepEqual(unsynced(), []);
     }
+
     disk.rename("prepared", "renamed");
     assert.deepEqual(unsynced(), []);
+
     disk.remove("unprepared");
     await disk.settled();
     assert.deepEqual(unsynced({ removals: true }), []);
@@ -123,13 +138,16 @@ onEachEngine(
     t.after(() => backend.close());
     await submit(backend.engine, { puts: numbered(0, 10, 100) });
     assert.deepEqual(unsynced(), []);
+
     for (const swap of ["commit", "replace"] as const) {
       const incoming = backend.begin();
       await finished((done) => incoming.add(numbered(0, 20, 100), done));
       await finished((done) => incoming.finish({ index: LogIndex(9), term: Term(2) }, done));
       assert.deepEqual(unsynced(), []);
+
       await finished((done) => incoming[swap](done));
       assert.deepEqual(unsynced(), []);
+
       await submit(backend.engine, { puts: numbered(20, 30, 100) });
       assert.deepEqual(unsynced(), []);
     }
@@ -143,8 +161,10 @@ test("a restored and a defragmented data directory are durable", async (t) => {
   const unsynced = trackUnsynced(t, root);
   const dataDir = join(root, "a/b/data");
   const args = ["snapshot", "restore", file, "--data-dir", dataDir, "--wal-dir", `${root}/c/wal`];
+
   await ownCtl({ tool: "etcdctl", args });
   assert.deepEqual(unsynced(), []);
+
   assert.equal((await defragmentDataDir(dataDir, () => {})).length, 1);
   assert.deepEqual(unsynced(), []);
 });
@@ -157,11 +177,13 @@ test("a restore with the log in member/wal moves the marker after the other file
   const unsynced = trackUnsynced(t, root, (published) => {
     if (published === join(root, "member/quorlet.json")) beforeMarker = unsynced();
   });
+
   const { code, stderr } = await ownCtl({
     args: ["snapshot", "restore", file, "--data-dir", root, "--wal-dir", `${root}/member/wal`],
   });
+
   assert.equal(code, 0, stderr);
-  assert.deepEqual([beforeMarker, unsynced()], [[], []]);
+  assert.deepEqual({ beforeMarker, atEnd: unsynced() }, { beforeMarker: [], atEnd: [] });
 });
 
 test("the files of a discarded restore cannot return", async (t) => {
@@ -169,8 +191,11 @@ test("the files of a discarded restore cannot return", async (t) => {
   const unsynced = trackUnsynced(t, root);
   fs.mkdirSync(join(root, ".restoring"));
   syncDirectory(root);
+
   await discardUnfinishedRestore(root, undefined);
-  assert.deepEqual([fs.readdirSync(root), unsynced({ removals: true })], [[], []]);
+
+  assert.deepEqual(fs.readdirSync(root), []);
+  assert.deepEqual(unsynced({ removals: true }), []);
 });
 
 const credentials = (n: number): Credentials => ({ ca: `a${n}`, cert: `c${n}`, key: `k${n}` });
@@ -220,6 +245,7 @@ for (const [name, steps] of Object.entries(writers)) {
   test(`a power cut cannot lose ${name}`, async (t) => {
     const root = tempDir();
     const unsynced = trackUnsynced(t, root);
+
     for (const step of steps) {
       await step(root);
       assert.notDeepEqual(fs.readdirSync(root), []);
@@ -238,8 +264,11 @@ test("a link to renewed credentials appears only after its target is durable", a
     losses.push(...unsynced());
     return symlink(target, link);
   });
+
   await files.replace(credentials(2));
-  assert.deepEqual([files.read(), losses], [credentials(2), []]);
+
+  assert.deepEqual(files.read(), credentials(2));
+  assert.deepEqual(losses, []);
 });
 
 test("credentials that are renewed without symbolic links are durable", async (t) => {
@@ -248,20 +277,28 @@ test("credentials that are renewed without symbolic links are durable", async (t
   await files.write(credentials(1));
   const error = Object.assign(new Error("not supported"), { code: "ENOTSUP" });
   t.mock.method(fs.promises, "symlink", () => Promise.reject(error));
+
   await files.replace(credentials(2));
-  assert.deepEqual([files.wasRenewed, files.read(), unsynced()], [false, credentials(2), []]);
+
+  assert.equal(files.wasRenewed, false);
+  assert.deepEqual(files.read(), credentials(2));
+  assert.deepEqual(unsynced(), []);
 });
 
 test("credentials that are overwritten in place, as on Windows, are durable", async (t) => {
   const files = new CredentialFiles(tempDir());
   const unsynced = trackUnsynced(t, files.path);
   await files.write(credentials(1));
+
   const { platform } = process;
   Object.defineProperty(process, "platform", { value: "win32" });
   const replaced = files.replace(credentials(2));
   Object.defineProperty(process, "platform", { value: platform });
   await replaced;
-  assert.deepEqual([files.wasRenewed, files.read(), unsynced()], [false, credentials(2), []]);
+
+  assert.equal(files.wasRenewed, false);
+  assert.deepEqual(files.read(), credentials(2));
+  assert.deepEqual(unsynced(), []);
 });
 
 test("the objects of a backup directory are durable", async (t) => {
@@ -280,8 +317,10 @@ test("the files of snapshot save and backup restore are durable", async (t) => {
   await running.stop();
   const root = dirname(backup.out);
   const unsynced = trackUnsynced(t, root);
+
   await backup.restoredKeys();
   assert.deepEqual(unsynced(), []);
+
   const saved = await quorlet(
     "snapshot",
     "save",

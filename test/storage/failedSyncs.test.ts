@@ -17,13 +17,16 @@ const failingWith =
 test("a file keeps its contents after a failed sync, and the next write is private", async (t) => {
   const file = join(tempDir(), "file.json");
   await writeJsonFile(file, { version: 1 });
+
   t.mock.method(fs, "fsync", failingWith("EIO"));
   await assert.rejects(writeJsonFile(file, { version: 2 }), /EIO/);
   t.mock.reset();
   assert.deepEqual(await readJson(file), { version: 1 });
+
   fs.chmodSync(`${file}.tmp`, 0o644);
   await writeJsonFile(file, { version: 3 });
-  assert.deepEqual([await readJson(file), fs.statSync(file).mode & 0o777], [{ version: 3 }, 0o600]);
+  assert.deepEqual(await readJson(file), { version: 3 });
+  assert.equal(fs.statSync(file).mode & 0o777, 0o600);
 });
 
 test("a file that cannot be read does not count as missing", async () => {
@@ -34,6 +37,7 @@ test("a parent directory may refuse a sync, but must not fail it", async (t) => 
   const directory = join(tempDir(), "new");
   const { mock } = t.mock.method(fs, "fsync", failingWith("EIO"));
   await assert.rejects(makeDirectoryDurably(directory), /EIO/);
+
   mock.mockImplementation(failingWith("EINVAL"));
   await makeDirectoryDurably(directory);
 });
@@ -42,8 +46,10 @@ test("a token's revocation is written again after a failed sync", async (t) => {
   const file = join(tempDir(), "tokens.json");
   const store = new TokenStore(file);
   const records = [{ hash: hashSecret(""), expiresMs: Date.now(), revoked: true }];
+
   t.mock.method(fs, "fsync", failingWith("EIO"));
   await assert.rejects(store.merge(records), /EIO/);
+
   t.mock.reset();
   await store.merge(records);
   assert.deepEqual(new TokenStore(file).list(), records);
@@ -53,6 +59,7 @@ test("a backup directory publishes no unsynced object, and syncs each removal", 
   const destination = await DirectoryDestination.open(tempDir(), true);
   await destination.create("old", []);
   t.mock.method(fs, "fsync", failingWith("EIO"));
+
   await assert.rejects(destination.create("new", []), { kind: "unavailable" });
   await assert.rejects(destination.remove("old"), { kind: "unavailable" });
   assert.deepEqual(await destination.list(), []);

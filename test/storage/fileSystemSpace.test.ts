@@ -14,6 +14,7 @@ test("space is counted in fragments", (t) => {
     sizeBytes: 51_200,
     availableBytes: 5_120,
   });
+
   t.mock.method(fs, "statfsSync", () => reported);
   assert.equal(freeBytes("/"), 5_120);
 });
@@ -27,7 +28,9 @@ test("if Node omits the size of a fragment, stat supplies it where possible", ne
     blocks: 100,
     bavail: 10,
   });
+
   assert.deepEqual(computeFileSystemSpace(directory, counts), real);
+
   const { availableBytes } = computeFileSystemSpace(`${directory}/missing`, { ...counts, type: 2 });
   assert.equal(availableBytes, 10 * counts.bsize);
 });

@@ -43,7 +43,9 @@ for (const [name, operate] of Object.entries(operations)) {
   test(`${name} is durable on return`, () => {
     const { disk, log } = start();
     const before = stateOf(log);
+
     operate(log);
+
     assert.notDeepEqual(stateOf(log), before);
     assert.deepEqual(afterPowerCut(disk), stateOf(log));
   });
@@ -52,27 +54,34 @@ for (const [name, operate] of Object.entries(operations)) {
     for (const fault of ["write", "sync"] as const) {
       const { disk, log } = start();
       const before = stateOf(log);
+
       disk.faults[fault] = "EIO";
       assert.notEqual(operate(log), true);
       disk.faults[fault] = undefined;
+
       for (const mustSync of [false, true]) {
         assert.equal(log.save({ entries: [] }, mustSync, ignore), false);
       }
       log.close();
+
       assert.deepEqual(afterPowerCut(disk), before, fault);
     }
   });
 }
 
 test("a restarted log keeps its vote, and the repair floor that is reached last", () => {
-  for (const [floor, expected] of [
-    [at(3, 1), at(9, 1)],
-    [at(3, 4), at(3, 4)],
-  ] as const) {
+  for (const { floor, expected } of [
+    { floor: at(3, 1), expected: at(9, 1) },
+    { floor: at(3, 4), expected: at(3, 4) },
+  ]) {
     const { disk, log } = start();
+
     log.restart({ ...at(0, 0), membership }, floor);
+
     const { state, entries, repair } = afterPowerCut(disk);
-    assert.deepEqual([state, entries, repair], [hardState(5, 0xa2n, 0), [], expected]);
+    assert.deepEqual(state, hardState(5, 0xa2n, 0));
+    assert.deepEqual(entries, []);
+    assert.deepEqual(repair, expected);
   }
 });
 
@@ -91,8 +100,10 @@ for (const [term, votes] of Object.entries({ "the current": [0n, 0xa3n], "a new"
       for (const vote of votes) {
         log.save({ entries: [], hardState: hardState(6, vote, 2) }, true, never);
       }
+
       const { name, offset, bytes } = disk.writes.at(copy) ?? assert.fail();
       disk.patch(name, offset, new Uint8Array(bytes));
+
       assert.deepEqual(afterPowerCut(disk).state, hardState(6, 0xa3n, 2));
     }
   });
@@ -102,6 +113,7 @@ test("a compacted log whose batches are all lost is damaged, not new", () => {
   const { disk, log } = start();
   log.compact(LogIndex(2), membership);
   disk.patch(segmentName(3), segmentHeadBytes, new Uint8Array(60_000));
+
   assert.throws(() => afterPowerCut(disk), /damaged/);
 });
 
@@ -110,8 +122,10 @@ test("on a full disk, the end of the last segment is reserved for votes", () => 
   disk.faults.prepare = "ENOSPC";
   operations["an entry in a new segment"]?.(log);
   assert.equal(log.hasSpace(1e6), true);
+
   while (disk.syncs.length > 0) disk.completeSync();
-  assert.deepEqual([log.hasSpace(10_000), log.hasSpace(18_000)], [true, false]);
+  assert.equal(log.hasSpace(10_000), true);
+  assert.equal(log.hasSpace(18_000), false);
 });
 
 test("a log that was not under repair must be repaired after a restart", () => {
@@ -132,9 +146,11 @@ test("a write with every kind of record is durable wherever it ends near the end
       repair: at(9, 2),
       entries: [entry(8, 2, bytes)],
     };
+
     assert.equal(log.save(write, true, never), true);
     assert.deepEqual(afterPowerCut(disk), stateOf(log), `${bytes} bytes`);
     rotations.add(disk.list().includes(segmentName(2)));
   }
+
   assert.deepEqual([...rotations], [false, true]);
 });

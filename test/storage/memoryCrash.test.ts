@@ -22,6 +22,7 @@ test("a crash of the memory log discards all incomplete saves, or keeps a prefix
   states.push(contentsOf(log));
   log.save({ entries: entries(3, 6, 2) }, true, () => {});
   states.push(contentsOf(log));
+
   assert.equal(log.pendingCount, 2);
   for (const [kept, want] of states.entries()) {
     assert.deepEqual(contentsOf(log.afterCrash(kept)), want, `${kept} of the unsynced were kept`);
@@ -31,8 +32,10 @@ test("a crash of the memory log discards all incomplete saves, or keeps a prefix
 test("a crashed memory log neither completes nor accepts saves", () => {
   const { log, waiting } = delayedLog();
   log.save({ entries: [entry(1)] }, true, never);
+
   const after = log.afterCrash();
   waiting.shift()?.();
+
   assert.equal(after.lastIndex(), 0);
   assert.throws(() => log.save({ entries: [] }, true, never));
 });
@@ -54,9 +57,11 @@ test("a compaction is durable immediately, and completions are still delivered i
   const done: number[] = [];
   log.save({ entries: entries(1, 4) }, true, () => done.push(1));
   log.save({ entries: [entry(4)] }, true, () => done.push(2));
+
   log.compact(LogIndex(2), membership);
   for (const run of waiting) run();
   assert.deepEqual(done, [1, 2]);
+
   const after = log.afterCrash();
   assert.equal(after.firstIndex(), 3);
   assert.equal(after.lastIndex(), 4);
@@ -70,13 +75,16 @@ test("a crash of the memory engine discards the batch in progress", () => {
     puts: [{ table: Table.key, key, value: Uint8Array.of(byte) }],
     deletes: [],
   });
+
   engine.submit(put(1), () => {});
   waiting.shift()?.();
   engine.submit(put(2), never);
+
   const after = engine.afterCrash();
   waiting.shift()?.();
   assert.deepEqual(after.get(Table.key, key), Uint8Array.of(1));
   assert.deepEqual(after.size(), { allocatedBytes: 66, inUseBytes: 66 });
+
   let done = false;
   after.submit(put(3), () => {
     done = true;

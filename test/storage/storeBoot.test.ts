@@ -30,28 +30,34 @@ function memberWith(files: Readonly<Record<string, string | undefined>>) {
 }
 
 test("an incoming store is used only if it is complete and the log begins at it", () => {
-  for (const [marker, data, expected] of [
-    [accepted, "new", "new"],
-    [accepted, undefined, "old"],
-    ...[
-      undefined,
-      "{",
-      "null",
-      '{"index":8,"term":2}',
-      '{"index":9,"term":1}',
-      '{"index":"9","term":2}',
-    ].map((text) => [text, "new", "old"]),
-  ]) {
+  const rejectedMarkers = [
+    undefined,
+    "{",
+    "null",
+    '{"index":8,"term":2}',
+    '{"index":9,"term":1}',
+    '{"index":"9","term":2}',
+  ];
+  const rows = [
+    { marker: accepted, data: "new", expected: "new" },
+    { marker: accepted, data: undefined, expected: "old" },
+    ...rejectedMarkers.map((marker) => ({ marker, data: "new", expected: "old" })),
+  ];
+
+  for (const { marker, data, expected } of rows) {
     const { options, names } = memberWith({
       "store/data.mdb": "old",
       "store.incoming-1/data.mdb": data,
       "store.incoming-1/complete.json": marker,
     });
+
     for (const find of [currentStoreFile, recoverStoreFiles]) {
       assert.equal(hasIncomingStore(options.directory), true);
       assert.equal(fs.readFileSync(find(options).file, "utf8"), expected, marker);
     }
-    assert.deepEqual([names(), hasIncomingStore(options.directory)], [["store"], false]);
+
+    assert.deepEqual(names(), ["store"]);
+    assert.equal(hasIncomingStore(options.directory), false);
   }
 });
 
@@ -62,6 +68,7 @@ test("the newest incoming store gets a durable name, even without an earlier sto
   ]);
   const { root, options } = memberWith(Object.fromEntries(files));
   const unsynced = trackUnsynced(t, root);
+
   for (const find of [currentStoreFile, recoverStoreFiles]) {
     assert.equal(fs.readFileSync(find(options).file, "utf8"), "10");
   }
@@ -84,8 +91,10 @@ test("a damaged store is set aside only if it can be rebuilt, and replaces earli
     "store.damaged-10/data.mdb": "",
   });
   const unsynced = trackUnsynced(t, root);
+
   assert.throws(() => prepareStore({ ...options, mayRebuild: false }), EngineFault);
   assert.deepEqual(names(), ["store", "store.damaged-10", "store.damaged-9"]);
+
   assert.equal(prepareStore(options), false);
   assert.deepEqual(names(), ["store.damaged-11"]);
   assert.equal(fs.readFileSync(join(root, "store.damaged-11/data.mdb"), "utf8"), "damaged");
@@ -100,12 +109,14 @@ test("a failed sync fails the opening, the completion or the installation of a s
       throw error;
     });
   };
+
   for (const failing of ["open", "finish", "commit"]) {
     let step = "";
     const begin = (name: string): void => {
       step = name;
       if (step === failing) failSyncs();
     };
+
     await assert.rejects(async () => {
       begin("open");
       const backend = openLmdbBackend(memberWith({}).options);
@@ -117,6 +128,7 @@ test("a failed sync fails the opening, the completion or the installation of a s
       begin("commit");
       await finished((done) => incoming.commit(done));
     }, EngineFault);
+
     assert.equal(step, failing);
     t.mock.reset();
   }

@@ -9,10 +9,12 @@ test("directories are synced on every platform except Windows", async () => {
   const folder = tempDir();
   syncDirectory(folder);
   await syncDirectoryAsync(folder);
+
   rmdirSync(folder);
   // One that cannot be opened stands for those of Windows.
   const linux = { platform: "linux" };
   const windows = { platform: "win32" };
+
   assert.throws(() => syncDirectory(folder, linux), { code: "ENOENT" });
   await assert.rejects(syncDirectoryAsync(folder, linux), { code: "ENOENT" });
   syncDirectory(folder, windows);

@@ -55,10 +55,12 @@ function dataOf(disk: FaultyDisk, index: number): number {
 test("trap: bit flip in an acknowledged record: repaired by peers, or rejected without peers", () => {
   const disk = logOfNine();
   disk.flip(first, dataOf(disk, 5) + 7, 2);
+
   const alone = faultOf(() => open(disk.clone()));
   assert.equal(alone.failure.kind, "damaged");
   assert.match(alone.message, /entry 5 of term 1\); the entries up to 3 of term 1 are intact$/);
   assert.equal(isPermanent(alone, "start"), true);
+
   const repaired = open(disk, { mayRepair: true });
   assert.equal(repaired.lastIndex(), 3);
   assert.deepEqual(repaired.initialState().repair, { index: 9, term: 1 });
@@ -70,8 +72,10 @@ test("trap: only a torn write at the end is truncated", () => {
   log.save({ entries: entries(1, 4, 1, 400) }, true, () => {});
   disk.completeSync();
   const acknowledged = contentsOf(log);
+
   log.save({ entries: entries(4, 9, 1, 400) }, true, () => {});
   const after = open(disk.crash((_, sectorNumber) => sectorNumber % 2 === 0));
+
   assert.deepEqual(contentsOf(after), acknowledged);
   assert.equal(after.tornTail, true);
 });
@@ -80,8 +84,10 @@ test("trap: a lost write in the middle is not mistaken for a torn tail", () => {
   const disk = logOfNine();
   const { offset, bytes } = disk.writes.at(-3) ?? assert.fail();
   disk.patch(first, offset, new Uint8Array(bytes));
+
   const { kind } = failureOf(() => open(disk.clone()));
   assert.equal(kind, "damaged");
+
   const log = open(disk, { mayRepair: true });
   assert.equal(log.initialState().repair?.index, 9);
 });
@@ -119,8 +125,10 @@ test("trap: misdirected write: a record at the wrong offset is detected by its i
     const strayed = disk.clone();
     strayed.patch(first, places.get(to) ?? 0, sectorAt(disk, places.get(from) ?? 0));
     const reason = `${from} over ${to}`;
+
     const failure = failureOf(() => open(strayed.clone()));
     assert.equal(failure.kind, "damaged", reason);
+
     const log = open(strayed, { mayRepair: true });
     assert.equal(log.initialState().repair?.index, 9, reason);
     assert.equal(log.lastIndex(), 3 * Math.floor((to - 1) / 3), reason);
@@ -137,6 +145,7 @@ test("trap: misdirected write: a one-entry batch that overwrites another is dete
     places.push(disk.writes.at(-1)?.offset ?? 0);
   }
   log.close();
+
   for (const [from, to] of [
     [1, 6],
     [2, 3],
@@ -146,6 +155,7 @@ test("trap: misdirected write: a one-entry batch that overwrites another is dete
     const strayed = disk.clone();
     strayed.patch(first, places[to] ?? 0, sectorAt(disk, places[from] ?? 0));
     assert.equal(failureOf(() => open(strayed.clone())).kind, "damaged", `batch ${from} at ${to}`);
+
     // Without its head, the record alone.
     const bare = disk.clone();
     const record = sectorAt(disk, places[from] ?? 0).subarray(batchHeadBytes);
@@ -162,9 +172,11 @@ test("trap: misdirected write: a batch from another segment fails its checksum",
     log.save({ entries: [entry(index, 1, 100)] }, true, never);
   }
   log.close();
+
   const second = "0000000002.log";
   const strayed = disk.files.get(second)?.current.slice(4096, 4096 + sector) ?? assert.fail();
   disk.patch(first, 4096 + 2 * sector, strayed);
+
   assert.equal(failureOf(() => open(disk, small)).kind, "damaged");
 });
 
@@ -176,9 +188,11 @@ test("trap: misdirected write: a stale entry with the same index is detected on 
   log.save({ hardState: hardState(2, 0n, 0), entries: entries(1, 4, 2, 100) }, true, never);
   // The vote comes twice: the batch, and one for the vote alone.
   const place = (disk.writes.at(-2)?.offset ?? 0) + recordHeadBytes + 8;
+
   const records = 3 * (recordHeadBytes + 104);
   const bytes = disk.files.get(first)?.current.slice(old, old + batchHeadBytes + records);
   disk.patch(first, place + batchHeadBytes, bytes?.subarray(batchHeadBytes) ?? assert.fail());
+
   const range = { from: LogIndex(1), to: LogIndex(4), bytesMax: 1e6 };
   const failure = failureOf(() => log.entries(range));
   assert.equal(failure.kind, "damaged");
@@ -189,11 +203,13 @@ for (const code of ["EIO", "ENOSPC"]) {
     const disk = new FaultyDisk();
     const log = openRaftLog(options(disk));
     disk.faults.write = code;
+
     const error = await new Promise<Error | undefined>((done) => {
       assert.equal(log.save({ entries: entries(1, 2) }, true, done), false);
     });
     assert.ok(error instanceof LogFault);
     assert.equal(isPermanent(error, "run"), code === "EIO");
+
     disk.faults.write = undefined;
     const written = disk.writes.length;
     const later = await new Promise((done) => log.save({ entries: entries(2, 3) }, true, done));
@@ -207,6 +223,7 @@ test("trap: failed fsync stops the member permanently: the page cache cannot be 
     const disk = new FaultyDisk();
     const log = openRaftLog(options(disk, { sync }));
     disk.faults.sync = "EIO";
+
     const saved = new Promise<Error | undefined>((done) => {
       assert.equal(log.save({ entries: entries(1, 2) }, true, done), false);
     });
@@ -214,6 +231,7 @@ test("trap: failed fsync stops the member permanently: the page cache cannot be 
     const error = await saved;
     assert.ok(error instanceof LogFault, sync);
     assert.equal(isPermanent(error, "run"), true);
+
     // The next sync would succeed, and prove nothing.
     disk.faults.sync = undefined;
     const later = await new Promise((done) => log.save({ entries: entries(2, 3) }, true, done));
@@ -236,10 +254,12 @@ onEachEngine("trap: a failed batch of the store stops the member permanently", a
   const directory = path.join(folder, name);
   const engine = new LmdbEngine({ engine: name, directory, mapBytes: 1 << 20 });
   await submit(engine, { puts: numbered(0, 9, 100) });
+
   // Without a listener the signal ends the process; with one the write fails.
   const nop = (): void => {};
   process.on("SIGXFSZ", nop);
   if (!limitFiles(engine.size().allocatedBytes)) return t.skip("needs prlimit");
+
   try {
     const error: unknown = await submit(engine, { puts: numbered(9, 200, 1000) }).catch(
       (reason) => reason,
@@ -251,6 +271,7 @@ onEachEngine("trap: a failed batch of the store stops the member permanently", a
     limitFiles("unlimited");
     process.off("SIGXFSZ", nop);
   }
+
   const rows: string[] = [];
   const pin = engine.pin();
   pin.next(({ key }) => rows.push(Buffer.from(key).toString("hex")) > 0);
@@ -262,9 +283,11 @@ test("trap: damage found by a read at run time is repaired at the next start", (
   const disk = logOfNine();
   const log = open(disk, { recentBytesMax: 0, mayRepair: true });
   disk.flip(first, dataOf(disk, 5) + 7, 2);
+
   const range = { from: LogIndex(1), to: LogIndex(9), bytesMax: 1e6 };
   const fault = faultOf(() => log.entries(range));
   assert.equal(isPermanent(fault, "run"), false);
+
   const next = open(
     disk.crash(() => true),
     { mayRepair: true },
@@ -280,8 +303,11 @@ test("trap: a vote in the damaged part of the log is preserved", () => {
   const { offset } = disk.writes.at(-1) ?? assert.fail();
   log.save({ hardState: hardState(7, 0xa3n, 0), entries: [] }, true, never);
   log.close();
+
   disk.flip(first, offset + batchHeadBytes + 40, 1);
+
   const { hardState: state, repair } = open(disk, { mayRepair: true }).initialState();
-  assert.deepEqual([state.term, state.vote], [7, MemberId(0xa3n)]);
+  assert.equal(state.term, 7);
+  assert.equal(state.vote, MemberId(0xa3n));
   assert.equal(repair?.index, 3);
 });

@@ -17,10 +17,12 @@ for (const name of [
   test(`${name} passes under the file rules of Windows`, { skip }, () => {
     const args = ["--require", preload, ...nodeArgs(new URL(`${name}.test.ts`, import.meta.url))];
     const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
+
     const { status, stdout, stderr } = spawnSync(process.execPath, args, {
       env,
       encoding: "utf8",
     });
+
     assert.equal(status, 0, stdout + stderr);
   });
 }

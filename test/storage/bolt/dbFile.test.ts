@@ -17,6 +17,7 @@ function fileOf(buckets: Readonly<Record<string, Rows>>): BoltFile {
     pages.push(Buffer.from(bytes), Buffer.alloc(fillBytes));
     assert.equal((bytes.length + fillBytes) % pageBytes, 0);
   });
+
   for (const [name, rows] of Object.entries(buckets)) {
     const bucket = writer.bucket(name);
     for (const [key, value] of rows) bucket.add(Buffer.from(key, "latin1"), value);
@@ -60,6 +61,7 @@ test("rows round-trip through a bolt file, and the tree has the expected height"
     { rows: rowsOf(1_000, 3_000), levels: 3, reason: "many pages" },
     { rows: rowsOf(5_000, 3), levels: 2, reason: "small rows" },
   ];
+
   for (const { rows, levels, reason } of cases) {
     const file = fileOf({ key: rows });
     assertHolds(file, { key: rows });
@@ -91,6 +93,7 @@ test("random rows round-trip through a bolt file", () => {
       return sorted.map(([name, length]) => [name, Buffer.alloc(length, name.length)]);
     });
   const file = fc.record({ alarm: bucket, key: bucket, lease: bucket });
+
   fc.assert(
     fc.property(file, (buckets) => assertHolds(fileOf(buckets), buckets)),
     { seed, numRuns: 60 },

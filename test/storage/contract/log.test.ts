@@ -80,6 +80,7 @@ onEach("a new log is empty and knows its members", ({ log }) => {
   assert.equal(log.lastIndex(), 0);
   assert.equal(log.term(LogIndex(0)), 0);
   assert.equal(log.term(LogIndex(1)), undefined);
+
   const repair = undefined;
   assert.deepEqual(log.initialState(), { hardState: hardState(0, 0n, 0), membership, repair });
   log.close();
@@ -89,9 +90,12 @@ onEach("a saved repair floor survives a restart", async ({ log, reopen }) => {
   const repair = { index: LogIndex(9), term: Term(2) };
   await save(log, { hardState: hardState(1, 0n, 0), entries: entries(1, 4) });
   await save(log, { hardState: hardState(2, 0n, 3), entries: [entry(4, 2, 0)], repair });
+
   log.close();
   const again = reopen();
-  assert.deepEqual([again.initialState().repair, again.lastIndex()], [repair, 4]);
+
+  assert.deepEqual(again.initialState().repair, repair);
+  assert.equal(again.lastIndex(), 4);
   again.close();
 });
 
@@ -99,10 +103,12 @@ onEach("saved entries are readable immediately and after a restart", async ({ lo
   await save(log, { hardState: hardState(2, 0xa2n, 0), entries: entries(1, 4) });
   await save(log, { entries: [entry(4, 2, 0), entry(5, 2, 3000)] });
   await save(log, { hardState: hardState(3, 0xffffffffffffffffn, 4), entries: [] });
+
   const picture = contentsOf(log);
   assert.equal(log.term(LogIndex(3)), 1);
   assert.equal(log.term(LogIndex(4)), 2);
   assert.equal(log.term(LogIndex(6)), undefined);
+
   log.close();
   const again = reopen();
   assert.deepEqual(contentsOf(again), picture);
@@ -114,11 +120,14 @@ onEach(
   "saved entries replace existing entries from their first index on",
   async ({ log, reopen }) => {
     await save(log, { entries: entries(1, 10) });
+
     await save(log, { entries: [entry(4, 2), entry(5, 2)] });
     assert.equal(log.lastIndex(), 5);
     assert.equal(log.term(LogIndex(4)), 2);
+
     await save(log, { entries: [entry(6, 3)] });
     const picture = contentsOf(log);
+
     log.close();
     const again = reopen();
     assert.deepEqual(contentsOf(again), picture);
@@ -137,7 +146,9 @@ onEach("reads stop at the byte limit, but give one entry at least", async ({ log
     { got: count(3, 3, 100), want: 0, reason: "an empty range" },
     { got: count(11, 11, 100), want: 0, reason: "empty at the end" },
   ];
+
   for (const { got, want, reason } of rows) assert.equal(got, want, reason);
+
   for (const [from, to] of [
     [0, 1],
     [5, 12],
@@ -158,6 +169,7 @@ onEach("non-contiguous entries fail an assertion", async ({ log }) => {
     { add: [entry(4, 3), entry(5, 2)], reason: "terms go back within" },
     { add: [entry(0, 2)], reason: "before the first index" },
   ];
+
   for (const { add, reason } of rows) {
     assert.throws(() => log.save({ entries: add }, true, () => {}), AssertionFailure, reason);
   }
@@ -169,11 +181,14 @@ onEach("a snapshot replaces the log", async ({ log, reopen }) => {
   await save(log, { hardState: hardState(1, 0n, 3), entries: entries(1, 6) });
   const members = { ...membership, outgoing: [MemberId(9n)] };
   const snapshot = { index: LogIndex(100), term: Term(4), membership: members };
+
   await save(log, { snapshot, hardState: hardState(5, 0n, 100), entries: [entry(101, 5)] });
+
   assert.equal(log.firstIndex(), 101);
   assert.equal(log.lastIndex(), 101);
   assert.equal(log.term(LogIndex(100)), 4);
   assert.equal(log.term(LogIndex(99)), undefined);
+
   const picture = contentsOf(log);
   log.close();
   const again = reopen();
@@ -185,18 +200,22 @@ onEach("a snapshot replaces the log", async ({ log, reopen }) => {
 onEach("compaction removes the oldest entries and keeps the rest", async ({ log, reopen }) => {
   for (let i = 1; i < 60; i++) await save(log, { entries: [entry(i, 1, 400)] });
   await save(log, { hardState: hardState(1, 0n, 59), entries: [] });
+
   log.compact(LogIndex(40), { voters: [MemberId(7n)], outgoing: [], learners: [] });
   assert.equal(log.firstIndex(), 41);
   assert.equal(log.lastIndex(), 59);
   assert.equal(log.term(LogIndex(40)), 1);
   assert.equal(log.term(LogIndex(39)), undefined);
+
   log.compact(LogIndex(10), membership);
   assert.equal(log.firstIndex(), 41, "a second, lower compaction changes nothing");
   assert.throws(() => log.compact(LogIndex(60), membership), AssertionFailure);
+
   const picture = contentsOf(log);
   log.close();
   const again = reopen();
   assert.deepEqual(contentsOf(again), picture);
+
   await save(again, { entries: [entry(60)] });
   again.compact(LogIndex(60), membership);
   assert.equal(again.firstIndex(), 61);
@@ -214,6 +233,7 @@ onEach("saves complete in the order in which they were issued", async ({ log }) 
       : { entries: [entry(i < 4 ? i : i - 1)] };
     return save(log, write, !commitOnly).then(() => finished.push(i));
   });
+
   await Promise.all(saves);
   assert.deepEqual(finished, [1, 2, 3, 4, 5, 6]);
   log.close();
@@ -223,6 +243,7 @@ onEach("a commit-only save survives a clean close", async ({ log, reopen }) => {
   await save(log, { hardState: hardState(1, 0n, 0), entries: entries(1, 4) });
   await save(log, { hardState: hardState(1, 0n, 3), entries: [] }, false);
   assert.equal(log.initialState().hardState.commit, 3);
+
   log.close();
   const again = reopen();
   assert.equal(again.initialState().hardState.commit, 3);
@@ -250,11 +271,13 @@ for (const { name, make } of subjects) {
       });
     }
     log.compact(LogIndex(10), membership);
+
     const sizesOf = (each: RaftLog): Map<number, number> => {
       const sizes = new Map<number, number>();
       each.visitSizes((index, bytes) => sizes.set(index, bytes));
       return sizes;
     };
+
     const sizes = sizesOf(log);
     assert.deepEqual(
       [...sizes.keys()],
@@ -263,6 +286,7 @@ for (const { name, make } of subjects) {
     const sum = [...sizes.values()].reduce((a, b) => a + b, 0);
     // Ends of segments are not known; heads and sectors come on top of the data.
     assert.ok(sum > 15 * 2000 && sum < 30 * 4096, `${sum} bytes`);
+
     log.close();
     assert.deepEqual(sizesOf(reopen()), sizes);
   });

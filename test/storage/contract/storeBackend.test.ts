@@ -97,14 +97,18 @@ function onEach(title: string, run: (made: Fixture) => unknown): void {
 onEach("an incoming store replaces the current one", async ({ backend }) => {
   await submit(backend.engine, { puts: [row("a", "old"), row("b", "old")] });
   const old = backend.engine;
+
   const incoming = await incomingOf(backend, row("m", "1", Table.meta), row("a", "new"));
   await finished((done) => incoming.add([row("c", "new")], done));
   assert.deepEqual(rowsOf(backend.engine), ["1/a=old", "1/b=old"], "not in use yet");
+
   await finished((done) => incoming.finish(positionAt(9), done));
   assert.equal(backend.engine, old);
+
   await finished((done) => incoming.commit(done));
   assert.notEqual(backend.engine, old);
   assert.deepEqual(rowsOf(backend.engine), ["0/m=1", "1/a=new", "1/c=new"]);
+
   await submit(backend.engine, { puts: [row("d", "later")] });
   assert.deepEqual(rowsOf(backend.engine), ["0/m=1", "1/a=new", "1/c=new", "1/d=later"]);
 });
@@ -115,6 +119,7 @@ onEach(
     const { backend } = made;
     const incoming = await incomingOf(backend, row("a", "new"));
     await finished((done) => incoming.finish(positionAt(9), done));
+
     const order: string[] = [];
     const old = backend.engine;
     old.submit({ puts: [row("x", "1")], deletes: [] }, () => {
@@ -122,6 +127,7 @@ onEach(
       // A member pauses its writer first, but the backend waits in any case.
       old.submit({ puts: [row("x", "2")], deletes: [] }, () => order.push("second batch"));
     });
+
     let isDone = false;
     const committed = finished((done) =>
       incoming.commit((error) => {
@@ -131,6 +137,7 @@ onEach(
       }),
     );
     assert.equal(isDone, false, "done never comes within commit");
+
     // Until then, the engine is readable in every turn.
     while (!isDone) {
       backend.engine.get(Table.key, Buffer.from("x"));
@@ -138,6 +145,7 @@ onEach(
       await new Promise(setImmediate);
     }
     await committed;
+
     assert.deepEqual(order, ["first batch", "second batch", "commit"]);
     assert.deepEqual(rowsOf(backend.engine), ["1/a=new"]);
   },
@@ -149,6 +157,7 @@ onEach("the swap releases pins of the old store", async ({ backend }) => {
   const incoming = await incomingOf(backend, row("a", "new"));
   await finished((done) => incoming.finish(positionAt(9), done));
   assert.equal(pin.isOpen, true);
+
   await finished((done) => incoming.commit(done));
   assert.equal(pin.isOpen, false);
   pin.close();
@@ -158,31 +167,38 @@ onEach("a snapshot larger than the current map is installed", async ({ backend }
   const incoming = backend.begin();
   const value = "v".repeat(900);
   const many = Array.from({ length: 2000 }, (_, i) => row(`k${10_000 + i}`, value));
+
   for (let i = 0; i < many.length; i += 250) {
     await finished((done) => incoming.add(many.slice(i, i + 250), done));
   }
   await finished((done) => incoming.finish(positionAt(9), done));
   await finished((done) => incoming.commit(done));
+
   assert.equal(rowsOf(backend.engine).length, 2000);
   assert.ok(backend.engine.size().inUseBytes > 2000 * 900);
+
   await submit(backend.engine, { puts: [row("a", "1")] });
   assert.equal(rowsOf(backend.engine).length, 2001);
 });
 
 onEach("an abandoned store leaves nothing, and another one may begin", async ({ backend }) => {
   await submit(backend.engine, { puts: [row("a", "old")] });
+
   const first = await incomingOf(backend, row("b", "first"));
   assert.throws(() => backend.begin(), AssertionFailure);
   first.abandon();
   first.abandon();
+
   const second = await incomingOf(backend, row("c", "second"));
   await finished((done) => second.finish(positionAt(9), done));
   second.abandon();
   assert.deepEqual(rowsOf(backend.engine), ["1/a=old"]);
+
   const third = await incomingOf(backend, row("d", "third"));
   await finished((done) => third.finish(positionAt(9), done));
   await finished((done) => third.commit(done));
   assert.deepEqual(rowsOf(backend.engine), ["1/d=third"]);
+
   await incomingOf(backend);
 });
 
@@ -202,12 +218,15 @@ onEach("calling the steps out of order fails an assertion", async ({ backend }) 
   const nop = (): void => {};
   const incoming = backend.begin();
   assert.throws(() => incoming.commit(nop), AssertionFailure);
+
   const added = finished((done) => incoming.add([row("a", "1")], done));
   assert.throws(() => incoming.add([], nop), AssertionFailure);
   assert.throws(() => incoming.finish(positionAt(1), nop), AssertionFailure);
   await added;
+
   await finished((done) => incoming.finish(positionAt(1), done));
   assert.throws(() => incoming.add([], nop), AssertionFailure);
+
   const committed = finished((done) => incoming.commit(done));
   assert.throws(() => incoming.abandon(), AssertionFailure);
   await committed;
@@ -219,9 +238,11 @@ onEach("rows of an incoming store can change until it is finished", async ({ bac
     puts: [row("b", "2"), row("d", "2")],
     deletes: [row("a", ""), row("none", "")],
   };
+
   await finished((done) => incoming.change(change, done));
   await finished((done) => incoming.finish(positionAt(9), done));
   await finished((done) => incoming.commit(done));
+
   assert.deepEqual(rowsOf(backend.engine), ["1/b=2", "1/c=1", "1/d=2"]);
 });
 
@@ -232,6 +253,7 @@ onEach("holders of the current store see its replacement", async ({ backend }) =
   const pin = engine.pin();
   const incoming = await incomingOf(backend, ...rows);
   await finished((done) => incoming.finish(positionAt(9), done));
+
   let isDone = false;
   engine.submit({ puts: [row("a", "late")], deletes: [] }, () => {});
   const replaced = finished((done) =>
@@ -241,17 +263,21 @@ onEach("holders of the current store see its replacement", async ({ backend }) =
     }),
   );
   assert.equal(isDone, false, "done never comes within replace");
+
   // Until then, the engine is readable in every turn.
   while (!isDone) {
     assert.ok(engine.get(Table.key, Buffer.from("b")));
     await new Promise(setImmediate);
   }
   await replaced;
+
   assert.equal(backend.engine, engine);
   assert.equal(pin.isOpen, false);
   assert.deepEqual(rowsOf(engine), ["0/m=1", "1/a=1", "1/b=1"]);
+
   await submit(engine, { puts: [row("c", "later")], deletes: [row("a", "")] });
   assert.deepEqual(rowsOf(engine), ["0/m=1", "1/b=1", "1/c=later"]);
+
   const other = await incomingOf(backend, row("d", "1"));
   other.abandon();
 });
@@ -295,8 +321,10 @@ for (const { at, base, want } of crashCases) {
     async (made) => {
       await submit(made.backend.engine, { puts: [row("a", "old")] });
       await advance(made.backend, at);
+
       const next = await made.restart(base);
       assert.deepEqual(rowsOf(next.engine), [`1/a=${want}`]);
+
       // A second restart gives the same result.
       const incoming = await incomingOf(next, row("a", "newer"));
       incoming.abandon();

@@ -25,6 +25,7 @@ const marker: DataMarker = {
     { name: "m2", id: MemberId(0xfedcba9876543210n) },
   ],
 };
+
 /** Incarnations then count from 1. */
 const atZero = (): number => 0;
 const firstId = MemberId(1n);
@@ -64,13 +65,16 @@ test("inspecting a data directory does not modify it", async () => {
 
 test("a claim creates the directory with owner-only permissions", async () => {
   const directory = path.join(freshPath(), "deep", "down");
+
   const claimed = await claimDataDir(directory, marker);
+
   assert.equal(claimed.isNew, true);
   assert.equal(fs.statSync(directory).mode & 0o777, 0o700);
   for (const name of Object.keys(treeOf(directory))) {
     assert.equal(fs.statSync(path.join(directory, name)).mode & 0o077, 0, name);
   }
   assert.deepEqual(await inspectDataDir(directory), { kind: "ours", marker, complete: true });
+
   await claimed.release();
   const again = await claimDataDir(directory, marker);
   assert.equal(again.isNew, false);
@@ -84,6 +88,7 @@ test("ignorable files do not prevent initializing a data directory", async () =>
   for (const name of ["member_id", ".keep", ".bash_history"]) {
     fs.writeFileSync(path.join(directory, name), name);
   }
+
   await (await claimDataDir(directory, marker)).release();
   assert.equal(fs.readFileSync(path.join(directory, "member_id"), "utf8"), "member_id");
 });
@@ -91,8 +96,10 @@ test("ignorable files do not prevent initializing a data directory", async () =>
 test("a claim restricts an empty directory's permissions, and ignores member order and names", async () => {
   const directory = freshPath();
   fs.mkdirSync(directory, { mode: 0o755 });
+
   await (await claimDataDir(directory, marker)).release();
   assert.equal(fs.statSync(directory).mode & 0o777, 0o700);
+
   const members = marker.members.toReversed().map(({ id }) => ({ name: "pod-7", id }));
   const claimed = await claimDataDir(directory, { clusterId: marker.clusterId, members });
   assert.deepEqual(claimed.marker, marker, "as it was at the first start");
@@ -139,6 +146,7 @@ test("a foreign directory is rejected with a one-line error and left unchanged",
     { reason: "a bad id", change: { clusterId: "xyz" }, kind: "damaged" },
     { reason: "bad members", change: { members: [{ name: 1 }] }, kind: "damaged" },
   ];
+
   for (const { reason, make, change, kind, says } of rows) {
     const directory = make ? make() : await claimedOnce();
     if (change) {
@@ -148,7 +156,9 @@ test("a foreign directory is rejected with a one-line error and left unchanged",
     }
     const isDirectory = fs.statSync(directory).isDirectory();
     const before = isDirectory ? treeOf(directory) : {};
+
     const error = await rejection(claimDataDir(directory, marker));
+
     assert.equal(error.failure.kind, kind, reason);
     assert.ok(!error.message.includes("\n"), reason);
     if (says) assert.match(error.message, says, reason);
@@ -171,10 +181,12 @@ test("an interrupted claim is completed by the next one", async () => {
   fs.writeFileSync(file, JSON.stringify({ ...json, complete: false }));
   fs.rmSync(path.join(directory, "member-0000000000000001"), { recursive: true });
   fs.writeFileSync(path.join(directory, "quorlet.json.tmp"), "half");
+
   const claimed = await claimDataDir(directory, marker, { epochMs: atZero });
   assert.equal(claimed.isNew, true);
   assert.equal((await claimed.boot(firstId)).incarnation, 1);
   await claimed.release();
+
   const cut = freshPath();
   fs.mkdirSync(cut);
   fs.writeFileSync(path.join(cut, "quorlet.json.tmp"), "half");
@@ -193,6 +205,7 @@ test("each boot of a member gets a new incarnation", async () => {
     );
     await claimed.release();
   }
+
   const claimed = await claimDataDir(directory, marker, { epochMs: atZero });
   assert.equal((await claimed.boot(secondId)).incarnation, 1, "members count apart");
   await claimed.release();
@@ -207,12 +220,14 @@ test("incarnations in a recreated directory exceed those in the lost one", async
     await claimed.release();
     return incarnation;
   };
+
   const incarnations = [await bootOnce(), await bootOnce()];
   nowMs += 50;
   fs.rmSync(directory, { recursive: true });
   incarnations.push(await bootOnce());
   nowMs -= 60_000;
   incarnations.push(await bootOnce());
+
   for (let i = 1; i < incarnations.length; i++) {
     assert.ok((incarnations[i] ?? 0) > (incarnations[i - 1] ?? 0), `${incarnations}`);
   }
@@ -228,6 +243,7 @@ test("directories created at the same clock time get different log IDs, and keep
     logIds.push(logId);
     await claimed.release();
   }
+
   assert.notEqual(logIds[0], logIds[1]);
 });
 
@@ -235,12 +251,14 @@ test("marking a start late does not cause an incarnation to be reused", async ()
   const claimed = await claimDataDir(freshPath(), marker, { epochMs: atZero });
   const first = await claimed.boot(firstId);
   const second = await claimed.boot(firstId);
+
   await first.markStarted();
   const [third, , fourth] = await Promise.all([
     claimed.boot(firstId),
     second.markStarted(),
     claimed.boot(firstId),
   ]);
+
   assert.deepEqual(
     [first, second, third, fourth].map(({ incarnation }) => incarnation),
     [1, 2, 3, 4],
@@ -252,8 +270,10 @@ test("marking a start late does not cause an incarnation to be reused", async ()
 test("a member may create its log until it has started once", async () => {
   const claimed = await claimDataDir(freshPath(), marker);
   assert.equal((await claimed.boot(firstId)).mayCreate, true);
+
   const second = await claimed.boot(firstId);
   assert.equal(second.mayCreate, true, "the first life ended before it had started");
+
   await second.markStarted();
   assert.equal((await claimed.boot(firstId)).mayCreate, false);
   assert.equal((await claimed.boot(secondId)).mayCreate, true);
@@ -264,10 +284,12 @@ test("a member may create its log until it has started once", async () => {
 test("a missing or damaged identity file is not recreated", async () => {
   const claimed = await claimDataDir(freshPath(), marker);
   const file = path.join(claimed.path, "member-0000000000000001", "identity.json");
+
   for (const text of ["{}", '{"incarnation":-0.5,"started":true}', ""]) {
     fs.writeFileSync(file, text);
     assert.equal((await rejection(claimed.boot(firstId))).failure.kind, "damaged", text);
   }
+
   fs.rmSync(file);
   assert.equal((await rejection(claimed.boot(firstId))).failure.kind, "damaged");
   await claimed.release();
@@ -278,11 +300,13 @@ test("a second claim is rejected while the first is held, through any path", asy
   const claimed = await claimDataDir(directory, marker);
   const alias = freshPath();
   fs.symlinkSync(directory, alias);
+
   for (const way of [directory, alias]) {
     const error = await rejection(claimDataDir(way, marker));
     assert.equal(error.failure.kind, "inUse");
     assert.ok(error.message.startsWith(`${way} is in use by this process`), error.message);
   }
+
   await claimed.release();
   await (await claimDataDir(alias, marker)).release();
 });
@@ -291,6 +315,7 @@ test("exactly one of many concurrent claims succeeds", async () => {
   const directory = freshPath();
   const claims = Array.from({ length: 20 }, () => claimDataDir(directory, marker));
   const settled = await Promise.allSettled(claims);
+
   const won = settled.filter((result) => result.status === "fulfilled");
   assert.equal(won.length, 1);
   for (const { value } of won) await value.release();
@@ -308,6 +333,7 @@ for (const kind of ["kernel", "file"] satisfies LockKind[]) {
     });
     await once(holder.stdout, "data");
     await assert.rejects(lockDirectory(directory, { kind }), /in use by another process/);
+
     holder.kill("SIGKILL");
     await once(holder, "exit");
     const lock = await lockDirectory(directory, { kind });
@@ -322,8 +348,10 @@ test("exactly one of many concurrent claims takes over a stale lock file", async
   for (let round = 0; round < 20; round++) {
     // No process has this number: it is above the kernel's limit.
     fs.writeFileSync(path.join(directory, ".quorlet.lock"), "2147483647.dead");
+
     const tries = Array.from({ length: 8 }, () => lockDirectory(directory, { kind: "file" }));
     const settled = await Promise.allSettled(tries);
+
     const won = settled.filter((result) => result.status === "fulfilled");
     assert.equal(won.length, 1, `round ${round}`);
     for (const { value } of won) await value.release();
@@ -338,12 +366,14 @@ test("the nested layout keeps all state in member/ and ignores other files", asy
   const other = freshPath();
   fs.mkdirSync(path.join(directory, "config"), { recursive: true });
   fs.chmodSync(directory, 0o755);
+
   const claimed = await claimDataDir(directory, marker, nested);
   for (const locked of [directory, path.join(directory, "member")]) {
     assert.equal((await rejection(lockDirectory(locked))).failure.kind, "inUse");
   }
   await claimed.release();
   assert.equal(fs.statSync(directory).mode & 0o777, 0o755);
+
   fs.mkdirSync(other);
   fs.renameSync(path.join(directory, "member"), path.join(other, "member"));
   assert.deepEqual(await inspectDataDir(directory), { kind: "empty" });
@@ -354,7 +384,9 @@ test("a flat directory stays flat, and is rejected if it also has nested data", 
   const directory = await claimedOnce();
   const claimed = await claimDataDir(directory, marker, nested);
   await claimed.release();
-  assert.deepEqual([claimed.path, claimed.isNew], [directory, false]);
+  assert.equal(claimed.path, directory);
+  assert.equal(claimed.isNew, false);
+
   fs.renameSync(await claimedOnce(), path.join(directory, "member"));
   assert.match((await rejection(inspectDataDir(directory))).message, /two sets of data/);
 });
@@ -365,6 +397,7 @@ test("data without its marker is not initialized again", async () => {
     const claimed = await claimDataDir(directory, marker, { layout });
     await claimed.release();
     fs.rmSync(path.join(claimed.path, "quorlet.json"));
+
     assert.match(
       (await rejection(claimDataDir(directory, marker, nested))).message,
       /but no .*json/,
@@ -376,6 +409,7 @@ test("the member directory of an etcd is rejected unchanged", async () => {
   const directory = freshPath();
   for (const name of ["snap", "wal"]) fs.mkdirSync(path.join(directory, name), { recursive: true });
   fs.writeFileSync(path.join(directory, "snap", "db"), "");
+
   assert.match((await rejection(claimDataDir(directory, marker, nested))).message, /--from-etcd/);
   assert.deepEqual(fs.readdirSync(directory).sort(), ["snap", "wal"]);
 });

@@ -18,6 +18,7 @@ import { engines } from "../lmdb/storeFixture.ts";
 const lineMsMax = 30_000;
 const folder = tempDir();
 let folders = 0;
+
 function freshDirectory(): string {
   const directory = path.join(folder, `${++folders}`);
   fs.mkdirSync(directory);
@@ -67,6 +68,7 @@ suite("containers with one volume", { skip: noContainers() }, () => {
     } finally {
       await first.kill9();
     }
+
     const lock = await lockDirectory(directory, { holder: "the test" });
     const third = inContainer(directory, "kernel");
     await third.ended({ timeoutMs: lineMsMax });
@@ -82,10 +84,12 @@ suite("containers with one volume", { skip: noContainers() }, () => {
     const made = await claimDataDir(directory, marker);
     const { storeDirectory } = await made.boot(id);
     await made.release();
+
     const identity = path.join(path.dirname(storeDirectory), "identity.json");
     const { locked, ...earlier } = JSON.parse(fs.readFileSync(identity, "utf8"));
     assert.equal(locked, true);
     fs.writeFileSync(identity, JSON.stringify(earlier));
+
     const owner = inContainer(storeDirectory, "store");
     try {
       await owner.line({ pattern: /^locked$/, timeoutMs: lineMsMax });
@@ -93,6 +97,7 @@ suite("containers with one volume", { skip: noContainers() }, () => {
     } finally {
       await owner.kill9();
     }
+
     await (await claimDataDir(directory, marker)).release();
   });
 });
@@ -107,9 +112,11 @@ suite("locks of the kernel", { skip: process.platform !== "linux" && "they are L
         server.once("error", reject);
         server.listen(`\0quorlet-${dev}-${ino}`, () => resolve(server));
       });
+
     const old = await listen();
     await assert.rejects(lockDirectory(directory), isInUse(/in use by another process$/));
     await new Promise((resolve) => old.close(resolve));
+
     const lock = await lockDirectory(directory);
     await assert.rejects(listen(), { code: "EADDRINUSE" });
     await lock.release();
@@ -118,6 +125,7 @@ suite("locks of the kernel", { skip: process.platform !== "linux" && "they are L
   test("without flock, processes in one network namespace still exclude each other", async () => {
     const directory = freshDirectory();
     const { PATH } = process.env;
+
     process.env.PATH = folder;
     try {
       const lock = await lockDirectory(directory);
@@ -127,6 +135,7 @@ suite("locks of the kernel", { skip: process.platform !== "linux" && "they are L
     } finally {
       process.env.PATH = PATH;
     }
+
     const lock = await lockDirectory(directory);
     assert.equal(lock.isVisibleToAll, true);
     await lock.release();
@@ -142,6 +151,7 @@ suite("locks of the kernel", { skip: process.platform !== "linux" && "they are L
       return boot.isLocked;
     };
     assert.equal(await isLocked(), true);
+
     const { PATH } = process.env;
     t.after(() => {
       process.env.PATH = PATH;
@@ -159,6 +169,7 @@ test("a lock file is stale if its process ID was reused", {
     path.join(directory, ".quorlet.lock"),
     `${process.pid}.00.Mon Jan  1 00:00:00 2001`,
   );
+
   const lock = await lockDirectory(directory, { kind: "file" });
   await assert.rejects(lockDirectory(directory, { kind: "file" }), DataDirError);
   await lock.release();

@@ -18,18 +18,22 @@ test("a log rejects entries and votes once a newer incarnation has started", asy
   // As if the lock were not there.
   await first.release();
   const second = await claimDataDir(folder, marker);
+
   const { logDirectory, incarnation, markStarted } = await first.boot(id);
   const guard = new IncarnationGuard(path.dirname(logDirectory), incarnation);
   const disk = new FsLogDisk(logDirectory, () => guard.check());
   const bytes = new Uint8Array([7]);
   const file = disk.create("segment", bytes, 8);
+
   file.write(bytes, 1, 1);
   await markStarted();
   file.syncNow();
   const sync = (): Promise<Error | undefined> => new Promise((resolve) => file.sync(resolve));
   assert.equal(await sync(), undefined, "to mark the start is no other life");
+
   file.write(bytes, 1, 2);
   await second.boot(id);
+
   const taken = /is in use by another process/;
   assert.match(String(await sync()), taken);
   assert.throws(() => file.syncNow(), taken);
@@ -37,9 +41,11 @@ test("a log rejects entries and votes once a newer incarnation has started", asy
   assert.throws(() => disk.create("next", bytes, 8), taken);
   assert.throws(() => disk.rename("segment", "other"), taken);
   assert.throws(() => disk.remove("segment"), taken);
+
   const got = new Uint8Array(4);
   file.read(got, 0);
   assert.deepEqual([...got], [7, 7, 7, 0]);
+
   file.close();
   disk.close();
   await second.release();
@@ -55,10 +61,12 @@ test("a check expires before a newer incarnation reads the log", async (t) => {
   const guard = new IncarnationGuard(path.dirname(logDirectory), incarnation, {
     nowMs: () => nowMs,
   });
+
   guard.checkIfExpired();
   const next = await claimed.boot(id);
   nowMs = leaseMs - 1;
   guard.checkIfExpired();
+
   const startMs = performance.now();
   new IncarnationGuard(path.dirname(logDirectory), next.incarnation).waitForPredecessor();
   nowMs = performance.now() - startMs;

@@ -20,10 +20,13 @@ test("a peer's log ID persists across restarts", () => {
   within((directory) => {
     const peerLogIds = new LogIdsFile(directory);
     assert.equal(peerLogIds.get(one), undefined);
+
     peerLogIds.set(one, 1_700_000_000_000);
     peerLogIds.set(two, 5);
+
     const later = new LogIdsFile(directory);
-    assert.deepEqual([later.get(one), later.get(two)], [1_700_000_000_000, 5]);
+    assert.equal(later.get(one), 1_700_000_000_000);
+    assert.equal(later.get(two), 5);
   });
 });
 
@@ -41,6 +44,7 @@ test("a log ID that cannot be written is not kept in memory", () => {
     const peerLogIds = new LogIdsFile(directory);
     peerLogIds.set(one, 1);
     mkdirSync(join(directory, `${logIdsFileName}.tmp`));
+
     assert.throws(() => peerLogIds.set(two, 2), DataDirError);
     assert.equal(peerLogIds.get(two), undefined);
     assert.match(readFileSync(join(directory, logIdsFileName), "utf8"), /"fffffffffffffff1": 1\n/);

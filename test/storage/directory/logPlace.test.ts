@@ -51,6 +51,7 @@ async function rejected(run: Promise<unknown>, kind: string): Promise<string> {
 test("the data directory records the location of the log", async () => {
   const dataDir = freshPath();
   const fast = path.join(freshPath(), "fast", "wal");
+
   assert.deepEqual(await live(dataDir, { logDirectory: fast, text: "one" }), {
     found: "",
     at: fast,
@@ -68,6 +69,7 @@ test("a log moves to another disk and back, and leaves nothing behind", async ()
   const faster = freshPath();
   const { at: backend } = await live(dataDir, { text: "one" });
   const places = [fast, faster, backend, fast];
+
   let last = "one";
   for (const [i, logDirectory] of places.entries()) {
     const text = `life ${i}`;
@@ -87,14 +89,17 @@ test("an unmounted log disk is reported, and no new log is created in its place"
   const fast = freshPath();
   const away = freshPath();
   await live(dataDir, { logDirectory: fast, text: "one" });
+
   fs.renameSync(fast, away);
   for (const logDirectory of [undefined, fast, freshPath()]) {
     const preference = { text: "lost", ...(logDirectory && { logDirectory }) };
     const reason = await rejected(live(dataDir, preference), "noLog");
     assert.match(reason, new RegExp(`log of m1 is missing in ${fast}`));
   }
+
   fs.mkdirSync(fast);
   await rejected(live(dataDir, { text: "lost" }), "noLog");
+
   fs.rmdirSync(fast);
   fs.renameSync(away, fast);
   assert.equal((await live(dataDir, { text: "two" })).found, "one");
@@ -109,6 +114,7 @@ test("a manually moved log directory is accepted, and an outdated copy is reject
   fs.cpSync(fast, copy, { recursive: true });
   await live(dataDir, { text: "two" });
   fs.renameSync(fast, moved);
+
   const reason = await rejected(live(dataDir, { logDirectory: copy, text: "lost" }), "oldLog");
   assert.match(reason, /old copy of the log of m1/);
 });
@@ -119,14 +125,17 @@ test("each member has its own log directory", async () => {
   const fast = freshPath();
   const second = { clusterId: 7n, members: [{ name: "m2", id: MemberId(2n) }] };
   const boot = (claimed: ClaimedDataDir) => claimed.boot(MemberId(2n), { logDirectory: fast });
+
   const claimed = await claimDataDir(two, second);
   const first = await claimDataDir(one, markerOf("m1"));
   const { logDirectory } = await first.boot(id, { logDirectory: fast });
   await rejected(boot(claimed), "inUse");
+
   fs.writeFileSync(path.join(logDirectory, segment), "one");
   await first.release();
   assert.match(await rejected(boot(claimed), "foreignLog"), /holds the log of member m1/);
   await claimed.release();
+
   // The same member with a new data directory: its promises are in the old log.
   await rejected(live(freshPath(), { logDirectory: fast, text: "lost" }), "foreignLog");
 });
@@ -137,8 +146,10 @@ test("a log directory with unrelated files is rejected, and the error names one"
   fs.mkdirSync(path.join(photos, "lost+found"), { recursive: true });
   fs.writeFileSync(path.join(photos, "sea.png"), "");
   const preference = { logDirectory: photos, text: "one" };
+
   assert.match(await rejected(live(dataDir, preference), "foreignLog"), /holds sea.png/);
   await rejected(live(dataDir, { logDirectory: dataDir, text: "one" }), "foreignLog");
+
   fs.rmSync(path.join(photos, "sea.png"));
   assert.equal((await live(dataDir, preference)).at, photos);
 });
@@ -147,15 +158,18 @@ test("an interrupted log move restarts, and the partial copy is never used", asy
   const dataDir = freshPath();
   const fast = freshPath();
   const { at: backend } = await live(dataDir, { text: "one" });
+
   // A directory where a segment should be: copying fails when half is done.
   const obstacle = path.join(backend, "0000000002.log");
   fs.mkdirSync(obstacle);
   await rejected(live(dataDir, { logDirectory: fast, text: "lost" }), "io");
   assert.ok(fs.existsSync(path.join(fast, segment)));
+
   fs.rmdirSync(obstacle);
   const aside = freshPath();
   fs.renameSync(backend, aside);
   await rejected(live(dataDir, { logDirectory: fast, text: "lost" }), "oldLog");
+
   fs.renameSync(aside, backend);
   assert.deepEqual(await live(dataDir, { logDirectory: fast, text: "two" }), {
     found: "one",

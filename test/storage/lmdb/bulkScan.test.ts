@@ -23,10 +23,12 @@ onEachEngine(`a bulk scan starts at any key and sees every batch, seed ${seed}`,
   };
   const keyOf = (number: number): Uint8Array =>
     numbered(number, number + 1, 0)[0]?.key ?? Buffer.of(0);
+
   for (let end = 1_500; end <= 4_500; end += 1_500) {
     const gap = random.integer(end - 200);
     const puts = [...numbered(end - 1_500, end, 900), ...numbered(gap + 100, gap + 103, 40_000)];
     await submit(store, { puts, deletes: numbered(gap, gap + 90, 0) });
+
     const starts = Array.from({ length: 60 }, () => random.integer(end));
     for (const from of [0, gap, gap + 98, end - 1, end, ...starts]) {
       const range = {
@@ -49,10 +51,12 @@ test("reading the pages of a file in random order reads little more than twice i
   fs.writeFileSync(file, bytes);
   const reader = new PageReader(fs.openSync(file, "r"));
   const reads = t.mock.method(fs, "readSync");
+
   for (let i = 0; i < pages; i++) {
     const page = (i * 577) % pages;
     assert.equal(reader.read(page * pageBytes, pageBytes).readUInt32LE(), page);
   }
+
   const total = reads.mock.calls.reduce((sum, { result = 0 }) => sum + result, 0);
   fs.closeSync(reader.fd);
   assert.ok(total >= bytes.length && total < 2.1 * bytes.length, `${total} bytes`);

@@ -36,36 +36,48 @@ function detector(
     { nowMs: () => nowMs, diskReads: () => diskReads },
   );
   t.after(() => cold.close());
+
   const readDisk = (pages: number): void => {
     diskReads += countPerPage * pages;
   };
-  const read = (ms: number, pages: number): boolean => {
+  const read = ({ ms, pages }: { ms: number; pages: number }): boolean => {
     cold.timed(() => {
       nowMs += ms;
       readDisk(pages);
     });
     return cold.isCold;
   };
-  const fetch = async (rows: number, pages = 0): Promise<boolean> => {
+  const fetch = async ({ rows, pages = 0 }: { rows: number; pages?: number }): Promise<boolean> => {
     readDisk(pages);
     await new Promise<void>((resolve) => cold.fetch(new Uint8Array(12 * rows), 12, resolve));
     return cold.isCold;
   };
+
   return { cold, read, fetch, readDisk };
 }
 
+const diskRead = { ms: 2, pages: 1 };
+const memoryRead = { ms: 0, pages: 0 };
+
 test("a store is cold after two slow reads from the disk, and warm after fetches without one", async (t) => {
   const { read, fetch } = detector(t);
-  assert.deepEqual([read(50, 0), read(50, 0)], [false, false], "pauses of the thread");
-  assert.deepEqual([read(2, 1), read(0, 0), read(2, 1)], [false, false, true]);
-  assert.deepEqual([await fetch(warmRowsMin - 1), await fetch(1)], [true, false]);
+
+  assert.equal(read({ ms: 50, pages: 0 }), false, "pauses of the thread");
+  assert.equal(read({ ms: 50, pages: 0 }), false, "pauses of the thread");
+
+  assert.equal(read(diskRead), false);
+  assert.equal(read(memoryRead), false);
+  assert.equal(read(diskRead), true);
+
+  assert.equal(await fetch({ rows: warmRowsMin - 1 }), true);
+  assert.equal(await fetch({ rows: 1 }), false);
 });
 
 test("pauses of the thread and disk reads between the store's reads leave it warm", (t) => {
   const { read, readDisk } = detector(t);
   for (let round = 0; round < 1_000; round++) {
     readDisk(1);
-    assert.equal(read(5, 0), false, `round ${round}`);
+    assert.equal(read({ ms: 5, pages: 0 }), false, `round ${round}`);
   }
 });
 
@@ -76,36 +88,49 @@ const waitPatterns = [
   { title: "one page every 100 reads", pages: [1, 1], reads: 100, isCold: true },
   { title: "128 kB of read-ahead every 400 reads", pages: [32, 32], reads: 400, isCold: true },
 ];
+
 for (const { title, pages, reads, pauseMs = 0, isCold } of waitPatterns) {
   test(`a store that waits for ${title} is ${isCold ? "cold" : "warm"}`, (t) => {
     const { read } = detector(t);
+
     const states = pages.map((count) => {
-      for (let done = 0; done < reads; done++) read(pauseMs, 0);
-      return read(2, count);
+      for (let done = 0; done < reads; done++) read({ ms: pauseMs, pages: 0 });
+      return read({ ms: 2, pages: count });
     });
+
     assert.equal(states.includes(true), isCold);
   });
 }
 
 test("a store that waits every 100 reads is cold if the system counts only page faults", (t) => {
   const { read } = detector(t, { countPerPage: 1 });
-  assert.equal(read(2, 1), false);
-  for (let done = 0; done < 100; done++) read(0, 0);
-  assert.equal(read(2, 1), true);
+  assert.equal(read(diskRead), false);
+  for (let done = 0; done < 100; done++) read(memoryRead);
+  assert.equal(read(diskRead), true);
 });
 
 test("a store stays cold while fetches often read from the disk, but not if they rarely do", async (t) => {
   const { read, fetch } = detector(t);
-  assert.deepEqual([read(2, 1), read(2, 1)], [false, true]);
-  for (let round = 0; round < 10; round++) assert.equal(await fetch(1_000, 1), true);
-  assert.deepEqual([await fetch(warmRowsMin, 100), await fetch(warmRowsMin, 100)], [true, false]);
+  assert.equal(read(diskRead), false);
+  assert.equal(read(diskRead), true);
+
+  for (let round = 0; round < 10; round++) {
+    assert.equal(await fetch({ rows: 1_000, pages: 1 }), true);
+  }
+
+  assert.equal(await fetch({ rows: warmRowsMin, pages: 100 }), true);
+  assert.equal(await fetch({ rows: warmRowsMin, pages: 100 }), false);
 });
 
 test("the modes always and never override the detection", async (t) => {
   const always = detector(t, { mode: "always" });
-  assert.deepEqual([always.read(0, 0), await always.fetch(warmRowsMin)], [true, true]);
+  assert.equal(always.read(memoryRead), true);
+  assert.equal(await always.fetch({ rows: warmRowsMin }), true);
+
   const never = detector(t, { mode: "never" });
-  assert.deepEqual([never.read(2, 1), never.read(2, 1), never.cold.waitCount], [false, false, 1]);
+  assert.equal(never.read(diskRead), false);
+  assert.equal(never.read(diskRead), false);
+  assert.equal(never.cold.waitCount, 1);
 });
 
 const storeBytes = 2_500_000;
@@ -118,30 +143,38 @@ function storeFile(): string {
 
 test("a cold store that fits in memory is preloaded, and is warm afterwards", async (t) => {
   const { cold, read } = detector(t, { file: storeFile(), memoryBytes: 2 * storeBytes });
-  assert.deepEqual([read(2, 1), read(2, 1)], [false, true]);
+  assert.equal(read(diskRead), false);
+  assert.equal(read(diskRead), true);
+
   while (cold.isCold) await nextTurn();
   assert.equal(cold.preloadedBytes, storeBytes);
 });
 
 test("a store that takes more than half of the memory is not preloaded", async () => {
   const preload = new Preload(storeFile(), 2 * storeBytes - 2, () => 0);
-  assert.deepEqual([await preload.run(), preload.bytes], [false, 0]);
+  assert.equal(await preload.run(), false);
+  assert.equal(preload.bytes, 0);
 });
 
 test("preloads run one at a time, pause nine times their duration, and can be stopped", async () => {
   let nowMs = 0;
   const preload = new Preload(storeFile(), 2 * storeBytes, () => nowMs);
+
   const runs = [preload.run(), preload.run()];
   nowMs = 1_000;
   assert.deepEqual(await Promise.all(runs), [true, false]);
+
   nowMs = 9_999;
   assert.equal(await preload.run(), false);
+
   nowMs = 10_000;
   assert.equal(await preload.run(), true);
+
   nowMs = 20_000;
   const stopped = preload.run();
   preload.stop();
-  assert.deepEqual([await stopped, preload.bytes], [false, 2 * storeBytes]);
+  assert.equal(await stopped, false);
+  assert.equal(preload.bytes, 2 * storeBytes);
 });
 
 test("a fetch reads all pages of a row in the newest state, into the same buffers", async (t) => {
@@ -157,22 +190,25 @@ test("a fetch reads all pages of a row in the newest state, into the same buffer
     }));
     assert.ifError(await new Promise((done) => engine.submit({ puts, deletes: [] }, done)));
   };
+
   const fetcher = new PageFetcher(path.join(directory, "data.mdb"));
   const readSync = t.mock.method(fs, "readSync");
-  const fetch = (i: number, version: number): { bytes: number; buffer: Buffer } => {
+  const fetch = (i: number, { version }: { version: number }): { bytes: number; buffer: Buffer } => {
     readSync.mock.resetCalls();
     fetcher.fetch({ keys: keyOf(i), keyBytes: 12, version });
     const buffer = readSync.mock.calls.at(-1)?.arguments[1];
     assert.ok(Buffer.isBuffer(buffer) && buffer.includes(`<${i}><${i}>`));
     return { bytes: readSync.mock.calls.reduce((sum, { result = 0 }) => sum + result, 0), buffer };
   };
+
   await write(0);
-  const small = fetch(7, 1);
-  const long = fetch(300, 1);
+  const small = fetch(7, { version: 1 });
+  const long = fetch(300, { version: 1 });
   assert.ok(small.bytes < 600_000 && long.bytes >= 600_000);
+
   await write(500);
-  assert.equal(fetch(507, 2).buffer, small.buffer);
-  assert.equal(fetch(800, 2).buffer, long.buffer);
+  assert.equal(fetch(507, { version: 2 }).buffer, small.buffer);
+  assert.equal(fetch(800, { version: 2 }).buffer, long.buffer);
 });
 
 test("a scan notices each wait for the disk before it ends", () => {
@@ -182,6 +218,7 @@ test("a scan notices each wait for the disk before it ends", () => {
     nowMs: () => nowMs,
     diskReads: () => diskReads,
   });
+
   const waitCounts = cold.timedScan((onRow) =>
     [1, 0, 1, 0, 1].map((pages) => {
       nowMs += 2 * pages;
@@ -190,6 +227,7 @@ test("a scan notices each wait for the disk before it ends", () => {
       return cold.waitCount;
     }),
   );
+
   assert.deepEqual(waitCounts, [0, 0, 1, 1, 2]);
 });
 
@@ -203,15 +241,18 @@ for (const name of engines) {
       key: Buffer.of(i + 1),
       value,
     }));
+
     assert.equal(
       await new Promise((done) => engine.submit({ puts, deletes: [] }, done)),
       undefined,
     );
+
     const endOf = (from: number): Promise<number | undefined> =>
       new Promise((done) => engine.cold.fetchRun(Buffer.of(from), (end) => done(end?.[0])));
     const interrupted = endOf(0);
     engine.reopen(() => {});
     assert.equal(await interrupted, undefined);
+
     assert.deepEqual(await Promise.all([0, 4, 7].map(endOf)), [4, 7, undefined]);
   });
 }
@@ -221,6 +262,7 @@ test("fetches end even if no thread can start", async (t) => {
   t.after(() => threads.close());
   const fetch = (): Promise<unknown> =>
     new Promise((done) => threads.run({ from: Buffer.of(0) }, done));
+
   assert.deepEqual(await Promise.all([fetch(), fetch()]), [undefined, undefined]);
   assert.equal(await fetch(), undefined);
 });

@@ -97,16 +97,20 @@ for (const [from, to] of ways) {
     async () => {
       const first = path.join(folder, `killed-${from}`, "store");
       const rows = await makeStore(first, from);
+
       for (const step of steps) {
         const directory = path.join(folder, `killed-${from}-${step}`, "store");
         fs.cpSync(first, directory, { recursive: true });
+
         const child = new Child({
           command: process.execPath,
           args: [...crashing, directory, to, step],
         });
         assert.equal(await child.ended({ timeoutMs: 60_000 }), "ended with SIGKILL", child.output);
+
         const isReplaced = step === "replaced" || step === "cleared";
         assert.equal(readDataVersion(dataOf(directory)), versions[isReplaced ? to : from], step);
+
         // By the package of the file, then by the other one.
         for (const engine of ["auto", from, to] as const) {
           const backend = openLmdbBackend(backendOptions(directory, { engine, mayRebuild: false }));
@@ -128,7 +132,9 @@ test("converting a large store reports progress", both, async () => {
   const done: number[] = [];
   const onConvert = (mebibytes: number): unknown => done.push(mebibytes);
   const options = { engine: "lmdb", log, onConvert } as const;
+
   await openLmdbBackend(backendOptions(directory, options)).close();
+
   assert.deepEqual(reported, [{ engine: "lmdb", MiB: 17 }]);
   assert.ok(done.length >= 7, `${done}`);
   assert.equal(done.at(-1), 17);
@@ -142,6 +148,7 @@ async function onSmallDisk(t: TestContext, run: (mount: string) => Promise<void>
     args: ["-t", "tmpfs", "-o", "size=8m", "tmpfs", mount],
   }).ended({ timeoutMs: 10_000 });
   if (mounted !== "ended with 0") return t.skip("may not mount a tmpfs");
+
   try {
     await run(mount);
   } finally {
@@ -166,6 +173,7 @@ for (const [from, to] of ways) {
           mayRebuild: false,
           ...(isFullLater && { onConvertStep: fill }),
         });
+
         assert.throws(
           () => openLmdbBackend(options),
           (error) => {
@@ -177,6 +185,7 @@ for (const [from, to] of ways) {
             return true;
           },
         );
+
         fs.rmSync(filler, { force: true });
         assert.deepEqual(fs.readdirSync(mount), ["store"]);
         const again = openLmdbBackend(backendOptions(directory, { mayRebuild: false }));

@@ -27,12 +27,12 @@ function open(engine: EngineName): { store: LmdbEngine; file: string } {
   return { store, file: path.join(directory, "data.mdb") };
 }
 
-for (const [valueBytes, batchRows, hasSavedState] of [
-  [1_100, 200, false],
-  [1_100, 200, true],
-  [1_500, 200, true],
-  [1_500, 1, true],
-] as const) {
+for (const { valueBytes, batchRows, hasSavedState } of [
+  { valueBytes: 1_100, batchRows: 200, hasSavedState: false },
+  { valueBytes: 1_100, batchRows: 200, hasSavedState: true },
+  { valueBytes: 1_500, batchRows: 200, hasSavedState: true },
+  { valueBytes: 1_500, batchRows: 1, hasSavedState: true },
+]) {
   const others = hasSavedState ? "with an overwritten row" : "alone";
   onEachEngine(
     `rows of ${valueBytes} bytes fill their pages in batches of ${batchRows}, ${others}`,
@@ -41,15 +41,18 @@ for (const [valueBytes, batchRows, hasSavedState] of [
       const meta = numbered(0, 2, 40, Table.meta);
       await submit(store, { puts: [...numbered(0, 300, valueBytes), ...meta] });
       const before = store.size().inUseBytes;
+
       const rows = Math.min(40 * batchRows, 600);
       for (let from = 300; from < 300 + rows; from += batchRows) {
         const overwritten = hasSavedState ? meta.slice(0, 1) : [];
         const puts = [...numbered(from, from + batchRows, valueBytes), ...overwritten];
         await submit(store, { puts });
       }
+
       const bytesPerRow = (store.size().inUseBytes - before) / rows;
       assert.equal(store.rowCount(Table.key), 300 + rows);
       await store.close();
+
       const fullBytes = 4_096 / Math.floor(4_096 / valueBytes);
       assert.ok(bytesPerRow < 1.12 * fullBytes, `${bytesPerRow} bytes per row`);
       assert.equal(checkLmdbFile(file), undefined);
@@ -66,6 +69,7 @@ onEachEngine(
       const bytes = random.integer(10) === 0 ? 1_980 + random.integer(50) : random.integer(400);
       return { ...row, value: Buffer.alloc(bytes) };
     });
+
     const pagesAfter = async (lastLeaf: (file: LmdbFile) => LastLeaf | undefined) => {
       const directory = path.join(folder, `${++stores}`);
       fs.mkdirSync(directory);
@@ -75,6 +79,7 @@ onEachEngine(
       const file = new LmdbFile(path.join(directory, "data.mdb"));
       const reader = env.read();
       const packer = new RowPacker();
+
       let appended = 0;
       for (let from = 0; from < rows.length; from += 500) {
         const batch = { puts: rows.slice(from, from + 500), deletes: [] };
@@ -94,14 +99,17 @@ onEachEngine(
         assert.equal(await new Promise((done) => env.write(fill, done)), null);
         reader.renew();
       }
+
       const stat = reader.stat(Table.key);
       reader.close();
       file.close();
       env.close();
       return { stat, appended };
     };
+
     const all = await pagesAfter(() => undefined);
     const planned = await pagesAfter((file) => file.lastLeaf(Table.key));
+
     assert.equal(all.appended, rows.length);
     assert.deepEqual(planned.stat, all.stat);
     if (engine === "lmdb") {
@@ -118,7 +126,9 @@ onEachEngine("appending a row that is not last is an error", async (engine) => {
   const low = Buffer.from("aaaa");
   const high = Buffer.from("bbbb");
   env.writeNow((put) => put(table, high, high, true));
+
   assert.throws(() => env.writeNow((put) => put(table, low, low, true)), /MDB_KEYEXIST/);
+
   const error = await new Promise((done) =>
     env.write((rows) => rows.put(table, low, low, true), done),
   );
@@ -135,6 +145,7 @@ onEachEngine(`rows that are not last are neither lost nor added, seed ${seed}`, 
   // A key and the same key with a zero byte have no other between them.
   const keyOf = (number: number): Buffer =>
     Buffer.from([number >>> 9, (number >>> 1) & 255, 0].slice(0, 2 + (number % 2)));
+
   let last = 0;
   for (let round = 0; round < scaled(60); round++) {
     const puts: EngineBatch["puts"][number][] = [];
@@ -142,6 +153,7 @@ onEachEngine(`rows that are not last are neither lost nor added, seed ${seed}`, 
       const value = Buffer.alloc(random.integer(2_400), `${round}.${puts.length} `);
       puts.push({ table, key: keyOf(number), value });
     };
+
     if (random.integer(5) === 0) put(Table.key, Math.max(0, last - random.integer(3)));
     for (let rows = random.integer(20); rows > 0; rows--) {
       last += 1 + random.integer(2);
@@ -154,14 +166,17 @@ onEachEngine(`rows that are not last are neither lost nor added, seed ${seed}`, 
       table: Table.key,
       key: keyOf(Math.max(0, last - random.integer(12))),
     }));
+
     await submit(store, { puts, deletes });
     for (const row of puts) model.set(nameOf(row), Buffer.from(row.value).toString());
     for (const row of deletes) model.delete(nameOf(row));
   }
+
   const found = new Map<string, string>();
   const pin = store.pin();
   pin.next((row) => found.set(nameOf(row), Buffer.from(row.value).toString()).size > 0);
   await store.close();
+
   assert.deepEqual(found, model);
   assert.equal(checkLmdbFile(file), undefined);
 });

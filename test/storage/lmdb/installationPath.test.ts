@@ -16,5 +16,6 @@ test("lmdb loads from a path with # and %", () => {
     console.log(lmdbJsAddon().name, typeof document);
   `;
   const args = ["--preserve-symlinks", "--input-type=module", "-e", program];
+
   assert.equal(execFileSync(process.execPath, args, { encoding: "utf8" }), "lmdb undefined\n");
 });

@@ -60,8 +60,10 @@ onEach("rows survive a restart with a map that is too small for them", async (op
   const engine = open("restart");
   await submit(engine, rows(0, 5000, 300));
   await engine.close();
+
   const again = open("restart", { mapBytes: 4096 });
   assert.equal(countOf(again), 5000);
+
   await submit(again, rows(5000, 5001, 300));
   assert.equal(countOf(again), 5001);
   await again.close();
@@ -93,6 +95,7 @@ function textsOf(engine: Engine, to?: Uint8Array): string[] {
 onEach("a page scan returns the same rows as a cursor, at any row size", async (open) => {
   const engine = open("pages");
   const last = Buffer.alloc(9, 255);
+
   // Within a page, at its edge, one overflow page, several, and beyond what is read at once.
   const sizes = [1, 300, 1990, 2100, 4067, 4068, 9000, 300_000];
   for (const [i, size] of sizes.entries()) {
@@ -102,6 +105,7 @@ onEach("a page scan returns the same rows as a cursor, at any row size", async (
     assert.equal(byCursor.length, i * 400 + count);
     assert.deepEqual(textsOf(engine), byCursor, `rows of ${size} bytes`);
   }
+
   const deletes = rows(0, 3000, 0).filter((_, i) => i % 3 > 0);
   await new Promise<void>((resolve, reject) => {
     engine.submit({ puts: rows(1, 2, 77), deletes }, (error) =>
@@ -109,6 +113,7 @@ onEach("a page scan returns the same rows as a cursor, at any row size", async (
     );
   });
   assert.deepEqual(textsOf(engine), textsOf(engine, last), "after deletions");
+
   let visits = 0;
   engine.scan({ table: Table.key, from: Buffer.alloc(1) }, () => ++visits < 5);
   assert.equal(visits, 5, "stops when told to");
@@ -118,9 +123,11 @@ onEach("a page scan returns the same rows as a cursor, at any row size", async (
 onEach("a table scan sees the last completed batch while another is in progress", async (open) => {
   const engine = open("busy");
   await submit(engine, rows(0, pagedRowsMin, 100));
+
   const writing = submit(engine, rows(pagedRowsMin, 3 * pagedRowsMin, 100));
   // Blocks the thread for long enough for the pool to get ahead of it.
   for (let i = 0; i < 50; i++) assert.equal(countOf(engine), pagedRowsMin);
+
   await writing;
   assert.equal(countOf(engine), 3 * pagedRowsMin);
   await engine.close();
@@ -131,11 +138,13 @@ onEach(
   async (open, folder) => {
     const engine = open("pagesDamage");
     await submit(engine, rows(0, pagedRowsMin, 100));
+
     const file = path.join(folder, "pagesDamage", "data.mdb");
     const at = fs.readFileSync(file).lastIndexOf("row 7.row 7.");
     const fd = fs.openSync(file, "r+");
     fs.writeSync(fd, Buffer.of(0), 0, 1, at + 3);
     fs.closeSync(fd);
+
     assert.throws(
       () => countOf(engine),
       (error) =>
@@ -153,15 +162,18 @@ onEach(
     const engine = open("checked");
     await submit(engine, rows(0, pagedRowsMin, 100));
     await engine.close();
+
     const file = path.join(folder, "checked", "data.mdb");
     const reopened = () => open("checked", { isChecked: true });
     const fd = fs.openSync(file, "r+");
     const at = fs.readFileSync(file).lastIndexOf("row 7.row 7.") + 3;
     fs.writeSync(fd, Buffer.of(0), 0, 1, at);
+
     const once = reopened();
     assert.equal(countOf(once), pagedRowsMin);
     assert.throws(() => countOf(once), EngineFault);
     await once.close();
+
     const written = reopened();
     await submit(written, rows(pagedRowsMin, pagedRowsMin + 1, 100));
     assert.throws(() => countOf(written), EngineFault);
@@ -174,15 +186,18 @@ onEach("get and scan throw an EngineFault that names a damaged row", async (open
   const engine = open("damage");
   await submit(engine, rows(0, 10, 100));
   await engine.close();
+
   const file = path.join(folder, "damage", "data.mdb");
   const image = fs.readFileSync(file);
   const at = image.lastIndexOf("row 7.row 7.");
   assert.ok(at > 0);
   image[at + 5] = (image[at + 5] ?? 0) ^ 4;
   fs.writeFileSync(file, image);
+
   const again = open("damage");
   const [six, seven] = rows(6, 8, 0);
   assert.ok(again.get(Table.key, six?.key ?? assert.fail()));
+
   const damaged = (error: unknown): boolean =>
     error instanceof EngineFault && error.failure.kind === "damaged";
   assert.throws(() => again.get(Table.key, seven?.key ?? assert.fail()), damaged);
@@ -204,7 +219,9 @@ onEach("a full disk causes an EngineFault", async (open, folder, t) => {
   try {
     const engine = open("full/store", { mapBytes: 1 << 26 });
     await submit(engine, rows(0, 1000, 300));
+
     const failed = await submit(engine, rows(1000, 20_000, 300)).catch((error) => error);
+
     assert.ok(failed instanceof EngineFault);
     assert.equal(failed.failure.kind, "noSpace");
     assert.equal(countOf(engine), 1000, "nothing of the batch is there");
@@ -217,8 +234,10 @@ onEach("a full disk causes an EngineFault", async (open, folder, t) => {
 onEach("thread termination waits for the batch in progress", async (open) => {
   const gate = new ThreadGate();
   const engine = open("gate", { mapBytes: 1 << 26, gate });
+
   const written = submit(engine, rows(0, 200, 1000));
   assert.equal(gate.close(), false);
+
   await written;
   assert.equal(gate.close(), true);
   await engine.close();
@@ -236,9 +255,11 @@ onEach("a thread that ended without closing leaves nothing behind", async (open,
     assert.equal(message, "written");
     await worker.terminate();
   }
+
   const engine = open("thread", { mapBytes: 1 << 26 });
   const written = engine.get(Table.key, Buffer.from("key")) ?? assert.fail();
   assert.equal(Buffer.from(written).toString(), "from a thread");
+
   for (let round = 0; round < 60; round++) await submit(engine, rows(0, 200, 1000));
   const { allocatedBytes } = engine.size();
   assert.ok(allocatedBytes < 4 * 1024 * 1024, `${allocatedBytes} bytes for 200 rows of 1 kB`);
@@ -266,6 +287,7 @@ test(
     const reject = (): never => {
       throw new Error("no memory for the map");
     };
+
     for (const method of ["resize", "batchWrite"] as const) {
       failOnce(method, reject);
       // Large enough that the map has to grow.
@@ -273,6 +295,7 @@ test(
       await assert.rejects(writing, (error) => error instanceof EngineFault, method);
       await new Promise<void>((resolve) => engine.whenIdle(resolve));
     }
+
     await engine.close();
     assert.ok(gate.close(), "nothing is under way");
   },

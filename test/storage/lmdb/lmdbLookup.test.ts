@@ -12,30 +12,37 @@ onEachEngine("a page lookup returns the stored value or nothing", async (name) =
   const directory = path.join(tempDir(), "store");
   const backend = openLmdbBackend(backendOptions(directory, { engine: name }));
   const { engine } = backend;
-  const found = (rows: ReturnType<typeof numbered>, isScattered?: boolean): number =>
+
+  const found = (rows: ReturnType<typeof numbered>, options: { isScattered?: true } = {}): number =>
     rows.filter(({ key, value }) => {
-      const peeked = engine.peekKeyRow?.(key, isScattered);
+      const peeked = engine.peekKeyRow?.(key, options.isScattered);
       assert.ok(peeked === undefined || Buffer.compare(peeked, value) === 0);
       return peeked !== undefined;
     }).length;
+
   const file = path.join(directory, "data.mdb");
   const pageBytes = readMeta(fs.readFileSync(file))?.pageBytes ?? assert.fail("no meta page");
   const small = numbered(0, 10_000, (100 * pageBytes) / 4096);
   const large = numbered(10_000, 10_003, 70_000);
   const marker = Buffer.from("this row will be damaged");
   const damaged = numbered(10_003, 10_004, 1).map((row) => ({ ...row, value: marker }));
+
   assert.equal(found(small), 0);
+
   await submit(engine, { puts: [...small, ...large, ...damaged] });
   const fd = fs.openSync(file, "r+");
   fs.writeSync(fd, "T", fs.readFileSync(file).indexOf(marker));
   fs.closeSync(fd);
-  assert.deepEqual(
-    [small, small.toReversed(), large, damaged].map((rows) => found(rows)),
-    [10_000, 10_000, 0, 0],
-  );
+
+  assert.equal(found(small), 10_000);
+  assert.equal(found(small.toReversed()), 10_000);
+  assert.equal(found(large), 0);
+  assert.equal(found(damaged), 0);
+
   const scattered = small.flatMap((_, i) => small[(i * 3_571) % small.length] ?? []);
   assert.ok(found(scattered) < 1_000, "scattered rows are left to LMDB");
-  assert.equal(found([...scattered, ...large, ...damaged], true), 10_000);
+  assert.equal(found([...scattered, ...large, ...damaged], { isScattered: true }), 10_000);
+
   await submit(engine, { puts: [], deletes: small.slice(0, 10) });
   assert.equal(found(small), 9_990);
   await backend.close();

@@ -51,12 +51,14 @@ for (const { engine, pageBytes } of cases) {
     const file = path.join(directory, "data.mdb");
     fs.mkdirSync(directory, { recursive: true });
     fs.writeFileSync(file, emptyStore(pageBytes, formOf(engine)));
+
     const backend = openLmdbBackend(backendOptions(directory, { engine }));
     for (let from = 0; from < 6_000; from += 1_500) {
       // Within a page, and in pages of their own.
       await submit(backend.engine, { puts: numbered(from, from + 1_499, 300) });
       await submit(backend.engine, { puts: numbered(from + 1_499, from + 1_500, 100_000) });
     }
+
     const { allocatedBytes, inUseBytes } = backend.engine.size();
     assert.equal(allocatedBytes, fs.statSync(file).size);
     assert.ok(inUseBytes > 6_000 * 300 + 400_000 && inUseBytes <= allocatedBytes, `${inUseBytes}`);
@@ -71,6 +73,7 @@ for (const { engine, pageBytes } of cases) {
       "LMDB kept the pages",
     );
     assert.equal(checkLmdbFile(file), undefined);
+
     const again = openLmdbBackend(backendOptions(directory, { engine }));
     assert.equal(again.engine.rowCount(Table.key), 6_000);
     assert.equal(again.engine.size().allocatedBytes, allocatedBytes);

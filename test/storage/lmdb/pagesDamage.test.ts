@@ -31,10 +31,12 @@ onEachEngine(
     ];
     await submit(engine, { puts });
     await engine.close();
+
     const whole = fs.readFileSync(path.join(directory, "data.mdb"));
     const file = path.join(directory, "harmed");
     fs.writeFileSync(file, whole);
     const fd = fs.openSync(file, "r+");
+
     let faults = 0;
     for (let round = 0; round < rounds; round++) {
       const at = damagedAt(random, whole.length);
@@ -42,6 +44,7 @@ onEachEngine(
         Array.from({ length: 1 + random.integer(6) }, () => noiseByte(random)),
       );
       fs.writeSync(fd, noise, 0, noise.length, at);
+
       try {
         scanLmdbFile(file, { table: Table.key, isChecked: false }, () => true);
       } catch (error) {
@@ -50,10 +53,12 @@ onEachEngine(
         }
         faults++;
       }
+
       fs.writeSync(fd, whole, at, Math.min(noise.length, whole.length - at), at);
       fs.ftruncateSync(fd, whole.length);
     }
     fs.closeSync(fd);
+
     assert.ok(faults > rounds / 20, `${faults} of ${rounds}`);
   },
 );

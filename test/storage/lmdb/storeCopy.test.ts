@@ -80,11 +80,13 @@ async function copied(
     locks,
     fail: assert.fail,
   });
+
   const job = scheduler.job(function* () {
     const error = yield* copy.run();
     isOver = true;
     if (error !== undefined) onRejected(error);
   });
+
   job.start();
   while (!isOver) {
     const batch = locks.canWrite() ? next() : undefined;
@@ -95,6 +97,7 @@ async function copied(
     await settled();
     hasRested ||= !locks.canWrite();
   }
+
   assert.ok(hasRested);
 }
 
@@ -114,12 +117,15 @@ onEachEngine(
     });
     const before = { bytes: fs.statSync(file).size, rows: rowsOf(backend.engine) };
     assert.equal(before.rows.length, 5_003);
+
     await copied(backend, () => undefined);
+
     const { allocatedBytes, inUseBytes } = backend.engine.size();
     const bytes = fs.statSync(file).size;
     assert.ok(bytes < before.bytes / 2.5, `${before.bytes} to ${bytes} bytes`);
     assert.ok(allocatedBytes < 1.3 * inUseBytes, `${inUseBytes} of ${allocatedBytes} bytes in use`);
     assert.deepEqual(rowsOf(backend.engine), before.rows);
+
     await submit(backend.engine, { puts: numbered(30_000, 30_001, 10) });
     await backend.close();
     const again = openLmdbBackend(backendOptions(directory, { engine }));
@@ -148,6 +154,7 @@ for (const seed of [1, 2, 3]) {
       const first = numbered(0, 6_000, 20);
       await submit(backend.engine, notify({ puts: first, deletes: [] }));
       await submit(backend.engine, notify({ puts: numbered(0, 50, 9, Table.lease), deletes: [] }));
+
       let appended = 6_000;
       let batches = 0;
       await copied(backend, () => {
@@ -169,6 +176,7 @@ for (const seed of [1, 2, 3]) {
         ];
         return notify({ puts, deletes });
       });
+
       assert.ok(batches > 3, `${batches} batches`);
       const want = [...model].map(([name, value]) => `${name}=${value}`).sort();
       assert.deepEqual(rowsOf(backend.engine).sort(), want);
@@ -185,6 +193,7 @@ onEachEngine(
     const backend = openLmdbBackend(backendOptions(directory, { engine }));
     await submit(backend.engine, { puts: numbered(0, 100, 10) });
     const before = rowsOf(backend.engine);
+
     const openSync = fs.openSync;
     const open = fs.promises.open;
     const check = (name: unknown): void => {
@@ -200,6 +209,7 @@ onEachEngine(
         return open(...args);
       }),
     ];
+
     const rejections: string[] = [];
     await copied(
       backend,
@@ -209,6 +219,7 @@ onEachEngine(
     assert.equal(rejections.length, 1);
     assert.match(rejections[0] ?? "", /EMFILE/);
     assert.deepEqual(rowsOf(backend.engine), before);
+
     for (const { mock } of opened) mock.restore();
     const removed = t.mock.method(fs, "rmSync", () => {
       throw new Error("EIO: cannot remove");
@@ -217,6 +228,7 @@ onEachEngine(
     assert.equal(removed.mock.callCount(), 1);
     removed.mock.restore();
     assert.deepEqual(rowsOf(backend.engine), before);
+
     await backend.close();
     const again = openLmdbBackend(backendOptions(directory, { engine }));
     assert.deepEqual(rowsOf(again.engine), before);

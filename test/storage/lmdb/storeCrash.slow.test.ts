@@ -47,8 +47,10 @@ for (const [i, { at, logBase, want, defragment }] of crashCases.entries()) {
     async (engine) => {
       const directory = path.join(folder, engine, `${i}`, "store");
       const args = [...crashing, directory, engine, at, ...(defragment ? ["defragment"] : [])];
+
       const child = new Child({ command: process.execPath, args });
       assert.equal(await child.ended({ timeoutMs: 60_000 }), "ended with SIGKILL", child.output);
+
       // Twice, to check that the first start leaves a state that the second can open.
       for (let start = 0; start < 2; start++) {
         const backend = openLmdbBackend(backendOptions(directory, { engine, logBase }));

@@ -67,6 +67,7 @@ onEachEngine("an intact store passes the check after any history of writes", asy
     await makeStore(directory, { engine, random, batches: 1 + 3 * round });
     assert.equal(checkLmdbFile(dataOf(directory)), undefined, `seed ${seed}, round ${round}`);
   }
+
   const empty = freshDirectory();
   await openLmdbBackend(backendOptions(empty, { engine })).close();
   assert.equal(checkLmdbFile(dataOf(empty)), undefined, "without rows");
@@ -120,17 +121,20 @@ for (const [name, fault] of Object.entries(faults)) {
       }
       fs.mkdirSync(directory, { recursive: true });
       fs.writeFileSync(dataOf(directory), fault(Buffer.from(origin.image), random));
+
       const { size } = fs.statSync(dataOf(directory));
       if (size === 0 || checkLmdbFile(dataOf(directory)) !== undefined) {
         found++;
         continue;
       }
+
       const backend = openLmdbBackend(backendOptions(directory, { engine, mayRebuild: false }));
       assert.equal(rowsOf(backend.engine), origin.rows, reason);
       await submit(backend.engine, { puts: numbered(5000, 5400, 300) });
       await backend.close();
       assert.equal(checkLmdbFile(dataOf(directory)), undefined, `${reason}, written to`);
     }
+
     assert.ok(found >= 5, `${found} of 60 were found`);
   });
 }
@@ -193,14 +197,17 @@ describe("starting with a missing or damaged store", () => {
       async (engine) => {
         const directory = await lostStore(engine, lose);
         const { log, lines } = recordingLog();
+
         const backend = openLmdbBackend(backendOptions(directory, { engine, logBase: image, log }));
         assert.equal(rowsOf(backend.engine), "none");
         await submit(backend.engine, { puts: numbered(0, 3, 10) });
         await backend.close();
+
         const asides = fs.readdirSync(path.dirname(directory)).filter((each) => each !== "store");
         const isThere = !/missing|empty/.test(name);
         assert.deepEqual(asides, isThere ? ["store.damaged-1"] : []);
         assert.equal(lines.length, 1);
+
         // Afterwards the store works normally.
         const again = openLmdbBackend(
           backendOptions(directory, { engine, logBase: image, mayRebuild: false }),
@@ -216,7 +223,9 @@ describe("starting with a missing or damaged store", () => {
         const directory = await lostStore(engine, lose);
         const before = treeOf(directory);
         const options = backendOptions(directory, { engine, logBase: image, mayRebuild: false });
+
         const { kind, message } = failureOf(() => openLmdbBackend(options));
+
         assert.equal(kind, /missing|empty/.test(name) ? "missing" : "damagedFile");
         assert.ok(message.includes(dataOf(directory)), message);
         assert.match(message, /the log is complete from entry 10 to 20$/);
@@ -252,9 +261,11 @@ describe("starting with a missing or damaged store", () => {
     await new Promise((done) => incoming.finish(image, done));
     await backend.close();
     losses.garbage?.(directory);
+
     const next = openLmdbBackend(
       backendOptions(directory, { engine, logBase: image, mayRebuild: false }),
     );
+
     assert.match(rowsOf(next.engine), /^9:/);
     await next.close();
   });
@@ -269,9 +280,11 @@ describe("starting with the store of another member or cluster", () => {
     onEachEngine(`a foreign store is rejected if its ${says} ID differs`, async (engine) => {
       const directory = await lostStore(engine, () => {});
       const before = fs.readFileSync(dataOf(directory));
+
       const failure = failureOf(() =>
         openLmdbBackend(backendOptions(directory, { engine, owner })),
       );
+
       assert.equal(failure.kind, kind);
       const found = says === "cluster" ? "00000000000000c1" : "00000000000000a1";
       assert.equal(
@@ -279,6 +292,7 @@ describe("starting with the store of another member or cluster", () => {
         `the store belongs to ${says} ${found}, not to 0000000000000001`,
       );
       assert.ok(fs.readFileSync(dataOf(directory)).equals(before), "nothing was changed");
+
       await openLmdbBackend(backendOptions(directory, { engine })).close();
     });
   }
@@ -291,6 +305,7 @@ describe("starting with the store of another member or cluster", () => {
     await new Promise((done) => incoming.finish(image, done));
     await new Promise((done) => incoming.commit(done));
     await backend.close();
+
     const owner = { ...storeOwner, memberId: 1n };
     assert.equal(
       failureOf(() => openLmdbBackend(backendOptions(directory, { engine, owner }))).kind,

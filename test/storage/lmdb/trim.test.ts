@@ -25,16 +25,22 @@ for (const name of engines) {
     const write = (batch: EngineBatch) =>
       new Promise((done) => engine.submit(batch, done)).then(assert.ifError);
     const rows = Array.from({ length: trimmedRowsMin }, (_, i) => rowOf(`k${i}`));
+
     await write({ puts: rows, deletes: [] });
     assert.equal(engine.trim(), false);
+
     await write({ puts: [], deletes: rows });
     const written = write({ puts: [rowOf("kept")], deletes: [] });
     assert.equal(engine.trim(), false);
     await written;
+
     const pin = engine.pin();
     assert.equal(engine.trim(), false);
     pin.close();
-    assert.deepEqual([engine.trim(), engine.trim()], [true, false]);
+
+    assert.equal(engine.trim(), true);
+    assert.equal(engine.trim(), false);
+
     await write({ puts: [rowOf("later")], deletes: [] });
     assert.equal(engine.rowCount(Table.key), 2);
   });

@@ -34,6 +34,7 @@ async function testBits(engine: EngineName): Promise<void> {
   });
   await submit(backend.engine, { puts: numbered(0, 1, 8, Table.meta), deletes: numbered(3, 4, 0) });
   await backend.close();
+
   const whole = fs.readFileSync(file);
   const { layout, pageBytes } = readMeta(whole) ?? assert.fail("no meta page");
   const pages = Array.from({ length: whole.length / pageBytes }, (_, i) => i * pageBytes);
@@ -84,6 +85,7 @@ async function testBits(engine: EngineName): Promise<void> {
 
   test(`${engine}: the check detects any flipped bit in a page's flags`, () => {
     assert.equal(checkLmdbFile(file), undefined);
+
     for (const each of Object.values(kind)) {
       const those = used.filter((page) => kindOf(page) === each);
       assert.ok(those.length > 0, `kind ${each}`);
@@ -98,16 +100,19 @@ async function testBits(engine: EngineName): Promise<void> {
       ...nodesOf(page).slice(0, 2),
       ...nodesOf(page).slice(-1),
     ]);
+
     for (const node of nodes) {
       flags.add(u16(node + 4));
       assert.deepEqual(unnoticed(node + 4, 2), []);
     }
+
     assert.deepEqual([...flags].sort(), [0, 1, 2], "rows, long rows, tables");
   });
 
   test(`${engine}: a page scan detects flags that were damaged after the check`, () => {
     const rows = leaves.filter((page) => nodesOf(page).length > 8);
     assert.ok(rows.length > 0);
+
     for (const at of rows.flatMap((page) => [
       page + layout.flagsOffset,
       (nodesOf(page)[0] ?? 0) + 4,
@@ -117,6 +122,7 @@ async function testBits(engine: EngineName): Promise<void> {
         const image = Buffer.from(whole);
         image.writeUInt16LE(u16(at) ^ (1 << bit), at);
         fs.writeFileSync(damaged, image);
+
         const read = () => scanLmdbFile(damaged, { table: Table.key, isChecked: true }, () => true);
         assert.throws(read, EngineFault, `bit ${bit} from byte ${at}`);
       }
@@ -130,9 +136,11 @@ async function testBits(engine: EngineName): Promise<void> {
     const damaged = path.join(folder, "sparse");
     fs.writeFileSync(damaged, image);
     fs.truncateSync(damaged, 2 ** 32);
+
     assert.equal(checkLmdbFile(damaged)?.reason, "invalid length of a row");
     const read = () => scanLmdbFile(damaged, { table: Table.key, isChecked: true }, () => true);
     assert.throws(read, EngineFault);
+
     fs.rmSync(damaged);
   });
 
@@ -156,6 +164,7 @@ async function testBits(engine: EngineName): Promise<void> {
     const nodes = nodesOf(namesPage);
     const from = u16(namesPage + upperAt) + layout.nodeOffsetBase;
     const last = Math.max(...nodes) - namesPage;
+
     // What a long row takes in its page is shorter than a record, which has 48 bytes.
     const less = 48 - layout.overflowReferenceBytes;
     page.writeUInt16LE(3, last + 4);
@@ -165,6 +174,7 @@ async function testBits(engine: EngineName): Promise<void> {
       const at = node - namesPage + less - layout.nodeOffsetBase;
       page.writeUInt16LE(at, layout.headBytes + 2 * i);
     }
+
     assert.ok(isDetected(namesPage, page));
   });
 
@@ -197,6 +207,7 @@ async function testBits(engine: EngineName): Promise<void> {
     const what = (names: readonly string[], withRow?: string): string | undefined =>
       checkLmdbFile(path.join(makeTables(names, withRow), "data.mdb"))?.reason;
     const fewer = all.filter((name) => name !== "lease");
+
     assert.equal(what(fewer, "meta"), "table lease is missing");
     assert.equal(what([...fewer, ownerTableName]), "table lease is missing");
     assert.equal(what([...all, "leasf"]), 'unknown table "leasf"');

@@ -27,6 +27,7 @@ async function syncingStore(engine: EngineName, t: TestContext) {
   });
   const add = (row: number, bytes: number): Promise<void> =>
     finished((done) => incoming.add(numbered(row, row + 1, bytes), done));
+
   await add(0, bytesPerSync);
   await turnsUntil(() => syncs.length === 1, "the sync starts");
   return { incoming, add, failSync: () => syncs[0]?.(new Error("EIO")) };

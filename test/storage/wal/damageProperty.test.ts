@@ -32,17 +32,18 @@ const small = {
   largeSyncBytes: 1024,
 };
 
-function open(disk: FaultyDisk, mayRepair: boolean, mayCreate = false): DiskRaftLog {
+function open(disk: FaultyDisk, { mayRepair = false, mayCreate = false }): DiskRaftLog {
   return openRaftLog(options(disk, { ...small, mayCreate, mayRepair }));
 }
 
 function makeHistory(random: Prng): LogHistory {
   const disk = new FaultyDisk();
-  const log = open(disk, false, true);
+  const log = open(disk, { mayCreate: true });
   const kept = new Map<number, Entry>();
   let term = 1;
   let vote = 0n;
   log.save({ hardState: hardState(term, vote, 0), entries: [] }, true, () => {});
+
   const never = (): never => assert.fail("durable at once");
   for (let step = 3 + random.integer(30); step > 0; step--) {
     const dice = random.integer(10);
@@ -53,12 +54,14 @@ function makeHistory(random: Prng): LogHistory {
       }
       continue;
     }
+
     if (dice === 1) {
       vote = BigInt(0xa1 + random.integer(3));
       term++;
       log.save({ hardState: hardState(term, vote, log.base().index), entries: [] }, true, never);
       continue;
     }
+
     const back = random.oneIn(6) ? random.integer(4) : 0;
     const from = Math.max(log.firstIndex(), log.lastIndex() + 1 - back);
     // Entries of an older term are only replaced by those of a newer one.
@@ -76,6 +79,7 @@ function makeHistory(random: Prng): LogHistory {
     }
     for (const entry of added) kept.set(entry.index, entry);
   }
+
   const first = log.firstIndex();
   const lastIndex = log.lastIndex();
   log.close();
@@ -149,12 +153,15 @@ function checkOutcome(history: LogHistory, log: DiskRaftLog): "whole" | "floor" 
     // The truncated part, which a repair has yet to restore, may end in entries that were replaced.
     if (want === undefined || found === undefined) continue;
     if (repair === undefined || found.term === want.term) {
-      assert.deepEqual([found.term, Buffer.from(found.data)], [want.term, Buffer.from(want.data)]);
+      assert.equal(found.term, want.term);
+      assert.deepEqual(Buffer.from(found.data), Buffer.from(want.data));
     }
   }
+
   const promise = `${state.vote} in term ${state.term}`;
   const isKept = state.term > history.term || promise === `${history.vote} in term ${history.term}`;
   assert.ok(isKept, `voted ${history.vote} in term ${history.term}, knows ${promise}`);
+
   if (repair === undefined) {
     assert.equal(log.lastIndex(), history.lastIndex, "an end that was cut in silence");
     assert.ok(log.firstIndex() <= history.first, "a beginning that was cut in silence");
@@ -164,9 +171,9 @@ function checkOutcome(history: LogHistory, log: DiskRaftLog): "whole" | "floor" 
   return "floor";
 }
 
-function openOrReject(disk: FaultyDisk, mayRepair: boolean): DiskRaftLog | undefined {
+function openOrReject(disk: FaultyDisk, changed: { mayRepair: boolean }): DiskRaftLog | undefined {
   try {
-    return open(disk, mayRepair);
+    return open(disk, changed);
   } catch (error) {
     if (error instanceof LogFault) return undefined;
     throw error;
@@ -178,29 +185,27 @@ for (const [name, fault] of Object.entries(faults)) {
     const random = new Prng(seed);
     const counts = { whole: 0, floor: 0, rejected: 0 };
     let history = makeHistory(random);
+
     for (let run = 0; run < runs / 5; run++) {
       if (run % 5 === 0) history = makeHistory(random);
       const disk = history.disk.clone();
       const what = fault(disk, random);
+
       try {
-        const alone = openOrReject(disk.clone(), false);
+        const alone = openOrReject(disk.clone(), { mayRepair: false });
         if (alone !== undefined) assert.equal(checkOutcome(history, alone), "whole", "alone");
-        const log = openOrReject(disk, true);
+        const log = openOrReject(disk, { mayRepair: true });
         counts[log === undefined ? "rejected" : checkOutcome(history, log)]++;
         // And once more, as the next start finds it.
         if (log !== undefined) {
-          checkOutcome(
-            history,
-            open(
-              disk.crash(() => false),
-              true,
-            ),
-          );
+          const crashed = disk.crash(() => false);
+          checkOutcome(history, open(crashed, { mayRepair: true }));
         }
       } catch (error) {
         throw new Error(`seed ${seed}, run ${run}: ${what}: ${error}`, { cause: error });
       }
     }
+
     assert.ok(counts.floor + counts.rejected > 10, JSON.stringify(counts));
   });
 }

@@ -36,6 +36,7 @@ test("the log directory is created with owner-only permissions, and leftover fil
   const directory = path.join(freshPath(), "log");
   new FsLogDisk(directory).close();
   assert.equal(fs.statSync(directory).mode & 0o777, 0o700);
+
   fs.writeFileSync(path.join(directory, "spare.tmp"), "x");
   fs.writeFileSync(path.join(directory, "0000000001.log"), "x");
   const disk = new FsLogDisk(directory);
@@ -47,15 +48,18 @@ test("a new segment is zero-filled after its header, with or without a spare fil
   const directory = freshPath();
   const disk = new FsLogDisk(directory);
   const head = Buffer.from("head");
+
   for (const name of ["scratch", "spare"]) {
     if (name === "spare") assert.equal(await prepared(disk, 3 * mebibyte + 5), undefined);
     const file = disk.create(name, head, 3 * mebibyte + 5);
+
     const want = Buffer.alloc(3 * mebibyte + 5);
     head.copy(want);
     assert.ok(fs.readFileSync(path.join(directory, name)).equals(want), name);
     assert.equal(fs.statSync(path.join(directory, name)).mode & 0o777, 0o600);
     file.close();
   }
+
   assert.deepEqual(disk.list().toSorted(), ["scratch", "spare"]);
   assert.equal(fs.readdirSync(directory).length, 2, "the spare became the second file");
   disk.close();
@@ -65,12 +69,16 @@ test("a spare file of a different size is kept for later, and removed on close",
   const directory = freshPath();
   const disk = new FsLogDisk(directory);
   await prepared(disk, mebibyte);
+
   disk.create("other", new Uint8Array(1), 2 * mebibyte).close();
   assert.equal(spares(directory).length, 1);
+
   disk.create("fitting", new Uint8Array(1), mebibyte).close();
   assert.equal(spares(directory).length, 0);
+
   await prepared(disk, mebibyte);
   assert.equal(await prepared(disk, mebibyte), undefined, "one is enough");
+
   disk.close();
   assert.deepEqual(fs.readdirSync(directory).toSorted(), ["fitting", "other"]);
 });
@@ -78,12 +86,15 @@ test("a spare file of a different size is kept for later, and removed on close",
 test("a spare file that was too late for its segment is replaced by one of the next length", async () => {
   const directory = freshPath();
   const disk = new FsLogDisk(directory);
+
   const late = prepared(disk, mebibyte);
   disk.create("second", new Uint8Array(1), mebibyte).close();
   await late;
   await prepared(disk, 5 * mebibyte);
+
   const lengths = spares(directory).map((name) => fs.statSync(path.join(directory, name)).size);
   assert.deepEqual(lengths, [5 * mebibyte]);
+
   disk.create("third", new Uint8Array(1), 5 * mebibyte).close();
   assert.deepEqual(spares(directory), []);
 });
@@ -92,8 +103,10 @@ test("a spare file that is still being prepared is discarded on close", async ()
   const directory = freshPath();
   const disk = new FsLogDisk(directory);
   const made = prepared(disk, 8 * mebibyte);
+
   disk.close();
   await made;
+
   assert.deepEqual(fs.readdirSync(directory), []);
 });
 
@@ -102,9 +115,11 @@ test("closing a file waits for the sync in progress", async () => {
   const disk = new FsLogDisk(directory);
   const file = disk.create("a", new Uint8Array(1), mebibyte);
   file.write(Buffer.alloc(mebibyte, 1), mebibyte, 0);
+
   const synced = new Promise((resolve) => file.sync(resolve));
   file.close();
   file.close();
+
   assert.equal(await synced, undefined);
   assert.throws(() => file.syncNow(), { code: "EBADF" });
 });
@@ -113,13 +128,16 @@ test("a log that spans segments of increasing size is recovered on reopening", a
   const directory = freshPath();
   const sizes = { segmentBytesMax: 16 * mebibyte, recentBytesMax: mebibyte };
   const log = openRaftLog(options(new FsLogDisk(directory), { ...sizes, sync: "auto" }));
+
   for (let i = 0; i < 24; i++) await save(log, 1 + i * 10, 11 + i * 10, 100_000);
+
   const lengths = fs
     .readdirSync(directory)
     .filter((name) => name.endsWith(".log"))
     .toSorted()
     .map((name) => fs.statSync(path.join(directory, name)).size / mebibyte);
   assert.deepEqual(lengths, [4, 8, 16]);
+
   const picture = contentsOf(log);
   log.close();
   const again = openRaftLog(options(new FsLogDisk(directory), { ...sizes, mayCreate: false }));
@@ -145,9 +163,11 @@ function mountSmallDisk(t: TestContext): string | undefined {
 test("a full disk stops the log and loses nothing that was acknowledged", async (t) => {
   const mount = mountSmallDisk(t);
   if (mount === undefined) return;
+
   const { log: notes, lines } = recordingLog();
   const disk = new FsLogDisk(path.join(mount, "log"));
   const log = openRaftLog(options(disk, { segmentBytesMax: 64 * mebibyte, log: notes }));
+
   let last = 0;
   const failed: unknown = await (async () => {
     for (;;) {
@@ -156,11 +176,13 @@ test("a full disk stops the log and loses nothing that was acknowledged", async 
       await new Promise((resolve) => setImmediate(resolve));
     }
   })().catch((error: unknown) => error);
+
   assert.ok(failed instanceof LogFault);
   assert.deepEqual(failed.failure, { kind: "noSpace", file: "0000000002.log" });
   assert.ok(last > 10, "the first segment was used up");
   log.close();
   assert.ok(lines.length <= 1);
+
   const again = openRaftLog(options(new FsLogDisk(path.join(mount, "log")), { mayCreate: false }));
   assert.ok(spares(path.join(mount, "log")).length <= 1, "only the one being made now");
   assert.deepEqual(disk.list(), ["0000000001.log"], "nothing half made has a name");
@@ -175,14 +197,17 @@ test("a spare file without zeros keeps its space when another file fills the dis
   const disk = new FsLogDisk(path.join(mount, "log"));
   const bytes = 4 * mebibyte;
   assert.equal(await prepared(disk, bytes, false), undefined);
+
   assert.throws(() => fs.writeFileSync(path.join(mount, "other"), Buffer.alloc(9 * mebibyte)), {
     code: "ENOSPC",
   });
+
   const file = disk.create("segment", Buffer.from("head"), bytes);
   assert.ok(file.isUnfilled);
   file.write(Buffer.alloc(bytes, 1), bytes, 0);
   file.syncNow();
   file.close();
+
   // The disk may also fill up after the check of its free space.
   const space = { ...fs.statfsSync(mount), bavail: bytes };
   t.mock.method(fs, "statfs", (_path: string, done: (error: null, space: object) => void) =>
@@ -208,10 +233,12 @@ test("in the background, saving, rotating and compacting never block", async (t)
   const blocking = (
     ["writeSync", "writevSync", "fsyncSync", "fdatasyncSync", "renameSync"] as const
   ).map((name) => t.mock.method(fs, name));
+
   const saves = Array.from({ length: 60 }, (_, i) => save(log, i + 1, i + 2, 5_000));
   const queued = contentsOf(log);
   await Promise.all(saves);
   assert.deepEqual(contentsOf(log), queued, "entries can be read before they are written");
+
   for (let index = 61; index <= 100; index++) await save(log, index, index + 1, 5_000);
   const hardState = { ...log.initialState().hardState, term: Term(1), commit: LogIndex(50) };
   await new Promise((resolve) => log.save({ entries: [], hardState }, true, resolve));
@@ -220,8 +247,10 @@ test("in the background, saving, rotating and compacting never block", async (t)
   const expected = contentsOf(log);
   log.close();
   await disk.settled();
+
   for (const { mock } of blocking) assert.equal(mock.callCount(), 0);
   assert.ok(!disk.list().includes(oldest));
+
   const reopened = openRaftLog(options(new FsLogDisk(directory)));
   assert.deepEqual(contentsOf(reopened), expected);
   reopened.close();
@@ -246,13 +275,16 @@ test("in the background, saves do not wait for the removal of segments, and surv
       file.endsWith(second) ? new Promise(() => resolve()) : unlink(file),
     );
   });
+
   log.compact(LogIndex(50), log.base().membership);
   await stalled;
   for (let index = 61; index <= 90; index++) await save(log, index, index + 1, 5_000);
+
   const copy = freshPath();
   for (const name of disk.list()) fs.cpSync(path.join(directory, name), path.join(copy, name));
   const reopened = openRaftLog(options(new FsLogDisk(copy)));
   assert.deepEqual(contentsOf(reopened), contentsOf(log));
+
   reopened.compact(LogIndex(51), reopened.base().membership);
   assert.ok(!fs.existsSync(path.join(copy, second)), "the next compaction removes the rest");
   reopened.close();
@@ -265,9 +297,11 @@ test("in the background, no segment is removed if the sync of the compaction fai
   t.mock.method(fs, "fdatasync", (_fd: number, done: (error: Error) => void) => {
     setImmediate(done, new Error("EIO"));
   });
+
   log.compact(LogIndex(50), log.base().membership);
   log.close();
   await disk.settled();
+
   assert.deepEqual(disk.list(), segments);
 });
 
@@ -280,17 +314,20 @@ test("in the background, a save takes one pool operation under load and two afte
   await save(log, 1, 2, 10);
   const writes = t.mock.method(fs, "writev").mock;
   const syncs = t.mock.method(fs, "fdatasync").mock;
-  for (const [pauseMs, bytes, pooledWrites] of [
-    [49, 10, 0],
-    [50, 10, 1],
-    [20, 100_000, 0],
-    [50, 100_000, 1],
-  ] as const) {
+
+  for (const { pauseMs, bytes, pooledWrites } of [
+    { pauseMs: 49, bytes: 10, pooledWrites: 0 },
+    { pauseMs: 50, bytes: 10, pooledWrites: 1 },
+    { pauseMs: 20, bytes: 100_000, pooledWrites: 0 },
+    { pauseMs: 50, bytes: 100_000, pooledWrites: 1 },
+  ]) {
     nowMs += pauseMs;
     writes.resetCalls();
     syncs.resetCalls();
+
     await save(log, log.lastIndex() + 1, log.lastIndex() + 2, bytes);
-    assert.deepEqual([writes.callCount(), syncs.callCount()], [pooledWrites, 1]);
+    assert.equal(writes.callCount(), pooledWrites);
+    assert.equal(syncs.callCount(), 1);
   }
   log.close();
 });
@@ -301,10 +338,13 @@ test("in the background, an earlier sync does not acknowledge a save whose own s
   t.mock.method(fs, "fdatasync", (_fd: number, done: (error: Error | null) => void) => {
     setImmediate(done, ++syncs === 1 ? null : new Error("EIO"));
   });
+
   // The third save rotates, after which the log regards the second as synced.
   const saves = [save(log, 1, 2, 10), save(log, 2, 3, 10), save(log, 3, 4, 70_000)];
   const [, second, third] = await Promise.allSettled(saves);
-  assert.deepEqual([second?.status, third?.status], ["rejected", "rejected"]);
+
+  assert.equal(second?.status, "rejected");
+  assert.equal(third?.status, "rejected");
   assert.equal(disk.list().length, 1, "nothing is created after a failure");
   log.close();
 });
@@ -315,6 +355,7 @@ test("in the background, entries in a new segment are not acknowledged unless it
   t.mock.method(fs, "fsync", (fd: number, done: (error: Error | null) => void) => {
     setImmediate(done, fs.fstatSync(fd).isDirectory() ? new Error("EIO") : null);
   });
+
   await assert.rejects(save(log, 2, 3, 70_000), /EIO/);
   log.close();
 });

@@ -27,8 +27,10 @@ test("the records of a batch are the same with and without copies", () => {
     for (const entry of mixed) builder.addEntry(entry);
     return builder;
   };
+
   const copied = build(Infinity);
   const uncopied = build(1_000);
+
   assert.equal(copied.parts(), undefined);
   assert.equal(uncopied.length, copied.length);
   assert.ok(Buffer.concat(uncopied.parts() ?? []).equals(copied.bytes.subarray(0, copied.length)));
@@ -41,6 +43,7 @@ for (const isQueued of [false, true]) {
     const disk = new FsLogDisk(directory);
     const log = openRaftLog(options(disk, { segmentBytesMax: 4 << 20, recentBytesMax: 0 }));
     if (isQueued) disk.runInBackground(silentLog);
+
     // No sync is recent enough to allow a direct write.
     let nowMs = 0;
     t.mock.method(systemClock, "nowMs", () => (nowMs += 100));
@@ -54,12 +57,14 @@ for (const isQueued of [false, true]) {
             setImmediate(done, null, writeSome(fd, parts, at)),
         )
       : t.mock.method(fs, "writevSync", writeSome);
+
     const saved = new Promise((resolve) => {
       if (log.save({ entries: mixed }, true, resolve)) resolve(undefined);
     });
     const beforeSync = contentsOf(log);
     assert.equal(await saved, undefined);
     assert.ok(partial.mock.callCount() > mixed.length);
+
     log.close();
     await disk.settled();
     const reopened = openRaftLog(options(new FsLogDisk(directory)));
@@ -74,16 +79,20 @@ for (const isQueued of [false, true]) {
 
 test("uncommitted entries stay in memory beyond the limit, up to a multiple of it", () => {
   const recent = new RecentEntries(25_000);
-  const push = (from: number, to: number, commit: number): void => {
+  const push = ({ from, to, commit }: { from: number; to: number; commit: number }): void => {
     for (const entry of entries(from, to, 1, 10_000)) recent.push(entry, commit);
   };
-  push(1, 11, 0);
+
+  push({ from: 1, to: 11, commit: 0 });
   assert.equal(recent.first, 1);
-  push(11, 12, 5);
+
+  push({ from: 11, to: 12, commit: 5 });
   assert.equal(recent.first, 6);
-  push(12, 101, 5);
+
+  push({ from: 12, to: 101, commit: 5 });
   assert.equal(101 - recent.first, Math.floor((unappliedFactor * 25_000) / 10_128));
-  push(101, 102, 101);
+
+  push({ from: 101, to: 102, commit: 101 });
   assert.equal(recent.first, 100);
 });
 
@@ -93,8 +102,10 @@ test("committed entries that are about to be applied are not read from the disk 
   );
   const written = entries(1, 11, 1, 10_000);
   const write = { entries: written, hardState: hardState(1, 1n, 10), cacheAfter: LogIndex(4) };
+
   log.save(write, true, assert.ifError);
   const read = log.entries({ from: LogIndex(1), to: LogIndex(11), bytesMax: 1 << 20 });
+
   const cached = read.filter((entry) => written.includes(entry)).map(({ index }) => index);
   assert.deepEqual(cached, [5, 6, 7, 8, 9, 10]);
   log.close();

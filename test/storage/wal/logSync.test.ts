@@ -20,6 +20,7 @@ describe("log syncs that run on the thread pool", () => {
   test("saves issued during a sync share the next sync", () => {
     const { disk, log } = pooled();
     const done: number[] = [];
+
     for (const i of [1, 2, 3]) {
       assert.equal(
         log.save({ entries: [entry(i)] }, true, () => done.push(i)),
@@ -27,9 +28,11 @@ describe("log syncs that run on the thread pool", () => {
       );
     }
     assert.equal(disk.syncs.length, 1);
+
     disk.completeSync();
     assert.deepEqual(done, [1], "the first sync started before the others were written");
     assert.equal(disk.syncs.length, 1);
+
     disk.completeSync();
     assert.deepEqual(done, [1, 2, 3]);
     assert.equal(disk.syncs.length, 0);
@@ -38,6 +41,7 @@ describe("log syncs that run on the thread pool", () => {
   test("a save issued from a completion callback completes in order", () => {
     const { disk, log } = pooled();
     const done: string[] = [];
+
     log.save({ entries: [entry(1)] }, true, () => {
       done.push("1");
       assert.equal(
@@ -47,6 +51,7 @@ describe("log syncs that run on the thread pool", () => {
     });
     log.save({ entries: [entry(2)] }, true, () => done.push("2"));
     while (disk.syncs.length > 0) disk.completeSync();
+
     assert.deepEqual(done, ["1", "2", "3"]);
   });
 
@@ -55,14 +60,17 @@ describe("log syncs that run on the thread pool", () => {
     const done: string[] = [];
     log.save({ entries: [entry(1)] }, true, () => done.push("entry"));
     const writes = disk.writes.length;
+
     const write = { hardState: hardState(0, 0n, 1), entries: [] };
     assert.equal(
       log.save(write, false, () => done.push("commit")),
       false,
     );
     assert.equal(disk.writes.length, writes);
+
     disk.completeSync();
     assert.deepEqual(done, ["entry", "commit"]);
+
     assert.ok(log.save(write, false, never), "nothing is under way now");
   });
 
@@ -75,11 +83,14 @@ describe("log syncs that run on the thread pool", () => {
         false,
       );
     };
+
     const before = disk.syncCount;
     for (let i = 1; i < syncWaitersMax; i++) save(i);
     assert.equal(disk.syncCount, before, "no sync has ended yet");
+
     save(syncWaitersMax);
     assert.equal(disk.syncCount, before + 1, "the save waited for the disk");
+
     disk.completeSync();
     assert.equal(done, syncWaitersMax, "nothing is left to sync");
   });
@@ -88,7 +99,9 @@ describe("log syncs that run on the thread pool", () => {
     const disk = new FaultyDisk();
     const segmentBytesMax = segmentHeadBytes + 4 * sector;
     const log = openRaftLog(options(disk, { sync: "pooled", segmentBytesMax }));
+
     for (let i = 1; i < 9; i++) log.save({ entries: [entry(i)] }, true, () => {});
+
     for (const name of disk.list().slice(0, -1)) {
       assert.equal(disk.files.get(name)?.unsynced.length, 0, name);
     }
@@ -111,9 +124,11 @@ describe("log syncs on a slow disk", () => {
       return inline;
     };
     assert.ok(save(), "inline at first");
+
     syncMs = 10;
     let count = 0;
     while (save()) assert.ok(++count < 20, "it never noticed");
+
     syncMs = 0.1;
     count = 0;
     while (!(save() && save())) assert.ok(++count < 5000, "it never came back");
@@ -130,11 +145,14 @@ test("the log measures its writes and both kinds of syncs, and logs a slow sync"
     const clock = { nowMs: () => (nowMs += stepMs) };
     const raftLog = openRaftLog(options(disk, { sync, clock, counters, log }));
     const { writtenBytes } = counters;
+
     stepMs = 2_000;
     raftLog.save({ entries: [entry(1)] }, true, () => {});
     while (disk.syncs.length > 0) disk.completeSync();
+
     assert.equal(counters.writtenBytes - writtenBytes, sector);
-    assert.deepEqual([counters.writeSec.sum, counters.syncSec.sum], [2, 2], sync);
+    assert.equal(counters.writeSec.sum, 2, sync);
+    assert.equal(counters.syncSec.sum, 2, sync);
     assert.deepEqual(lines, ["slow fdatasync"]);
   }
 });
@@ -158,6 +176,7 @@ describe("log writes on a failing disk", () => {
       const disk = new FaultyDisk();
       const log = openRaftLog(options(disk, { sync }));
       disk.faults[fault] = code;
+
       const errors: (Error | undefined)[] = [];
       const first = new Promise<void>((resolve) => {
         const done = (error?: Error): void => {
@@ -167,8 +186,10 @@ describe("log writes on a failing disk", () => {
         assert.equal(log.save({ entries: [entry(1)] }, true, done), false);
       });
       assert.equal(errors.length, 0, "never within the save");
+
       disk.completeSync();
       await first;
+
       delete disk.faults[fault];
       const writes = disk.writes.length;
       await new Promise<void>((resolve) => {
@@ -179,6 +200,7 @@ describe("log writes on a failing disk", () => {
         assert.equal(log.save({ entries: [entry(2)] }, true, done), false);
       });
       log.close();
+
       assert.equal(
         disk.writes.length,
         writes,
@@ -200,8 +222,10 @@ describe("log writes on a failing disk", () => {
       const unwritten = [entry(3), entry(4)];
       assert.ok(openRaftLog(options(disk)).save({ entries: written }, true, never));
       const log = openRaftLog(options(disk, { recentBytesMax }));
+
       disk.faults.write = "ENOSPC";
       for (const one of unwritten) log.save({ entries: [one] }, true, () => {});
+
       const range = { from: LogIndex(1), to: LogIndex(5), bytesMax: 1024 };
       assert.deepEqual(log.entries(range), [...written, ...unwritten]);
     });
@@ -213,8 +237,10 @@ describe("log writes on a failing disk", () => {
     for (const i of [1, 2, 3]) {
       log.save({ entries: [entry(i)] }, true, (error) => error && failed.push(i));
     }
+
     disk.faults.sync = "EIO";
     disk.completeSync();
+
     assert.deepEqual(failed, [1, 2, 3]);
   });
 
@@ -225,12 +251,14 @@ describe("log writes on a failing disk", () => {
     disk.faults.prepare = "ENOSPC";
     const log = openRaftLog(options(disk, { segmentBytesMax, log: notes }));
     disk.faults.create = "ENOSPC";
+
     let index = 1;
     while (disk.prepared.length === 0) {
       assert.ok(log.save({ entries: [entry(index++)] }, true, never));
     }
     disk.completeSync();
     assert.deepEqual(lines, ["no space left on the disk for the log"]);
+
     let error: Error | undefined;
     await new Promise<void>((resolve) => {
       const done = (failure?: Error): void => {
@@ -241,6 +269,7 @@ describe("log writes on a failing disk", () => {
     });
     assert.ok(error instanceof LogFault);
     assert.deepEqual(error.failure, { kind: "noSpace", file: "0000000002.log" });
+
     const again = openRaftLog(options(disk.clone()));
     assert.equal(again.lastIndex(), index - 2, "all that was acknowledged is there");
   });
@@ -249,7 +278,12 @@ describe("log writes on a failing disk", () => {
     const disk = new FaultyDisk();
     const segmentBytesMax = 1024 * 1024;
     const log = openRaftLog(options(disk, { segmentBytesMax }));
-    assert.deepEqual([log.isOutOfSpace, log.hasSpace(2 * segmentBytesMax)], [false, true]);
+    const spaceFor = (bytes: number) => ({
+      isOutOfSpace: log.isOutOfSpace,
+      hasSpace: log.hasSpace(bytes),
+    });
+    assert.deepEqual(spaceFor(2 * segmentBytesMax), { isOutOfSpace: false, hasSpace: true });
+
     disk.faults.prepare = "ENOSPC";
     let index = 1;
     const fill = (data: Uint8Array): void => {
@@ -259,17 +293,20 @@ describe("log writes on a failing disk", () => {
     };
     fill(new Uint8Array(100_000));
     disk.completeSync();
-    assert.deepEqual([log.isOutOfSpace, log.hasSpace(50_000)], [true, true]);
+    assert.deepEqual(spaceFor(50_000), { isOutOfSpace: true, hasSpace: true });
     assert.equal(log.hasSpace(segmentBytesMax / 2), false, "a part is left for votes");
+
     log.checkSpace();
     log.checkSpace();
     assert.equal(disk.prepared.length, 2, "one look at a time");
     disk.completeSync();
     assert.equal(log.isOutOfSpace, true);
+
     delete disk.faults.prepare;
     log.checkSpace();
     disk.completeSync();
-    assert.deepEqual([log.isOutOfSpace, log.hasSpace(2 * segmentBytesMax)], [false, true]);
+    assert.deepEqual(spaceFor(2 * segmentBytesMax), { isOutOfSpace: false, hasSpace: true });
+
     log.checkSpace();
     assert.equal(disk.prepared.length, 3, "nothing to look for");
   });
@@ -280,6 +317,7 @@ describe("log writes on a failing disk", () => {
     assert.throws(() => openRaftLog(options(disk)), {
       message: "no space left on the disk for log file 0000000001.log",
     });
+
     delete disk.faults.create;
     disk.faults.sync = "EIO";
     assert.throws(() => openRaftLog(options(disk)), { message: /failed: EIO$/ });
@@ -295,7 +333,9 @@ describe("log writes on a failing disk", () => {
     disk.remove = () => {
       throw new Error("EBUSY");
     };
+
     log.compact(LogIndex(8), membership);
+
     assert.equal(lines[0], "could not remove a log segment");
     assert.ok(log.save({ entries: [entry(9)] }, true, never));
   });

@@ -15,6 +15,7 @@ test("restores, snapshot commands and backups load the native checksum", async (
     "restore/snapshotFile": "new module.SnapshotFile(process.execPath)",
     "backup/changeBuffer": "new module.ChangeBuffer({}, {})",
   };
+
   for (const [file, use] of Object.entries(uses)) {
     const url = pathToFileURL(join(projectRoot, ".build/src", `${file}.js`));
     const script = `
@@ -24,6 +25,7 @@ test("restores, snapshot commands and backups load the native checksum", async (
         ${use};
         console.log([before, isLoaded()].join());
       });`;
+
     const { stdout } = await promisify(execFile)(process.execPath, ["-e", script]);
     assert.equal(stdout, "false,true\n", file);
   }

@@ -20,6 +20,7 @@ test("crc32c gives the published values", () => {
     { bytes: ascending, want: 0x46dd794e },
     { bytes: ascending.toReversed(), want: 0x113fdb5c },
   ];
+
   for (const { bytes, want } of rows) assert.equal(crc32c(bytes), want);
 });
 
@@ -34,6 +35,7 @@ function assertChecksums(): void {
     fc.property(fc.uint8Array({ maxLength: 700 }), fc.nat(), fc.nat(), (bytes, a, b) => {
       const [from, to] = [a % (bytes.length + 1), b % (bytes.length + 1)].sort((x, y) => x - y);
       assert.ok(from !== undefined && to !== undefined);
+
       let bitwise = ~0;
       for (const byte of bytes.subarray(from, to)) {
         bitwise ^= byte;
@@ -41,6 +43,7 @@ function assertChecksums(): void {
       }
       assert.equal(crc32c(bytes, from, to), ~bitwise >>> 0);
       assert.equal(crc32c(bytes, from, bytes.length, crc32c(bytes, 0, from)), crc32c(bytes));
+
       const head = crc32c(bytes, 0, from);
       const rest = crc32c(bytes, from);
       const restBytes = bytes.length - from;
@@ -63,8 +66,10 @@ test("SyncMode never leaves a forced mode", () => {
 test("SyncMode does not mistake a single stall for a slow disk", () => {
   const mode = new SyncMode("auto");
   for (let i = 0; i < 100; i++) mode.measured(0.1);
+
   mode.measured(5000);
   assert.equal(mode.next(), "inline");
+
   for (let i = 0; i < 100; i++) mode.measured(0.1);
   assert.equal(mode.next(), "inline");
 });
@@ -95,8 +100,10 @@ test("SyncMode stays inline on a fast disk behind busy processors, unless syncs 
 test("SyncMode returns to inline syncs after several fast probes, but not after one", () => {
   const mode = new SyncMode("auto");
   run(mode, 100, () => 3);
+
   const mixed = run(mode, 10_000, (inline) => (inline % 3 === 0 ? 0.1 : 3));
   assert.ok(mixed <= 40, `${mixed} inline`);
+
   run(mode, 2_560, () => 0.1);
   assert.equal(
     run(mode, 100, () => 0.1),
@@ -113,6 +120,7 @@ test("EntryIndex agrees with a plain list", () => {
     ),
     { maxLength: 40 },
   );
+
   fc.assert(
     fc.property(steps, (list) => {
       const index = new EntryIndex();
@@ -120,6 +128,7 @@ test("EntryIndex agrees with a plain list", () => {
       let first = 1;
       let term = 0;
       let written = 0;
+
       for (const step of list) {
         if ("push" in step) {
           term += step.term;
@@ -138,6 +147,7 @@ test("EntryIndex agrees with a plain list", () => {
           model.splice(0, drop);
           first += drop;
         }
+
         assert.equal(index.first, first);
         assert.equal(index.next, first + model.length);
         for (const [i, want] of model.entries()) {
@@ -156,15 +166,19 @@ test("RecentEntries keeps the newest entries within its size limit", () => {
   assert.equal(recent.get(990), undefined);
   for (let i = 991; i <= 1000; i++) assert.equal(recent.get(i)?.index, i);
   assert.equal(recent.get(1001), undefined);
+
   recent.push(entry(995, 2, 100));
   assert.equal(recent.get(995)?.term, 2);
   assert.equal(recent.get(996), undefined);
+
   recent.dropBefore(995);
   assert.equal(recent.get(994), undefined);
   assert.equal(recent.get(995)?.term, 2);
+
   recent.push(entry(996, 2, 100_000));
   assert.equal(recent.get(995), undefined, "one large entry drives out the others");
   assert.equal(recent.get(996)?.index, 996, "but stays itself");
+
   recent.clear();
   assert.equal(recent.get(996), undefined);
 });

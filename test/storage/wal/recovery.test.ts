@@ -51,6 +51,7 @@ describe("recovery of a log with a torn tail", () => {
   ]);
   const before = disk.clone();
   const pictureBefore = contentsOf(log);
+
   log.save({ hardState: hardState(2, 0xa2n, 3), entries: entries(6, 26, 2, 40) }, true, never);
   const pictureAfter = contentsOf(log);
   // The vote is written once more, behind the batch.
@@ -69,7 +70,9 @@ describe("recovery of a log with a torn tail", () => {
     for (let length = 0; length <= written.length; length++) {
       const torn = before.clone();
       torn.patch(first, last.offset, written.subarray(0, length));
+
       const recovered = open(torn);
+
       // Data that ends in zeros is complete early: a header, the last data byte, the padding.
       const zerosUpTo = (to: number): boolean =>
         written.subarray(length, Math.max(length, to)).every((byte: number) => byte === 0);
@@ -94,6 +97,7 @@ describe("recovery of a log with a torn tail", () => {
           written?.subarray(from, from + sector) ?? assert.fail(),
         );
       }
+
       const cut = (subset & 1) === 1 ? pictureVoted : pictureBefore;
       const want = subset === 2 ** sectors - 1 ? pictureAfter : cut;
       assert.deepEqual(contentsOf(open(torn)), want, `sectors ${subset.toString(2)}`);
@@ -103,7 +107,9 @@ describe("recovery of a log with a torn tail", () => {
   test("a torn tail leaves no data that a later recovery could restore", () => {
     const torn = before.clone();
     torn.patch(first, last.offset + sector, written?.subarray(sector) ?? assert.fail());
+
     open(torn);
+
     const rest = torn.files.get(first)?.durable.subarray(last.offset + 2 * sector);
     assert.ok(rest?.every((byte) => byte === 0));
   });
@@ -137,8 +143,10 @@ describe("recovery of a log with several unsynced batches", () => {
     const { disk } = inFlight();
     const after = disk.crash((write) => write > 0);
     const log = open(after);
+
     // The seal takes a sector, and the new batch the next: both where batches had been.
     assert.ok(log.save({ entries: [entry(3, 9)] }, true, never));
+
     const again = open(after.clone());
     assert.equal(again.lastIndex(), 3);
     assert.equal(again.term(LogIndex(3)), 9);
@@ -162,14 +170,18 @@ describe("recovery of a log with damaged records", () => {
       const bad = disk.clone();
       bad.flip(first, offset, offset % 8);
       const image = bad.files.get(first)?.current.slice();
+
       const failure = failureOf(() => open(bad));
+
       const reason = `byte ${offset - write.offset} of the batch`;
       if (failure.kind !== "damaged") return assert.fail(`${reason}: ${failure.kind}`);
       assert.equal(failure.file, first, reason);
+
       const inBatch = offset - write.offset - batchHeadBytes;
       const record = Math.max(0, Math.floor(inBatch / recordBytes));
       const recordAt = write.offset + batchHeadBytes + record * recordBytes;
       assert.equal(failure.offset, inBatch < 0 ? write.offset : recordAt, reason);
+
       // The head of the batch and the payload leave the entry's identity whole.
       const identityHurt = inBatch >= 0 && inBatch % recordBytes < recordHeadBytes;
       assert.equal(failure.index, identityHurt ? undefined : 3 + record, reason);
@@ -197,6 +209,7 @@ describe("recovery of a log with damaged records", () => {
   test("log damage is reported in one line with its cause and location", () => {
     const bad = disk.clone();
     bad.flip(first, write.offset + batchHeadBytes + recordHeadBytes, 0);
+
     const at = write.offset + batchHeadBytes;
     assert.throws(() => open(bad), {
       message:
@@ -209,8 +222,10 @@ describe("recovery of a log with damaged records", () => {
     const worn = disk.clone();
     const reader = open(worn, { recentBytesMax: 0 });
     worn.flip(first, write.offset + batchHeadBytes + recordHeadBytes, 0);
+
     const range = { from: LogIndex(1), to: LogIndex(6), bytesMax: 1e6 };
     const failure = failureOf(() => reader.entries(range));
+
     assert.deepEqual(failure, {
       kind: "damaged",
       file: first,
@@ -255,7 +270,9 @@ describe("recovery of a log with several segments", () => {
     log.compact(LogIndex(20), membership);
     assert.equal(disk.list().length, 1);
     const [name = ""] = disk.list();
+
     disk.patch(name, segmentHeadBytes, new Uint8Array(8 * sector));
+
     assert.equal(failureOf(() => open(disk)).kind, "damaged");
   });
 
@@ -265,9 +282,12 @@ describe("recovery of a log with several segments", () => {
     const log = open(disk);
     log.compact(LogIndex(18), membership);
     const kept = [...disk.list()];
+
     const stale = old.files.get(first) ?? assert.fail();
     disk.files.set(first, stale);
+
     const again = open(disk);
+
     assert.equal(again.firstIndex(), 19);
     assert.equal(again.lastIndex(), 20);
     assert.deepEqual(disk.list().toSorted(), kept.toSorted());
@@ -276,8 +296,10 @@ describe("recovery of a log with several segments", () => {
   test("an entry larger than a segment gets a larger segment", () => {
     const disk = several();
     const log = open(disk);
+
     assert.ok(log.save({ entries: [entry(21, 1, 100_000)] }, true, never));
     assert.ok(log.save({ entries: [entry(22)] }, true, never));
+
     assert.deepEqual(contentsOf(open(disk.clone())), contentsOf(log));
   });
 
@@ -286,12 +308,15 @@ describe("recovery of a log with several segments", () => {
     const small = { segmentBytesMax: segmentHeadBytes + 2 * sector };
     const log = openRaftLog(options(disk, small));
     log.save({ entries: [entry(1)] }, true, never);
+
     disk.faults.write = "EIO";
     log.save({ entries: [entry(2)] }, true, () => {});
     assert.equal(disk.list().length, 2);
+
     const after = disk.crash(() => false);
     const again = open(after, small);
     assert.equal(again.lastIndex(), 1);
+
     assert.ok(again.save({ entries: [entry(2)] }, true, never));
     assert.equal(open(after.clone(), small).lastIndex(), 2);
   });
@@ -329,6 +354,7 @@ describe("recovery rejects a log that it cannot use", () => {
       const bad = disk.clone();
       bad.flip(first, offset, 1);
       assert.equal(open(bad.clone()).lastIndex(), 3, "the copy stands in for it");
+
       bad.flip(first, 2048 + ((offset + 9) % 64), 1);
       assert.equal(failureOf(() => open(bad)).kind, "damaged", `at ${offset}`);
     }
@@ -338,6 +364,7 @@ describe("recovery rejects a log that it cannot use", () => {
     const bad = disk.clone();
     bad.flip(first, 2048 + 20, 1);
     open(bad).close();
+
     bad.flip(first, 20, 1);
     assert.equal(open(bad).lastIndex(), 3);
   });
@@ -372,6 +399,7 @@ describe("recovery rejects a log that it cannot use", () => {
       const summary = { term: Term(1), vote: noMember, last, isRepairing: false };
       batch.finish({ number: 4, synced: 3, summary });
       odd.patch(first, end.offset + end.bytes, batch.bytes.subarray(0, batch.length));
+
       const failure = failureOf(() => open(odd));
       assert.deepEqual(failure, { kind: want, file: first, index: add.index });
     });

@@ -143,6 +143,7 @@ class Run {
     this.#disk = this.#disk.crash(() => !random.oneIn(lossOneIn));
     this.#log = this.#open(false);
     const found = this.#picture();
+
     // An unsynced vote that follows the recovered entries may be recovered too.
     const at = this.#states.findIndex(({ picture }) => picture.log === found.log);
     const allowed = this.#states.map(({ picture }) => `${picture.log} ${picture.vote}`);
@@ -152,6 +153,7 @@ class Run {
       this.#states.slice(at).some(({ picture }) => picture.vote === found.vote),
       reason,
     );
+
     this.#acknowledgeAll();
   }
 

@@ -20,6 +20,7 @@ async function queueOf(t: TestContext, count: number) {
 test("files are deleted in order, with a pause after each", async (t) => {
   const { removed } = await queueOf(t, 3);
   assert.deepEqual(removed, ["0"]);
+
   t.mock.timers.tick(removalPauseMs);
   await nextTurn();
   assert.deepEqual(removed, ["0", "1"]);
@@ -34,6 +35,7 @@ test("flush deletes the waiting files at once, and later files have pauses again
   const { queue, removed } = await queueOf(t, 3);
   await queue.flush();
   assert.deepEqual(removed, ["0", "1", "2"]);
+
   for (const name of ["3", "4"]) queue.add(name);
   await nextTurn();
   assert.deepEqual(removed, ["0", "1", "2", "3"]);

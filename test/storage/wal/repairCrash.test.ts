@@ -16,19 +16,20 @@ const seed = Number(process.env.QUORLET_SEED ?? 1);
 const small = { segmentBytesMax: segmentHeadBytes + 8 * sector };
 const lastIndex = 24;
 
-const open = (disk: FaultyDisk, mayCreate = false): DiskRaftLog =>
+const open = (disk: FaultyDisk, { mayCreate = false } = {}): DiskRaftLog =>
   openRaftLog(options(disk, { ...small, mayCreate, mayRepair: true }));
 
 /** Several segments; the damage is in the first one, the vote behind it. */
 function damaged(): FaultyDisk {
   const disk = new FaultyDisk();
-  const log = open(disk, true);
+  const log = open(disk, { mayCreate: true });
   for (let index = 1; index <= lastIndex; index += 3) {
     log.save({ entries: entries(index, index + 3, 1, 300) }, true, never);
     if (index === 13) log.save({ hardState: hardState(5, 0xa3n, 2), entries: [] }, true, never);
   }
   log.close();
   assert.ok(disk.list().length > 3);
+
   const second = disk.writes.filter(({ name }) => name === "0000000001.log").at(2);
   disk.flip("0000000001.log", (second?.offset ?? 0) + 100, 1);
   return disk;
@@ -37,7 +38,8 @@ function damaged(): FaultyDisk {
 function checkOutcome(log: DiskRaftLog, reason: string): void {
   const { repair, hardState: state } = log.initialState();
   assert.deepEqual(repair, { index: lastIndex, term: 1 }, reason);
-  assert.deepEqual([state.term, state.vote], [5, MemberId(0xa3n)], reason);
+  assert.equal(state.term, 5, reason);
+  assert.equal(state.vote, MemberId(0xa3n), reason);
   assert.ok(log.lastIndex() < lastIndex && log.lastIndex() > 0, reason);
 }
 
@@ -59,10 +61,12 @@ test("the repair floor and vote survive a power failure after any step of starti
     const random = new Prng(seed * 1000 + steps);
     const after = cutAfter(steps, damaged(), random);
     if (after === undefined) break;
+
     const reason = `seed ${seed}, after ${steps} steps`;
     checkOutcome(open(after), reason);
     checkOutcome(open(after.crash(() => true)), `${reason}, and once more`);
   }
+
   assert.ok(steps > 12, `${steps} steps`);
 });
 
@@ -70,11 +74,13 @@ test("the repair floor and vote survive repeated power failures", () => {
   for (let run = 0; run < 200; run++) {
     const random = new Prng(seed * 1000 + run);
     let disk = damaged();
+
     const cuts: number[] = [];
     for (let cut = 1 + random.integer(5); cut > 0; cut--) {
       cuts.push(random.integer(20));
       disk = cutAfter(cuts.at(-1) ?? 0, disk, random) ?? disk.crash(() => true);
     }
+
     checkOutcome(open(disk), `seed ${seed}, run ${run}, cut after ${cuts}`);
   }
 });
@@ -84,10 +90,12 @@ test("a repair that starts at run time logs its start once, and its end", () => 
   const record = (text: string): void => void lines.push(text);
   const logger = { ...silentLog, warn: record, info: record };
   const log = openRaftLog(options(new FaultyDisk(), { log: logger }));
+
   for (const index of [3, 5]) {
     log.save({ entries: [], repair: { index: LogIndex(index), term: Term(1) } }, true, never);
   }
   log.save({ entries: entries(1, 6), repaired: true }, true, never);
+
   assert.match(lines.join("\n"), /^the log has lost acknowledged entries.*\nthe log is repaired$/);
 });
 
@@ -109,13 +117,16 @@ test("the log of a member that began alone is repaired only if it has another vo
     const fourth = { ...entry(4), ...(data && { kind: EntryKind.membership, data }) };
     log.save({ hardState: hardState(1, self, 4), entries: [fourth] }, true, never);
     log.save({ entries: entries(5, 7, 1, 300) }, true, never);
+
     const offset = disk.writes.at(-1)?.offset ?? 0;
     log.close();
     disk.flip("0000000001.log", offset + 200, 1);
     return openRaftLog({ ...chosen, mayCreate: false });
   };
+
   assert.deepEqual(reopenDamaged([self, other], []).initialState().repair, { index: 6, term: 1 });
   assert.throws(() => reopenDamaged([self], [other]), /is damaged/);
+
   // Changes after the last compaction count too.
   assert.ok(reopenDamaged([self], [], { kind: "addVoter", id: other }).initialState().repair);
   assert.throws(

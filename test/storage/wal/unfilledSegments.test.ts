@@ -40,8 +40,10 @@ test("zeros are written ahead of small appends only, and only once", async (t) =
   const prepare = t.mock.method(disk, "prepare").mock;
   const log = openRaftLog(options(disk, { segmentBytesMax, largeSyncBytes }));
   const zerosIn = (sequence: number): number => zerosAhead(disk, sequence);
+
   while (disk.files.size < 3) await append(log, large);
   while (disk.files.size < 5) await append(log, small);
+
   const needsZeros = prepare.calls.map((call) => call.arguments[1]);
   assert.deepEqual(needsZeros, [false, false, true, true]);
   assert.deepEqual([1, 2, 4].map(zerosIn), [0, 0, 0]);
@@ -53,10 +55,12 @@ for (const writers of [1, 2]) {
     const disk = new FaultyDisk();
     const prepare = t.mock.method(disk, "prepare").mock;
     const log = openRaftLog(options(disk, { segmentBytesMax, sync: "pooled" }));
+
     while (prepare.callCount() === 0) {
       for (let i = 0; i < writers; i++) void append(log, 60_000);
       while (disk.syncs.length > 0) disk.completeSync();
     }
+
     assert.equal(prepare.calls[0]?.arguments[1], writers === 1);
   });
 }
@@ -65,9 +69,11 @@ test(`a power cut at any step between large and small appends loses nothing (see
   const random = new Prng(seed);
   const sizes = [...repeated(13, 4_000), ...repeated(55, 20), ...repeated(4, 4_000)];
   const limits = { segmentBytesMax: 32 << 10, largeSyncBytes: 1024 };
+
   for (let steps = 0, acknowledged = 0; acknowledged < sizes.length; steps++) {
     const disk = new FaultyDisk();
     const log = openRaftLog(options(disk, limits));
+
     disk.stepsLeft = steps;
     acknowledged = 0;
     for (const bytes of sizes) {
@@ -75,6 +81,7 @@ test(`a power cut at any step between large and small appends loses nothing (see
       acknowledged++;
     }
     if (acknowledged === sizes.length) assert.ok(zerosAhead(disk, 3) > 0);
+
     const crashed = disk.crash(() => random.oneIn(2));
     const { entries } = contentsOf(openRaftLog(options(crashed, { ...limits, mayCreate: false })));
     assert.deepEqual(
@@ -101,6 +108,7 @@ async function writeLog(
   };
   const log = openRaftLog(options(disk, { segmentBytesMax, largeSyncBytes, salt: () => 1n }));
   if (isBackground) disk.runInBackground(silentLog);
+
   const fill = t.mock.method(fs, "write").mock;
   for (const bytes of [...repeated(11, large), ...repeated(30, small), large, small]) {
     assert.equal(await append(log, bytes), undefined);
@@ -108,6 +116,7 @@ async function writeLog(
   }
   log.close();
   await disk.settled();
+
   const hasFilled = fill.callCount() > 0;
   fill.restore();
   const segments = disk
@@ -123,12 +132,15 @@ for (const isBackground of [false, true]) {
     const isSupported = await allocate(probe, 4_096);
     fs.closeSync(probe);
     if (!isSupported) return t.skip("needs koffi and fallocate");
+
     const reserved = await writeLog(t, isBackground);
     const { arch } = process;
     Object.defineProperty(process, "arch", { value: "arm" });
     t.after(() => Object.defineProperty(process, "arch", { value: arch }));
     const filled = await writeLog(t, isBackground);
-    assert.deepEqual([reserved.hasFilled, filled.hasFilled], [false, true]);
+
+    assert.equal(reserved.hasFilled, false);
+    assert.equal(filled.hasFilled, true);
     assert.equal(reserved.segments.length, 2);
     assert.ok(Buffer.concat(reserved.segments).equals(Buffer.concat(filled.segments)));
   });

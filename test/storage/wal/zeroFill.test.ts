@@ -17,7 +17,9 @@ async function fillBeside(t: TestContext, appendBytes: number): Promise<unknown[
   const write = t.mock.method(fs, "write");
   const sync = t.mock.method(fs, "fdatasync");
   const lastWriteBytes = (): number => appendBytes;
+
   await promisify(fillAhead)(fd, fileBytes, { lastWriteBytes, isClosed: () => false });
+
   assert.ok(fs.readFileSync(file).equals(Buffer.alloc(fileBytes)));
   assert.equal(sync.mock.callCount(), 3);
   return write.mock.calls.map((call) => call.arguments.at(3));
