@@ -125,29 +125,38 @@ test("revocation is checked along a verified chain, except for its root", () => 
   const outdated = issue("middle", { isCa: true, issuer: ca, key: middle.key, ...expired });
 
   const full = [bob, middle, ca];
-  const rows = [
+  const accepted = [
+    { what: "another certificate", chain: [bob, middle], issuers: [unrelated, ca], revoked: ann },
+    { what: "the root", chain: full, issuers: [ca], revoked: ca },
+    { what: "a listed caller", chain: [bob], issuers: [bob], revoked: ann },
+    { what: "a root of the system", chain: full, issuers: [], revoked: ann },
+  ];
+  const rejected = [
+    { what: "the caller", chain: full, issuers: [ca], revoked: bob },
+    { what: "its issuer", chain: full, issuers: [ca], revoked: middle },
+    { what: "a self-signed caller", chain: [ca], issuers: [ca], revoked: ca },
     {
-      what: "another certificate",
-      chain: [bob, middle],
-      issuers: [unrelated, ca],
-      revoked: ann,
-      expected: true,
+      what: "an issuer of the same name",
+      chain: [bob, impostor, ca],
+      issuers: [ca],
+      revoked: middle,
     },
-    { what: "the caller", chain: full, revoked: bob },
-    { what: "its issuer", chain: full, revoked: middle },
-    { what: "the root", chain: full, revoked: ca, expected: true },
-    { what: "a self-signed caller", chain: [ca], revoked: ca },
-    { what: "a listed caller", chain: [bob], issuers: [bob], revoked: ann, expected: true },
-    { what: "an issuer of the same name", chain: [bob, impostor, ca], revoked: middle },
-    { what: "an expired copy of the issuer", chain: [bob, outdated, ca], revoked: middle },
-    { what: "an omitted issuer", chain: [bob], revoked: middle },
+    {
+      what: "an expired copy of the issuer",
+      chain: [bob, outdated, ca],
+      issuers: [ca],
+      revoked: middle,
+    },
+    { what: "an omitted issuer", chain: [bob], issuers: [ca], revoked: middle },
     { what: "another root", chain: full, issuers: [unrelated], revoked: ann },
-    { what: "a root of the system", chain: full, issuers: [], revoked: ann, expected: true },
     { what: "no root", chain: [bob, middle], issuers: [], revoked: ann },
   ];
 
-  for (const { what, chain, issuers = [ca], revoked, expected = false } of rows) {
-    assert.equal(accepts(chain, issuers, { crlFile: "crl" }, undefined, revoked), expected, what);
+  for (const { what, chain, issuers, revoked } of accepted) {
+    assert.equal(accepts(chain, issuers, { crlFile: "crl" }, undefined, revoked), true, what);
+  }
+  for (const { what, chain, issuers, revoked } of rejected) {
+    assert.equal(accepts(chain, issuers, { crlFile: "crl" }, undefined, revoked), false, what);
   }
 });
 
