@@ -10,6 +10,7 @@ for (const module of ["raft", "state", "member", "storage/bolt", "storage/memory
   test(`src/${module} is synchronous and does not call Math.random`, () => {
     const folder = join(projectRoot, "src", module);
     const files = readdirSync(folder, { recursive: true, encoding: "utf8" });
+
     for (const file of files.filter((name) => name.endsWith(".ts"))) {
       const source = readFileSync(join(folder, file), "utf8");
       // Minifying removes the comments, which may use these words.

@@ -74,11 +74,13 @@ test("the pages in the npm package link only to files in that package", () => {
   const isPacked = (path: string): boolean =>
     entries.findLast((entry) => covers(entry, path))?.startsWith("!") === false;
   assert.ok(!isPacked("src/main.ts"));
+
   const dead = packedPages.flatMap((page) =>
     linksIn(page)
       .filter((link) => !isPacked(targetOf(page, link)))
       .map((link) => `${page}: ${link}`),
   );
+
   assert.deepEqual(dead, []);
 });
 

@@ -12,6 +12,7 @@ import { unexpectedSkips } from "./support/runner/skips.ts";
 test("a built test file has the same name on every system", () => {
   assert.equal(testFileOf(import.meta.filename), "test/runner.test.ts");
   assert.equal(testFileOf(import.meta.url), "test/runner.test.ts");
+
   const root = "C:\\my projects\\quorlet";
   assert.equal(testFileOf(`${root}\\.build\\test\\a\\b.test.js`, root, win32), "test/a/b.test.ts");
 });
@@ -32,6 +33,7 @@ function reportOfHang(statements: string): string {
     const shortenTimeout = () => (process.env.${timeoutVariable} = "0.05");
     const hang = () => new Promise(() => setInterval(() => {}, 1000));
     ${statements}`;
+
   const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
   const args = [...loaderFlags, "--input-type=module", "-e", script];
   const { status, stderr } = spawnSync(process.execPath, args, { env, timeout: 60_000 });

@@ -9,9 +9,11 @@ test("every known trap names an existing test", () => {
   const text = readFileSync(join(projectRoot, "test/traps.md"), "utf8");
   const rows = text.split("\n").filter((line) => /^\| (?!trap \||-)/.test(line));
   assert.notEqual(rows.length, 0);
+
   for (const row of rows) {
     const [, path, title] = /\| `(test\/[^`]+)`: (.+?) \|$/.exec(row) ?? [];
     assert.ok(path !== undefined && title !== undefined, `no test in: ${row}`);
+
     const source = readFileSync(join(projectRoot, path), "utf8");
     const named = path.endsWith(".txt") ? source : titlesOf(source).join("\n");
     assert.ok(named.includes(title), `${path} has no test "${title}"`);

@@ -21,8 +21,9 @@ for (const [check, right, wrong] of [
   [isDate, "new Date()", "0"],
 ] as const) {
   test(`${check.name} recognizes a value from another realm`, () => {
-    const results = [right, wrong, "null"].map((text) => check(runInNewContext(text)));
-    assert.deepEqual(results, [true, false, false]);
+    assert.equal(check(runInNewContext(right)), true);
+    assert.equal(check(runInNewContext(wrong)), false);
+    assert.equal(check(runInNewContext("null")), false);
   });
 }
 

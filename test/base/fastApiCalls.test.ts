@@ -63,7 +63,9 @@ test("a server sets its flags before its member opens the data, and its main thr
     ...[`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`],
     ...[`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`],
   );
+
   await server.line({ pattern: /^ready /, timeoutMs: 60_000 }).finally(() => server.stop());
+
   const findings = await findingsOf(server);
   assert.deepEqual(findings, [`chooseEngine ${serving}`, `start ${serving}`, `exit ${serving}`]);
 });
@@ -76,11 +78,12 @@ test("dev sets its flags before the first of its members starts", async () => {
 
 test("each flag is set once, and a small memory limit selects a small young generation", async () => {
   const dev = ["dev", "--memory", "--members=1", "--client-ports=0", "--", process.execPath, "-v"];
-  for (const [args, memoryMib, semiSpaceMib] of [
-    [dev, 256, 1],
-    [["bench", "put", "--help"], 256, 1],
-    [["--version"], 512, 4],
-  ] as const) {
+
+  for (const { args, memoryMib, semiSpaceMib } of [
+    { args: dev, memoryMib: 256, semiSpaceMib: 1 },
+    { args: ["bench", "put", "--help"], memoryMib: 256, semiSpaceMib: 1 },
+    { args: ["--version"], memoryMib: 512, semiSpaceMib: 4 },
+  ]) {
     const recorder = join(tempDir(), "recorder.cjs");
     writeFileSync(
       recorder,

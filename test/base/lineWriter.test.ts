@@ -15,8 +15,10 @@ test("a line is written completely despite partial writes", () => {
     taken += Buffer.from(chunk).toString();
     return chunk.length;
   });
+
   write("a line\n");
   write("käse\n");
+
   assert.equal(taken, "a line\nkäse\n");
 });
 
@@ -31,10 +33,12 @@ test("a line that cannot be written is dropped, and later lines are written", ()
       taken.push(Buffer.from(bytes).toString());
       return bytes.length;
     });
+
     write("first\n");
     const first = tries;
     write("second\n");
     assert.equal(tries, first + 1, `${code}: nobody waits twice for one reader`);
+
     isBroken = false;
     write("third\n");
     assert.deepEqual(taken, ["third\n"], code);

@@ -12,11 +12,14 @@ import { allocate } from "../../src/storage/wal/allocate.ts";
 
 test("ThreadGate closes only while no critical section is running", () => {
   const gate = new ThreadGate();
+
   gate.enter();
   assert.equal(gate.close(), false, "something is under way");
+
   gate.enter();
   gate.leave();
   assert.equal(gate.close(), false, "one of two is done");
+
   gate.leave();
   assert.equal(gate.close(), true);
   assert.equal(gate.close(), true, "it stays closed");
@@ -25,6 +28,7 @@ test("ThreadGate closes only while no critical section is running", () => {
 test("a thread blocks at a closed ThreadGate and can be terminated", async () => {
   const gate = new ThreadGate();
   assert.equal(gate.close(), true);
+
   const module = new URL("../../src/base/threadGate", import.meta.url).href;
   const ending = import.meta.url.endsWith(".js") ? ".js" : ".ts";
   const text = `
@@ -35,10 +39,12 @@ test("a thread blocks at a closed ThreadGate and can be terminated", async () =>
       parentPort.postMessage("behind it");
     });`;
   const execArgv = ending === ".ts" ? ["--import", "tsx"] : [];
+
   const worker = new Worker(text, { eval: true, workerData: gate.cell, execArgv });
   const heard: unknown[] = [];
   worker.on("message", (message) => heard.push(message));
   await once(worker, "message");
+
   assert.equal(await worker.terminate(), 1);
   assert.deepEqual(heard, ["at the gate"]);
 });
@@ -49,16 +55,20 @@ test("a thread holds its gate while it loads a package or waits for a C function
   t.after(() => {
     ThreadGate.current = undefined;
   });
+
   const file = join(tempDir(), "package.cjs");
   writeFileSync(file, 'process.emit("packageLoads");');
   const closings: boolean[] = [];
   process.once("packageLoads", () => closings.push(gate.close()));
+
   loadPackage(file);
   assert.deepEqual(closings, [false]);
+
   const allocation = allocate(-1, 1);
   if (process.platform === "linux" && process.arch.endsWith("64")) {
     assert.equal(gate.close(), false);
   }
+
   await allocation;
   assert.equal(gate.close(), true);
 });

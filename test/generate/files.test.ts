@@ -20,8 +20,10 @@ test("the metrics reference has every metric that the source names, also conditi
   const page = readFileSync(join(projectRoot, "src/docs/reference/metrics.md"), "utf8");
   const folder = join(projectRoot, "src/server/metrics");
   const source = readdirSync(folder).map((name) => readFileSync(join(folder, name), "utf8"));
+
   // Some of these are the beginning of several names.
   const names = source.join("").match(/(?<=["`])(quorlet|etcd|grpc_server|process|go)_\w+/g) ?? [];
+
   assert.notEqual(names.length, 0);
   assert.deepEqual(
     names.filter((name) => !page.includes(`\`${name}`)),

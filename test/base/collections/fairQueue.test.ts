@@ -41,6 +41,7 @@ test("clients get equal cost per round, and the items of each stay in order", ()
 test("a cost that is charged afterwards delays the client's next item", () => {
   const queue = queueOf({ a: [1, 1], b: [1, 1, 1, 1, 1] });
   assert.equal(queue.shift()?.name, "a0");
+
   queue.charge(4);
   assert.equal(drain(queue), "b0 b1 b2 b3 a1 b4");
   assert.equal(queue.shift(), undefined);
@@ -71,12 +72,14 @@ test("a full queue evicts from the heaviest connection of the heaviest user", ()
     { isFull: () => isFull(), reject: ({ name }) => void rejected.push(name) },
   );
   isFull = () => queue.length >= 4;
-  const push = (name: string): unknown[] => [
-    queue.push(clientNamed(name), { name, cost: 1 }),
-    ...rejected.splice(0),
-  ];
-  assert.deepEqual(push("ay"), [false, "ay"], "the sender is the heaviest");
-  assert.deepEqual(push("ax"), [true, "ay1"], "the user's other connection");
-  assert.deepEqual(push("c"), [true, "b0"], "another user is heavier now");
-  assert.deepEqual([queue.length, queue.cost], [4, 5]);
+  const push = (name: string) => ({
+    isQueued: queue.push(clientNamed(name), { name, cost: 1 }),
+    rejected: rejected.splice(0),
+  });
+
+  assert.deepEqual(push("ay"), { isQueued: false, rejected: ["ay"] }, "the sender is the heaviest");
+  assert.deepEqual(push("ax"), { isQueued: true, rejected: ["ay1"] }, "the user's other connection");
+  assert.deepEqual(push("c"), { isQueued: true, rejected: ["b0"] }, "another user is heavier now");
+  assert.equal(queue.length, 4);
+  assert.equal(queue.cost, 5);
 });

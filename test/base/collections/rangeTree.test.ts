@@ -8,6 +8,7 @@ import { cpuMsOf } from "../../support/cpuTime.ts";
 const keyArb = fc
   .array(fc.constantFrom("\0", "a", "b", "\xff"), { maxLength: 3 })
   .map((c) => c.join(""));
+
 const intervalArb: fc.Arbitrary<Interval> = fc.oneof(
   keyArb.map((from) => ({ from, to: `${from}\0` })),
   keyArb.map((from) => ({ from, to: undefined })),
@@ -16,6 +17,7 @@ const intervalArb: fc.Arbitrary<Interval> = fc.oneof(
     .filter(([a, b]) => a !== b)
     .map(([a, b]) => (a < b ? { from: a, to: b } : { from: b, to: a })),
 );
+
 const actArb = fc.record({
   kind: fc.constantFrom("add", "add", "delete", "look"),
   interval: intervalArb,
@@ -31,6 +33,7 @@ test("RangeTree finds the same intervals as a linear search", () => {
     fc.property(fc.array(actArb, { maxLength: 200 }), (acts) => {
       const tree = new RangeTree<string>();
       const list = new Map<string, Interval>();
+
       for (const { kind, interval, key } of acts) {
         const name = nameOf(interval);
         if (kind === "add" && !list.has(name)) {
@@ -39,6 +42,7 @@ test("RangeTree finds the same intervals as a linear search", () => {
         } else if (kind === "delete" && list.delete(name)) {
           tree.delete(interval);
         }
+
         assert.equal(tree.get(interval), list.has(name) ? name : undefined, name);
         const found: string[] = [];
         tree.visit(key, (item) => void found.push(item));
@@ -60,6 +64,7 @@ test("RangeTree stays balanced when intervals are inserted in order", () => {
     cpuMsOf(() => {
       for (let i = 0; i < lookUps; i++) lookUp(`${at(i)}x`, i);
     });
+
   const treeMs = eachTime(count, (key, i) => {
     let found = 0;
     tree.visit(key, (item) => {
@@ -68,13 +73,16 @@ test("RangeTree stays balanced when intervals are inserted in order", () => {
     });
     assert.equal(found, 1, "found once");
   });
+
   const list = Array.from({ length: count }, (_, i) => ({ from: at(i), to: `${at(i)}~~` }));
   const listMs = eachTime(count / 100, (key) => {
     assert.equal(list.filter(({ from, to }) => from <= key && key < to).length, 1);
   });
+
   // The same lookups in a list would take a hundred times as long.
   const most = 10 * listMs;
   assert.ok(treeMs < most, `${count} look-ups took ${treeMs} ms, a hundredth in a list ${listMs}`);
+
   for (let i = 0; i < count; i += 2) tree.delete({ from: at(i), to: `${at(i)}~~` });
   assert.equal(tree.size, count / 2, "half are gone");
 });

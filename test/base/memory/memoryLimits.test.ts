@@ -42,8 +42,10 @@ test("the index may use a third of a small budget, and three quarters of a large
 for (const budgetMib of [256, 1_024, 3_072, 4_096, 65_536]) {
   test(`all accounts together stay within a budget of ${budgetMib} MiB, and each keeps its guarantee`, () => {
     const { accounts, use, fill } = accountsOf(budgetMib);
+
     fill("indexBytes");
     for (const name of borrowers) fill(name);
+
     const { uncommittedBytes, recentRowBytes, rowCacheBytes, guaranteedBytes } = accounts.limits;
     const usedBytes =
       Object.values(use).reduce((sum, bytes) => sum + bytes) +
@@ -62,6 +64,7 @@ test("an account borrows what the index does not use, and one full account leave
   const { accounts, fill } = accountsOf(256);
   fill("watcherBytes");
   assert.equal(accounts.limits.responseBytes, 34 * mib);
+
   const full = accountsOf(256);
   full.fill("indexBytes");
   assert.equal(full.accounts.limits.responseBytes, 18 * mib);
@@ -70,11 +73,13 @@ test("an account borrows what the index does not use, and one full account leave
 test("watchers keep their memory when other clients use more, but not when the budget falls", () => {
   const { accounts, use, fill } = accountsOf(512);
   for (const name of ["indexBytes", ...borrowers] as const) fill(name);
+
   use.eventBytes = 32 * mib;
   use.connectionBytes = use.eventBytes;
   accounts.update();
   assert.equal(accounts.limits.watcherBytes, use.watcherBytes);
   assert.ok(accounts.limits.callBytes < use.callBytes);
+
   accounts.setBudget({ ...unlimitedMemory, bytes: 400 * mib });
   assert.ok(accounts.limits.watcherBytes < use.watcherBytes);
 });
@@ -84,6 +89,7 @@ test("open calls may use twice the bytes of the write queue when nothing is left
   use.connectionBytes = 36 * mib;
   use.eventBytes = 6 * mib;
   fill("indexBytes");
+
   const { callBytes, queuedWriteBytes, unfinishedRequestBytes, guaranteedBytes } = accounts.limits;
   assert.equal(unfinishedRequestBytes, guaranteedBytes);
   assert.equal(callBytes, 2 * queuedWriteBytes);

@@ -9,7 +9,9 @@ for (const format of ["text", "json"] as const) {
       const text = `ä${character}z`;
       const lines: string[] = [];
       const log = systemLog({ level: "info", caller: text, format, write: (it) => lines.push(it) });
+
       log.warn(text, { host: text });
+
       assert.match(lines.join(), /^[ -~ä]+\n$/);
       if (format === "json") assert.equal(JSON.parse(lines.join()).host, text);
     }

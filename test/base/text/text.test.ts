@@ -15,6 +15,7 @@ test("UTF-8 and UTF-16 are decoded with and without a byte-order mark", () => {
     ["UTF-16, higher byte first", utf16("\ufeff").swap16()],
     ["UTF-16, higher byte first, without a mark", utf16("").swap16()],
   ];
+
   for (const [what, bytes] of rows) assert.equal(decodeText(bytes), text, what);
   assert.equal(decodeText(new Uint8Array(0)), "");
 });
@@ -27,6 +28,7 @@ test("text in an ambiguous encoding is rejected with its line number", () => {
     [Buffer.from([0, 0, 0xfe, 0xff, 0, 0, 0, 0x61]), /UTF-32/],
     [utf16("\ufeff").subarray(0, 7), /starts as UTF-16/],
   ];
+
   for (const [bytes, reason] of rows) {
     assert.throws(
       () => decodeText(bytes),

@@ -24,6 +24,7 @@ test("timestamps, local times and ages are parsed", () => {
     ["2d1h ago", "2026-12-24T22:30:00Z"],
     ["0s", "2026-12-26T23:30:00Z"],
   ];
+
   for (const [text, utc] of rows) {
     assert.equal(parsePointInTime(text, nowMs), Date.parse(utc), text);
   }
@@ -40,6 +41,7 @@ test("ambiguous, nonexistent and malformed times are rejected", () => {
       (text): [string, RegExp] => [text, /must be RFC 3339/],
     ),
   ];
+
   for (const [text, reason] of rows) {
     assert.throws(() => parsePointInTime(text, nowMs), reason, text);
   }
