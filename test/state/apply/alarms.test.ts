@@ -16,6 +16,7 @@ function ask(machine: Machine, one: Command): string {
   const outcome = machine.do(one);
   return outcome.kind === "alarm" ? text(outcome.alarms) : show(outcome);
 }
+
 const text = (alarms: readonly AlarmRecord[]): string =>
   alarms.map(({ memberId, kind }) => `${memberId}:${kind}`).join(" ");
 
@@ -38,6 +39,7 @@ test("alarms are raised, listed by type, and cleared by member and type", () => 
     { one: alarm(7, noSpace), want: "rejected 3 etcdserver: unknown alarm or action" },
     { one: alarm(activate, 3), want: "rejected 3 etcdserver: unknown alarm or action" },
   ];
+
   for (const { one, want } of rows) assert.equal(ask(machine, one), want);
   assert.equal(machine.applier.revision, 1, "an alarm is no revision");
 });
@@ -45,28 +47,49 @@ test("alarms are raised, listed by type, and cleared by member and type", () => 
 const full = "rejected 8 etcdserver: mvcc: database space exceeded";
 const broken = "rejected 15 etcdserver: corrupt cluster";
 const within = op.txn([], [op.put("e")]);
-const commands: readonly (readonly [string, Command, noSpace: string, corrupt: string])[] = [
-  ["put", command.put("a"), full, broken],
-  ["put under no lease", command.put("a", "", { lease: 99n }), full, broken],
-  ["txn that puts", command.txn([], [op.put("a")]), full, broken],
-  ["txn that would put", command.txn([], [], [op.put("a")]), full, broken],
-  ["txn that deletes", command.txn([], [op.delete("z")]), "@3 then {@3 deleted 0}", broken],
-  ["txn in a txn", command.txn([], [within]), "@4 then {@0 then {@4 put}}", broken],
-  ["delete", command.delete("a"), "@5 deleted 1", broken],
-  ["grant", command.grant(9n, 10), full, broken],
-  ["revoke", command.revoke(8n), "@6 leaseRevoke", broken],
-  [
-    "revoke of none",
-    command.revoke(99n),
-    "rejected 5 etcdserver: requested lease not found",
-    broken,
-  ],
-  ["compaction", command.compact(2), "@6 compacted", broken],
+
+const commands: readonly { label: string; one: Command; NOSPACE: string; CORRUPT: string }[] = [
+  { label: "put", one: command.put("a"), NOSPACE: full, CORRUPT: broken },
+  {
+    label: "put under no lease",
+    one: command.put("a", "", { lease: 99n }),
+    NOSPACE: full,
+    CORRUPT: broken,
+  },
+  { label: "txn that puts", one: command.txn([], [op.put("a")]), NOSPACE: full, CORRUPT: broken },
+  {
+    label: "txn that would put",
+    one: command.txn([], [], [op.put("a")]),
+    NOSPACE: full,
+    CORRUPT: broken,
+  },
+  {
+    label: "txn that deletes",
+    one: command.txn([], [op.delete("z")]),
+    NOSPACE: "@3 then {@3 deleted 0}",
+    CORRUPT: broken,
+  },
+  {
+    label: "txn in a txn",
+    one: command.txn([], [within]),
+    NOSPACE: "@4 then {@0 then {@4 put}}",
+    CORRUPT: broken,
+  },
+  { label: "delete", one: command.delete("a"), NOSPACE: "@5 deleted 1", CORRUPT: broken },
+  { label: "grant", one: command.grant(9n, 10), NOSPACE: full, CORRUPT: broken },
+  { label: "revoke", one: command.revoke(8n), NOSPACE: "@6 leaseRevoke", CORRUPT: broken },
+  {
+    label: "revoke of none",
+    one: command.revoke(99n),
+    NOSPACE: "rejected 5 etcdserver: requested lease not found",
+    CORRUPT: broken,
+  },
+  { label: "compaction", one: command.compact(2), NOSPACE: "@6 compacted", CORRUPT: broken },
 ];
 
-for (const [name, kind, wanted] of [
-  ["NOSPACE", noSpace, 2],
-  ["CORRUPT", corrupt, 3],
+for (const [name, kind] of [
+  ["NOSPACE", noSpace],
+  ["CORRUPT", corrupt],
 ] as const) {
   test(`${name} blocks commands until its last alarm is cleared, also across restarts`, () => {
     const machine = new Machine();
@@ -74,11 +97,15 @@ for (const [name, kind, wanted] of [
     machine.apply(alarm(activate, kind), alarm(activate, kind, 6));
     machine.flush();
     machine.restart();
-    for (const row of commands) assert.equal(show(machine.do(row[1])), row[wanted], row[0]);
+
+    for (const row of commands) assert.equal(show(machine.do(row.one)), row[name], row.label);
+
     machine.do(alarm(deactivate, kind));
-    assert.equal(show(machine.do(command.put("b"))), commands[0]?.[wanted], "one is left");
+    assert.equal(show(machine.do(command.put("b"))), commands[0]?.[name], "one is left");
+
     machine.do(alarm(deactivate, kind, 6));
     assert.match(show(machine.do(command.put("b"))), /^@\d put$/);
+
     machine.flush();
     machine.restart();
     assert.deepEqual(machine.applier.alarms.list(), []);
@@ -90,8 +117,10 @@ test("CORRUPT takes precedence over NOSPACE, and each is cleared separately", ()
   const machine = new Machine();
   machine.apply(alarm(activate, noSpace), alarm(activate, corrupt));
   assert.equal(show(machine.do(command.put("a"))), broken);
+
   machine.do(alarm(deactivate, corrupt));
   assert.equal(show(machine.do(command.put("a"))), full);
+
   machine.do(alarm(deactivate, noSpace));
   assert.equal(show(machine.do(command.put("a"))), "@2 put");
 });
@@ -101,9 +130,11 @@ test("leases do not expire during a CORRUPT alarm, but do after it is cleared", 
   machine.apply(command.grant(8n, 10), command.put("l", "", { lease: 8n }));
   const expiry = (): Command =>
     command.expire({ term: Term(1), seen: machine.applier.applied, ids: [LeaseId(8n)] });
+
   machine.do(alarm(activate, corrupt));
   assert.equal(show(machine.do(expiry())), broken);
   assert.equal(machine.applier.lessor.exists(LeaseId(8n)), true);
+
   machine.do(alarm(activate, noSpace));
   machine.do(alarm(deactivate, corrupt));
   assert.equal(show(machine.do(expiry())), "@3 duty done");
@@ -114,9 +145,11 @@ test("the number of alarms is limited", () => {
   const machine = new Machine();
   machine.apply(...Array.from({ length: alarmsMax }, (_, i) => alarm(activate, noSpace, i)));
   const rejection = "rejected 8 etcdserver: too many alarms";
+
   assert.equal(ask(machine, alarm(activate, corrupt, 0)), rejection);
   assert.equal(ask(machine, alarm(activate, noSpace, 0)), "0:1", "one that is on");
   assert.equal(machine.applier.alarms.list().length, alarmsMax);
+
   assert.equal(ask(machine, alarm(deactivate, noSpace, 7)), "7:1");
   assert.equal(ask(machine, alarm(activate, corrupt, 0)), "0:2");
 });

@@ -24,6 +24,7 @@ const all = (machine: Machine): string =>
 
 test("each successful command that changes keys creates one revision", () => {
   const machine = new Machine();
+
   const outcomes = machine.apply(
     command.put("a", "1"),
     command.put("a", "1"),
@@ -34,6 +35,7 @@ test("each successful command that changes keys creates one revision", () => {
     command.compact(3),
     command.put("d", "1"),
   );
+
   assert.deepEqual(outcomes.map(show), [
     "@2 put",
     "@3 put",
@@ -85,6 +87,7 @@ test("a put returns the previous key-value and can keep the existing value or le
       "the lease is looked at before the key",
     ],
   ];
+
   for (const [one, want, reason] of rows) assert.equal(show(machine.do(one)), want, reason);
   assert.equal(all(machine), "a=6 2/8/7");
 });
@@ -98,6 +101,7 @@ test("a delete returns the count and the previous key-values in key order", () =
     [command.delete("c", "a", true), "@5 deleted 0"],
     [command.delete("a", "\0", true), "@6 deleted 2 a=a 3/3/1, c=c 4/4/1"],
   ];
+
   for (const [one, want] of rows) assert.equal(show(machine.do(one)), want);
 });
 
@@ -112,6 +116,7 @@ test("a malformed command is rejected deterministically, and the rest of its bat
       `kind ${kind}`,
     );
   }
+
   const unknown = { kind: 99 as CommandKind, body: Buffer.alloc(0) };
   const [outcome] = new Machine().apply(unknown);
   assert.equal(outcome?.kind, "rejected");
@@ -119,22 +124,39 @@ test("a malformed command is rejected deterministically, and the rest of its bat
 
 test("a batch is applied once, however often it is proposed", () => {
   const machine = new Machine();
-  type From = readonly [member: bigint, incarnation: number, sequence: number];
-  const batch = ([member, incarnation, sequence]: From) =>
+  type From = Readonly<{ member: bigint; incarnation: number; sequence: number }>;
+  const batch = ({ member, incarnation, sequence }: From) =>
     batchOf([command.put("n", `${member}.${incarnation}.${sequence}`)], {
       member: MemberId(member),
       incarnation,
       sequence,
     });
   const rows = [
-    { from: [1n, 1, 1], applied: true, reason: "the first" },
-    { from: [1n, 1, 1], applied: false, reason: "the same again" },
-    { from: [1n, 1, 3], applied: true, reason: "a newer one" },
-    { from: [1n, 1, 2], applied: false, reason: "one that was overtaken" },
-    { from: [2n, 1, 1], applied: true, reason: "another member counts for itself" },
-    { from: [1n, 2, 1], applied: true, reason: "a new incarnation starts again" },
-    { from: [1n, 1, 4], applied: false, reason: "a late batch of the old incarnation" },
+    { from: { member: 1n, incarnation: 1, sequence: 1 }, applied: true, reason: "the first" },
+    { from: { member: 1n, incarnation: 1, sequence: 1 }, applied: false, reason: "the same again" },
+    { from: { member: 1n, incarnation: 1, sequence: 3 }, applied: true, reason: "a newer one" },
+    {
+      from: { member: 1n, incarnation: 1, sequence: 2 },
+      applied: false,
+      reason: "one that was overtaken",
+    },
+    {
+      from: { member: 2n, incarnation: 1, sequence: 1 },
+      applied: true,
+      reason: "another member counts for itself",
+    },
+    {
+      from: { member: 1n, incarnation: 2, sequence: 1 },
+      applied: true,
+      reason: "a new incarnation starts again",
+    },
+    {
+      from: { member: 1n, incarnation: 1, sequence: 4 },
+      applied: false,
+      reason: "a late batch of the old incarnation",
+    },
   ] as const;
+
   for (const restarts of [false, true]) {
     for (const { from, applied, reason } of restarts ? [] : rows) {
       const before = machine.applier.revision;
@@ -142,6 +164,7 @@ test("a batch is applied once, however often it is proposed", () => {
       assert.equal(outcomes !== undefined, applied, reason);
       assert.equal(machine.applier.revision, before + (applied ? 1 : 0), reason);
     }
+
     machine.flush();
     machine.restart();
     for (const { from, reason } of rows) {
@@ -155,6 +178,7 @@ test("batch origins that were not flushed are recovered from the log", () => {
   const data = batchOf([command.put("a")], { member: MemberId(9n), incarnation: 4, sequence: 7 });
   machine.applyEntry(data);
   machine.submit();
+
   machine.restart();
   assert.equal(machine.applyEntry(data), undefined);
   assert.equal(machine.applier.revision, 2);
@@ -165,8 +189,10 @@ test("already applied entries are ignored, and a gap is an internal error", () =
   machine.do(command.put("a"));
   const [entry] = machine.log;
   assert.ok(entry);
+
   assert.equal(machine.applier.apply(entry, true), undefined);
   assert.equal(machine.applier.revision, 2);
+
   const later: Entry = { ...entry, index: LogIndex(3) };
   assert.throws(() => machine.applier.apply(later, true), AssertionFailure);
 });
@@ -174,12 +200,16 @@ test("already applied entries are ignored, and a gap is an internal error", () =
 test("entries that are not commands only move the applied index", () => {
   const { applier } = new Machine();
   const barrier = { index: LogIndex(1), kind: EntryKind.barrier, data: Buffer.alloc(0) };
+
   applier.skip({ ...barrier, term: Term(3) });
   applier.apply(
     { ...barrier, term: Term(4), index: LogIndex(2), kind: EntryKind.membership },
     true,
   );
-  assert.deepEqual([applier.applied, applier.appliedTerm, applier.revision], [2, 4, 1]);
+
+  assert.equal(applier.applied, 2);
+  assert.equal(applier.appliedTerm, 4);
+  assert.equal(applier.revision, 1);
 });
 
 test("a command without a waiting caller produces no outcome, but the same state", () => {
@@ -192,6 +222,7 @@ test("a command without a waiting caller produces no outcome, but the same state
   const requested = new Machine();
   const unasked = new Machine();
   const data = batchOf(commands, { member: MemberId(1n), incarnation: 1, sequence: 1 });
+
   assert.equal(requested.applyEntry(data, true)?.length, 4);
   assert.equal(unasked.applyEntry(data, false), undefined);
   assert.equal(all(unasked), all(requested));
@@ -202,6 +233,7 @@ test("a rejected command changes nothing", () => {
   const machine = new Machine();
   machine.do(command.put("a"));
   const hash = machine.applier.store.stateHash();
+
   machine.apply(
     command.put("x", "", { lease: 5n }),
     command.put("x", "", { ignoreValue: true }),
@@ -209,6 +241,7 @@ test("a rejected command changes nothing", () => {
     command.txn([], [op.put("b"), op.range("a", "", { revision: 99 })]),
     command.compact(99),
   );
+
   assert.equal(machine.applier.revision, 2);
   assert.equal(machine.applier.store.stateHash(), hash);
 });
@@ -228,15 +261,18 @@ test("gates are checked in order, before any other validation", () => {
       quota: gate("quota", errNoSpace),
     },
   });
+
   const outcome = machine.do(command.put("a", "", { lease: 404n }));
   assert.deepEqual(outcome, { kind: "rejected", error: errNoSpace });
   assert.deepEqual(requested.splice(0), ["corrupt put", "quota put"]);
+
   machine.apply(command.delete("a"), command.txn([], []), command.compact(0));
   assert.deepEqual(
     requested.filter((line) => line.startsWith("quota")),
     ["quota deleteRange", "quota txn", "quota compact"],
   );
   assert.equal(machine.applier.revision, 1);
+
   const open = new Machine({ gates: { permission: gate("permission") } });
   assert.equal(open.do(command.put("a")).kind, "put");
 });

@@ -16,6 +16,7 @@ const nameOf = (i: number): string => `/pods/namespace-${i % 7}/deployment-${(i 
 function* rows(): Generator<TableRow> {
   const saved = encodeSavedState({ ...freshState, revision: 2 * keys + 1 });
   yield { table: Table.meta, key: savedStateKey, value: saved };
+
   const writer = new RowWriter();
   for (let i = 0; i < 2 * keys; i += i < keys ? 1 : 3) {
     const main = i + 2;
@@ -23,6 +24,7 @@ function* rows(): Generator<TableRow> {
     const head = { created: main, main, version: 1 };
     if (i < keys) writer.put(head, { key: name, value: name }, noLease);
     else writer.tombstone(name, main);
+
     const key = Buffer.alloc(revisionKeyBytes);
     writeRevisionKey(key, 0, main, 0);
     yield { table: Table.key, key, value: storedAt(writer) };
@@ -32,12 +34,14 @@ function* rows(): Generator<TableRow> {
 for (const unsortedKeysMax of [1, keys / 2, keys, 2 * keys]) {
   test(`keys are in order when they are sorted after ${unsortedKeysMax} of ${keys}`, () => {
     const state = new ArrivingState(undefined, unsortedKeysMax);
+
     let steps = 0;
     for (const all = [...rows()]; all.length > 0; state.add(all.splice(0, 500))) {
       while (state.sortIfDue()) steps++;
     }
     while (state.step()) steps++;
     const index = state.parts.builder.finish(state.parts.lessor);
+
     const everything = { from: emptyBytes, to: undefined };
     const found: string[] = [];
     index.visit(everything, (slot) => found.push(index.text(slot)) > 0);

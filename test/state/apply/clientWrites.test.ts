@@ -20,6 +20,7 @@ function opened(restored: RestoredState, ...opening: readonly Command[]): Machin
   machine.apply(command.grant(7n, 60), command.put("leased", "", { lease: 7n }));
   machine.applier.store.stage(Table.meta, restoredRow(restored).key, restoredRow(restored).value);
   assert.equal(hasWrites(machine), false, "before the opening entry");
+
   machine.applyEntry(batchOf(opening, initialHistoryId(Term(1), new Prng(1))));
   return machine;
 }
@@ -46,9 +47,11 @@ for (const [name, begin] of Object.entries(beginnings)) {
     const machine = begin();
     const { revision } = machine.applier;
     assert.equal(hasWrites(machine), false);
+
     machine.do(expiry);
     assert.equal(machine.applier.revision, revision + 1);
     assert.equal(hasWrites(machine), false);
+
     assert.match(show(machine.do(command.revoke(7n))), /^rejected/);
     assert.equal(hasWrites(machine), false);
   });
@@ -56,8 +59,10 @@ for (const [name, begin] of Object.entries(beginnings)) {
   test(`after ${name}, a put, a deletion or a new lease counts, also after an expiry`, () => {
     for (const write of [command.put("key"), command.delete("leased"), command.grant(8n, 60)]) {
       const machine = begin();
+
       machine.do(write);
       assert.equal(hasWrites(machine), true);
+
       machine.do(expiry);
       assert.equal(hasWrites(machine), true);
     }

@@ -14,16 +14,17 @@ const operators = {
   greater: (a: number, b: number) => a > b,
   less: (a: number, b: number) => a < b,
 };
+
 const a = { version: 1, create: 2, mod: 2, value: 4, lease: 0 };
 const b = { version: 2, create: 3, mod: 4, value: 1, lease: 5 };
 const missing = { version: 0, create: 0, mod: 0, value: undefined, lease: 0 };
 const ranges = [
-  ["a", "", [a]],
-  ["b", "", [b]],
-  ["c", "", [missing]],
-  ["a", "b", [a]],
-  ["a", "\0", [a, b]],
-  ["c", "z", [missing]],
+  { key: "a", end: "", found: [a] },
+  { key: "b", end: "", found: [b] },
+  { key: "c", end: "", found: [missing] },
+  { key: "a", end: "b", found: [a] },
+  { key: "a", end: "\0", found: [a, b] },
+  { key: "c", end: "z", found: [missing] },
 ] as const;
 
 function operandOf(kind: (typeof targets)[number], value: number): Compare["operand"] {
@@ -59,8 +60,9 @@ for (const target of targets) {
       ...[0, 1, 2, 3, 4, 5].map((number) => [operandOf(target, number), number] as const),
       ...targets.map((kind) => [kind === target ? undefined : operandOf(kind, 2), unset] as const),
     ];
+
     for (const operator of ["equal", "notEqual", "greater", "less"] as const) {
-      for (const [key, end, found] of ranges) {
+      for (const { key, end, found } of ranges) {
         for (const [operand, number] of operands) {
           const guard = compareOf(key, {
             target: CompareTarget[target],
@@ -71,10 +73,15 @@ for (const target of targets) {
           const expected = found.every(
             ({ [target]: own }) => own !== undefined && operators[operator](own, number),
           );
-          const results = [allHold(store, [guard]), holdsInSteps(guard, 1), holdsInSteps(guard, 9)];
+
+          const results = {
+            atOnce: allHold(store, [guard]),
+            inShortSteps: holdsInSteps(guard, 1),
+            inLongSteps: holdsInSteps(guard, 9),
+          };
           assert.deepEqual(
             results,
-            [expected, expected, expected],
+            { atOnce: expected, inShortSteps: expected, inLongSteps: expected },
             `${[key, end, operator, operand?.kind, number]}`,
           );
         }

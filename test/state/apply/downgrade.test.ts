@@ -19,6 +19,7 @@ test("a downgrade is validated, enabled, rejected while in progress, and cancell
     [cancel, "@1 downgrade"],
     [validate, "@1 downgrade"],
   ] as const;
+
   for (const [action, want] of rows) {
     assert.equal(show(machine.do(command.downgrade(action, "3.4"))), want);
     machine.flush();
@@ -31,6 +32,7 @@ test("a batch with a downgrade command is readable by releases without that comm
   batch.add(CommandKind.downgrade, new Uint8Array(0));
   const origin = { member: MemberId(1n), incarnation: 1, sequence: 1 };
   const data = batch.finish(origin);
+
   assert.deepEqual(batchOrigin(data), origin);
   assert.equal(data[0], 1);
 });

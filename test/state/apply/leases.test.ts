@@ -9,12 +9,15 @@ import { command, Machine, op, rangeOf, show, showRow } from "./support.ts";
 
 const all = (machine: Machine): string =>
   machine.applier.range(rangeOf("\0", "\0")).rows.map(showRow).join(", ");
+
 const leasesOf = (machine: Machine): string =>
   [...machine.applier.lessor.all()]
     .map(({ id, ttlSec, remainingSec }) => `${id}:${ttlSec}/${remainingSec}`)
     .join(" ");
+
 const keysOf = (machine: Machine, id: bigint): string =>
   machine.applier.lessor.listKeys(LeaseId(id)).join(" ");
+
 const ids = (...list: bigint[]): LeaseId[] => list.map(LeaseId);
 const duty = (machine: Machine, term = 1) => ({ term: Term(term), seen: machine.applier.applied });
 
@@ -30,6 +33,7 @@ test("a grant accepts any ID except 0, and checks the TTL before the ID", () => 
     { id: 8n, ttl: 9_000_000_001, want: "rejected 11 etcdserver: too large lease TTL" },
     { id: 0n, ttl: 10, want: "rejected 5 etcdserver: requested lease not found" },
   ];
+
   for (const { id, ttl, want } of rows) {
     assert.equal(show(machine.do(command.grant(id, ttl))), want);
   }
@@ -40,6 +44,7 @@ test("a revoke deletes the keys in byte order at one revision", () => {
   machine.apply(command.grant(7n, 10));
   machine.apply(command.put("b", "1", { lease: 7n }), command.put("ab", "1", { lease: 7n }));
   machine.apply(command.put("a", "1", { lease: 7n }), command.put("other", "1"));
+
   const events: string[] = [];
   machine.applier.store.listen({
     onChanges: (revision, changes) => {
@@ -47,9 +52,11 @@ test("a revoke deletes the keys in byte order at one revision", () => {
     },
     onLongChange: () => assert.fail("they are few"),
   });
+
   assert.equal(show(machine.do(command.revoke(7n))), "@6 leaseRevoke");
   assert.deepEqual(events, ["@6 a", "@6 ab", "@6 b"]);
   assert.equal(all(machine), "other=1 5/5/1");
+
   assert.equal(
     show(machine.do(command.revoke(7n))),
     "rejected 5 etcdserver: requested lease not found",
@@ -65,17 +72,22 @@ test("revoking a lease without keys creates no revision", () => {
 test("a key is attached to the lease of its latest put", () => {
   const machine = new Machine();
   machine.apply(command.grant(7n, 10), command.grant(8n, 10));
+
   machine.apply(command.put("a", "1", { lease: 7n }), command.put("b", "1", { lease: 7n }));
   machine.apply(command.put("a", "2", { lease: 8n }));
   assert.equal(keysOf(machine, 7n), "b", "moved to another lease");
+
   machine.apply(
     command.txn([], [op.put("b", "2", { ignoreLease: true }), op.put("c", "1", { lease: 7n })]),
   );
   assert.equal(keysOf(machine, 7n), "b c", "kept, and attached within a txn");
+
   machine.apply(command.put("b", "3"), command.delete("c"));
   assert.equal(keysOf(machine, 7n), "", "a put without a lease and a delete detach");
+
   machine.apply(command.revoke(7n));
   assert.equal(all(machine), "a=2 2/4/2 lease 8, b=3 3/6/3");
+
   const unknown = machine.do(command.txn([], [op.put("d", "1"), op.put("e", "1", { lease: 7n })]));
   assert.equal(show(unknown), "rejected 5 etcdserver: requested lease not found");
   assert.equal(all(machine), "a=2 2/4/2 lease 8, b=3 3/6/3", "the rejected txn left nothing");
@@ -86,6 +98,7 @@ test("an expiry revokes each lease at a separate revision", () => {
   for (const id of [7n, 8n, 9n]) {
     machine.apply(command.grant(id, 10), command.put(`k${id}`, "1", { lease: id }));
   }
+
   const expiry = { ...duty(machine), ids: ids(7n, 5n, 9n) };
   assert.equal(show(machine.do(command.expire(expiry))), "@6 duty done");
   assert.equal(all(machine), "k8=1 3/3/1 lease 8");
@@ -100,6 +113,7 @@ test("trap: a deposed leader revokes leases (etcd #15247)", () => {
     ...duty(machine),
     checkpoints: [{ id: LeaseId(7n), remainingSec: 1 }],
   });
+
   machine.term = Term(2);
   assert.equal(show(machine.do(late)), "@2 duty of another term");
   assert.equal(show(machine.do(note)), "@2 duty of another term");
@@ -112,6 +126,7 @@ test("an expiry skips a lease that was granted again after the expiry was propos
   machine.apply(command.grant(7n, 10));
   const late = command.expire({ ...duty(machine), ids: ids(7n) });
   machine.apply(command.revoke(7n));
+
   machine.apply(command.grant(7n, 60));
   assert.equal(show(machine.do(late)), "@1 duty done");
   assert.equal(leasesOf(machine), "7:60/0");
@@ -120,13 +135,16 @@ test("an expiry skips a lease that was granted again after the expiry was propos
 test("a lease checkpoint proposed before the checkpoint was cleared has no effect", () => {
   const machine = new Machine();
   machine.apply(command.grant(7n, 1000));
+
   const note = { ...duty(machine), checkpoints: [{ id: LeaseId(7n), remainingSec: 400 }] };
   machine.apply(command.checkpoint(note));
   assert.equal(leasesOf(machine), "7:1000/400");
+
   const second = { ...duty(machine), checkpoints: [{ id: LeaseId(7n), remainingSec: 300 }] };
   const clear = { ...duty(machine), checkpoints: [{ id: LeaseId(7n), remainingSec: 0 }] };
   machine.apply(command.checkpoint(clear));
   assert.equal(leasesOf(machine), "7:1000/0");
+
   machine.apply(command.checkpoint(second));
   assert.equal(leasesOf(machine), "7:1000/0");
 });
@@ -144,18 +162,22 @@ test("a restart restores leases, remaining TTLs and attached keys", () => {
       },
       () => machine.apply(command.revoke(8n), command.put("c", "1", { lease: -7n })),
     ];
+
     for (const [i, step] of steps.entries()) {
       step();
       if (i < flushed) machine.flush();
     }
+
     const changed = machine.applier.lessor.get(LeaseId(-7n))?.changedIndex;
     machine.restart();
     assert.equal(leasesOf(machine), "-7:1000/400", `${flushed} flushed`);
     assert.equal(keysOf(machine, -7n), "a c");
     assert.equal(machine.applier.lessor.get(LeaseId(-7n))?.changedIndex, changed);
     assert.equal(machine.applier.lessor.attachedCount, 2);
+
     machine.apply(command.revoke(-7n));
     assert.equal(all(machine), "");
+
     machine.flush();
     machine.restart();
     assert.equal(leasesOf(machine), "");
@@ -166,8 +188,10 @@ test("expiry and checkpoint commands round-trip, and malformed ones are rejected
   const head = { term: Term(2 ** 40 + 3), seen: LogIndex(2 ** 45 + 9) };
   const expiry = { ...head, ids: ids(1n, -1n, -(2n ** 63n)) };
   assert.deepEqual(decodeExpiry(command.expire(expiry).body), expiry);
+
   const checkpoints = { ...head, checkpoints: [{ id: LeaseId(-1n), remainingSec: 9e9 }] };
   assert.deepEqual(decodeCheckpoints(command.checkpoint(checkpoints).body), checkpoints);
+
   const random = new Prng(1);
   for (let length = 0; length < 64; length++) {
     const body = Buffer.from(Array.from({ length }, () => random.integer(256)));

@@ -21,11 +21,13 @@ import { configurationsMax, removedIdsMax } from "../../../src/state/apply/membe
 import { Disk } from "../mvcc/support.ts";
 
 const id = (value: number): MemberId => MemberId(BigInt(value));
+
 const of = (voters: number[], learners: number[] = []): Membership => ({
   voters: voters.map(id),
   outgoing: [],
   learners: learners.map(id),
 });
+
 const attributes = (value: number, ...peerUrls: string[]): MemberAttributes => ({
   id: id(value),
   logId: 0,
@@ -33,6 +35,11 @@ const attributes = (value: number, ...peerUrls: string[]): MemberAttributes => (
   peerUrls,
   clientUrls: [],
 });
+
+interface Proposer {
+  readonly member: number;
+  readonly sequence: number;
+}
 
 /** An applier that is given memberships as raft would give them, and a disk to lose it from. */
 class Table {
@@ -45,10 +52,10 @@ class Table {
 
   change(
     membership: Membership,
-    { by, members = [] }: { by?: [number, number]; members?: readonly MemberAttributes[] } = {},
+    { by, members = [] }: { by?: Proposer; members?: readonly MemberAttributes[] } = {},
   ): void {
     const entry = this.#next(EntryKind.membership, new Uint8Array(0));
-    const origin = by && { member: id(by[0]), incarnation: 1, sequence: by[1] };
+    const origin = by && { member: id(by.member), incarnation: 1, sequence: by.sequence };
     this.applier.applyMembership(entry, { origin, members, membership });
   }
 
@@ -84,29 +91,40 @@ class Table {
 test("added, published, updated and removed members survive a restart", () => {
   const table = new Table();
   assert.equal(table.members.known, false);
+
   table.change(of([1, 2]), { members: [attributes(1, "http://a:1"), attributes(2, "http://b:1")] });
   assert.equal(table.members.known, true);
   assert.deepEqual(table.publish({ ...attributes(2), name: "two", logId: 7 }), {
     kind: "memberPublished",
     revision: 1,
   });
-  table.change(of([1, 2], [3]), { members: [attributes(3, "http://c:1")], by: [1, 1] });
-  table.change(of([1, 2], [3]), { members: [attributes(2, "http://b:2")], by: [2, 5] });
+
+  table.change(of([1, 2], [3]), {
+    members: [attributes(3, "http://c:1")],
+    by: { member: 1, sequence: 1 },
+  });
+  table.change(of([1, 2], [3]), {
+    members: [attributes(2, "http://b:2")],
+    by: { member: 2, sequence: 5 },
+  });
   const want = [
     [1, "", "http://a:1"],
     [2, "two", "http://b:2"],
     [3, "", "http://c:1"],
   ];
   assert.deepEqual(table.rows(), want, "a new address keeps the name");
+
   table.reopen({ written: true });
   assert.deepEqual(table.rows(), want);
   assert.equal(table.members.get(id(2))?.logId, 7);
   assert.equal(table.members.lastChange(id(2))?.sequence, 5);
   assert.deepEqual(table.members.configurations.at(-1)?.membership, of([1, 2], [3]));
-  table.change(of([1]), { by: [2, 6] });
+
+  table.change(of([1]), { by: { member: 2, sequence: 6 } });
   assert.deepEqual(table.rows(), want.slice(0, 1));
   for (const gone of [2, 3]) assert.ok(table.members.isRemoved(id(gone)));
   assert.equal(table.members.lastChange(id(2)), undefined, "who is gone asks for nothing");
+
   table.reopen({ written: true });
   assert.ok(table.members.isRemoved(id(3)) && !table.members.isRemoved(id(1)));
   assert.equal(table.members.lastChange(id(2)), undefined);
@@ -116,8 +134,13 @@ test("a crash reverts unflushed membership changes together with the applied ind
   const table = new Table();
   table.change(of([1]), { members: [attributes(1, "http://a:1")] });
   table.reopen({ written: true });
-  table.change(of([1, 2]), { members: [attributes(2, "http://b:1")], by: [1, 1] });
+
+  table.change(of([1, 2]), {
+    members: [attributes(2, "http://b:1")],
+    by: { member: 1, sequence: 1 },
+  });
   table.reopen({ written: false });
+
   assert.equal(table.applier.applied, 1);
   assert.deepEqual(table.rows(), [[1, "", "http://a:1"]]);
   assert.equal(table.members.lastChange(id(1)), undefined);
@@ -144,9 +167,12 @@ test("removed IDs and past configurations are limited, also after a restart", ()
     for (let i = 10; i < count; i++) assert.ok(members.isRemoved(id(100 + i)), `new ${i}`);
     assert.equal(members.configurations.length, configurationsMax);
   };
+
   check();
+
   table.reopen({ written: true });
   check();
+
   table.change(of([1, 2]));
   table.change(of([1]));
   assert.equal(table.members.isRemoved(id(110)), false, "the oldest goes first");
@@ -184,6 +210,7 @@ test("member records round-trip, and malformed ones are rejected", () => {
     },
     plain,
   );
+
   fc.assert(
     fc.property(change, fc.nat(), (context, cut) => {
       const bytes = encodeContext(context);
@@ -192,6 +219,7 @@ test("member records round-trip, and malformed ones are rejected", () => {
       assert.equal(decodeContext(Buffer.concat([bytes, Buffer.of(0)])), undefined);
     }),
   );
+
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       const decoded = decodeAttributes(bytes);
@@ -206,6 +234,7 @@ test("member records round-trip, and malformed ones are rejected", () => {
 test("a member record has size limits", () => {
   const long = "x".repeat(memberTextBytesMax + 1);
   const many = Array.from({ length: memberUrlsMax + 1 }, () => "u");
+
   assert.ok(fitsRecord({ ...attributes(1, "u"), name: "x".repeat(memberTextBytesMax) }));
   assert.equal(fitsRecord({ ...attributes(1), name: long }), false);
   assert.equal(fitsRecord({ ...attributes(1), name: "é".repeat(memberTextBytesMax) }), false);

@@ -38,6 +38,7 @@ const readBounds = {
   singleStepBytesMax: 1_000,
   step: { keys: 2, rows: 1, bytes: 1_000 },
 };
+
 /**
  * What happens to both. Revisions are chosen relative to the current one, so that they often fit.
  */
@@ -149,8 +150,10 @@ test("the applier returns the same results as the model for random commands", ()
           recentBytesMax,
           ...(long && { longDeletes: long, readBounds }),
         });
+
         for (const [i, one] of acts.entries()) step(model, machine, one, `act ${i}, ${one.kind}`);
         checkHistory(model, machine);
+
         machine.restart();
         checkHistory(model, machine);
       },

@@ -44,9 +44,11 @@ class TimedMachine extends Machine {
 test("a time selects the last earlier write, also between a burst and a long silence", () => {
   const machine = new TimedMachine();
   assert.equal(machine.at(5_000), "tooEarly");
+
   machine.write(10_200, 3);
   machine.write(20_000, 0);
   machine.write(60_500, 2);
+
   const times = [10_199, 10_200, 30_000, 60_499, 60_500, 100_000, 102_000];
   assert.deepEqual(
     times.map((timeMs) => machine.at(timeMs)),
@@ -59,13 +61,13 @@ test("writes under a leader without timestamps have no time, and are not guessed
   machine.write(10_000);
   machine.write(undefined, 2);
   assert.equal(machine.at(15_000), "unknown 3-4");
+
   machine.write(20_000);
   machine.reopen();
   assert.deepEqual(machine.times, [10_000, undefined, undefined, 20_000]);
-  assert.deepEqual(
-    [machine.at(10_000), machine.at(15_000), machine.at(20_000)],
-    [2, "unknown 3-4", 5],
-  );
+  assert.equal(machine.at(10_000), 2);
+  assert.equal(machine.at(15_000), "unknown 3-4");
+  assert.equal(machine.at(20_000), 5);
 });
 
 test("the times around a clock that was set back are rejected, and the others still work", () => {
@@ -73,6 +75,7 @@ test("the times around a clock that was set back are rejected, and the others st
   const written = [2_000, 4_000, 10_000, 9_500, 6_000, 8_000, 12_000, 14_000];
   for (const timeMs of written) machine.write(timeMs);
   machine.reopen();
+
   assert.deepEqual(machine.times, written.with(3, 10_000));
   assert.deepEqual(
     [3_000, 5_000, 7_000, 9_000, 11_000, 13_000].map((timeMs) => machine.at(timeMs)),
@@ -84,6 +87,7 @@ test("after a clock was far ahead, times work again from the next write on", () 
   const machine = new TimedMachine();
   for (const timeMs of [5_000, 10_000, 9_000_000]) machine.write(timeMs);
   assert.equal(machine.at(30_000), "wrongClock");
+
   machine.write(20_000);
   machine.reopen();
   machine.do(command.put("k"));
@@ -98,6 +102,7 @@ test("a write under a clock that shows 1970 makes only its own period unknown", 
   const machine = new TimedMachine();
   const startMs = 1_800_000_000_000;
   for (const timeMs of [startMs, startMs + 10_000, 5_000, startMs + 20_000]) machine.write(timeMs);
+
   assert.deepEqual(
     [5_000, 15_000, 25_000].map((ms) => machine.at(startMs + ms, startMs + 30_000)),
     [2, "unknown 4-4", 5],
@@ -108,6 +113,7 @@ test("a clock that keeps going back gets no times beyond the limit, until a comp
   const machine = new TimedMachine();
   for (let step = 0; step <= seriesMax; step++) machine.write(90_000 - 2_000 * step);
   assert.equal(machine.times.indexOf(undefined), seriesMax);
+
   machine.do(command.compact(machine.applier.revision));
   machine.write(10_000);
   assert.equal(machine.at(20_000), machine.applier.revision);
@@ -119,6 +125,7 @@ test("a restart keeps the times, and the timestamp of the following entries", ()
   machine.reopen();
   machine.do(command.put("k"));
   machine.reopen();
+
   assert.deepEqual(machine.times, [10_000, 10_000, 10_000]);
   assert.equal(machine.applier.takeBatch(), undefined, "an idle member writes nothing");
 });
@@ -127,11 +134,13 @@ test("revisions that a release before 0.4.0 applied to the store have no time", 
   const machine = new TimedMachine();
   machine.write(10_000);
   machine.reopen();
+
   Object.assign(machine.applier.revisionTimes, { onBarrier() {}, stageChanges() {} });
   machine.write(20_000);
   machine.reopen();
   machine.do(command.put("k"));
   machine.write(30_000);
+
   assert.deepEqual(machine.times, [10_000, undefined, undefined, 30_000]);
 });
 
@@ -140,6 +149,7 @@ test("older spans share rows, and keep their times across compactions and restar
   machine.write(1_000);
   machine.flush();
   const otherRows = machine.disk.rowCount(Table.meta) - 1;
+
   const expected: (number | undefined)[] = [1_000];
   for (let second = 2; second <= 20 * packedSpans; second++) {
     machine.write(second * 1_000);
@@ -155,6 +165,7 @@ test("older spans share rows, and keep their times across compactions and restar
     }
     assert.deepEqual(machine.times, expected);
   }
+
   machine.flush();
   const spans = new Set(expected).size - 1;
   assert.ok(machine.disk.rowCount(Table.meta) - otherRows <= spans / packedSpans + packedSpans + 1);
@@ -165,19 +176,24 @@ test("a compaction removes the rows of earlier spans in batches, also across a r
   machine.write(1_000, 2);
   machine.flush();
   const rowsWithOneSpan = machine.disk.rowCount(Table.meta);
+
   const rows = deletedRowsMax + 10;
   const spans = rows * packedSpans + 1;
   for (let second = 2; second <= spans; second++) machine.write(second * 1_000);
   machine.flush();
+
   const { revision } = machine.applier;
   machine.do(command.compact(revision));
   machine.reopen();
   assert.equal(machine.disk.rowCount(Table.meta), rowsWithOneSpan + rows - deletedRowsMax);
+
   const lastMs = spans * 1_000;
   for (let batch = 0; batch < 2; batch++) {
-    assert.deepEqual([machine.at(lastMs - 1, lastMs), machine.at(lastMs)], ["compacted", revision]);
+    assert.equal(machine.at(lastMs - 1, lastMs), "compacted");
+    assert.equal(machine.at(lastMs), revision);
     machine.flush();
   }
+
   assert.equal(machine.disk.rowCount(Table.meta), rowsWithOneSpan);
   assert.equal(machine.at(lastMs), revision);
 });

@@ -23,5 +23,6 @@ test("the logged size of a very large response is the size of its rows", () => {
     results: [reported, reported],
   } as const;
   const slow = { kind: CommandKind.txn, body: new Uint8Array(0), tookMs: 200, outcome };
+
   assert.equal(formatSlowResponse(slow), "size:4000000");
 });

@@ -43,6 +43,7 @@ const holds = (machine: Machine, guards: readonly Compare[]): boolean =>
 const number = (kind: "version" | "create" | "mod", n: number) => ({ kind, value: n }) as const;
 const text = (t: string) => ({ kind: "value", value: bytes(t) }) as const;
 const id = (n: bigint) => ({ kind: "lease", value: LeaseId(n) }) as const;
+
 const guards: readonly (readonly [Compare, boolean, string])[] = [
   [
     compareOf("a", { target: version, result: equal, operand: number("version", 2) }),
@@ -123,6 +124,7 @@ test("a txn succeeds only if all compares hold, or if it has none", () => {
   const machine = filled();
   const yes = compareOf("a", { target: version, result: greater });
   const no = compareOf("a", { target: version, result: equal });
+
   assert.equal(holds(machine, []), true);
   assert.equal(holds(machine, [yes, yes]), true);
   assert.equal(holds(machine, [yes, no]), false);
@@ -176,6 +178,7 @@ test("a txn runs the selected branch with the correct headers and sees its own w
     },
     { txn: command.txn([], []), want: "@6 then {}", reason: "an empty txn" },
   ];
+
   for (const { txn, want, reason } of rows) assert.equal(show(filled().do(txn)), want, reason);
 });
 
@@ -234,10 +237,12 @@ test("an error in the selected branch fails the entire txn before any write", ()
       reason: "not the taken branch",
     },
   ];
+
   for (const { txn, want, reason } of rows) {
     const machine = filled();
     machine.do(command.compact(4));
     const hash = machine.applier.store.stateHash();
+
     assert.equal(show(machine.do(txn)), want, reason);
     assert.equal(machine.applier.store.stateHash(), hash, `${reason}: nothing was written`);
   }
@@ -259,9 +264,11 @@ test("an invalid txn that bypassed request validation does not stop the applier"
       want: "@7 then {@7 deleted 1; @7 put}",
     },
   ];
+
   for (const { txn, want } of rows) {
     const machine = filled();
     assert.equal(show(machine.do(txn)), want);
+
     machine.flush();
     const before = show(machine.applier.range(rangeOf("\0", "\0")));
     machine.restart();
@@ -280,6 +287,7 @@ test("a read-only txn is served from the current state", () => {
     txnOf([absent("a")], [], [op.range("a"), op.range("a", "", { revision: 2 })]),
   );
   assert.equal(show(result), "@6 else {@6 [a=3 2/4/2] of 1; @6 [a=1 2/2/1] of 1}");
+
   const future = txnOf([], [op.range("a", "", { revision: 7 })]);
   assert.throws(
     () => read(machine, future),
@@ -292,8 +300,10 @@ test("a read-only txn is rejected if its ranges together exceed the size limit",
   const rowBytes = machine.applier.range(rangeOf("a")).rows[0]?.length ?? 0;
   const txn = txnOf([], [op.range("a"), op.range("a"), op.range("a", "b", { revision: 4 })]);
   const rejected = { code: 8, message: /^grpc: trying to send message larger than max / };
+
   assert.ok(read(machine, txn, 3 * rowBytes));
   assert.throws(() => read(machine, txn, 3 * rowBytes - 1), rejected);
+
   const guarded = command.txn([], [op.put("a", "5"), op.range("a"), op.range("a"), op.range("a")]);
   assert.ok(show(machine.do(guarded)).startsWith("@7 then"), "the log knows no door");
 });
@@ -304,9 +314,11 @@ test("the quota of a prefix counts the puts and deletions of the selected branch
   machine.apply({ kind: CommandKind.quota, body }, command.put("q/a"));
   const put = op.put("q/b");
   const deletion = op.delete("q/a");
+
   for (const ops of [[put], [op.txn([], [put])], [op.txn([], [put], [deletion])]]) {
     assert.match(show(machine.do(command.txn([], ops))), /quota exceeded for prefix/);
   }
+
   assert.match(show(machine.do(command.txn([], [], [put]))), /^@2 then/);
   assert.match(show(machine.do(command.txn([], [put, op.txn([], [deletion])]))), /^@3 then/);
 });

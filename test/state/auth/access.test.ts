@@ -28,6 +28,7 @@ const span = (key: string, end = ""): KeySpan => ({
   key: Buffer.from(key),
   rangeEnd: Buffer.from(end),
 });
+
 const grant = (
   role: string,
   kind: keyof typeof PermissionKind,
@@ -37,19 +38,23 @@ const grant = (
   kind: "roleGrant",
   request: { role, permission: { kind: PermissionKind[kind], ...span(key, end) } },
 });
+
 const revoke = (role: string, key: string, end = ""): AuthChange => ({
   kind: "roleRevoke",
   request: { role, ...span(key, end) },
 });
+
 const userAdd = (name: string): AuthChange => ({
   kind: "userAdd",
   request: { name, password: "", passwordHash: "old", hasNoPassword: name === "bob" },
 });
+
 const newPassword = (name: string): AuthChange => ({
   kind: "userPassword",
   name,
   passwordHash: "new",
 });
+
 const lease = LeaseId(1n);
 const isWithin = (_id: LeaseId, keys: KeySet): boolean => keys.has("a");
 
@@ -64,10 +69,12 @@ function setUp() {
         : { puts: [], deletes: [{ table, key }] };
       engine.submit(batch, assert.ifError);
     });
+
   const logIn = (user: string, nowMs = 0): EtcdError | undefined => {
     const token = { user, hash: Buffer.from(user.padEnd(32)), endsMs: nowMs + 10 };
     return apply({ kind: "logIn", token, nowMs, authRevision: state.revision });
   };
+
   for (const name of ["root", "ann", "bob"]) apply(userAdd(name));
   for (const name of ["x", "y"]) apply({ kind: "roleAdd", name });
   for (const [name, role] of [
@@ -85,6 +92,7 @@ function setUp() {
   ]) {
     apply(change);
   }
+
   apply({ kind: "enable" });
   for (const user of ["ann", "bob"]) logIn(user);
   return { state, apply, logIn, reload: () => AuthState.load(engine) };
@@ -97,6 +105,7 @@ const letters = new Map([
   [errInvalidAuthToken, "I"],
   [errAuthOldRevision, "O"],
 ]);
+
 const lettersOf = (errors: readonly (EtcdError | undefined)[]): string =>
   errors.map((error) => letters.get(error)).join("");
 
@@ -163,6 +172,7 @@ for (const [who, [caller, expected, ...changes]] of Object.entries(callers)) {
   test(`each check gives the expected result for ${who}, also after a restart`, () => {
     const { state, apply, reload } = setUp();
     for (const change of changes) assert.ifError(apply(change));
+
     for (const one of [state, reload()]) {
       assert.equal(resultsOf(new Access(() => one, caller, isWithin)), expected);
     }
@@ -216,16 +226,17 @@ test("each change takes effect at once, only for the users concerned, and surviv
     const { state, apply, reload } = setUp();
     const { changeCount, digest } = state;
     assert.equal(summaryOf(state), unchanged);
+
     const isRejected = expected instanceof RegExp;
     assert.match(apply(change)?.message ?? "", isRejected ? expected : /^$/, change.kind);
     assert.equal(state.changeCount === changeCount, isRejected);
     assert.equal(state.digest === digest, isRejected);
+
     for (const one of [state, reload()]) {
       assert.equal(summaryOf(one), isRejected ? unchanged : expected);
-      assert.deepEqual(
-        [one.revision, one.digest, one.bytes],
-        [revision + Number(!isRejected), state.digest, state.bytes],
-      );
+      assert.equal(one.revision, revision + Number(!isRejected));
+      assert.equal(one.digest, state.digest);
+      assert.equal(one.bytes, state.bytes);
     }
   }
 });
@@ -239,13 +250,17 @@ test("a user that is added again has a new password revision, but one that gets 
 
 test("a login removes only expired tokens, and needs a user and authentication", () => {
   const { apply, logIn, reload } = setUp();
-  for (const [nowMs, count] of [
-    [9, 3],
-    [10, 1],
+
+  for (const { nowMs, tokensLeft } of [
+    { nowMs: 9, tokensLeft: 3 },
+    { nowMs: 10, tokensLeft: 1 },
   ]) {
-    assert.deepEqual([logIn("root", nowMs), reload().tokens.count], [undefined, count]);
+    assert.equal(logIn("root", nowMs), undefined);
+    assert.equal(reload().tokens.count, tokensLeft);
   }
+
   assert.match(`${logIn("none")?.message}`, /user name not found/);
+
   apply({ kind: "disable" });
   assert.match(`${logIn("root")?.message}`, /not enabled/);
 });
@@ -262,6 +277,7 @@ test("each command in the log has the rights of its own caller, not those of the
         { kind: "leaseRevoke", id: lease },
       ].map((command) => gate.rejection(command as never)),
     );
+
   const rows: readonly (readonly [Caller, string])[] = [
     [named("root"), "+++++"],
     [named("roof"), "DD++D"],
@@ -271,18 +287,20 @@ test("each command in the log has the rights of its own caller, not those of the
     [internalCaller, "+++++"],
     [{ ...internalCaller }, "EEEEE"],
   ];
+
   for (const [caller, expected] of rows.flatMap((a) => rows.flatMap((b) => [a, b]))) {
     const data = Buffer.of(
       0,
       ...new AuthenticatedCommandWriter(caller).write(CommandKind.put, Buffer.of(7), revision),
     );
     const body = findAuthenticatedBody(data, 1);
-    assert.deepEqual(
-      [body, readAuthenticated(data, 1).from, data[body]],
-      [data.length - 1, body, 7],
-    );
+    assert.equal(body, data.length - 1);
+    assert.equal(readAuthenticated(data, 1).from, body);
+    assert.equal(data[body], 7);
+
     gate.enter(data, 1, body);
     assert.equal(results(), expected, caller.user);
+
     gate.leave();
     assert.equal(results(), "EEEEE");
   }
@@ -292,9 +310,8 @@ test("the readable keys are listed only for valid credentials", () => {
   const { state } = setUp();
   const readable = (caller: Caller): unknown =>
     new Access(() => state, caller, isWithin).readable();
-  assert.deepEqual([named("ann"), named("deleted")].map(readable), [
-    [{ from: "a", to: "c\0" }],
-    [],
-  ]);
+
+  assert.deepEqual(readable(named("ann")), [{ from: "a", to: "c\0" }]);
+  assert.deepEqual(readable(named("deleted")), []);
   assert.throws(() => readable(jwt("ann", revision - 1)), errAuthOldRevision);
 });

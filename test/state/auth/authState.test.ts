@@ -14,16 +14,20 @@ const permission = (kind: number, key: string, rangeEnd = ""): Permission => ({
   key: Buffer.from(key),
   rangeEnd: Buffer.from(rangeEnd),
 });
+
 const userAdd = (name: string): AuthChange => ({
   kind: "userAdd",
   request: { name, password: "", passwordHash: `hash of ${name}`, hasNoPassword: false },
 });
+
 const userGrant = (name: string, role: string): AuthChange => ({ kind: "userGrant", name, role });
 const roleAdd = (name: string): AuthChange => ({ kind: "roleAdd", name });
+
 const roleGrant = (role: string, given?: Permission): AuthChange => ({
   kind: "roleGrant",
   request: { role, permission: given },
 });
+
 const logIn = (user: string, letter: string, endsMs: number): TokenChange => ({
   kind: "logIn",
   token: { user, hash: Buffer.alloc(32, letter), endsMs },
@@ -89,6 +93,7 @@ test("auth changes are validated in etcd's order, and only effective changes inc
     [{ kind: "disable" }, "revision 6"],
     [{ kind: "userDelete", name: "root" }, "revision 7"],
   ];
+
   for (const [change, want] of rows) {
     assert.equal(fixture.apply(change), want, JSON.stringify(change));
   }
@@ -99,14 +104,16 @@ test("a permission for the same key range replaces the previous one, regardless 
   for (const change of [roleAdd("a"), roleGrant("a", permission(0, "k", "l"))]) {
     fixture.apply(change);
   }
+
   fixture.apply(roleGrant("a", permission(2, "k", "m")));
   fixture.apply(roleGrant("a", permission(0, "k", "m")));
+
   const kinds = fixture.state.roles
     .get("a")
-    ?.permissions.map(({ kind, rangeEnd }) => [kind, `${rangeEnd}`]);
+    ?.permissions.map(({ kind, rangeEnd }) => ({ kind, rangeEnd: `${rangeEnd}` }));
   assert.deepEqual(kinds, [
-    [0, "l"],
-    [0, "m"],
+    { kind: 0, rangeEnd: "l" },
+    { kind: 0, rangeEnd: "m" },
   ]);
 });
 
@@ -119,13 +126,16 @@ test("auth state is restored from the store, and a deleted role is revoked from 
   fixture.apply(userGrant("u", "a"));
   fixture.apply({ kind: "enable" });
   fixture.apply({ ...logIn("u", "t", 900), authRevision: fixture.state.revision });
+
   fixture.reopen();
   const { state } = fixture;
-  assert.deepEqual([state.isEnabled, state.revision], [true, 7]);
+  assert.equal(state.isEnabled, true);
+  assert.equal(state.revision, 7);
   assert.deepEqual(state.users.get("u")?.roles, ["a"]);
   const token = state.tokens.get("t".repeat(32));
   assert.equal(token?.endsMs, 900);
   assert.ok(!Object.values(token).some(ArrayBuffer.isView), "a token keeps no buffer in memory");
+
   fixture.apply({ kind: "roleDelete", name: "a" });
   fixture.reopen();
   assert.deepEqual(fixture.state.users.get("u")?.roles, []);
@@ -141,9 +151,11 @@ test("a new role with the name of a deleted one is granted to none of its former
   for (const name of names) {
     for (const role of ["deleted", "kept"]) fixture.apply(userGrant(name, role));
   }
+
   fixture.apply({ kind: "roleDelete", name: "deleted" });
   fixture.apply(roleAdd("deleted"));
   fixture.reopen();
+
   for (const name of names) assert.deepEqual(fixture.state.users.get(name)?.roles, ["kept"], name);
 });
 
@@ -159,23 +171,28 @@ test("tokens are invalidated when their user is deleted, the password changes or
       fixture.apply(change);
     }
     fixture.apply({ kind: "enable" });
+
     const { revision } = fixture.state;
     const first = logIn("u", "t", 900);
     assert.equal(fixture.apply(first), "revision of auth store is old", "checked before a change");
+
     fixture.apply({ ...first, authRevision: revision });
     fixture.apply({ ...logIn("u", "s", 900), authRevision: revision });
     const renewal = { ...logIn("u", "t", 1_800), kind: "renew" } as const;
     fixture.apply(renewal);
     assert.equal(fixture.state.tokens.count, 2);
+
     fixture.reopen();
     assert.equal(fixture.state.tokens.get("t".repeat(32))?.endsMs, 1_800, "the renewal is stored");
+
     fixture.apply(ender);
     assert.equal(fixture.state.tokens.count, 0, ender.kind);
+
     const { rows } = fixture;
     fixture.apply(renewal);
     assert.deepEqual(
-      [fixture.state.tokens.count, fixture.rows],
-      [0, rows],
+      { tokens: fixture.state.tokens.count, rows: fixture.rows },
+      { tokens: 0, rows },
       "what is gone stays so",
     );
   }
@@ -189,6 +206,7 @@ test("GHSA-xg4h-6gfc-h4m8: permission for one key does not cover an open-ended r
   fixture.apply(roleGrant("a", permission(2, "k")));
   fixture.apply(userGrant("u", "a"));
   fixture.apply({ kind: "enable" });
+
   const access = (user: string, authRevision?: number): Access =>
     new Access(
       () => fixture.state,
@@ -197,17 +215,20 @@ test("GHSA-xg4h-6gfc-h4m8: permission for one key does not cover an open-ended r
     );
   const one = permission(0, "k");
   const from = permission(0, "k", "\0");
+
   assert.equal(access("u").read(one), undefined);
   assert.match(textOf(access("u").read(from)), /permission denied/);
   assert.match(textOf(access("u").guard()({ from: "k", to: undefined })), /permission denied/);
   assert.match(textOf(access("u", 1).read(one)), /revision of auth store is old/);
   assert.match(textOf(access("gone").read(one)), /permission denied/);
+
   const nobody = new Access(
     () => fixture.state,
     anonymous,
     () => true,
   );
   assert.match(textOf(nobody.read(one)), /user name is empty/);
+
   assert.equal(access("root").read(from), undefined);
 });
 

@@ -33,6 +33,7 @@ test("a range is covered only if the union of the permissions has no gap in it",
     { of: span("m", "\0"), want: false, reason: "an end is no open one" },
     { of: span("0"), want: false, reason: "before the first" },
   ];
+
   for (const { of, want, reason } of rows) {
     assert.equal(set.covers(spanToInterval(of)), want, reason);
   }

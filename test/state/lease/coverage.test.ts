@@ -13,17 +13,22 @@ test("the keys of a large lease are scanned once per key set, and later keys are
   const filter = { has: mock.fn((key: string) => key.startsWith("a")) };
   const isWithin = (requested: { has(key: string): boolean } = filter) =>
     machine.applier.lessor.isWithin(LeaseId(7n), requested);
+
   assert.ok(isWithin());
   put("a");
   assert.ok(isWithin());
   assert.equal(filter.has.mock.callCount(), coveredKeysMin + 1);
+
   for (let i = 0; i < filtersMax; i++) assert.ok(isWithin({ has: () => true }));
   assert.ok(isWithin());
   assert.equal(filter.has.mock.callCount(), 2 * (coveredKeysMin + 1), "it was forgotten");
+
   put("b");
   assert.ok(!isWithin());
+
   machine.do(command.delete("b", "c"));
   assert.ok(isWithin(), "deleted, although still attached");
+
   put("b");
   assert.ok(!isWithin(), "the same slot lives again");
 });

@@ -10,10 +10,12 @@ const id = (n: number): LeaseId => LeaseId(BigInt(n));
 test("due leases are returned once each, in deadline order", () => {
   const deadlines = new Deadlines();
   for (const [n, endMs] of [30, 10, 20].entries()) deadlines.set(id(n), endMs);
+
   assert.deepEqual(deadlines.takeDue(9, 9), []);
   assert.deepEqual(deadlines.takeDue(20, 1), [id(1)], "no more than asked for");
   assert.deepEqual(deadlines.takeDue(20, 9), [id(2)], "the end itself is due");
   assert.deepEqual(deadlines.takeDue(20, 9), [], "reported once");
+
   deadlines.reinsert(id(1));
   deadlines.reinsert(id(1));
   assert.deepEqual(deadlines.takeDue(20, 9), [id(1)], "until put back");
@@ -31,9 +33,11 @@ test("a lease that is removed, or granted again while expiring, is treated as ne
   const deadlines = new Deadlines();
   deadlines.set(id(1), 10);
   deadlines.takeDue(10, 9);
+
   deadlines.remove(id(1));
   deadlines.reinsert(id(1));
   assert.equal(deadlines.count, 0);
+
   deadlines.set(id(1), 90);
   deadlines.reinsert(id(1));
   assert.deepEqual(deadlines.takeDue(89, 9), []);
@@ -46,6 +50,7 @@ test("lease deadlines match a reference list under random changes", () => {
   const deadlines = new Deadlines();
   const ends = new Map<LeaseId, { endMs: number; isSelfRemoved: boolean }>();
   let nowMs = 0;
+
   for (let step = 0; step < 20_000; step++) {
     const lease = id(random.integer(200));
     const known = ends.get(lease);

@@ -23,6 +23,7 @@ test("a revision round-trips through its key, and keys sort in revision order", 
     const key = revisionKey(a);
     assert.equal(key.length, revisionKeyBytes);
     assert.deepEqual({ main: mainOfKey(key), sub: subOfKey(key) }, a);
+
     for (const [j, b] of ascending.entries()) {
       const want = Math.sign(i - j);
       assert.equal(Math.sign(compareBytes(key, revisionKey(b))), want, `keys ${i} and ${j}`);

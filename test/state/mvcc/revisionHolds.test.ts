@@ -8,6 +8,7 @@ test("a revision is held until each of its holds has ended", () => {
   const first = holds.hold(3);
   const second = holds.hold(3);
   const later = holds.hold(5);
+
   for (const [release, lowest] of [
     [first, 3],
     [first, 3],
@@ -20,17 +21,18 @@ test("a revision is held until each of its holds has ended", () => {
 });
 
 test("a response expires only after its client has delayed a needed compaction for too long", () => {
-  for (const [compacted, needed, waitsForClient, expected] of [
-    [6, 6, true, [0, 0, 1, 0]],
-    [5, 6, true, [0, 0, 0, 0]],
-    [6, 5, true, [0, 0, 0, 0]],
-    [6, 6, false, [0, 0, 0, 0]],
-  ] as const) {
+  for (const { compacted, needed, waitsForClient, expiredPerTick } of [
+    { compacted: 6, needed: 6, waitsForClient: true, expiredPerTick: [0, 0, 1, 0] },
+    { compacted: 5, needed: 6, waitsForClient: true, expiredPerTick: [0, 0, 0, 0] },
+    { compacted: 6, needed: 5, waitsForClient: true, expiredPerTick: [0, 0, 0, 0] },
+    { compacted: 6, needed: 6, waitsForClient: false, expiredPerTick: [0, 0, 0, 0] },
+  ]) {
     const holds = new RevisionHolds();
     const release = holds.hold(5, { waitsForClient, onExpired: () => release() });
+
     assert.deepEqual(
-      expected.map(() => holds.tick(compacted, 2, () => needed)),
-      expected,
+      expiredPerTick.map(() => holds.tick(compacted, 2, () => needed)),
+      expiredPerTick,
     );
   }
 });

@@ -28,9 +28,11 @@ test("an empty store is at revision 1 and was never compacted", () => {
 
 test("a transaction with changes creates one revision, and one without creates none", () => {
   const { store } = new StoreHarness();
+
   store.write.begin();
   assert.equal(store.write.deleteKey(bytes("a")), 0);
   assert.equal(store.write.end(), 1);
+
   store.write.begin();
   store.write.put(toKeyValueSpans(bytes("a"), bytes("1")), noLease);
   store.write.put(toKeyValueSpans(bytes("b"), bytes("2")), noLease);
@@ -44,9 +46,11 @@ test("rows are readable while pending, while being written and after eviction fr
   const harness = new StoreHarness({ recentBytesMax: 0 });
   harness.put("a", "1");
   assert.equal(value(harness.store, "a"), "1", "waiting");
+
   harness.submit();
   harness.put("a", "2");
   assert.equal(value(harness.store, "a", 2), "1", "under way");
+
   harness.disk.complete();
   assert.equal(value(harness.store, "a", 2), "1", "from the engine");
   assert.equal(value(harness.store, "a", 2), "1", "and again");
@@ -56,12 +60,15 @@ test("rows are readable while pending, while being written and after eviction fr
 test("unflushed rows are counted for back pressure", () => {
   const harness = new StoreHarness();
   assert.equal(harness.submit(), false, "nothing to write");
+
   harness.put("a", "v".repeat(1000));
   assert.ok(harness.store.pendingBytes > 1000);
   assert.equal(harness.store.waitingRows, 1);
+
   harness.submit();
   assert.equal(harness.store.waitingRows, 0);
   assert.ok(harness.store.pendingBytes > 1000, "until the engine has it");
+
   harness.disk.complete();
   assert.equal(harness.store.pendingBytes, 0);
 });
@@ -71,15 +78,18 @@ test("a batch writes rows, the applied index and other tables atomically", () =>
   harness.put("a");
   harness.store.stage(Table.meta, bytes("other"), bytes("1"));
   harness.flush();
+
   harness.put("b");
   harness.store.stage(Table.meta, bytes("other"), bytes("2"));
   harness.submit();
   harness.put("c");
+
   harness.reopen();
   assert.equal(keys(harness.store), "a");
   assert.deepEqual(harness.store.savedApplied, { index: 1, term: 1 });
   assert.equal(harness.store.revision, 2);
   assert.equal(textOf(harness.disk.engine.get(Table.meta, bytes("other")) ?? bytes("")), "1");
+
   harness.store.stage(Table.meta, bytes("other"), undefined);
   harness.flush();
   assert.equal(harness.disk.engine.get(Table.meta, bytes("other")), undefined);
@@ -90,6 +100,7 @@ test("the last of several puts and deletes of a staged row takes effect", () => 
   const a = bytes("a");
   const b = bytes("b");
   const read = (key: Uint8Array) => harness.disk.engine.get(Table.lease, key)?.length;
+
   for (const [key, length] of [
     [a, 1],
     [a, undefined],
@@ -101,9 +112,11 @@ test("the last of several puts and deletes of a staged row takes effect", () => 
   }
   assert.equal(harness.store.waitingRows, 2);
   assert.equal(harness.store.pendingBytes, 1 + 3 + 1);
+
   harness.flush();
-  assert.deepEqual([read(a), read(b)], [3, undefined]);
+  assert.deepEqual({ a: read(a), b: read(b) }, { a: 3, b: undefined });
   assert.equal(harness.store.pendingBytes, 0);
+
   harness.store.stage(Table.lease, a, undefined);
   harness.flush();
   assert.equal(read(a), undefined);
@@ -114,7 +127,9 @@ test("an entry without changes moves the applied index on disk", () => {
   harness.applied = 5;
   assert.equal(harness.submit(), true);
   harness.disk.complete();
+
   assert.equal(harness.submit(), false);
+
   harness.reopen();
   assert.equal(harness.store.savedApplied.index, 5);
 });
@@ -140,6 +155,7 @@ test("a reopened store has the same history, generations and leases", () => {
     harness.store.write.put(toKeyValueSpans(bytes(key), bytes("x")), LeaseId(lease));
     harness.store.write.end();
   };
+
   putLeased("a", 7n);
   putLeased("b", 7n);
   putLeased("c", -8n);
@@ -151,10 +167,12 @@ test("a reopened store has the same history, generations and leases", () => {
   harness.put("e", "1");
   harness.flush();
   assert.deepEqual(attached, new Map([["a", 7n]]));
+
   const states = Array.from({ length: harness.store.revision }, (_, i) =>
     keys(harness.store, i + 1),
   );
   const hash = harness.store.stateHash();
+
   attached.clear();
   harness.reopen();
   assert.deepEqual(attached, new Map([["a", 7n]]));
@@ -162,6 +180,7 @@ test("a reopened store has the same history, generations and leases", () => {
   states.forEach((state, i) => {
     assert.equal(keys(harness.store, i + 1), state, `at ${i + 1}`);
   });
+
   harness.put("c", "third");
   const [row] = harness.store.read.range(query({ from: "c", minCreateRevision: 8 })).rows;
   assert.ok(row, "the life that began at 8 goes on");
@@ -178,6 +197,7 @@ test("compaction rejects an already compacted or future revision", () => {
     { revision: 2, want: undefined, reason: "the current revision" },
     { revision: 2, want: errCompacted, reason: "the same" },
   ];
+
   for (const { revision, want, reason } of rows) {
     assert.equal(harness.store.compact(revision), want, reason);
   }
@@ -191,21 +211,27 @@ test("compacted rows are removed from the engine, and their keys from the index"
   harness.delete("gone");
   harness.flush();
   assert.equal(harness.disk.rowCount(Table.key), 12);
+
   assert.equal(harness.store.compact(12), undefined);
   assert.equal(harness.store.compactionSettled, false);
+
   harness.sweepAll();
   assert.equal(harness.store.compactionSettled, false, "the engine still holds them");
+
   harness.submit();
   assert.equal(harness.store.compactionSettled, false);
+
   harness.disk.complete();
   assert.equal(harness.store.compactionSettled, true);
   assert.equal(harness.disk.rowCount(Table.key), 3, "a, and gone from the floor on");
   assert.equal(keys(harness.store, 12), "a gone");
+
   assert.equal(harness.store.compact(13), undefined);
   harness.sweepAll();
   harness.flush();
   assert.equal(harness.disk.rowCount(Table.key), 2, "a tombstone exactly at the floor is kept");
   assert.equal(harness.store.keyCount, 2);
+
   harness.put("b");
   assert.equal(harness.store.compact(14), undefined);
   harness.sweepAll();
@@ -221,9 +247,11 @@ test("a lone tombstone at the compacted revision survives a restart and is swept
   harness.store.compact(3);
   harness.sweepAll();
   harness.flush();
+
   harness.reopen();
   assert.equal(harness.disk.rowCount(Table.key), 1);
   assert.equal(harness.store.keyCount, 1, "known, so that it can be swept");
+
   harness.put("b");
   harness.store.compact(4);
   harness.sweepAll();
@@ -244,6 +272,7 @@ test("the read caches keep no more rows than their limit allows", (t) => {
     const harness = new StoreHarness({ recentBytesMax: 0, cacheBytesMax: 2.5 * valueBytes });
     for (const key of "abcd") harness.put(key, key.repeat(valueBytes));
     harness.flush();
+
     const get = t.mock.method(harness.disk.engine, "get");
     for (const key of "abcddcba") assert.equal(value(harness.store, key), key.repeat(valueBytes));
     assert.equal(get.mock.callCount(), 6, `two rows of ${valueBytes} bytes are cached`);
@@ -253,10 +282,12 @@ test("the read caches keep no more rows than their limit allows", (t) => {
 test("rows that are compacted before they were written never reach the engine", () => {
   const harness = new StoreHarness();
   for (let i = 0; i < 10; i++) harness.put("a", `${i}`);
+
   harness.store.compact(11);
   harness.sweepAll();
   harness.flush();
   assert.equal(harness.disk.rowCount(Table.key), 1);
+
   harness.reopen();
   assert.equal(value(harness.store, "a"), "9");
 });
@@ -264,11 +295,13 @@ test("rows that are compacted before they were written never reach the engine", 
 test("rows that are compacted while a batch writes them are deleted by the next", () => {
   const harness = new StoreHarness();
   for (let i = 0; i < 10; i++) harness.put("a", `${i}`);
+
   harness.submit();
   harness.store.compact(11);
   harness.sweepAll();
   harness.disk.complete();
   harness.flush();
+
   assert.equal(harness.disk.rowCount(Table.key), 1);
 });
 
@@ -277,17 +310,21 @@ test("a sweep interrupted by a crash resumes after the restart", () => {
   for (let i = 0; i < 100; i++) harness.put(`k${i % 10}`, `${i}`);
   harness.store.compact(101);
   harness.flush();
+
   harness.store.sweep(20);
   harness.flush();
   harness.store.sweep(20);
   harness.submit();
+
   harness.reopen();
   assert.equal(harness.store.compactedRevision, 101);
   assert.equal(harness.store.compactionSettled, false);
+
   harness.sweepAll();
   harness.flush();
   assert.equal(harness.store.compactionSettled, true);
   assert.equal(harness.disk.rowCount(Table.key), 10);
+
   harness.reopen();
   assert.equal(harness.store.compactionSettled, true, "and is remembered as done");
 });
@@ -296,12 +333,14 @@ test("a compaction during a sweep is swept in a separate pass", () => {
   const harness = new StoreHarness();
   for (let i = 0; i < 100; i++) harness.put(`k${i % 10}`, `${i}`);
   harness.flush();
+
   harness.store.compact(50);
   harness.store.sweep(30);
   harness.store.compact(101);
   harness.put("new");
   harness.sweepAll();
   harness.flush();
+
   assert.equal(harness.store.compactionSettled, true);
   assert.equal(harness.disk.rowCount(Table.key), 11);
 });
@@ -312,12 +351,15 @@ test("a sweep step stops at its limit, and sweeping pauses while too many deleti
   for (let i = 0; i <= count; i++) harness.put("a");
   harness.flush();
   harness.store.compact(count + 2);
+
   harness.store.sweep(100);
   assert.ok(harness.store.waitingRows <= 100);
+
   while (harness.store.sweep(5000));
   assert.equal(harness.store.waitingRows, deletionsMax);
   assert.equal(harness.store.sweep(5000), false);
   assert.equal(harness.store.waitingRows, deletionsMax);
+
   harness.flush();
   harness.sweepAll();
   harness.flush();
@@ -338,13 +380,16 @@ test("every sink receives every change in order until it unsubscribes", () => {
     onChanges: (revision, changes) => received.push(`${revision}: ${changes.map(tell).join(", ")}`),
     onLongChange,
   });
+
   harness.txn("a=1", "b=2", "-a");
   harness.delete("missing");
   harness.delete("b");
   assert.deepEqual(received, ["3: put a=1, put b=2, delete a=", "4: delete b="]);
+
   stop();
   harness.put("c");
-  assert.deepEqual([received.length, others], [2, 3]);
+  assert.deepEqual({ received: received.length, others }, { received: 2, others: 3 });
+
   stopOther();
   stopOther();
   harness.put("d");
@@ -358,16 +403,19 @@ test("history is returned in order from both the engine and memory", () => {
     harness.store.history({ main: from, sub: 0 }, (main, sub) => found.push(`${main}.${sub}`) > 0);
     return found.join(" ");
   };
+
   harness.put("a");
   harness.txn("a=1", "b=2", "-a");
   harness.flush();
   harness.txn("c=1", "d=1");
   harness.submit();
   harness.put("e");
+
   assert.equal(reported(0), "2.0 3.0 3.1 3.2 4.0 4.1 5.0");
   assert.equal(reported(3), "3.0 3.1 3.2 4.0 4.1 5.0");
   assert.equal(reported(5), "5.0");
   assert.equal(reported(6), "");
+
   const first: number[] = [];
   harness.store.history({ main: 2, sub: 0 }, (main) => first.push(main) < 2);
   assert.deepEqual(first, [2, 3], "and stops when told to");
@@ -378,5 +426,6 @@ test("a store of an unknown format is not opened", () => {
   const puts = [{ table: Table.meta, key: bytes("store"), value: bytes("\x09") }];
   disk.engine.submit({ puts, deletes: [] }, () => {});
   disk.complete();
+
   assert.throws(() => Store.open(disk.engine), /unknown store format 9/);
 });

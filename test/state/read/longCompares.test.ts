@@ -99,12 +99,14 @@ test("precomputed compare results never change the result of a txn", () => {
     const longDeletes = { keysMin: 2, keysPerStep: 2, batchRowsMax: 3 };
     const machine = new Machine({ longDeletes, recentBytesMax: 0, leases: leasesOf(7n) });
     machine.apply(...keys.map((one) => command.put(one, "1")));
+
     const compares = new LongCompares(request);
     let findings: CompareResults | undefined;
     for (let i = 0; findings === undefined; i++) {
       perform(machine, during[i] ?? "flush");
       findings = compares.step(machine.applier.store, { keys: 5, rows: 4, bytes: 1_000 });
     }
+
     for (const what of ["flush" as const, ...after]) {
       perform(machine, what);
       assert.equal(
@@ -113,6 +115,7 @@ test("precomputed compare results never change the result of a txn", () => {
       );
     }
   });
+
   fc.assert(property, { numRuns: scaled(300), ...(seed && { seed: Number(seed) }) });
 });
 
@@ -154,16 +157,21 @@ test("a long compare is checked in steps, and applying it reads only what has ch
   assert.ok(finish() > 20);
   const [proposed] = member.proposed;
   assert.ok(proposed);
+
   const rows = t.mock.method(machine.applier.store.read, "rowOf").mock;
   const walks = t.mock.method(machine.applier.store.read, "every").mock;
+  const reads = () => ({ rows: rows.callCount(), walks: walks.callCount() });
   machine.apply(command.delete("x", "y"), command.put("k7", "1"));
   assert.match(show(machine.do(proposed)), /then/);
-  assert.deepEqual([rows.callCount(), walks.callCount()], [1, 0], "a long deletion is skipped");
+  assert.deepEqual(reads(), { rows: 1, walks: 0 }, "a long deletion is skipped");
+
   fill(machine, "x", changedRowsMax).do(command.put("k8", "2"));
   assert.match(show(machine.do(proposed)), /else/);
-  assert.deepEqual([rows.callCount(), walks.callCount()], [3, 1], "the index after many changes");
+  assert.deepEqual(reads(), { rows: 3, walks: 1 }, "the index after many changes");
+
   machine.do(command.delete("k8"));
   assert.match(show(machine.do(proposed)), /then/);
+
   machine.do(command.delete("k", "l"));
   assert.match(show(machine.do(proposed)), /else/, "no key has no value");
 });
@@ -172,16 +180,20 @@ test("a short compare is proposed at once and unchanged, unless its values are l
   const plain = commandOf(guardedPut);
   const short = called(fill(new Machine(), "k", 20), plain);
   assert.deepEqual(short.member.proposed[0]?.body, Buffer.from(plain.body));
+
   const { member, call, finish } = called(fill(new Machine(), "k", 20, "1".repeat(100_000)), plain);
   Object.assign(call, { cancelled: true });
   finish();
-  assert.deepEqual([member.proposed, call.responses], [[], [errCanceled]]);
+  assert.deepEqual(member.proposed, []);
+  assert.deepEqual(call.responses, [errCanceled]);
 });
 
 test("a client cannot supply precomputed compare results", () => {
   const compares = [{ failed: [], isComplete: true }];
   const { member, call } = called(new Machine(), checked(guardedPut, { revision: 1, compares }));
-  assert.deepEqual([member.proposed, call.responses], [[], [errKeyNotFound]]);
+
+  assert.deepEqual(member.proposed, []);
+  assert.deepEqual(call.responses, [errKeyNotFound]);
 });
 
 test("an oversized precomputed compare result is omitted", () => {
@@ -189,6 +201,7 @@ test("an oversized precomputed compare result is omitted", () => {
   const machine = fill(new Machine(), long, 1, "2");
   const compares = [{ failed: [bytes(`${long}0`)], isComplete: true }];
   const cut = checked(guardedPut, { revision: 2, compares });
+
   assert.ok(cut.body.length < 100);
   assert.match(show(machine.do(cut)), /else/);
 });
@@ -197,8 +210,10 @@ test("a change in the revision after the compare results counts, however many ch
   const machine = fill(new Machine(), "k", 3);
   const compares = [{ failed: [], isComplete: true }];
   const proposed = checked(guardedPut, { revision: machine.applier.revision, compares });
+
   machine.do(command.put("k1", "2"));
   assert.match(show(machine.do(proposed)), /else/, "found in the history");
+
   fill(machine, "x", changedRowsMax + 1);
   assert.match(show(machine.do(proposed)), /else/, "found in the index");
 });

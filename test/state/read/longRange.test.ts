@@ -98,6 +98,7 @@ test("an incremental range returns the state at its revision despite writes and 
     harness.sweepAll();
     if (random.oneIn(3)) harness.flush();
   };
+
   let stepsMax = 0;
   for (let round = 0; round < 400; round++) {
     const request = anyRequest(random, harness);
@@ -107,11 +108,13 @@ test("an incremental range returns the state at its revision despite writes and 
       assert.deepEqual(long, want);
       continue;
     }
+
     const { result, steps } = read(long, harness, disturb);
     stepsMax = Math.max(stepsMax, steps);
     assertReturns(result, want, JSON.stringify(request));
   }
   assert.ok(stepsMax > 30, `${stepsMax} steps`);
+
   harness.store.compact(harness.store.revision);
   harness.sweepAll();
   harness.flush();
@@ -124,11 +127,13 @@ test("rows compacted during a range are removed when the range completes or is c
     const revision = harness.store.revision - 50;
     const long = started(harness, ask({ revision }));
     assert.equal(long.step(harness.store), undefined);
+
     harness.store.compact(harness.store.revision);
     harness.sweepAll();
     harness.flush();
     assert.equal(harness.store.compactionSettled, false);
     assert.throws(() => range(harness.store, ask({ revision })), errCompacted);
+
     if (isComplete) read(long, harness);
     else long.end();
     harness.sweepAll();
@@ -142,6 +147,7 @@ test("an incremental range at a compacted or future revision is rejected", () =>
   const { revision } = harness.store;
   const long = started(harness, ask({ revision: revision - 9 }));
   harness.store.compact(revision);
+
   assert.throws(() => long.step(harness.store), errCompacted);
   assert.throws(() => started(harness, ask({ revision: revision - 1 })), errCompacted);
   assert.throws(() => started(harness, ask({ revision: revision + 1 })), errFutureRevision);
@@ -156,6 +162,7 @@ test("a range is rejected in the step that exceeds the size limit", () => {
     message: /^grpc: trying to send message larger than max \(\d+ vs\. /,
   };
   const bytesMax = 50 * value.length;
+
   for (const fields of [{}, { sortTarget: 4, sortOrder: 2 }, { limit: 60 }]) {
     const long = started(harness, ask(fields), { bytesMax });
     let steps = 0;
@@ -165,6 +172,7 @@ test("a range is rejected in the step that exceeds the size limit", () => {
     assert.ok(steps > 5 && steps < 50 / 4, `${steps} steps`);
     long.end();
   }
+
   const few = [{ keysOnly: true }, { limit: 20 }, { sortTarget: 4, sortOrder: 2, limit: 20 }];
   for (const fields of few) {
     const { result } = read(started(harness, ask(fields), { bytesMax }), harness);
@@ -188,6 +196,7 @@ test("reads of few keys and small rows complete in one step", () => {
   harness.put(keyOf(0));
   const begin = (fields: Partial<RangeRequest>, bytesMax = unbounded) =>
     beginRange(harness.store, ask(fields), { bytesMax });
+
   const half = { rangeEnd: bytes(keyOf(singleStepKeysMax - 1)) };
   const short: readonly Partial<RangeRequest>[] = [
     { rangeEnd: new Uint8Array() },
@@ -200,6 +209,7 @@ test("reads of few keys and small rows complete in one step", () => {
   for (const fields of short) {
     assert.deepEqual(begin(fields), range(harness.store, ask(fields)), JSON.stringify(fields));
   }
+
   const long: readonly Partial<RangeRequest>[] = [
     {},
     { keysOnly: true },
@@ -215,8 +225,10 @@ test("reads of few keys and small rows complete in one step", () => {
     assert.ok(range instanceof ReadTask, JSON.stringify(fields));
     range.end();
   }
+
   for (let i = 0; i < 2 * singleStepKeysMax; i++) harness.delete(keyOf(i));
   assert.ok(begin({ limit: 1 }) instanceof ReadTask, "dead keys have to be passed");
+
   for (let i = 0; i < 8; i++) harness.put(keyOf(i), "v".repeat(singleStepBytesMax / 4));
   const few = { rangeEnd: bytes(keyOf(100)) };
   assert.ok(begin(few) instanceof ReadTask, "long rows");

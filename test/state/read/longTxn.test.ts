@@ -76,6 +76,7 @@ test("an incremental txn returns the same result as an atomic one despite writes
     harness.sweepAll();
     if (random.oneIn(3)) harness.flush();
   };
+
   const seen = { succeeded: 0, failed: 0, stepsMax: 0 };
   for (let round = 0; round < 300; round++) {
     const many = <T>(count: number, make: (random: Prng, harness: StoreHarness) => T): T[] =>
@@ -86,11 +87,13 @@ test("an incremental txn returns the same result as an atomic one despite writes
       failure: many(4, someRange),
     };
     const want = readTxn(harness.store, request, new ResponseBytes(unbounded));
+
     const started = beginTxn(harness.store, request, { bytesMax: unbounded, bounds: small });
     if (!(started instanceof ReadTask)) {
       assert.deepEqual(started, want);
       continue;
     }
+
     const { result, steps } = finish(started, harness, disturb);
     const expected = Buffer.from(encodeTxnResponse(writer, header, want));
     const got = Buffer.concat(encodeTxnParts(writer, header, result) as Uint8Array[]);
@@ -99,6 +102,7 @@ test("an incremental txn returns the same result as an atomic one despite writes
     seen.stepsMax = Math.max(seen.stepsMax, steps);
   }
   assert.ok(seen.succeeded > 50 && seen.failed > 50 && seen.stepsMax > 30, JSON.stringify(seen));
+
   harness.store.compact(harness.store.revision);
   harness.sweepAll();
   harness.flush();
@@ -122,12 +126,14 @@ test("the ranges of an incremental txn share one size limit and the compacted re
     assert.ok(started instanceof ReadTask);
     return started;
   };
+
   const one = readTxn(harness.store, { ...request, success: [range(0)] }, new ResponseBytes(1e9));
   const [first] = one.results;
   assert.ok(first?.kind === "range");
   const bytesOfOne = first.rows.reduce((sum, row) => sum + row.length + 3, 0);
   const rejected = { code: 8, message: /^grpc: trying to send message larger than max / };
   assert.throws(() => finish(begin(bytesOfOne), harness, () => {}), rejected);
+
   const started = begin();
   assert.equal(started.step(harness.store), undefined);
   const late = begin();

@@ -16,10 +16,13 @@ const revisionsOf = (sink: TestSink, id: number): readonly number[] =>
   sink.events(id).map(({ revision }) => revision);
 
 /** Counts the index lookups and the reads of history. */
-function countReads(t: TestContext, { store }: WatchHarness): () => [number, number] {
+function countReads(
+  t: TestContext,
+  { store }: WatchHarness,
+): () => { lookups: number; reads: number } {
   const lookups = t.mock.method(store.read, "keyChanges").mock;
   const reads = t.mock.method(store, "history").mock;
-  return () => [lookups.callCount(), reads.callCount()];
+  return () => ({ lookups: lookups.callCount(), reads: reads.callCount() });
 }
 
 for (const [source, changes] of [
@@ -33,11 +36,13 @@ for (const [source, changes] of [
     stream.create(spec("quiet"));
     for (let i = 0; i < 20; i++) stream.create(spec("k..l", { start: 2 }));
     harness.settle();
+
     const start = harness.put("quiet");
     harness.settle();
     stream.drained();
     harness.settle();
     assert.equal(sink.events(0).length, 1);
+
     // A lock waiter starts at the revision that it has just read.
     stream.create(spec("quiet", { start, id: 100 }));
     stream.drained();
@@ -52,10 +57,12 @@ for (const [source, changes] of [
     }
     const { sink, stream } = openSlow(harness);
     for (const key of "abc") stream.create(spec(key, { start: 2 }));
+
     for (let i = 0; i < 9; i++) {
       stream.drained();
       harness.settle();
     }
+
     assert.deepEqual(
       [0, 1, 2].map((id) => sink.record(id).messages.length),
       [3, 3, 3],
@@ -68,11 +75,13 @@ for (const [source, changes] of [
       for (let i = 0; i < changes; i++) harness.put(`k${i % 10}`);
       const counts = countReads(t, harness);
       const clients = Array.from({ length: count }, () => harness.open());
+
       for (const { stream } of clients) stream.create(spec("k..l", { start: 2 }));
       harness.settle();
       for (const { sink } of clients) assert.equal(sink.events(0).length, changes);
-      return counts()[1];
+      return counts().reads;
     };
+
     assert.equal(readsFor(12), readsFor(1));
   });
 
@@ -81,10 +90,15 @@ for (const [source, changes] of [
     for (let i = 0; i < changes; i++) harness.put(`k${i % 10}`);
     const counts = countReads(t, harness);
     const { sink, stream } = openSlow(harness);
+
     stream.create(spec("k..l", { start: 2 }));
     for (; harness.hub.behindCount > 0; stream.drained()) harness.settle();
+
     assert.equal(sink.events(0).length, changes);
-    assert.deepEqual(counts(), [1, source === "the index" ? changes : changes / 1_000]);
+    assert.deepEqual(counts(), {
+      lookups: 1,
+      reads: source === "the index" ? changes : changes / 1_000,
+    });
   });
 }
 
@@ -94,6 +108,7 @@ test("watchers that fall behind again and again do not starve one with a backlog
   const { sink, stream } = openSlow(harness);
   stream.create(spec("old", { start: 2 }));
   for (const key of "abc") stream.create(spec(key));
+
   // It needs four passes through a queue of four watchers, each of which may be overtaken three
   // times.
   for (let i = 0; i < 4 * 4 * (1 + 3); i++) {
@@ -102,6 +117,7 @@ test("watchers that fall behind again and again do not starve one with a backlog
     harness.settle();
     stream.drained();
   }
+
   assert.equal(sink.events(0).length, 1_000);
 });
 
@@ -114,11 +130,13 @@ test("chunks that were read for another client do not use up the turns of a stre
   other.stream.create(spec("busy", { start: 2 }));
   own.stream.create(spec("quiet", { start: 2 }));
   own.stream.create(spec("busy", { start: 2 }));
+
   for (let i = 0; i < 2; i++) {
     harness.settle();
     other.stream.drained();
     own.stream.drained();
   }
+
   assert.equal(own.sink.record(1).messages.length, 1);
   assert.equal(own.sink.events(0).length, 1);
 });
@@ -131,13 +149,18 @@ test("users take turns, and so do the connections of one user", () => {
     return sink;
   };
   for (let i = 0; i < 22_000; i++) harness.put("k");
+
   // The connections are so far apart that no chunk serves two of them.
   const greedy = [0, 1, 2, 3].map(() => open("alice", "a", 2));
   const sameUser = open("alice", "b", 6_000);
   const otherUser = open("bob", "c", 12_000);
+
   for (let turn = 0; turn < 16; turn++) harness.hub.turn();
+
   const chunks = (sink: TestSink | undefined): number => sink?.record(0).messages.length ?? 0;
-  assert.deepEqual([greedy[0], sameUser, otherUser].map(chunks), [4, 4, 8]);
+  assert.equal(chunks(greedy[0]), 4);
+  assert.equal(chunks(sameUser), 4);
+  assert.equal(chunks(otherUser), 8);
 });
 
 test("the index serves other clients while a long revision is read", () => {
@@ -145,11 +168,16 @@ test("the index serves other clients while a long revision is read", () => {
   const start = harness.txn(Array.from({ length: 2_000 }, (_, i) => ({ put: `k${i}`, value: "" })));
   const wide = harness.open();
   const narrow = harness.open();
+
   wide.stream.create(spec("k..l", { start }));
   harness.hub.turn();
   narrow.stream.create(spec("k7", { start }));
   harness.hub.turn();
-  assert.deepEqual([wide.sink.events(0).length, narrow.sink.events(0).length], [0, 1]);
+  assert.deepEqual(
+    { wide: wide.sink.events(0).length, narrow: narrow.sink.events(0).length },
+    { wide: 0, narrow: 1 },
+  );
+
   harness.settle();
   assert.equal(wide.sink.events(0).length, 2_000);
 });
@@ -164,18 +192,23 @@ test("the changes that are kept for slow streams are limited, and released with 
     harness.settle();
     return stream;
   };
+
   const kept = Array.from({ length: keptChangesMax / changes }, (_, range) => resume(range));
   const extra = resume(kept.length);
   const counts = countReads(t, harness);
   const lookupsOfNextChunk = (stream: WatchStream | undefined): number => {
-    const [before] = counts();
+    const before = counts().lookups;
     stream?.drained();
     harness.settle();
-    return counts()[0] - before;
+    return counts().lookups - before;
   };
-  assert.deepEqual([kept.at(-1), extra].map(lookupsOfNextChunk), [0, 1]);
+
+  assert.equal(lookupsOfNextChunk(kept.at(-1)), 0);
+  assert.equal(lookupsOfNextChunk(extra), 1);
+
   kept[0]?.close();
-  assert.deepEqual([extra, extra].map(lookupsOfNextChunk), [1, 0]);
+  assert.equal(lookupsOfNextChunk(extra), 1);
+  assert.equal(lookupsOfNextChunk(extra), 0);
 });
 
 test("a slow stream continues at a compacted revision that has put and deleted a key", () => {
@@ -183,10 +216,12 @@ test("a slow stream continues at a compacted revision that has put and deleted a
   for (let i = 0; i < 256; i++) harness.put("k");
   const revision = harness.txn([{ put: "k", value: "v" }, { del: "k" }]);
   harness.put("k");
+
   const { sink, stream } = openSlow(harness);
   stream.create(spec("k", { start: 2 }));
   harness.settle();
   assert.equal(sink.events(0).at(-1)?.revision, revision - 1);
+
   harness.compact(revision);
   stream.drained();
   harness.settle();
@@ -200,8 +235,11 @@ test("a watcher of one key that has not changed since its start needs no turn to
   const start = harness.put("waiter");
   harness.put("other");
   const { sink, stream } = harness.open();
+
   for (const key of ["holder", "missing"]) stream.create(spec(key, { start }));
-  assert.deepEqual([harness.hub.behindCount, harness.wakes], [0, 0]);
+  assert.equal(harness.hub.behindCount, 0);
+  assert.equal(harness.wakes, 0);
+
   const deleted = harness.delete("holder");
   harness.hub.deliver();
   assert.deepEqual(revisionsOf(sink, 0), [deleted]);
@@ -217,6 +255,7 @@ for (const [change, write] of [
     const harness = new WatchHarness({ longDeletes });
     for (const key of "abc") harness.put(key);
     const start = write(harness);
+
     const { sink, stream } = harness.open();
     stream.create(spec("b", { start }));
     harness.settle();
@@ -230,6 +269,7 @@ test("a watcher of one unchanged key is cancelled if its start is compacted", ()
   const start = harness.put("other");
   const floor = harness.put("other");
   harness.compact(floor);
+
   const { sink, stream } = harness.open();
   stream.create(spec("quiet", { start }));
   harness.settle();

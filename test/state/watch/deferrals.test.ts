@@ -11,6 +11,7 @@ function afterLargeDeletion() {
   const { sink, stream } = harness.open();
   stream.create(spec("a..", { wants: Want.prevKv }));
   harness.deleteFrom("b");
+
   const writeAndCompact = (): void => {
     harness.put("a", "1");
     harness.put("a", "2");
@@ -21,13 +22,16 @@ function afterLargeDeletion() {
     harness.compact(harness.store.revision);
     return harness.store.compactionSettled;
   };
+
   return { harness, sink, stream, writeAndCompact, isSwept };
 }
 
 test("a deferred watcher keeps its events and previous values across a compaction", () => {
   const { harness, sink, writeAndCompact, isSwept } = afterLargeDeletion();
+
   writeAndCompact();
   harness.settle();
+
   assert.deepEqual(
     sink.events(0).map(({ prev }) => prev),
     ["b", "c", "d", undefined, "1"],
@@ -39,23 +43,27 @@ test("each progress request gets its response after the deferred events", () => 
   const { harness, sink, stream } = afterLargeDeletion();
   const eventsBefore: number[] = [];
   sink.onProgressReceived = () => void eventsBefore.push(sink.events(0).length);
+
   stream.requestProgress();
   stream.requestProgress();
   harness.settle();
+
   assert.deepEqual(eventsBefore, [3, 3]);
 });
 
 test("a client may delay a compaction while it reads the large message, but not for long", () => {
-  for (const [ticks, isCancelled] of [
-    [50, false],
-    [51, true],
+  for (const { ticks, isCancelled } of [
+    { ticks: 50, isCancelled: false },
+    { ticks: 51, isCancelled: true },
   ] as const) {
     const { harness, sink, stream, writeAndCompact, isSwept } = afterLargeDeletion();
     sink.open = false;
     harness.settle();
     writeAndCompact();
+
     for (let i = 0; i < ticks; i++) harness.hub.tick();
     assert.equal(isSwept(), isCancelled);
+
     sink.open = true;
     stream.drained();
     harness.settle();
@@ -89,6 +97,7 @@ test("events and progress requests behind one large delivery survive a compactio
     const eventsBefore: number[] = [];
     sink.onProgressReceived = () => void eventsBefore.push(sink.events(0).length);
     stream.create(spec("a.."));
+
     sink.open = false;
     harness.put("a", "v".repeat(bytes));
     for (const key of "bcd") {
@@ -97,6 +106,7 @@ test("events and progress requests behind one large delivery survive a compactio
     }
     stream.requestProgress();
     harness.compact(harness.store.revision);
+
     sink.open = true;
     stream.drained();
     harness.settle();
@@ -111,8 +121,10 @@ test("a burst that stalls the stream requests ticks for its timeout", () => {
   harness.settle();
   sink.open = false;
   harness.put("a", "x".repeat(100_000));
+
   const wakesBefore = harness.wakes;
   harness.hub.deliver();
+
   assert.ok(harness.wakes > wakesBefore);
   assert.ok(harness.hub.tick());
 });

@@ -17,6 +17,7 @@ test("watchers of keys, ranges and prefixes receive the events of a turn in one 
   const harness = new WatchHarness();
   const { sink, stream } = harness.open();
   for (const target of ["b", "a..c", "b..", "..", "bb"]) stream.create(spec(target));
+
   harness.txn([
     { put: "a", value: "1" },
     { put: "b", value: "2" },
@@ -24,6 +25,7 @@ test("watchers of keys, ranges and prefixes receive the events of a turn in one 
   harness.put("c");
   harness.delete("b");
   harness.hub.turn();
+
   const got = [0, 1, 2, 3, 4].map((id) => texts(sink.events(id)));
   assert.deepEqual(got, ["2+b 4-b", "2+a 2+b 4-b", "2+b 3+c 4-b", "2+a 2+b 3+c 4-b", ""]);
   assert.deepEqual(
@@ -36,13 +38,16 @@ test("watchers of keys, ranges and prefixes receive the events of a turn in one 
 test("watch IDs are assigned from 0, and explicit IDs are kept, even negative or huge ones", () => {
   const { stream } = new WatchHarness().open();
   const huge = 2n ** 63n - 1n;
+
   assert.equal(stream.create(spec("a")), 0);
   assert.equal(stream.create(spec("a", { id: 1 })), 1);
   assert.equal(stream.create(spec("a")), 2);
   assert.equal(stream.create(spec("a", { id: -7 })), -7);
   assert.equal(stream.create(spec("a", { id: huge })), huge);
+
   assert.equal(stream.create(spec("a", { id: huge })), "duplicateId");
   assert.equal(stream.create(spec("a", { id: 1 })), "duplicateId");
+
   assert.equal(stream.cancel(1), true);
   assert.equal(stream.cancel(1), false);
   assert.equal(stream.create(spec("a", { id: 1 })), 1);
@@ -58,16 +63,22 @@ test("a watch from a future revision gets nothing older (#20221)", () => {
   const { sink, stream } = harness.open();
   harness.put("a");
   stream.create(spec("a", { start: 5, wants: Want.progress }));
+
   for (let i = 0; i < 5; i++) harness.put("a");
   stream.requestProgress();
   harness.hub.turn();
   assert.equal(texts(sink.events(0)), "5+a 6+a 7+a");
+
   // A word of progress below its start would make a client resume from there.
   const later = harness.open();
   later.stream.create(spec("a", { start: 100, wants: Want.progress }));
   for (let i = 0; i < 50; i++) harness.hub.tick();
   later.stream.requestProgress();
-  assert.deepEqual([later.sink.progress, later.sink.record(0).progress], [[], []]);
+  assert.deepEqual(
+    { ofStream: later.sink.progress, ofWatcher: later.sink.record(0).progress },
+    { ofStream: [], ofWatcher: [] },
+  );
+
   harness.hub.rebind(harness.store);
   harness.settle();
   harness.put("a");
@@ -80,15 +91,17 @@ test("a watch from a past revision replays history and continues live without ga
   for (let i = 0; i < 2500; i++) harness.put(i % 2 === 0 ? "a" : "b", String(i));
   harness.flush();
   for (let i = 0; i < 100; i++) harness.put("a", String(i));
+
   const { sink, stream } = harness.open();
   stream.create(spec("a", { start: 2 }));
   stream.create(spec("a..c", { start: 1200 }));
   while (harness.hub.turn()) harness.put("a", "meanwhile");
   harness.put("a", "after");
   harness.hub.turn();
-  for (const [id, from] of [
-    [0, 2],
-    [1, 1200],
+
+  for (const { id, from } of [
+    { id: 0, from: 2 },
+    { id: 1, from: 1200 },
   ] as const) {
     const revisions = sink.events(id).map((event) => event.revision);
     assert.equal(revisions[0], from);
@@ -110,10 +123,12 @@ test("a watcher applies event filters and receives previous key-values on reques
     stream.create(spec("a", { wants }));
     stream.create(spec("a", { wants, start: 2 }));
   }
+
   harness.put("a", "2");
   harness.delete("a");
   harness.put("a", "3");
   harness.settle();
+
   const got = Array.from({ length: 8 }, (_, id) => texts(sink.events(id)));
   const all = "3+a 4-a 5+a";
   const puts = "3+a 5+a";
@@ -130,30 +145,38 @@ test("a watch is either complete or cancelled with the compacted revision (#1778
   const harness = new WatchHarness();
   for (let i = 0; i < 20; i++) harness.put("a", String(i));
   harness.compact(10);
+
   const { sink, stream } = harness.open();
   for (const start of [5, 9, 10, 11]) stream.create(spec("a", { start }));
   harness.settle();
+
   const compacted = [0, 1, 2, 3].map((id) => sink.record(id).compacted);
   assert.deepEqual(compacted, [10, 10, undefined, undefined]);
-  assert.deepEqual([sink.events(0).length, sink.events(1).length], [0, 0], "no part of it");
-  assert.deepEqual([sink.events(2).length, sink.events(3).length], [12, 11]);
+  assert.equal(sink.events(0).length, 0, "no part of it");
+  assert.equal(sink.events(1).length, 0, "no part of it");
+  assert.equal(sink.events(2).length, 12);
+  assert.equal(sink.events(3).length, 11);
+
   assert.equal(
     stream.create(spec("a", { id: 1 })),
     "duplicateId",
     "the client has not let go of it",
   );
-  assert.deepEqual([stream.cancel(1), stream.cancel(1)], [true, false]);
+  assert.equal(stream.cancel(1), true);
+  assert.equal(stream.cancel(1), false);
   assert.equal(stream.create(spec("a", { id: 1 })), 1);
 });
 
 test("a compaction during catch-up cancels the watcher instead of skipping events", () => {
   const harness = new WatchHarness();
   for (let i = 0; i < 3000; i++) harness.put("a", String(i));
+
   const { sink, stream } = harness.open();
   stream.create(spec("a", { start: 2 }));
   harness.hub.turn();
   const received = sink.events(0).length;
   assert.ok(received > 0 && received <= 1000, `${received}`);
+
   harness.compact(2000);
   harness.settle();
   assert.equal(sink.events(0).length, received, "nothing from above the gap");
@@ -168,9 +191,11 @@ test("a late watcher of a few keys reads only their rows, however long the histo
   const last = harness.put("a/2");
   const { sink, stream } = harness.open();
   const history = t.mock.method(harness.store, "history");
+
   for (const keys of ["a/1", "a..b", "unchanged"]) stream.create(spec(keys, { start: first }));
   assert.equal(harness.hub.turn(), false);
   assert.equal(harness.hub.behindCount, 0);
+
   const got = [0, 1, 2].map((id) => texts(sink.events(id)));
   assert.deepEqual(got, [
     `${first}+a/1 ${deleted}-a/1`,
@@ -183,9 +208,11 @@ test("a late watcher of a few keys reads only their rows, however long the histo
 test("a late watcher of one key gets every revision of a history that takes several rounds", () => {
   const harness = new WatchHarness();
   const revisions = Array.from({ length: 600 }, () => harness.put("a"));
+
   const { sink, stream } = harness.open();
   stream.create(spec("a", { start: 2 }));
   harness.settle();
+
   assert.deepEqual(
     sink.events(0).map(({ revision }) => revision),
     revisions,
@@ -198,12 +225,14 @@ test("no rows are read for late watchers while their stream accepts no message",
   for (const key of keys) harness.put(key);
   const { sink, stream } = harness.open();
   const history = t.mock.method(harness.store, "history");
+
   sink.open = false;
   for (const key of keys) stream.create(spec(key, { start: 2 }));
   for (const _ of keys) {
     harness.settle();
     stream.drained();
   }
+
   assert.deepEqual(
     keys.map((_, id) => texts(sink.events(id))),
     keys.map((key, i) => `${2 + i}+${key}`),
@@ -216,9 +245,11 @@ test("a client with many late watchers takes turns with a client that has one", 
   for (let i = 0; i < 20_000; i++) harness.put(`k${i}`);
   const greedy = harness.open();
   const other = harness.open();
+
   for (let i = 0; i < 8; i++) greedy.stream.create(spec("..", { start: 2 + 2_000 * i }));
   other.stream.create(spec("..", { start: 18_500 }));
   for (let turn = 0; turn < 4; turn++) harness.hub.turn();
+
   assert.equal(other.sink.events(0).length, 1_502);
 });
 
@@ -228,9 +259,11 @@ test("a delete at exactly the compacted revision is still seen (#19179)", () => 
   harness.put("b");
   const deleted = harness.delete("a");
   harness.compact(deleted);
+
   const { sink, stream } = harness.open();
   stream.create(spec("a", { start: deleted, wants: Want.prevKv }));
   harness.settle();
+
   assert.equal(texts(sink.events(0)), `${deleted}-a`);
   assert.equal(sink.record(0).compacted, undefined);
 });
@@ -241,15 +274,19 @@ test("a stalled client blocks no other watcher and accumulates no backlog (#1752
   const fast = harness.open();
   slow.stream.create(spec("a"));
   fast.stream.create(spec("a"));
+
   slow.sink.open = false;
   for (let i = 0; i < 3000; i++) {
     harness.put("a", String(i));
     harness.hub.turn();
   }
+
   assert.equal(slow.sink.events(0).length, 1, "the message that was one too many");
   assert.equal(fast.sink.events(0).length, 3000);
+
   slow.stream.requestProgress();
   assert.deepEqual(slow.sink.progress, [], "no progress while behind");
+
   slow.sink.open = true;
   slow.stream.drained();
   harness.settle();
@@ -265,9 +302,11 @@ test("a watcher that is far behind does not delay one that has nearly caught up"
   const { sink, stream } = harness.open();
   stream.create(spec("a", { start: 2 }));
   harness.hub.turn();
+
   stream.create(spec("a", { start: 20_000 }));
   harness.hub.turn();
   harness.hub.turn();
+
   assert.equal(sink.events(1).length, 2, "it had its turn");
   assert.ok(sink.events(0).length < 20_000, "the other is still reading");
 });
@@ -277,17 +316,21 @@ test("progress is sent on request once all watchers are synced, and periodically
   const { sink, stream } = harness.open();
   stream.requestProgress();
   assert.deepEqual(sink.progress, [], "no watcher, no answer");
+
   for (let i = 0; i < 3; i++) harness.put("b");
   stream.create(spec("a", { wants: Want.progress }));
   stream.create(spec("b", { start: 2 }));
   stream.requestProgress();
   assert.deepEqual(sink.progress, [], "one is behind");
+
   harness.settle();
   stream.requestProgress();
   assert.deepEqual(sink.progress, [4]);
+
   harness.put("a");
   for (let i = 0; i < 11; i++) harness.hub.tick();
   assert.deepEqual(sink.record(0).progress, [], "it was sent an event");
+
   for (let i = 0; i < 10; i++) harness.hub.tick();
   assert.deepEqual(sink.record(0).progress, [5]);
   assert.deepEqual(sink.record(1).progress, [], "it did not ask");
@@ -299,7 +342,9 @@ test("a progress notification reports only revisions whose events were already s
   stream.create(spec("a"));
   harness.put("a");
   stream.requestProgress();
-  assert.deepEqual([sink.progress, sink.events(0).length], [[2], 1]);
+
+  assert.deepEqual(sink.progress, [2]);
+  assert.equal(sink.events(0).length, 1);
 });
 
 test("periodic progress is not sent to a watcher that lags or starts in the future", () => {
@@ -308,9 +353,11 @@ test("periodic progress is not sent to a watcher that lags or starts in the futu
   harness.put("a");
   for (const start of [2, 9]) stream.create(spec("a", { start, wants: Want.progress }));
   const progress = () => [0, 1].map((id) => sink.record(id).progress);
+
   harness.hub.tick();
   assert.deepEqual(sink.events(0), []);
   assert.deepEqual(progress(), [[], []]);
+
   harness.settle();
   for (let i = 0; i < 2; i++) harness.hub.tick();
   assert.deepEqual(progress(), [[2], []]);
@@ -322,6 +369,7 @@ test("all watchers resume from their revision after the state is replaced", () =
   stream.create(spec("a"));
   harness.put("a", "1");
   harness.hub.turn();
+
   harness.put("a", "2");
   // The second change was heard but not sent when the state was replaced.
   harness.hub.rebind(harness.store);
@@ -329,6 +377,7 @@ test("all watchers resume from their revision after the state is replaced", () =
   harness.settle();
   harness.put("a", "4");
   harness.hub.turn();
+
   assert.equal(texts(sink.events(0)), "2+a 3+a 4+a 5+a");
 });
 
@@ -337,9 +386,11 @@ test("a large revision is fragmented only for watchers that allow it", () => {
   const { sink, stream } = harness.open();
   stream.create(spec("a..z", { wants: Want.fragment }));
   stream.create(spec("a..z"));
+
   const value = "x".repeat(900_000);
   harness.txn(["a", "b", "c", "d", "e"].map((put) => ({ put, value })));
   harness.hub.turn();
+
   assert.deepEqual(sink.record(0).fragments, [true, true, false]);
   assert.deepEqual(sink.record(1).fragments, [false]);
   assert.equal(texts(sink.events(0)), texts(sink.events(1)));
@@ -353,9 +404,11 @@ test("a large deletion is sent as one message or as fragments, according to each
   for (const wants of [0, Want.prevKv | Want.fragment, Want.noDelete]) {
     stream.create(spec("a..z", { wants }));
   }
+
   harness.deleteFrom("k");
   harness.put("b");
   assert.ok(harness.settle() > 5);
+
   assert.deepEqual(
     sink.record(0).messages.map(({ events }) => events.map(({ key }) => key)),
     [keys, ["b"]],
@@ -373,6 +426,7 @@ test("the fragment size follows the request size limit", () => {
   const harness = new WatchHarness({ fragmentBytesMax: 400 });
   const { sink, stream } = harness.open();
   stream.create(spec("a..z", { wants: Want.fragment }));
+
   harness.txn(["a", "b", "c"].map((put) => ({ put, value: "x".repeat(100) })));
   harness.hub.turn();
   assert.deepEqual(sink.record(0).fragments, [true, false]);
@@ -384,10 +438,12 @@ test("watchers per stream, watchers per member and their key bytes are limited",
   const open = () => hub.open(new WatchHarness().open().sink);
   const one = open();
   const two = open();
+
   assert.deepEqual(
     [one, one, one, two, two].map((s) => s.create(spec("a"))),
     [0, 1, "tooMany", 0, "tooMany"],
   );
+
   one.close();
   two.close();
   const three = open();
@@ -411,17 +467,24 @@ test("closing a stream removes its watchers, and a hub without watchers does not
       stop();
     };
   };
+
   const { stream, sink } = harness.open();
   assert.equal(listens, 0);
   for (let i = 0; i < 100; i++) stream.create(spec(`k${i}`, { start: i % 2 }));
   assert.equal(listens, 1);
+
   stream.close();
   stream.close();
-  assert.deepEqual([listens, harness.hub.watcherCount, harness.hub.behindCount], [0, 0, 0]);
+  assert.deepEqual(
+    { listens, watchers: harness.hub.watcherCount, behind: harness.hub.behindCount },
+    { listens: 0, watchers: 0, behind: 0 },
+  );
+
   const other = harness.open();
   other.stream.create(spec("a"));
   harness.hub.stop();
-  assert.deepEqual([other.sink.stopped, harness.hub.watcherCount], [true, 0]);
+  assert.equal(other.sink.stopped, true);
+  assert.equal(harness.hub.watcherCount, 0);
   assert.equal(sink.stopped, false, "a closed stream hears nothing");
 });
 
@@ -435,11 +498,13 @@ test("large previous values are read over several turns, and their revision arri
   harness.put("a");
   harness.deleteFrom("b");
   harness.put("a");
+
   const reads = t.mock.method(harness.store.read, "rowAt").mock;
   for (let hasMore = true; hasMore; reads.resetCalls()) {
     hasMore = harness.hub.turn();
     assert.ok(reads.callCount() <= 8, `${reads.callCount()} in one turn`);
   }
+
   assert.equal(texts(sink.events(1)), texts(sink.events(0)));
   const reported = sink.record(1).messages.map(({ events }) => events.map(({ prev }) => prev?.[0]));
   assert.deepEqual(reported, [[undefined], keys, ["v"]]);
@@ -449,7 +514,10 @@ test("a cancelled watcher receives no periodic progress", () => {
   const harness = new WatchHarness({ progressTicks: 1 });
   const { sink, stream } = harness.open();
   for (const key of "ab") stream.create(spec(key, { wants: Want.progress }));
+
   stream.cancel(0);
   harness.hub.tick();
-  assert.deepEqual([sink.record(0).progress, sink.record(1).progress], [[], [1]]);
+
+  assert.deepEqual(sink.record(0).progress, []);
+  assert.deepEqual(sink.record(1).progress, [1]);
 });

@@ -45,8 +45,10 @@ test("every watcher receives the same messages, however little memory there is",
     const sinks = ["a..d", "a..b", "b5..c5"].flatMap((range) =>
       allWants.map((wants) => watch(harness, range, wants).sink),
     );
+
     harness.deleteFrom("a");
     harness.settle();
+
     assert.deepEqual(
       sinks.flatMap(({ denied }) => denied),
       [],
@@ -58,6 +60,7 @@ test("every watcher receives the same messages, however little memory there is",
     );
     return sinks.map((sink) => sink.record(0));
   });
+
   assert.equal(ample?.[1]?.messages.length, 1);
   assert.ok((ample?.[3]?.messages.length ?? 0) > 5);
   for (const records of small) assert.deepEqual(records, ample);
@@ -74,9 +77,11 @@ test("a long revision is read once for all watchers of a stream that stalls afte
       rowCount++;
       return visit(...row);
     });
+
   sink.open = false;
   harness.deleteFrom("a");
   for (harness.settle(); harness.hub.behindCount > 0; harness.settle()) stream.drained();
+
   for (const id of ids) assert.equal(sink.events(Number(id)).length, keys.length);
   assert.ok(rowCount < 5 * keys.length, `${rowCount} rows were read`);
 });
@@ -84,11 +89,16 @@ test("a long revision is read once for all watchers of a stream that stalls afte
 test("later events and progress follow a long message, also after a compaction", () => {
   const harness = harnessWith(1);
   const { sink, stream, revision } = stalledInDeletion(harness);
+
   harness.put("a0");
   stream.requestProgress();
   harness.compact(revision + 1);
   harness.settle();
-  assert.deepEqual([sink.events(0), sink.progress], [[], []]);
+  assert.deepEqual(
+    { events: sink.events(0), progress: sink.progress },
+    { events: [], progress: [] },
+  );
+
   sink.open = true;
   stream.drained();
   harness.settle();
@@ -113,6 +123,7 @@ test("a client that stops within a long message is interrupted only if a compact
   const { sink, revision } = stalledInDeletion(harness);
   passTicks(harness);
   assert.deepEqual(sink.denied, []);
+
   harness.compact(revision);
   const rowCount = (): number => {
     let count = 0;
@@ -120,8 +131,10 @@ test("a client that stops within a long message is interrupted only if a compact
     return count;
   };
   assert.equal(rowCount(), keys.length);
+
   passTicks(harness);
   assert.deepEqual(sink.denied, [{ id: 0, reason: errWatchInterrupted.message }]);
+
   harness.put("z");
   harness.compact(revision + 1);
   assert.equal(rowCount(), 0);
@@ -132,10 +145,13 @@ test("a message that is kept in memory outlives a compaction, however long its c
   const { sink, stream } = stalledInDeletion(harness);
   harness.compact(harness.put("z"));
   passTicks(harness);
+
   sink.open = true;
   stream.drained();
   harness.settle();
-  assert.deepEqual([sink.events(0).length, sink.denied], [keys.length, []]);
+
+  assert.equal(sink.events(0).length, keys.length);
+  assert.deepEqual(sink.denied, []);
 });
 
 test("a stalled client gives its memory to a later revision, and reads the rest from the history", () => {
@@ -143,6 +159,7 @@ test("a stalled client gives its memory to a later revision, and reads the rest 
   const stalled = stalledInDeletion(harness);
   for (const key of keys) harness.put(`x${key}`, "w".repeat(10_000));
   const other = stalledInDeletion(harness, "x..y");
+
   stalled.sink.open = true;
   stalled.stream.drained();
   harness.settle();
@@ -151,13 +168,15 @@ test("a stalled client gives its memory to a later revision, and reads the rest 
     first?.events.map(({ key }) => key),
     keys,
   );
+
   // The later message is kept, so it needs no history.
   harness.compact(harness.put("z"));
   passTicks(harness);
   other.sink.open = true;
   other.stream.drained();
   harness.settle();
-  assert.deepEqual([other.sink.events(0).length, other.sink.denied], [keys.length, []]);
+  assert.equal(other.sink.events(0).length, keys.length);
+  assert.deepEqual(other.sink.denied, []);
 });
 
 test("without previous values, a compaction at the revision itself does not wait for a client", () => {
@@ -166,12 +185,15 @@ test("without previous values, a compaction at the revision itself does not wait
   sink.open = false;
   const revision = harness.deleteFrom("a");
   harness.settle();
+
   harness.compact(revision);
   passTicks(harness);
+
   sink.open = true;
   stream.drained();
   harness.settle();
-  assert.deepEqual([sink.events(0).length, sink.denied], [keys.length, []]);
+  assert.equal(sink.events(0).length, keys.length);
+  assert.deepEqual(sink.denied, []);
 });
 
 test("a watcher that is cancelled before the first part receives nothing, nor does its successor", () => {
@@ -181,13 +203,16 @@ test("a watcher that is cancelled before the first part receives nothing, nor do
   Object.assign(sink, { mustPostpone: () => isShort });
   harness.deleteFrom("a");
   harness.settle();
+
   stream.cancel(0);
   const id = Number(stream.create(spec("z")));
   harness.put("z");
   isShort = false;
   stream.drained();
   harness.settle();
-  assert.deepEqual([sink.events(0).length, sink.events(id).length], [0, 1]);
+
+  assert.equal(sink.events(0).length, 0);
+  assert.equal(sink.events(id).length, 1);
 });
 
 test("a snapshot interrupts a message that is read from the history", () => {
@@ -204,6 +229,7 @@ test("a transaction that writes many large values is sent in parts", () => {
   harness.txn(keys.map((key) => ({ put: key, value: "v".repeat(200_000) })));
   harness.settle();
   assert.ok(sink.laterBytes > 5_000_000);
+
   sink.open = true;
   stream.drained();
   harness.settle();
@@ -214,9 +240,11 @@ test("a client that disconnects within a long message holds neither history nor 
   for (const keptBytesMax of [1, 400_000]) {
     const harness = harnessWith(keptBytesMax, "v".repeat(10_000));
     const { stream, revision } = stalledInDeletion(harness);
+
     stream.close();
     harness.hub.tick();
     harness.compact(harness.put("z"));
+
     harness.store.history(
       { main: 1, sub: 0 },
       (main) => main > revision || assert.fail(`revision ${main} is held`),
@@ -231,9 +259,11 @@ test("a long revision that is being read when a snapshot arrives is read from th
   const { sink } = watch(harness, "a..d");
   for (const each of [harness, snapshot]) each.deleteFrom("a");
   for (let i = 0; i < 3; i++) harness.hub.turn();
+
   harness.store.history = () => assert.fail("the replaced store is closed");
   harness.hub.rebind(snapshot.store);
   harness.settle();
+
   assert.deepEqual(
     sink.events(0).map(({ key }) => key),
     keys,

@@ -179,6 +179,7 @@ class Model {
     const start = act.start === 0 ? 0 : Math.max(1, revision + act.start);
     const id = stream.create(spec(act.target, { start, wants: act.wants }));
     assert.ok(typeof id !== "string", `${id} for a watcher of ${act.target}`);
+
     const first = start === 0 ? revision + 1 : start;
     this.watchers.push({
       sink,
@@ -194,6 +195,7 @@ class Model {
   #compact(back: number, sweep: boolean): void {
     const revision = this.harness.store.revision - back;
     if (revision <= this.floor || revision < 1) return;
+
     this.floor = revision;
     if (sweep) this.harness.compact(revision);
     else this.harness.store.compact(revision);
@@ -202,6 +204,7 @@ class Model {
   #onStream(kind: "cancel" | "progress" | "shut" | "drain" | "close", index: number): void {
     const opened = this.streams[index];
     if (opened === undefined) return;
+
     const { sink, stream } = opened;
     const own = this.watchers.filter((watcher) => watcher.stream === stream && !watcher.over);
     if (kind === "progress") {
@@ -228,6 +231,7 @@ class Model {
       sink.open = true;
       stream.drained();
     }
+
     this.harness.settle();
     assert.equal(this.harness.hub.behindCount, 0, "all caught up");
     for (const watcher of this.watchers) this.#judge(watcher);
@@ -254,16 +258,19 @@ class Model {
     const whole = !watcher.over && record.compacted === undefined;
     const expected = whole ? all : all.slice(0, sent.length);
     assert.deepEqual(sent.map(bare), expected.map(bare), `watcher ${id} of ${watcher.target}`);
+
     // A watcher that is cancelled had a revision still to come that is compacted, and no part of
     // it.
     if (record.compacted !== undefined) {
       const last = sent.at(-1)?.revision ?? watcher.first - 1;
       assert.ok(last < record.compacted, `cancelled at ${record.compacted}, sent to ${last}`);
     }
+
     const next = all[sent.length];
     if (next !== undefined) {
       assert.notEqual(next.revision, sent.at(-1)?.revision, "a revision is whole");
     }
+
     for (const [i, event] of sent.entries()) this.#checkPrevious(event, expected[i], wants);
     this.#checkMessages(record.messages, record.fragments);
   }

@@ -31,12 +31,15 @@ test("the hash does not depend on flushes, caching, restarts or step size", () =
   const inMemory = fill(new StoreHarness());
   const onDisk = fill(new StoreHarness({ recentBytesMax: 0 }));
   onDisk.flush();
+
   const restarted = fill(new StoreHarness());
   restarted.flush();
   restarted.reopen();
+
   const half = new StoreHarness({ recentBytesMax: 0 });
   fill(half);
   half.submit();
+
   const current = inMemory.store.revision;
   for (const revision of [0, 1, 2, 20, current - 1, current]) {
     const want = finish(inMemory.store.hash(revision));
@@ -53,16 +56,19 @@ test("the hash does not depend on the progress of a compaction", () => {
   for (const floor of [10, 23, 30, 44]) {
     const unswept = fill(new StoreHarness());
     unswept.store.compact(floor);
+
     const half = fill(new StoreHarness());
     half.flush();
     half.store.compact(floor);
     half.store.sweep(4);
+
     const swept = fill(new StoreHarness({ recentBytesMax: 0 }));
     swept.flush();
     swept.store.compact(floor);
     swept.sweepAll();
     swept.flush();
     swept.reopen();
+
     for (const revision of [0, floor, floor + 2]) {
       const want = finish(unswept.store.hash(revision));
       assert.equal(want.compactRevision, floor);
@@ -80,9 +86,11 @@ test("of two puts in one revision, the hash covers the last after a compaction, 
     harness.flush();
     harness.store.compact(2);
   }
+
   swept.sweepAll();
   swept.flush();
   swept.reopen();
+
   assert.deepEqual(finish(swept.store.hash(0)), finish(unswept.store.hash(0)));
 });
 
@@ -93,10 +101,12 @@ test("one changed byte, revision or kind changes the hash", () => {
     change(harness);
     return finish(fill(harness).store.hash(0)).hash;
   };
+
   assert.notEqual(
     other((h) => h.put("a")),
     base,
   );
+
   const put = new StoreHarness();
   const deleted = new StoreHarness();
   put.put("a", "1");
@@ -104,6 +114,7 @@ test("one changed byte, revision or kind changes the hash", () => {
   deleted.put("a", "1");
   deleted.delete("a");
   assert.notEqual(finish(put.store.hash(0)).hash, finish(deleted.store.hash(0)).hash);
+
   const x = new StoreHarness();
   const y = new StoreHarness();
   x.put("a", `${"v".repeat(99)}x${"v".repeat(99)}`);
@@ -114,6 +125,7 @@ test("one changed byte, revision or kind changes the hash", () => {
 test("writes and flushes between steps do not affect the hash", () => {
   const want = finish(fill(new StoreHarness()).store.hash(0));
   const busy = fill(new StoreHarness({ recentBytesMax: 0 }));
+
   const run = busy.store.hash(0);
   let result: ContentHash | undefined;
   for (let i = 0; result === undefined; i++) {
@@ -122,6 +134,7 @@ test("writes and flushes between steps do not affect the hash", () => {
     if (i % 4 === 1) busy.submit();
     if (i % 4 === 3) busy.disk.complete();
   }
+
   assert.deepEqual(result, want);
 });
 
@@ -131,17 +144,21 @@ test("a compaction between steps does not affect the hash, and its rows are remo
   const revisions = [0, 20];
   const runs = revisions.map((revision) => harness.store.hash(revision));
   for (const run of runs) run.step(5);
+
   harness.store.compact(25);
   harness.sweepAll();
   harness.flush();
   assert.equal(harness.store.compactionSettled, false);
+
   for (const [i, run] of runs.entries()) {
     assert.deepEqual(finish(run), finish(twin.store.hash(revisions[i] ?? 0)));
     run.end();
   }
+
   harness.sweepAll();
   harness.flush();
   assert.ok(harness.store.compactionSettled);
+
   twin.store.compact(25);
   assert.deepEqual(finish(harness.store.hash(0)), finish(twin.store.hash(0)));
 });
@@ -150,9 +167,11 @@ test("hashing a compacted or future revision is rejected", () => {
   const harness = fill(new StoreHarness());
   harness.store.compact(10);
   const rejected = (revision: number) => () => harness.store.hash(revision);
+
   assert.throws(rejected(harness.store.revision + 1), (error) => error === errFutureRevision);
   assert.throws(rejected(9), (error) => error === errCompacted);
   assert.throws(rejected(1), (error) => error === errCompacted);
+
   const ofNothing = finish(new StoreHarness().store.hash(0)).hash;
   assert.equal(finish(harness.store.hash(-1)).hash, ofNothing, "etcd hashes nothing then");
   assert.equal(finish(harness.store.hash(10)).hashRevision, 10);
@@ -162,14 +181,18 @@ test("hashes equal those of etcd 3.5.30 for the same writes", () => {
   const harness = new StoreHarness();
   const hash = (): number => finish(harness.store.hash(0)).hash;
   assert.equal(hash(), 1084519789);
+
   harness.put("a", "1");
   assert.equal(hash(), 2587454935);
+
   harness.put("a", "2");
   harness.put("b", "1");
   harness.store.compact(3);
   assert.equal(hash(), 1514356665);
+
   harness.delete("a");
   assert.equal(hash(), 1010904130);
+
   harness.store.compact(5);
   assert.equal(hash(), 3584256279);
 });

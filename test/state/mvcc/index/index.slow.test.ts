@@ -34,9 +34,11 @@ test("the index returns keys in byte order, regardless of insertion order", () =
     descending: Array.from({ length: count }, (_, i) => count - 1 - i),
     scattered: Array.from({ length: count }, (_, i) => (i * 577) % count),
   };
+
   for (const [name, order] of Object.entries(orders)) {
     const index = new Index();
     order.forEach((n, i) => void index.put(span(String(n).padStart(6, "0")), i + 2, 0));
+
     const want = [...order].sort((a, b) => a - b).map((n) => String(n).padStart(6, "0"));
     assert.deepEqual(keysIn(index, "", undefined), want, name);
     assert.equal(index.countAlive(all), count, name);
@@ -49,6 +51,7 @@ test("the index matches a sorted list under puts, deletes and removals", () => {
   const random = new Prng(seed);
   const index = new Index({ low: seed, high: 7 });
   const state = new Map<string, boolean>();
+
   // Few keys at first, then many, then few again, so that chunks split and merge.
   for (let step = 0, main = 1; step < 12_000; step++) {
     const phase = Math.floor(step / 4000);
@@ -66,6 +69,7 @@ test("the index matches a sorted list under puts, deletes and removals", () => {
       index.remove(slot);
       state.delete(key);
     }
+
     assert.equal(index.find(span(key)) !== noKey, state.has(key), `seed ${seed}, step ${step}`);
     if (step % 50 === 0) check(index, state, random, `seed ${seed}, step ${step}`);
   }
@@ -85,6 +89,7 @@ test("keys that are prefixes of each other stay in order while chunks split and 
   const property = fc.property(toggledKeys, fc.integer({ min: 2, max: 40 }), (keys, chunkKeys) => {
     const index = new Index(undefined, chunkKeys);
     const expected = new Set<string>();
+
     for (const [step, text] of keys.entries()) {
       const key = spanOf(Buffer.from(text, "latin1"));
       if (expected.delete(text)) {
@@ -96,8 +101,10 @@ test("keys that are prefixes of each other stay in order while chunks split and 
         expected.add(text);
       }
     }
+
     assert.deepEqual(keysIn(index, "", undefined), [...expected].sort());
   });
+
   fc.assert(property, { numRuns: 300 });
 });
 
@@ -110,6 +117,7 @@ function keyOf(n: number): string {
 function check(index: Index, state: Map<string, boolean>, random: Prng, where: string): void {
   const sorted = [...state.keys()].sort();
   assert.equal(index.size, sorted.length, where);
+
   const from = keyOf(random.integer(3000));
   const to = keyOf(random.integer(3000));
   const ranges = [
@@ -119,6 +127,7 @@ function check(index: Index, state: Map<string, boolean>, random: Prng, where: s
     { from, to: from },
     { from, to: `${from}\0` },
   ];
+
   for (const { from: low, to: high } of ranges) {
     const inside = sorted.filter((key) => key >= low && (high === undefined || key < high));
     assert.deepEqual(keysIn(index, low, high), inside, where);
@@ -136,8 +145,10 @@ test("sorting many restored keys reports its progress", () => {
     const slot = restoredSlot(index, span(String((i * 7_919) % count)));
     index.restorePut(slot, { main: i + 2, sub: 0, created: i + 2, version: 1 });
   }
+
   const reports: number[] = [];
   index.seal((done, total) => reports.push(done / total));
+
   assert.deepEqual(
     reports,
     reports.toSorted((a, b) => a - b),
@@ -150,6 +161,7 @@ test("sorting many restored keys reports its progress", () => {
 test("a restored index equals the original", () => {
   const grown = new Index();
   const restored = new Index();
+
   for (let i = 0; i < 1000; i++) {
     const key = String((i * 389) % 1000);
     const slot = grown.put(span(key), i + 2, 0);
@@ -160,8 +172,10 @@ test("a restored index equals the original", () => {
     restored.restoreTombstone(restoredSlot(restored, span(key)), i + 2, 1);
   }
   restored.seal();
+
   assert.deepEqual(keysIn(restored, "", undefined), keysIn(grown, "", undefined));
   assert.equal(restored.countAlive(all), grown.countAlive(all));
+
   restored.put(span("0"), 2000, 0);
   grown.put(span("0"), 2000, 0);
   assert.equal(restored.countAlive(all), grown.countAlive(all));
@@ -181,6 +195,7 @@ test("sortByKey produces the same order as a comparison sort", () => {
     minLength: 1,
     maxLength: 12,
   });
+
   fc.assert(
     fc.property(
       fc.uniqueArray(text, { minLength: 100, maxLength: 500 }),
@@ -211,6 +226,7 @@ test("sortByKey sorts large groups with long prefixes", () => {
 test("sortByKey sorts nearly sorted keys with some runs out of order", () => {
   const moves = fc.array(fc.tuple(fc.nat(2_000), fc.nat(300), fc.nat(2_000)), { maxLength: 12 });
   const ascending = Array.from({ length: 2_000 }, (_, i) => `k${i}`).sort();
+
   const sorts = fc.property(moves, (some) => {
     const keys = [...ascending];
     for (const [from, count, to] of some) keys.splice(to, 0, ...keys.splice(from, count));
@@ -232,6 +248,7 @@ test("a key hash depends on every byte, the length and the seed", () => {
     const padded = bytes(`..${text}..`);
     return keyHash({ low, high }, padded, 2, padded.length - 2);
   };
+
   const texts = Array.from({ length: 12 }, (_, i) => "0".repeat(i));
   for (let i = 0; i < 12; i++) texts.push(`${"0".repeat(i)}1${"0".repeat(11 - i)}`);
   const hashes = texts.flatMap((text) => [of(text), of(text, 3), of(text, 1, 3)]);
@@ -247,6 +264,7 @@ test("slots deleted together are returned in key order, wherever the first one i
     );
     const some = all.filter((_, i) => i % 3 === 0);
     const slots = Uint32Array.of(...some.slice(first), ...some.slice(0, first));
+
     assert.deepEqual(listed(index.deleteMany(slots, { main: 3, sub: 0 })), some);
     assert.equal(index.countAlive({ from: bytes("0"), to: undefined }), all.length - some.length);
   }
@@ -255,9 +273,11 @@ test("slots deleted together are returned in key order, wherever the first one i
 test("a few slots deleted from a large index are returned in key order", () => {
   const index = new Index();
   for (let i = 0; i < 10_000; i++) index.put(span(`${10_000 + i}`), 2, i);
+
   const ended = index.deleteMany(Uint32Array.of(9_000, 7, 4_000), { main: 3, sub: 0 });
   assert.deepEqual(listed(ended), [7, 4_000, 9_000]);
-  assert.deepEqual([index.countAlive(all), index.isAlive(7)], [9_997, false]);
+  assert.equal(index.countAlive(all), 9_997);
+  assert.equal(index.isAlive(7), false);
 });
 
 test("deleting entire chunks is equivalent to deleting single keys, with any operations between steps", () => {
@@ -271,12 +291,14 @@ test("deleting entire chunks is equivalent to deleting single keys, with any ope
       assert.deepEqual(ask(long), ask(single), `seed ${seed}`);
     const lists: [SlotList, number[]][] = [];
     const mainEnd = 40;
+
     for (let main = 2; main < mainEnd; main += 2) {
       const puts = main % 8 === 2 ? keyCount / 2 : random.integer(4);
       for (let sub = 0; sub < puts; sub++) {
         const key = span(someKey());
         same((index) => index.put(key, main, sub));
       }
+
       const [from = "", to] = [someKey(), someKey()].sort();
       const isOfLease = random.integer(4) === 0;
       const doomed = keysIn(single, from, to)
@@ -284,18 +306,21 @@ test("deleting entire chunks is equivalent to deleting single keys, with any ope
         .filter((slot) => single.isAlive(slot) && (!isOfLease || slot % 3 === 0));
       same((index) => index.countAlive(range(from, to)));
       if (doomed.length === 0) continue;
+
       const first = { main: main + 1, sub: 0 };
       for (const [sub, slot] of doomed.entries()) single.tombstone(slot, first.main, sub);
       const ended = isOfLease
         ? long.deleteMany(Uint32Array.from(doomed), first)
         : long.endAll(range(from, to), first, doomed.length);
       lists.push([ended, doomed]);
+
       const position = random.integer(doomed.length);
       assert.equal(ended.at(position), doomed[position], `seed ${seed}`);
       const slot = 1 + random.integer(single.size);
       same((index) => [index.isAlive(slot), index.main(slot), index.at(slot, main)]);
       if (random.integer(3) === 0) long.settleNext(1 + random.integer(10));
     }
+
     while (!long.isSettled) long.settleNext(100);
     for (const [ended, doomed] of lists) assert.deepEqual(listed(ended), doomed, `seed ${seed}`);
     for (let slot = 1; slot <= single.size; slot++) {

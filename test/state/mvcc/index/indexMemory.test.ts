@@ -16,12 +16,19 @@ test("free records count until their page is released, and new keys use them", (
     for (const slot of slots) index.remove(slot);
     while (index.shrink());
   };
+
   const slots = Array.from({ length: count }, (_, i) => add(i));
   assert.equal(index.bytes, 128 * count);
+
   remove(slots.filter((_, i) => i % 2 === 1));
   assert.ok(index.reusableBytes > 0 && index.bytes >= 128 * (count / 2) + index.reusableBytes);
+
   for (let i = 1; i < count; i += 2) slots[i] = add(i);
-  assert.deepEqual([index.bytes, index.reusableBytes], [128 * count, 0]);
+  assert.deepEqual(
+    { bytes: index.bytes, reusableBytes: index.reusableBytes },
+    { bytes: 128 * count, reusableBytes: 0 },
+  );
+
   remove(slots);
   assert.equal(index.bytes, 0);
   assert.equal(new Set(Array.from({ length: count }, (_, i) => add(i))).size, count);

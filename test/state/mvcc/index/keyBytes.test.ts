@@ -15,6 +15,7 @@ test("batches of ever longer keys, of which a few remain, need little more than 
     key.address = store.add(store.span(address, key.text.length), owner);
     return key.text.length;
   };
+
   let owner = 0;
   for (const length of [0, 1, 7, 100, 104, 108, 1_000, 1_008, 20_000, 70_000]) {
     const first = owner + 1;
@@ -22,6 +23,7 @@ test("batches of ever longer keys, of which a few remain, need little more than 
       const text = `${++owner}`.padEnd(length, "x").slice(0, length);
       kept.set(owner, { address: store.add(spanOf(bytes(text)), owner), text });
     }
+
     for (let each = first; each <= owner; each++) {
       const { address, text } = kept.get(each) ?? assert.fail();
       if (each % 50 === 0) continue;
@@ -30,6 +32,7 @@ test("batches of ever longer keys, of which a few remain, need little more than 
     }
     while (store.emptyNext(move));
   }
+
   let usedBytes = 0;
   for (const { address, text } of kept.values()) {
     const span = store.span(address, text.length);
@@ -44,9 +47,11 @@ test("the first keys of chunks are found after they have moved", () => {
   const keyOf = (at: number, round: number) =>
     spanOf(bytes(`${1_000 + at}`.padEnd(4 + round, "x")));
   for (let at = 0; at < 500; at++) keys.insert(at, keyOf(at, 0));
+
   for (let round = 1; round <= 100; round++) {
     for (let at = 0; at < 500; at += 2) keys.replace(at, keyOf(at, round));
   }
+
   for (let at = 0; at < 500; at++) {
     assert.equal(keys.compare(at, keyOf(at, at % 2 ? 0 : 100), 0), 0);
   }

@@ -53,10 +53,12 @@ class KeyIndex {
 }
 
 type Step = (index: KeyIndex) => void;
+
 const put =
   (main: number, sub = 0): Step =>
   (index) =>
     index.put(main, sub);
+
 const tombstone =
   (main: number, sub = 0): Step =>
   (index) =>
@@ -70,7 +72,10 @@ function keyIndexOf(...steps: readonly Step[]): KeyIndex {
 
 const seen = (index: KeyIndex, revision: number) => {
   const found = index.at(revision);
-  return found && [found.created, found.modified, found.sub, found.version];
+  if (found === undefined) return undefined;
+
+  const { created, modified, sub, version } = found;
+  return { created, modified, sub, version };
 };
 
 test("a lookup at a revision finds the version visible at that revision", () => {
@@ -78,14 +83,23 @@ test("a lookup at a revision finds the version visible at that revision", () => 
   const index = keyIndexOf(put(2), put(4), tombstone(6), put(8));
   const rows = [
     { at: 1, want: undefined, reason: "before the first put" },
-    { at: 2, want: [2, 2, 0, 1], reason: "a put is visible at its own revision" },
-    { at: 3, want: [2, 2, 0, 1], reason: "and until the next" },
-    { at: 5, want: [2, 4, 0, 2], reason: "newest at or below" },
+    {
+      at: 2,
+      want: { created: 2, modified: 2, sub: 0, version: 1 },
+      reason: "a put is visible at its own revision",
+    },
+    { at: 3, want: { created: 2, modified: 2, sub: 0, version: 1 }, reason: "and until the next" },
+    { at: 5, want: { created: 2, modified: 4, sub: 0, version: 2 }, reason: "newest at or below" },
     { at: 6, want: undefined, reason: "a tombstone hides the key at its own revision" },
     { at: 7, want: undefined, reason: "and until the next put" },
-    { at: 8, want: [8, 8, 0, 1], reason: "a new generation restarts the version" },
-    { at: 9, want: [8, 8, 0, 1], reason: "nothing newer" },
+    {
+      at: 8,
+      want: { created: 8, modified: 8, sub: 0, version: 1 },
+      reason: "a new generation restarts the version",
+    },
+    { at: 9, want: { created: 8, modified: 8, sub: 0, version: 1 }, reason: "nothing newer" },
   ];
+
   for (const { at, want, reason } of rows) {
     assert.deepEqual(seen(index, at), want, `at ${at}: ${reason}`);
   }
@@ -94,12 +108,22 @@ test("a lookup at a revision finds the version visible at that revision", () => 
 test("a revision with several changes to a key shows the last one", () => {
   const rows = [
     { steps: [put(5, 0), tombstone(5, 3)], at5: undefined, reason: "put, then deleted" },
-    { steps: [put(2), tombstone(5, 0), put(5, 1)], at5: [5, 5, 1, 1], reason: "deleted, then put" },
-    { steps: [put(2), put(5, 0), put(5, 7)], at5: [2, 5, 7, 3], reason: "put twice" },
+    {
+      steps: [put(2), tombstone(5, 0), put(5, 1)],
+      at5: { created: 5, modified: 5, sub: 1, version: 1 },
+      reason: "deleted, then put",
+    },
+    {
+      steps: [put(2), put(5, 0), put(5, 7)],
+      at5: { created: 2, modified: 5, sub: 7, version: 3 },
+      reason: "put twice",
+    },
   ];
+
   for (const { steps, at5, reason } of rows) {
     const index = keyIndexOf(...steps);
     assert.deepEqual(seen(index, 5), at5, reason);
+
     index.put(9, 0);
     assert.deepEqual(seen(index, 5), at5, `${reason}, seen from later`);
   }
@@ -118,6 +142,7 @@ test("a compaction keeps what is visible from its revision on", () => {
     { at: 10, drops: "2.0 4.0 6.0 8.0", reason: "the newest put always stays" },
     { at: 99, drops: "2.0 4.0 6.0 8.0", reason: "however high the floor" },
   ];
+
   for (const { at, drops, reason } of rows) {
     const index = keyIndexOf(...generations);
     assert.deepEqual(index.compact(at), { drops, gone: false }, `${at}: ${reason}`);
@@ -135,7 +160,7 @@ test("a generation compacted down to its tombstone still hides the key", () => {
   const index = keyIndexOf(put(2), tombstone(6), put(8));
   index.compact(6);
   assert.equal(seen(index, 6), undefined);
-  assert.deepEqual(seen(index, 8), [8, 8, 0, 1]);
+  assert.deepEqual(seen(index, 8), { created: 8, modified: 8, sub: 0, version: 1 });
 });
 
 test("the index rebuilt from rows at boot equals the original", () => {
@@ -144,9 +169,10 @@ test("the index rebuilt from rows at boot equals the original", () => {
   index.restorePut(5, 1, { created: 2, version: 3 });
   index.restoreTombstone(7, 0);
   index.restorePut(9, 0, { created: 9, version: 1 });
-  assert.deepEqual(seen(index, 6), [2, 5, 1, 3]);
+  assert.deepEqual(seen(index, 6), { created: 2, modified: 5, sub: 1, version: 3 });
   assert.equal(seen(index, 8), undefined);
-  assert.deepEqual(seen(index, 9), [9, 9, 0, 1]);
+  assert.deepEqual(seen(index, 9), { created: 9, modified: 9, sub: 0, version: 1 });
+
   const orphan = new KeyIndex();
   orphan.restoreTombstone(7, 0);
   assert.equal(orphan.alive, false);
@@ -158,9 +184,10 @@ test("a random history compacted at any revision matches a list of all states", 
   fc.assert(
     fc.property(steps, fc.array(fc.nat(45), { maxLength: 4 }), (changes, floors) => {
       const index = new KeyIndex();
-      const states: (number[] | undefined)[] = [undefined];
+      const states: ReturnType<typeof seen>[] = [undefined];
       let main = 0;
       let sub = 0;
+
       for (const [deletes, sameRevision] of changes) {
         if (main === 0 || !sameRevision) {
           main = main + 1;
@@ -172,6 +199,7 @@ test("a random history compacted at any revision matches a list of all states", 
         else if (!deletes) index.put(main, sub);
         states[main] = seen(index, main);
       }
+
       for (const floor of floors.sort((a, b) => a - b)) {
         const gone = index.compact(floor).gone;
         if (gone) return assert.ok(states.slice(floor).every((state) => state === undefined));
@@ -188,6 +216,7 @@ test("deleting a key needs no memory if its history is long, and little otherwis
     for (let count = 1; count < 300; count++) {
       const index = new KeyIndex();
       for (let main = 1; main <= count; main++) index.put(main, main === count ? lastSub : 0);
+
       const before = index.bytes;
       index.tombstone(count + 1, 5);
       const addedMax = count === 1 ? 32 : count <= 8 ? 192 : 0;
@@ -202,31 +231,55 @@ test("a long history keeps its versions through sub revisions, deletion and comp
   for (let i = 0; i < 20_000; i++) index.put(first + i, i === 15_000 ? 3 : 0);
   index.tombstone(first + 20_000, 0);
   for (let i = 20_001; i < 21_000; i++) index.put(first + i, 0);
+
   index.compact(first + 9_000);
-  assert.deepEqual(seen(index, first + 9_000), [first, first + 9_000, 0, 9_001]);
-  assert.deepEqual(seen(index, first + 15_000), [first, first + 15_000, 3, 15_001]);
+  assert.deepEqual(seen(index, first + 9_000), {
+    created: first,
+    modified: first + 9_000,
+    sub: 0,
+    version: 9_001,
+  });
+  assert.deepEqual(seen(index, first + 15_000), {
+    created: first,
+    modified: first + 15_000,
+    sub: 3,
+    version: 15_001,
+  });
+
   index.compact(first + 20_001);
-  assert.deepEqual(seen(index, first + 20_500), [first + 20_001, first + 20_500, 0, 500]);
+  assert.deepEqual(seen(index, first + 20_500), {
+    created: first + 20_001,
+    modified: first + 20_500,
+    sub: 0,
+    version: 500,
+  });
 });
 
 test("the space for a deletion adds at most 16 bytes to a history", () => {
-  for (const [sub, lastSub] of [
-    [0, 0],
-    [0, 1],
-    [1, 1],
+  for (const { sub, lastSub } of [
+    { sub: 0, lastSub: 0 },
+    { sub: 0, lastSub: 1 },
+    { sub: 1, lastSub: 1 },
   ] as const) {
     for (let count = 2; count < 140; count++) {
       const index = keyIndexOf(put(1, sub));
       const keyBytes = index.bytes;
+
       for (let main = 2; main <= count; main++) index.put(main, main === count ? lastSub : sub);
       const neededBytes = 16 + 8 * (1 + sub) * (count - 1);
       assert.ok(
         index.bytes - keyBytes <= 2 ** Math.ceil(Math.log2(neededBytes)) + 16,
         `${count} puts`,
       );
+
       index.tombstone(count + 1, 0);
       index.put(count + 2, 0);
-      assert.deepEqual(seen(index, count), [1, count, lastSub, count]);
+      assert.deepEqual(seen(index, count), {
+        created: 1,
+        modified: count,
+        sub: lastSub,
+        version: count,
+      });
     }
   }
 });

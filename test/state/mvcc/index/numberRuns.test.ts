@@ -35,6 +35,7 @@ test("each run keeps its numbers while other runs are allocated and freed", () =
   const random = new Prng(1);
   const marked = new MarkedRuns();
   const owners: number[] = [];
+
   for (let step = 0; step < 20_000; step++) {
     const isGrowing = step % 4_000 < 2_000;
     if (random.oneIn(4) !== isGrowing) {
@@ -51,11 +52,13 @@ test("pages are released even if a run of each remains", () => {
   marked.free(marked.take(8));
   const onePage = runs.allocatedBytes;
   const owners = [marked.take(2 ** 18), ...Array.from({ length: 50_000 }, () => marked.take(8))];
+
   for (const owner of owners) {
     if (owner % 100 > 0) marked.free(owner);
   }
   assert.equal(runs.usedBytes, 500 * 64);
   assert.ok(runs.allocatedBytes <= runs.usedBytes + 1.5 * onePage);
+
   for (const owner of owners) {
     if (owner % 100 === 0) marked.free(owner);
   }

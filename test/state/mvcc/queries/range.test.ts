@@ -70,9 +70,11 @@ test("a range reads the requested revision, or the current one by default", () =
     { request: { from: "a", to: "z", revision: -3 }, want: "a b d e", reason: "negative: current" },
     { request: { from: "c", revision: 6 }, want: "c", reason: "one key of the past" },
   ]);
+
   const rejected = (revision: number) => () =>
     harness.store.read.range(query({ from: "a", revision }));
   assert.throws(rejected(9), (error) => error === errFutureRevision);
+
   assert.equal(harness.store.compact(5), undefined);
   assert.throws(rejected(4), (error) => error === errCompacted);
   checkAll(harness, [
@@ -82,6 +84,7 @@ test("a range reads the requested revision, or the current one by default", () =
       reason: "the floor is readable",
     },
   ]);
+
   harness.sweepAll();
   checkAll(harness, [
     { request: { from: "a", to: "z", revision: 5 }, want: "a b c", reason: "when swept, too" },
@@ -233,9 +236,11 @@ test("a range filters keys by create and mod revision", () => {
 test("keys_only omits values but can still sort by them", () => {
   const { store } = filled();
   const fields = { from: "\0", to: "\0", keysOnly: true, sortTarget: SortTarget.value };
+
   const { rows } = store.read.range(query(fields));
   assert.equal(keysOf(rows), "d a b e");
   assert.ok(rows.every((row) => rowValue(row).length === 0));
+
   const [row] = store.read.range(query({ from: "a", keysOnly: true })).rows;
   assert.equal(row && rowValue(row).length, 0);
 });
@@ -249,6 +254,7 @@ test("a range is rejected at the row whose returned bytes exceed the response li
   const bytesMax = 2.5 * valueBytes;
   const read = (fields: Fields) =>
     keysOf(harness.store.read.range(query(fields), new ResponseBytes(bytesMax)).rows);
+
   const byValue = { ...all, sortTarget: SortTarget.value };
   const rejected: readonly Fields[] = [
     all,
@@ -264,6 +270,7 @@ test("a range is rejected at the row whose returned bytes exceed the response li
     message: /^grpc: trying to send message larger than max \(3\d\d\d vs\. 2500\)$/,
   };
   for (const fields of rejected) assert.throws(() => read(fields), error, JSON.stringify(fields));
+
   const reported: readonly (readonly [Fields, string])[] = [
     [{ ...all, limit: 2 }, "a b"],
     [{ ...all, keysOnly: true }, "a b c d"],
@@ -275,6 +282,7 @@ test("a range is rejected at the row whose returned bytes exceed the response li
     [{ ...byValue, keysOnly: true }, "a b c d"],
   ];
   for (const [fields, want] of reported) assert.equal(read(fields), want, JSON.stringify(fields));
+
   const answer = new ResponseBytes(bytesMax);
   const point = () => harness.store.read.range(query({ from: "a" }), answer);
   assert.deepEqual([point().count, point().count], [1, 1]);

@@ -30,6 +30,7 @@ function count(changes: readonly Change[], compacted: number, prefix: string) {
     const next = changes.slice(at + 1).find((later) => later.key === key);
     const isGone = (value === undefined ? revision : (next?.revision ?? Infinity)) <= compacted;
     if (isGone || !key.startsWith(prefix)) continue;
+
     const isLive = value !== undefined && next === undefined;
     counts.keys += Number(isLive);
     counts[isLive ? "liveBytes" : "historyBytes"] += key.length + (value?.length ?? 0);
@@ -63,9 +64,11 @@ test("a scan counts the state at its start, despite writes and compactions betwe
       if (kind === "sweep") store.sweep(1 + 5 * value.length);
       if (kind === "flush") harness.flush();
     };
+
     before.forEach(run);
     const seen = [...changes];
     const { revision, compactedRevision } = store;
+
     const task = store.read.usage(request, smallSteps).run(allKeys);
     let step = task.next();
     for (; !step.done; step = task.next()) during.splice(0, 3).forEach(run);
@@ -80,6 +83,7 @@ test("a scan counts the state at its start, despite writes and compactions betwe
         (a, b) =>
           b.liveBytes + b.historyBytes - a.liveBytes - a.historyBytes || (a.name < b.name ? -1 : 1),
       );
+
     const report = step.value;
     assert.equal(report.revision, revision);
     assert.deepEqual(report.total, count(seen, compactedRevision, ""));
@@ -89,6 +93,7 @@ test("a scan counts the state at its start, despite writes and compactions betwe
     );
     assert.equal(report.omittedPrefixes, Math.max(0, prefixes.length - request.limit));
   });
+
   const seed = Number(process.env.QUORLET_SEED ?? Date.now() % 1e9);
   fc.assert(property, { seed, numRuns: scaled(300) });
 });
@@ -96,10 +101,12 @@ test("a scan counts the state at its start, despite writes and compactions betwe
 test("the history of one key is counted in several steps", () => {
   const harness = new StoreHarness();
   for (let i = 0; i < 100; i++) harness.put("hot", "12");
+
   const task = harness.store.read.usage(request, smallSteps).run(allKeys);
   let step = task.next();
   let steps = 0;
   for (; !step.done; step = task.next()) steps++;
+
   assert.ok(steps >= 100 / smallSteps.keys, `${steps} steps`);
   assert.deepEqual(step.value.mostRewrittenKeys, [
     {
@@ -119,9 +126,11 @@ test("a cancelled scan lets the compaction continue", () => {
   for (let i = 0; i < 10; i++) harness.put("a");
   const task: Generator = harness.store.read.usage(request, smallSteps).run(allKeys);
   task.next();
+
   harness.store.compact(harness.store.revision);
   harness.sweepAll();
   assert.equal(harness.store.counters.compactedRows, 0);
+
   task.return(undefined);
   harness.sweepAll();
   assert.equal(harness.store.counters.compactedRows, 9);
@@ -130,15 +139,20 @@ test("a cancelled scan lets the compaction continue", () => {
 test("a long key is counted in full and reported by its beginning", () => {
   const harness = new StoreHarness();
   harness.put(`a/${"x".repeat(100_000)}/b`, "");
+
   const task = harness.store.read.usage(request, smallSteps).run(allKeys);
   let step = task.next();
   while (!step.done) step = task.next();
+
   const { prefixes, largestKeys } = step.value;
   assert.deepEqual(
-    [...prefixes, ...largestKeys].map(({ name, liveBytes }) => [name.length, liveBytes]),
+    [...prefixes, ...largestKeys].map(({ name, liveBytes }) => ({
+      nameLength: name.length,
+      liveBytes,
+    })),
     [
-      [2, 100_004],
-      [usageNameBytesMax, 100_004],
+      { nameLength: 2, liveBytes: 100_004 },
+      { nameLength: usageNameBytesMax, liveBytes: 100_004 },
     ],
   );
   assert.ok(largestKeys[0]?.isTruncated);

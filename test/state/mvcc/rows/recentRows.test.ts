@@ -55,17 +55,19 @@ class Rows {
 
 test("recent rows are found by revision and visited in order from any position", () => {
   const rows = new Rows(1e6);
-  for (const [main, subs] of [
-    [2, 1],
-    [3, 3],
-    [4, 1],
-    [5, 2],
+  for (const { main, subs } of [
+    { main: 2, subs: 1 },
+    { main: 3, subs: 3 },
+    { main: 4, subs: 1 },
+    { main: 5, subs: 2 },
   ] as const) {
     for (let sub = 0; sub < subs; sub++) rows.add(main, sub);
   }
+
   assert.equal(rows.all(), "2.0 3.0 3.1 3.2 4.0 5.0 5.1");
   assert.equal(rows.all({ main: 3, sub: 1 }), "3.1 3.2 4.0 5.0 5.1");
   assert.equal(rows.all({ main: 3, sub: 9 }), "4.0 5.0 5.1");
+
   assert.equal(rows.value(3, 2), "3.2");
   assert.equal(rows.value(3, 3), undefined, "not a row of the next revision");
   assert.equal(rows.value(6), undefined);
@@ -78,6 +80,7 @@ test("the ring buffers grow without losing a row", () => {
     rows.add(main);
     if (main % 3 === 0) rows.add(main, 1);
   }
+
   for (let main = 2; main < 6000; main++) assert.equal(rows.value(main), `${main}.0`);
   assert.equal(rows.value(5997, 1), "5997.1");
 });
@@ -88,9 +91,11 @@ test("written rows are evicted oldest first down to the budget, and unwritten ro
   for (let main = 2; main < 3000; main++) rows.add(main);
   assert.ok(rows.recent.bytes > budgetBytes);
   assert.equal(rows.recent.first, 2);
+
   rows.take();
   rows.add(3000);
   rows.recent.flushed();
+
   assert.ok(rows.recent.bytes - rows.recent.pendingBytes <= budgetBytes);
   assert.ok(rows.recent.bytes - rows.recent.pendingBytes > budgetBytes / 2, "not more than needed");
   assert.equal(rows.value(3000), "3000.0", "the waiting row is there");
@@ -116,12 +121,14 @@ test("a compacted row is dropped while pending, but must be deleted from the eng
   rows.add(3);
   rows.add(3, 1);
   const before = rows.recent.pendingBytes;
+
   assert.equal(rows.recent.drop(2, 0), false, "part of the batch under way");
   assert.equal(rows.recent.drop(3, 0), true);
   assert.equal(rows.recent.drop(3, 0), true, "again");
   assert.equal(rows.recent.waitingRows, 1);
   assert.ok(rows.recent.pendingBytes < before);
   assert.equal(rows.all(), "2.0 3.1");
+
   rows.recent.flushed();
   rows.flush();
   assert.equal(rows.recent.pendingBytes, 0);
@@ -132,8 +139,10 @@ test("recent rows allow one batch at a time and no revision gaps", () => {
   const rows = new Rows(1e6);
   rows.add(2);
   rows.take();
+
   assert.throws(() => rows.take(), AssertionFailure);
   assert.throws(() => rows.add(4), AssertionFailure, "a revision is missing");
+
   const others = new Rows(1e6);
   others.add(2);
   assert.throws(() => others.add(2, 2), AssertionFailure, "a sub is missing");

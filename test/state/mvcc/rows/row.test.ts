@@ -65,6 +65,7 @@ test("a row is the protobuf encoding of its key-value, and its fields can be rea
     );
     const row = rowAt(place);
     const stored = storedAt(place);
+
     const pair = decodeKeyValue(row);
     assert.ok(!(pair instanceof Malformed), reason);
     assert.deepEqual(
@@ -72,16 +73,19 @@ test("a row is the protobuf encoding of its key-value, and its fields can be rea
       { key, createRevision: main - 1, modRevision: main, version, value, lease },
       reason,
     );
+
     assert.equal(rowKeyText(row), key, reason);
     assert.equal(rowCreateRevision(row), main - 1, reason);
     assert.equal(rowModRevision(row), main, reason);
     assert.equal(rowVersion(row), version, reason);
     assert.equal(toLatin1(rowValue(row)), value, reason);
     assert.equal(rowLease(row), lease, reason);
+
     const short = withoutValue(row);
     assert.equal(rowValue(short).length, 0, reason);
     assert.equal(rowLease(short), lease, `${reason}: keys_only keeps the lease`);
     assert.equal(rowVersion(short), version, reason);
+
     assert.equal(isTombstone(stored), false, reason);
     assert.deepEqual(Buffer.from(rowOfStored(stored)), Buffer.from(row), reason);
   }
@@ -90,6 +94,7 @@ test("a row is the protobuf encoding of its key-value, and its fields can be rea
 test("a tombstone row contains only the key and mod revision of its event", () => {
   const place = new RowWriter().tombstone(spanOf(bytes("key")), 70_000);
   assert.equal(isTombstone(storedAt(place)), true);
+
   const row = rowAt(place);
   const pair = decodeKeyValue(row);
   assert.ok(!(pair instanceof Malformed));
@@ -105,6 +110,7 @@ test("writing a row never modifies earlier rows", () => {
     const head = { created: i, main: i, version: 1 };
     return rowAt(writer.put(head, toKeyValueSpans(bytes(`k${i}`), bytes("x".repeat(i))), noLease));
   });
+
   rows.forEach((row, i) => {
     assert.equal(rowKeyText(row), `k${i}`);
     assert.equal(rowValue(row).length, i);
@@ -117,6 +123,7 @@ test("a row does not retain the buffer that contained its value", () => {
   const row = rowAt(
     new RowWriter(1024).put(head, toKeyValueSpans(bytes("k"), entry.subarray(5, 15)), noLease),
   );
+
   assert.notEqual(row.buffer, entry.buffer);
   assert.ok(row.buffer.byteLength <= 1024);
 });

@@ -38,6 +38,7 @@ test(`lazy copies survive partial batches, compactions and crashes (seed ${seed}
     log.push(entry);
     for (const harness of [lazy, eager]) entry(harness);
   };
+
   for (let step = 0; step < 1_000; step++) {
     const choice = random.integer(20);
     const key = keys[random.integer(keys.length)] ?? "";
@@ -65,6 +66,7 @@ test(`lazy copies survive partial batches, compactions and crashes (seed ${seed}
     }
     if (step % 5 === 0) assert.deepEqual(contentsOf(lazy), contentsOf(eager), `step ${step}`);
   }
+
   assert.ok(crashesWithinCopies > 0);
 });
 
@@ -76,10 +78,12 @@ test("a lazy copy keeps its value after a compaction has removed the original ro
   for (let i = 0; i < 2; i++) harness.flush();
   harness.store.compact(3);
   harness.sweepAll();
+
   // This batch writes the second copy and deletes the original, while a third copy is made.
   harness.submit();
   copy(harness, ["a"]);
   harness.disk.complete();
+
   assert.equal(harness.store.sweptRevision, 3);
   const [row] = harness.store.read.range(query({ from: "a" })).rows;
   assert.ok(Buffer.from(row ?? []).includes(value));

@@ -32,8 +32,10 @@ test("evicted rows that nobody has read are freed, except in the slab that takes
     slabs.add(writer.slab);
   }
   const kept = (): Slab[] => [...slabs].filter((slab) => slab.bytes.length > 0);
+
   recent.take(Number.POSITIVE_INFINITY, () => {});
   assert.equal(kept().length, slabs.size, "the batch still needs them");
+
   recent.flushed();
   assert.deepEqual(kept(), [writer.slab]);
 });
@@ -66,6 +68,7 @@ test(`rows stay intact for their batch, and for readers after their eviction, se
       assert.deepEqual(Buffer.from(rowValue(row)), valueAt(main), `row ${main}`);
     }
   };
+
   for (let main = 2; main < scaled(5_000); main++) {
     put(recent, writer, main);
     const earlier = main - random.integer(Math.min(10, main - 1));
@@ -93,6 +96,7 @@ test(`rows stay intact for their batch, and for readers after their eviction, se
       recent.flushed();
     }
   }
+
   assert.ok(read.filter(([main]) => main < recent.first).length > 100);
   check(read);
 });
