@@ -4,18 +4,18 @@ import { test } from "node:test";
 import { normalizeSetting } from "../../src/protocol/config/settings.ts";
 
 test("a value is stored in a form that parses to the same value", () => {
-  for (const [name, given, stored] of [
-    ["storage-quota", "2GiB", "2GiB"],
-    ["storage-quota", " 1.5 gi ", "1536MiB"],
-    ["storage-quota", "500MB", "500MB"],
-    ["storage-quota", "2147483648", "2GiB"],
-    ["storage-quota", "OFF", "off"],
-    ["retention", "72h", "72h"],
-    ["retention", "1d12h", "36h"],
-    ["retention", "1h30m", "90m"],
-    ["retention-min", "10,000 revisions", "10000 revisions"],
-    ["user.a.b.watchers", "100", "100"],
-    ["user.ann.bytes-per-second", "5", "5B"],
+  for (const { name, given, stored } of [
+    { name: "storage-quota", given: "2GiB", stored: "2GiB" },
+    { name: "storage-quota", given: " 1.5 gi ", stored: "1536MiB" },
+    { name: "storage-quota", given: "500MB", stored: "500MB" },
+    { name: "storage-quota", given: "2147483648", stored: "2GiB" },
+    { name: "storage-quota", given: "OFF", stored: "off" },
+    { name: "retention", given: "72h", stored: "72h" },
+    { name: "retention", given: "1d12h", stored: "36h" },
+    { name: "retention", given: "1h30m", stored: "90m" },
+    { name: "retention-min", given: "10,000 revisions", stored: "10000 revisions" },
+    { name: "user.a.b.watchers", given: "100", stored: "100" },
+    { name: "user.ann.bytes-per-second", given: "5", stored: "5B" },
   ] as const) {
     assert.equal(normalizeSetting(name, given), stored);
     assert.equal(normalizeSetting(name, stored), stored);

@@ -42,6 +42,7 @@ function recorder(): { readonly seen: unknown[]; readonly visitor: CallVisitor &
 
 const message = Uint8Array.of(1, 2, 3);
 const u32 = 0xffff_ffff;
+
 const calls = [
   { write: (w: BatchWriter) => w.define(3, "/a.B/ü"), want: [1, 3, "/a.B/ü"], name: "define" },
   {
@@ -60,6 +61,7 @@ const calls = [
   { write: (w: BatchWriter) => w.end(9), want: [18, 9], name: "end" },
   { write: (w: BatchWriter) => w.credit(9, 65_536), want: [19, 9, 65_536], name: "credit" },
 ];
+
 const responses = [
   { write: (w: BatchWriter) => w.part(70_000, message), want: [8, 70_000, message], name: "part" },
   {
@@ -95,6 +97,7 @@ test("a standard msgpack library decodes a batch", () => {
   for (const rows of [calls, responses]) {
     const writer = new BatchWriter();
     for (const { write } of rows) write(writer);
+
     assert.deepEqual(plain(unpackMultiple(writer.finish())), plain(rows.map(({ want }) => want)));
     assert.ok(writer.isEmpty);
   }
@@ -109,11 +112,13 @@ test("a batch encoded by a standard msgpack library is decoded", () => {
     const theirs = recorder();
     const writer = new BatchWriter();
     for (const { write } of rows) write(writer);
+
     assert.equal(read(writer.finish(), ours.visitor), true);
     assert.deepEqual(
       ours.seen.map((record) => (record as unknown[])[0]),
       rows.map(({ name }) => name),
     );
+
     const foreign = Buffer.concat(rows.map(({ want }) => pack(want)));
     assert.equal(read(foreign, theirs.visitor), true);
     assert.deepEqual(theirs.seen, ours.seen);
@@ -124,9 +129,11 @@ test("a large message is transferred intact and does not enlarge the next batch"
   const writer = new BatchWriter();
   const large = new Uint8Array(3 << 20).fill(7);
   writer.response(1, large);
+
   const { seen, visitor } = recorder();
   assert.ok(readResponses(writer.finish(), visitor));
   assert.deepEqual(seen, [["response", 1, Buffer.from(large).toString("hex")]]);
+
   writer.end(1);
   assert.equal(writer.finish().buffer.byteLength, 3);
 });
@@ -152,6 +159,7 @@ test("a malformed batch is rejected without reading past its end or allocating i
     { hex: "930401c40000", reason: "a trailing byte" },
     { hex: "8104c0", reason: "a map" },
   ];
+
   for (const { hex, reason } of rows) {
     const bytes = Buffer.from(hex.replaceAll(" ", ""), "hex");
     assert.equal(readResponses(bytes, recorder().visitor), false, reason);
@@ -168,6 +176,7 @@ test("the batch readers tolerate random bytes", () => {
     }
   };
   fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), check), { numRuns: 500 });
+
   const record = fc.tuple(
     fc.integer({ min: 0x91, max: 0x96 }),
     fc.integer({ min: 0, max: 20 }),

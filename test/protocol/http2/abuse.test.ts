@@ -61,19 +61,23 @@ async function assertHealthy(): Promise<void> {
 const zeros = (length: number): Buffer => Buffer.alloc(length);
 const many = (count: number, bytes: Buffer): Buffer =>
   Buffer.concat(Array<Buffer>(count).fill(bytes));
+
 const hang = grpcHeaders("/test.T/Hang");
 const hangFrame = (id: number, flags = 0): Buffer =>
   frameBytes(headers, endHeaders | flags, id, hang);
+
 const echo = (id: number): Buffer =>
   Buffer.concat([
     frameBytes(headers, endHeaders, id, grpcHeaders("/test.T/Echo")),
     frameBytes(data, endStream, id, grpcMessage("x")),
   ]);
+
 const insertLong = Buffer.from([
   0x40,
   ...textBytes("a", false),
   ...textBytes("b".repeat(4000), false),
 ]);
+
 const indexed = (count: number): Buffer => Buffer.alloc(count, 0xbe);
 
 const connectionRows: readonly {
@@ -307,8 +311,10 @@ const connectionRows: readonly {
 for (const { reason, send, code } of connectionRows) {
   test(`a protocol violation closes the connection: ${reason}`, async () => {
     const peer = await RawPeer.start(server.port);
+
     peer.send(send);
     assert.equal((await peer.goaway()).code, code);
+
     await peer.closed();
     await assertHealthy();
   });
@@ -316,6 +322,7 @@ for (const { reason, send, code } of connectionRows) {
 
 const malformed = (pairs: readonly Pair[]): Buffer =>
   frameBytes(headers, endHeaders, 1, headerBlock(pairs));
+
 const good: readonly Pair[] = [
   [":method", "POST"],
   [":scheme", "http"],
@@ -424,8 +431,10 @@ const streamRows: readonly {
 for (const { reason, send, code } of streamRows) {
   test(`a stream error resets only that stream: ${reason}`, async () => {
     const peer = await RawPeer.start(server.port);
+
     peer.send(send);
     assert.equal(await peer.resetOf(1), code);
+
     peer.call(3, "/test.T/Echo", "same connection");
     assert.deepEqual((await peer.response(3)).body, grpcMessage("same connection"));
     await assertHealthy();
@@ -438,9 +447,11 @@ test("streams above the limit are rejected immediately, and accepted again when 
   const reported = await peer.next(({ type }) => type === settings, "SETTINGS");
   assert.equal(reported.payload.readUInt16BE(0), Setting.maxHeaderListSize, "no bound to wait at");
   assert.equal(reported.payload.length, 6);
+
   for (let i = 0; i < 51; i++) peer.headers(2 * i + 1, hang);
   const rejected = await peer.heads(101);
   assert.equal(rejected.get(101)?.get("grpc-status"), "8");
+
   peer.frame(rstStream, 0, 1, u32(ErrorCode.cancel));
   peer.call(103, "/test.T/Echo", "room");
   assert.deepEqual((await peer.response(103)).body, grpcMessage("room"));
@@ -452,6 +463,7 @@ test("frames for a reset stream are ignored but still update the window and the 
   peer.headers(1, hang);
   peer.window(1, 0);
   assert.equal(await peer.resetOf(1), protocolError);
+
   peer.data(1, zeros(1000));
   // Trailers with an insertion: the next request names it by index.
   const insert = Buffer.from([
@@ -460,6 +472,7 @@ test("frames for a reset stream are ignored but still update the window and the 
     ...textBytes("application/grpc", false),
   ]);
   peer.headers(1, insert, endStream);
+
   const block = headerBlock([
     [":method", "POST"],
     [":scheme", "http"],
@@ -478,6 +491,7 @@ test("DATA beyond the stream's window resets only that stream", async () => {
   peer.headers(1, hang);
   peer.data(1, claim);
   await peer.next(({ type, streamId }) => type === windowUpdate && streamId === 1, "the loan");
+
   peer.headers(3, hang);
   peer.data(3, claim);
   for (let i = 0; i < 4; i++) peer.data(3, zeros(16_384));
@@ -496,6 +510,7 @@ test("DATA beyond the connection's window ends the connection", async (t) => {
   const full = Array.from({ length: 5 }, (_, i) =>
     frameBytes(data, 0, 2 * i + 1, Buffer.concat([Buffer.from([0]), u32(60_000), zeros(16_379)])),
   );
+
   peer.send(Buffer.concat([...streams, ...full]));
   assert.equal((await peer.goaway()).code, flowControlError);
 });
@@ -515,6 +530,7 @@ test("an invalid preface or a missing SETTINGS frame closes the connection", asy
       send: Buffer.concat([connectionPreface, frameBytes(settings, Flag.ack, 0, zeros(0))]),
     },
   ];
+
   for (const { reason, send } of rows) {
     const peer = await RawPeer.open(server.port);
     peer.acknowledges = false;
@@ -522,5 +538,6 @@ test("an invalid preface or a missing SETTINGS frame closes the connection", asy
     assert.equal((await peer.goaway()).code, protocolError, reason);
     await peer.closed();
   }
+
   await assertHealthy();
 });

@@ -18,6 +18,7 @@ async function clientOf(t: TestContext, serve: Serve, options: ServerOptions = {
     serve(stream, `${note}`);
   });
   await once(server, "listening");
+
   const socket = connect({
     port: (server.address() as AddressInfo).port,
     host: "127.0.0.1",
@@ -27,6 +28,7 @@ async function clientOf(t: TestContext, serve: Serve, options: ServerOptions = {
     socket.destroy();
     server.close();
   });
+
   return await new Promise<Http2Client>((resolve) => {
     const client: Http2Client = new Http2Client(socket, () => resolve(client));
   });
@@ -48,6 +50,7 @@ function sendRequest(client: Http2Client, note: string, body = Buffer.alloc(0)) 
       seen.isOver = true;
     },
   });
+
   request.write(body);
   request.end();
   return { seen, request, over: () => turnsUntil(() => seen.isOver, "the stream ends") };
@@ -62,11 +65,13 @@ test("the client transfers large headers and bodies with small windows, few stre
   const settings = { initialWindowSize: 5_000, maxConcurrentStreams: 2, headerTableSize: 0 };
   const paddingStrategy = constants.PADDING_STRATEGY_MAX;
   const client = await clientOf(t, echo, { settings, paddingStrategy });
+
   const calls = [0, 1, 16_384, 70_000, 300_000].map((bytes) => {
     const note = "n".repeat(bytes / 10);
     const body = randomBytes(bytes);
     return { note, body, call: sendRequest(client, note, body) };
   });
+
   for (const { note, body, call } of calls) {
     await call.over();
     assert.equal(call.seen.note, note);
@@ -78,12 +83,18 @@ test("an unread stream receives at most one window and does not block other stre
   const body = Buffer.alloc(2 * receiveWindowBytes);
   const serve: Serve = (stream) => void stream.end(body);
   const client = await clientOf(t, serve, { maxSessionMemory: 100 });
+
   const slow = sendRequest(client, "");
   slow.seen.reads = false;
   await turnsUntil(() => slow.seen.bytes >= receiveWindowBytes, "the window is full");
+
   const other = sendRequest(client, "");
   await other.over();
-  assert.deepEqual([slow.seen.bytes, other.seen.bytes], [receiveWindowBytes, body.length]);
+  assert.deepEqual(
+    { slowBytes: slow.seen.bytes, otherBytes: other.seen.bytes },
+    { slowBytes: receiveWindowBytes, otherBytes: body.length },
+  );
+
   slow.seen.reads = true;
   slow.request.requestMore();
   await slow.over();
@@ -101,10 +112,13 @@ test("a reset ends one stream, and a server that shuts down completes accepted r
       });
     }
   });
+
   await sendRequest(client, "reset").over();
   const last = sendRequest(client, "last");
   await last.over();
-  assert.deepEqual([last.seen.note, client.isOpen], ["last", false]);
+  assert.equal(last.seen.note, "last");
+  assert.equal(client.isOpen, false);
+
   assert.ok(sendRequest(client, "late").seen.isOver);
 });
 
@@ -113,6 +127,7 @@ test("non-HTTP/2 bytes and truncated frames close the connection with a reason",
   for (const bytes of [Buffer.from("HTTP/1.1 400 Bad Request\r\n"), ...short]) {
     const socket = new Duplex({ read() {}, write: (_bytes, _encoding, done) => done() });
     const call = sendRequest(new Http2Client(socket, () => {}), "");
+
     socket.push(bytes);
     assert.match(`${await once(socket, "error")}`, /invalid HTTP\/2/);
     await call.over();

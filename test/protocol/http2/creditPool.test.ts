@@ -12,12 +12,18 @@ function borrowers(limit: number) {
 
 test("credit is granted in order, and a single message may exceed the limit", () => {
   const { granted, borrow } = borrowers(100);
-  const ends = [borrow("a", 60), borrow("large", 500), borrow("cancelled", 1), borrow("b", 1)];
+
+  const endFirst = borrow("a", 60);
+  const endLarge = borrow("large", 500);
+  const cancel = borrow("cancelled", 1);
+  borrow("b", 1);
   assert.deepEqual(granted, ["a"]);
-  ends[2]?.();
-  ends[0]?.();
+
+  cancel();
+  endFirst();
   assert.deepEqual(granted, ["a", "large"]);
-  ends[1]?.();
+
+  endLarge();
   assert.deepEqual(granted, ["a", "large", "b"]);
 });
 
@@ -26,8 +32,10 @@ test("a client that does not finish its message delays the others for at most tw
   borrow("stalled", 100);
   borrow("a", 100);
   borrow("b", 100);
+
   credit.sweep(1_000);
   assert.deepEqual(granted, ["stalled"]);
+
   credit.sweep(2_000);
   assert.deepEqual(granted, ["stalled", "a"]);
 });
@@ -42,8 +50,10 @@ test("the credit stays below what the write queue holds, however much memory req
 test("heavy clients are slowed before their complete requests fill the write queue", () => {
   const memory = clientMemory({ callBytes: 1 << 30, queuedWriteBytes: 1_000 });
   const calls = memory.openCalls.open({ group: "a", reclaim: () => assert.fail() });
+
   calls.take(500);
   assert.equal(memory.isShort, false);
+
   calls.take(1);
   assert.equal(memory.isShort, true);
 });
@@ -52,6 +62,7 @@ test("quiet streams slow no client until they leave little of the account of ope
   const memory = clientMemory({ callBytes: 3_072_000 });
   const calls = memory.openCalls.open({ group: "a", reclaim: () => assert.fail() });
   calls.take(100_000);
+
   for (const isShort of [false, true]) {
     calls.take(450 * 3_072);
     memory.streamCallCount += 450;

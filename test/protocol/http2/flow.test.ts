@@ -48,6 +48,7 @@ async function readResponse(
 test("a 1 MiB response is delivered through a window of 7 bytes that grows to 5,000", async (t) => {
   const { port } = await openListener(t);
   const peer = await RawPeer.start(port, [initialWindow(7)]);
+
   peer.call(1, "/test.T/Big", `${mib}`);
   const body = await readResponse(peer, 1, (frame) => (frame < 50 ? 7 : 5000));
   assert.deepEqual(body, grpcMessage(pattern(mib)));
@@ -57,9 +58,11 @@ test("a 1 MiB response is delivered through a window of 7 bytes that grows to 5,
 test("a response sent in parts has the same bytes at any window size", async (t) => {
   const { port } = await openListener(t);
   const peer = await RawPeer.start(port, [initialWindow(7)]);
+
   peer.call(1, "/test.T/Parts", `${mib}`);
   const body = await readResponse(peer, 1, (frame) => (frame < 50 ? 7 : 5000));
   assert.deepEqual(body, grpcMessage(pattern(mib)));
+
   peer.call(3, "/test.T/Parts", "0");
   peer.window(3, 20_000);
   peer.window(0, mib);
@@ -70,17 +73,21 @@ test("a response sent in parts has the same bytes at any window size", async (t)
 test("an initial window that shrinks makes open windows negative (RFC 9113, 6.9.2)", async (t) => {
   const { port } = await openListener(t);
   const peer = await RawPeer.start(port, [initialWindow(1000)]);
+
   peer.call(1, "/test.T/Big", "3000");
   const first = await peer.next(({ type }) => type === data, "DATA");
   assert.equal(first.payload.length, 1000);
+
   peer.frame(FrameType.settings, 0, 0, initialWindow(100));
   // 100 - 1000 + 900 = 0: not a byte yet. The reply to PING comes after all that would come.
   peer.window(1, 900);
   peer.frame(FrameType.ping, 0, 0, Buffer.alloc(8));
   const before = await peer.next(({ type }) => type === data || type === FrameType.ping, "PING");
   assert.equal(before.type, FrameType.ping);
+
   peer.window(1, 11);
   assert.equal((await peer.next(({ type }) => type === data, "DATA")).payload.length, 11);
+
   peer.frame(FrameType.settings, 0, 0, initialWindow(10_000));
   const rest = await peer.next(({ type }) => type === data, "DATA");
   assert.equal(rest.payload.length, 3005 - 1011);
@@ -92,6 +99,7 @@ test("an initial window that pushes an open window beyond 2^31-1 ends the connec
   const peer = await RawPeer.start(port);
   peer.headers(1, grpcHeaders("/test.T/Hang"));
   peer.window(1, 0x7fff_ffff - 65_535);
+
   peer.frame(FrameType.settings, 0, 0, initialWindow(65_536));
   assert.equal((await peer.goaway()).code, ErrorCode.flowControlError);
 });
@@ -99,6 +107,7 @@ test("an initial window that pushes an open window beyond 2^31-1 ends the connec
 test("streams share the connection's window in round-robin order", async (t) => {
   const { port } = await openListener(t);
   const peer = await RawPeer.start(port, [initialWindow(mib)]);
+
   peer.call(1, "/test.T/Big", "200000");
   peer.call(3, "/test.T/Big", "200000");
   const sent = new Map<number, number>();
@@ -107,8 +116,10 @@ test("streams share the connection's window in round-robin order", async (t) => 
     sent.set(streamId, (sent.get(streamId) ?? 0) + payload.length);
     total += payload.length;
   }
-  const [a = 0, b = 0] = [sent.get(1), sent.get(3)];
-  assert.ok(Math.abs(a - b) <= 16_384, `${a} and ${b} of the window`);
+
+  const first = sent.get(1) ?? 0;
+  const second = sent.get(3) ?? 0;
+  assert.ok(Math.abs(first - second) <= 16_384, `${first} and ${second} of the window`);
   peer.destroy();
 });
 
@@ -119,12 +130,14 @@ test("a small response does not overtake a large one that waits for the connecti
   for (let total = 0; total < 65_535; ) {
     total += (await peer.next(({ type }) => type === data, "DATA")).payload.length;
   }
+
   // In one write, so that window and request are read in one turn.
   peer.socket.cork();
   peer.window(0, 100);
   peer.call(3, "/test.T/Echo", pattern(95));
   peer.socket.uncork();
   assert.equal((await peer.next(({ type }) => type === data, "DATA")).streamId, 1);
+
   peer.window(0, 40_000);
   assert.deepEqual((await peer.response(3)).body, grpcMessage(pattern(95)));
   peer.destroy();
@@ -135,8 +148,10 @@ test("the sender never exceeds the remaining connection window", async (t) => {
   const peer = await RawPeer.start(port, [initialWindow(mib)]);
   peer.call(1, "/test.T/Big", `${65_535 - 5 - 100}`);
   await peer.response(1);
+
   peer.call(3, "/test.T/Echo", pattern(1000));
   assert.equal((await peer.next(({ type }) => type === data, "DATA")).payload.length, 100);
+
   peer.window(0, 10_000);
   assert.equal((await peer.next(({ type }) => type === data, "DATA")).payload.length, 905);
   peer.destroy();
@@ -147,6 +162,7 @@ test("a closed stream window blocks only its stream", async (t) => {
   const peer = await RawPeer.start(port, [initialWindow(10)]);
   peer.window(0, mib);
   peer.call(1, "/test.T/Big", "100000");
+
   for (let id = 3; id < 41; id += 2) {
     peer.call(id, "/test.T/Echo", "tiny");
     assert.deepEqual(
@@ -163,6 +179,7 @@ test("a 2 MiB request is granted window automatically, and the windows are resto
   const peer = await RawPeer.start(port, [initialWindow(4 * mib)]);
   peer.window(0, 64 * mib);
   const message = grpcMessage(pattern(2 * mib));
+
   for (let id = 1; id < 13; id += 2) {
     await sendWithin(peer, id, message);
     assert.deepEqual((await peer.response(id)).body, message, `message ${id}`);
@@ -199,6 +216,7 @@ test("large requests above the window lending limit wait in turn, and all arrive
     peer.headers(id, grpcHeaders("/test.T/Echo"));
     streams.set(id, { at: 0, window: 65_535 });
   }
+
   const pour = (): void => {
     for (const [id, stream] of streams) {
       while (stream.window > 0 && stream.at < message.length) {
@@ -210,6 +228,7 @@ test("large requests above the window lending limit wait in turn, and all arrive
       }
     }
   };
+
   pour();
   for (let done = 0; done < 10; ) {
     const { type, streamId, flags, payload } = await peer.next(() => true, "progress");
@@ -228,10 +247,12 @@ test("a stream that closes while waiting for extra window passes its turn to the
     peer.headers(id, grpcHeaders("/test.T/Hang"));
     peer.data(id, Buffer.concat([Buffer.from([0]), u32(bytes)]));
   };
+
   claim(1, 700_000);
   claim(3, 700_000);
   claim(5, 100_000);
   peer.frame(FrameType.rstStream, 0, 3, u32(ErrorCode.cancel));
+
   const lent: number[] = [];
   await peer.next(({ type, streamId }) => {
     if (type === windowUpdate && streamId > 0) lent.push(streamId);
@@ -246,10 +267,12 @@ test("incomplete requests above the memory limit are rejected", async (t) => {
     memory: withFullWindows({ unfinishedRequestBytes: 100_000 }),
   });
   const peer = await RawPeer.start(port);
+
   for (let id = 1; id < 15; id += 2) {
     peer.headers(id, grpcHeaders("/test.T/Echo"));
     peer.data(id, Buffer.concat([Buffer.from([0]), u32(60_000), Buffer.alloc(16_000)]));
   }
+
   // Without a limit, stream 13 gets no response; the request after it always gets one.
   peer.call(15, "/test.T/Echo", "behind");
   assert.equal(
@@ -264,8 +287,10 @@ for (const path of ["/test.T/Big", "/test.T/Parts"]) {
     const { port } = await openListener(t, { http2: { queuedBytesPerConnectionMax: mib } });
     const peer = await RawPeer.start(port, [initialWindow(0)]);
     peer.window(0, 64 * mib);
+
     for (let id = 1; id < 7; id += 2) peer.call(id, path, `${mib - 5}`);
     assert.equal((await peer.heads(5)).get(5)?.get("grpc-status"), "8");
+
     peer.frame(FrameType.rstStream, 0, 1, u32(ErrorCode.cancel));
     peer.call(7, path, `${mib - 5}`);
     await peer.next(({ type, streamId }) => type === headers && streamId === 7, "the head");
@@ -286,6 +311,7 @@ async function unread(
   const peer = await RawPeer.start(port, [initialWindow(0)]);
   peer.window(0, 64 * mib);
   for (const id of [1, 3, 5]) peer.call(id, "/test.T/Big", `${mib - 5}`, more);
+
   const heads = await peer.heads(5);
   assert.deepEqual(
     [1, 3, 5].map((id) => heads.get(id)?.get("grpc-status")),
@@ -296,20 +322,23 @@ async function unread(
 
 test("a response that is unread at its call's deadline is dropped, and its memory is released", async (t) => {
   const { peer, timers } = await unread(t, [["grpc-timeout", "5S"]]);
+
   timers.advance(4_000);
   peer.call(7, "/test.T/Big", `${mib - 5}`);
   assert.equal((await peer.heads(7)).get(7)?.get("grpc-status"), "8", "too early");
+
   timers.advance(3_000);
   peer.call(9, "/test.T/Big", `${2 * mib - 5}`);
   const frames = await peer.upTo(9);
   const { rstStream } = FrameType;
   assert.deepEqual(
     frames.flatMap(({ type, streamId, payload }) =>
-      type === rstStream ? [[streamId, payload.readUInt32BE(0)]] : [],
+      type === rstStream ? [{ streamId, code: payload.readUInt32BE(0) }] : [],
     ),
-    [1, 3].map((id) => [id, ErrorCode.cancel]),
+    [1, 3].map((streamId) => ({ streamId, code: ErrorCode.cancel })),
   );
   assert.equal(frames.at(-1)?.fields?.get("grpc-status"), undefined);
+
   peer.window(9, mib);
   assert.equal((await peer.next(({ type }) => type === data, "DATA")).streamId, 9);
   peer.destroy();
@@ -317,7 +346,8 @@ test("a response that is unread at its call's deadline is dropped, and its memor
 
 test("a response without a deadline is dropped when the client grants no window for too long", async (t) => {
   const { peer, timers } = await unread(t);
-  const dropped: number[] = [];
+  const dropped: { streamId: number; code: number }[] = [];
+
   // Stream 3 is read slowly, and stream 1 not at all. Echo calls always get a response.
   for (let id = 7; id < 19; id += 2) {
     timers.advance(5_000);
@@ -325,12 +355,15 @@ test("a response without a deadline is dropped when the client grants no window 
     peer.call(id, "/test.T/Echo", "behind");
     peer.window(id, 100);
     for (const { type, streamId, payload } of await peer.upTo(id)) {
-      if (type === FrameType.rstStream) dropped.push(streamId, payload.readUInt32BE(0));
+      if (type === FrameType.rstStream) dropped.push({ streamId, code: payload.readUInt32BE(0) });
     }
   }
-  assert.deepEqual(dropped, [1, ErrorCode.enhanceYourCalm]);
+
+  assert.deepEqual(dropped, [{ streamId: 1, code: ErrorCode.enhanceYourCalm }]);
+
   peer.call(19, "/test.T/Big", `${mib - 5}`);
   assert.equal((await peer.heads(19)).get(19)?.get("grpc-status"), undefined, "there is room");
+
   peer.window(3, mib);
   const end = await peer.next(({ flags }) => (flags & Flag.endStream) !== 0, "the end of 3");
   assert.equal(end.streamId, 3);
@@ -342,16 +375,19 @@ test("reads are delayed until clients have received the earlier responses", asyn
   const { port, seen } = await openListener(t, { http2 });
   const peer = await RawPeer.start(port, [initialWindow(0)]);
   const ids = Array.from({ length: 20 }, (_, i) => 2 * i + 1);
+
   for (const id of ids) peer.call(id, "/test.T/Read", `${mib - 5}`);
   peer.call(41, "/test.T/Echo", "behind");
   await peer.heads(41);
   assert.deepEqual(seen.events, ["read", "read"], "a quarter of the room");
+
   // A canceled read loses its turn.
   peer.frame(FrameType.rstStream, 0, 5, u32(ErrorCode.cancel));
   peer.window(0, 64 * mib);
   for (const id of ids) {
     if (id !== 5) peer.window(id, mib);
   }
+
   let bytes = 0;
   for (let ended = 0; ended < 19; ) {
     const { type, flags, payload, fields } = await peer.next(() => true, "all answers");
@@ -360,6 +396,7 @@ test("reads are delayed until clients have received the earlier responses", asyn
     assert.equal(fields?.get("grpc-status"), "0");
     ended++;
   }
+
   assert.equal(bytes, 19 * mib);
   assert.equal(seen.events.length, 19);
   peer.destroy();
@@ -375,10 +412,12 @@ test("the unread responses of one client delay its own large reads, but not thos
   const { port, seen } = await openListener(t, { accounts: { responseBytes: 8 * mib } });
   const [stalled, other] = await stalledPeers(port, 2);
   assert.ok(stalled && other);
+
   stalled.call(1, "/test.T/Read", `${3 * mib}`);
   stalled.call(3, "/test.T/Read", `${mib}`);
   stalled.call(5, "/test.T/Read", "5");
   await stalled.heads(5);
+
   other.call(1, "/test.T/Read", `${mib}`);
   await other.heads(1);
   assert.equal(seen.events.length, 3);
@@ -391,14 +430,17 @@ test("any number of slow clients leave memory for responses that are smaller tha
   const { port, seen } = await openListener(t, { timers, memory });
   const [other, ...stalled] = await stalledPeers(port, 11);
   assert.ok(other);
+
   for (const peer of stalled) {
     peer.call(1, "/test.T/Read", `${mib}`);
     peer.call(3, "/test.T/Echo", "behind");
     await peer.heads(3);
   }
   assert.equal(seen.events.length, 6);
+
   other.call(1, "/test.T/Read", `${mib / 2}`);
   await other.heads(1);
+
   for (let i = 0; i < 3; i++) timers.advance(1_000);
   assert.equal(memory.responses.longestWaitMs, 2_000);
   for (const peer of [other, ...stalled]) peer.destroy();
@@ -410,25 +452,31 @@ test("the timeout of a stalled client is shorter while other clients wait for ca
   const [stalled, small, other] = await stalledPeers(port, 3);
   assert.ok(stalled && small && other);
   small.call(1, "/test.T/Read", "1000");
+
   const echo = async (id: number): Promise<void> => {
     other.call(id, "/test.T/Echo", "");
     other.window(id, 5);
     await other.response(id);
   };
+
   await small.heads(1);
   stalled.call(1, "/test.T/Read", `${7 * mib}`);
   stalled.call(3, "/test.T/Read", "50000");
   await stalled.heads(1);
+
   for (let id = 1; id < 21; id += 2) {
     timers.advance(50_000);
     await echo(id);
   }
   assert.equal(seen.events.length, 2, "a client that only delays itself keeps its response");
+
   other.call(21, "/test.T/Read", "50000");
   await echo(23);
   assert.equal(seen.events.length, 2, "the other client waits");
+
   timers.advance(1_000);
   assert.equal(await stalled.resetOf(1), ErrorCode.enhanceYourCalm);
+
   other.window(21, 50_005);
   assert.equal((await other.response(21)).body.length, 50_005);
   small.window(1, 2_000);
@@ -444,10 +492,12 @@ test("a client that does not read its socket is paused and then closed, while ot
   await stalled.next(({ type, flags }) => type === FrameType.settings && flags === Flag.ack, "ack");
   stalled.socket.pause();
   stalled.window(0, 0x7000_0000);
+
   const healthy = await RawPeer.start(port);
   // Large enough for any socket buffers in between.
   for (let id = 1; id < 81; id += 2) stalled.call(id, "/test.T/Big", `${mib}`);
   stalled.headers(81, grpcHeaders("/test.T/Talk"));
+
   let id = 1;
   // Time advances with each response to the healthy peer, until the stalled one is closed.
   while (!seen.events.includes("cancel")) {
@@ -457,6 +507,7 @@ test("a client that does not read its socket is paused and then closed, while ot
     timers.advance(1000);
     assert.ok(id < 10_000, "the deaf client is still there");
   }
+
   healthy.call(id, "/test.T/Echo", "after");
   assert.deepEqual((await healthy.response(id)).body, grpcMessage("after"));
   stalled.destroy();
@@ -475,14 +526,18 @@ test("reading from a connection pauses until its blocked socket has drained", as
     Buffer.concat([connectionPreface, frameBytes(FrameType.settings, 0, 0, u32(0).subarray(4))]),
   );
   connection.flush();
+
   const pings = (count: number): boolean => {
     const pinged = Array<Buffer>(count).fill(frameBytes(FrameType.ping, 0, 0, Buffer.alloc(8)));
     return socket.emit("data", Buffer.concat(pinged));
   };
+
   pings(50);
   assert.equal(socket.isPaused(), false, "850 bytes wait");
+
   pings(10);
   assert.equal(socket.isPaused(), true, "1,020 bytes wait");
+
   taken.shift()?.();
   await new Promise((resolve) => setImmediate(resolve));
   assert.equal(socket.isPaused(), false, "the socket took all it had");
@@ -499,15 +554,18 @@ test("a connection with many open streams reads the rest of a burst in later tur
   connection.start(
     Buffer.concat([connectionPreface, frameBytes(FrameType.settings, 0, 0, Buffer.alloc(0))]),
   );
+
   const total = 1_000;
   const requests = Array.from({ length: total }, (_, i) =>
     frameBytes(headers, Flag.endHeaders, 2 * i + 1, grpcHeaders("/test.T/Hang")),
   );
+
   // The second chunk starts within a frame, and arrives although the socket was paused.
   const burst = Buffer.concat(requests);
   const cut = burst.length - 1_001;
   for (const chunk of [burst.subarray(0, cut), burst.subarray(cut)]) socket.emit("data", chunk);
   burst.fill(0);
+
   for (
     let count = limitedStreamsMin - 1 + streamsPerCheck;
     count < total;
@@ -535,9 +593,11 @@ test("a slow client receives the complete response in frames of bounded size", a
   const { port } = await openListener(t, { http2: { outputBytesHigh: 32_768 } });
   const peer = await RawPeer.start(port, [initialWindow(0x7fff_ffff)]);
   peer.window(0, 0x7000_0000);
+
   peer.socket.pause();
   for (let id = 1; id < 21; id += 2) peer.call(id, "/test.T/Big", `${mib}`);
   peer.socket.resume();
+
   const bodies = new Map<number, number>();
   for (let ended = 0; ended < 10; ) {
     const frame = await peer.next(({ type }) => type === data || type === headers, "more");
@@ -547,6 +607,7 @@ test("a slow client receives the complete response in frames of bounded size", a
       ended += 1;
     }
   }
+
   assert.deepEqual(new Set(bodies.values()), new Set([mib + 5]));
   peer.destroy();
 });

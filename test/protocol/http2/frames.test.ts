@@ -37,6 +37,7 @@ function readAll(chunks: readonly Buffer[]): Chunk[] {
     });
     return true;
   };
+
   for (const chunk of chunks) {
     const buffer = Buffer.concat([chunk, Buffer.alloc(20, 0xff)]);
     reader.push(buffer, 0, { onFrame }, chunk.length);
@@ -50,6 +51,7 @@ test("frames are reassembled wherever the input is split", () => {
   const chunk = fc
     .tuple(fc.nat(12), fc.nat(0x7fff_ffff), fc.uint8Array({ maxLength: 40 }))
     .map(([type, streamId, bytes]): Chunk => ({ type, streamId, payload: Buffer.from(bytes) }));
+
   fc.assert(
     fc.property(
       fc.array(chunk, { maxLength: 8 }),
@@ -58,6 +60,7 @@ test("frames are reassembled wherever the input is split", () => {
         const whole = Buffer.concat(
           pieces.map((p) => frameBytes(p.type, 0, p.streamId, p.payload)),
         );
+
         const chunks: Buffer[] = [];
         let at = 0;
         for (const cut of cuts) {
@@ -65,6 +68,7 @@ test("frames are reassembled wherever the input is split", () => {
           at += cut;
         }
         chunks.push(Buffer.from(whole.subarray(at)));
+
         assert.deepEqual(readAll(chunks), pieces);
       },
     ),
@@ -87,6 +91,7 @@ test("ByteQueue returns its input unchanged at any chunk size", () => {
       for (const [put, wanted] of steps) {
         queue.push(put);
         model = Buffer.concat([model, put]);
+
         const count = Math.min(wanted, model.length);
         const target = Buffer.alloc(count + 2);
         queue.moveTo(target, 1, count);
@@ -127,16 +132,19 @@ const head = ":status=200 content-type=application/grpc";
 test("later responses encode their two default fields by HPACK index", () => {
   const blocks = new ResponseBlocks(defaultFields);
   const peer = new Reader();
+
   assert.equal(peer.read(blocks.headWith(200, failed)), `${head} grpc-status=5 grpc-message=no`);
   assert.equal(peer.read(blocks.head()), head);
   assert.equal(peer.read(blocks.trailersWith(failed)), "grpc-status=5 grpc-message=no");
   assert.equal(peer.read(blocks.trailers()), "grpc-status=0");
+
   assert.equal(blocks.head().length, 2);
   assert.equal(blocks.trailers().length, 1);
   for (let i = 0; i < 3; i++) {
     assert.equal(peer.read(blocks.head()), head);
     assert.equal(peer.read(blocks.trailers()), "grpc-status=0");
   }
+
   assert.equal(
     peer.read(blocks.headWith(415, failed)),
     ":status=415 content-type=application/grpc grpc-status=5 grpc-message=no",
@@ -166,6 +174,7 @@ test("a peer's smaller HPACK table size is acknowledged and respected", () => {
     },
     { sizes: [0, 4096], tableBytes: 0, first: head, reason: "the smallest counts" },
   ];
+
   for (const { sizes, tableBytes, first, reason } of rows) {
     for (const settled of [false, true]) {
       const blocks = new ResponseBlocks(defaultFields);
@@ -173,11 +182,13 @@ test("a peer's smaller HPACK table size is acknowledged and respected", () => {
       if (settled) {
         for (const block of [blocks.head(), blocks.trailers()]) peer.read(block);
       }
+
       for (const size of sizes) blocks.onTableSize(size);
       const update = Math.min(...sizes) < 4096;
       const block = blocks.head();
       assert.equal(((block[0] ?? 0) & 0xe0) === 0x20, update, `${reason}: update`);
       assert.equal(peer.read(block), first, reason);
+
       for (let i = 0; i < 2; i++) {
         assert.equal(peer.read(blocks.trailers()), "grpc-status=0", reason);
         assert.equal(peer.read(blocks.head()), head, reason);
@@ -193,6 +204,7 @@ test("an HPACK table size update precedes the next header block", () => {
     (blocks) => blocks.trailersWith(failed),
     (blocks) => blocks.headWith(200, failed),
   ];
+
   for (const make of makers) {
     const blocks = new ResponseBlocks(defaultFields);
     blocks.onTableSize(0);
@@ -204,10 +216,12 @@ test("an HPACK table size update precedes the next header block", () => {
 test("TokenBucket allows a burst, then refills at its rate up to the burst size", () => {
   const allowance = new TokenBucket("too many", { burstMax: 10, perSecMax: 2 });
   const isEmpty = (): void => assert.throws(() => allowance.take(1), { reason: "too many" });
+
   for (let i = 0; i < 10; i++) allowance.take(1);
   allowance.refill(1000);
   allowance.take(2);
   isEmpty();
+
   allowance.refill(100_000);
   allowance.take(10);
   isEmpty();

@@ -135,6 +135,7 @@ function play(seed: number): { readonly written: number } {
   const frames = new FrameMaker(random);
   const timers = new ManualTimers();
   const host = testHost(timers);
+
   let written = 0;
   let pending: (() => void)[] = [];
   const socket = new Duplex({
@@ -146,10 +147,12 @@ function play(seed: number): { readonly written: number } {
     },
   });
   socket.on("error", () => {});
+
   const connection = new Connection(socket, host);
   connection.start(
     Buffer.concat([connectionPreface, frameBytes(FrameType.settings, 0, 0, Buffer.alloc(0))]),
   );
+
   let bytes = Buffer.alloc(0);
   for (let step = 0; step < 120; step++) {
     bytes = Buffer.concat([bytes, frames.next()]);
@@ -164,8 +167,10 @@ function play(seed: number): { readonly written: number } {
     if (random.oneIn(200)) connection.drain();
     connection.sweep(timers.nowMs(), 1);
   }
+
   connection.destroy();
   pending = [];
+
   assert.equal(connection.streamCount, 0);
   assert.equal(host.memory.responses.budget.used, 0, "bytes of answers");
   assert.equal(host.memory.unfinishedRequests.used, 0, "bytes of unfinished requests");
@@ -182,5 +187,6 @@ test("a connection that receives random frames responds or closes, and releases 
     // Biased draws repeat the seeds near the bounds, and then reach less.
     { numRuns: 400, unbiased: true },
   );
+
   assert.ok(written > 400_000, `${written} bytes written: hardly anything was reached`);
 });

@@ -35,6 +35,7 @@ function openConnection() {
     timers,
     requestFlush: () => void turns.requested++,
   });
+
   /** Kinds of the frames of each write; a PING's with its first byte. */
   const writes: string[][] = [];
   const socket = new Duplex({
@@ -52,6 +53,7 @@ function openConnection() {
       done();
     },
   });
+
   const turn = (...frames: Uint8Array[]): string[] => {
     writes.length = 0;
     if (frames.length > 0) socket.emit("data", Buffer.concat(frames));
@@ -59,6 +61,7 @@ function openConnection() {
     assert.ok(writes.length <= 1, "one write a turn");
     return writes[0] ?? [];
   };
+
   server.accept(socket, Buffer.from(connectionPreface));
   turn(
     frameBytes(FrameType.settings, 0, 0, none),
@@ -71,6 +74,7 @@ const ping = (first: number): Uint8Array =>
   frameBytes(FrameType.ping, 0, 0, Buffer.alloc(8, first));
 const call = (id: number): Uint8Array =>
   frameBytes(FrameType.headers, Flag.endHeaders | Flag.endStream, id, grpcHeaders("/a/B"));
+
 const { headers, data } = FrameType;
 const responseFrames = [`${headers}`, `${data}`, `${headers}`];
 
@@ -94,8 +98,10 @@ test("a PING acknowledgement is sent after the response to an open call", () => 
   const { turn, calls, timers } = openConnection();
   const before = timers.pending;
   assert.deepEqual(turn(ping(1), call(1)), []);
+
   calls[0]?.respond(none, Buffer.from("x"));
   assert.deepEqual(turn(), [...responseFrames, "ping 1"]);
+
   timers.advance(3 * pingHoldMs);
   assert.deepEqual(turn(), [], "once");
   assert.equal(timers.pending, before, "no clock runs for nothing");
@@ -104,18 +110,23 @@ test("a PING acknowledgement is sent after the response to an open call", () => 
 test("a PING is acknowledged after the hold time if the open call is slow", () => {
   const { turn, calls, timers } = openConnection();
   turn(call(1), ping(1));
+
   timers.advance(pingHoldMs);
   assert.deepEqual(turn(), [], "held for a whole beat");
+
   timers.advance(pingHoldMs);
   assert.deepEqual(turn(), ["ping 1"]);
+
   // A later PING gets its full hold time, regardless of the timer's phase.
   turn(ping(2));
   timers.advance(pingHoldMs - 1);
   calls[0]?.respond(none, Buffer.from("x"));
   assert.deepEqual(turn(), [...responseFrames, "ping 2"]);
+
   turn(call(3), ping(3));
   timers.advance(pingHoldMs);
   assert.deepEqual(turn(), [], "the beat of the one before is not this one's");
+
   timers.advance(pingHoldMs);
   assert.deepEqual(turn(), ["ping 3"]);
 });
@@ -123,8 +134,10 @@ test("a PING is acknowledged after the hold time if the open call is slow", () =
 test("several PINGs are acknowledged in order, and none is held after the connection closes", () => {
   const { turn, timers, socket } = openConnection();
   assert.deepEqual(turn(call(1), ping(1), ping(2)), ["ping 1", "ping 2"]);
+
   turn(ping(3));
   assert.deepEqual(turn(ping(4)), ["ping 3", "ping 4"]);
+
   turn(ping(5));
   socket.destroy();
   socket.emit("close");

@@ -118,6 +118,7 @@ test("any header list round-trips in any HPACK representation, and the tables ag
     maxLength: 60,
   });
   const lists = fc.array(fc.array(fc.tuple(name, value), { maxLength: 12 }), { maxLength: 12 });
+
   fc.assert(
     fc.property(lists, fc.nat(), (blocks, seed) => {
       const random = new Prng(seed);
@@ -158,6 +159,7 @@ test("malformed header blocks cause COMPRESSION_ERROR", () => {
     { block: [0x00, 0x81, 0x1c, 0x00], reason: "Huffman padding of zeros" },
     { block: [0x00, 0x82, 0x1f, 0xff, 0x00], reason: "Huffman padding of more than 7 bits" },
   ];
+
   for (const { block, reason } of rows) {
     const decoder = new HpackDecoder({ listBytesMax });
     const bytes = Buffer.from(block);
@@ -196,8 +198,10 @@ test("a header list above the limit is discarded, and the HPACK table stays corr
     ...textBytes("c", false),
     ...textBytes("d", false),
   ]);
+
   assert.equal(decoder.decode(block, 0, block.length), false);
   assert.ok(decoder.count <= 2, `${decoder.count} fields kept`);
+
   assert.deepEqual(decode(decoder, Buffer.from([0xbe])), [["c", "d"]]);
   assert.equal(decoder.tableBytes, 133 + 34);
 });
@@ -206,6 +210,7 @@ test("an entry larger than the table empties it", () => {
   const decoder = new HpackDecoder({ listBytesMax });
   decode(decoder, Buffer.from([0x40, ...textBytes("a", false), ...textBytes("b", false)]));
   assert.equal(decoder.tableBytes, 34);
+
   decode(
     decoder,
     Buffer.from([0x40, ...textBytes("a", false), ...textBytes("b".repeat(4064), false)]),

@@ -33,6 +33,7 @@ test("an HTTP/1 client gets an error response, and other invalid input closes th
     { send: "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAA", want: /^$/ },
     { send: "PRJ*", want: /^$/ },
   ];
+
   for (const { send, want } of rows) {
     for (const cut of [send.length, 1, 2]) {
       const peer = await RawPeer.open(server.port);
@@ -48,27 +49,33 @@ test("an HTTP/1 client gets an error response, and other invalid input closes th
 test("a connection that does not complete its handshake is closed at the deadline", async (t) => {
   const timers = new ManualTimers();
   const server = await openListener(t, { timers });
+
   const silent = await RawPeer.open(server.port);
   const undecided = await RawPeer.open(server.port);
   undecided.send(Buffer.from("P"));
+
   const halfway = await RawPeer.open(server.port);
   halfway.acknowledges = false;
   halfway.send(connectionPreface.subarray(0, 20));
+
   const mute = await RawPeer.open(server.port);
   mute.acknowledges = false;
   mute.send(connectionPreface);
   mute.frame(FrameType.settings, 0, 0);
+
   const fine = await RawPeer.start(server.port);
   for (const peer of [mute, fine]) await peer.next(isAck, "our acknowledgement");
   await halfway.next(({ type }) => type === FrameType.settings, "SETTINGS");
   // Any response proves that the acknowledgement before it has been read.
   fine.call(1, "/test.T/Echo", "x");
   await fine.response(1);
+
   timers.advance(12_000);
   await silent.closed();
   await undecided.closed();
   assert.equal((await halfway.goaway()).code, ErrorCode.settingsTimeout);
   assert.equal((await mute.goaway()).code, ErrorCode.settingsTimeout);
+
   fine.call(3, "/test.T/Echo", "y");
   assert.deepEqual((await fine.response(3)).body, grpcMessage("y"));
   fine.destroy();
@@ -87,12 +94,15 @@ test("an idle peer is pinged, and disconnected if it does not respond", async (t
   };
   await settle(1);
   await settle(3);
+
   timers.advance(32_000);
   const { payload } = await peer.next(isPing, "a question");
   peer.frame(FrameType.ping, Flag.ack, 0, payload);
   await settle(5);
+
   timers.advance(32_000);
   await peer.next(isPing, "another question");
+
   timers.advance(6_000);
   await peer.closed();
 });
@@ -106,6 +116,7 @@ test("the concurrent stream limit is advertised only if configured", async (t) =
     peer.destroy();
     return Array.from({ length: payload.length / 6 }, (_, i) => payload.readUInt16BE(6 * i));
   };
+
   assert.deepEqual(await settingsOf({}), [6]);
   assert.deepEqual(await settingsOf({ advertisedStreamsMax: 100 }), [6, 3]);
 });
@@ -116,8 +127,10 @@ test("a faulty peer that does not close its connection is disconnected after a t
   const peer = await RawPeer.start(server.port);
   await peer.next(isAck, "our acknowledgement");
   peer.socket.removeAllListeners("end");
+
   peer.frame(FrameType.ping, 0, 1, Buffer.alloc(8));
   assert.equal((await peer.goaway()).code, ErrorCode.protocolError);
+
   timers.advance(5000);
   await peer.closed();
 });
@@ -127,20 +140,27 @@ test("shutdown sends two GOAWAYs, completes open calls, rejects new ones and clo
   const peer = await RawPeer.start(server.port);
   peer.headers(1, grpcHeaders("/test.T/Echo"));
   await peer.next(isAck, "our acknowledgement");
+
   const closing = server.listener.close({ graceMs: 60_000 });
   const first = await peer.goaway();
-  assert.deepEqual([first.code, first.lastId], [ErrorCode.noError, 0x7fff_ffff]);
+  assert.equal(first.code, ErrorCode.noError);
+  assert.equal(first.lastId, 0x7fff_ffff);
+
   const probe = await peer.next(({ type }) => type === FrameType.ping, "PING");
   peer.headers(3, grpcHeaders("/test.T/Echo"));
   peer.frame(FrameType.ping, Flag.ack, 0, probe.payload);
   const second = await peer.goaway();
-  assert.deepEqual([second.code, second.lastId], [ErrorCode.noError, 3]);
+  assert.equal(second.code, ErrorCode.noError);
+  assert.equal(second.lastId, 3);
+
   peer.headers(5, grpcHeaders("/test.T/Echo"));
   assert.equal(await peer.resetOf(5), ErrorCode.refusedStream);
+
   peer.data(3, grpcMessage("three"), Flag.endStream);
   assert.deepEqual((await peer.response(3)).body, grpcMessage("three"));
   peer.data(1, grpcMessage("one"), Flag.endStream);
   assert.deepEqual((await peer.response(1)).body, grpcMessage("one"));
+
   await peer.closed();
   await closing;
 });
@@ -152,10 +172,12 @@ test("shutdown aborts calls that are still open at its timeout", async (t) => {
   peer.headers(1, grpcHeaders("/test.T/Talk"));
   peer.data(1, grpcMessage("hello"));
   await peer.next(({ type }) => type === FrameType.data, "an answer");
+
   const closing = server.listener.close({ graceMs: 3000 });
   timers.advance(3000);
   await closing;
   await peer.closed();
+
   assert.deepEqual(server.seen.events, ["cancel"]);
   assert.equal(timers.pending, 0, "alarms left");
 });
@@ -174,15 +196,18 @@ test("connections are queued between listen and serve, and closed above the limi
   const log = { ...silentLog, warn: (message: string) => void warnings.push(message) };
   const listener = new Listener({ connectionsMax: 1, log });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
+
   const early = await RawPeer.start(port);
   for (let i = 0; i < 2; i++) await (await RawPeer.open(port)).closed();
   assert.deepEqual(warnings, ["refused a client: too many connections"]);
+
   listener.serve({
     unary: new Map([["/t.T/Early", (call) => call.respond(Buffer.from("worm"))]]),
     stream: new Map(),
   });
   early.call(1, "/t.T/Early", "");
   assert.deepEqual((await early.response(1)).body, grpcMessage("worm"));
+
   early.destroy();
   await listener.close({ graceMs: 0 });
 });
@@ -205,11 +230,13 @@ test("a connection writes to its socket once per event loop turn", async (t) => 
   while (server.seen.hung.length < requests) await new Promise((resolve) => setImmediate(resolve));
   server.listener.flush();
   await peer.next(isAck, "our acknowledgement");
+
   flushes = 0;
   let chunks = 0;
   peer.socket.on("data", () => chunks++);
   for (const call of server.seen.hung) call.respond(Buffer.from("y"));
   assert.equal(flushes, 1, "one request for a flush");
+
   server.listener.flush();
   for (let i = 0; i < requests; i++) await peer.response(2 * i + 1);
   assert.equal(chunks, 1, "one write");
@@ -231,9 +258,11 @@ test("output buffers are not reused when the socket may retain them", async () =
   connection.start(Buffer.from(connectionPreface));
   connection.flush();
   const before = Buffer.concat(kept);
+
   socket.emit("data", Buffer.from("000000040000000000", "hex"));
   socket.emit("data", Buffer.from("0000080600000000000102030405060708", "hex"));
   connection.flush();
+
   assert.deepEqual(Buffer.concat(kept).subarray(0, before.length), before);
   connection.destroy();
 });
@@ -267,6 +296,7 @@ test("a node:http2 client completes many concurrent calls with various settings"
     { settings: { initialWindowSize: 100 } },
     { settings: { maxFrameSize: 1 << 20, initialWindowSize: 1 << 20 } },
   ];
+
   for (const options of rows) {
     const session = connectHttp2(`http://127.0.0.1:${server.port}`, options);
     for (let round = 0; round < 3; round++) {
@@ -279,6 +309,7 @@ test("a node:http2 client completes many concurrent calls with various settings"
       }
       assert.equal((await nodeCall(session, "/test.T/Refuse", Buffer.alloc(0))).status, "5");
     }
+
     const long = await nodeCall(session, "/test.T/Echo", pattern(300_000));
     assert.deepEqual(long.body, grpcMessage(pattern(300_000)));
     session.close();
@@ -290,9 +321,11 @@ test("a reset by the client cancels the call", async (t) => {
   const server = await openListener(t);
   const peer = await RawPeer.start(server.port);
   peer.headers(1, grpcHeaders("/test.T/Talk"));
+
   peer.frame(FrameType.rstStream, 0, 1, u32(ErrorCode.cancel));
   peer.call(3, "/test.T/Echo", "x");
   await peer.response(3);
+
   assert.deepEqual(server.seen.events, ["cancel"]);
   assert.equal(server.seen.streams[0]?.cancelled, true);
   assert.equal(server.seen.streams[0]?.write(Buffer.from("late")), false);

@@ -13,9 +13,11 @@ test("the unread responses of its connection delay a watch only if the server's 
   const connection = new ResponseCapacity(server, { group: "", bytesMax: 256 * mib, drop() {} });
   const read = { onCapacity() {} };
   const watch = { ...read, hasOwnLimit: true };
+
   assert.ok(connection.take(100 * mib));
   assert.equal(connection.mustWait(read, mib, read), true);
   assert.equal(connection.mustWait(watch, mib, watch), false);
+
   limitBytes = 200 * mib;
   assert.equal(connection.mustWait(watch, mib, watch), true);
 });
@@ -24,6 +26,7 @@ test("the unread lists of its connection delay a write's response only from half
   const server = new ServerResponseCapacity(() => 200 * mib);
   const connection = new ResponseCapacity(server, { group: "", bytesMax: 256 * mib, drop() {} });
   const write = { isWrite: true, onCapacity() {} };
+
   assert.ok(connection.take(99 * mib));
   assert.equal(connection.mustWait(write, mib, write), false);
   assert.equal(connection.mustWait(write, 2 * mib, write), true);

@@ -55,9 +55,11 @@ for (const bytes of [60_000, 100_000]) {
     };
     // After the reduction, the window that remains of this stream is negative.
     await ask(10_000);
+
     const message = grpcMessage(pattern(bytes));
     const calls = Array.from({ length: flood.calls }, () => request(session, "/test.T/Refuse"));
     const errors = calls.map(async (call) => (await once(call, "response"))[0]["grpc-status"]);
+
     // The last byte is withheld, because Node 26 would complete each request before it sends the
     // next.
     for (const call of calls) call.write(message.subarray(0, -1));
@@ -65,6 +67,7 @@ for (const bytes of [60_000, 100_000]) {
       await once(session, "remoteSettings");
     }
     for (const call of calls) call.end(message.subarray(-1));
+
     await ask(10);
     assert.deepEqual(new Set(await Promise.all(errors)), new Set(["5"]));
   });
@@ -76,6 +79,7 @@ test("grpc-js: hundreds of large requests at once all arrive intact", async (t) 
   t.after(() => client.close());
   const same = (bytes: Buffer): Buffer => bytes;
   const whole = pattern(70_000);
+
   const calls = Array.from({ length: flood.calls }, async (_, i) => {
     const message = whole.subarray(20 * i);
     const response = await new Promise((resolve) => {
@@ -105,8 +109,10 @@ test("the initial window is restored when the connection holds little again", as
     (await peer.next(({ type, flags }) => type === FrameType.settings && flags === 0, "SETTINGS"))
       .payload;
   await nextSettings();
+
   startRequests(peer, idsOf(10));
   assert.deepEqual(await nextSettings(), setting(Setting.initialWindowSize, reducedWindowBytes));
+
   for (const id of idsOf(10)) peer.frame(FrameType.rstStream, 0, id, u32(ErrorCode.cancel));
   await assertServed(peer, 21);
   timers.advance(1_000);
@@ -121,8 +127,10 @@ for (const path of ["/test.T/Echo", "/test.T/Talk"]) {
     });
     const heavy = await RawPeer.start(port);
     const light = await RawPeer.start(port);
+
     startRequests(heavy, idsOf(11), path);
     assert.equal((await heavy.response(21)).trailers.get("grpc-message"), requestBacklog);
+
     startRequests(light, [1]);
     light.data(1, pattern(20_000).subarray(10_000), Flag.endStream);
     assert.deepEqual((await light.response(1)).body, grpcMessage(pattern(20_000)));
@@ -135,12 +143,14 @@ test("a running call that is evicted for its long metadata gets no error that pr
   const { port } = await openListener(t, { accounts: { unfinishedRequestBytes: 50_000 } });
   const heavy = await RawPeer.start(port);
   const light = await RawPeer.start(port);
+
   const head = grpcHeaders("/test.T/Hang", [["long", "m".repeat(45_000)]]);
   heavy.frame(FrameType.headers, 0, 1, head.subarray(0, 16_000));
   heavy.frame(FrameType.continuation, 0, 1, head.subarray(16_000, 32_000));
   heavy.frame(FrameType.continuation, Flag.endHeaders, 1, head.subarray(32_000));
   heavy.data(1, grpcMessage(""), Flag.endStream);
   await assertServed(heavy, 3);
+
   startRequests(light, [1]);
   const { type } = await heavy.next(({ streamId }) => streamId === 1, "the end of the call");
   assert.equal(type, FrameType.rstStream);
@@ -152,6 +162,7 @@ test("at the server's limit, the heaviest connection loses an unread response", 
   const heavy = await RawPeer.start(port, [setting(Setting.initialWindowSize, 0)]);
   heavy.call(1, "/test.T/Big", `${2 * mib - 100}`);
   await heavy.heads(1);
+
   const light = await RawPeer.start(port);
   light.call(1, "/test.T/Big", "50000");
   assert.deepEqual((await light.response(1)).body, grpcMessage(pattern(50_000)));
@@ -168,8 +179,10 @@ test("at the limit of connections, the host that has most loses its newest one",
   for (const peer of peers) await assertServed(peer, 1);
   const fromOtherHost = (): Socket =>
     connectSocket({ host: "127.0.0.1", port, localAddress: "127.0.0.2" }).on("error", () => {});
+
   const admitted = fromOtherHost();
   await peers.pop()?.closed();
+
   // With a second one, that host would have as many as the first.
   await once(fromOtherHost().resume(), "close");
   for (const peer of peers) await assertServed(peer, 3);
@@ -191,6 +204,7 @@ for (const [kind, start] of Object.entries(cancellations)) {
     const http2 = { resetsBurstMax: 20, idleFramesBurstMax: 100 };
     const { port } = await openListener(t, { timers, http2 });
     const peer = await RawPeer.start(port);
+
     for (const first of [1, 1_001, 2_001]) {
       const ids = idsOf(200, first);
       for (const id of ids) start(peer, id);
@@ -199,6 +213,7 @@ for (const [kind, start] of Object.entries(cancellations)) {
       const cancel = u32(ErrorCode.cancel);
       peer.send(Buffer.concat(ids.map((id) => frameBytes(FrameType.rstStream, 0, id, cancel))));
     }
+
     await assertServed(peer, 3_001);
     peer.destroy();
   });
@@ -210,6 +225,7 @@ test("resetting streams before their response can have arrived closes the connec
   const peer = await RawPeer.start(port);
   await assertServed(peer, 1);
   timers.advance(500);
+
   const frames = idsOf(30, 3).flatMap((id) => [
     frameBytes(FrameType.headers, Flag.endHeaders, id, grpcHeaders("/test.T/Talk")),
     frameBytes(FrameType.data, 0, id, grpcMessage("hello")),

@@ -27,13 +27,21 @@ async function start(t: TestContext, addresses: readonly string[], options: Dial
 test("a slow first address connects after the attempt on the second one has started", async (t) => {
   const { attempts, result } = await start(t, ["127.0.0.1", "::1"]);
   const first = attempts.get("127.0.0.1");
-  assert.deepEqual([attempts.size, first?.timeout], [1, 250]);
+  assert.deepEqual(
+    { attempts: attempts.size, timeoutMs: first?.timeout },
+    { attempts: 1, timeoutMs: 250 },
+  );
+
   first?.emit("timeout");
   attempts.get("::1")?.destroy(errorWith("ENETUNREACH"));
   await turn();
   first?.emit("connect");
+
   assert.equal(await result, first);
-  assert.deepEqual([attempts.size, first?.destroyed, first?.timeout], [2, false, 0]);
+  assert.deepEqual(
+    { attempts: attempts.size, isDestroyed: first?.destroyed, timeoutMs: first?.timeout },
+    { attempts: 2, isDestroyed: false, timeoutMs: 0 },
+  );
 });
 
 test("a silent first address is closed when the second one connects", async (t) => {
@@ -48,6 +56,7 @@ test("a failed address is followed immediately by one of the other family, and a
   const { attempts, result } = await start(t, ["127.0.0.1", "127.0.0.2", "127.0.0.1", "::1"]);
   const message = Array(3).fill("connect ECONNREFUSED").join("; ");
   const rejected = assert.rejects(result, { code: "ECONNREFUSED", message });
+
   for (const socket of attempts.values()) socket.emit("error", errorWith("ECONNREFUSED"));
   assert.deepEqual([...attempts.keys()], ["127.0.0.1", "::1", "127.0.0.2"]);
   await rejected;
@@ -63,17 +72,22 @@ test("a new address of the name is tried while the old one is silent, and again 
     t.mock.timers.tick(500);
     await turn();
   };
+
   await refresh(lookUp);
   await refresh(() => Promise.reject(errorWith("ENOTFOUND")));
   assert.deepEqual([...attempts.values()], [old]);
+
   await refresh(resolveTo(["127.0.0.2"]));
   const refused = attempts.get("127.0.0.2") ?? assert.fail("the new address is not tried");
   refused.destroy(errorWith("ECONNREFUSED"));
   await turn();
+
   await refresh(lookUp);
   attempts.get("127.0.0.2")?.emit("connect");
   assert.equal(await result, attempts.get("127.0.0.2"));
-  assert.deepEqual([(await result).destroyed, old?.destroyed], [false, true]);
+  assert.equal((await result).destroyed, false);
+  assert.equal(old?.destroyed, true);
+
   await refresh(() => assert.fail("the name is resolved after the connection was established"));
 });
 
@@ -81,6 +95,7 @@ test("an aborted signal closes all pending attempts", async (t) => {
   const controller = new AbortController();
   const { attempts, result } = await start(t, ["127.0.0.1", "::1"], { signal: controller.signal });
   attempts.get("127.0.0.1")?.emit("timeout");
+
   controller.abort();
   await assert.rejects(result, { name: "AbortError" });
   assert.deepEqual(
@@ -98,6 +113,7 @@ test("an abort during the TLS handshake closes the connection", async (t) => {
   const server = createServer().listen(0, "127.0.0.1");
   t.after(() => server.close());
   await once(server, "listening");
+
   const controller = new AbortController();
   const result = dial(new URL(`https://member.test:${(server.address() as AddressInfo).port}`), {
     resolve: resolveTo(["::1", "127.0.0.1"]),
@@ -106,6 +122,7 @@ test("an abort during the TLS handshake closes the connection", async (t) => {
   const [accepted] = await once(server, "connection");
   const [hello] = await once(accepted, "data");
   assert.ok(hello.includes("member.test"), "the server name is sent");
+
   controller.abort();
   await Promise.all([assert.rejects(result, { name: "AbortError" }), once(accepted, "close")]);
 });

@@ -17,6 +17,7 @@ async function connectPair(t: TestContext, isTls: boolean) {
   const { cert, key } = makeCertificate([host], Date.now(), 1);
   const server = (isTls ? tls.createServer({ cert, key }) : net.createServer()).listen(0, host);
   await once(server, "listening");
+
   const { port } = server.address() as AddressInfo;
   const client = isTls ? tls.connect({ host, port, ca: cert }) : net.connect({ host, port });
   const socket: Socket = (await once(server, isTls ? "secureConnection" : "connection"))[0];
@@ -25,6 +26,7 @@ async function connectPair(t: TestContext, isTls: boolean) {
     socket.destroy();
     server.close();
   });
+
   const chunks: Uint8Array[] = [];
   readDirectly(socket, (bytes, length) => chunks.push(bytes.slice(0, length)));
   client.write("first");
@@ -36,11 +38,13 @@ for (const isTls of [false, true]) {
   test(`direct reads ${isTls ? "with" : "without"} TLS deliver all bytes after a pause, then the end`, async (t) => {
     const { client, socket, chunks } = await connectPair(t, isTls);
     socket.pause();
+
     const sent = randomBytes(300_000);
     client.end(sent);
     socket.write("round trip");
     await once(client, "data");
     assert.equal(chunks.length, 0);
+
     await once(socket.resume(), "end");
     assert.ok(Buffer.concat(chunks).equals(sent));
   });
@@ -51,6 +55,7 @@ test("a reset is reported as an error, and a closed socket accepts no direct wri
   client.write("second");
   await turnsUntil(() => chunks.length > 0, "the chunk arrives");
   assert.equal(writeDirectly(socket, Uint8Array.of(1), 1), 1);
+
   client.resetAndDestroy();
   assert.equal((await once(socket, "error"))[0].code, "ECONNRESET");
   assert.equal(writeDirectly(socket, Uint8Array.of(1), 1), 0);

@@ -46,18 +46,19 @@ async function listen(t: TestContext, respond: (socket: Socket, text: string) =>
 
 test("a URL applies to every scheme, env selects a variable, and NO_PROXY applies to both", () => {
   const env = { HTTP_PROXY: "plain:1", https_proxy: "secure:2\n", NO_PROXY: ".lan, 10.0.0.0/8" };
-  for (const [option, target, expected] of [
-    ["env", "ws://a.test", "plain:1"],
-    ["env", "wss://a.test", "secure:2"],
-    ["env", "https://10.1.2.3:2380", undefined],
-    ["http://own:3", "http://a.test", "own:3"],
-    ["own:3", "https://[2001:db8::1]:2380", "own:3"],
-    ["own:3", "https://a.lan", undefined],
-    ["own:3", "https://127.0.0.1", undefined],
-    ["localhost:3", "https://127.0.0.1", "localhost:3"],
+  for (const { option, target, expected } of [
+    { option: "env", target: "ws://a.test", expected: "plain:1" },
+    { option: "env", target: "wss://a.test", expected: "secure:2" },
+    { option: "env", target: "https://10.1.2.3:2380", expected: undefined },
+    { option: "http://own:3", target: "http://a.test", expected: "own:3" },
+    { option: "own:3", target: "https://[2001:db8::1]:2380", expected: "own:3" },
+    { option: "own:3", target: "https://a.lan", expected: undefined },
+    { option: "own:3", target: "https://127.0.0.1", expected: undefined },
+    { option: "localhost:3", target: "https://127.0.0.1", expected: "localhost:3" },
   ] as const) {
     assert.equal(proxyFor(new URL(target), rulesOf(option, env))?.host, expected, target);
   }
+
   assert.equal(parseProxyOption("", "--http-proxy", env), undefined);
 });
 
@@ -72,6 +73,7 @@ test("an invalid proxy is rejected without showing any part of its password", ()
       /^--http-proxy must be .*received/.test(message) && !/s3|ret|:12/.test(message);
     assert.throws(() => rulesOf(text), isClear, text);
   }
+
   assert.throws(() => rulesOf("env", { HTTPS_PROXY: "socks5://p:1" }), /: HTTPS_PROXY must be/);
 });
 
@@ -83,6 +85,7 @@ test("an error names an unused variable, unless the URL would be direct anyway",
     process.env = saved;
     return note;
   };
+
   const env = { HTTPS_PROXY: "p:1", NO_PROXY: "b.test" };
   assert.match(noteOf("https://a.test", env), /HTTPS_PROXY is ignored without --http-proxy env/);
   assert.match(noteOf("http://a.test", env, "env"), /HTTP_PROXY is not set; HTTPS_PROXY does not/);
@@ -98,9 +101,11 @@ test("CONNECT has the decoded password, and the proxy resolves the name", async 
     socket.write("HTTP/1.0 200 OK\r\n\r\nearly");
   });
   const options = { proxy: rulesOf(`u:p%40s%@${address}`), resolve: () => assert.fail("lookup") };
+
   const socket = await dial(new URL("http://a.test"), options);
   assert.equal(`${await once(socket, "data")}`, "early");
   socket.destroy();
+
   assert.match(request, /^CONNECT a\.test:80 HTTP\/1\.1\r\n/);
   assert.ok(request.includes(`Basic ${btoa("u:p@s%")}\r\n`));
 });
@@ -115,11 +120,14 @@ test("a failure of the proxy names it, and is not taken for one of the member", 
   ] as const) {
     const address = await listen(t, (socket) => socket.end(response));
     const proxy = rulesOf(`u:s3cret@${address}`);
+
     const error = await errorOf(dial(new URL("https://a.test"), { proxy }));
+
     assert.ok(error.message.startsWith(`through the proxy http://${address}: `), error.message);
     assert.match(error.message, expected);
     assert.doesNotMatch(error.message, /s3cret/);
-    assert.deepEqual([error.code, joinHint(error.message)], [undefined, {}]);
+    assert.equal(error.code, undefined);
+    assert.deepEqual(joinHint(error.message), {});
     assert.equal(connectionRemedy(error.message) === undefined, response.includes("502"));
   }
 });
@@ -130,12 +138,14 @@ test("a timeout names the step that stalled", async (t) => {
   const stalled = /the connection opened, but the TLS handshake timed out/;
   const command = (...args: readonly string[]) =>
     ownCtl({ tool: "quorlet", args: [...args, `--command-timeout=${timeoutMs}ms`] });
+
   const [join, get, doctor, proxied] = await Promise.all([
     errorOf(send({ url: `https://${silent}`, timeoutMs }, "ca")).then(String),
     command("get", "a", `--endpoints=https://${silent}`),
     command("doctor", `--endpoints=https://${silent}`),
     command("get", "a", "--endpoints=a.test:1", `--http-proxy=u:s3cret@${silent}`, "--debug"),
   ]);
+
   for (const text of [join, get.stderr, doctor.stdout + doctor.stderr]) {
     assert.match(text.replace(/\s+/g, " "), stalled);
   }
@@ -217,18 +227,18 @@ test("a route pauses after a failed login or Retry-After, and after no other fai
   ];
   const loginPausesMs = [1, 2, 4, 8].map((factor) => factor * loginPauseMsMin);
   const rows = [
-    [viaProxy, ["407 Login"], [...loginPausesMs, loginPauseMsMax]],
-    [viaProxyWithoutLogin, ["407 Login"], [0, 0]],
-    [viaProxyWithoutLogin, ["401 Login"], [0]],
-    [viaProxy, ["503 Busy", "Retry-After: 2"], [2_000, 2_000]],
-    [viaProxy, ["503 Busy"], [0]],
-    [viaTunnel, ["429 Busy", "Retry-After: 86400"], [retryAfterMsMax]],
-    [viaTunnel, ["503 Busy", ...dated], [7_000]],
-    [viaTunnel, ["503 Busy", "Retry-After: soon"], [0]],
-    [viaTunnel, ["502 Bad Gateway"], [0]],
+    { via: viaProxy, lines: ["407 Login"], pausesMs: [...loginPausesMs, loginPauseMsMax] },
+    { via: viaProxyWithoutLogin, lines: ["407 Login"], pausesMs: [0, 0] },
+    { via: viaProxyWithoutLogin, lines: ["401 Login"], pausesMs: [0] },
+    { via: viaProxy, lines: ["503 Busy", "Retry-After: 2"], pausesMs: [2_000, 2_000] },
+    { via: viaProxy, lines: ["503 Busy"], pausesMs: [0] },
+    { via: viaTunnel, lines: ["429 Busy", "Retry-After: 86400"], pausesMs: [retryAfterMsMax] },
+    { via: viaTunnel, lines: ["503 Busy", ...dated], pausesMs: [7_000] },
+    { via: viaTunnel, lines: ["503 Busy", "Retry-After: soon"], pausesMs: [0] },
+    { via: viaTunnel, lines: ["502 Bad Gateway"], pausesMs: [0] },
   ] as const;
 
-  for (const [via, lines, pausesMs] of rows) {
+  for (const { via, lines, pausesMs } of rows) {
     const requests: string[] = [];
     const address = await listen(t, (socket, request) => {
       requests.push(request);

@@ -35,6 +35,7 @@ test(
       const server = echoServer(t);
       await listenOn(server, { host, port: 0 });
       for (const caller of ["127.0.0.1", "::1"]) assert.equal(await seenAs(server, caller), caller);
+
       const second = listenOn(echoServer(t), { host, port: boundTo(server).port });
       await assert.rejects(second, { code: "EADDRINUSE" });
     }
@@ -51,6 +52,7 @@ test("a wildcard accepts IPv4 if the kernel has no IPv6", async (t) => {
       process.nextTick(() => server.emit("error", error));
       return server;
     });
+
     await listenOn(server, { host, port: 0 });
     assert.equal(await seenAs(server, "127.0.0.1"), "127.0.0.1");
   }
@@ -62,10 +64,12 @@ test("0.0.0.0 can share its port with other listed addresses", needsIpv6, async 
     { host: "localhost", serves: "all" },
     { host: "::", serves: "all" },
   ] as const;
+
   for (const { host, serves } of others) {
     const [port = 0] = await freePorts(1);
     const listener = new Listener();
     const more = [{ at: { host, port }, secure: false, serves }];
+
     assert.equal(await bindClientListeners(listener, { host: "0.0.0.0", port }, { more }), port);
     for (const address of ["127.0.0.1", "::1"]) {
       const socket = connect(port, address);

@@ -19,6 +19,7 @@ test("messages are found with the fields of their definition", () => {
       "range_end=64",
     ],
   );
+
   const [result, , key, version] = compare.fields;
   assert.equal(result?.kind, FieldKind.enumeration);
   assert.equal(result?.values?.names.get(3), "NOT_EQUAL");
@@ -31,6 +32,7 @@ test("methods are found with their messages", () => {
   const watch = findMethod("/etcdserverpb.Watch/Watch");
   assert.equal(watch?.request.name, "etcdserverpb.WatchRequest");
   assert.equal(watch?.response.name, "etcdserverpb.WatchResponse");
-  assert.deepEqual([watch?.clientStreaming, watch?.serverStreaming], [true, true]);
+  assert.equal(watch?.clientStreaming, true);
+  assert.equal(watch?.serverStreaming, true);
   assert.equal(findMethod("/etcdserverpb.Watch/Nothing"), undefined);
 });

@@ -35,6 +35,7 @@ test("fields read in place equal the decoded ones", () => {
     const space = Buffer.alloc(alone.length + 20, 0xff);
     space.set(alone, 10);
     const row = space.subarray(10, 10 + alone.length);
+
     const fields = {
       key: rowKey(row),
       createRevision: rowCreateRevision(row),
@@ -77,6 +78,7 @@ test("views of a row share its memory", () => {
     value: Buffer.from("value"),
     lease: noLease,
   });
+
   assert.equal(rowValue(row).buffer, row.buffer);
   assert.equal(rowKey(row).buffer, row.buffer);
 });
@@ -90,5 +92,6 @@ test("a row truncated inside a value throws instead of returning a wrong result"
     value: Buffer.from("a longer value"),
     lease: LeaseId(5n),
   });
+
   assert.throws(() => rowLease(row.subarray(0, -6)), /ends within its row/);
 });

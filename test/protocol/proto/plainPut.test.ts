@@ -18,6 +18,7 @@ function readWithin(message: Uint8Array, before: Uint8Array): boolean {
   const from = before.length;
   const to = from + message.length;
   if (!plain.read(data, from, to)) return false;
+
   const request = decodePutRequest(message);
   assert.ok(!(request instanceof Malformed));
   assert.deepEqual(
@@ -58,10 +59,12 @@ test("the fast path leaves puts with other fields to the decoder", () => {
     { change: { value: Buffer.alloc(0) } },
     { change: { value: Buffer.alloc(1 << 21) } },
   ];
+
   for (const { change } of rows) {
     const message = encodePutRequest(new Writer(), { ...put, ...change });
     assert.equal(readWithin(message, Buffer.alloc(3)), false, Object.keys(change).join());
   }
+
   // A later field of the same number counts; a length of four bytes, the last of them without
   // meaning.
   for (const hex of ["0a016b1201760a0178", "0a016b1284808000aaaaaaaa", "0a816b12", "0a016b", ""]) {

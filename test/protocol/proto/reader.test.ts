@@ -33,6 +33,7 @@ test("malformed puts are rejected as in etcd", () => {
     { input: "7d 000000", reason: "three bytes for fixed32" },
     { input: "0a 01 61 ff", reason: "a tag without its end, after a good field" },
   ];
+
   for (const { input, reason } of rows) {
     const decoded = decodePutRequest(hex(input));
     assert.ok(decoded instanceof Malformed, reason);
@@ -104,6 +105,7 @@ test("unusually encoded puts are accepted as in etcd", () => {
       reason: "the largest field number",
     },
   ];
+
   for (const { input, want, reason } of rows) {
     const decoded = decodePutRequest(hex(input));
     assert.ok(!(decoded instanceof Malformed), reason);
@@ -122,6 +124,7 @@ test("64-bit counters are clamped to the safe integers", () => {
     { input: "08 8080808010", want: 2 ** 32, reason: "2^32, the first bit of the high half" },
     { input: "08 ffffffff0f", want: 2 ** 32 - 1, reason: "the low half alone is unsigned" },
   ];
+
   for (const { input, want, reason } of rows) {
     const decoded = decodeCompactionRequest(hex(input));
     assert.deepEqual(decoded, { revision: want, physical: false }, reason);
@@ -153,14 +156,17 @@ test("strings must be UTF-8", () => {
 
 test("after a decoding error, every read returns zero and every message ends", () => {
   const reader = new Reader(hex("0a 05 61 10 01"));
+
   assert.equal(reader.tag(), 0x0a);
   assert.equal(reader.bytes().length, 0);
   const { fault } = reader;
   assert.ok(fault instanceof Malformed);
+
   assert.equal(reader.tag(), 0);
   assert.equal(reader.int64(), 0);
   assert.equal(reader.uint64Exact(), 0n);
   assert.equal(reader.bool(), false);
+
   const outer = reader.enter();
   assert.equal(reader.tag(), 0);
   reader.leave(outer);

@@ -94,6 +94,7 @@ function agrees<T>({ name, requests, fields, encode, decode }: Codec<T>): void {
       const plain = encodeMessage(name, fields(request));
       const pick = (below: number): number => (stream.next().value ?? 0) % below;
       const mixed = withUnknownFields(messageType(name), plain, pick);
+
       assert.deepEqual(comparable(decode(plain)), comparable(request));
       assert.deepEqual(comparable(decode(mixed)), comparable(request));
     });
@@ -127,9 +128,11 @@ test("byte strings of a decoded request are views into the input", () => {
   const input = Buffer.from(
     encodeMessage("PutRequest", { key: Buffer.from("k"), value: Buffer.from("value") }),
   );
+
   const request = decodePutRequest(input);
   assert.ok(!(request instanceof Malformed));
   assert.equal(request.value.buffer, input.buffer);
+
   input.fill(0x78);
   assert.equal(Buffer.from(request.value).toString(), "xxxxx");
 });

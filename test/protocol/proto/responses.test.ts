@@ -98,6 +98,7 @@ function agrees<A extends { readonly revision: number }>(codec: Codec<A>): void 
       const header: ResponseHeader = { ...ids, revision: response.revision };
       const wanted = comparable(decoded(op(response), header));
       const pick = (below: number): number => (numbers.next().value ?? 0) % below;
+
       assert.deepEqual(comparable(decode(plain)), wanted);
       assert.deepEqual(
         comparable(decode(withUnknownFields(messageType(name), plain, pick))),
@@ -152,6 +153,7 @@ test("a txn response encodes to the same bytes as in etcd 3.5.30", () => {
       emptyTxn,
     ],
   };
+
   const bytes = Buffer.from(encodeTxnResponse(new Writer(), header, response));
   assert.equal(bytes.toString("hex"), recorded);
 });

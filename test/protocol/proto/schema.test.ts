@@ -24,6 +24,7 @@ test("the encoding of stored users and roles is unchanged", () => {
     assert.deepEqual(Buffer.from(encodeUser(new Writer(), user)), hex(bytes));
     assert.deepEqual(decodeUser(hex(bytes)), user);
   }
+
   const permissions = [{ kind: 2, key: hex("61"), rangeEnd: hex("62") }];
   assert.deepEqual(
     Buffer.from(encodeRole(new Writer(), { name: "r", permissions })),

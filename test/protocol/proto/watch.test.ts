@@ -22,6 +22,7 @@ const bytesArb = fc.uint8Array({ maxLength: 40 });
 const int64Arb = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
 const idArb = fc.oneof(fc.integer({ min: -3, max: 300 }).map(BigInt), int64Arb);
 const idOf = (id: bigint): number | bigint => (Number.isSafeInteger(Number(id)) ? Number(id) : id);
+
 const createArb = fc.record({
   key: bytesArb,
   rangeEnd: bytesArb,
@@ -51,11 +52,13 @@ test("watch requests round-trip through protobufjs in both directions", () => {
       });
       const want: WatchRequest = { kind: "create", create };
       assert.deepEqual(plain(decodeWatchRequest(wire)), plain(want));
+
       const ours = encodeWatchRequest(new Writer(), want);
       assert.deepEqual(
         plain(decodeMessage("WatchRequest", ours)),
         plain(decodeMessage("WatchRequest", wire)),
       );
+
       const cancel: WatchRequest = { kind: "cancel", watchId: create.watchId };
       const canceled = encodeMessage("WatchRequest", {
         cancel_request: { watch_id: fields.watchId.toString() },
@@ -97,6 +100,7 @@ test("watch requests decode correctly from hand-written bytes", () => {
     { hex: "0a0308", want: undefined, reason: "cut off" },
     { hex: "0800", want: undefined, reason: "a known field with another wire type" },
   ];
+
   for (const { hex, want, reason } of rows) {
     const got = decodeWatchRequest(Buffer.from(hex, "hex"));
     if (want === undefined) assert.ok(got instanceof Malformed, reason);
@@ -107,9 +111,11 @@ test("watch requests decode correctly from hand-written bytes", () => {
 test("a million repeated watch filters retain no memory", () => {
   const filters = Buffer.alloc(1_000_000, 1);
   const packed = Buffer.concat([Buffer.from([0x2a]), varint(filters.length), filters]);
+
   const request = decodeWatchRequest(
     Buffer.concat([Buffer.from([0x0a]), varint(packed.length), packed]),
   );
+
   assert.ok(!(request instanceof Malformed) && request.kind === "create", "it is a create");
   assert.deepEqual(request.create.filters, [1]);
 });
@@ -130,17 +136,21 @@ test("a watch response head and shared events decode as one message, also in a r
     encodeEvent("put", row, prev),
     encodeEvent("delete", encodeKeyValue({ ...pair(""), version: 0, createRevision: 0 }), prev),
   ];
+
   const writer = new Writer();
   for (const event of events.toReversed()) writer.raw(event);
   const mark = writer.mark();
   const header = { ids: encodeHeaderIds(7n, 2n ** 64n - 1n), revision: 301, raftTerm: 4 };
+
   for (const watchId of [0, 5, -1, 2 ** 40, -(2n ** 63n), 2n ** 63n - 1n]) {
     writer.rewind(mark);
     writeWatchHead(writer, header, { ...plainHead, watchId, fragment: watchId === 5 });
     const bytes = Buffer.from(writer.view());
+
     const theirs = decodeMessage("WatchResponse", bytes) as { events: { type?: number }[] };
     assert.equal(theirs.events.length, 3, "events");
     assert.equal(theirs.events[2]?.type, 1, "a delete");
+
     const ours = decodeWatchResponse(bytes);
     assert.ok(!(ours instanceof Malformed), "it is an answer");
     assert.equal(ours.watchId, watchId);
@@ -173,6 +183,7 @@ test("watch responses without events encode to the expected bytes", () => {
       hex: `${nine}10ffffffffffffffffff011801200132026e6f`,
     },
   ];
+
   for (const { head, hex } of rows) {
     const bytes = encodeWatchResponse(new Writer(), header, { ...plainHead, ...head });
     assert.equal(Buffer.from(bytes).toString("hex"), hex, JSON.stringify(head));
@@ -187,6 +198,7 @@ const plainHead = {
   cancelReason: "",
   fragment: false,
 };
+
 const noCreate: WatchCreateRequest = {
   key: new Uint8Array(0),
   rangeEnd: new Uint8Array(0),

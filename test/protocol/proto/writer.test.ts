@@ -11,6 +11,7 @@ test("a message larger than the buffer is encoded completely and does not affect
     const value = Buffer.alloc(length, length % 251);
     writer.bytes(0x12, value);
     writer.integer(0x08, length);
+
     const reader = new Reader(writer.finish());
     assert.equal(reader.tag(), 0x08);
     assert.equal(reader.int64(), length);
@@ -24,8 +25,10 @@ test("finish gives a view of the buffer, which the next message overwrites", () 
   const writer = new Writer();
   writer.bytes(0x0a, Buffer.from("first"));
   const first = writer.finish();
+
   writer.bytes(0x0a, Buffer.from("other"));
   const second = writer.finish();
+
   assert.equal(first.buffer, second.buffer);
   assert.equal(Buffer.from(first).toString("latin1"), "\n\u0005other");
 });
@@ -34,8 +37,10 @@ test("the writer releases its buffer after a very large message", () => {
   const writer = new Writer();
   writer.bytes(0x0a, Buffer.alloc(2_000_000));
   const huge = writer.finish();
+
   writer.bool(0x08, true);
   const small = writer.finish();
+
   assert.notEqual(small.buffer, huge.buffer);
   assert.ok(small.buffer.byteLength < 10_000);
 });
@@ -43,6 +48,7 @@ test("the writer releases its buffer after a very large message", () => {
 test("a message above the limit is rejected, and the writer remains usable", () => {
   const writer = new Writer(10_000);
   writer.bytes(0x0a, Buffer.alloc(6_000));
+
   assert.throws(
     () => writer.bytes(0x0a, Buffer.alloc(6_000)),
     (error) => {
@@ -52,6 +58,7 @@ test("a message above the limit is rejected, and the writer remains usable", () 
       return true;
     },
   );
+
   writer.bytes(0x0a, Buffer.alloc(9_990));
   assert.equal(writer.finish().length, 9_993);
 });
@@ -76,6 +83,7 @@ test("64-bit integers round-trip exactly", () => {
     reader.tag();
     assert.equal(reader.int64(), number);
   }
+
   for (const id of [1n, 2n ** 53n, 2n ** 63n, 2n ** 64n - 1n]) {
     writer.id(0x08, id);
     const reader = new Reader(writer.finish());
