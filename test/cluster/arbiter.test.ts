@@ -14,16 +14,19 @@ test("an arbiter votes, but is neither offered to clients nor made the leader", 
     const { stdout, stderr } = await ownCtl({ tool: "quorlet", args: [endpoints, ...args] });
     return stdout + stderr;
   };
+
   assert.deepEqual(cluster.endpoints, [cluster.member(0).endpoint, cluster.member(1).endpoint]);
   const { members } = await client.memberList();
   const offered = members.filter(({ clientUrls }) => clientUrls.length > 0);
   assert.deepEqual(offered.map(({ name }) => name).sort(), ["m1", "m2"]);
+
   await retryTransient(async () => {
     const report = await ctl("doctor");
     assert.match(report, /^m3 +arbiter/m);
     assert.match(report, /can survive 1 more/);
     assert.doesNotMatch(report, /m3 is unreachable/);
   }, "doctor");
+
   await retryTransient(
     async () =>
       assert.match(await ctl("move-leader", arbiter.id.toString(16)), /bad leader transferee/),

@@ -9,6 +9,7 @@ import { turnsUntil } from "../support/turns.ts";
 
 let cluster: Cluster;
 let client: Client;
+
 before(async () => {
   cluster = await Cluster.start({ members: 3 });
   client = cluster.client({ retryForMs: 60_000 });
@@ -24,21 +25,26 @@ test("a lease with keep-alive survives its TTL and a failover, and expires once 
     lease = await client.lease({ ttl });
     await client.put("kept", "v", { lease: lease.id, repeatable: true });
     await (await cluster.leader()).kill();
+
     // Longer than its TTL without keep-alive.
     const until = performance.now() + ttl * 1_000 + 500;
     const { lost } = lease;
     await turnsUntil(() => lost.aborted || performance.now() > until, "its time goes by");
     const isKept = !lost.aborted && (await client.get("kept"))?.text() === "v";
+
     for (const member of cluster.members) {
       if (member.state === "down") await member.restart();
     }
     if (isKept) break;
     assert.notEqual(ttl, ttls.at(-1), `lost in ${ttl} s`);
   }
+
   const { header, count } = await client.getAll("kept");
   assert.equal(count, 1);
+
   const watch = client.watch("kept", { from: header.revision + 1 });
   await watch.ready();
+
   lease?.letGo();
   for await (const { kind } of watch) {
     assert.equal(kind, "delete");

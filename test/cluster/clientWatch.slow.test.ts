@@ -18,6 +18,7 @@ import { turnsUntil } from "../support/turns.ts";
 
 let cluster: Cluster;
 let client: Client;
+
 before(async () => {
   cluster = await Cluster.start({ members: 3 });
   client = cluster.client();
@@ -56,6 +57,7 @@ function putSteadily(key: string): { stop(): Promise<number>; readonly done: () 
       }
     }
   };
+
   const running = run();
   return {
     done: () => count,
@@ -87,6 +89,7 @@ test("a watch loses and repeats no events when the leader is killed", async () =
   const reading = (async () => {
     for await (const event of watch) seen.push(event);
   })();
+
   const load = putSteadily("steady");
   for (let round = 0; round < 2; round++) {
     const before = seen.length;
@@ -97,10 +100,12 @@ test("a watch loses and repeats no events when the leader is killed", async () =
     await turnsUntil(() => seen.length >= atKill + 20, "events go on under the next leader");
     await victim.restart();
   }
+
   const count = await load.stop();
   await turnsUntil(() => seen.at(-1)?.pair.text() === `${count}`, "the last event");
   watch.close();
   await reading;
+
   checkSteady(seen, "steady");
   const history = await take(
     client.watch("steady", { from: seen[0]?.pair.modRevision ?? 0 }),
@@ -120,7 +125,9 @@ test("watches move away from a partitioned leader", async () => {
     for await (const event of watch) seen.push(event);
   })();
   const load = putSteadily("paused");
+
   await turnsUntil(() => seen.length >= 20, "events come");
+
   const { name } = await cluster.leader();
   for (const other of cluster.members) {
     if (other.name !== name) cluster.faults.partition(name, other.name);
@@ -128,11 +135,13 @@ test("watches move away from a partitioned leader", async () => {
   await cluster.faults.applied();
   const atCut = seen.length;
   await turnsUntil(() => seen.length >= atCut + 20, "events go on elsewhere");
+
   cluster.faults.heal();
   const count = await load.stop();
   await turnsUntil(() => seen.at(-1)?.pair.text() === `${count}`, "the last event");
   watch.close();
   await reading;
+
   checkSteady(seen, "paused");
 });
 
@@ -145,6 +154,7 @@ test("a stalled watch reader blocks no other calls, and its buffer is bounded", 
   const quick = own.watch({ prefix: "slow/" });
   const first = await lazy.ready();
   await quick.ready();
+
   const count = 640;
   const value = new Uint8Array(16_384);
   const reading = take(quick, count);
@@ -152,9 +162,11 @@ test("a stalled watch reader blocks no other calls, and its buffer is bounded", 
     await Promise.all(Array.from({ length: 64 }, (_, j) => own.put(`slow/${i + j}`, value)));
   }
   assert.equal((await reading).length, count, "the other got all");
+
   const waiting = (await lazy.ready()) - first;
   // What one message may hold, and the one that filled the buffer.
   assert.ok(waiting * value.length <= bufferBytesMax + (2 << 20), `${waiting} events wait`);
+
   const revisions = (await take(lazy, count)).map(({ pair }) => pair.modRevision);
   assert.equal(new Set(revisions).size, count, "it goes on where it stopped, to the end");
   assert.deepEqual(
@@ -169,9 +181,11 @@ test("closing a client ends its watches and lets the process exit", async () => 
   const watch = own.watch("closed");
   await watch.ready();
   const reader = take(watch, 1);
+
   own.close();
   await assert.rejects(reader, /client is closed/);
   await assert.rejects(take(own.watch("closed"), 1), /client is closed/);
+
   const program = `
     const { Cluster } = await import(${JSON.stringify(pathToFileURL(`${projectRoot}/.build/src/quorlet.js`).href)});
     const cluster = await Cluster.start({ members: 1 });

@@ -32,18 +32,22 @@ test("an in-memory cluster keeps serving when the leader's thread dies, and rest
     acked.set(key, (await client.put(key, "v")).header.revision);
   };
   for (let i = 0; i < 50; i++) await put(`before${i}`);
+
   const victim = leaderOf(cluster);
   const load = Array.from({ length: 50 }, (_, i) => put(`during${i}`).catch(() => {}));
   await cluster.member(victim).kill();
   assert.equal(cluster.member(victim).state, "down");
+
   await put("after");
   await Promise.all(load);
+
   await cluster.member(victim).restart();
   assert.equal(cluster.member(victim).state, "serving");
   assert.deepEqual(
     notices.map(({ kind }) => kind),
     ["down", "serving"],
   );
+
   for (const [key, revision] of acked) {
     assert.equal((await client.get(key))?.modRevision, revision, `${key} is what was acknowledged`);
   }
@@ -67,6 +71,7 @@ test("data on disk survives a cluster restart, and revisions continue", async ()
     assert.equal((await cluster.client().put("k", "v")).header.revision, 2);
     assert.equal(statSync(dataDir).mode & 0o777, 0o700);
   }
+
   await using again = await Cluster.start({ timing, dataDir });
   assert.equal(again.clusterId, id);
   assert.equal((await again.client().get("k"))?.modRevision, 2);
@@ -78,10 +83,12 @@ test("a member that was down while others wrote catches up from the leader's log
   await using cluster = await Cluster.start({ timing, dataDir: join(dir.path, "data") });
   const client = cluster.client();
   const victim = (leaderOf(cluster) + 1) % 3;
+
   await cluster.member(victim).kill();
   for (let i = 0; i < 200; i++) await client.put(`k${i}`, "v");
   await cluster.member(victim).restart();
   await cluster.member((victim + 1) % 3).kill();
+
   // With one of the others down, every quorum needs the restarted member.
   assert.equal((await client.put("last", "v")).header.revision, 202);
 });
@@ -93,6 +100,7 @@ test("a port in use causes a one-line error and creates no files", async () => {
   const address = server.address();
   assert.ok(address !== null && typeof address === "object");
   const dataDir = join(dir.path, "data");
+
   await assert.rejects(Cluster.start({ dataDir, clientPorts: [0, address.port, 0] }), {
     name: "StartError",
     message: `127.0.0.1:${address.port} is in use by another process: stop that process or choose another port`,
@@ -109,10 +117,12 @@ test("a directory that is locked, foreign or of another cluster size causes a on
     await assert.rejects(Cluster.start({ dataDir, members: 1 }), /in use/);
     assert.equal((await first.client().put("k", "v")).header.revision, 2);
   }
+
   await assert.rejects(Cluster.start({ dataDir, members: 3 }), {
     name: "StartError",
     message: `${dataDir} holds a cluster of 1 members, not 3`,
   });
+
   cpSync(import.meta.filename, join(dir.path, "foreign.txt"));
   await assert.rejects(Cluster.start({ dataDir: dir.path }), (error: Error) => {
     assert.match(error.message, /^[^\n]* is not a quorlet data directory: it contains [^\n]*$/);
@@ -129,6 +139,7 @@ test("a closed cluster rejects client calls and leaves no handle open", () => {
     await cluster.close();
     await client.put("k", "w").then(() => process.exit(3), () => {});
   `;
+
   // The process exits only when no handle is left open.
   const run = spawnSync(process.execPath, ["--input-type=module", "-e", script], {
     timeout: 200_000,
@@ -155,8 +166,10 @@ test("a member with an unreadable log stays down and reports the reason, while t
   // The segment header and its copy: without them no checksum can be verified.
   for (const at of [20, 2068]) bytes[at] = (bytes[at] ?? 0) ^ 1;
   writeFileSync(log, bytes);
+
   const notices: MemberNotice[] = [];
   await using cluster = await Cluster.start({ timing, dataDir, onMember: (n) => notices.push(n) });
+
   assert.deepEqual(
     notices.map(({ kind }) => kind),
     ["failed"],
@@ -169,6 +182,7 @@ test("a member with a damaged log is repaired from its peers and rejoins the quo
   using dir = temporaryDir();
   const dataDir = join(dir.path, "data");
   flipBit(await leaveLog(dataDir), "k3");
+
   const notices: MemberNotice[] = [];
   await using cluster = await Cluster.start({ timing, dataDir, onMember: (n) => notices.push(n) });
   assert.deepEqual(notices, []);
@@ -187,6 +201,7 @@ async function leaveLog(dataDir: string): Promise<string> {
       await member.revision().finally(() => member.close());
     }
   }
+
   const [folder] = readdirSync(dataDir).filter((name) => name.startsWith("member-"));
   assert.ok(folder !== undefined, "members have folders");
   return join(dataDir, folder, "log", "0000000001.log");

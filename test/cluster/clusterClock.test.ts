@@ -12,6 +12,7 @@ test("advancing the clock expires leases and notifies their holders", async () =
   const client = cluster.client();
   const terms = async (): Promise<number> => (await client.getAll("x")).header.term;
   const term = await terms();
+
   // Real time passes too, so a lease that must survive has a minute to spare.
   const startMs = performance.now();
   const [short, long, left] = await Promise.all(
@@ -20,16 +21,19 @@ test("advancing the clock expires leases and notifies their holders", async () =
   assert.ok(short && long && left);
   left.letGo();
   await client.put("short", "", { lease: short.id });
+
+  const whichAreLost = () => ({
+    short: short.lost.aborted,
+    long: long.lost.aborted,
+    left: left.lost.aborted,
+  });
+
   await cluster.clock.advance("9m");
-  assert.deepEqual(
-    [short, long, left].map(({ lost }) => lost.aborted),
-    [false, false, false],
-  );
+  assert.deepEqual(whichAreLost(), { short: false, long: false, left: false });
+
   await cluster.clock.advance(60_000);
-  assert.deepEqual(
-    [short, long, left].map(({ lost }) => lost.aborted),
-    [true, false, true],
-  );
+  assert.deepEqual(whichAreLost(), { short: true, long: false, left: true });
+
   const { ttl } = await long.timeToLive();
   const extraMs = performance.now() - startMs + 2 * computeGraceMs(timing);
   assert.ok(ttl >= Math.floor(60 - extraMs / 1_000), `the clock advanced too far: ${ttl} s left`);
@@ -43,13 +47,16 @@ test("advancing the clock also affects paused members, and a new leader uses its
   const holder = cluster.client();
   const lease = await holder.lease({ ttl: 600 });
   await client.put("a", "", { lease: lease.id, retryForMs: 60_000, repeatable: true });
+
   const leader = await cluster.leader();
   cluster.faults.pause(leader.name, 60_000);
   await cluster.faults.applied();
   holder.close();
   await cluster.leader({ except: leader.name });
+
   await cluster.clock.advance("11m");
   cluster.faults.heal();
+
   assert.equal(await client.get("a", { retryForMs: 60_000 }), undefined);
 });
 
@@ -60,8 +67,10 @@ test("advancing the clock triggers automatic compaction, even before the first t
   const client = cluster.client();
   const old = (await client.put("a", "1")).header.revision;
   await client.put("a", "2");
+
   await cluster.clock.advance("30m");
   assert.equal((await client.get("a", { revision: old }))?.text(), "1");
+
   await cluster.clock.advance("2h");
   await assert.rejects(
     client.get("a", { revision: old }),

@@ -20,6 +20,7 @@ const member = (id: string, peerUrl: string, name = "") => ({
   peerUrls: [peerUrl],
   isLearner: false,
 });
+
 const old = JSON.stringify({ clusterId: "c", members: [member("1", "http://127.0.0.1:1", "m1")] });
 const current = JSON.stringify({ clusterId: "c", members: [member("4", newcomer)] });
 
@@ -41,6 +42,7 @@ async function planBeside(
       const peerUrls = [`http://127.0.0.1:${address.port}`];
       members.push({ name: `m${members.length}`, peerUrls });
     }
+
     const dataDir = join(folder, "data");
     const planned = await planMember({
       name: "m4",
@@ -66,6 +68,7 @@ test("a joining member uses the peer that lists it, even if a lagging peer respo
       for (const response of late.splice(0)) response.end(current);
     }
   };
+
   const id = await planBeside([
     (response) => {
       response.on("finish", () => {
@@ -79,6 +82,7 @@ test("a joining member uses the peer that lists it, even if a lagging peer respo
       goOn();
     },
   ]);
+
   assert.equal(id, 4n);
 });
 
@@ -122,14 +126,17 @@ test("an existing data directory determines the member's identity, regardless of
     { reason: "one more", flags: { members: four, initialState: "existing" }, isWarned: true },
     { reason: "moved", flags: { members: moved, peerUrls: [url("moved")] }, isWarned: true },
   ];
+
   for (const { reason, flags, isWarned } of rows) {
     const { seed, self, warning } = await planAgain(marker, flags);
     assert.equal(seed.clusterId, first.clusterId, reason);
     assert.equal(self.id, n1.id, reason);
     assert.deepEqual(seed.members, [...others, self], reason);
     assert.equal(warning !== undefined, isWarned, reason);
+
     const old = await planAgain(earlier, flags);
-    assert.deepEqual([old.seed.clusterId, old.self], [first.clusterId, self], `${reason}, earlier`);
+    assert.equal(old.seed.clusterId, first.clusterId, `${reason}, earlier`);
+    assert.deepEqual(old.self, self, `${reason}, earlier`);
     assert.equal(old.warning !== undefined, isWarned, `${reason}, earlier`);
   }
 });
@@ -144,11 +151,13 @@ test("a dev directory can be served by a single member only if it has one member
   const [m1, ...rest] = members;
   assert.ok(m1);
   const clusterId = 7n;
+
   const { self } = await planAgain({
     clusterId,
     members: [m1, ...rest.map((member) => ({ ...member, removed: true }))],
   });
   assert.equal(self.id, m1.id);
+
   await assert.rejects(planAgain({ clusterId, members }), (error: unknown) => {
     assert.ok(error instanceof StartError);
     assert.match(

@@ -17,6 +17,7 @@ test("a restarted thread runs with its own incarnation", { timeout: 120_000 }, a
     dataDir,
     onMember: ({ kind }) => notices.push(kind),
   });
+
   // A complete restart first, so that no write of the first start is pending.
   await cluster.member(0).kill();
   await cluster.member(0).restart();
@@ -31,6 +32,7 @@ test("a restarted thread runs with its own incarnation", { timeout: 120_000 }, a
     await rename(...paths);
   };
   t.mock.method(fs, "rename", stall, { times: 1 });
+
   const interrupted = cluster.member(0).restart();
   await once(disk, "stalled");
   await cluster.member(0).kill();

@@ -23,14 +23,17 @@ async function readWithoutFollowers(options: { leaseReads?: boolean }): Promise<
   const leader = cluster.members.find(({ role }) => role === "leader");
   assert.ok(leader, "one of them leads");
   const client = new KvClient(leader.endpoint);
+
   try {
     // The put is committed: a majority has responded to this leader, as a lease requires.
     await client.put("k", "v");
     await client.get("k");
+
     for (const { name } of cluster.members) {
       if (name !== leader.name) cluster.faults.pause(name, foreverMs);
     }
     await cluster.faults.applied();
+
     const response: Response = { alone: undefined, healed: undefined };
     const read = client.get("k").then((pair) => pair?.value);
     if (options.leaseReads) {

@@ -19,6 +19,7 @@ test("the thread of a crashed member exits even if its listener cannot be closed
     sharedFiles: new Map(),
     gate: new ThreadGate().cell,
   };
+
   const worker = new Worker(runnable(new URL("./leaveWorker.mjs", import.meta.url)), {
     execArgv: [],
     workerData: data,
@@ -26,6 +27,7 @@ test("the thread of a crashed member exits even if its listener cannot be closed
   const errors: unknown[] = [];
   worker.on("error", (error) => errors.push(error));
   const [code] = await once(worker, "exit");
+
   assert.deepEqual(errors, []);
   assert.equal(code, 1);
 });

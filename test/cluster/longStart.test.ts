@@ -60,6 +60,7 @@ class SlowStart {
     for (let i = 0; i < rows; i++) harness.put(`key ${i}`);
     harness.flush();
     this.#engine = harness.disk.engine;
+
     const log = {
       ...silentLog,
       warn: (_: string, fields: LogFields = {}) => void this.lines.push(fields),
@@ -95,10 +96,12 @@ class SlowStart {
 
 test("a startup that makes progress does not time out, and reports its progress", async () => {
   const start = new SlowStart();
+
   start.open((row) => {
     if (row % 50 === 0) start.time.pass();
   });
   await start.done;
+
   assert.equal(start.time.count, rows / 50);
   assert.ok(start.time.count > 3 * standstillSec, "it took long");
   assert.equal(start.lines.length, rows / 50 / waitingLineSec);
@@ -106,6 +109,7 @@ test("a startup that makes progress does not time out, and reports its progress"
     seconds: 200,
     awaited: "m1 is loading its keys: 8,192 of 20,000 revisions, 40 %, about 4 min left",
   });
+
   // No timer is running any more.
   start.time.pass(waitingLineSec);
   assert.equal(start.lines.length, rows / 50 / waitingLineSec);
@@ -119,10 +123,12 @@ test("any progress resets the startup timeout, however small relative to the sto
 
 test("a stalled startup fails and names what it was waiting for", async () => {
   const start = new SlowStart();
+
   start.open((row) => {
     if (row === 5_000) start.time.pass();
     if (row === 9_000) start.time.pass(standstillSec + 1);
   });
+
   await assert.rejects(
     start.done,
     new StartError(
@@ -136,6 +142,7 @@ test("a restarting member reports its startup progress", async () => {
   const cluster = await Cluster.start({ members: 1, dataDir });
   await cluster.client().put("a", "b");
   await cluster.close();
+
   const seed = await planCluster(1, dataDir);
   const location = await openDataLocation(seed, dataDir);
   const id = MemberId(seed.members[0]?.id ?? 0n);
@@ -146,6 +153,7 @@ test("a restarting member reports its startup progress", async () => {
     listen: { host: "127.0.0.1", port: 0 },
     settings: serverSettings(),
   } as const;
+
   const supervisor = await new Promise<Supervisor>((resolve, reject) => {
     const fail = (_: Supervisor, reason: string): void => reject(new Error(reason));
     const hooks: SupervisorHooks = {
@@ -164,6 +172,7 @@ test("a restarting member reports its startup progress", async () => {
   await supervisor.stop({ handOver: false });
   await location.release();
   rmSync(join(dataDir, ".."), { recursive: true, force: true });
+
   // The last progress report before it served; the written keys may still be only in the log.
   assert.match(supervisor.startupStatus, /^(is checking its store|is loading its keys): 0 of \d+ /);
 });
@@ -174,6 +183,7 @@ test("store verification and rewriting report progress during startup", {
   const folder = tempDir();
   const self = MemberId(1n);
   const seen: string[] = [];
+
   for (const engine of ["node-lmdb", "lmdb"] as const) {
     const location = openStore({
       directory: join(folder, "store"),
@@ -185,6 +195,7 @@ test("store verification and rewriting report progress during startup", {
     });
     await location.close();
   }
+
   assert.deepEqual(seen, ["check", "convert"]);
   rmSync(folder, { recursive: true, force: true });
 });

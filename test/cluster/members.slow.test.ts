@@ -20,33 +20,40 @@ test("a cluster on disk grows from one member to three and shrinks to two across
   const first = await Cluster.start({ ...options, members: 1 });
   const client = first.client();
   await client.put("before", "1");
+
   const second = await first.addMember();
   // The next change requires that the leader has heard from m2, as this read does.
   await client.get("before");
   const third = await first.addMember({ learner: true });
   assert.equal(namesOf(first), "m1 m2 m3");
   assert.equal((await client.put("after", "2")).header.revision, 3);
+
   const { members } = await client.memberList();
   assert.deepEqual(members.map(({ peerUrls, isLearner }) => `${peerUrls} ${isLearner}`).sort(), [
     "inproc://m1 false",
     "inproc://m2 false",
     "inproc://m3 true",
   ]);
+
   await assert.rejects(first.addMember({ learner: true }), (error: unknown) => {
     assert.ok(error instanceof EtcdError);
     assert.match(error.message, /too many learner members/);
     return true;
   });
+
   await first.removeMember(third.id);
   assert.equal(namesOf(first), "m1 m2");
   assert.ok(notices.some(({ name, kind }) => name === "m3" && kind === "removed"));
   await assert.rejects(third.restart(), { message: "m3 was removed from the cluster" });
   assert.ok(!notices.some(({ kind }) => kind === "failed"), "nobody tried to start it");
+
   await first.close();
   await assert.rejects(first.member(0).restart(), { message: "the cluster was closed" });
+
   await using again = await Cluster.start({ dataDir, timing });
   assert.equal(namesOf(again), "m1 m2");
   assert.equal((await again.client().get("after"))?.modRevision, 3);
+
   const fresh = await again.addMember();
   assert.notEqual(fresh.name, third.name, "a name is not used twice");
   assert.notEqual(fresh.id, second.id);
@@ -56,6 +63,7 @@ test("a cluster on disk grows from one member to three and shrinks to two across
 test("a member list from another process is rejected unless it is entirely valid", () => {
   const good = { clusterId: "a1", members: [{ id: "f", name: "", peerUrls: ["http://a:1"] }] };
   assert.equal(parseMembers(good)?.members[0]?.id, 15n);
+
   const rows: readonly unknown[] = [
     null,
     [],
@@ -74,6 +82,7 @@ test("the membership policy can disable strict checks and promote learners autom
   const changePolicy = { strict: false, promoteLearners: true };
   await using cluster = await Cluster.start({ changePolicy });
   await cluster.member((await cluster.leader()).name === "m3" ? "m2" : "m3").kill();
+
   const added = await cluster.addMember({ learner: true });
   const client = cluster.client();
   for (let isLearner = true; isLearner; ) {

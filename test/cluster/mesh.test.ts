@@ -13,12 +13,14 @@ test("every member can reach every other member, including restarted ones", asyn
   t.after(() => {
     for (const link of links.values()) link.close();
   });
+
   const received: string[] = [];
   const listen = (id: MemberId): void => {
     const link = links.get(id) ?? new PortLink();
     link.onFrame = (from) => received.push(`${from}>${id}`);
   };
   const mesh = new Mesh((member, { peer, port }) => links.get(member)?.attach(peer, port));
+
   const everyone = ["1>2", "1>3", "2>1", "2>3", "3>1", "3>2"];
   const talk = async (): Promise<void> => {
     received.length = 0;
@@ -28,13 +30,16 @@ test("every member can reach every other member, including restarted ones", asyn
     await turnsUntil(() => received.length === 6, "all are heard");
     assert.deepEqual(received.toSorted(), everyone);
   };
+
   ids.forEach(listen);
   mesh.connect(ids);
   await talk();
+
   const second = MemberId(2n);
   links.get(second)?.close();
   mesh.remove(second);
   await turnsUntil(() => links.get(MemberId(1n))?.connected(second) === false, "the loss is seen");
+
   links.set(second, new PortLink());
   listen(second);
   mesh.reconnect(second);

@@ -13,6 +13,7 @@ test("a prefix that mixes lasting and rewritten keys causes no NOSPACE after com
     prefixQuotas: { "/a/": { bytes: "2500kB" } },
   });
   const client = cluster.client();
+
   const value = "x".repeat(1_100);
   let keyCount = 0;
   const write = (): Promise<unknown> => {
@@ -26,6 +27,7 @@ test("a prefix that mixes lasting and rewritten keys causes no NOSPACE after com
   const fill = async (): Promise<void> => {
     for (;;) await write();
   };
+
   for (let round = 0; round < 6; round++) {
     await assert.rejects(fill(), /"\/a\/"/, `round ${round}`);
     const { header } = await client.put("/b/key", value);

@@ -52,14 +52,17 @@ test("a progressing startup extends the systemd timeout until ready, and shutdow
   const pass = (seconds: number): void => {
     for (let i = 0; i < seconds; i++) machine.second();
   };
+
   pass(extendEverySec - 1);
   assert.deepEqual(messages, [], "most starts are over by then");
+
   manager.starting("m1 is loading its keys: 8,192 of 20,000 revisions, 40 %");
   await turn();
   pass(extendEverySec);
   manager.ready("serves");
   pass(extendEverySec);
   await manager.stopping();
+
   assert.deepEqual(messages, [
     "systemd-notify: EXTEND_TIMEOUT_USEC=60000000 STATUS=m1 is loading its keys: 8,192 of 20,000 revisions, 40 %",
     "systemd-notify: EXTEND_TIMEOUT_USEC=60000000",
@@ -75,12 +78,14 @@ test("a fallback program is used if systemd-notify is missing, and one warning i
   await container.manager.stopping();
   assert.match(container.messages[0] ?? "", /^perl: READY=1/);
   assert.deepEqual(container.warnings, []);
+
   const bare = new Machine([]);
   bare.manager.ready("serves");
   await bare.manager.stopping();
   assert.deepEqual(bare.warnings, [
     "cannot notify systemd of readiness: neither systemd-notify nor perl is installed; use Type=exec",
   ]);
+
   const rejected = new Machine(["systemd-notify"], { failure: new Error("Connection refused") });
   rejected.manager.ready("serves");
   await rejected.manager.stopping();
@@ -90,8 +95,10 @@ test("a fallback program is used if systemd-notify is missing, and one warning i
 test("a notification that was sent causes no warning, whichever user runs the process", async (t) => {
   if (process.getuid) t.mock.method(process as { getuid(): number }, "getuid", () => 65_534);
   const machine = new Machine(["systemd-notify"]);
+
   machine.manager.ready("serves");
   await machine.manager.stopping();
+
   assert.deepEqual(machine.warnings, []);
   assert.equal(findServiceManager({}, { onWarning: assert.fail }), undefined, "nobody listens");
 });
@@ -135,6 +142,7 @@ test("a member and a cluster send READY=1 once they serve, and STOPPING=1 at shu
     { socket: join(folder, "notify"), args: member },
     { socket: `@${folder}`, args: ["dev", "--memory", "--members", "1", "--client-ports", "0"] },
   ];
+
   for (const { socket, args } of rows) {
     const systemd = new Child({ command: "perl", args: ["-e", listenScript, socket] });
     await systemd.line({ pattern: /^listens$/, timeoutMs });
@@ -143,6 +151,7 @@ test("a member and a cluster send READY=1 once they serve, and STOPPING=1 at shu
       args: [serverEntry, ...args],
       env: { NOTIFY_SOCKET: socket },
     });
+
     try {
       await systemd.line({ pattern: /^READY=1$/, timeoutMs });
       await systemd.line({ pattern: /^STATUS=serving clients at /, timeoutMs });
@@ -153,5 +162,6 @@ test("a member and a cluster send READY=1 once they serve, and STOPPING=1 at shu
       await Promise.all([server.kill9(), systemd.kill9()]);
     }
   }
+
   rmSync(folder, { recursive: true, force: true });
 });

@@ -26,12 +26,14 @@ test("a shutdown signal closes all resources and exits successfully", async () =
     { args: [], output: "runs\nleaves" },
     { args: ["closes"], output: "runs\nleaves\nclosed" },
   ];
+
   for (const { args, output } of rows) {
     const child = new Child({
       command: process.execPath,
       args: [...loaderFlags, "--input-type=module", "-e", program, "--", ...args],
     });
     await child.line({ pattern: /^runs$/, timeoutMs });
+
     await child.stop();
     assert.equal(child.ending, "ended with 0");
     assert.equal(child.output, output);
@@ -53,10 +55,12 @@ test("an aborted startup leaves nothing behind and can be retried", async () => 
   const dataDir = join(folder, "data");
   const controller = new AbortController();
   const reason = new Error("enough");
+
   const starting = Cluster.start({ members: 1, dataDir, signal: controller.signal });
   controller.abort(reason);
   await assert.rejects(starting, reason);
   await assert.rejects(Cluster.start({ members: 1, dataDir, signal: controller.signal }), reason);
+
   const cluster = await Cluster.start({
     members: 1,
     dataDir,
@@ -79,6 +83,9 @@ test("a Ctrl-C that arrives twice does not interrupt the shutdown", () => {
     process.kill(process.pid, "SIGINT");
   `;
   const args = [...loaderFlags, "--input-type=module", "-e", program];
+
   const { status, stdout } = spawnSync(process.execPath, args, { encoding: "utf8" });
-  assert.deepEqual([status, stdout], [0, "closed\n"]);
+
+  assert.equal(status, 0);
+  assert.equal(stdout, "closed\n");
 });

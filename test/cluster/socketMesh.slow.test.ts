@@ -27,17 +27,20 @@ test("the named faults work with WebSockets, TLS and users", async (t) => {
   const client = run.client();
   const write = (value: string): Promise<unknown> =>
     retryTransient(() => client.put("k", value, { timeoutMs: 5_000 }), value);
+
   // Each of the first three resolves only after a failover.
   for (const name of ["leaderCrash", "leaderPause", "leaderPartition", "clusterCrash"] as const) {
     await (await run.injectFault(name)).heal();
     await write(name);
     assert.equal((await remote.get("k", { retryForMs: 60_000 }))?.text(), name);
   }
+
   const slow = await run.injectFault("slowNetwork");
   const startMs = performance.now();
   await write("slow");
   assert.ok(performance.now() - startMs >= 80);
   await slow.heal();
+
   const hung = await run.injectFault("hungDisk");
   await assert.rejects(client.put("k", "hung", { timeoutMs: 200 }));
   await hung.heal();
@@ -49,16 +52,20 @@ test("a restarted member has a new port, keeps its partition, and gets a snapsho
   await using cluster = await Cluster.start({ ...options, transport: "ws", ui: "read" });
   using channel = pageChannel(cluster);
   assert.equal((await inspect(channel, "Hello", {})).transport, "ws");
+
   const leader = await cluster.leader();
   const [late, other] = cluster.members.filter(({ name }) => name !== leader.name);
   assert.ok(late && other);
+
   await late.kill();
   assert.equal(cluster.member(late.name).peerUrl, undefined);
+
   const client = cluster.client();
   for (let i = 0; i < 50; i++) await client.put(`k${i}`, "v".repeat(20_000), retried);
   for (const { name } of [leader, other]) cluster.faults.partition(name, late.name);
   await late.restart();
   assert.match(cluster.member(late.name).peerUrl ?? "", /^ws:\/\/127\.0\.0\.1:\d+$/);
+
   const hasLastKey = async (): Promise<boolean> => {
     const request = { method: "POST", body: '{"key":"azQ5","serializable":true}' };
     return (await (await fetch(`http://${late.endpoint}/v3/kv/range`, request)).text()).includes(
@@ -67,6 +74,7 @@ test("a restarted member has a new port, keeps its partition, and gets a snapsho
   };
   await client.put("during", "partition", retried);
   assert.equal(await hasLastKey(), false);
+
   cluster.faults.heal();
   cluster.faults.slowLink(leader.name, late.name, { latencyMs: 20, bytesPerSecond: 5e6 });
   await retryTransient(async () => assert.ok(await hasLastKey()), "the member catches up");
@@ -80,6 +88,7 @@ test("a data directory changes its transport, and a running copy stays a separat
     await using first = await Cluster.start({ members: 2, dataDir, timing });
     await first.client().put("k", "port");
   }
+
   cpSync(dataDir, copyDir, { recursive: true });
   {
     await using original = await Cluster.start({ dataDir, timing, transport: "ws" });
@@ -87,12 +96,14 @@ test("a data directory changes its transport, and a running copy stays a separat
     assert.equal(copy.clusterId, original.clusterId);
     await original.client().put("k", "ws");
     assert.equal((await copy.client().get("k"))?.text(), "port");
+
     await retryTransient(() => original.addMember(), "a member is added");
     await original.client().put("added", "1", retried);
     await retryTransient(() => original.removeMember(original.member("m1").id), "m1 is removed");
     await turnsUntil(() => original.members.length === 2, "m1 has stopped");
     await original.client().put("removed", "1", retried);
   }
+
   await using last = await Cluster.start({ dataDir, timing });
   assert.equal(last.members.length, 2);
   assert.equal(last.member(0).peerUrl, undefined);

@@ -30,6 +30,7 @@ async function nameServer(table: Readonly<Record<string, readonly Srv[]>>) {
       from.address,
     );
   });
+
   socket.bind(0, "127.0.0.1");
   await once(socket, "listening");
   const resolver = new Resolver({ timeout: 5_000, tries: 4 });
@@ -125,6 +126,7 @@ test("TLS records come first and get https URLs, and a suffix selects other serv
     "_etcd-server-ssl-blue._tcp.example.test": [{ host: "me.test", port: 1 }],
     "_etcd-server-blue._tcp.example.test": [{ host: "a.test", port: 2 }],
   };
+
   assert.deepEqual(
     await discover(table, { peerUrls: ["https://me.test:1"], serviceName: "blue" }),
     [
@@ -143,6 +145,7 @@ test("missing SRV records, or none for this member, cause a one-line error", asy
     );
     return true;
   });
+
   await assert.rejects(
     discover({ "_etcd-server._tcp.example.test": plain }, { peerUrls: ["http://c.test:2380"] }),
     /the SRV records of example\.test do not include http:\/\/c\.test:2380/,

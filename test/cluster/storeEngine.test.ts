@@ -39,11 +39,13 @@ async function live(
   const client = cluster.client();
   await client.put(`lived/${name}`, "");
   const { pairs } = await client.getAll({ prefix: "lived/" });
+
   // A member that did not make up the first quorum may still be opening its store.
   await Promise.all(cluster.members.map((member) => member.restart()));
   const versions = cluster.members.map(({ id }) =>
     readDataVersion(join(memberDirectory(dataDir, MemberId(id)), "store", "data.mdb")),
   );
+
   await cluster.close();
   const { format } = JSON.parse(readFileSync(join(dataDir, "quorlet.json"), "utf8"));
   return { names: pairs.map((pair) => pair.keyText().slice(6)), versions, format };
@@ -56,10 +58,13 @@ test("a cluster switches store engines and back, and its directory records the e
   const old = { versions: [1, 1, 1], format: 1 };
   const fresh = { versions: [2, 2, 2], format: 2 };
   const initial = process.platform === "darwin" ? fresh : old;
+
   assert.deepEqual(await live(dataDir, "a"), { names: ["a"], ...initial }, "the default engine");
   assert.deepEqual(await live(dataDir, "b", "lmdb"), { names: ["a", "b"], ...fresh });
+
   const stays = await live(dataDir, "c");
   assert.deepEqual(stays, { names: ["a", "b", "c"], ...fresh }, "the directory names it");
+
   const back = await live(dataDir, "d", "node-lmdb");
   assert.deepEqual(back, { names: ["a", "b", "c", "d"], ...old }, "release 0.1.0 can read it");
 });
@@ -74,6 +79,7 @@ test("node-lmdb stays loaded after its last member has ended, since a second loa
     await (await Cluster.start(${JSON.stringify(options)})).close();
     console.log(process.report.getReport().sharedObjects.join("\\n"));`;
   const args = [...loaderFlags, "--input-type=module", "-e", program];
+
   const child = new Child({ command: process.execPath, args });
   assert.equal(await child.ended({ timeoutMs: 60_000 }), "ended with 0", child.output);
   assert.match(child.output, /node-lmdb.*\.node$/m);
@@ -82,6 +88,7 @@ test("node-lmdb stays loaded after its last member has ended, since a second loa
 test("an unknown store engine is rejected before any file is created", async () => {
   const dataDir = join(folder, "none");
   const options: object = { dataDir, storeEngine: "rocksdb" };
+
   await assert.rejects(Cluster.start(options), {
     name: "RangeError",
     message: 'storeEngine must be one of auto, node-lmdb, lmdb; received "rocksdb"',

@@ -20,9 +20,9 @@ const inShell = (script: string): Child =>
     args: ["-c", `cd "${folder}"; ${script}`, "sh", process.execPath, serverEntry],
   });
 
-for (const [state, to, skip] of [
-  ["unwritable", "2>/dev/full", noDevFull],
-  ["closed", "2>&-", false],
+for (const { state, to, skip } of [
+  { state: "unwritable", to: "2>/dev/full", skip: noDevFull },
+  { state: "closed", to: "2>&-", skip: false },
 ] as const) {
   test(`a server keeps serving if its log output is ${state}`, { skip }, async () => {
     const server = inShell(`exec "$@" ${dev} --memory ${to}`);
@@ -70,6 +70,7 @@ test("a read-only file system is reported as such, even if directories are missi
 }, async () => {
   const args = `dev --members 1 --client-ports 0 --data-dir ${folder}/ro/a/b`;
   const mount = `mount -t tmpfs -o ro none ${folder}/ro && exec "$@" ${args}`;
+
   const server = inShell(`mkdir ro; exec unshare -m sh -c '${mount}' sh "$@"`);
   assert.equal(await server.ended({ timeoutMs }), "ended with 1");
   assert.match(

@@ -21,6 +21,7 @@ function fileOf(
     writeFileSync(join(build, path), "");
     utimesSync(join(build, path), sec, sec);
   }
+
   const root = pathToFileURL(`${build}/`);
   return threadFile(new URL(from, root).href).href.slice(root.href.length);
 }
@@ -43,11 +44,13 @@ test("a thread runs the bundle if it is up to date, and otherwise the modules", 
   for (const { files, want = "workers/member.js" } of rows) {
     assert.equal(fileOf(files), want, JSON.stringify(files));
   }
+
   // Bundled code uses its own bundle; code that runs from source needs no build.
   const old = { ...modules, "bundle/member.cjs": 1, "bundle/chunk.js": 1 };
   assert.equal(fileOf(old, "bundle/chunk.js"), "bundle/member.cjs");
   const source = { "src/cluster/memberThread.ts": 5, "workers/source.mjs": 5 };
   assert.equal(fileOf(source, "src/cluster/memberThread.ts"), "workers/source.mjs");
+
   assert.throws(() => fileOf({ "src/cluster/memberThread.js": 5 }));
   assert.throws(() => fileOf({}, "app.js"), /as external/);
   assert.throws(() => fileOf({}, "quorlet/.build/bundle/chunk.js"), /is incomplete/);

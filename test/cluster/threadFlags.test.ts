@@ -14,6 +14,7 @@ test("threads inherit only profiler and source map flags", () => {
     "--inspect",
   ];
   const flags = [...others, ...own, "--import", "tsx", "-e", "1"];
+
   assert.deepEqual(threadFlags(flags, false), own);
   assert.deepEqual(threadFlags(flags, true), [...own, "--enable-source-maps"]);
 });
@@ -27,11 +28,13 @@ test("a program started with a memory limit and other Node.js flags can embed a 
     console.log("served");
   `;
   const flags = ["--max-old-space-size=500", "--stack-size=900", "--title=x", "--expose-gc"];
+
   const child = new Child({
     command: process.execPath,
     args: [...flags, "--import", "tsx", "--input-type=module", "-e", program],
     env: { NODE_OPTIONS: "--max-semi-space-size=16 --enable-source-maps" },
   });
+
   assert.equal(await child.ended({ timeoutMs: 60_000 }), "ended with 0", child.output);
   assert.match(child.output, /^served$/m);
 });

@@ -19,6 +19,7 @@ import { turnsUntil } from "../support/turns.ts";
 let created: Worker[] = [];
 process.on("worker", (worker) => created.push(worker));
 const runningCount = (): number => created.filter(({ threadId }) => threadId >= 0).length;
+const threadCounts = () => ({ created: created.length, running: runningCount() });
 
 interface Timer {
   readonly run: () => void;
@@ -113,7 +114,8 @@ test("Cluster.start takes and keeps threads only with reuseThreads", async () =>
   await (await Cluster.start({ members: 1 })).close();
   await withCluster({ reuseThreads: false });
   await (await Cluster.start({ members: 1, reuseThreads: true })).close();
-  assert.deepEqual([created.length, runningCount()], [3, 1]);
+  assert.deepEqual(threadCounts(), { created: 3, running: 1 });
+
   await assert.rejects(Cluster.start({ reuseThreads: "no" as never }), {
     message: 'reuseThreads must be true or false; received "no"',
   });
@@ -122,7 +124,7 @@ test("Cluster.start takes and keeps threads only with reuseThreads", async () =>
 test("a thread is reused by a member with another name", async () => {
   await withCluster({ members: 2 }, ({ cluster }) => cluster.member(0).kill());
   await withCluster();
-  assert.deepEqual([created.length, runningCount()], [2, 1]);
+  assert.deepEqual(threadCounts(), { created: 2, running: 1 });
 });
 
 test("kill ends the thread, also during a stop", async () => {
@@ -132,26 +134,29 @@ test("kill ends the thread, also during a stop", async () => {
     await cluster.member(0).restart();
     await Promise.all([cluster.close(), cluster.member(0).kill()]);
   });
-  assert.deepEqual([created.length, runningCount()], [2, 0]);
+  assert.deepEqual(threadCounts(), { created: 2, running: 0 });
 });
 
 test("a thread ends after a data directory, a failed start or much data", async () => {
   await withCluster({ dataDir: tempDir() });
   assert.equal(runningCount(), 0);
+
   await assert.rejects(withCluster({ tls: { certFile: "missing", keyFile: "missing" } }));
   assert.equal(runningCount(), 0);
+
   await withCluster({}, async (run) => {
     const client = run.client();
     const value = new Uint8Array(1 << 20);
     for (let i = 0; i * value.length <= idleBytesMax; i++) await client.put(`${i}`, value);
   });
-  assert.deepEqual([created.length, runningCount()], [3, 0]);
+  assert.deepEqual(threadCounts(), { created: 3, running: 0 });
 });
 
 test("a thread is replaced if the environment or the memory limit differs", async (t) => {
   await withCluster();
   await withCluster({ memoryBudgetBytes: 128 << 20 });
   assert.equal(created.length, 2);
+
   process.env.QUORLET_POOL_TEST = "changed";
   t.after(() => delete process.env.QUORLET_POOL_TEST);
   await withCluster();
@@ -163,19 +168,24 @@ test("a closed cluster cannot affect the next member of its thread", async (t) =
   const first = await testCluster(t);
   await first.close();
   const second = await testCluster(t);
+
   first.cluster.faults.hangDisk(0);
   await first.cluster.member(0).kill();
   await second.client().put("a", "1");
-  assert.deepEqual([created.length, runningCount()], [1, 1]);
+
+  assert.deepEqual(threadCounts(), { created: 1, running: 1 });
 });
 
 test("callbacks run in the asynchronous context of their own cluster", async () => {
   const storage = new AsyncLocalStorage<string>();
   const seen: unknown[] = [];
   const onMember = (): void => void seen.push(storage.getStore());
+
   await storage.run("first", () => withCluster());
   await storage.run("second", () => withCluster({ onMember }, (run) => run.cluster.faults.kill(0)));
-  assert.deepEqual([created.length, seen], [1, ["second"]]);
+
+  assert.equal(created.length, 1);
+  assert.deepEqual(seen, ["second"]);
 });
 
 test("a thread ends when it has been idle for the whole limit since its last use", async () => {
@@ -187,7 +197,7 @@ test("a thread ends when it has been idle for the whole limit since its last use
   });
   advance(idleMsMax - 1);
   await withCluster();
-  assert.deepEqual([created.length, runningCount()], [1, 1]);
+  assert.deepEqual(threadCounts(), { created: 1, running: 1 });
 
   advance(idleMsMax);
   await turnsUntil(() => runningCount() === 0, "the idle thread has ended");
@@ -196,6 +206,7 @@ test("a thread ends when it has been idle for the whole limit since its last use
 test("the number of idle threads is limited", async () => {
   await withCluster({ members: idleThreadsMax + 1 });
   await turnsUntil(() => runningCount() === idleThreadsMax, "one thread has ended");
+
   // The pool forgets a thread that ends while it is idle.
   const last = created.findLast(({ threadId }) => threadId >= 0) ?? assert.fail();
   await Promise.all([once(last, "exit"), last.terminate()]);
@@ -242,6 +253,7 @@ test("memory does not grow with the number of clusters", async () => {
     }
     const before = await residentMiBAfter(75);
     console.log((await residentMiBAfter(${scaled(100)})) - before);`;
+
   const grownMiB = Number(await runProgram(program, scaled(240_000)));
   assert.ok(grownMiB < 64, `it grew by ${grownMiB} MiB`);
 });

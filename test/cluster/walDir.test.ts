@@ -14,13 +14,16 @@ const folder = tempDir();
 test("each member keeps its log in its own directory under walDir and remembers the location", async () => {
   const dataDir = join(folder, "data");
   const walDir = join(folder, "fast");
+
   const first = await Cluster.start({ timing, members: 3, dataDir, walDir });
   const client = first.client();
   await client.put("kept", "yes");
   await first.close();
+
   const names = first.members.map(({ id }) => `member-${id.toString(16).padStart(16, "0")}`);
   assert.deepEqual(readdirSync(walDir).sort(), names.sort());
   for (const name of names) assert.ok(!readdirSync(join(dataDir, name)).includes("log"), name);
+
   const second = await Cluster.start({ timing, dataDir });
   assert.equal((await second.client().get("kept"))?.text(), "yes");
   await second.close();

@@ -34,6 +34,7 @@ test("a cluster in memory serves without native packages", async () => {
       const url = `http://${ready[1]}/v3/kv/${path}`;
       return await (await fetch(url, { method: "POST", body: JSON.stringify(body) })).json();
     };
+
     await call("put", { key: "YQ==", value });
     const { kvs } = (await call("range", { key: "YQ==" })) as { kvs: { value: string }[] };
     assert.equal(kvs[0]?.value, value);
@@ -64,10 +65,12 @@ test("an in-memory cluster and its clients load no native code even if it is ins
     client.close();
     await cluster.close();
   `;
+
   const child = new Child({
     command: process.execPath,
     args: [...loaderFlags, "--input-type=module", "-e", program],
   });
+
   assert.equal(await child.ended({ timeoutMs: 60_000 }), "ended with 0", child.output);
   assert.match(child.output, /^native: none$/m);
 });

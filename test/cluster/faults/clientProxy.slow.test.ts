@@ -23,10 +23,12 @@ test("a proxy's faults affect its client and no other", async (t) => {
     const client = proxy.client();
     const { header } = await client.put("watched", "0");
     const watch = client.watch("watched", { from: header.revision + 1 });
+
     await proxy.isolate();
     await direct.put("watched", "1");
     await assert.rejects(client.get("watched", { timeoutMs: 100 }), /deadline/);
     await assert.rejects(proxy.client().get("watched", { timeoutMs: 100 }), /deadline/);
+
     await proxy.heal();
     for await (const event of watch) {
       assert.equal(event.pair.text(), "1");
@@ -37,6 +39,7 @@ test("a proxy's faults affect its client and no other", async (t) => {
   await t.test("a request is discarded if its connection closes during the isolation", async () => {
     await using proxy = await run.proxy();
     await proxy.isolate();
+
     const [host, port] = proxy.endpoints[0]?.split(":") ?? [];
     const body = JSON.stringify({ key: base64("abandoned") });
     const socket = connectTcp(Number(port), host).resume();
@@ -44,6 +47,7 @@ test("a proxy's faults affect its client and no other", async (t) => {
       `POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
     );
     await once(socket, "close");
+
     await proxy.heal();
     assert.equal(await proxy.client().get("abandoned"), undefined);
   });
@@ -53,6 +57,7 @@ test("a proxy's faults affect its client and no other", async (t) => {
     const client = proxy.client();
     await client.get("large");
     await proxy.delay({ latencyMs: 30 });
+
     const startMs = performance.now();
     await client.put("large", "x".repeat(1_400_000));
     assert.ok(performance.now() - startMs >= 60);
@@ -62,9 +67,11 @@ test("a proxy's faults affect its client and no other", async (t) => {
   await t.test("a reset ends the connection, and requires one", async () => {
     await using proxy = await run.proxy({ name: "a" });
     await assert.rejects(proxy.reset(), /proxy a has no open connection/);
+
     const client = proxy.client(retrying);
     await client.get("k");
     const lost = new Promise((resolve) => client.on("connection", ({ kind }) => resolve(kind)));
+
     await proxy.reset();
     assert.equal(await lost, "lost");
     await client.put("k", "v");
@@ -74,6 +81,7 @@ test("a proxy's faults affect its client and no other", async (t) => {
     await using proxy = await run.proxy();
     const client = proxy.client(retrying);
     await proxy.loseResponse();
+
     const lease = await client.lease({ ttl: 60 });
     await lease.timeToLive();
     await client.txn().then(op.get("once")).commit();
@@ -81,9 +89,11 @@ test("a proxy's faults affect its client and no other", async (t) => {
     await assert.rejects(client.put("once", "", { lease: 7n }), /lease not found/);
     await direct.put("other", "");
     assert.equal(proxy.lostResponses, 0);
+
     await assert.rejects(client.put("once", "1"), { maybeApplied: true });
     assert.equal((await client.get("once"))?.version, 1);
     await client.put("once", "2");
+
     await proxy.loseResponse();
     await proxy.heal();
     await client.delete("once");
@@ -97,18 +107,22 @@ test("a proxy's faults affect its client and no other", async (t) => {
     t.after(() => grpc.close());
     await proxy.loseResponse();
     await proxy.loseResponse();
+
     const body = JSON.stringify({ key: base64("stock") });
     await assert.rejects(fetch(`${url}/v3/kv/put`, { method: "POST", body }));
     assert.equal((await grpc.get("stock").exec()).kvs[0]?.version, "1");
+
     // This client repeats the put, and so applies it twice.
     await grpc.put("stock").value("");
-    assert.deepEqual([proxy.lostResponses, (await direct.get("stock"))?.version], [2, 3]);
+    assert.equal(proxy.lostResponses, 2);
+    assert.equal((await direct.get("stock"))?.version, 3);
   });
 
   await t.test("the clock notifies a client unless it is isolated", async () => {
     await using proxy = await run.proxy();
     await using isolated = await run.proxy();
     const leases = await Promise.all([proxy, isolated].map((p) => p.client().lease({ ttl: 600 })));
+
     await isolated.isolate();
     await run.clock.advance("1h");
     assert.deepEqual(
@@ -122,11 +136,13 @@ test("a proxy's faults affect its client and no other", async (t) => {
     async () => {
       const proxy = await run.proxy({ name: "a" });
       const [host, port] = proxy.endpoints[0]?.split(":") ?? [];
+
       await assert.rejects(run.proxy({ name: "a" }), /proxy a already exists/);
       await assert.rejects(run.proxy({ name: "A b" }), /a proxy name must be/);
       await assert.rejects(run.proxy({ port: 65_536 }), /port must be between/);
       await assert.rejects(run.proxy({ port: Number(port) }), /is in use/);
       await assert.rejects(proxy.delay({}), /requires latencyMs/);
+
       for (let i = 0; i < proxyConnectionsMax; i++) {
         await once(
           connectTcp(Number(port), host).on("error", () => {}),
@@ -134,8 +150,10 @@ test("a proxy's faults affect its client and no other", async (t) => {
         );
       }
       await once(connectTcp(Number(port), host).resume(), "close");
+
       await proxy.close();
       await assert.rejects(proxy.isolate(), /proxy a is closed/);
+
       const opening = Array.from({ length: 65 }, () => run.proxy());
       await assert.rejects(Promise.all(opening), /at most 64 proxies/);
       await Promise.allSettled(opening);
@@ -153,8 +171,10 @@ test("a proxy works with TLS and users, and follows restarts and new members", a
   });
   const proxy = await run.proxy();
   const { endpoints } = proxy;
+
   await proxy.loseResponse();
   await assert.rejects(proxy.client(retrying).put("k", "v"), { maybeApplied: true });
+
   await proxy.isolate();
   await (await run.injectFault("slowDisk")).heal();
   await run.cluster.member(0).kill();
@@ -162,9 +182,11 @@ test("a proxy works with TLS and users, and follows restarts and new members", a
   await run.cluster.member(0).restart();
   assert.deepEqual(proxy.endpoints, endpoints);
   await assert.rejects(proxy.client().get("k", { timeoutMs: 200 }), /deadline/);
+
   run.cluster.faults.heal();
   const client = proxy.client(retrying);
   assert.equal((await client.get("k"))?.text(), "v");
+
   await run.cluster.addMember({ learner: true });
   await run.cluster.faults.applied();
   const { members } = await client.memberList();
@@ -182,6 +204,7 @@ test("a fault that can have no effect is an error", async (t) => {
   }
   await assert.rejects(run.injectFault("leaseExpiry"), /requires a lease/);
   await assert.rejects(run.injectFault("compaction"), /requires a history/);
+
   await run.cluster.faults.kill(0);
   assert.throws(() => run.cluster.faults.pause(0, 10), /cannot pause m1: it is down/);
 });
@@ -190,11 +213,13 @@ test("proxies add client faults to the chaos schedule, and leave its member faul
   const plain = chaosSchedule(7, ["m1", "m2"]);
   const withProxy = chaosSchedule(7, ["m1", "m2"], () => ["app"]);
   const kinds = new Set<string>();
+
   for (let i = 0; i < 40; i++) {
     assert.deepEqual(withProxy.next().value, plain.next().value);
     const { kind, target } = withProxy.next().value;
     kinds.add(`${kind} ${target}`);
   }
+
   assert.deepEqual([...kinds].sort(), [
     "delay-client app",
     "isolate-client app",

@@ -28,6 +28,7 @@ async function play(scene: (cast: Cast) => Promise<void>, timing = shortTiming):
   const [first, second] = cluster.members.map((m) => m.name).filter((name) => name !== leader);
   assert.ok(leader && first && second, "one member of three leads");
   const at = (name: string) => clients.get(name) ?? assert.fail(`${name} is a member`);
+
   try {
     await scene({ cluster, leader, followers: [first, second], at });
   } finally {
@@ -47,16 +48,19 @@ const soon = <T>(send: () => Promise<T> | T): Promise<T> => retryTransient(send,
 test("a paused leader is replaced, does not respond, and becomes a follower when it resumes", () =>
   play(async ({ cluster, leader, followers, at }) => {
     await soon(() => at(leader).put("k", "before"));
+
     cluster.faults.pause(leader, foreverMs);
     await cluster.faults.applied();
     await cluster.leader({ except: leader });
     assert.notEqual((await cluster.leader()).name, leader, "the leader of the newest term");
+
     let responded = false;
     const read = soon(() => at(leader).get("k")).finally(() => {
       responded = true;
     });
     for (let i = 0; i < 20; i++) await soon(() => at(followers[0]).put("k", `${i}`));
     assert.equal(responded, false, "a thread that stands still answers nothing");
+
     cluster.faults.heal();
     assert.equal((await read)?.value, "19");
   }));
@@ -64,6 +68,7 @@ test("a paused leader is replaced, does not respond, and becomes a follower when
 test("a timed pause ends automatically", () =>
   play(async ({ cluster, leader, at }) => {
     cluster.faults.pause(leader, 1);
+
     // The leader is replaced only if it was really paused; with slow elections this may take
     // several attempts.
     let pauses = 0;
@@ -73,6 +78,7 @@ test("a timed pause ends automatically", () =>
       await soon(() => at(leader).put("k", "v"));
     }
     assert.ok(pauses > 0 && pauses < 50, `${pauses} pauses`);
+
     await soon(() => at(leader).put("k", "v"));
     await soon(() =>
       assert.equal(cluster.members.filter(({ role }) => role === "leader").length, 1),
@@ -83,6 +89,7 @@ test("applied() waits for a pause to begin, but not to end", async () => {
   await using cluster = await startCluster({ members: 1 });
   const { faults } = cluster;
   const client = cluster.client();
+
   for (let round = 0; round < 50; round++) {
     faults.pause(0, foreverMs);
     faults.pause(0, foreverMs);
@@ -98,8 +105,10 @@ test("a paused member can be killed and restarted", () =>
   play(async ({ cluster, followers: [victim], at }) => {
     cluster.faults.pause(victim, foreverMs);
     await cluster.faults.applied();
+
     await cluster.faults.kill(victim);
     assert.equal(handleOf(cluster, victim).state, "down");
+
     await handleOf(cluster, victim).restart();
     await soon(() => at(victim).put("k", "v"));
   }));
@@ -107,11 +116,13 @@ test("a paused member can be killed and restarted", () =>
 test("a partitioned leader is replaced and catches up after the partition heals", () =>
   play(async ({ cluster, leader, followers, at }) => {
     await soon(() => at(leader).put("k", "before"));
+
     for (const peer of followers) cluster.faults.partition(leader, peer);
     await cluster.faults.applied();
     const lost = assert.rejects(at(leader).put("k", "lost"), "no quorum hears of it");
     for (let i = 0; i < 20; i++) await soon(() => at(followers[1]).put("k", `${i}`));
     await lost;
+
     cluster.faults.heal();
     assert.equal((await soon(() => at(leader).get("k")))?.value, "19");
   }));
@@ -120,8 +131,10 @@ test("a partitioned leader is replaced and catches up after the partition heals"
 test("a one-way partition leaves the other direction open", () =>
   play(async ({ cluster, leader, followers: [mute, other], at }) => {
     await soon(() => at(mute).put("k", "t"));
+
     cluster.faults.partition(mute, leader, "oneWay");
     cluster.faults.partition(mute, other, "oneWay");
+
     // It still receives the leader's entries.
     await soon(() => at(leader).put("k", "u"));
     await soon(async () => {
@@ -136,12 +149,15 @@ test("a one-way partition survives restarts", () =>
     await soon(() => at(mute).put("k", "t"));
     cluster.faults.partition(mute, leader, "oneWay");
     cluster.faults.partition(mute, other, "oneWay");
+
     await cluster.faults.kill(mute);
     await handleOf(cluster, mute).restart();
     await soon(() => at(leader).put("k", "v"));
+
     // Its messages are dropped: with the third member down, the leader has no majority.
     await cluster.faults.kill(other);
     await assert.rejects(at(leader).put("k", "w"), "one of three is no majority");
+
     cluster.faults.heal();
     await soon(() => at(leader).put("k", "x"));
   }));
@@ -164,11 +180,13 @@ test("faults with invalid member names or durations are rejected", () =>
       faults.kill("m9"),
       /^RangeError: unknown member "m9"; expected one of m1, m2, m3$/,
     );
+
     for (const ms of [0, -1, Number.NaN, 60_001, Number.POSITIVE_INFINITY]) {
       assert.throws(
         () => faults.pause(peer, ms),
         /^RangeError: pause duration must be between 1 and 60000 ms/,
       );
     }
+
     await soon(() => at(peer).put("k", "v"));
   }));

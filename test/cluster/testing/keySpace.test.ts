@@ -11,9 +11,11 @@ test("each test gets its own key space with its seed data", async (t) => {
   const [one, two] = await Promise.all([keySpace(t, { seed: { a: "1" } }), keySpace(t)]);
   assert.equal((await one.client.get("a"))?.text(), "1");
   assert.equal(await two.client.get("a"), undefined);
+
   await two.client.put("b", "2");
   await one.client.put("a", "changed");
   await one.reset();
+
   const { pairs } = await one.client.getAll({ all: true });
   assert.deepEqual(
     pairs.map((pair) => `${pair.keyText()}=${pair.text()}`),
@@ -28,6 +30,7 @@ test("the processes of one test run share one cluster", async (t) => {
   const watcher = running.cluster.client();
   const watch = watcher.watch({ all: true });
   await watch.ready();
+
   const kit = pathToFileURL(`${projectRoot}/.build/src/testing.js`).href;
   const program = `
     const { keySpace } = await import(${JSON.stringify(kit)});
@@ -39,11 +42,13 @@ test("the processes of one test run share one cluster", async (t) => {
     "-e",
     program,
   ]);
+
   assert.equal(stdout, "1\n");
   for await (const { pair } of watch) {
     assert.match(pair.keyText(), /^test-.*\/from another process$/);
     break;
   }
+
   await space.close();
   watcher.close();
 });
@@ -57,6 +62,7 @@ test("a process that does not close its test cluster exits with a warning", asyn
     await client.put("a", "");
     console.log("done");`;
   const args = ["--input-type=module", "-e", program];
+
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args);
   assert.equal(stdout, "done\n");
   assert.match(stderr, /the test cluster was not closed/);

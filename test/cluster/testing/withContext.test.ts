@@ -12,6 +12,7 @@ test("withContext runs every cleanup after a failure, and reports the first erro
     });
     throw new Error("test failed");
   });
+
   assert.equal(wrapped.length, 0, "Jest would pass a callback and wait for it");
   await assert.rejects(wrapped(), /test failed/);
   assert.deepEqual(seen, [false, "first"]);
