@@ -29,6 +29,7 @@ test("server, setup and benchmark command lines are not treated as client comman
     "member",
     "member --help",
   ];
+
   for (const line of lines) assert.equal(typed(line), undefined, line);
 });
 
@@ -57,6 +58,7 @@ test("a client subcommand or a client-only flag selects the client", () => {
 test("only an unambiguous put, get or del command uses the small bundle", () => {
   const isShort = (line: string): boolean =>
     isKeyValueLine({ tool: "quorlet", args: line.split(" ") });
+
   for (const line of ["put a b", "--endpoints h:1 --user=a:b get a"]) {
     assert.ok(isShort(line), line);
   }

@@ -60,16 +60,19 @@ test("requests that change nothing keep the way back to an earlier release open"
 
 test("a setting is not a key, and list and doctor show the flag that overrides it", async () => {
   const before = await client.maintenance.hash();
+
   assert.match(
     await succeeds("config set retention 3d"),
     /overrides this setting on m1: 1000000 revisions.*\nretention is 72h/,
   );
   await succeeds("config set storage-quota 2GiB");
+
   const listed = await succeeds("config list");
   assert.match(listed, /^retention +72h +m1: 1000000 revisions \(--auto-compaction-retention\)$/m);
   assert.match(listed, /^storage-quota +2GiB$/m);
   assert.match((await run("doctor")).stdout, /The setting retention is 72h, but a flag/);
   assert.match(await metrics(), /^etcd_server_quota_backend_bytes 2.147483648e\+09$/m);
+
   await client.config.unset("retention");
   assert.equal(await client.config.get("retention"), "off");
   assert.deepEqual(await client.maintenance.hash(), before);
@@ -82,6 +85,7 @@ test("a full prefix rejects writes without an effect, until its history is compa
   await succeeds("quota set /a/ --bytes 10kB");
   await fails("quota set /a/b --keys 1", /overlaps the quota of "\/a\/"/);
   await fails("quota set / --keys 1", /overlaps/);
+
   const lease = await client.lease({ ttl: 600 });
   const held = await client.lock("/a/held");
   const fill = async (text: string): Promise<void> => {
@@ -89,6 +93,7 @@ test("a full prefix rejects writes without an effect, until its history is compa
   };
   await assert.rejects(fill(value), /prefix "\/a\/": its limit is 10kB.*compact/);
   await assert.rejects(fill(""), (error) => !isPermanent(error));
+
   const { revision } = (await client.getAll("x")).header;
   await assert.rejects(client.put("/a/hot", "", { ignoreValue: true }), overQuota);
   await assert.rejects(
@@ -102,8 +107,10 @@ test("a full prefix rejects writes without an effect, until its history is compa
     const response = await fetch(url, { method: "POST", body });
     assert.match(await response.text(), /quota exceeded for prefix.*"code":8/);
   }
+
   assert.equal((await client.getAll("x")).header.revision, revision);
   assert.deepEqual(await client.maintenance.alarms(), []);
+
   assert.match(await succeeds("du /a/"), /QUOTA\n +9\d% .* of 10kB +3 +\/a\//);
   assert.match((await run("doctor")).stdout, /The prefix \/a\/ uses 9\d% of its quota of bytes/);
   assert.match(await metrics(), /^quorlet_prefix_quota_limit_bytes\{prefix="\/a\/"\} 10000$/m);
@@ -112,12 +119,14 @@ test("a full prefix rejects writes without an effect, until its history is compa
   await lease.revoke();
   await client.compact((await client.getAll("x")).header.revision);
   await retryTransient(() => client.put("/a/new", value), "the prefix has space");
+
   const [quota] = await client.quotas.list();
   const { total } = await client.usage("/a/");
   assert.deepEqual(
-    [quota?.keys, quota?.dataBytes],
-    [2, total.liveBytes + (total.historyBytes ?? 0)],
+    { keys: quota?.keys, dataBytes: quota?.dataBytes },
+    { keys: 2, dataBytes: total.liveBytes + (total.historyBytes ?? 0) },
   );
+
   await succeeds("quota remove /a/");
 });
 
@@ -128,10 +137,12 @@ test("a limit of keys allows overwrites and moves, and counts large deletions", 
     (await team.quotas.set("", { bytes: "3GiB" })).warnings.join(),
     /add up to 3.2 GB, which is too much for the storage quota.* a sum of 1GB, or storage-quota 6500MB/,
   );
+
   await team.quotas.set("", { keys: 600 });
   await assert.rejects(team.put("new", ""), /its limit is 600 keys/);
   await team.put("0", "again");
   await team.txn().then(op.delete("0"), op.put("moved", "")).commit();
+
   const twice = [op.delete("1"), op.delete("1"), op.put("x", ""), op.put("y", "")];
   await assert.rejects(
     team
@@ -140,21 +151,26 @@ test("a limit of keys allows overwrites and moves, and counts large deletions", 
       .commit(),
     overQuota,
   );
+
   await team.delete({ all: true });
   const { total, quotas: [quota] = [] } = await team.usage();
   assert.deepEqual(
-    [quota?.keys, quota?.dataBytes, quota?.bytesMax],
-    [0, total.historyBytes, 3 * 2 ** 30],
+    { keys: quota?.keys, dataBytes: quota?.dataBytes, bytesMax: quota?.bytesMax },
+    { keys: 0, dataBytes: total.historyBytes, bytesMax: 3 * 2 ** 30 },
   );
 });
 
 test("lease revoke --empty-ttl spares leases with keys or a shorter TTL", async () => {
   const grant = async (ttl: number): Promise<string> =>
     /lease (\w+) granted/.exec(await succeeds(`lease grant ${ttl}`))?.[1] ?? "";
-  const [used, short] = [await grant(3_600), await grant(3_599), await grant(3_600)];
+  const used = await grant(3_600);
+  const short = await grant(3_599);
+  await grant(3_600);
   await succeeds(`put leased value --lease ${used}`);
+
   await fails(`lease revoke ${used} --empty-ttl 1`, /takes no lease ID/);
   await fails("lease revoke --empty-ttl=-3600", /at least 1/);
+
   assert.equal(await succeeds("lease revoke --empty-ttl 3600"), "1 leases revoked\n");
   assert.equal(await succeeds("lease list"), `found 2 leases\n${short}\n${used}\n`);
 });
@@ -164,24 +180,27 @@ const file = join(tempDir(), "snapshot.db");
 test("a snapshot restores the settings and quotas", async () => {
   await client.put("/k/restored", "value");
   await succeeds(`snapshot save ${file}`);
+
   const dataDir = join(tempDir(), "restored");
   const restore = await ownCtl({
     tool: "quorlet",
     args: ["snapshot", "restore", file, "--data-dir", dataDir],
   });
+
   assert.equal(restore.code, 0, restore.stderr);
   assert.match(
     restore.stderr,
     /again: storage-quota 2GiB, quota "\/k\/" --bytes 3GiB --keys 600\./,
   );
+
   await using restored = await Cluster.start({ dataDir });
   assert.deepEqual(await restored.client().config.list(), await client.config.list());
   await retryTransient(async () => {
     const [quota] = await restored.client().quotas.list();
-    assert.deepEqual(
-      [quota?.prefix, quota?.keysMax, quota?.keys, quota?.dataBytes],
-      ["/k/", 600, 1, 16],
-    );
+    assert.equal(quota?.prefix, "/k/");
+    assert.equal(quota?.keysMax, 600);
+    assert.equal(quota?.keys, 1);
+    assert.equal(quota?.dataBytes, 16);
   }, "the quota is counted");
 });
 
@@ -206,6 +225,7 @@ test("only root manages settings and quotas, and a user's limit applies at once"
   const root = kit.client();
   const ann = kit.client({ user: "ann", password: "secret" });
   assert.equal(await root.config.get("storage-quota"), "1GB");
+
   const denied = { code: StatusCode.permissionDenied };
   await assert.rejects(ann.config.list(), denied);
   await assert.rejects(ann.config.set("retention", "1h"), denied);
@@ -221,6 +241,7 @@ test("only root manages settings and quotas, and a user's limit applies at once"
   await fault.heal();
   await ann.put("ann/k", "");
   assert.equal((await ann.quotas.list())[0]?.keysMax, 5);
+
   const space = await keySpace(undefined, { cluster: kit });
   await space.fillQuota();
   await assert.rejects(space.client.put("k", ""), overQuota);
@@ -240,6 +261,7 @@ test("doctor reports a retention that the storage quota does not allow", async (
   const kit = await testCluster(t, {
     config: { retention: "1h", "retention-min": "2 revisions", "storage-quota": "200kB" },
   });
+
   await retryTransient(async () => {
     await kit.client().put("k", "x".repeat(40_000));
     assert.match(

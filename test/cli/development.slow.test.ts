@@ -46,9 +46,11 @@ test("development commands work against a running cluster", async (t) => {
       '{\n  // note\n  "a": "1"\n}',
       '{"a": 1 /* note */}',
     ];
+
     for (const text of invalid) {
       assert.match(await quorlet("import -", text), /^Error: cannot import/);
     }
+
     assert.match(await quorlet("import - --dry-run", record), /^1 written.*dry run/m);
     assert.equal(await quorlet("export"), "");
   });
@@ -62,9 +64,12 @@ test("development commands work against a running cluster", async (t) => {
       ["a: 1\nb: *c", /line 2: key "b": \*c must refer to an earlier anchor/],
       ["a: 1\n---\nb: 2", /line 2: the file must contain one YAML document/],
     ] as const;
+
     for (const [text, expected] of rows) assert.match(await quorlet("import -", text), expected);
+
     writeFileSync(file, "a: café\n", "latin1");
     assert.match(await quorlet(`import ${file}`), /not valid UTF-8; save the file as UTF-8/);
+
     const valid = '{"a": "C:\\\\Program Files\\u00e9\\/", "b": "http://host/*"}';
     assert.match(await quorlet("import - --dry-run", valid), /^2 written/m);
   });
@@ -75,6 +80,7 @@ test("development commands work against a running cluster", async (t) => {
       "\ufeffa: 007\r\nb: no\r\nc: 1.10 # note\r\nd:\r\n",
       '\ufeff{\r\n\t"a":"007",\r\n\t"b":"no","c":1.10,"d":""\r\n}',
     ];
+
     for (const bytes of texts.flatMap((text) => [
       Buffer.from(text),
       Buffer.from(text, "utf16le"),
@@ -86,12 +92,14 @@ test("development commands work against a running cluster", async (t) => {
         ["007", "no", "1.10", ""],
       );
     }
+
     assert.equal(await quorlet(`import ${file}`), "0 written, 4 skipped\n");
   });
 
   await t.test("binary keys survive both export formats", async () => {
     await client.put(Uint8Array.of(255, 0), Uint8Array.of(254, 10));
     const exported = await quorlet("export");
+
     for (const text of [exported, await quorlet("get --from-key a -w json")]) {
       await client.delete({ all: true });
       await quorlet("import -", text);
@@ -108,7 +116,9 @@ test("development commands work against a running cluster", async (t) => {
         (await client.timeToLive((await client.get("w/z"))?.lease ?? 0n)).grantedTtl,
         300,
       );
+
       assert.match(await quorlet("put w/z 2 --ttl="), /--ttl must be/);
+
       assert.equal(await quorlet("ls w/"), "w/many/\nw/z\n");
       assert.match(await quorlet("history w/z"), /^\d+ put "1" \d{4}-\S+\n$/);
     },
@@ -119,15 +129,18 @@ test("development commands work against a running cluster", async (t) => {
     const endpoints = await quorlet("fault proxy app");
     assert.equal(await quorlet("fault proxy app"), endpoints);
     assert.match(await quorlet("fault reset-client app"), /no open connection/);
+
     assert.match(await quorlet("fault lose-response app"), /^proxy app: loses the response/);
     const args = ["put", "lost", "1", `--endpoints=${endpoints.trim()}`, "--command-timeout=60s"];
     assert.notEqual((await ownCtl({ tool: "quorlet", args })).code, 0);
     assert.equal((await client.get("lost"))?.version, 1);
+
     await quorlet("fault isolate-client app");
     assert.equal(
       await quorlet("fault delay-client app --latency 9ms"),
       "proxy app: isolated\nproxy app: latency 9 ms\n",
     );
+
     assert.equal(await quorlet("fault heal"), "No active faults.\n");
   });
 
@@ -141,6 +154,7 @@ test("development commands work against a running cluster", async (t) => {
   await t.test("with authentication, only root can inject faults", async () => {
     const users = { root: { password: "r" }, ann: { password: "a" } };
     await cluster.asOwner((channel) => enableTestUsers(channel, users));
+
     assert.match(await quorlet("fault slow-disk m1"), /user name is empty/);
     assert.match(await quorlet("fault slow-disk m1 --user=ann:a"), /permission denied/);
     assert.match(await quorlet("fault slow-disk m1 --user=root:r"), /^m1: /);
@@ -150,8 +164,10 @@ test("development commands work against a running cluster", async (t) => {
 test("faults are injected, listed and healed", async () => {
   await using cluster = await Cluster.start({ members: 3, ui: "write" });
   const quorlet = commandLineOf(cluster);
+
   assert.match(await quorlet("fault kill m9"), /unknown member "m9"; expected one of m1, m2, m3/);
   assert.equal(await quorlet("fault kill m1"), "m1: down\n");
+
   for (const line of [
     "restart m1",
     "slow-link m1 m2 --latency 9ms",
@@ -164,6 +180,7 @@ test("faults are injected, listed and healed", async () => {
     await quorlet("fault list"),
     "m3: disk hung\nm1 <-> m2: latency 9 ms\nm2 <-> m3: flapping every 4000 ms\n",
   );
+
   assert.equal(await quorlet("fault heal"), "No active faults.\n");
 });
 
@@ -182,8 +199,10 @@ test("dev forwards signals and keeps the cluster running while the command exits
     process.execPath,
     main,
   ];
+
   const { status, stdout } = spawnSync(process.execPath, [main, ...args], { encoding: "utf8" });
-  assert.deepEqual([status, stdout], [143, "OK\n"]);
+
+  assert.deepEqual({ status, stdout }, { status: 143, stdout: "OK\n" });
 });
 
 test("the command of dev ignores the TLS variables of another cluster", () => {
@@ -197,17 +216,21 @@ test("the command of dev ignores the TLS variables of another cluster", () => {
     ETCDCTL_INSECURE_SKIP_TLS_VERIFY: "true",
   };
   const args = [main, "dev", "--members=1", "--no-warm-up", "--", ...put];
+
   const { status, stdout } = spawnSync(process.execPath, args, { encoding: "utf8", env });
-  assert.deepEqual([status, stdout], [0, "OK\n"]);
+
+  assert.deepEqual({ status, stdout }, { status: 0, stdout: "OK\n" });
 });
 
 test("--rtt with one member is an error, unless --ui write is given for adding members", async () => {
   const { scenario } = devConfig(["--rtt=80ms"]);
   const options = { members: 1, warmUp: false, signal: new AbortController().signal };
+
   await assert.rejects(
     startDevCluster(options, scenario, () => {}),
     /--rtt .* only one member/,
   );
+
   const lines: string[] = [];
   const growing = devConfig(["--rtt=80ms", "--ui=write"]).scenario;
   await using _ = await startDevCluster({ ...options, ui: "write" }, growing, (line) =>
@@ -236,9 +259,11 @@ test("dev runs a command on a seeded, read-only dashboard and returns its exit c
     main,
     "--help",
   ];
+
   const { status, stdout, stderr } = spawnSync(process.execPath, [main, ...args], {
     encoding: "utf8",
   });
-  assert.deepEqual([status, stdout], [7, "a\n007\n".repeat(2)]);
+
+  assert.deepEqual({ status, stdout }, { status: 7, stdout: "a\n007\n".repeat(2) });
   assert.match(stderr, /read-only; start the server with --ui write/);
 });

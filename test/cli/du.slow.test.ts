@@ -38,6 +38,7 @@ async function countByWatch(client: Client, prefix: string): Promise<UsageResult
   const live = new Map<string, number>();
   let allBytes = 0;
   let revisions = 0;
+
   for await (const { kind, pair } of client.watch({ all: true }, { from: 1 })) {
     if (pair.keyText().startsWith(prefix)) {
       const size = pair.key.length + pair.value.length;
@@ -48,6 +49,7 @@ async function countByWatch(client: Client, prefix: string): Promise<UsageResult
     }
     if (pair.modRevision === header.revision) break;
   }
+
   const liveBytes = [...live.values()].reduce((sum, size) => sum + size, 0);
   return { keys: live.size, liveBytes, historyBytes: allBytes - liveBytes, revisions };
 }
@@ -60,11 +62,10 @@ async function checkCounts(client: Client, report: UsageResult): Promise<void> {
   for (const { name, depth: _, ...counts } of report.prefixes) {
     assert.deepEqual(counts, await countByWatch(client, name), name);
   }
+
   assert.equal(report.largestKeys[0]?.name, "/registry/pods/p");
-  assert.deepEqual(
-    [report.mostRewrittenKeys[0]?.name, report.mostRewrittenKeys[0]?.revisions],
-    ["b/hot", 20],
-  );
+  assert.equal(report.mostRewrittenKeys[0]?.name, "b/hot");
+  assert.equal(report.mostRewrittenKeys[0]?.revisions, 20);
 }
 
 const cluster = await Cluster.start({ members: 1 });
@@ -75,6 +76,7 @@ const where = `--endpoints=${cluster.endpoints}`;
 test("du agrees with a count of all events, and with the client and a snapshot", async () => {
   await fill(client);
   await checkCounts(client, await du(where, "--depth=2"));
+
   const total = await countByWatch(client, "");
   const file = join(folder, "quorlet.db");
   for (const isCompacted of [false, true]) {
@@ -82,12 +84,13 @@ test("du agrees with a count of all events, and with the client and a snapshot",
     if (isCompacted) assert.equal(report.total.historyBytes, 0);
     else assert.deepEqual(report.total, total);
     assert.deepEqual(await client.usage("", { depth: 2 }), report);
+
     await quorlet("snapshot", "save", file, where);
     assert.deepEqual(await du("--from-snapshot", file, "--depth=2"), report);
     assert.deepEqual(await du("a/", "--from-snapshot", file), await du("a/", where));
-    await client.compact(
-      (await client.delete({ prefix: `a/${2 + Number(isCompacted)}/` })).header.revision,
-    );
+
+    const { header } = await client.delete({ prefix: isCompacted ? "a/3/" : "a/2/" });
+    await client.compact(header.revision);
   }
 });
 
@@ -100,15 +103,18 @@ test("du counts the live keys of etcd, and the history in its snapshot", {
   t.after(() => etcd.stop());
   await using other = connect(etcd.endpoints);
   await fill(other);
+
   const file = join(folder, "etcd.db");
   const at = `--endpoints=${etcd.endpoints}`;
   await quorlet("snapshot", "save", file, at);
   const saved = await du("--from-snapshot", file, "--depth=2");
   const live = await du(at);
+
   assert.deepEqual(live.total, { keys: saved.total.keys, liveBytes: saved.total.liveBytes });
   assert.equal(live.revision, saved.revision);
   assert.equal(live.mostRewrittenKeys[0]?.version, 20);
   assert.deepEqual(await other.usage(), live);
+
   assert.match((await quorlet("du", at)).stderr, /reads all values and shows no history/);
   await checkCounts(other, saved);
 });
@@ -116,9 +122,11 @@ test("du counts the live keys of etcd, and the history in its snapshot", {
 test("a namespace counts only its keys, and names that are not UTF-8 are exact", async () => {
   const team = client.namespace("team/");
   await team.put(Uint8Array.of(0xff, 0x2f, 0x61), "v");
+
   const { prefixes, total } = await team.usage();
   assert.equal(total.keys, 1);
-  assert.deepEqual([prefixes[0]?.name, prefixes[0]?.nameBase64], ["\ufffd/", "/y8="]);
+  assert.equal(prefixes[0]?.name, "\ufffd/");
+  assert.equal(prefixes[0]?.nameBase64, "/y8=");
   assert.match((await quorlet("du", "team/", where)).stdout, / "team\/\\xff\/"\n/);
 });
 
@@ -132,7 +140,8 @@ test("du rejects invalid arguments", async () => {
   ] as const) {
     const { stderr, stdout, code } = await quorlet("du", ...args, where);
     assert.match(stderr, message);
-    assert.deepEqual([stdout, code === 0], ["", false]);
+    assert.equal(stdout, "");
+    assert.notEqual(code, 0);
   }
 });
 
@@ -149,17 +158,21 @@ test("a user sees only the keys that it may read", async () => {
   ]) {
     assert.equal((await quorlet(...line.split(" "), where)).code, 0, line);
   }
+
   const ann = "--user=ann:secret";
   const root = "--user=root:secret";
   const seen = await du(where, ann, "--depth=2");
   const own = await du("a/4/", where, ann);
-  assert.deepEqual([seen.isPartial, own.isPartial], [true, false]);
+
+  assert.equal(seen.isPartial, true);
+  assert.equal(own.isPartial, false);
   assert.deepEqual(seen.total, (await du("a/4/", where, root)).total);
   assert.deepEqual(
     seen.prefixes.map(({ name }) => name),
     ["a/", "a/4/"],
   );
   assert.ok(seen.largestKeys.every(({ name }) => name.startsWith("a/4/")));
+
   assert.match((await quorlet("du", "b/", where, ann)).stderr, /permission denied/);
   assert.match((await quorlet("du", where)).stderr, /user name is empty/);
 });
@@ -175,8 +188,10 @@ test("under NOSPACE, doctor names the largest prefix and a step that clears the 
     const { problems } = JSON.parse((await quorlet("doctor", "-w", "json", at)).stdout);
     return problems.map(({ remedy }: { remedy: string }) => remedy).join(" ");
   };
+
   const rewritten = await advice((i) => `/app/state/${i % 6}`);
   assert.match(rewritten, /largest prefix is \/app\/state\/, .* Compaction will help/);
+
   for (const [, words = ""] of rewritten.matchAll(/"quorlet ((?:compaction|defrag) [^"]*)"/g)) {
     assert.equal((await quorlet(...words.split(" "))).code, 0);
   }
@@ -184,6 +199,7 @@ test("under NOSPACE, doctor names the largest prefix and a step that clears the 
     async () => assert.deepEqual(await writer.maintenance.alarms(), []),
     "alarm",
   );
+
   const appended = await advice((i) => `logs/${i}`);
   assert.match(appended, /largest prefix is logs\/, .* Compaction alone will not help.*quorlet du/);
 });
@@ -209,6 +225,7 @@ test("the advice covers keys without a prefix, sparse pages and a partial count"
 test("the output fits 80 columns and escapes control characters", () => {
   const report = reportOf(["\x1b[2J/\n/\u202e", `${"n".repeat(2_000)}/a`, `z/${"n".repeat(99)}/a`]);
   for (const line of usageLines(report, 80)) assert.match(line, /^[^\p{Cc}\u202e]{0,80}$/u);
+
   const wide = usageLines(reportOf([`${"語".repeat(40)}/a`]), 80);
   for (const line of wide) assert.ok(line.replaceAll("語", "xx").length <= 80, line);
 });

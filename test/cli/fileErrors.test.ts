@@ -23,6 +23,7 @@ test("each command names a directory that it was given instead of a file", async
       tool: "quorlet",
       args: [...line.split(" "), directory],
     });
+
     assert.notEqual(code, 0, line);
     assert.match(
       stderr,

@@ -19,6 +19,7 @@ test("make-mirror copies the existing keys and then every change", async () => {
   const to = connect(destination.endpoints);
   await from.put("web/a", "before");
   await from.put("other", "stays");
+
   const mirror = new Child({
     command: process.execPath,
     args: [
@@ -39,6 +40,7 @@ test("make-mirror copies the existing keys and then every change", async () => {
     from.close();
     to.close();
   }
+
   assert.deepEqual(seen, ["put copy/a before", "put copy/b after", "delete copy/a "]);
 });
 
@@ -55,13 +57,16 @@ test("snapshot status reports the same values as etcdutl for a saved snapshot", 
   for (let i = 0; i < 50; i++) {
     await ownCtl({ args: ["put", `key/${i}`, "v".repeat(i * 100), ...where] });
   }
+
   const saved = await ownCtl({ args: ["snapshot", "save", file, ...where] });
   assert.deepEqual(saved, { code: 0, stdout: `Snapshot saved at ${file}\n`, stderr: "" });
+
   for (const form of ["simple", "json", "fields", "table"]) {
     const args = ["snapshot", "status", file, "-w", form];
     const wanted: string = execFileSync(etcdutlOf(etcd), args, { encoding: "utf8" });
     assert.equal((await ownCtl({ tool: "quorlet", args })).stdout, wanted, form);
   }
+
   truncateSync(file, 5_000);
   const damaged = await ownCtl({ tool: "quorlet", args: ["snapshot", "status", file] });
   assert.equal(damaged.code, 1);
@@ -71,14 +76,19 @@ test("snapshot status reports the same values as etcdutl for a saved snapshot", 
 test("the check commands report pass or fail, and leave no keys", async () => {
   await using server = await Server.start({ members: 1 });
   const where = ["--endpoints", server.endpoints.join(), "--command-timeout=60s"];
+
   const perf = await ownCtl({ args: ["check", "perf", "--seconds=1", "--auto-compact", ...where] });
   const lines = perf.stdout.trimEnd().split("\n");
   assert.match(lines[0] ?? "", /Throughput/);
-  assert.deepEqual([lines.length, perf.code], [4, lines[3] === "PASS" ? 0 : 1]);
+  assert.equal(lines.length, 4);
+  assert.equal(perf.code, lines[3] === "PASS" ? 0 : 1);
+
   const scale = await ownCtl({ args: ["check", "datascale", "--auto-defrag", ...where] });
   assert.match(scale.stdout, /^Start data scale check .*\nPASS: Approximate system memory used : /);
+
   const left = await ownCtl({ args: ["get", "", "--prefix", ...where] });
   assert.equal(left.stdout, "");
+
   await ownCtl({ args: ["put", "mine/a", "1", ...where] });
   const rejected = await ownCtl({ args: ["check", "perf", "--prefix=mine/", ...where] });
   assert.equal(rejected.code, 3);
@@ -100,9 +110,11 @@ test("put loads no large Node.js modules and supports every output format", asyn
     ];
     return execFileSync(process.execPath, [...args, ...flags], { encoding: "utf8" });
   };
+
   const loaded = put();
   assert.match(loaded, /^OK\n.*NativeModule net\b/);
   assert.doesNotMatch(loaded, /NativeModule (http2?|tls|crypto|zlib|child_process)\b/);
+
   assert.match(put("-w", "json", "--user=a:b", "--dial-timeout=60s"), /^\{"header"/);
   assert.match(put("-w", "fields"), /^"ClusterID"/);
 });
@@ -118,16 +130,20 @@ test("snapshot save keeps a file that the new snapshot does not supersede", asyn
     assert.equal(code, 0, stderr);
     return stderr;
   };
+
   writeFileSync(join(folder, "s.db"), "notes");
   assert.match(await save(one), /was not a readable snapshot/);
   assert.equal(readFileSync(join(folder, "s.db.previous"), "utf8"), "notes");
+
   for (const value of ["1", "2"]) {
     await run(one, "put", "k", value);
     assert.equal(await save(one), "");
   }
+
   assert.match(await save(other), /revision went back from 3 to 1.*s\.db\.previous\.2/);
   await run(other, "put", "k", "other");
   assert.equal(await save(other), "");
+
   assert.match(await save(one), /another history at revision 2/);
   assert.equal(readdirSync(folder).length, 4);
 });

@@ -45,6 +45,7 @@ test("an export from Quorlet's snapshot equals the live export", async () => {
   await cluster.client().put("only", "a bucket this small is stored inside its parent page");
   await quorlet("snapshot", "save", saved, `--endpoints=${endpoints}`);
   assert.match((await quorlet("export", "--from-snapshot", saved)).stdout, /^{"key":"only",.*}\n$/);
+
   await fill(cluster.client());
   await checkExports(endpoints, saved);
 });
@@ -58,9 +59,11 @@ test("an export from etcd's snapshot equals the live export", {
   t.after(() => etcd.stop());
   await using client = connect(etcd.endpoints);
   const file = join(folder, "etcd.db");
+
   await client.put("only", "a bucket this small is stored inside its parent page");
   await quorlet("snapshot", "save", file, `--endpoints=${etcd.endpoints}`);
   assert.match((await quorlet("export", "--from-snapshot", file)).stdout, /^{"key":"only",.*}\n$/);
+
   await fill(client);
   await checkExports(String(etcd.endpoints), file);
 });
@@ -72,12 +75,14 @@ test("a damaged, truncated, missing or foreign file exports nothing", async () =
   const file = join(folder, "bad.db");
   const check = async (path: string, message: RegExp): Promise<void> => {
     const { code, stdout, stderr } = await quorlet("export", `--from-snapshot=${path}`);
-    assert.deepEqual([code, stdout], [3, ""]);
+    assert.deepEqual({ code, stdout }, { code: 3, stdout: "" });
     assert.match(stderr, message);
   };
+
   await check(file, /bad\.db: no such file or directory \(ENOENT\)/);
   await check("", /ENOENT/);
   for (const path of [folder, "-"]) await check(path, /must be a regular file/);
+
   for (const [content, message] of [
     [flipped, /bad\.db: expected sha256/],
     [bytes.subarray(0, 16_384), /truncated/],
@@ -113,6 +118,7 @@ test("dev --seed creates the keys of a snapshot, except those with a lease", asy
     (line) => lines.push(line),
   );
   t.after(() => seeded.close());
+
   assert.match(lines.join("\n"), /lease are left out: 1\nSeeded from .*: 794 written/);
   assert.deepEqual(
     await quorlet("export", `--endpoints=${seeded.endpoints}`),

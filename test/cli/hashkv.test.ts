@@ -7,24 +7,36 @@ import { etcdFileOf, type Row, revisionOf, writeWithSum } from "../restore/etcdF
 import { encodeMessage } from "../support/messages.ts";
 import { ownCtl } from "./testEnvironment.ts";
 
-const put = (key: string, value: string, [create, mod, version]: readonly number[]): Row => [
-  revisionOf(mod ?? 0),
+interface Revisions {
+  readonly created: number;
+  readonly modified: number;
+  readonly version: number;
+}
+
+const put = (key: string, value: string, { created, modified, version }: Revisions): Row => [
+  revisionOf(modified),
   encodeMessage("mvccpb.KeyValue", {
-    ...{ key: Buffer.from(key), value: Buffer.from(value) },
-    ...{ create_revision: create, mod_revision: mod, version },
+    key: Buffer.from(key),
+    value: Buffer.from(value),
+    create_revision: created,
+    mod_revision: modified,
+    version,
   }),
 ];
+
 const deleted: Row = [
   revisionOf(5, 0, "t"),
   encodeMessage("mvccpb.KeyValue", { key: Buffer.from("a") }),
 ];
+
 const compacted = (revision: number): readonly Row[] => [
   ["finishedCompactRev", revisionOf(revision)],
   ["scheduledCompactRev", revisionOf(revision)],
 ];
-const first = put("a", "1", [2, 2, 1]);
-const second = put("a", "2", [2, 3, 2]);
-const other = put("b", "1", [4, 4, 1]);
+
+const first = put("a", "1", { created: 2, modified: 2, version: 1 });
+const second = put("a", "2", { created: 2, modified: 3, version: 2 });
+const other = put("b", "1", { created: 4, modified: 4, version: 1 });
 
 test("hashkv matches etcd's hashes before and after compactions", async () => {
   const folder = tempDir();
@@ -41,16 +53,19 @@ test("hashkv matches etcd's hashes before and after compactions", async () => {
       "1514356665, 4, 3",
     ],
   ];
+
   for (const [buckets, wanted] of cases) {
     writeWithSum(file, etcdFileOf(buckets));
     const { stdout, stderr } = await ownCtl({ args: ["hashkv", file] });
     assert.equal(stdout, `${wanted}\n`, stderr);
   }
+
   for (const [revision, reason] of [
     [2, "has been compacted"],
     [9, "is a future revision"],
   ] as const) {
     const { code, stderr } = await ownCtl({ args: ["hashkv", file, "--rev", `${revision}`] });
-    assert.deepEqual([code, stderr], [1, `Error: mvcc: required revision ${reason}\n`]);
+    assert.equal(code, 1);
+    assert.equal(stderr, `Error: mvcc: required revision ${reason}\n`);
   }
 });

@@ -39,6 +39,7 @@ const lines = [
 for (const [shell, { script, rc, start }] of Object.entries(shells)) {
   const isThere = spawnSync(shell, ["--version"]).status === 0;
   const skip = hasTmux() ? !isThere && `no ${shell}` : noTmuxReason;
+
   test(`${shell} completes subcommands, flags, output formats and files`, { skip }, async () => {
     const home = tempDir();
     const files = {
@@ -55,8 +56,10 @@ for (const [shell, { script, rc, start }] of Object.entries(shells)) {
       mkdirSync(dirname(join(home, path)), { recursive: true });
       writeFileSync(join(home, path), text, { mode: 0o755 });
     }
+
     const variables = [`HOME=${home}`, `PATH=${home}/bin:${process.env.PATH}`, "TERM=screen"];
     using terminal = new Terminal(["env", "-i", ...variables, shell]);
+
     for (const [typed, completed] of lines) {
       await terminal.shows("ready>");
       terminal.type(`quorlet ${typed}\r`);
@@ -64,6 +67,7 @@ for (const [shell, { script, rc, start }] of Object.entries(shells)) {
       await terminal.shows(">");
       assert.equal([...terminal.output.matchAll(/ran <(.*?)>/g)].at(-1)?.[1], completed);
     }
+
     // A shell writes to its home when it ends.
     terminal.type("exit\r");
     await terminal.shows("ended: ");
@@ -71,6 +75,7 @@ for (const [shell, { script, rc, start }] of Object.entries(shells)) {
 }
 
 const noPowerShell = spawnSync("pwsh", ["--version"]).status !== 0 && "no pwsh";
+
 test("PowerShell completes subcommands, flags and files", { skip: noPowerShell }, async () => {
   const home = tempDir();
   const completed = {
@@ -81,6 +86,7 @@ test("PowerShell completes subcommands, flags and files", { skip: noPowerShell }
     "--endpoints=127.0.0.1:1,h:2 memb": "member ",
     "snapshot status back": "./backup.db",
   };
+
   const { stdout: script } = await ownCtl({ tool: "quorlet", args: ["completion", "powershell"] });
   const tabs = Object.keys(completed).map(
     (typed) =>
@@ -89,6 +95,7 @@ test("PowerShell completes subcommands, flags and files", { skip: noPowerShell }
   writeFileSync(join(home, "quorlet"), command, { mode: 0o755 });
   writeFileSync(join(home, "backup.db"), "");
   writeFileSync(join(home, "tabs.ps1"), [script, ...tabs].join("\n"));
+
   const env = {
     ...process.env,
     HOME: home,
@@ -96,5 +103,6 @@ test("PowerShell completes subcommands, flags and files", { skip: noPowerShell }
     POWERSHELL_TELEMETRY_OPTOUT: "1",
   };
   const { stdout } = spawnSync("pwsh", ["tabs.ps1"], { cwd: home, env, encoding: "utf8" });
+
   assert.deepEqual(stdout.trimEnd().split("\n"), Object.values(completed));
 });

@@ -22,6 +22,7 @@ const wordsOf = (example: string): string[] => example.replace(/ > .*/, "").spli
  */
 const onlyParsed =
   /^(backup|check|compaction|doctor|downgrade (enable|cancel)|elect|fault|hashkv|lease keep-alive|make-mirror|member (add|promote|update)|revert|snapshot restore|top|ui|watch)/;
+
 const first = ["role add", "role grant-permission", "user add", "snapshot save"];
 const last = [
   "lease revoke",
@@ -64,10 +65,12 @@ test("the examples succeed", async () => {
     assert.equal(result.code, 0, `${example}: ${result.stderr}`);
     return result.stdout;
   };
+
   await run("put web/1 a");
   await run("user add root");
   writeFileSync(join(directory, "keys.jsonl"), await run("export --prefix web/"));
   const [, lease = ""] = (await run("lease grant 600")).split(" ");
+
   const others = Object.keys(commands).filter(
     (name) => !onlyParsed.test(name) && !last.includes(name),
   );

@@ -36,8 +36,10 @@ for (const [line, expected] of [
 test("an unknown flag fails even if no command is recognized", async () => {
   for (const line of ["snapshot --endpoint a:1 save backup.db", "lease --endpoint", "--endpoint"]) {
     const { code, stderr } = await ownCtl({ args: line.split(" ") });
-    assert.deepEqual([code, stderr], [1, "Error: unknown flag: --endpoint\n"], line);
+    assert.equal(code, 1, line);
+    assert.equal(stderr, "Error: unknown flag: --endpoint\n", line);
   }
+
   for (const line of ["lease", "lease -h", "--help", "--endpoints a:1 lease --help"]) {
     assert.equal((await ownCtl({ args: line.split(" ") })).code, 0, line);
   }
@@ -60,6 +62,7 @@ test("the details of each command appear in its help, which fits 80 columns", as
       name in serverCommands
         ? formatServerHelp(args)
         : (await ownCtl({ tool: "quorlet", args })).stdout;
+
     assert.doesNotMatch(help, /^.{81}/m);
     for (const text of details.flat(2)) assert.ok(help.replace(/\s+/g, " ").includes(text), text);
   }
@@ -71,6 +74,7 @@ test("a misspelled command gets a suggestion from the whole tree", async () => {
     assert.equal(code, 1);
     assert.ok(stderr.includes(`\t${meant}\n`), stderr);
   }
+
   await assert.rejects(runSetup("token", ["lst"]), { exitCode: 2, message: /this\?\n {2}list\n/ });
   await assert.rejects(runSetup("ca", []), { exitCode: 2, message: /^ {2}ca rotate/m });
 });
@@ -88,6 +92,7 @@ test("the help fits on one screen and lists every command", () => {
   const help = overview();
   assert.ok(help.split("\n").length <= 24);
   assert.doesNotMatch(help, /^.{81}/m);
+
   const listed = help.match(/(?<=^ {2}|^ {2}[A-Z]\w+ +|^ {2}[A-Z].*, )[a-z-]+/gm);
   const names = Object.keys(buildCommandTree("quorlet"));
   const words = new Set(names.map((name) => name.split(" ")[0]));

@@ -23,6 +23,7 @@ function earlierRelease({ endpoints }: Cluster): Server & Disposable {
     commandTimeoutMs: 60_000,
     hasDetailedErrors: true,
   });
+
   const server: Server & Disposable = {
     endpoints,
     at: () => server,
@@ -41,6 +42,7 @@ test("a server whose Hello has no history ID is identified by its status", async
   using named = earlierRelease(first);
   using other = earlierRelease(second);
   const identity = new ClusterIdentity(named);
+
   await identity.confirm(named, assert.fail);
   await assert.rejects(identity.confirm(other, assert.fail), OtherClusterError);
 });

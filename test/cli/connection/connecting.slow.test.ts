@@ -38,14 +38,18 @@ test("an unreachable endpoint gives etcdctl's error or the reason", async () => 
   await once(closing, "listening");
   const endpoint = `127.0.0.1:${(closing.address() as AddressInfo).port}`;
   const args = ["get", "a", "--endpoints", endpoint, "--command-timeout=300ms"];
+
   try {
     const known = await ownCtl({ args });
-    assert.deepEqual([known.code, known.stderr], [1, "Error: context deadline exceeded\n"]);
+    assert.equal(known.code, 1);
+    assert.equal(known.stderr, "Error: context deadline exceeded\n");
+
     await retryTransient(async () => {
       const own = await ownCtl({ tool: "quorlet", args });
       assert.equal(own.code, 1);
       assert.match(own.stderr, /^Error: no response from 127\.0\.0\.1:\d+ within 300ms: \w.+\n$/);
     }, "the connection fails before the timeout");
+
     assert.equal((await ownCtl({ args: [...args, "--user=a:b"] })).code, 2);
     const both = `${endpoint},${await endpoints()}`;
     assert.equal((await ownCtl({ args: ["put", "a", "1", "--endpoints", both] })).stdout, "OK\n");
@@ -60,6 +64,7 @@ test("a proxy's rejection ends a command, unless a member has responded before",
     const status = statuses.shift() ?? 403;
     stream.on("error", () => {});
     if (status !== 200) return stream.respond({ ":status": status }, { endStream: true });
+
     // The member is unavailable until the last response.
     const trailers = { "grpc-status": statuses.length > 0 ? 14 : 0, "grpc-message": "busy" };
     stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
@@ -69,18 +74,20 @@ test("a proxy's rejection ends a command, unless a member has responded before",
   t.after(() => void proxy.close());
   await once(proxy.listen(0, "127.0.0.1"), "listening");
   const flags = [`--endpoints=127.0.0.1:${(proxy.address() as AddressInfo).port}`];
+
   for (const command of ["get k", "watch k", "lock k", "elect -l k", "lease keep-alive 1"]) {
     const { code, stderr } = await ownCtl({ args: [...command.split(" "), ...flags] });
     assert.match(stderr, /received HTTP status 403/, command);
     assert.notEqual(code, 0, command);
   }
+
   statuses = [503, 200, 404, 403, 200];
   const { stderr } = await ownCtl({ args: ["get", "k", "--command-timeout=1m", ...flags] });
-  assert.deepEqual([stderr, statuses], ["", []]);
+  assert.deepEqual({ stderr, unusedStatuses: statuses }, { stderr: "", unusedStatuses: [] });
 });
 
 /** A server that completes the HTTP/2 handshake, if `greets`, and never responds to a request. */
-async function hungEndpoint(t: TestContext, greets: boolean): Promise<string> {
+async function hungEndpoint(t: TestContext, { greets }: { greets: boolean }): Promise<string> {
   const emptySettings = Buffer.from("000000040000000000", "hex");
   const server = createServer((socket) =>
     socket
@@ -96,10 +103,11 @@ async function hungEndpoint(t: TestContext, greets: boolean): Promise<string> {
 test("reads and watches fail over from a member that stops responding", async (t) => {
   await ownCtl({ args: ["put", "hung", "1", "--endpoints", await endpoints()] });
   const flags = [
-    `--endpoints=${await hungEndpoint(t, true)},${await endpoints()}`,
+    `--endpoints=${await hungEndpoint(t, { greets: true })},${await endpoints()}`,
     "--keepalive-time=500ms",
     "--command-timeout=1m",
   ];
+
   assert.equal((await ownCtl({ args: ["get", "hung", ...flags] })).stdout, "hung\n1\n");
   const watched = await ownCtl({ args: ["watch", "hung", "--rev=1", ...flags, "--", "false"] });
   assert.equal(watched.stdout, "PUT\nhung\n1\n");
@@ -108,8 +116,9 @@ test("reads and watches fail over from a member that stops responding", async (t
 test("commands honour an explicit timeout, and a failed snapshot leaves no file", async (t) => {
   const folder = tempDir();
   for (const greets of [false, true]) {
-    const endpoint = await hungEndpoint(t, greets);
+    const endpoint = await hungEndpoint(t, { greets });
     const environment = { ETCDCTL_ENDPOINTS: endpoint, ETCDCTL_COMMAND_TIMEOUT: "50ms" };
+
     const lines = [
       `snapshot save ${folder}/s.db`,
       "get a --stream",
@@ -126,11 +135,13 @@ test("commands honour an explicit timeout, and a failed snapshot leaves no file"
     if (!greets) {
       lines.push("watch a", "elect a -l", "lease keep-alive 1", `make-mirror ${endpoint}`);
     }
+
     for (const line of lines) {
       const { stderr } = await ownCtl({ args: line.split(" "), environment });
       assert.match(stderr, /context deadline exceeded/, line);
     }
   }
+
   assert.deepEqual(readdirSync(folder), []);
 });
 
@@ -145,6 +156,7 @@ test("concurrent calls wait for the login, and streams log in again", async (t) 
     const args = [...line.split(" "), "--endpoints", server.endpoints.join()];
     assert.equal((await ownCtl({ args })).code, 0);
   }
+
   const cluster = new ClusterConnection({
     endpoints: server.endpoints,
     isSecure: false,
@@ -157,10 +169,12 @@ test("concurrent calls wait for the login, and streams log in again", async (t) 
     hasDetailedErrors: true,
   });
   t.after(() => cluster.close());
+
   const users = () => cluster.call("/etcdserverpb.Auth/UserList", new Uint8Array());
   for (const response of await Promise.all([users(), users()])) {
     assert.ok(Buffer.from(response).includes("root"));
   }
+
   // Setting the password invalidates the token.
   await callMethod(cluster, "/etcdserverpb.Auth/UserChangePassword", {
     name: "root",
@@ -185,6 +199,7 @@ test("lease keep-alive outlives its token and ends when the lease is revoked", a
   for (const line of ["user add root:secret", "auth enable"]) {
     assert.equal((await ctl(line)).code, 0);
   }
+
   const [, id = ""] = (await ctl("lease grant 9")).stdout.split(" ");
   const output = new EventEmitter();
   const kept = ownCtl({
@@ -193,8 +208,10 @@ test("lease keep-alive outlives its token and ends when the lease is revoked", a
     onWrite: () => output.emit("line"),
   });
   await once(output, "line");
+
   assert.equal((await ctl("user passwd root --interactive=false", "secret\n")).code, 0);
   await Promise.race([once(output, "line"), kept]);
+
   assert.equal((await ctl(`lease revoke ${id}`)).code, 0);
   assert.match(
     (await kept).stdout,
@@ -205,12 +222,15 @@ test("lease keep-alive outlives its token and ends when the lease is revoked", a
 test("environment variables set flags, and only etcdctl rejects a flag that is also set by a variable", async () => {
   const environment = { ETCDCTL_ENDPOINTS: await endpoints(), ETCDCTL_WRITE_OUT: "json" };
   const args = ["put", "b", "2"];
+
   assert.match((await ownCtl({ args, environment })).stdout, /^\{"header"/);
+
   const beside = [...args, "--write-out=simple"];
   const rejected = await ownCtl({ args: beside, environment });
   assert.equal(rejected.code, 1);
   assert.match(rejected.stderr, /conflicting environment variable "ETCDCTL_WRITE_OUT"/);
   assert.equal((await ownCtl({ tool: "quorlet", args: beside, environment })).stdout, "OK\n");
+
   const wrong = { ...environment, ETCDCTL_HEX: "perhaps" };
   assert.match((await ownCtl({ tool: "quorlet", args, environment: wrong })).stderr, /ETCDCTL_HEX/);
   assert.equal((await ownCtl({ args, environment: wrong })).code, 0);
@@ -220,6 +240,7 @@ test("lock warns if it loses the lock while its command runs", async () => {
   const flags = ["--endpoints", await endpoints(), "--command-timeout=60s"];
   const args = [...flags, "lock", "--ttl=600", "job", "backup"];
   assert.equal((await ownCtl({ args, onExecute: async () => {} })).stderr, "");
+
   const events = new EventEmitter();
   const { code, stderr } = await ownCtl({
     args,
@@ -229,18 +250,23 @@ test("lock warns if it loses the lock while its command runs", async () => {
       await Promise.all([warned, ownCtl({ args: [...flags, "del", key] })]);
     },
   });
-  assert.deepEqual([code, stderr], [0, 'Warning: the lock was lost while "backup" was running\n']);
+  assert.equal(code, 0);
+  assert.equal(stderr, 'Warning: the lock was lost while "backup" was running\n');
 });
 
 test("misspelled flags and commands get suggestions", async () => {
   const flag = await ownCtl({ tool: "quorlet", args: ["get", "a", "--prefx"] });
   assert.match(flag.stderr, /unknown flag: --prefx; did you mean --prefix\?/);
+
   const subcommand = await ownCtl({ tool: "quorlet", args: ["wach", "a"] });
   assert.match(subcommand.stderr, /Did you mean this\?\n\twatch\n/);
+
   const inner = await ownCtl({ tool: "quorlet", args: ["lease", "grnt"] });
   assert.match(inner.stderr, /unknown command "grnt" for "quorlet lease"\n\nDid you .*\n\tgrant\n/);
+
   const program = await ownCtl({ tool: "quorlet", args: ["lock", "l", "sh", "-c", "true"] });
   assert.match(program.stderr, /'c' in -c; write -- before a command/);
+
   const help = await ownCtl({ tool: "quorlet", args: ["help", "lock"] });
   assert.match(help.stdout, /Example:\n {2}quorlet lock /);
 });
@@ -269,18 +295,22 @@ test("client and server verify each other's certificates", {
   });
   secure.listen(0, "127.0.0.1");
   await once(secure, "listening");
+
   const endpoint = `127.0.0.1:${(secure.address() as AddressInfo).port}`;
   const args = ["put", "a", "1", "--command-timeout=60s", "--endpoints"];
   const cacert = `--cacert=${certificates.ca.cert}`;
   const own = [`--cert=${client.cert}`, `--key=${client.key}`];
+
   try {
     const proven = await ownCtl({ args: [...args, endpoint, cacert, ...own] });
     assert.deepEqual(proven, { code: 0, stdout: "OK\n", stderr: "" });
+
     const quick = ["--command-timeout=500ms", `https://${endpoint}`];
     await retryTransient(async () => {
       const unknown = await ownCtl({ tool: "quorlet", args: [...args, ...quick.toReversed()] });
       assert.match(unknown.stderr, /certificate/);
     }, "the handshake fails before the timeout");
+
     const half = await ownCtl({ args: [...args, endpoint, `--cert=${client.cert}`] });
     assert.equal(half.code, 128);
   } finally {
@@ -295,16 +325,19 @@ test("endpoints are discovered through DNS SRV records", async () => {
     "discovery-srv-name": "west",
     "insecure-discovery": true,
   };
+
   const found = await discoverEndpoints(flags, async (name) => {
     requested.push(name);
     if (name.includes("ssl")) throw new Error("ENOTFOUND");
     return [{ name: "m1.example.org.", port: 2379, priority: 0, weight: 0 }];
   });
+
   assert.deepEqual(found, ["http://m1.example.org:2379"]);
   assert.deepEqual(requested, [
     "_etcd-client-ssl-west._tcp.example.org",
     "_etcd-client-west._tcp.example.org",
   ]);
+
   const secureOnly = { ...flags, "insecure-discovery": false };
   await assert.rejects(
     discoverEndpoints(secureOnly, async () => []),
@@ -315,12 +348,15 @@ test("endpoints are discovered through DNS SRV records", async () => {
 test("streamed ranges, downgrades and a supplied auth token work as in newer etcdctl versions", async () => {
   const where = ["--endpoints", await endpoints()];
   for (let i = 0; i < 35; i++) await ownCtl({ args: ["put", `part/${i}`, "v", ...where] });
+
   const range = ["get", "--prefix", "part/", "-w", "json", ...where];
   const whole = await ownCtl({ args: range });
   assert.deepEqual(await ownCtl({ args: [...range, "--stream"] }), whole);
+
   const validated = await ownCtl({ args: ["downgrade", "validate", "3.4", ...where] });
   assert.match(validated.stdout, /^Downgrade validate success, cluster version 3\.5/);
   assert.equal((await ownCtl({ args: ["downgrade", "enable", ...where] })).code, 128);
+
   const made = await ownCtl({ args: ["put", "a", "1", "--auth-jwt-token=any", ...where] });
   assert.equal(made.stdout, "OK\n");
 });

@@ -38,10 +38,12 @@ async function listen(server: Server): Promise<number> {
 const violations: string[] = [];
 let probes = 0;
 const denied = { "grpc-status": 7, "grpc-message": "etcdserver: permission denied" };
+
 const plainServer = createServer((socket) => {
   violations.push("a connection without TLS");
   socket.destroy();
 });
+
 const otherCluster = createSecureServer(issue("other")).on("stream", (stream, headers) => {
   const path = headers[":path"] ?? "";
   const isHello = path === "/quorlet.Inspect/Hello";
@@ -53,17 +55,20 @@ const otherCluster = createSecureServer(issue("other")).on("stream", (stream, he
   stream.on("wantTrailers", () => stream.sendTrailers(isHello ? { "grpc-status": 0 } : denied));
   stream.end(isHello ? framed(Buffer.from('{"clusterId":"2","id":"2"}')) : undefined);
 });
+
 const plainUrl = `http://127.0.0.1:${await listen(plainServer)}`;
 const otherUrl = `https://127.0.0.1:${await listen(otherCluster)}`;
 
 const [port, peerPort, unusedPort] = await freePorts(3);
 const url = `https://127.0.0.1:${port}`;
+
 async function directoryWith(credentials: ReturnType<typeof issue>): Promise<CredentialFiles> {
   const files = new CredentialFiles(tempDir());
   await files.write(credentials);
   await files.chooseEndpoints(url);
   return files;
 }
+
 const server = await directoryWith(issue("server"));
 const client = await directoryWith(issue("root"));
 const host = new SetupHost();
@@ -80,6 +85,7 @@ await ready(
     "--bcrypt-cost=4",
   ]),
 );
+
 // The client sends its password also while authentication is off.
 const connection = [`--credentials=${client.path}`, "--user=root:secret", "--dial-timeout=1m"];
 
@@ -87,9 +93,11 @@ await ownCtl({
   tool: "quorlet",
   args: ["put", "watched", "1", ...connection, "--command-timeout=1m"],
 });
+
 const folder = tempDir();
 writeFileSync(join(folder, "keys.jsonl"), '{"key":"a","value":"b"}\n');
 const unusedUrl = `http://127.0.0.1:${unusedPort}`;
+
 /** For the examples that name other hosts, fixed ports or system directories, or do not end. */
 const replacements: Readonly<Record<string, string>> = {
   "auth disable": "auth disable",
@@ -102,17 +110,20 @@ const replacements: Readonly<Record<string, string>> = {
   ui: "ui",
   watch: "watch watched --rev=1 -- program",
 };
+
 const worksOnFiles = (name: string): boolean =>
   (name in offlineCommands && name !== "defrag") || /^backup (?!run)/.test(name);
 
 for (const [name, { example }] of Object.entries(commandsOf("quorlet"))) {
   if (worksOnFiles(name)) continue;
+
   test(`${name} stays with the named cluster, and within TLS`, async () => {
     const words = (replacements[name] ?? example.replace(/ > .*/, ""))
       .split(" ")
       .map((word) => (/^\w+\.(db|jsonl)$/.test(word) ? join(folder, word) : word));
     const split = name.split(" ").length;
     const stop = new AbortController();
+
     const { stderr } = await ownCtl({
       tool: "quorlet",
       args: [...words.slice(0, split), ...connection, ...words.slice(split)],
@@ -122,6 +133,7 @@ for (const [name, { example }] of Object.entries(commandsOf("quorlet"))) {
       onError: () => stop.abort(),
       onExecute: () => Promise.reject(new Failure("the program has failed")),
     });
+
     assert.doesNotMatch(stderr, /unknown flag|--credentials/);
     assert.deepEqual(violations.splice(0), []);
   });
@@ -131,6 +143,7 @@ test("the setup commands and benchmarks that accept --cert also accept --credent
   for (const [name, { flags }] of Object.entries(setupCommands)) {
     assert.equal("credentials" in flags, "cert" in flags, name);
   }
+
   for (const command of benchCommand("").commands) {
     const flags = command.options.map(({ long }) => long);
     assert.equal(flags.includes("--credentials"), flags.includes("--cert"), command.name());
@@ -150,6 +163,7 @@ test("the benchmark skips and names an unreachable endpoint of --credentials", a
 
   const args = ["bench", "put", "--total=5", "--warmup=0", "--clients=1", `--credentials=${path}`];
   const output = await succeeds(host.spawn([process.execPath, serverEntry, ...args]));
+
   assert.match(output, new RegExp(`unreachable endpoint\\s+${unreachable}`));
   assert.match(output, new RegExp(`Using the key prefix \\S+ on ${url}$`, "m"));
 });
@@ -158,8 +172,12 @@ test("the endpoint replaces a URL of another cluster and a URL without TLS", asy
   const run = (line: string) =>
     ownCtl({ tool: "quorlet", args: [...line.split(" "), ...connection] });
   const before = probes;
+
   const { code, stdout } = await run("endpoint status --cluster");
-  assert.deepEqual([code, stdout.match(/http[^,]*/g), probes > before], [0, [url], true]);
+
+  assert.equal(code, 0);
+  assert.deepEqual(stdout.match(/http[^,]*/g), [url]);
+  assert.ok(probes > before);
   assert.match((await run("doctor")).stdout, /on this host, it leads to another cluster/);
 });
 
@@ -167,6 +185,7 @@ test("top uses a certificate that is replaced while it runs", async () => {
   const files = await directoryWith(issue("root", -60_000));
   const stop = new AbortController();
   let output = "";
+
   const top = ownCtl({
     tool: "quorlet",
     args: ["top", `--credentials=${files.path}`, "--interval=100ms", "--command-timeout=1s"],
@@ -176,11 +195,13 @@ test("top uses a certificate that is replaced while it runs", async () => {
     },
   });
   await retryTransient(async () => assert.match(output, /expired/), "the rejection");
+
   const before = probes;
   await files.replace(issue("root"));
   // Only a successful request for the member list reveals the other cluster's URL.
   await retryTransient(async () => assert.ok(probes > before), "the member list");
   await retryTransient(async () => assert.match(output, / leader /), "the member's status");
+
   stop.abort();
   await top;
 });

@@ -31,6 +31,7 @@ async function mockMember(
     stream.on("wantTrailers", () => stream.sendTrailers(response ? { "grpc-status": 0 } : denied));
     stream.end(response && framed(response));
   });
+
   t.after(() => void server.close());
   await once(server.listen(0, "127.0.0.1"), "listening");
   return { calls, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
@@ -47,7 +48,9 @@ test("defrag --cluster skips an advertised URL that leads to another cluster", a
     t,
     (method) => ({ Status: status(1n), MemberList: members })[method],
   );
+
   const { stderr } = await ownCtl({ args: ["defrag", "--cluster", "--endpoints", named.url] });
+
   assert.match(stderr, /must lead to cluster 1, but leads to cluster 2/);
   assert.deepEqual(other.calls, ["Hello", "Status"]);
 });
@@ -85,11 +88,13 @@ async function outputOf(line: string, url: string): Promise<string> {
 test("through a port forward, commands use the endpoint instead of the member's own URL", async (t) => {
   const other = await memberSeven(t, 2n);
   const forwarded = await memberSeven(t, 1n, [other.url]);
+
   for (const line of clusterCommands) {
     const output = await outputOf(line, forwarded.url);
     assert.ok(output.includes(forwarded.url) && !output.includes(other.url), output);
   }
   assert.deepEqual(new Set(other.calls), new Set(["Hello", "Status"]));
+
   const report = await outputOf("doctor", forwarded.url);
   assert.match(report, /m7 +leader/);
   assert.match(report, /on this host, it leads to\s+another\s+cluster/);
@@ -137,8 +142,9 @@ test("an advertised URL that leads to its member is preferred, as behind a load 
   const member = await memberSeven(t, 1n);
   const balancer = await memberSeven(t, 1n, [member.url]);
   await outputOf("defrag --cluster", balancer.url);
-  const wasDefragmented = [member, balancer].map(({ calls }) => calls.includes("Defragment"));
-  assert.deepEqual(wasDefragmented, [true, false]);
+
+  assert.equal(member.calls.includes("Defragment"), true);
+  assert.equal(balancer.calls.includes("Defragment"), false);
 });
 
 test("a server that reports its status only to root is identified before it gets the token", async (t) => {
@@ -151,7 +157,9 @@ test("a server that reports its status only to root is identified before it gets
   });
   const named = await mockMember(t, (method) => ({ Watch: watch(1n), MemberList })[method]);
   const args = ["endpoint", "hashkv", "--cluster", "--auth-jwt-token=secret"];
+
   await ownCtl({ args: [...args, "--endpoints", named.url] });
+
   assert.deepEqual(other.calls, ["Hello", "Status", "Watch"]);
   assert.deepEqual(own.calls, ["Hello", "Status", "Watch", "HashKV secret"]);
 });
@@ -167,12 +175,14 @@ test("a URL is confirmed again for each connection, also by its history ID", asy
     stream.session?.goaway();
     return new Uint8Array();
   });
+
   await withConnection([named.url], { token: "secret", timeoutMs: 60_000 }, async (cluster) => {
     const member = cluster.at(advertised.url);
     t.after(() => member.close());
     await member.call("/etcdserverpb.KV/Put", new Uint8Array());
     await retryTransient(() => assert.rejects(member.connect(), /history b$/), "the rejection");
   });
+
   assert.deepEqual(new Set(advertised.calls), new Set(["Hello", "Put secret"]));
 });
 
@@ -184,6 +194,7 @@ test("bench --target-leader rejects a leader's URL that leads to another cluster
     });
     return mockMember(t, (method) => ({ Status, MemberList })[method]);
   };
+
   const other = await memberOf(9n, 2n);
   const follower = await memberOf(1n, 3n);
   const leader = await memberOf(1n, 2n);
@@ -193,6 +204,7 @@ test("bench --target-leader rejects a leader's URL that leads to another cluster
     const target: Partial<Target> = { endpoints: [url], access: async () => ({}) };
     return (await leaderOnly(target as Target)).endpoints;
   };
+
   await assert.rejects(leaderAmong(other.url), /leads to cluster 9/);
   assert.deepEqual(await leaderAmong(other.url, follower.url, leader.url), [leader.url]);
 });
@@ -200,6 +212,7 @@ test("bench --target-leader rejects a leader's URL that leads to another cluster
 test("the program of lock does not search for the host's member if lock has its own target", async () => {
   await using cluster = await Cluster.start({ members: 1 });
   const markers: (string | undefined)[] = [];
+
   for (const flags of [[`--endpoints=${cluster.endpoints}`], []]) {
     await ownCtl({
       tool: "quorlet",
@@ -208,6 +221,7 @@ test("the program of lock does not search for the host's member if lock has its 
       onExecute: async (_, variables) => void markers.push(variables.QUORLET_NO_HOST_MEMBER),
     });
   }
+
   assert.deepEqual(markers, ["1", undefined]);
 });
 
@@ -216,10 +230,13 @@ test("make-mirror does not send the source's token to the destination", async (t
     encode("etcdserverpb.RangeResponse", { kvs: [{ key: "a" }] }),
   );
   const destination = await mockMember(t, () => undefined);
+
   await ownCtl({
     args: ["make-mirror", destination.url, "--endpoints", source.url, "--auth-jwt-token=secret"],
   });
-  assert.deepEqual([source.calls, destination.calls], [["Range secret"], ["LeaseGrant", "Txn"]]);
+
+  assert.deepEqual(source.calls, ["Range secret"]);
+  assert.deepEqual(destination.calls, ["LeaseGrant", "Txn"]);
 });
 
 test("after GOAWAY, the pending call completes and the next one uses a new connection", async (t) => {
@@ -227,6 +244,9 @@ test("after GOAWAY, the pending call completes and the next one uses a new conne
     stream.session?.goaway();
     return encode("etcdserverpb.AlarmResponse", { alarms: [{ alarm: 1 }] });
   });
+
   const { stderr } = await ownCtl({ args: ["alarm", "disarm", "--endpoints", member.url] });
-  assert.deepEqual([stderr, member.calls], ["", ["Alarm", "Alarm"]]);
+
+  assert.equal(stderr, "");
+  assert.deepEqual(member.calls, ["Alarm", "Alarm"]);
 });

@@ -23,6 +23,7 @@ test("requests, locks and HTTP pages work over Unix sockets", { skip }, async (t
   const relay = (socket: Socket) => pipeline(socket, connect(port, "127.0.0.1"), socket, () => {});
   const { cert, key } = folder.issue("server");
   const tls = { cert: readFileSync(cert), key: readFileSync(key), ALPNProtocols: ["h2"] };
+
   const plain = folder.file("a b#.sock");
   const secure = folder.file("server:1");
   const misnamed = folder.file("other");
@@ -31,6 +32,7 @@ test("requests, locks and HTTP pages work over Unix sockets", { skip }, async (t
     t.after(() => void listeners.close());
     await once(listeners.listen(path), "listening");
   }
+
   const ctl = (...args: string[]) => ownCtl({ tool: "quorlet", args: ["--endpoints", ...args] });
   const cacert = `--cacert=${folder.ca.cert}`;
   for (const [endpoint, ...flags] of [
@@ -42,6 +44,7 @@ test("requests, locks and HTTP pages work over Unix sockets", { skip }, async (t
   ] as const) {
     assert.equal((await ctl(endpoint, ...flags, "put", "a", "1")).stdout, "OK\n", endpoint);
     assert.equal((await ctl(endpoint, ...flags, "lock", "l", "echo", "held")).stdout, "held\n");
+
     const place = parseEndpoint(endpoint, flags.length > 0);
     assert.ok(place);
     const page = await readPage(place, "/version", {
@@ -50,6 +53,7 @@ test("requests, locks and HTTP pages work over Unix sockets", { skip }, async (t
     });
     assert.match("text" in page ? page.text : page.message, /etcdserver/);
   }
+
   const get = ["get", "a", "--command-timeout=1s"];
   await retryTransient(async () => {
     const [wrong, missing, empty] = await Promise.all([

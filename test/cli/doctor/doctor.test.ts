@@ -26,6 +26,7 @@ function membersWith(first: Partial<Status>, count = 3): MemberState[] {
     clockOffsetMs: [60_000, 60_010],
   };
   const acceptingPeers = Object.fromEntries(ids.map((id) => [id, true]));
+
   return ids.map((id) => ({
     id,
     name: `m${id}`,
@@ -40,7 +41,9 @@ test("long operations are listed with their progress, and are not problems", () 
     { kind: "snapshot_send", peer: "3", ratio: 0.1, remainingSec: 600 },
     { kind: "compaction", ratio: 0 },
   ];
+
   const text = reportLines(diagnose(membersWith({ operations }), (words) => words)).join("\n");
+
   assert.match(text, /^m1 is defragmenting: 45 %, about 40 s left\.$/m);
   assert.match(text, /^m3 is receiving a snapshot: 10 %, about 10 min left\.$/m);
   assert.match(text, /^m1 is compacting: 0 %\.$/m);
@@ -56,7 +59,9 @@ test("a member whose TLS handshake stalls is not to be replaced", () => {
     );
     return reportLines(diagnose(others, (words) => words)).join(" ");
   };
+
   assert.match(adviceFor("the connection attempt timed out"), /replace/);
+
   const advice = adviceFor("the connection opened, but the TLS handshake timed out");
   assert.match(advice, /MTU/);
   assert.doesNotMatch(advice, /replace/);
@@ -94,6 +99,7 @@ test("each fault is reported as one problem", () => {
     [{ errors: ["memberID:1 alarm:NOSPACE "] }, /^m1 has raised the alarm NOSPACE.*alarm disarm/],
     [{ links: { 3: { state: "relayed" } } }, /between m1 and m3 is relayed/],
   ];
+
   for (const [status, expected] of rows) {
     const { problems } = diagnose(membersWith(status));
     assert.match(problems.flatMap(Object.values).join(" "), expected);
@@ -105,7 +111,9 @@ test("without a quorum, the recoveries are ordered by the writes that they lose"
   const members = membersWith({ leader: "0", links: {} }).map(({ status, ...member }, at) =>
     at === 0 && status ? { ...member, status } : { ...member, error: "refused" },
   );
+
   const [first, ...others] = diagnose(members).problems.map(({ remedy }) => remedy);
+
   assert.match(
     first ?? "",
     /^First start .* newest log.* a backup .* only if no member has its data/,
@@ -120,6 +128,7 @@ test("a full store is reported for each member, with the compaction command only
     ...member,
     status: { ...(member.status as Status), ...full },
   }));
+
   assert.deepEqual(
     diagnose(members).problems.map(({ remedy }) => remedy.includes("quorlet compaction 9")),
     [true, false, false, false],
@@ -131,6 +140,7 @@ test("a setting that differs is reported with the value of each member that has 
     const settings = at === 3 ? {} : { "max-txn-ops": at === 0 ? "5" : "128", "max-learners": "1" };
     return { ...member, status: { ...(member.status as Status), settings } };
   });
+
   assert.deepEqual(
     diagnose(members).problems.map(({ problem }) => problem),
     ["--max-txn-ops differs between the members: 5 on m1; 128 on m2, m3."],
@@ -161,6 +171,7 @@ test("a second instance of a member is reported, but not its instance before a r
       .problems.map(({ problem }) => problem)
       .join();
   };
+
   assert.equal(problemsAt(900), "");
   assert.match(
     problemsAt(1_100),
@@ -184,13 +195,18 @@ test("a voter under log repair is reported and does not count towards fault tole
 });
 
 test("a recovery is unfinished until the cluster has three voters", () => {
-  for (const [recoveryMethod, isOfInit, count, expected] of [
-    ["restore", true, 1, /only one voter.*run join/],
-    ["restore", true, 2, /only 2 voters/],
-    ["restore", true, 3, /^$/],
-    ["restore", false, 1, /^$/],
-    ["force-new-cluster", false, 1, /only one voter.*member add/],
-    [undefined, true, 1, /^$/],
+  for (const { recoveryMethod, isOfInit, count, expected } of [
+    { recoveryMethod: "restore", isOfInit: true, count: 1, expected: /only one voter.*run join/ },
+    { recoveryMethod: "restore", isOfInit: true, count: 2, expected: /only 2 voters/ },
+    { recoveryMethod: "restore", isOfInit: true, count: 3, expected: /^$/ },
+    { recoveryMethod: "restore", isOfInit: false, count: 1, expected: /^$/ },
+    {
+      recoveryMethod: "force-new-cluster",
+      isOfInit: false,
+      count: 1,
+      expected: /only one voter.*member add/,
+    },
+    { recoveryMethod: undefined, isOfInit: true, count: 1, expected: /^$/ },
   ] as const) {
     const { problems } = diagnose(membersWith({ recoveryMethod }, count), undefined, { isOfInit });
     assert.match(problems.flatMap(Object.values).join(" "), expected);
@@ -204,16 +220,20 @@ test("a drill needs no further voters", () => {
 
 test("fault tolerance accounts for relays, learners and members that only peers reach", () => {
   const links = { 3: { state: "relayed" } } as const;
-  const clusters = [
-    membersWith({}, 5),
-    membersWith({ links }),
-    membersWith({}).map((member, at) => ({ ...member, isLearner: at === 0 })),
-    membersWith({}).with(0, { id: "1", name: "m1", isLearner: false, error: "timeout" }),
-  ];
-  assert.deepEqual(
-    clusters.map((members) => diagnose(members).failuresTolerated),
-    [2, 0, 0, 1],
-  );
+  const fiveVoters = membersWith({}, 5);
+  const withRelay = membersWith({ links });
+  const withLearner = membersWith({}).map((member, at) => ({ ...member, isLearner: at === 0 }));
+  const reachedByPeers = membersWith({}).with(0, {
+    id: "1",
+    name: "m1",
+    isLearner: false,
+    error: "timeout",
+  });
+
+  assert.equal(diagnose(fiveVoters).failuresTolerated, 2);
+  assert.equal(diagnose(withRelay).failuresTolerated, 0);
+  assert.equal(diagnose(withLearner).failuresTolerated, 0);
+  assert.equal(diagnose(reachedByPeers).failuresTolerated, 1);
 });
 
 test("a member that could not be checked is no problem, and does not count towards fault tolerance", () => {
@@ -227,13 +247,17 @@ test("a member that could not be checked is no problem, and does not count towar
     links: {},
   };
   const voter = (id: string): MemberState => ({ id, name: `m${id}`, isLearner: false, status });
+
   const { problems, failuresTolerated } = diagnose([voter("1"), voter("2"), unchecked]);
-  assert.deepEqual([problems, failuresTolerated], [[], 0]);
+
+  assert.deepEqual(problems, []);
+  assert.equal(failuresTolerated, 0);
 });
 
 test("the report fits 80 columns and escapes control characters", () => {
   const members = membersWith({ quotaPercent: 100, syncMs: 1_234, peerCertificateDays: 3_650 }, 9);
   const named = members.map((member) => ({ ...member, name: `\x1b[2J${"n".repeat(40)}` }));
+
   for (const line of reportLines(diagnose(named)).join("\n").split("\n")) {
     assert.match(line, /^\P{Cc}{0,80}$/u);
   }

@@ -20,14 +20,17 @@ async function loseMembers(cluster: ProcessCluster, version: string): Promise<vo
       assert.match(stdout, text);
       assert.equal(code, stdout.includes("Problem:") ? 1 : 0);
     }, `${text}`);
+
   await shows(new RegExp(`leader +${version}\\S+ +[\\d.]+ms .*m1 +- +direct.*survive 1 more`, "s"));
   const json = await ownCtl({
     tool: "quorlet",
     args: [...args, "--command-timeout=60s", "-w", "json"],
   });
   assert.equal(JSON.parse(json.stdout).members.length, 3);
+
   await cluster.kill9(2);
   await shows(/ down\n.*survive 0 more.*m3 is unreachable.*Start the member/s);
+
   await cluster.kill9(1);
   await shows(/responded \(m1\) have no quorum.*recovery\s+guide/s);
 }
@@ -50,6 +53,7 @@ test("doctor names the voters for which the members of a new cluster wait", asyn
     endpoint: endpoints[i] ?? "",
   }));
   for (const member of cluster.members.slice(0, 2)) member.launch();
+
   await retryTransient(async () => {
     const args = ["doctor", `--endpoints=${endpoints.slice(0, 2)}`];
     const { stdout } = await ownCtl({ tool: "quorlet", args });
@@ -66,6 +70,7 @@ async function reportsDiskFault(cluster: Cluster, expected: RegExp): Promise<voi
   const client = cluster.client();
   const args = ["doctor", "--command-timeout=60s", `--endpoints=${cluster.endpoints}`];
   await cluster.faults.applied();
+
   await retryTransient(async () => {
     await client.put("a", "1", { timeoutMs: 1_000 }).catch(() => {});
     const { stdout, code } = await ownCtl({ tool: "quorlet", args });
@@ -82,20 +87,25 @@ test("doctor counts a voter with a hung disk as failed", async () => {
 
 test("doctor counts a voter with a full disk as failed, and alarm list works there", async () => {
   await using cluster = await Cluster.start({ members: 3 });
+
   cluster.faults.fillDisk("m3");
   await reportsDiskFault(cluster, /survive 0 more.*m3 has a full disk/s);
+
   const at = [`--endpoints=${cluster.endpoints[2]}`, "--command-timeout=60s"];
   assert.match((await ownCtl({ args: ["put", "a", "2", ...at] })).stderr, /space exceeded/);
   const alarms = await ownCtl({ args: ["alarm", "list", ...at] });
-  assert.deepEqual([alarms.code, alarms.stderr], [0, ""]);
+  assert.equal(alarms.code, 0);
+  assert.equal(alarms.stderr, "");
 });
 
 for (const fault of ["fillDisk", "hangDisk"] as const) {
   test(`doctor counts an arbiter as failed after ${fault}, although only the leader reaches it`, async () => {
     await using cluster = await Cluster.start({ members: 3, arbiter: true });
     await cluster.client().put("a", "0");
+
     cluster.faults[fault]("m3");
     await reportsDiskFault(cluster, /survive 0 more.*m3 is connected to the leader, but does not/s);
+
     cluster.faults.heal();
     const args = ["doctor", "--command-timeout=60s", `--endpoints=${cluster.endpoints}`];
     await retryTransient(async () => {
@@ -108,17 +118,17 @@ test("two clusters are both shown, even with equal cluster and member IDs", asyn
   await using a = await Cluster.start({ members: 1 });
   await using b = await Cluster.start({ members: 1 });
   await Promise.all([a, b].map((cluster) => cluster.client().put("k", "v")));
+
   const args = ["doctor", "--command-timeout=60s", `--endpoints=${a.endpoints},${b.endpoints}`];
   const { stdout, code } = await ownCtl({ tool: "quorlet", args });
   assert.match(stdout, /^(At .*?\nm1 +leader.*?){2}Problem: The endpoints lead to 2 different/s);
   assert.doesNotMatch(stdout, /remove|replace|copies|^.{81}/im);
   assert.equal(code, 1);
+
   const json = await ownCtl({ tool: "quorlet", args: [...args, "-w", "json"] });
   const { clusters } = JSON.parse(json.stdout);
-  assert.deepEqual(
-    [clusters[0].urls, clusters[1].urls],
-    [[`http://${a.endpoints}`], [`http://${b.endpoints}`]],
-  );
+  assert.deepEqual(clusters[0].urls, [`http://${a.endpoints}`]);
+  assert.deepEqual(clusters[1].urls, [`http://${b.endpoints}`]);
 });
 
 test("doctor reports two copies of a member at two endpoints", async () => {
@@ -128,8 +138,10 @@ test("doctor reports two copies of a member at two endpoints", async () => {
   cpSync(dataDir, copyDir, { recursive: true });
   await using original = await Cluster.start({ members: 1, dataDir });
   await using copy = await Cluster.start({ members: 1, dataDir: copyDir });
+
   const args = ["doctor", `--endpoints=${original.endpoints},${copy.endpoints}`];
   assert.match((await ownCtl({ tool: "quorlet", args })).stdout, /Two copies of m1 are running/);
+
   const { stdout } = await ownCtl({ tool: "quorlet", args: [...args, "-w", "json"] });
   assert.equal(JSON.parse(stdout).members[0].status.settings["max-txn-ops"], "128");
 });

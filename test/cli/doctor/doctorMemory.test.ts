@@ -52,7 +52,9 @@ test("doctor names the client of a flood of leases, and the command that removes
       status: { ...member.status, memory: parseMemoryState(metricValues(page)) },
     }),
   }));
+
   const { problem = "", remedy = "" } = diagnose(members).problems.at(-1) ?? {};
+
   assert.match(problem, /the client a"b holds 180,000/);
   assert.match(remedy, /"quorlet lease revoke --empty-ttl 3600"/);
 });
@@ -70,6 +72,7 @@ test("doctor reports a response that has waited longer than a stalled client can
       })),
     );
   };
+
   assert.deepEqual(problemsAfter(11), []);
   assert.match(problemsAfter(20.4).join(), /^A client of m1 has waited 20 s for a large response/);
 });

@@ -17,6 +17,7 @@ const proxyUrl = `http://127.0.0.1:${proxyPort}`;
 let servePage: ((socket: Socket) => void) | undefined;
 let grpcConnections = 0;
 let dropsGrpcRequests = false;
+
 const proxy = createServer((socket) => {
   socket.on("error", () => {});
   socket.once("data", (first: Buffer) => {
@@ -28,6 +29,7 @@ const proxy = createServer((socket) => {
     socket.pipe(connect(port, "127.0.0.1").on("error", () => socket.destroy())).pipe(socket);
   });
 });
+
 const member = new Child({
   command: process.execPath,
   args: [
@@ -75,6 +77,7 @@ test("a page that is missing, forbidden, cut short or replaced is reported, with
     servePage = undefined;
   });
   const half = page.slice(0, page.length >> 1);
+
   for (const [serve, reason] of [
     [(socket: Socket) => void socket.destroy(), /the connection was closed$/],
     [respondWith("", "404 Not Found"), /HTTP status 404$/],
@@ -86,11 +89,15 @@ test("a page that is missing, forbidden, cut short or replaced is reported, with
   ] as const) {
     servePage = serve;
     const { members, skipped, problems } = JSON.parse((await run("doctor", "-w", "json")).stdout);
+
     assert.match(members[0].status.version, /^3\./);
-    assert.deepEqual([skipped.length, skipped[0].member, problems], [2, "m1", []]);
+    assert.deepEqual(problems, []);
+    assert.equal(skipped.length, 2);
+    assert.equal(skipped[0].member, "m1");
     assert.match(skipped[0].reason, reason);
     assert.match(skipped[1].reason, /^cannot read \/readyz/);
   }
+
   const { stdout, code } = await run("doctor");
   assert.match(
     stdout,
@@ -109,6 +116,7 @@ test("a page that never ends leaves time for the other checks", async (t) => {
     const timer = setInterval(() => socket.write("#"), 20);
     socket.on("close", () => clearInterval(timer));
   };
+
   // On a busy machine, other requests may exceed this timeout too.
   await retryTransient(async () => {
     const { stdout } = await run("doctor", "--command-timeout=1s", "-w", "json");
@@ -132,6 +140,7 @@ test("a login that times out names the endpoint", async (t) => {
   t.after(() => {
     dropsGrpcRequests = false;
   });
+
   const { stderr } = await run("doctor", "--user=ann:b", "--dial-timeout=100ms");
   assert.match(stderr, /no response from http:\/\/127\.0\.0\.1:\d+ within 100ms/);
 });
@@ -145,7 +154,9 @@ test("the settings are skipped for a user without the role root", async () => {
   ]) {
     await run(...command.split(" "));
   }
+
   const { stdout, code } = await run("doctor", "--user=ann:b");
+
   assert.match(
     stdout,
     /Skipped: the cluster's settings.* \(on m1\)\.\nReason: .*permission denied/,

@@ -23,6 +23,7 @@ test("a list in a flag or variable is the first record of a CSV text", () => {
     const globals = parseGlobals(new Map(), { ETCDCTL_ENDPOINTS: text }, { isStrict: true });
     assert.deepEqual(globals.endpoints, expected);
   }
+
   assert.deepEqual(fromFlags("a:1\n", '"b:2"', "c:3"), ["a:1", "b:2", "c:3"]);
 });
 

@@ -31,6 +31,7 @@ function containerOf({ volumes = [], files = [], workingDirectory = own }: Situa
     mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, "");
   }
+
   const mounts = [own, ...volumes].map((text, i) => {
     const [path = "", mode] = text.split(":");
     return { path: join(root, path), isWritable: mode !== "ro", isAnonymous: i === 0 };
@@ -47,6 +48,7 @@ async function outcomeOf(situation: Situation, flag = "data-dir"): Promise<strin
     environment: withoutImageDefault({ ...image, ...variables }),
     readFile: () => Buffer.from(configFile ?? ""),
   });
+
   const text = await chooseDirectories(settings, container).then(
     () => [settings.text(flag), ...settings.warnings].join("; "),
     (error: Error) => `error: ${error.message}`,
@@ -142,6 +144,7 @@ test("an import goes to the volume of its source, unless that is read-only or th
       own,
     ],
   ]);
+
   const relative = { ...importing, volumes: ["/default.etcd"], line: "--from-etcd ./default.etcd" };
   assert.equal(await outcomeOf(relative, "from-etcd"), "/default.etcd");
 });
@@ -149,8 +152,10 @@ test("an import goes to the volume of its source, unless that is read-only or th
 test("a relative --wal-dir follows the same rules", async () => {
   const line = "--wal-dir wal";
   assert.equal(await outcomeOf({ line }, "wal-dir"), `${own}/wal`);
+
   const mounted = { line, volumes: ["/var/lib/etcd"] };
   assert.equal(await outcomeOf(mounted, "wal-dir"), "/var/lib/etcd/wal");
+
   const used = { ...mounted, files: [`${own}/wal/segment`] };
   assert.match(await outcomeOf(used, "wal-dir"), /^\/var\/lib\/quorlet\/wal; /);
 });
@@ -173,6 +178,7 @@ test("the mounts are read from mountinfo", () => {
 3 1 8:1 /var/lib/containerd/io.containerd.grpc.v1.cri/containers/${id}/volumes/${id} /cri rw - ext4 /dev/sda1 rw
 4 1 8:1 /var/lib/docker/volumes/etcd/_data /my\\040data ro,relatime - ext4 /dev/sda1 rw
 `;
+
   assert.deepEqual(parseMounts(text), [
     { path: "/docker", isWritable: true, isAnonymous: true },
     { path: "/cri", isWritable: true, isAnonymous: true },

@@ -16,6 +16,7 @@ import { ownCtl } from "../testEnvironment.ts";
 const cluster = await Cluster.start({ members: 1 });
 after(() => cluster.close());
 const client = cluster.client();
+
 const where = [`--endpoints=${cluster.endpoints}`, "--command-timeout=60s"];
 const quorlet = (line: string, input = "") =>
   ownCtl({ tool: "quorlet", args: [...line.split(" "), ...where], input });
@@ -58,6 +59,7 @@ test("a map of many batches yields every entry once, in each notation", async ()
   ]) {
     assert.deepEqual(await read(text), entries, text.slice(0, 40));
   }
+
   assert.deepEqual((await read(`a: &x 1\n${yaml}b: *x`)).at(-1), ["b", "1"]);
 });
 
@@ -82,6 +84,7 @@ test("a JSON map of 6 MB is read with a heap of 64 MB", () => {
   const file = join(tempDir(), "map.json");
   const large = Array.from({ length: 6_000 }, (_, i) => [i, "x".repeat(1_000)]);
   writeFileSync(file, JSON.stringify(Object.fromEntries(large)));
+
   const args = [serverEntry, "import", file, "--dry-run", "--overwrite", ...where];
   assert.match(
     `${execFileSync(process.execPath, ["--max-old-space-size=64", ...args])}`,
@@ -104,6 +107,7 @@ test("a file that contains an error response is rejected, and a map with similar
   ]) {
     await assert.rejects(read(text), /contains an error response/, text);
   }
+
   for (const text of ['{"code":"a","message":"b"}', '{"error":"a","b":1}', "error: a\nb: 1"]) {
     assert.equal((await read(text)).length, 2, text);
   }
@@ -112,13 +116,16 @@ test("a file that contains an error response is rejected, and a map with similar
 test("an incomplete dump is imported only with --force", async () => {
   for (const key of "abc") await client.put(`dump/${key}`, key);
   const dump = async (flag: string) => (await quorlet(`get --prefix dump/ -w json ${flag}`)).stdout;
+
   const limited = await dump("--limit=2");
   await assert.rejects(read(limited), /incomplete: it has only 2 of 3 keys/);
   await assert.rejects(read('{"header":{"revision":"4"},"count":"3"}'), /only 0 of 3 keys/);
+
   const whole = await dump("--limit=0");
   for (const text of [whole.slice(0, -20), whole + whole]) {
     await assert.rejects(read(text), /one complete response/);
   }
+
   assert.equal((await quorlet("import - --force", limited)).stdout, "0 written, 2 skipped\n");
   assert.match((await quorlet("import -", await dump("--keys-only"))).stderr, /values are empty/);
 });
@@ -126,10 +133,14 @@ test("an incomplete dump is imported only with --force", async () => {
 test("keys with a lease cause a warning, and --skip-leased leaves them out", async () => {
   await client.put("app/setting", "1");
   await client.put("app/lock", "", { ttl: 600 });
+
   const exported = await quorlet("export --prefix app/");
   assert.match(exported.stderr, /1 key has a lease.*--skip-leased/);
+
   const skipped = await quorlet("export --prefix app/ --skip-leased");
-  assert.deepEqual([skipped.stdout, skipped.stderr], ['{"key":"app/setting","value":"1"}\n', ""]);
+  assert.equal(skipped.stdout, '{"key":"app/setting","value":"1"}\n');
+  assert.equal(skipped.stderr, "");
+
   for (const text of [exported.stdout, (await quorlet("get --prefix app/ -w json")).stdout]) {
     await client.delete({ prefix: "app/" });
     assert.match((await quorlet("import - --dry-run", text)).stderr, /1 key has a lease/);
@@ -144,6 +155,7 @@ test("--prefix is added to each key, and --dry-run lists the changes", async () 
   const file = 'a: "1"\nb: "2"\nc: "\\e[2J"';
   const list = async (flags: string) =>
     (await quorlet(`import - --prefix site/ --dry-run${flags}`, file)).stdout.split("\n");
+
   assert.deepEqual(await list(""), [
     'skip "site/a", which exists',
     'skip "site/b", which exists',
@@ -156,8 +168,10 @@ test("--prefix is added to each key, and --dry-run lists the changes", async () 
     'replace "site/b" "2" with the same value',
   ]);
   assert.equal(await client.get("site/c"), undefined);
+
   assert.equal((await quorlet("import - --prefix site/", file)).stdout, "1 written, 2 skipped\n");
   assert.equal((await client.get("site/c"))?.text(), "\x1b[2J");
+
   assert.match((await quorlet("import - --prefix= --overwrite", file)).stderr, /must not be empty/);
   const twice = await quorlet("import - --prefix site/ --dry-run", "site/a: 1");
   assert.match(twice.stderr, /already start with it: 1/);

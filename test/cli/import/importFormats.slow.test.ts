@@ -41,6 +41,7 @@ app:
   unset:
   none: []
 `;
+
   assert.deepEqual(await read(yaml, "yaml"), {
     "base/port": "007",
     "base/tls": "no",
@@ -52,6 +53,7 @@ app:
     "app/unset": "",
     warning: "empty maps and lists are left out: 1",
   });
+
   assert.deepEqual(await read('{"a":{"b":1.10,"c":[9007199254740993,null]}}', "json"), {
     "a/b": "1.10",
     "a/c/0": "9007199254740993",
@@ -61,6 +63,7 @@ app:
 
 test("a .env file may have comments, export, quotes and values of several lines", async () => {
   const text = `\ufeff# note\r\nexport A=x: y # note\r\n\r\nB = "1\\n#2"\nC='$D \\'\nE="a\nF=b"\nG=\nH=\${A}`;
+
   assert.deepEqual(await read(text, "env"), {
     A: "x: y",
     B: "1\n#2",
@@ -107,6 +110,7 @@ test("the values of a Consul export are decoded", async () => {
 		"value": "w7w="
 	}
 ]`;
+
   assert.deepEqual(await read(text, "consul"), {
     "a/": "",
     "a/<&>": "ü",
@@ -151,6 +155,7 @@ test("an invalid or ambiguous file is rejected with the reason", async () => {
     ["consul", '[{"key":"a"}]', /entry 1/],
     ["consul", '{"a":"1"}', /JSON array/],
   ];
+
   for (const [format, text, error] of rows) {
     await assert.rejects(read(text, format), error, text.slice(0, 40));
   }
@@ -171,6 +176,7 @@ test("without --format, the error names the format", async () => {
     ["a 1", "properties", "app.properties"],
     ['[\n\t{\n\t\t"key": "a",\n\t\t"flags": 0,\n\t\t"value": ""\n\t}\n]', "consul"],
   ];
+
   for (const [text, format, name] of rows) {
     await assert.rejects(read(text, undefined, name), new RegExp(`--format ${format}`), text);
   }
@@ -179,6 +185,7 @@ test("without --format, the error names the format", async () => {
 test("a flat map needs no --format, even if it resembles another format", async () => {
   assert.deepEqual(await read("A: b=c", undefined, ".env"), { A: "b=c" });
   assert.deepEqual(await read("ENV=prod/a: 1\nb: 2"), { "ENV=prod/a": "1", b: "2" });
+
   for (const [key, name] of [["cn=admin"], ["ENV=prod/a", "keys.yaml"]]) {
     const { warning = "", ...keys } = await read(`${key}: 1`, undefined, name);
     assert.deepEqual(keys, { [`${key}`]: "1" });
@@ -194,8 +201,11 @@ test("dev --seed reads several files, and it and import accept --format", async 
   const options = { members: 1, signal: new AbortController().signal };
   const cluster = await startDevCluster(options, scenario, () => {});
   t.after(() => cluster.close());
+
   const textOf = async (key: string) => (await cluster.client().get(key))?.text();
-  assert.deepEqual([await textOf("A"), await textOf("C")], ["1", "4"]);
+  assert.equal(await textOf("A"), "1");
+  assert.equal(await textOf("C"), "4");
+
   const run = (format: string) => {
     const args = [
       "import",
@@ -207,6 +217,7 @@ test("dev --seed reads several files, and it and import accept --format", async 
     ];
     return ownCtl({ tool: "quorlet", args, input: "A=2\nB=3" });
   };
+
   assert.equal((await run("properties")).stdout, "1 written, 1 skipped\n");
   assert.match((await run("toml")).stderr, /--format must be one of yaml, /);
   assert.throws(() => devConfig(["--format", "env"]), /requires --seed/);

@@ -16,6 +16,7 @@ import { ownCtl } from "../testEnvironment.ts";
 const seed = Number(process.env.SEED ?? 1);
 const server = await Server.start({ members: 1 });
 after(() => server.stop());
+
 const environment = { ETCDCTL_ENDPOINTS: server.endpoints.join() };
 const ctl = (args: readonly string[], input = "") => ownCtl({ args, input, environment });
 const binary = findEtcdctls().find(({ version }) => version === "3.5");
@@ -37,6 +38,7 @@ test(`any bytes survive decoding, quoting and splitting (seed ${seed})`, () => {
     0xf0,
     0xf4,
   );
+
   fc.assert(
     fc.property(fc.array(fc.oneof(fc.nat(255), boundaries)), (bytes) => {
       const text = bytesToString(Buffer.from(bytes));
@@ -52,13 +54,16 @@ test("lines keep their bytes across chunks, except for a leading byte order mark
     for (const byte of stringToBytes("\ufeff山\udcfc\n\ufeffb")) yield Uint8Array.of(byte);
   }
   const reader = new LineReader(chunks());
-  assert.deepEqual([await reader.next(), await reader.next()], ["山\udcfc\n", "\ufeffb"]);
+
+  assert.equal(await reader.next(), "山\udcfc\n");
+  assert.equal(await reader.next(), "\ufeffb");
 });
 
 test(`txn quotes and splits like etcdctl (seed ${seed})`, {
   skip: !binary && noEtcdctlReason,
 }, async () => {
   assert.ok(binary);
+
   const plain = [..."a0é山😀\u3000\u00a0\u0085\u2028\ufeff\ufffd\v'`#$="];
   const escapes = String.raw`\n \t \a \\ \" \xfc \xC3 \xa9 \000 \377 \u00e9 \U0001F600`.split(" ");
   const textOf = (units: readonly string[]) => fc.string({ unit: fc.constantFrom(...units) });
@@ -74,15 +79,18 @@ test(`txn quotes and splits like etcdctl (seed ${seed})`, {
       numRuns: 600,
     })
     .map((parts, i) => `put${parts.join("").replace("N", `${i}`)}\n`);
+
   const takeKeys = async () => (await ctl(["del", "d/", "--prefix", "--prev-kv", "--hex"])).stdout;
   while (puts.length > 0) {
     const input = `\n${puts.splice(0, 100).join("")}\n\n`;
     await etcdctl({ binary, endpoints: server.endpoints, args: ["txn"], input });
     const expected = await takeKeys();
     assert.match(expected, /^100\n/);
+
     assert.equal((await ctl(["txn"], input)).stderr, "");
     assert.equal(await takeKeys(), expected);
   }
+
   for (const invalid of String.raw`\N \X41 \x4 \400 \' \U0041 \U00110000`.split(" ")) {
     const input = `\nput d/ "${invalid}"\n\n\n`;
     const { code } = await etcdctl({ binary, endpoints: server.endpoints, args: ["txn"], input });
@@ -118,11 +126,13 @@ test("arguments, variables and executed programs keep their bytes", {
   skip: process.platform !== "linux" && "needs /proc",
 }, async () => {
   const script = String.raw`node=$0 main=$1; ctl() { "$node" "$main" "$@"; }
+
     export U=$(printf 'M\374') O=$(printf 'M\366')
     ctl put "$U" "$O"
     ETCDCTL_WATCH_KEY=$U ctl watch --rev=1 -- false
     ctl lock "$U" -- sh -c 'dirname "$ETCD_LOCK_KEY"; echo "$0" "$O"' "$U'\$x"
     npm_lifecycle_event=npx ctl put "$U" x; echo $?
+
     export npm_lifecycle_event=start REPLACED=$(printf 'M\357\277\275')
     ctl put "$REPLACED" x; echo $?
     ctl put "$U" x`;

@@ -11,6 +11,7 @@ test("a table prints 140,000 rows, and is rejected if padding makes it too large
   const rows = Array.from({ length: 140_000 }, (_, i) => [`${i}`]);
   const print = () => printTable({ simple: () => [], table: () => ({ head: ["N"], rows }) }, true);
   assert.equal(print()?.split("\n").length, rows.length + 5);
+
   rows.push(["x".repeat(10_000)]);
   assert.throws(print, /the table is too large/);
 });
@@ -19,9 +20,11 @@ test("pages and scan continue after a key of 200 kB", async () => {
   await using cluster = await Cluster.start({ members: 1 });
   const client = cluster.client();
   for (const letter of "ab") await client.put(letter.repeat(200_000), "");
+
   let count = 0;
   for await (const page of client.pages({ all: true }, { size: 1 })) count += page.pairs.length;
   for await (const _ of client.scan({ all: true })) count++;
+
   assert.equal(count, 4);
 });
 
@@ -29,6 +32,7 @@ test("code that handles users' data does not spread it into the arguments of a b
   const spread =
     /(Math\.(max|min)|\.(push|unshift|of|fromCharCode|fromCodePoint))\(\s*([\w.]+(\(\w*\))?,\s*)*\.\.\./;
   const folders = "src/cli/commands src/cli/import src/cli/output src/client bench bench/report";
+
   for (const folder of folders.split(" ")) {
     const recursive = folder.startsWith("src/");
     for (const file of readdirSync(join(projectRoot, folder), { recursive, encoding: "utf8" })) {

@@ -8,10 +8,11 @@ test("a name selects a member only if it is unambiguous", () => {
     name,
     id: BigInt(at + 1),
   }));
-  assert.deepEqual(
-    ["db1", "02", "FF"].map((text) => selectMember(members, text)),
-    [1n, 2n, 255n],
-  );
+
+  assert.equal(selectMember(members, "db1"), 1n);
+  assert.equal(selectMember(members, "02"), 2n);
+  assert.equal(selectMember(members, "FF"), 255n);
+
   assert.throws(() => selectMember(members, "twin"), /several members.* 2, 3$/);
   assert.throws(() => selectMember(members, "1"), /several members.* 1, 4$/);
   for (const text of ["", "other"]) {

@@ -27,6 +27,7 @@ test("each command in a message or an example exists and has the flags shown", a
     .concat(Object.values(tree).map(({ example }) => `quorlet ${example}`));
   const mention = /\bquorlet ([a-z-]+)( [a-z][a-z-]*)?((?: (?:--[a-z-]+\S*|[A-Z]+|\$\{\S+\}))*)/g;
   const groups = new Set(Object.keys(tree).map((name) => name.split(" ")[0]));
+
   let checked = 0;
   for (const [text, first = "", second = "", rest = ""] of texts.join("\n").matchAll(mention)) {
     const name = first + second in tree ? first + second : first;
@@ -36,6 +37,7 @@ test("each command in a message or an example exists and has the flags shown", a
     if (!groups.has(first) || flags.length === 0 || row?.syntax === "delegated") continue;
     // `quorlet member --name` starts a server, and a template may supply the second word.
     if (first + second === "member" || (!row && rest.startsWith(" $"))) continue;
+
     assert.ok(row, text);
     const known =
       row.syntax === "server"
@@ -44,6 +46,7 @@ test("each command in a message or an example exists and has the flags shown", a
     for (const flag of flags) assert.ok(flag in known, text);
     checked++;
   }
+
   assert.ok(checked > 30, `${checked}`);
 });
 
@@ -66,6 +69,7 @@ test("on the host of an init cluster, the advice of doctor and of a failed comma
     const args = [...line.split(" "), "--data-dir", host.dataDir, "--command-timeout=60s"];
     return ownCtl({ tool: "quorlet", args, input });
   };
+
   const fresh = await quorlet("doctor");
   assert.match(fresh.stdout, /^Note: +Automatic compaction is off/m);
   assert.doesNotMatch(fresh.stdout, /no quota|^(?!.*"quorlet ).{81}/m);
@@ -75,6 +79,7 @@ test("on the host of an init cluster, the advice of doctor and of a failed comma
   for (let i = 0; (await quorlet("put a", "x".repeat(500_000))).code === 0; i++) assert.ok(i < 20);
   const { stdout } = await quorlet("doctor");
   assert.match(stdout, /has raised the alarm NOSPACE/);
+
   const printed = new Set(stdout.match(/(?<=")quorlet .*?(?=")/g));
   assert.match([...printed].join(), /compaction.*defrag.*alarm disarm/);
   for (const line of printed) await runPrinted(line);
@@ -96,10 +101,12 @@ test("snapshot save with all endpoints uses a member that has a quorum", async (
   await using cluster = await Cluster.start({ members: 3 });
   const environment = { ETCDCTL_ENDPOINTS: cluster.endpoints.join() };
   const args = ["snapshot", "save", join(tempDir(), "backup.db")];
+
   await cluster.members[0]?.kill();
   await cluster.client().put("a", "1", { retryForMs: 30_000, repeatable: true });
   assert.match((await ownCtl({ tool: "quorlet", args, environment })).stdout, /saved/);
   assert.match((await ownCtl({ args, environment })).stderr, /one selected node/);
+
   await cluster.members[1]?.kill();
   const { stderr } = await ownCtl({
     tool: "quorlet",

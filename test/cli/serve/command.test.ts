@@ -30,6 +30,7 @@ test("quorlet member runs the server with its own defaults and ignores environme
     "--initial-cluster-token=quorlet-cluster",
     "--log-level=warn",
   ];
+
   assert.deepEqual(server(["member", ...needed], { ETCD_NAME: "other" }), server(same));
 });
 
@@ -52,6 +53,7 @@ test("quorlet member accepts its own options and the server's flags", () => {
     "silent",
     "--heartbeat-interval=50",
   ]);
+
   assert.ok(parsed);
   assert.deepEqual(
     parsed.listenPeers.map(({ address }) => address),
@@ -59,16 +61,11 @@ test("quorlet member accepts its own options and the server's flags", () => {
   );
   assert.deepEqual(parsed.clients.listen, { host: "0.0.0.0", port: 8 });
   assert.deepEqual(parsed.advertiseClientUrls, ["http://b:9"]);
-  assert.deepEqual(
-    [
-      parsed.token,
-      parsed.initialState,
-      parsed.settings.watchProgressMs,
-      parsed.settings.logLevel,
-      parsed.settings.timing.tickMs,
-    ],
-    ["t", "existing", 2000, "silent", 50],
-  );
+  assert.equal(parsed.token, "t");
+  assert.equal(parsed.initialState, "existing");
+  assert.equal(parsed.settings.watchProgressMs, 2000);
+  assert.equal(parsed.settings.logLevel, "silent");
+  assert.equal(parsed.settings.timing.tickMs, 50);
 });
 
 test("quorlet member rejects arguments that would create a cluster by accident", () => {
@@ -78,6 +75,7 @@ test("quorlet member rejects arguments that would create a cluster by accident",
     [["--name=m4", ...needed.slice(2)], /couldn't find local name "m4"/],
     [[...needed, "--listen-peers=a:1"], /not defined: --listen-peers/],
   ];
+
   for (const [args, message] of rows) assert.throws(() => server(["member", ...args]), { message });
 });
 
@@ -102,6 +100,7 @@ test("a help flag works in any position, and bench has its own help", () => {
   ]) {
     assert.ok(requestsHelp(line.split(" ")), line);
   }
+
   for (const line of ["", "bench --help", "--name help"]) {
     assert.ok(!requestsHelp(line.split(" ")), line);
   }
@@ -136,6 +135,7 @@ test("addresses are parsed and formatted in URL syntax", () => {
     { text: ":1", want: undefined },
     { text: "a b:1", want: undefined },
   ];
+
   for (const { text, want } of rows) {
     assert.deepEqual(parseAddress(text), want, text);
     if (want !== undefined) assert.equal(addressText(want), text);
@@ -144,21 +144,25 @@ test("addresses are parsed and formatted in URL syntax", () => {
 
 test("the flags of dev override its defaults", () => {
   const dev = (...args: string[]): DevConfig => devConfig(args);
+
   const plain = dev();
-  assert.deepEqual(
-    [plain.members, plain.leaseReads, plain.storeEngine, plain.clientPorts],
-    [undefined, false, "auto", [2379, 22379, 32379]],
-  );
+  assert.equal(plain.members, undefined);
+  assert.equal(plain.leaseReads, false);
+  assert.equal(plain.storeEngine, "auto");
+  assert.deepEqual(plain.clientPorts, [2379, 22379, 32379]);
+
   assert.equal(dev("--store-engine", "lmdb").storeEngine, "lmdb");
   assert.equal(plain.cors, undefined);
   const pages = ["http://a.example", "https://b.example:8443"];
   assert.deepEqual(dev("--cors", pages.join(", ")).cors, pages);
+
   assert.deepEqual(plain.requests, defaultRequestLimits);
   assert.equal(plain.autoCompaction, undefined);
   const brief = dev("--auto-compaction-retention", "30m");
   assert.deepEqual(brief.autoCompaction, { mode: "periodic", periodMs: 1_800_000 });
   const large = dev("--max-txn-ops", "1000", "--max-request-bytes", "10485760");
   assert.deepEqual(large.requests, { txnOpsMax: 1_000, requestBytesMax: 10_485_760 });
+
   const parsed = dev("--lease-reads", "--memory", "--members", "1", "--client-ports", "7001");
   const { members, leaseReads, dataDir, clientPorts } = parsed;
   assert.deepEqual(
@@ -202,6 +206,7 @@ test("every flag that dev shares with the server produces the same option", () =
       (name) => name in serverFlags && !["proxy", "warm-up"].includes(name),
     ),
   );
+
   const args = Object.entries(samples).map(([name, [value]]) => `--${name}=${value}`);
   const served: Readonly<Record<string, unknown>> = {
     ...server(args),
@@ -209,10 +214,12 @@ test("every flag that dev shares with the server produces the same option", () =
     ...server(args)?.clients.listeners,
     clientConnectionsMax: server(args)?.clients.listeners.connectionsMax,
   };
+
   for (const [, option] of Object.values(samples)) {
     assert.deepEqual(devConfig(args)[option], served[option], option);
     assert.notDeepEqual(devConfig(args)[option], devConfig([])[option], option);
   }
+
   for (const flag of ["--warm-up", "--no-warm-up"]) assert.ok(!("warmUp" in devConfig([flag])));
 });
 
@@ -228,6 +235,7 @@ test("dev rejects invalid and contradictory flags", () => {
   ] as const) {
     assert.throws(() => devConfig(line.split(" ")), message);
   }
+
   for (const ports of ["1,2", "1,1,2", "1,,2", "1,2,65536"]) {
     assert.throws(() => devConfig(["--client-ports", ports]), /one distinct port/);
   }

@@ -79,6 +79,7 @@ test("the defaults listed in etcd's help do not change the configuration", {
   const help = execFileSync(etcd.path, ["--help"], { encoding: "utf8", stdio: "pipe" });
   const rows = [...help.matchAll(/^ {2}--([a-z0-9-]+)(?: '(.*)'| (\S+))?$/gm)];
   assert.ok(rows.length > 100, help);
+
   for (const [, name = "", quoted, plain = ""] of rows) {
     const text = quoted ?? plain;
     assert.ok(resolveFlag(name, serverFlags), `no flag --${name}`);
@@ -99,6 +100,7 @@ test("a configuration file may list every setting with its default, like etcd's 
       ...[...tls, "auto-tls: false"].map((line) => `  ${line}`),
     ]),
   ];
+
   assert.deepEqual(config({ file: file.join("\n") }), config({}));
 });
 
@@ -110,6 +112,7 @@ test("every flag accepts an empty value, and empty variables and file values cou
       assert.ok(given);
       assert.deepEqual(config(given), usual, JSON.stringify(given));
     }
+
     // etcd rejects most of these. One that is left out by accident is reported.
     if (name === "initial-cluster") continue;
     const warnings = kind === "text" || kind === "list" ? [] : [`--${name} is empty and ignored`];
@@ -126,12 +129,15 @@ test("list, duration and boolean defaults are accepted in other programs' notati
     { file: 'enable-v2: "false"\npre-vote: yes\nauto-tls: off\n' },
     { file: "client-transport-security:\npeer-transport-security: {client-cert-auth: false}\n" },
   ];
+
   for (const given of rows) assert.deepEqual(config(given), config({}), JSON.stringify(given));
 });
 
 test("an empty flag falls back to its variable, and a flag with a value overrides it", () => {
   const environment = { ETCD_NAME: "variable", ETCD_AUTO_TLS: "true" };
+
   const found = config({ args: ["--name=", "--auto-tls=false"], environment });
+
   assert.equal(found.name, "variable");
   assert.equal(found.clients.listeners.tls, undefined);
   assert.deepEqual(found.warnings, ["--auto-tls shadows the variable ETCD_AUTO_TLS"]);

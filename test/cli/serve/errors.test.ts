@@ -6,22 +6,36 @@ import { serverFlags } from "../../../src/cli/serve/flags.ts";
 import { config, type Given, rejection } from "./given.ts";
 
 test("a configuration error names the flag, variable or file that caused it", () => {
-  const rows: readonly [given: Given, message: RegExp, exitCode: number][] = [
-    [{ args: ["--max-wals=five"] }, /^invalid value "five" for flag --max-wals: /, 2],
-    [{ environment: { ETCD_MAX_WALS: "five" } }, /^invalid value "five" for ETCD_MAX_WALS: /, 1],
-    [
-      { environment: { ETCD_LOG_LEVEL: "loud" } },
-      /"loud" for ETCD_LOG_LEVEL: it must be one of/,
-      1,
-    ],
-    [
-      { args: ["--config-file=f"], file: "client-transport-security: {auto-tls: maybe}" },
-      /^invalid value "maybe" for client-transport-security\.auto-tls in f: it must be true or false$/,
-      1,
-    ],
-    [{ environment: { ETCD_PROXY: "on" } }, /^ETCD_PROXY is not supported/, 1],
+  const rows: readonly { given: Given; message: RegExp; exitCode: number }[] = [
+    {
+      given: { args: ["--max-wals=five"] },
+      message: /^invalid value "five" for flag --max-wals: /,
+      exitCode: 2,
+    },
+    {
+      given: { environment: { ETCD_MAX_WALS: "five" } },
+      message: /^invalid value "five" for ETCD_MAX_WALS: /,
+      exitCode: 1,
+    },
+    {
+      given: { environment: { ETCD_LOG_LEVEL: "loud" } },
+      message: /"loud" for ETCD_LOG_LEVEL: it must be one of/,
+      exitCode: 1,
+    },
+    {
+      given: { args: ["--config-file=f"], file: "client-transport-security: {auto-tls: maybe}" },
+      message:
+        /^invalid value "maybe" for client-transport-security\.auto-tls in f: it must be true or false$/,
+      exitCode: 1,
+    },
+    {
+      given: { environment: { ETCD_PROXY: "on" } },
+      message: /^ETCD_PROXY is not supported/,
+      exitCode: 1,
+    },
   ];
-  for (const [given, message, exitCode] of rows) {
+
+  for (const { given, message, exitCode } of rows) {
     const found = rejection(given);
     assert.match(found.message, message);
     assert.equal(found.exitCode, exitCode, found.message);
@@ -91,6 +105,7 @@ test("every configuration error is one line and has etcd's exit code", () => {
     [["--experimental-watch-progress-notify-interval", "soon"], /duration/, 2],
     [["--config-file", "none.yaml"], /none\.yaml: no such file/, 1],
   ];
+
   for (const [args, message, exitCode] of rows) {
     const found = rejection({ args });
     assert.match(found.message, message);
@@ -111,6 +126,7 @@ test("a configuration file with invalid structure or YAML is rejected with its p
     ["name: a\nmetrics: [", /^f: line 2: Flow sequence [^\n]*$/],
     ["\tname: a", /^f: line 1: Tabs are not allowed as indentation$/],
   ];
+
   for (const [file, message] of rows) {
     assert.match(rejection({ args: ["--config-file=f"], file }).message, message);
   }

@@ -26,6 +26,7 @@ test("a process trims shortly after a load, and then rarely", () => {
     anonymousBytes: grownBytesMin,
     cores: check <= 10 ? 1 : idleCoresMax,
   }));
+
   assert.deepEqual(trims, [13, 14, 15, 15 + checksBetweenTrimsMax]);
 });
 
@@ -34,6 +35,7 @@ test("a load that uses little CPU is recognized by its growth", () => {
     anonymousBytes: Math.min(check, 10) * grownBytesMin,
     cores: 0,
   }));
+
   assert.deepEqual(trims, [13, 14, 15]);
 });
 
@@ -55,10 +57,12 @@ test("near its limit, a process trims whenever it has grown again", () => {
 
 test("a process checks its memory more often the closer it is to its limit", () => {
   const pressure = new MemoryPressure(256 << 20);
+
   const intervals = [100, 200, 201, 170].map((mib) => {
     pressure.isDue(mib << 20);
     return pressure.nextCheckMs;
   });
+
   assert.deepEqual(intervals, [736, 40, 40, 176]);
 });
 
@@ -74,12 +78,15 @@ test("a trim returns the free memory between buffers, and leaves those intact", 
   port2.close();
   await new Promise((resolve) => port1.once("close", resolve).ref());
   const trim = loadAllocatorTrim();
+
   const buffers = Array.from({ length: 128 }, (_, i) => Buffer.alloc(1 << 20, i + 1));
   const freed = buffers.filter((_, i) => i % 2 === 0).map(({ buffer }) => buffer);
   // A closed port frees them at once.
   port1.postMessage(freed, freed);
   const before = anonymousBytes();
+
   await trim();
+
   assert.ok(anonymousBytes() < before - (32 << 20), `${anonymousBytes()} of ${before} bytes`);
   for (let i = 1; i < buffers.length; i += 2) {
     assert.ok(buffers[i]?.equals(Buffer.alloc(1 << 20, i + 1)));
@@ -93,10 +100,13 @@ test("after a trim near the limit, freed buffers return to the system without an
   port2.close();
   await new Promise((resolve) => port1.once("close", resolve).ref());
   await loadAllocatorTrim()(true);
+
   // The first ones may fill the gaps of earlier tests.
   const buffers = Array.from({ length: 128 }, () => Buffer.alloc(2 << 20, 1));
   const freed = buffers.filter((_, i) => i % 2 === 0).map(({ buffer }) => buffer);
   const before = anonymousBytes();
+
   port1.postMessage(freed, freed);
+
   assert.ok(anonymousBytes() < before - (32 << 20), `${anonymousBytes()} of ${before} bytes`);
 });

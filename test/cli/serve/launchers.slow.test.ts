@@ -26,21 +26,25 @@ test("two members form a cluster over Unix sockets", async (t) => {
       `--listen-peer-urls=${peers[name]}`,
       `--initial-advertise-peer-urls=${peers[name]}`,
       `--initial-cluster=a=${peers.a},b=${peers.b}`,
-      ..."--auto-tls --peer-auto-tls --warm-up=false --bcrypt-cost=0 --max-concurrent-streams=0".split(
-        " ",
-      ),
+      "--auto-tls",
+      "--peer-auto-tls",
+      "--warm-up=false",
+      "--bcrypt-cost=0",
+      "--max-concurrent-streams=0",
     ];
     const child = new Child({ command: process.execPath, args });
     t.after(() => child.kill9());
     await child.line({ pattern: /"status":"SERVING"/, timeoutMs });
     return child;
   };
+
   const endpoint = `--endpoints=unix://${folder}/a.sock`;
   const ctl = async (line: string, at = endpoint): Promise<string> => {
     const args = [at, "--dial-timeout=0", "--command-timeout=60s", ...line.split(" ")];
     const { stdout, stderr } = await ownCtl({ tool: "quorlet", args });
     return `${stdout}${stderr}`;
   };
+
   const [a, b] = await Promise.all([start("a"), start("b")]);
 
   await t.test("every output line is JSON except the ready line", async () => {
@@ -73,6 +77,7 @@ test("two members form a cluster over Unix sockets", async (t) => {
       symlinkSync(serverEntry, link);
       return `${execFileSync(process.execPath, [link, ...args])}`;
     };
+
     assert.match(runAs("etcd", "--version"), /^etcd Version: 3/);
     assert.match(runAs("etcdctl", endpoint, "member", "list", "-wtable"), /^[+-]+\n\| +ID +\|/);
   });
@@ -91,8 +96,10 @@ test("two members form a cluster over Unix sockets", async (t) => {
           readFileSync(`${folder}/b/fixtures/${name}/cert.pem`, "utf8"),
         );
       const before = certificates();
+
       await b.kill9();
       await start("b");
+
       assert.deepEqual(certificates(), before);
     },
   );
@@ -114,7 +121,9 @@ test("etcd data that is moved into a flat data directory causes a warning", asyn
     await child.kill9();
     return child.output;
   };
+
   assert.doesNotMatch(await outputAt(`${folder}/data`), /etcd data in/);
+
   // The inner directory of the nested layout is a flat directory.
   const flat = `${folder}/data/member`;
   mkdirSync(`${flat}/member/snap`, { recursive: true });
@@ -129,5 +138,6 @@ test("a configuration file may nest discovery keys, and an unknown alias names t
     given.map(({ flag, text }) => `${flag}=${text}`),
     ["discovery-endpoints=a,b", "discovery-user=u"],
   );
+
   assert.throws(() => read("cors: *.example.org"), /^ConfigError: a\.yml: .*alias/);
 });

@@ -9,6 +9,7 @@ const texts = (urls: readonly { readonly text: string }[]): readonly string[] =>
 test("client listeners support several addresses, TLS, separate HTTP URLs and Unix sockets", () => {
   const certificate = ["--cert-file", "c", "--key-file", "k"];
   const advertise = ["--advertise-client-urls", "https://a:1"];
+
   const found = config({
     args: [
       ...certificate,
@@ -34,6 +35,7 @@ test("client listeners support several addresses, TLS, separate HTTP URLs and Un
       "h1,h2",
     ],
   });
+
   assert.deepEqual(found.clients.listen, { host: "a", port: 1 });
   assert.deepEqual(found.clients.listeners, {
     tls: {
@@ -73,6 +75,7 @@ test("any certificate flag combined with plain HTTP URLs causes a warning", () =
     [["--peer-client-cert-auth"], peer, /: it is served without --peer-client-cert-auth$/],
     [["--peer-cert-file=c", "--peer-key-file=k"], peer, /: it is served without --peer-cert-file$/],
   ];
+
   for (const [args, url, passedOver] of rows) {
     const found = config({ args });
     assert.equal(found.clients.listeners.tls, undefined, args.join(" "));
@@ -90,11 +93,13 @@ test("advertising a wildcard address causes a warning", () => {
     assert.deepEqual(texts(found.advertisePeerUrls), [url(host)]);
     const warning = `other hosts cannot connect to ${url(host)}`;
     assert.deepEqual(found.warnings, [`--initial-advertise-peer-urls: ${warning}`]);
+
     const file = `listen-client-urls: ${url(host)}`;
     assert.deepEqual(config({ args: ["--config-file=f"], file }).warnings, [
       `--advertise-client-urls: ${warning}`,
     ]);
   }
+
   assert.deepEqual(
     config({ args: [`--initial-advertise-peer-urls=${url("[::1]")}`] }).warnings,
     [],
@@ -116,11 +121,14 @@ test("flags set the client listener options and the slow request threshold", () 
     ["--grpc-keepalive-interval=0", { keepAlive: never }],
     ["--grpc-keepalive-timeout=0s", { keepAlive: never }],
   ];
+
   for (const [arg, want] of rows) assert.deepEqual(listeners(arg), want, arg);
+
   assert.match(
     rejection({ args: ["--max-concurrent-streams=4294967296"] }).message,
     /from 0 to 4294967295$/,
   );
+
   const slow = ["--experimental-warning-apply-duration=1s", "--warning-unary-request-duration=2s"];
   assert.deepEqual(config({ args: slow }).settings.slowMs, { apply: 1_000, request: 2_000 });
   assert.equal(config({ args: ["--debug"] }).settings.logLevel, "debug");
@@ -129,12 +137,14 @@ test("flags set the client listener options and the slow request threshold", () 
 test("peer TLS is configured by flags or by a file", () => {
   const https = ["--listen-peer-urls=https://127.0.0.1:1,http://127.0.0.1:2"];
   const pair = ["--peer-cert-file=c", "--peer-key-file=k"];
+
   const found = config({ args: [...https, ...pair, "--peer-client-cert-auth"] });
   assert.deepEqual(found.peerTls, { certFile: "c", keyFile: "k", clientCertAuth: true });
   assert.deepEqual(
     found.listenPeers.map(({ isTls }) => isTls),
     [true, false],
   );
+
   assert.deepEqual(config({ args: [...https, "--peer-auto-tls"] }).peerTls, { auto: true });
   const long = [...https, "--peer-auto-tls", "--self-signed-cert-validity=10"];
   assert.deepEqual(config({ args: long }).peerTls, { auto: true, validYears: 10 });
@@ -142,13 +152,16 @@ test("peer TLS is configured by flags or by a file", () => {
     certFile: "c",
     keyFile: "k",
   });
+
   assert.equal(config({}).peerTls, undefined);
+
   const file = "peer-transport-security: {cert-file: c, key-file: k, trusted-ca-file: a}";
   assert.deepEqual(config({ args: ["--config-file=f"], file }).peerTls, {
     certFile: "c",
     keyFile: "k",
     trustedCaFile: "a",
   });
+
   assert.match(rejection({ args: https }).message, /KeyFile and CertFile are not presented$/);
   assert.match(
     rejection({ args: ["--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=b"] }).message,
@@ -160,6 +173,7 @@ test("TLS versions and cipher suites apply to both clients and peers", () => {
   const name = "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384";
   const files = { certFile: "c", keyFile: "k" };
   const limits = { cipherSuites: [name], maxVersion: "TLSv1.2" };
+
   const found = config({
     args: [
       "--listen-client-urls=https://a:1",
@@ -172,6 +186,7 @@ test("TLS versions and cipher suites apply to both clients and peers", () => {
       "--tls-max-version=TLS1.2",
     ],
   });
+
   assert.deepEqual(found.clients.listeners.tls, { ...files, clientCertAuth: false, ...limits });
   assert.deepEqual(found.peerTls, { ...files, ...limits });
 });

@@ -27,6 +27,7 @@ async function start(t: TestContext, command: "dev" | "serve", flags: readonly s
   const child = new Child({ command: process.execPath, args });
   t.after(() => child.stop());
   const [, endpoint] = await child.line({ pattern: /^ready \w+=(.*)/, timeoutMs: timeout });
+
   const post = async (path: string, body: object): Promise<string> => {
     const request = { method: "POST", body: JSON.stringify(body) };
     return (await fetch(`http://${endpoint}/v3/${path}`, request)).text();
@@ -48,24 +49,31 @@ for (const command of ["dev", "serve"] as const) {
     ];
     const { child, endpoint, post } = await start(t, command, flags);
     process.kill(child.pid, "SIGUSR1");
+
     for (const origin of [page, "http://other.example"]) {
       const socket = new WebSocket(`ws://${endpoint}/v1/ws`, { origin });
       const served = once(socket, "message").then(() => ["served"]);
       const [outcome] = await Promise.race([served, once(socket, "close")]);
       socket.terminate();
       assert.equal(outcome, origin === page ? "served" : 1008);
+
       const { headers } = await fetch(`http://${endpoint}/version`, { headers: { origin } });
       assert.equal(headers.get("access-control-allow-origin"), origin === page ? page : null);
+
       const put = { method: "POST", headers: { origin }, body: '{"key":"YQ=="}' };
       const { status } = await fetch(`http://${endpoint}/v3/kv/put`, put);
       assert.equal(status, origin === page ? 200 : 403);
     }
+
     assert.match(await post("kv/range", { key: "YQ==" }), /"version":"1"/);
+
     const rebound = new WebSocket(`ws://${endpoint}/v1/ws`, { headers: { host: "other.example" } });
     assert.match(`${await once(rebound, "error")}`, /421/);
+
     const get = { request_range: { key: "YQ==" } };
     assert.match(await post("kv/txn", { success: [get, get] }), /too many operations/);
     assert.match(await post("kv/put", { key: "AAAA".repeat(100) }), /request is too large/);
+
     await child.stop();
     assert.doesNotMatch(child.output, /Debugger/);
   });
@@ -82,10 +90,13 @@ test("SIGUSR1 reopens the log and the access log", { timeout }, async (t) => {
     }
   };
   const read = (file: string): string => (existsSync(file) ? readFileSync(file, "utf8") : "");
+
   await putUntil(() => read(log) !== "" && read(access) !== "");
+
   for (const file of [log, access]) renameSync(file, `${file}.1`);
   process.kill(child.pid, "SIGUSR1");
   await putUntil(() => existsSync(log) && read(access) !== "");
+
   assert.match(read(access), /"a\\u009b"/);
 });
 

@@ -10,6 +10,7 @@ const texts = (urls: readonly { readonly text: string }[]): readonly string[] =>
 
 test("without flags, the server uses etcd's single-member defaults", () => {
   const found = config({});
+
   assert.equal(found.name, "default");
   assert.equal(found.dataDir, "default.etcd");
   assert.deepEqual(found.clients, {
@@ -66,7 +67,9 @@ test("the auto-compaction flags set the mode and retention", () => {
       want: { mode: "revision", revisions: 300_000_000_000 },
     },
   ];
+
   for (const { args, want } of rows) assert.deepEqual(rule(...args), want, args.join(" "));
+
   const environment = {
     ETCD_AUTO_COMPACTION_MODE: "revision",
     ETCD_AUTO_COMPACTION_RETENTION: "1000",
@@ -75,9 +78,11 @@ test("the auto-compaction flags set the mode and retention", () => {
     mode: "revision",
     revisions: 1_000,
   });
+
   const file = "auto-compaction-mode: periodic\nauto-compaction-retention: 1s";
   const { autoCompaction } = config({ args: ["--config-file=f"], file }).settings;
   assert.deepEqual(autoCompaction, { mode: "periodic", periodMs: 1_000 });
+
   for (const text of ["abc", "-5", "1.5", "-1h"]) {
     assert.throws(() => rule(`${retention}=${text}`), /invalid value .* a number of hours/, text);
   }
@@ -86,13 +91,17 @@ test("the auto-compaction flags set the mode and retention", () => {
 
 test("the request size flags set the request limits", () => {
   assert.deepEqual(config({}).settings.requests, { txnOpsMax: 128, requestBytesMax: 1_572_864 });
+
   const parsed = { txnOpsMax: 1024, requestBytesMax: 10_485_760 };
   const args = ["--max-txn-ops=1024", "--max-request-bytes=10485760"];
   assert.deepEqual(config({ args }).settings.requests, parsed);
+
   const environment = { ETCD_MAX_TXN_OPS: "1024", ETCD_MAX_REQUEST_BYTES: "10485760" };
   assert.deepEqual(config({ environment }).settings.requests, parsed);
+
   const file = "max-txn-ops: 1024\nmax-request-bytes: 10485760";
   assert.deepEqual(config({ args: ["--config-file=f"], file }).settings.requests, parsed);
+
   // Some use a number that means no limit.
   const all = config({ args: ["--max-request-bytes=18446744073709551615"] });
   assert.equal(all.settings.requests.requestBytesMax, requestBytesCeiling);
@@ -100,16 +109,20 @@ test("the request size flags set the request limits", () => {
     all.warnings.join(),
     /max-request-bytes: requests above 134217728 bytes are rejected/,
   );
+
   assert.throws(() => config({ args: ["--max-request-bytes=-1"] }), /invalid value "-1"/);
 });
 
 test("the store engine is set by flag, variable or file, and an unknown engine is rejected", () => {
   assert.equal(config({ args: [] }).storeEngine, "auto");
   assert.equal(config({ args: ["--store-engine", "lmdb"] }).storeEngine, "lmdb");
+
   const environment = { ETCD_STORE_ENGINE: "node-lmdb" };
   assert.equal(config({ args: [], environment }).storeEngine, "node-lmdb");
+
   const file = "store-engine: lmdb\n";
   assert.equal(config({ args: ["--config-file", "f.yaml"], file }).storeEngine, "lmdb");
+
   assert.throws(() => config({ args: ["--store-engine=bolt"] }), {
     message:
       'invalid value "bolt" for flag --store-engine: it must be one of auto, node-lmdb, lmdb',
@@ -128,6 +141,7 @@ test("a name listed with several peer URLs is one member", () => {
       "http://x:2,http://x:1",
     ],
   });
+
   assert.deepEqual(
     found.initialCluster.map(({ name, peerUrls }) => [name, texts(peerUrls)]),
     [
@@ -145,6 +159,7 @@ test("out-of-range values are corrected as etcd corrects them", () => {
     [["--name=x", "--initial-cluster=default=http://localhost:2380"], ["--name=x"]],
   ];
   for (const [args, same] of rows) assert.deepEqual(config({ args }), config({ args: same }));
+
   const quick = config({ args: ["--watch-progress-notify-interval=1ms"] });
   assert.equal(quick.settings.watchProgressMs, 100);
   assert.deepEqual(quick.warnings, [
@@ -155,17 +170,30 @@ test("out-of-range values are corrected as etcd corrects them", () => {
 test("a member with existing data needs no bootstrap flags", () => {
   const isInUse = (dataDir: string): boolean => dataDir === "d";
   const two = ["--initial-cluster", "m1=http://a:1,m2=http://b:1"];
-  const rows: readonly [flags: readonly string[], count: number, warning: RegExp | undefined][] = [
-    [[], 0, undefined],
-    [["--name", "m1", "--initial-advertise-peer-urls", "http://a:1", ...two], 2, undefined],
-    [["--name", "x", ...two], 0, /couldn't find local name "x".*: ignored/],
-    [["--initial-cluster", "garbage"], 0, /must be name=URL: ignored/],
-    [["--discovery-srv", "gone.example"], 0, undefined],
+  const rows: readonly { flags: readonly string[]; memberCount: number; warning?: RegExp }[] = [
+    { flags: [], memberCount: 0 },
+    {
+      flags: ["--name", "m1", "--initial-advertise-peer-urls", "http://a:1", ...two],
+      memberCount: 2,
+    },
+    {
+      flags: ["--name", "x", ...two],
+      memberCount: 0,
+      warning: /couldn't find local name "x".*: ignored/,
+    },
+    {
+      flags: ["--initial-cluster", "garbage"],
+      memberCount: 0,
+      warning: /must be name=URL: ignored/,
+    },
+    { flags: ["--discovery-srv", "gone.example"], memberCount: 0 },
   ];
-  for (const [flags, count, warning] of rows) {
+
+  for (const { flags, memberCount, warning } of rows) {
     const args = ["--data-dir", "d", ...flags];
     const found = serveConfig({ args, environment: {}, readFile: () => Buffer.of(), isInUse });
-    assert.equal(found.initialCluster.length, count, flags.join(" "));
+
+    assert.equal(found.initialCluster.length, memberCount, flags.join(" "));
     assert.deepEqual(found.discovery, {});
     assert.equal(found.warnings.length, warning === undefined ? 0 : 1);
     if (warning !== undefined) assert.match(found.warnings.join(), warning);
@@ -183,11 +211,14 @@ test("corruption checks are enabled by a flag or a feature gate", () => {
     [["--feature-gates=CompactHashCheck=true"], { ...never, compactedEveryMs: 60_000 }],
     [["--feature-gates=AllAlpha=true,CompactHashCheck=false"], { ...never, atStart: true }],
   ];
+
   for (const [args, want] of rows) {
     assert.deepEqual(config({ args }).settings.dataChecks, want, `${args}`);
   }
+
   const { warnings } = config({ args: ["--feature-gates=LeaseCheckpoint=true"] });
   assert.deepEqual(warnings, ["--feature-gates: LeaseCheckpoint is ignored: it is always on"]);
+
   const rejected = (gates: string): string =>
     rejection({ args: [`--feature-gates=${gates}`] }).message;
   assert.equal(rejected("Nothing=true"), "unrecognized feature gate: Nothing");
@@ -206,6 +237,7 @@ test("a quota applies only if it is set and positive", () => {
       want: { bytes: 8_589_934_592, isManual: true },
     },
   ];
+
   for (const { args, want } of rows) assert.deepEqual(config({ args }).settings.quota, want);
   assert.match(rejection({ args: ["--quota-alarm=off"] }).message, /must be auto or manual$/);
 });
@@ -227,6 +259,7 @@ test("the logging flags set the log outputs and rotation", () => {
     targets: [{ stream: "stdout" }, { stream: "stderr" }],
     format: "text",
   });
+
   const usual = { maxsize: 100, maxage: 0, maxbackups: 0, localtime: false, compress: false };
   const targets = (rotation: object): unknown => ({
     targets: [{ stream: "stdout" }, { path: "/var/log/etcd.log", rotation }],
@@ -235,6 +268,7 @@ test("the logging flags set the log outputs and rotation", () => {
   assert.deepEqual(log(...rotated), targets(usual));
   const settings = '--log-rotation-config-json={"maxbackups":3,"compress":true}';
   assert.deepEqual(log(...rotated, settings), targets({ ...usual, maxbackups: 3, compress: true }));
+
   const rows: readonly (readonly [args: readonly string[], message: RegExp])[] = [
     [["--log-outputs=default,stdout"], /^multi logoutput for "default" is not supported yet$/],
     [["--enable-log-rotation"], /^--log-outputs requires a single file path/],

@@ -38,18 +38,21 @@ test("under nohup, a server and a watch survive a hangup", async (t) => {
   process.chdir(tempDir());
   t.after(() => process.chdir(previous));
   symlinkSync(serverEntry, link);
+
   const { dev, endpoint } = await startDev(t, link, "--memory", spawnAsNohup);
   const status = await fetch(`http://${endpoint}/v3/maintenance/status`, {
     method: "POST",
     body: "{}",
   });
   assert.match(await status.text(), /"dbSize":"[1-9]/);
+
   const watch = spawnAsNohup(t, link, "watch", "k", "--rev=1", `--endpoints=${endpoint}`);
   for (const value of ["before", "after"]) {
     await ownCtl({ args: ["put", "k", value, `--endpoints=${endpoint}`, "--command-timeout=1m"] });
     await watch.line({ pattern: new RegExp(`^${value}$`), timeoutMs });
     for (const { pid } of [dev, watch]) process.kill(pid, "SIGHUP");
   }
+
   if (process.platform !== "linux") return;
   assert.equal(readFileSync(`/proc/${dev.pid}/comm`, "utf8"), "quorlet\n");
   assert.match(readFileSync(`/proc/${dev.pid}/cmdline`, "utf8"), /^\.\/quorlet dev .* --memory/);
@@ -60,6 +63,7 @@ test("a hangup ends a command whose output goes to pipes, but not one whose outp
   const lock = ["lock", "job", `--endpoints=${endpoint}`];
   const piped = spawn(t, serverEntry, ...lock);
   await piped.line({ pattern: /^job\//, timeoutMs });
+
   process.kill(piped.pid, "SIGHUP");
   await piped.line({ pattern: /received SIGHUP.* setsid/, timeoutMs });
   assert.match(await piped.ended({ timeoutMs }), /SIGHUP/);
@@ -83,16 +87,19 @@ test(".quorlet ignores itself in git, and dev fails if it disappears", async (t)
   const dataDir = join(tempDir(), ".quorlet");
   const { dev } = await startDev(t, serverEntry, `--data-dir=${dataDir}`);
   assert.equal(readFileSync(join(dataDir, ".gitignore"), "utf8"), "*\n");
+
   renameSync(dataDir, `${dataDir}.moved`);
   rmSync(`${dataDir}.moved`, { recursive: true });
+
   assert.equal(await dev.ended({ timeoutMs }), "ended with 1");
   // The log notices it first if it is still writing the entries of the start.
   assert.match(dev.output, /will not be restarted: .*( is missing|ENOENT)/);
 });
 
 test("dev allows faults by default only on a loopback address", () => {
-  const modes = [[], ["--host=0.0.0.0"], ["--ui=read"]].map((args) => devConfig(args).ui);
-  assert.deepEqual(modes, ["write", "off", "read"]);
+  assert.equal(devConfig([]).ui, "write");
+  assert.equal(devConfig(["--host=0.0.0.0"]).ui, "off");
+  assert.equal(devConfig(["--ui=read"]).ui, "read");
 });
 
 test("quorlet version adds the release to the lines that scripts read", async () => {
@@ -135,14 +142,18 @@ test("a new import beside Bitnami's volume is rejected unless its data would las
       { ...place, ...more },
     );
   const rejection = /set ETCD_DATA_DIR=\/bitnami\/etcd\/data/;
+
   for (const lost of ["/anonymous/data", "/unmounted"]) assert.throws(() => check(lost), rejection);
   for (const kept of ["/named/data", "/bitnami/etcd/new"]) check(kept);
+
   check("/anonymous", { fromEtcd: undefined });
   check("/anonymous", { isInPlace: true });
   check("/anonymous", {}, { exists: () => false });
   check("/unmounted", {}, { container: undefined });
+
   const withoutFlag = { container: undefined, settings: { isSet: () => false } };
   assert.throws(() => check("/unmounted", {}, withoutFlag), rejection);
+
   const imported = tempDir();
   writeFileSync(join(imported, "quorlet.json"), "{}");
   check(imported);

@@ -30,6 +30,7 @@ const texts = (urls: readonly { readonly text: string }[]): readonly string[] =>
 test("flags are accepted with two dashes, one dash or an equals sign", () => {
   const single = compose.map((arg) => arg.replace(/^--/, "-"));
   const joined = compose.flatMap((arg, i) => (i % 2 === 0 ? [`${arg}=${compose[i + 1]}`] : []));
+
   for (const args of [compose, single, joined]) {
     const found = config({ args });
     assert.equal(found.name, "n2");
@@ -60,7 +61,9 @@ test("a configuration file replaces all other sources, with flag names as keys a
     "advertise-client-urls: http://127.0.0.1:1",
   ].join("\n");
   const args = ["--config-file", "f.yaml", "--name", "other"];
+
   const found = config({ args, environment: { ETCD_NAME: "env" }, file });
+
   assert.equal(found.name, "m1");
   assert.equal(found.settings.timing.tickMs, 20);
   assert.equal(found.settings.watchProgressMs, 2000);
@@ -76,6 +79,7 @@ test("flags without effect are accepted with one warning, with or without the ex
       "--compaction-batch-limit is ignored: compaction runs incrementally between requests",
     ]);
   }
+
   assert.equal(config({ args: ["--max-wals=9223372036854775807"] }).warnings.length, 1);
   assert.deepEqual(config({ args: ["--enable-pprof=false"] }).warnings, []);
   assert.equal(config({ args: ["--enable-pprof"] }).warnings.length, 1);
@@ -89,6 +93,7 @@ test("Kubernetes service variables for a service named etcd are ignored", () => 
     ETCD_SERVICE_PORT_CLIENT: "2379",
   };
   const warning = `ignoring unrecognized environment variables: ${Object.keys(environment).join(", ")}`;
+
   assert.deepEqual(config({ environment }), { ...config({}), warnings: [warning] });
 });
 
@@ -108,11 +113,13 @@ test("a configuration file is read despite encodings and characters added by edi
     ["spaces that do not break", file.replaceAll(" ", "\u00a0")],
   ];
   const args = ["--config-file=f"];
+
   assert.equal(config({ args, file }).name, "käse");
   assert.deepEqual(config({ args, file }).clients.listeners.tls, { auto: true });
   for (const [what, other] of rows) {
     assert.deepEqual(config({ args, file: other }), config({ args, file }), what);
   }
+
   const { message } = rejection({ args, file: Buffer.from(`\n${file}`, "latin1") });
   assert.match(message, /^f: line 2 is not UTF-8 but in an older code page/);
 });
@@ -130,7 +137,9 @@ test("a configuration file without settings is reported", () => {
 
 test("configuration file errors that etcd ignores cause warnings", () => {
   const file = "name: a\nmy-note: x\ndata_dir: x\nname: b\n---\nname: c\n";
+
   const found = config({ args: ["--config-file=f"], file });
+
   assert.equal(found.name, "b");
   assert.deepEqual(found.warnings, [
     "f: line 4: a key is repeated; its last value is used",
@@ -152,5 +161,6 @@ test("durations are parsed in Go's syntax", () => {
     ["s", undefined],
     ["1s x", undefined],
   ];
+
   for (const [text, ms] of rows) assert.equal(parseDuration(text), ms, text);
 });

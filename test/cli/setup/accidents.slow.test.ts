@@ -24,6 +24,7 @@ const a = new SetupHost();
 const b = new SetupHost();
 const c = new SetupHost();
 after(() => Promise.all([a.kill(), b.kill(), c.kill()]));
+
 const ports = await freePorts(11);
 const local = new LocalMember(a.dataDir);
 const at = (n: number): string =>
@@ -32,9 +33,11 @@ const peerUrl = (n: number): string => `https://127.0.0.1:${ports[2 * n + 1]}`;
 const run = (host: SetupHost, line: string): Child => host.quorlet(line.split(" "));
 const peerUrls = async (): Promise<readonly string[]> =>
   voterUrls(await local.request("members"), "peerUrls").toSorted();
+
 const plainUrl = `http://127.0.0.1:${ports[10]}`;
 const post = async (path: string, body: object): Promise<string> =>
   (await fetch(`${plainUrl}/v3/${path}`, { method: "POST", body: JSON.stringify(body) })).text();
+
 const snapshot = join(tempDir(), "backup.db");
 const plainFlag = `--listen-client-http-urls ${plainUrl}`;
 const first = await ready(run(a, `init ${at(0)} ${plainFlag} --max-txn-ops 7`));
@@ -55,6 +58,7 @@ test("a copy of a running member cannot move it", async () => {
   const dataDir = join(tempDir(), "copy");
   cpSync(a.dataDir, dataDir, { recursive: true });
   const args = ["--data-dir", dataDir, ...at(1).split(" ")];
+
   // On macOS, the copied lock file already names the running process.
   const error = process.platform === "darwin" ? /in use by another process/ : /is still running at/;
   await assert.rejects(runSetup("init", args), error);
@@ -63,6 +67,7 @@ test("a copy of a running member cannot move it", async () => {
 test("init with another address moves the only member, and lists the flags that it drops", async () => {
   await a.kill();
   const { output } = await ready(run(a, `init ${at(1)} ${plainFlag}`));
+
   assert.match(output, /flags that this command omits: --max-txn-ops/);
   assert.deepEqual(await peerUrls(), [peerUrl(1)]);
   assert.match(await post("kv/range", { key: "aw==" }), /dg==/);
@@ -71,10 +76,12 @@ test("init with another address moves the only member, and lists the flags that 
 test("of two concurrent joins with one name, one fails, and the other member can move", async () => {
   const line = `join ${token} --server 127.0.0.1:${ports[3]} --name twin`;
   const joins = [run(b, `${line} ${at(2)}`), run(c, `${line} ${at(3)}`)] as const;
+
   const [{ status }] = await Promise.allSettled([ready(joins[0]), ready(joins[1])]);
   const [winner, loser] = status === "fulfilled" ? [b, joins[1]] : [c, joins[0]];
   await fails(loser, /with the name twin|already has this name/);
   assert.equal(listOf((await local.request("members")).members).length, 2);
+
   await winner.kill();
   await ready(run(winner, `join ${at(4)}`));
   await local.request("health");
@@ -85,9 +92,11 @@ test("a snapshot restored beside the keys starts as one member with the same CAs
   await succeeds(run(a, `snapshot save ${snapshot}`));
   await Promise.all([a.kill(), b.kill(), c.kill()]);
   await fails(run(a, `snapshot restore ${snapshot}`), /not empty/);
+
   rmSync(join(a.dataDir, "member"), { recursive: true });
   await succeeds(run(a, `snapshot restore ${snapshot}`));
   assert.match((await ready(run(a, "serve"))).output, /need no certificate/);
+
   assert.deepEqual(await peerUrls(), [peerUrl(1)]);
   assert.match(await post("kv/range", { key: "aw==" }), /dg==/);
   await verifyMember(peerUrl(1), parseToken(token).fingerprint);
@@ -99,7 +108,9 @@ test("a member replaces a restored peer URL without TLS before it is ready", asy
   await succeeds(run(restored, `snapshot restore ${snapshot}`));
   rmSync(join(a.dataDir, "member"), { recursive: true });
   cpSync(restored.dataDir, a.dataDir, { recursive: true });
+
   await ready(run(a, "serve"));
+
   assert.deepEqual(await peerUrls(), [peerUrl(1)]);
   assert.deepEqual(parseToken(await local.createToken(60_000)).urls, [peerUrl(1)]);
   await a.kill();
@@ -109,6 +120,7 @@ test("a waiting join handles SIGTERM, which the first process of a container mus
   const host = new SetupHost();
   const child = run(host, `join ${token} ${at(2)}`);
   await child.line({ pattern: /retrying/, timeoutMs });
+
   process.kill(child.pid, "SIGTERM");
   assert.equal(await child.ended({ timeoutMs }), "ended with 143");
 });

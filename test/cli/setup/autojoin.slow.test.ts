@@ -50,9 +50,11 @@ test("containers form one cluster, replace a lost volume and follow the size", a
   rmSync(hosts[0].dataDir, { recursive: true });
   await prints(start(0, 1), /waiting: a cluster existed here/);
   await hosts[0].kill();
+
   renameSync(join(shared, "created"), join(shared, "lost"));
   const first = start(0);
   await prints(first, /waiting: all members must respond/);
+
   const second = start(1);
   await ready(start(2));
   await Promise.all([first, second].map(ready));
@@ -76,12 +78,15 @@ test("--production configures a new cluster, and an existing one after a warning
   t.after(() => host.kill());
   const [clientPort, peerPort, ownPort] = await freePorts(3);
   const line = `autojoin --hosts 127.0.0.1{} --advertise 127.0.0.10 --size 1 --production --client-port ${clientPort} --peer-port ${peerPort} --coordination-port ${ownPort} --shared-dir ${tempDir()}`;
+
   const created = host.quorlet(line.split(" "));
   await prints(created, /Set retention-min/);
   assert.match(created.output, /Enabled authentication/);
+
   await succeeds(host.quorlet(["auth", "disable"]));
   await succeeds(host.quorlet(["credentials", "webshop", "--out", tempDir()]));
   await created.stop();
+
   const restarted = host.quorlet(line.split(" "));
   await prints(restarted, /Enabled authentication/);
   await prints(restarted, /webshop/);
@@ -99,10 +104,12 @@ test("a surplus member that is running does not delay the removal of one that is
     if (operation === "remove-stopped") removed.push(body?.id);
     return { members };
   };
+
   await assert.rejects(
     new Resizer({ local, group, recovery: undefined, reporter }).check(),
     AggregateError,
   );
+
   assert.deepEqual(removed, ["2"]);
 });
 
@@ -115,6 +122,7 @@ test("the coordination port responds only to a caller with the same secret", asy
   const secret = "a".repeat(32);
   await withSecret(secret).listen("127.0.0.1", async (question) => ({ question }));
   const ask = (text: string): Promise<unknown> => withSecret(text).ask("127.0.0.1", "token");
+
   assert.deepEqual(await ask(`\ufeff${secret}\r\n`), { question: "token" });
   await assert.rejects(ask("b".repeat(32)), /it has a different secret/);
   await assert.rejects(ask("short"), /at least 32 random characters/);

@@ -29,6 +29,7 @@ import { retryTransient } from "../../support/turns.ts";
 
 const host = new SetupHost();
 after(() => host.kill());
+
 const [port = 0, peerPort = 0] = await freePorts(2);
 const init = `init --advertise 127.0.0.1 --client-port ${port} --peer-port ${peerPort}`;
 const token = parseToken(printedToken(await ready(host.quorlet(init.split(" ")))));
@@ -40,6 +41,7 @@ const issue = (name: string) => ({
   ...local.pki.issueClientCertificate(name, 86_400_000),
   ca: local.pki.read("client-ca").cert,
 });
+
 type Credentials = ReturnType<typeof issue>;
 const serialOf = ({ cert }: Credentials): string => new X509Certificate(cert).serialNumber;
 
@@ -74,6 +76,7 @@ test("revoking a name ends its gRPC streams, WebSockets and HTTP connections", a
   const alice = issue("alice");
   const unused = issue("alice");
   const bob = issue("bob");
+
   const create = encodeMessage("etcdserverpb.WatchRequest", {
     create_request: { key: Buffer.from("k") },
   });
@@ -82,7 +85,9 @@ test("revoking a name ends its gRPC streams, WebSockets and HTTP connections", a
   const upgrade = `connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-version: 13\r\nsec-websocket-key: ${"A".repeat(22)}==\r\n`;
   const closed = [closing(await open(alice)), closing(await open(alice, "/v3/watch", upgrade))];
   const other = await open(bob);
+
   await local.request("credentials-revoke", { target: "alice" });
+
   await Promise.all(closed);
   assert.equal((await watch.next()).kind, "error");
   assert.equal(await open(unused), undefined);
@@ -94,10 +99,12 @@ test("revoking a serial number rejects one certificate, also after a restart", a
   const first = issue("root");
   const second = issue("root");
   assert.match(await run(`credentials revoke ${serialOf(first)}`), /Certificate \w+ is revoked/);
+
   await host.kill();
   await ready(host.quorlet([]));
   assert.equal(await open(first), undefined);
   assert.ok(await open(second));
+
   // With --out, the word is a user's name.
   await run(`credentials list --out ${tempDir()}`);
   const list = await run("credentials list");
@@ -116,6 +123,7 @@ test("revoking root disconnects a command that uses the data directory, which is
   const before = await local.request("credentials-list");
   const closed = closing(await open((await localAccess(host.dataDir)).tls));
   assert.deepEqual(await local.request("credentials-list"), before);
+
   await local.request("credentials-revoke", { target: "root" });
   await closed;
   assert.ok(await open((await localAccess(host.dataDir)).tls));
@@ -128,6 +136,7 @@ test("no certificate is written that a revocation with a wrong clock would make 
   await copy.update({ localUrl: `https://127.0.0.1:${peerPort}` });
   const names = [{ name: "alice", untilMs: Date.now() + 30 * 86_400_000, generation: 1 }];
   await copy.pki.saveTrust({ certificates: [], names });
+
   const args = ["alice", `--data-dir=${copy.dataDir}`, `--out=${tempDir()}`];
   await assert.rejects(runSetup("credentials", args), /would not be valid before/);
 });
@@ -147,18 +156,22 @@ test("the certificate of a deleted user is rejected by every method and on open 
     );
     return response.kind === "ok" ? "ok" : response.text;
   };
+
   for (const name of ["root", "leaver"]) {
     await call(root, "Auth/UserAdd", "AuthUserAdd", { name, options: { no_password: true } });
   }
   await call(root, "Auth/UserGrantRole", "AuthUserGrantRole", { user: "root", role: "root" });
   assert.equal(await call(root, "Auth/AuthEnable", "AuthEnable"), "ok");
   assert.equal(await call(leaver, "Lease/LeaseGrant", "LeaseGrant", { ID: 7, TTL: 600 }), "ok");
+
   const renewal = encodeMessage("etcdserverpb.LeaseKeepAliveRequest", { ID: 7 });
   const keepAlive = leaver.open("/etcdserverpb.Lease/LeaseKeepAlive", renewal);
   assert.equal((await keepAlive.next()).kind, "ok");
+
   await call(root, "Auth/UserDelete", "AuthUserDelete", { name: "leaver" });
   keepAlive.send(renewal);
   assert.equal((await keepAlive.next()).kind, "error");
+
   for (const [path, type, fields] of [
     ["KV/Range", "Range", { key: Buffer.from("k") }],
     ["KV/Txn", "Txn", {}],
@@ -188,27 +201,33 @@ test("a rotation rejects old peer keys and tokens at once, and old clients after
   const oldPeer = local.pki.read("peer");
   const out = tempDir();
   await run(`credentials root --out ${out}`);
+
   assert.match(await run("ca rotate --overlap 1h"), /old client CA is accepted until/);
+
   const ca = local.pki.read("peer-ca").cert;
   await assert.rejects(send({ url, ca, ...oldPeer }, "members"));
   await assert.rejects(verifyMember(url, token.fingerprint), /predates a CA rotation/);
   const joiner = await verifyMember(url, computeFingerprint(ca));
   await assert.rejects(send(joiner, "resolve", { secret: token.secret, name: "x" }), /revoked/);
+
   const renewed = issue("root");
   const closed = closing(await open(old));
   const kept = await open(renewed);
   assert.match(await run("credentials list"), /root +old-ca/);
   await fails(host.quorlet(["ca", "rotate", "--overlap", "0"]), /last rotation is not finished/);
+
   assert.match(await run("ca finish"), /accepts only CA generation 2/);
   await closed;
   assert.equal(kept?.destroyed, false);
   assert.equal(await open({ ...old, ca: renewed.ca }), undefined);
+
   await run(`credentials root --out ${out}`);
 });
 
 test("the overlap ends without a command", async () => {
   const old = issue("root");
   await local.request("ca-rotate", { overlapMs: 200 });
+
   await retryTransient(
     async () => assert.equal((await local.request("ca-status")).phase, Phase.complete),
     "the end",

@@ -11,14 +11,16 @@ import { retryTransient } from "../../support/turns.ts";
 
 const hosts = { a: new SetupHost(), b: new SetupHost(), c: new SetupHost() };
 after(() => Promise.all(Object.values(hosts).map((host) => host.kill())));
+
 const ports = await freePorts(6);
 const peerUrl = (n: number): string => `https://127.0.0.1:${ports[2 * n + 1]}`;
-const run = (name: keyof typeof hosts, line: string, n: number): Child =>
-  hosts[name].quorlet(
-    `${line} --name ${name} --advertise 127.0.0.1 --client-port ${ports[2 * n]} --peer-port ${ports[2 * n + 1]}`.split(
-      " ",
-    ),
-  );
+
+function run(name: keyof typeof hosts, line: string, n: number): Child {
+  const portFlags = `--client-port ${ports[2 * n]} --peer-port ${ports[2 * n + 1]}`;
+  const command = `${line} --name ${name} --advertise 127.0.0.1 ${portFlags}`;
+  return hosts[name].quorlet(command.split(" "));
+}
+
 const prints = (child: Child, pattern: RegExp): Promise<unknown> =>
   child.line({ pattern, timeoutMs });
 const moved = (child: Child): Promise<unknown> => prints(child, /peer URL is now/);
@@ -37,6 +39,7 @@ await Promise.all([run("b", `join ${token}`, 1), run("c", `join ${token}`, 2)].m
 test("a member keeps its URL if another member is running at the new one", async () => {
   await hosts.b.kill();
   const mistaken = run("b", `join --initial-advertise-peer-urls ${peerUrl(2)}`, 1);
+
   await prints(mistaken, /another member is running there/);
   assert.deepEqual(await listedUrls(), { a: peerUrl(0), b: peerUrl(1), c: peerUrl(2) });
   assert.doesNotMatch(mistaken.output, /^ready /m);
@@ -46,6 +49,7 @@ test("two members exchange their addresses one after the other", async () => {
   await Promise.all([hosts.b.kill(), hosts.c.kill()]);
   const first = await ready(run("b", "join", 2));
   await prints(first, /member c is still listed with it/);
+
   await ready(run("c", "join", 1));
   await moved(first);
   assert.deepEqual(await listedUrls(), { a: peerUrl(0), b: peerUrl(2), c: peerUrl(1) });
@@ -54,6 +58,7 @@ test("two members exchange their addresses one after the other", async () => {
 test("two members exchange their addresses at once, and then form a quorum", async () => {
   await Promise.all([hosts.b.kill(), hosts.c.kill()]);
   await Promise.all([run("b", "join", 1), run("c", "join", 2)].map(moved));
+
   await hosts.a.kill();
   assert.deepEqual(await listedUrls(), { a: peerUrl(0), b: peerUrl(1), c: peerUrl(2) });
 });

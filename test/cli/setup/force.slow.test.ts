@@ -18,6 +18,7 @@ const b = new SetupHost();
 const stale = new SetupHost();
 const clone = new SetupHost();
 after(() => Promise.all([a, b, stale, clone].map((host) => host.kill())));
+
 const [client, peer] = await freePorts(2);
 const at = (n: number): readonly string[] => [
   `--advertise=127.0.0.8${n}`,
@@ -25,6 +26,7 @@ const at = (n: number): readonly string[] => [
   `--client-port=${client}`,
   `--peer-port=${peer}`,
 ];
+
 const force = "--force-new-cluster";
 const start = (host: SetupHost, ...flags: readonly string[]): Child =>
   host.quorlet(["serve", ...flags]);
@@ -46,7 +48,9 @@ test("a member refuses beside a quorum, names its members, and changes nothing",
     filter: (name) => !name.includes(".lock"),
   });
   await expect(a, "put order paid", /OK/);
+
   await fails(start(stale, force), /quorum, and m1, m2 may have newer data.*stop those members/);
+
   await ready(start(stale));
   await expect(stale, "get order", /paid/);
   await stale.kill();
@@ -63,8 +67,10 @@ test("a copy is refused if it would keep advertising the address of the original
 test("a refused setting does not take effect when the other members are down later", async () => {
   const variable = { ETCD_FORCE_NEW_CLUSTER: "true" };
   await fails(stale.quorlet(["serve"], variable), /still has a quorum.*add the setting again/);
+
   await Promise.all([a.kill(), b.kill()]);
   await fails(stale.quorlet(["serve"], variable), /the previous start had this flag too/);
+
   await start(stale).line({ pattern: /waiting for a leader/i, timeoutMs: 60_000 });
   await stale.kill();
 });
@@ -72,10 +78,12 @@ test("a refused setting does not take effect when the other members are down lat
 test("the members that a force has left behind fail, keep their keys, and resume only deliberately", async () => {
   const listeners = `https://127.0.0.83:${peer},https://127.0.0.88:${peer}`;
   await ready(start(stale, force, `--listen-peer-urls=${listeners}`));
+
   for (const host of [a, b]) {
     await fails(start(host), /m3 continues without this member.*keeps its data.*snapshot save/);
     assert.ok(existsSync(join(host.dataDir, "quorlet-pki", "peer-ca.pem")));
   }
+
   await stale.kill();
   for (const host of [a, b]) {
     const again = start(host);
@@ -85,6 +93,7 @@ test("the members that a force has left behind fail, keep their keys, and resume
     const [, file = ""] = /delete the file (.+?), start/.exec(again.output) ?? [];
     rmSync(file);
   }
+
   await Promise.all([a, b].map((host) => ready(start(host))));
   await expect(a, "put order shipped", /OK/);
 });

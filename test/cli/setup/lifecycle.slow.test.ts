@@ -30,6 +30,7 @@ import { retryTransient } from "../../support/turns.ts";
 const hosts = [new SetupHost(), new SetupHost(), new SetupHost(), new SetupHost()] as const;
 const [a, b, c, d] = hosts;
 after(() => Promise.all(hosts.map((host) => host.kill())));
+
 const ports = await freePorts(8);
 const portsOf = (host: SetupHost): readonly number[] => ports.slice(2 * hosts.indexOf(host));
 
@@ -87,8 +88,10 @@ test("init keeps the CAs while the member's data is missing", async () => {
   const moved = join(a.dataDir, "moved");
   const authority = (): Buffer => readFileSync(join(a.dataDir, "quorlet-pki/peer-ca.pem"));
   const before = authority();
+
   renameSync(data, moved);
   await fails(start(a, "init"), /keys of a cluster but not its data/);
+
   renameSync(moved, data);
   await ready(start(a, "init"));
   assert.deepEqual(authority(), before);
@@ -103,10 +106,13 @@ test("an interrupted join resumes, with authentication enabled", async () => {
   ]) {
     await ctl(a, line);
   }
+
   await interrupt(b, `join ${token}`);
   await fails(start(b, "init"), /unfinished join/);
+
   await start(b, `join ${token}`).line({ pattern: /^Joining/, timeoutMs });
   await b.kill();
+
   await ready(start(b, `join ${token}`));
   assert.equal(await voters(b), "ab");
 });
@@ -147,10 +153,12 @@ test("the read replica is still a learner after a later join, and can leave", as
 test("the same commands restart the cluster after the token is revoked", async () => {
   await succeeds(c.quorlet(["token", "revoke", token]));
   await Promise.all(hosts.map((host) => host.kill()));
+
   const members = [start(a, "init"), start(b, `join ${token}`), start(c, "join")];
   for (const member of members) {
     assert.doesNotMatch((await ready(member)).output, /qjt1|1 of 1 members|contradict/);
   }
+
   await fails(start(d, `join ${token}`), /token is revoked/);
   await fails(start(a, "init"), /in use/);
 });
@@ -158,8 +166,10 @@ test("the same commands restart the cluster after the token is revoked", async (
 test("while a voter is down, a host can join, but no other voter can be removed", async () => {
   token = await succeeds(a.quorlet(["token", "create"]));
   await a.kill();
+
   await fails(start(d, `join ${token} --replace c`), /c is still running/);
   await fails(b.quorlet(["leave"]), /would have no quorum/);
+
   const file = join(tempDir(), "token");
   writeFileSync(file, `\ufeff${token}\r\n`, "utf16le");
   await ready(start(d, `join --token-file ${file}`));
@@ -178,6 +188,7 @@ test("the same command replaces a member that has lost its data again", async ()
   deleteDataExceptKeys(a);
   await fails(a.quorlet([]), /keys of a cluster but not its data/);
   // The server alone completes a join that the cluster has accepted.
+
   await interrupt(a, `join ${token} --replace a`);
   await ready(a.quorlet([]));
   assert.equal(await voters(a), "abcd");
@@ -190,6 +201,7 @@ test("members leave, including the leader, and delete their keys", async () => {
     await lastStarted.get(host)?.ended({ timeoutMs });
     assert.doesNotMatch(readdirSync(join(host.dataDir, "quorlet-pki")).join(), /\.pem/);
   }
+
   assert.equal(await voters(a), "a");
   await fails(start(b, `join ${token}`), /was removed from its cluster/);
 });
@@ -198,10 +210,12 @@ test("a snapshot contains no keys, and init adopts its restored data", async () 
   const file = join(tempDir(), "snapshot");
   await ctl(a, `snapshot save ${file}`);
   assert.ok(!readFileSync(file).includes("PRIVATE KEY"));
+
   for (const host of [b, c]) rmSync(host.dataDir, { recursive: true });
   const url = `https://127.0.0.1:${portsOf(b)[1]}`;
   const flags = `--name b --initial-cluster b=${url} --initial-advertise-peer-urls ${url}`;
   await succeeds(b.quorlet(`snapshot restore ${file} ${flags}`.split(" ")));
+
   await ready(start(c, `join ${printedToken(await ready(start(b, "init")))}`));
   assert.equal(await ctl(c, "get greeting"), "greeting\nhello");
 });
@@ -211,6 +225,7 @@ test("a host does not reuse the join tokens of its previous cluster", async () =
   deleteDataExceptKeys(a);
   const fresh = await succeeds(b.quorlet(["token", "create"]));
   const before = await succeeds(b.quorlet(["token", "list"]));
+
   await ready(start(a, `join ${fresh}`));
   assert.equal(await succeeds(a.quorlet(["token", "list"])), before);
 });
@@ -223,6 +238,7 @@ test("leave reports a missing quorum", async () => {
 test("three hosts are operated under continuous writes, and no acknowledged write is lost", async (t) => {
   await Promise.all(hosts.map((host) => host.kill()));
   for (const host of hosts) rmSync(host.dataDir, { recursive: true, force: true });
+
   const release = await buildRelease("46d0862f");
   const trio = [a, b, c];
   const addresses = new Map(trio.map((host) => [host, "127.0.0.1"]));
@@ -237,16 +253,19 @@ test("three hosts are operated under continuous writes, and no acknowledged writ
       "--data-dir",
       host.dataDir,
     ]);
+
   const running = new Map<SetupHost, Child>();
   const serve = async (host: SetupHost, child: Child): Promise<Child> => {
     running.set(host, child);
     return ready(child);
   };
+
   /** The systemd unit and the image start the server with the data directory alone. */
   const restart = async (host: SetupHost): Promise<void> => {
     await running.get(host)?.stop();
     await serve(host, host.quorlet([]));
   };
+
   const accepts = async (host: SetupHost, directory: string): Promise<boolean> => {
     const client = securedClient(endpointOf(host), directory);
     return put(client, "probe").finally(() => client.close());
@@ -256,15 +275,18 @@ test("three hosts are operated under continuous writes, and no acknowledged writ
   await Promise.all(
     [b, c].map((host) => serve(host, runRelease(host, `join ${first} ${flagsOf(host)}`))),
   );
+
   const app = tempDir();
   const leaver = tempDir();
   await succeeds(runRelease(a, `credentials app --out ${app}`));
   await succeeds(runRelease(a, `credentials leaver --out ${leaver}`));
+
   const load = new SecuredLoad(
     trio.map((host) => () => endpointOf(host)),
     app,
   );
   t.after(() => load.stop());
+
   const step = (
     name: string,
     body: () => Promise<void>,
@@ -281,9 +303,11 @@ test("three hosts are operated under continuous writes, and no acknowledged writ
         await ctl(a, `move-leader ${id}`, { ETCDCTL_ENDPOINTS: all.join() });
         await ctl(c, `put timed ${value}`);
       };
+
       await restart(a);
       await putUnder(b, "old");
       await putUnder(a, "new");
+
       const history = await ctl(a, "history timed");
       assert.match(history, /^\d+ put "old"$/m);
       const [, time] = /^\d+ put "new" (\S+)$/m.exec(history) ?? assert.fail(history);
@@ -320,8 +344,10 @@ test("three hosts are operated under continuous writes, and no acknowledged writ
 
   await step("a revocation reaches a member that was down", async () => {
     assert.ok(await accepts(c, leaver));
+
     await running.get(c)?.stop();
     assert.match(await run(b, "credentials revoke leaver"), /member c does not respond/);
+
     await restart(c);
     for (const host of trio) assert.equal(await accepts(host, leaver), false);
   });
@@ -330,6 +356,7 @@ test("three hosts are operated under continuous writes, and no acknowledged writ
     await a.kill();
     cpSync(a.dataDir, d.dataDir, { recursive: true });
     rmSync(a.dataDir, { recursive: true });
+
     await serve(a, start(a, `join ${await run(b, "token create")} --replace a`));
     assert.equal(await accepts(a, leaver), false);
     assert.ok(await accepts(a, app));
@@ -358,16 +385,19 @@ test("three hosts are operated under continuous writes, and no acknowledged writ
     async () => {
       await c.kill();
       await fails(b.quorlet(["ca", "rotate", "--timeout", "1s"]), /c does not respond/);
+
       await b.kill();
       await Promise.all([restart(b), restart(c)]);
       await retryTransient(
         async () => assert.match(await run(a, "ca status"), /The members use/),
         "the rotation",
       );
+
       const stolen = new LocalMember(d.dataDir).pki;
       const ca = new LocalMember(a.dataDir).pki.read("peer-ca").cert;
       const url = `https://127.0.0.1:${portsOf(a)[1]}`;
       await assert.rejects(send({ url, ca, ...stolen.read("peer") }, "members"));
+
       const old = load.credentials;
       load.credentials = await credentialsOf(a);
       await load.progress();

@@ -17,9 +17,11 @@ import {
 
 const release = (await buildRelease("4eb22557")) ?? "";
 const skip = release === "" && "the checkout lacks release 0.7.0 (commit 4eb22557)";
+
 const hosts = [new SetupHost(), new SetupHost()] as const;
 const [a, b] = hosts;
 after(() => Promise.all(hosts.map((host) => host.kill())));
+
 const ports = await freePorts(4);
 const portOf = (host: SetupHost, at = 0): number => ports[2 * hosts.indexOf(host) + at] ?? 0;
 const run = (host: SetupHost, entry: string, ...args: readonly string[]): Child =>
@@ -53,11 +55,12 @@ async function revoke(host: SetupHost, name: string): Promise<void> {
   const response = await new LocalMember(host.dataDir).request("credentials-revoke", {
     target: name,
   });
-  assert.deepEqual([response.hasMajority, response.unreachable], [true, []]);
+  assert.equal(response.hasMajority, true);
+  assert.deepEqual(response.unreachable, []);
 }
 
 /** For each stored certificate of the name, whether it is revoked. */
-const stored = ({ dataDir }: SetupHost, user: string): readonly boolean[] =>
+const revokedStates = ({ dataDir }: SetupHost, user: string): readonly boolean[] =>
   new LocalMember(dataDir).pki
     .readTrust()
     .certificates.flatMap(({ name, revoked }) => (name === user ? [revoked] : []));
@@ -72,16 +75,19 @@ test("renewals and revocations hold through an upgrade, a crash and a rollback",
 }, async () => {
   const token = printedToken(await ready(run(a, release, "init", ...flagsOf(a))));
   await ready(run(b, serverEntry, "join", token, ...flagsOf(b)));
+
   for (const [signer, revoker] of [
     [a, b],
     [b, a],
   ] as const) {
     const name = `client-${portOf(signer)}`;
     const directory = await issue(name);
+
     await succeeds(renew(signer, directory));
-    assert.deepEqual(stored(revoker, name), [false, false]);
+    assert.deepEqual(revokedStates(revoker, name), [false, false]);
+
     await revoke(revoker, name);
-    assert.deepEqual(stored(signer, name), [true, true]);
+    assert.deepEqual(revokedStates(signer, name), [true, true]);
   }
 
   await restart([serverEntry, serverEntry]);
@@ -99,6 +105,6 @@ test("renewals and revocations hold through an upgrade, a crash and a rollback",
   }
 
   await restart([serverEntry, release]);
-  assert.deepEqual(stored(a, "late"), [true, true]);
+  assert.deepEqual(revokedStates(a, "late"), [true, true]);
   await succeeds(a.quorlet(["ca", "rotate", "--overlap=1h", "--timeout=50s"]));
 });
