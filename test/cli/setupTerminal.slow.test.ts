@@ -11,6 +11,7 @@ import { hasTmux, noTmuxReason, Terminal } from "../support/terminal.ts";
 import { turnsUntil } from "../support/turns.ts";
 
 const skip = hasTmux() ? false : noTmuxReason;
+
 const open = (args: readonly string[]): Terminal =>
   new Terminal([process.execPath, serverEntry, ...args]);
 
@@ -45,11 +46,14 @@ test("at a terminal, the last lines of init and join lead to a cluster of three"
   using first = open(await initLine(join(root, "m1")));
   using second = open(await withReservedPorts(await lastCommand(first, "join")));
   using third = open(await withReservedPorts(await lastCommand(second, "join")));
+
   const list = await lastCommand(third, "member list");
   assert.equal(list.at(-1), join(root, "m3"));
+
   using listing = open(list);
   await listing.shows("ended: 0");
   assert.equal(listing.output.match(/started/g)?.length, 3);
+
   const stored = readFileSync(join(root, "m1", "quorlet-pki", "member.json"), "utf8");
   assert.doesNotMatch(stored, /log-format|log-level/);
 });
@@ -57,6 +61,7 @@ test("at a terminal, the last lines of init and join lead to a cluster of three"
 test("a terminal gets the log format or level that the user has set", { skip }, async () => {
   using json = open([...(await initLine()), "--log-format=json"]);
   await json.shows('{"level":"info"');
+
   using verbose = open([...(await initLine()), "--log-level=info"]);
   await verbose.shows(" INFO ");
 });
@@ -67,7 +72,9 @@ test("without a terminal, init logs JSON, and prints the token before ready", as
     args: [serverEntry, ...(await initLine())],
   });
   t.after(() => child.stop());
+
   await child.line({ pattern: /^ready/, timeoutMs: 60_000 });
+
   assert.match(child.output, /quorlet join \S+ --data-dir \S+ --advertise HOST\n/);
   await turnsUntil(() => child.output.includes('{"level":"info"'), "the log is JSON");
 });

@@ -27,6 +27,7 @@ test("the password prompt asks twice and does not echo", { skip }, async () => {
   await adding.shows("User alice created");
   await adding.shows("ended: 0");
   assert.doesNotMatch(adding.output, /ecret/);
+
   using differing = await terminal("user", "passwd", "alice");
   await differing.shows("Password of alice: ");
   differing.type("one\r");
@@ -44,6 +45,7 @@ test("--user without a password prompts for it, and the prompt can be cancelled"
   reading.type("secret\r");
   await reading.shows("ended: 0");
   assert.doesNotMatch(reading.output, /secret/);
+
   using leaving = await terminal("--user", "alice", "get", "a");
   await leaving.shows("Password: ");
   leaving.type("sec\x03");
@@ -53,10 +55,13 @@ test("--user without a password prompts for it, and the prompt can be cancelled"
 test("an interactive transaction prompts for each section", { skip }, async () => {
   using txn = await terminal("txn", "-i");
   await txn.shows("compares:");
+
   txn.type('mod("k") = "0"\r\r');
   await txn.shows("success requests (get, put, del):");
+
   txn.type('put k "hello world"\r\r');
   await txn.shows("failure requests (get, put, del):");
+
   txn.type("\r");
   await txn.shows("SUCCESS");
   await txn.shows("ended: 0");
@@ -64,14 +69,17 @@ test("an interactive transaction prompts for each section", { skip }, async () =
 
 test("interactive mode starts new watches while others are running", { skip }, async () => {
   using watching = await terminal("watch", "-i");
+
   // As in etcd, a progress request gets no response while a watcher is reading history.
   watching.type("watch other\rprogress\r");
   await watching.shows("progress notify: ");
+
   watching.type("watch w --rev=1\r");
   using putting = await terminal("put", "w", "seen");
   await putting.shows("ended: 0");
   await watching.shows("PUT");
   await watching.shows("seen");
+
   watching.type("\x04");
   await watching.shows("ended: 3");
 });
@@ -80,10 +88,13 @@ test("top shows the members until the user quits", { skip }, async () => {
   using top = await terminal("top", "--interval=100ms");
   await top.shows("ENDPOINT");
   await top.shows("leader");
+
   top.type("s");
   await top.shows("s sort (lag)");
+
   top.type("+");
   await top.shows("depth (3)");
+
   top.type("q");
   await top.shows("ended: 0");
 });

@@ -39,17 +39,29 @@ const channelTo = ({ host, pathname }: URL, path = "ws"): ReturnType<typeof page
 test("files and WebSockets require the token, a loopback host name and the page's origin", async (t) => {
   const url = await serve(t);
   const rebound = `other.example:${url.port}`;
-  for (const [path, headers, isAllowed] of [
-    [url.pathname, { origin: url.origin }, true],
-    [url.pathname, { host: "localhost:9", origin: "http://localhost:9" }, true],
-    ["/", {}, false],
-    [`/${"0".repeat(48)}/`, {}, false],
-    [url.pathname, { host: rebound, origin: `http://${rebound}` }, false],
-    [url.pathname, { origin: "http://127.0.0.1:1" }, false],
-    [url.pathname, { origin: "null" }, false],
-  ] as const) {
+
+  const rows: readonly { path: string; headers: Record<string, string>; isAllowed: boolean }[] = [
+    { path: url.pathname, headers: { origin: url.origin }, isAllowed: true },
+    {
+      path: url.pathname,
+      headers: { host: "localhost:9", origin: "http://localhost:9" },
+      isAllowed: true,
+    },
+    { path: "/", headers: {}, isAllowed: false },
+    { path: `/${"0".repeat(48)}/`, headers: {}, isAllowed: false },
+    {
+      path: url.pathname,
+      headers: { host: rebound, origin: `http://${rebound}` },
+      isAllowed: false,
+    },
+    { path: url.pathname, headers: { origin: "http://127.0.0.1:1" }, isAllowed: false },
+    { path: url.pathname, headers: { origin: "null" }, isAllowed: false },
+  ];
+
+  for (const { path, headers, isAllowed } of rows) {
     const [response] = await once(get(url.origin + path, { headers, agent: false }), "response");
     assert.equal(response.resume().statusCode, isAllowed ? 200 : 403, JSON.stringify(headers));
+
     const socket = new WebSocket(`ws://${url.host}${path}ws`, { headers });
     assert.match(await once(socket, "open").then(() => "open", String), isAllowed ? /open/ : /403/);
     socket.terminate();
@@ -59,6 +71,7 @@ test("files and WebSockets require the token, a loopback host name and the page'
 test("calls run as the command's user, and writes require --write", async (t) => {
   using writable = channelTo(await serve(t, "--write"));
   assert.equal((await inspect(writable, "Hello", {})).mayWrite, true);
+
   const client = new Client(writable);
   const { header } = await client.put("app/a", "1");
   for await (const event of client.watch("app/a", { from: header.revision })) {
@@ -66,6 +79,7 @@ test("calls run as the command's user, and writes require --write", async (t) =>
     break;
   }
   await assert.rejects(client.put("other", "1"), /permission denied/);
+
   using readOnly = channelTo(await serve(t, "--user=root:secret"));
   await inspect(readOnly, "Hello", {});
   assert.equal((await sampleOf(readOnly)).isRoot, true);
@@ -81,13 +95,15 @@ test("a member without --ui write rejects faults from quorlet ui --write", async
 
 test("wrong credentials and a port in use are reported in the terminal", async (t) => {
   const { port } = await serve(t);
+
   for (const [flag, expected] of [
     ["--user=root:wrong", /authentication failed/],
     [`--port=${port}`, /EADDRINUSE/],
   ] as const) {
     const result = await ownCtl({ tool: "quorlet", args: ["ui", flag], environment: alice });
     assert.match(result.stderr, expected);
-    assert.deepEqual([result.code, result.stdout], [1, ""]);
+    assert.equal(result.code, 1);
+    assert.equal(result.stdout, "");
   }
 });
 
@@ -98,23 +114,29 @@ test("the page shows all members, a full and a hung disk, and failures of the en
   await using tab = await Tab.open(browser, (await serve(t, "--write")).href);
   await tab.waitForText(/is leader in term/);
   await tab.card("Storage").getByText("no limit").nth(2).waitFor();
+
   cluster.faults.fillDisk("m3");
   await cluster.faults.applied();
   const environment = { ...alice, ETCDCTL_COMMAND_TIMEOUT: "1s" };
   await ownCtl({ args: ["put", "app/b", "1"], environment });
   await tab.waitForText("m3 has a full disk.");
+
   cluster.faults.heal();
   await tab.waitForText("m3 can write again");
+
   cluster.faults.hangDisk("m2");
   await cluster.faults.applied();
   await ownCtl({ args: ["put", "app/b", "2"], environment });
   await tab.waitForText("m2 has a disk that does not complete writes.");
   await tab.waitForText("not responding", "Storage");
+
   cluster.faults.heal();
   await cluster.members[0]?.kill();
   await tab.waitForText("2 of 3 up");
+
   await tab.page.reload();
   await tab.waitForText(/m[23] is leader in term/);
+
   await cluster.close();
   await tab.page
     .getByRole("alert")

@@ -28,10 +28,12 @@ const first = new LocalMember(a.dataDir);
 const second = new LocalMember(b.dataDir);
 const ports = await freePorts(5);
 
-const at = (n: number): readonly string[] =>
-  `--advertise=127.0.0.1 --name=m${n} --client-port=${ports[2 * n]} --peer-port=${ports[2 * n + 1]}`.split(
-    " ",
-  );
+const at = (n: number): readonly string[] => [
+  "--advertise=127.0.0.1",
+  `--name=m${n}`,
+  `--client-port=${ports[2 * n]}`,
+  `--peer-port=${ports[2 * n + 1]}`,
+];
 
 const quorlet = async (...words: readonly string[]): Promise<void> => {
   const args = [...words, `--data-dir=${a.dataDir}`, "--command-timeout=60s"];

@@ -28,7 +28,9 @@ const expect = ({ dataDir }: SetupHost, line: string, output: RegExp): Promise<v
   }, line);
 
 test("both clusters keep serving, and report the conflict while both have a leader", async (t) => {
-  const [a, b, c] = [new SetupHost(), new SetupHost(), new SetupHost()];
+  const a = new SetupHost();
+  const b = new SetupHost();
+  const c = new SetupHost();
   t.after(() => Promise.all([a, b, c].map((host) => host.kill())));
   const file = join(tempDir(), "state.db");
   const token = printedToken(await ready(a.quorlet(["init", ...at(1)])));

@@ -187,8 +187,8 @@ test("the same command replaces a member that has lost its data again", async ()
   await a.kill();
   deleteDataExceptKeys(a);
   await fails(a.quorlet([]), /keys of a cluster but not its data/);
-  // The server alone completes a join that the cluster has accepted.
 
+  // The server alone completes a join that the cluster has accepted.
   await interrupt(a, `join ${token} --replace a`);
   await ready(a.quorlet([]));
   assert.equal(await voters(a), "abcd");

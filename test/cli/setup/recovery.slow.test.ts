@@ -29,8 +29,10 @@ const pollIntervalMs = 100;
 const lost = [new SetupHost(), new SetupHost(), new SetupHost()] as const;
 const fresh = [new SetupHost(), new SetupHost(), new SetupHost()] as const;
 after(() => Promise.all([...lost, ...fresh].map((host) => host.kill())));
+
 const [client, peer, coordination] = await freePorts(3);
 const ports = [`--client-port=${client}`, `--peer-port=${peer}`];
+
 const files = tempDir();
 const backup = new TestBackup();
 const keyFile = join(files, "key.txt");
@@ -78,6 +80,7 @@ async function backUp({ dataDir }: SetupHost, period: number): Promise<void> {
   const where = [`--to=${backup.directory}`, `--key-file=${keyFile}`, `--data-dir=${dataDir}`];
   const args = ["backup", "run", ...where, "--include-cas", "--flush-interval=100ms"];
   const result = ownCtl({ tool: "quorlet", args, interrupted: interrupt.signal });
+
   const isStored = async (): Promise<void> => {
     await sleep(pollIntervalMs);
     const archive = await findArchive(await openDestination(backup.directory, { keyFile }));
@@ -88,6 +91,7 @@ async function backUp({ dataDir }: SetupHost, period: number): Promise<void> {
     assert.ok(isComplete && last.end.confirmedMs > startMs, JSON.stringify(last ?? "no period"));
     lastBundle = bundle;
   };
+
   const stored = retryTransient(isStored, "the backup").finally(() => interrupt.abort());
   await stored.catch(async (cause) => {
     throw new Error(`the backup's log:\n${(await result).stderr}`, { cause });
@@ -108,10 +112,13 @@ test("auth enable prints the commands that keep the caller's certificate working
   for (const user of ["admin", "root"]) {
     await runSetup("credentials", [user, directory, `--out=${join(files, user)}`]);
   }
+
   await output(as("admin", "127.0.0.21", "user add root:secret"));
+
   const { stderr } = await as("admin", "127.0.0.21", "auth enable");
   const remedy = [...stderr.matchAll(/^ {2}quorlet (.*--user root)$/gm)];
   assert.equal(remedy.length, 2, stderr);
+
   for (const [, line] of remedy) await output(as("admin", "127.0.0.21", `${line}:secret`));
   const put = await output(as("admin", "127.0.0.21", "put color blue -w json"));
   firstRevision = JSON.parse(put).header.revision;
@@ -122,6 +129,7 @@ test("a cluster recovers on new addresses, with its users, certificates and revo
   await output(as("admin", "127.0.0.21", "put color green"));
   await runSetup("credentials", ["revoke", "root", `--data-dir=${lost[0].dataDir}`]);
   await backUp(lost[0], 1);
+
   await Promise.all(lost.map((host) => host.kill()));
   cpSync(lost[0].dataDir, saved.dataDir, {
     recursive: true,
@@ -130,6 +138,7 @@ test("a cluster recovers on new addresses, with its users, certificates and revo
   for (const { dataDir } of lost) rmSync(dataDir, { recursive: true });
 
   await joinOthers(await ready(fresh[0].quorlet(init)), fresh, "127.0.0.3");
+
   const get = "get color --print-value-only";
   assert.equal(await output(as("admin", "127.0.0.33", get)), "green");
   assert.match(await output(as("admin", "127.0.0.32", "auth status")), /Status: true/);
@@ -137,6 +146,7 @@ test("a cluster recovers on new addresses, with its users, certificates and revo
     (await as("root", "127.0.0.33", `${get} --dial-timeout=1s --command-timeout=1s`)).stderr,
     /Error/,
   );
+
   const { config } = await new LocalMember(fresh[2].dataDir).record();
   assert.equal(config?.flags["max-txn-ops"], "77", "the printed join has the shared settings");
 });
@@ -145,6 +155,7 @@ test("the same command restarts the member, and the backup continues", async () 
   await output(as("admin", "127.0.0.31", "put color red"));
   await fresh[0].kill();
   await ready(fresh[0].quorlet(init));
+
   assert.equal(await output(as("admin", "127.0.0.31", "get color --print-value-only")), "red");
   await backUp(fresh[0], 2);
 });
@@ -159,8 +170,10 @@ test("join keeps a copy of the CAs of another cluster, and init never deletes co
   mkdirSync(local.pki.path);
   await local.pki.createAuthorities();
   const own = local.pki.read("client-ca");
+
   await assert.rejects(prepare(local.dataDir), /has the keys of a cluster but not its data/);
   await assert.rejects(prepare(local.dataDir, ...source), /keys of a different cluster/);
+
   const token = await new LocalMember(fresh[0].dataDir).createToken(timeoutMs);
   await runSetup("join", [
     token,
@@ -169,6 +182,7 @@ test("join keeps a copy of the CAs of another cluster, and init never deletes co
     ...ports,
   ]);
   await local.unlock();
+
   const copy = readdirSync(local.pki.path).find((name) => name.startsWith("replaced-")) ?? "";
   assert.deepEqual(new PkiDirectory(join(local.pki.path, copy)).read("client-ca"), own);
 });
@@ -191,8 +205,10 @@ test("the same command does not restore again after a later loss of the data", a
   await Promise.all(fresh.map((host) => host.kill()));
   const { dataDir } = fresh[0];
   await assert.rejects(prepare(dataDir, ...source, "--period=1"), /already has data/);
+
   rmSync(join(dataDir, "member"), { recursive: true });
   await assert.rejects(prepare(dataDir, ...source), /has restored .* before.*recovery\.json/);
+
   rmSync(join(dataDir, "quorlet-pki", "recovery.json"));
   await prepare(dataDir, ...source);
 });
@@ -203,12 +219,16 @@ test("an interrupted recovery is never served or replaced by an empty cluster, a
   const failing = t.mock.method(PkiDirectory.prototype, "saveAuthority", () =>
     Promise.reject(new Error("interrupted")),
   );
+
   await assert.rejects(prepare(local.dataDir, ...flags), /interrupted/);
   failing.mock.restore();
+
   await assert.rejects(prepare(local.dataDir), /unfinished restore from a backup/);
+
   mkdirSync(join(local.dataDir, ".restoring"));
   writeFileSync(local.downloadFile, "partial");
   await prepare(local.dataDir, ...flags);
+
   assert.equal((await local.inspect()).kind, "ours");
   assert.equal(existsSync(local.downloadFile), false);
   const revoked = local.pki.readTrust().names.map(({ name }) => name);
@@ -230,6 +250,7 @@ test("init rejects incomplete recovery flags and a directory with other files", 
   ] as const) {
     await assert.rejects(prepare(dataDir, ...flags), message);
   }
+
   writeFileSync(join(dataDir, "notes.txt"), "");
   await assert.rejects(prepare(dataDir, ...source), /contains notes\.txt/);
 });
@@ -245,9 +266,11 @@ test("autojoin restores a backup once, and an earlier period only on confirmatio
       [...line.split(" "), ...ports, `--shared-dir=${shared}`, "--period=1", ...flags],
       variables,
     );
+
   const stale = start();
   await stale.ended({ timeoutMs });
   assert.match(stale.output, /pass --newest-period 2/);
+
   await ready(start("--newest-period=2"));
   assert.equal(await output(as("admin", "127.0.0.50", "get color --print-value-only")), "green");
 
@@ -264,8 +287,10 @@ test("a bundle keeps the revocations that its member has missed", async () => {
   const read = bundleSource(saved);
   const { bytes } = await read(undefined);
   await saved.pki.saveTrust(emptyTrust);
+
   const pki = new PkiDirectory(tempDir());
   await prepareInstallation(pki, [(await read(bytes)).bytes])?.install();
+
   assert.deepEqual(
     pki.readTrust().names.map(({ name }) => name),
     ["root"],

@@ -21,6 +21,7 @@ const ttl = "15s";
 const hosts = [new SetupHost(), new SetupHost(), new SetupHost()] as const;
 const [host] = hosts;
 after(() => Promise.all(hosts.map((one) => one.kill())));
+
 const ports = await freePorts(6);
 const at = (n: number): readonly string[] => [
   "--advertise=127.0.0.1",
@@ -30,11 +31,13 @@ const at = (n: number): readonly string[] => [
   `--peer-port=${ports[2 * n + 1]}`,
 ];
 const run = (line: string): Promise<string> => succeeds(host.quorlet(line.split(" ")));
+
 const token = printedToken(await ready(host.quorlet(["init", ...at(0)])));
 await Promise.all([
   ready(hosts[1].quorlet(["join", token, ...at(1)])),
   ready(hosts[2].quorlet(["join", token, ...at(2)])),
 ]);
+
 const skip = spawnSync("etcdctl", ["version"]).status !== 0 && "needs etcdctl";
 
 test("clients work through ten renewals and a CA rotation, and stop after a revocation", {
@@ -53,6 +56,7 @@ test("clients work through ten renewals and a CA rotation, and stop after a revo
     "--exec=echo reloaded",
   ]);
   const renewals = (): number => daemon.output.match(/^reloaded$/gm)?.length ?? 0;
+
   using client = connectFromEnv({}, env);
   const etcdctl = (timeout: string): Promise<unknown> =>
     promisify(execFile)("etcdctl", ["put", "ctl", "1", `--command-timeout=${timeout}`], {
@@ -64,10 +68,12 @@ test("clients work through ten renewals and a CA rotation, and stop after a revo
       if (!`${error}`.includes("private key does not match public key")) throw error;
       return etcdctl("30s");
     });
+
   const lease = await client.lease({ ttl: 20 });
   const watch = client.watch("count");
   await watch.ready();
   const events = watch[Symbol.asyncIterator]();
+
   let isDone = false;
   const repeat = async (step: (count: number) => Promise<unknown>): Promise<void> => {
     for (let count = 0; !isDone; count++) await step(count);
@@ -76,6 +82,7 @@ test("clients work through ten renewals and a CA rotation, and stop after a revo
     await client.put("count", `${count}`, { lease: lease.id });
     assert.equal((await events.next()).value?.pair.text(), `${count}`);
   };
+
   const untilRenewals = async (count: number): Promise<void> => {
     while (!isDone && renewals() < count) await client.get("count");
   };
@@ -87,6 +94,7 @@ test("clients work through ten renewals and a CA rotation, and stop after a revo
     assert.match(await run("ca finish"), /accepts only CA generation 2/);
     await untilRenewals(Math.max(10, renewals() + 1));
   };
+
   const stop = (): void => {
     isDone = true;
   };
@@ -103,6 +111,7 @@ test("a connection ends when its certificate expires, and the error says so", as
   const env = exportedVariables(await run(`credentials job --ttl ${ttl} --out ${tempDir()}`));
   using client = connectFromEnv({}, env);
   await client.put("key", "before");
+
   await retryTransient(
     () => assert.rejects(client.put("key", "after"), /certificate has expired at \d{4}-/),
     "the expiry",

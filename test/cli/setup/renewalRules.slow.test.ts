@@ -28,6 +28,7 @@ import { ownCtl } from "../testEnvironment.ts";
 
 const host = new SetupHost();
 after(() => host.kill());
+
 const [port = 0, peerPort = 0] = await freePorts(2);
 const init = `init --advertise 127.0.0.1 --client-port ${port} --peer-port ${peerPort}`;
 const member = await ready(host.quorlet(init.split(" ")));
@@ -47,6 +48,7 @@ async function credentials(...args: readonly string[]): Promise<string> {
       return true;
     });
   });
+
   await runSetup("credentials", args).finally(() => {
     for (const one of mocks) one.mock.restore();
   });
@@ -62,10 +64,13 @@ const flagsOf = (files: CredentialFiles): ReadonlyMap<string, string> =>
       key: files.file("key"),
     }),
   );
+
 const as = (files: CredentialFiles): readonly string[] =>
   [...flagsOf(files)].map(([flag, value]) => `--${flag}=${value}`);
+
 const certificateIn = (files: CredentialFiles): X509Certificate =>
   new X509Certificate(files.read().cert);
+
 const renew = (files: CredentialFiles, ...flags: readonly string[]): Promise<string> =>
   credentials("renew", files.path, ...flags);
 
@@ -101,7 +106,7 @@ async function unlisted(
 }
 
 /** @returns the warnings. */
-async function quorlet(line: string, isTerminal = false): Promise<string> {
+async function quorlet(line: string, { isTerminal = false } = {}): Promise<string> {
   const args = [...line.split(" "), atMember, "--command-timeout=60s"];
   const { code, stderr } = await ownCtl({ tool: "quorlet", args, isTerminal });
   assert.equal(code, 0, stderr);
@@ -119,19 +124,21 @@ test("a renewal has a new key and the same name and lifetime, and is logged", as
   const files = await issue("app", atMember, "--ttl=1h");
   const before = files.read();
   const marker = join(tempDir(), "ran");
+
   assert.match(await renew(files, `--exec=echo > ${marker}`), /Renewed the certificate of app/);
+
   assert.ok(existsSync(marker));
   assert.notEqual(files.read().key, before.key);
   const old = new X509Certificate(before.cert);
   const renewed = certificateIn(files);
-  assert.deepEqual(
-    [renewed.subject, parseClientTerms(renewed)],
-    [old.subject, parseClientTerms(old)],
-  );
+  assert.equal(renewed.subject, old.subject);
+  assert.deepEqual(parseClientTerms(renewed), parseClientTerms(old));
+
   await retryTransient(async () => {
     assert.match(member.output, new RegExp(`${serialOf(old)}.*issued client certificate`));
     assert.match(member.output, new RegExp(`${serialOf(renewed)}.*renewed client certificate`));
   }, "the log");
+
   await assert.rejects(renew(files, "--exec=exit 3"), /--exec ended with 3/);
 });
 
@@ -148,14 +155,17 @@ test("the daemon runs a command that is due after a restart, and updates the end
       `--exec=${command}`,
     ]);
   await renew(files);
+
   const failing = daemon("exit 3");
   await failing.line({ pattern: /--exec ended with 3; retrying/, timeoutMs });
   await failing.stop();
+
   await files.saveEndpoints(`${endpoints},${endpoints}`);
   const corrected = daemon("echo reloaded");
   await corrected.line({ pattern: /^reloaded/, timeoutMs });
   await retryTransient(async () => assert.equal(files.endpoints, endpoints), "the endpoints");
   await corrected.stop();
+
   // This one has nothing to do before it asks the member.
   await files.saveEndpoints(`${endpoints},${endpoints}`);
   const restarted = daemon("echo reloaded");
@@ -168,12 +178,14 @@ test("user add and user delete print the command that revokes the name's certifi
   assert.equal(await quorlet("user add alex --no-password"), "");
   await issue("alex", atMember);
   assert.equal(await quorlet("user delete alex"), "", "a script sees no warning");
+
   const warning = /still valid.*\n.*quorlet credentials revoke alex --data-dir=/;
   assert.match(await quorlet("user add alex --no-password"), warning);
-  assert.match(await quorlet("user delete alex", true), warning);
+  assert.match(await quorlet("user delete alex", { isTerminal: true }), warning);
+
   await credentials("revoke", "alex", atMember);
   assert.equal(await quorlet("user add alex --no-password"), "");
-  assert.equal(await quorlet("user delete alex", true), "");
+  assert.equal(await quorlet("user delete alex", { isTerminal: true }), "");
 });
 
 test("a certificate that was meant to end is not renewed", async () => {
@@ -186,6 +198,7 @@ test("a directory without endpoints, as from an earlier release, needs them only
   const files = await unlisted(yearMs);
   rmSync(join(files.path, "endpoints"));
   await assert.rejects(renew(files), /--endpoints is required/);
+
   await renew(files, `--endpoints=${endpoints}`);
   assert.equal(files.endpoints, endpoints);
 });
@@ -196,6 +209,7 @@ test("no certificate is requested for a directory that cannot store it", async (
   for (const method of ["writeFile", "symlink"] as const) {
     t.mock.method(fs, method, () => Promise.reject(new Error("EROFS")));
   }
+
   await assert.rejects(renew(files), /must be writable for a renewal: EROFS/);
   const listed = await credentials("list", atMember);
   assert.equal(listed.match(/read-only/g)?.length, 1);
@@ -204,6 +218,7 @@ test("no certificate is requested for a directory that cannot store it", async (
 test("the errors for an expired certificate say when it expired", async () => {
   const files = await unlisted(-60_000);
   await assert.rejects(renew(files), /client.crt has expired at \d{4}-/);
+
   await retryTransient(async () => {
     const args = ["get", "k", ...as(files), "--command-timeout=1s"];
     assert.match(
@@ -219,6 +234,7 @@ test("a request that another key has signed is rejected, as it is behind a proxy
   const remote = await RemoteCredentials.open(flagsOf(own), {});
   const publicKey = `${createPublicKey(other.read().key).export({ type: "spki", format: "pem" })}`;
   const proof = sign("sha256", provenBytes(publicKey), other.read().key).toString("base64");
+
   const rejected = [
     assert.rejects(remote.call("Renew", { publicKey, proof }), /must be signed with the key/),
     assert.rejects(remote.call("Renew", { publicKey: 7 }), /"publicKey" is missing or malformed/),
@@ -232,8 +248,12 @@ test("revoking a serial number revokes the renewals of every copy, and nothing e
   const copy = copyOf(files);
   const serial = serialOf(certificateIn(files));
   for (const one of [files, copy, copy]) await renew(one);
+
   await credentials("revoke", serial, atMember);
-  assert.deepEqual(await Promise.all([files, copy, other].map(isRevoked)), [true, true, false]);
+
+  assert.equal(await isRevoked(files), true);
+  assert.equal(await isRevoked(copy), true);
+  assert.equal(await isRevoked(other), false);
 });
 
 test("without authentication, no client manages certificates", async () => {
@@ -249,20 +269,25 @@ test("with authentication, only root does, and a deleted user cannot renew", asy
   }
   for (const name of ["root", "admin"]) await quorlet(`user grant-role ${name} root`);
   await quorlet("auth enable");
+
   const admin = await issue("admin", atMember);
   const app = await issue("app", ...as(admin));
   const leaver = await issue("leaver", ...as(admin));
+
   for (const words of [["root", `--out=${tempDir()}`], ["list"], ["revoke", "root"]]) {
     await assert.rejects(credentials(...words, ...as(app)), /permission denied/);
   }
+
   assert.match(await credentials("list", ...as(admin)), /leaver +valid/);
   await assert.rejects(credentials("app", `--out=${leaver.path}`, ...as(admin)), /another user/);
   assert.match(
     await credentials("ap", `--out=${tempDir()}`, ...as(admin)),
     /no user is named "ap"/,
   );
+
   const temporary = await issue("admin", atMember, "--renewable=false");
   await assert.rejects(issue("admin", ...as(temporary)), /not renewable/);
+
   await quorlet("user delete leaver");
   await assert.rejects(renew(leaver), /no user is named "leaver"/);
 
@@ -276,6 +301,7 @@ test("a revocation that gets no response says that it may have taken effect", as
   const files = await issue("admin", atMember);
   const serial = serialOf(certificateIn(files));
   await credentials("revoke", serial, atMember);
+
   // This is what the command's retry meets after it has revoked its own certificate.
   process.env.ETCDCTL_COMMAND_TIMEOUT = "300ms";
   t.after(() => delete process.env.ETCDCTL_COMMAND_TIMEOUT);
@@ -286,14 +312,17 @@ test("concurrent requests and chains of remote issues are limited", async () => 
   const files = await issue("root", atMember);
   const remote = await RemoteCredentials.open(flagsOf(files), {});
   const order = { name: "app", ttlMs: 60_000 };
+
   const results = await Promise.allSettled(
     Array.from({ length: 16 }, () => remote.obtain("Issue", order)),
   );
   remote.close();
+
   const outcomes = results.map((one) =>
     one.status === "fulfilled" ? "issued" : one.reason.message,
   );
   assert.deepEqual(new Set(outcomes), new Set(["issued", "etcdserver: too many requests"]));
+
   const origins = Array.from({ length: originsMax }, (_, at) => `origin${at}`);
   const pair = local.pki.issueClientCertificate(
     "root",

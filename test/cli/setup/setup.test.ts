@@ -21,18 +21,16 @@ import { printedToken, ready, SetupHost, succeeds } from "../../support/servers/
 
 const host = new SetupHost();
 after(() => host.kill());
+
 const [clientPort = 0, peerPort = 0, unusedPort] = await freePorts(3);
-const server = await ready(
-  host.quorlet(
-    `init --advertise 127.0.0.1 --name one --client-port ${clientPort} --peer-port ${peerPort}`.split(
-      " ",
-    ),
-  ),
-);
+const init = `init --advertise 127.0.0.1 --name one --client-port ${clientPort} --peer-port ${peerPort}`;
+const server = await ready(host.quorlet(init.split(" ")));
+
 const token = printedToken(server);
 const { secret, fingerprint } = parseToken(token);
 const local = new LocalMember(host.dataDir);
 const joiner = await verifyMember(`https://127.0.0.1:${peerPort}`, fingerprint);
+
 const out = tempDir();
 writeFileSync(join(out, "client.key.tmp"), "", { mode: 0o644 });
 await succeeds(host.quorlet(["credentials", "alice", "--out", out]));
@@ -58,18 +56,27 @@ function statusOf(
 }
 
 test("each port accepts only its own kind of certificate", async () => {
-  const callers = [alice, local.pki.read("peer"), local.pki.read("server"), {}];
-  const statuses = (port: number, path: string): Promise<string[]> =>
-    Promise.all(callers.map((tls) => statusOf(port, path, tls)));
-  assert.deepEqual(await statuses(clientPort, "/version"), ["200", "", "", ""]);
-  assert.deepEqual(await statuses(peerPort, "/quorlet/members"), ["", "200", "", ""]);
+  const peer = local.pki.read("peer");
+  const ownServer = local.pki.read("server");
+  const statuses = async (port: number, path: string): Promise<object> => {
+    const [asClient, asPeer, asServer, anonymous] = await Promise.all(
+      [alice, peer, ownServer, {}].map((tls) => statusOf(port, path, tls)),
+    );
+    return { asClient, asPeer, asServer, anonymous };
+  };
+  const closed = { asClient: "", asPeer: "", asServer: "", anonymous: "" };
+
+  assert.deepEqual(await statuses(clientPort, "/version"), { ...closed, asClient: "200" });
+  assert.deepEqual(await statuses(peerPort, "/quorlet/members"), { ...closed, asPeer: "200" });
 });
 
 test("a joiner's connection cannot act as a peer or an administrator", async () => {
   const tls = { ALPNProtocols: [joinProtocol] };
   const upgrade = "connection: upgrade\r\nupgrade: websocket\r\n";
+
   assert.equal(await statusOf(peerPort, "/quorlet/members", tls), "");
   assert.equal(await statusOf(peerPort, "/quorlet/peer", tls, upgrade), "");
+
   for (const operation of [
     "members",
     "leave",
@@ -94,7 +101,9 @@ test("the secret is not sent to a server without a certificate from the token's 
   t.after(() => mock.close());
   await once(mock, "listening");
   const url = `https://127.0.0.1:${(mock.address() as AddressInfo).port}`;
+
   await assert.rejects(verifyMember(url, fingerprint), /does not match the token's fingerprint/);
+
   cert = local.pki.read("peer-ca").cert + own.cert;
   await assert.rejects(
     send(await verifyMember(url, fingerprint), "join", { secret }),
@@ -123,6 +132,7 @@ test("a join whose token lists only lost members names the remedy", async () => 
     timeoutMs: 0,
     reporter: { warn: () => {} },
   });
+
   await assert.rejects(joining, /members are lost, pass --server/);
 });
 
@@ -135,6 +145,7 @@ test("a member that rejects a join is not also reported as a faulty tunnel", asy
     timeoutMs: 0,
     reporter: { warn: () => {} },
   });
+
   await assert.rejects(joining, /cannot join: the CA of .* predates a CA rotation$/);
 });
 
@@ -142,26 +153,32 @@ test("a repeated join adds one learner, and conflicts remove no member", async (
   const request = { secret, id: "a1", name: "two", peerUrls: [`https://127.0.0.1:${unusedPort}`] };
   await send(joiner, "join", request);
   await send(joiner, "join", request);
+
   const { id } = await send(joiner, "resolve", { secret, name: "one" });
+
   await assert.rejects(send(joiner, "join", { ...request, replaces: id }), /one is still running/);
   await assert.rejects(send(joiner, "join", { ...request, name: "one" }), /--replace one/);
   await assert.rejects(send(joiner, "join", { ...request, id }), /used before/);
   await assert.rejects(send(joiner, "join", { ...request, peerUrls: [] }), /peer URLs must/);
   await assert.rejects(send(joiner, "resolve", { secret, name: "on" }), /no member is named "on"/);
   await assert.rejects(local.request("leave"), /last voting member/);
+
   assert.equal(listOf((await local.request("members")).members).length, 2);
 });
 
 test("invalid tokens are rate limited without blocking a valid one", async () => {
   const attempt = (): Promise<unknown> =>
     send(joiner, "resolve", { secret: newSecret(), name: "one" });
+
   for (let i = 0; i < attemptsMax; i++) await assert.rejects(attempt(), /token is unknown/);
   await assert.rejects(attempt(), /too many join attempts/);
+
   await send(joiner, "resolve", { secret, name: "one" });
 });
 
 test("the secret is printed once and not stored, and keys are private", () => {
   assert.equal(server.output.split(secret).length, 2);
+
   for (const name of readdirSync(host.dataDir, { recursive: true, encoding: "utf8" })) {
     const file = join(host.dataDir, name);
     if (!statSync(file).isFile()) continue;
@@ -175,6 +192,7 @@ test("the secret is printed once and not stored, and keys are private", () => {
 test("invalid command lines are rejected before anything is written", async () => {
   const dataDir = join(tempDir(), "data");
   const self = "--advertise 127.0.0.1";
+
   for (const [name, line, message] of [
     ["init", "--name a", /--advertise is required/],
     ["init", "--advertise 0.0.0.0", /specific IP address/],

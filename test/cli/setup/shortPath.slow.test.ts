@@ -24,11 +24,10 @@ test("a production cluster gives an application access with one command", async 
   const host = new SetupHost();
   t.after(() => host.kill());
   const [clientPort, peerPort, plainPort] = await freePorts(3);
-  const init =
-    `init --production --advertise=127.0.0.1 --client-port=${clientPort} --peer-port=${peerPort} --quota-backend-bytes=900000000`.split(
-      " ",
-    );
+  const initLine = `init --production --advertise=127.0.0.1 --client-port=${clientPort} --peer-port=${peerPort} --quota-backend-bytes=900000000`;
+  const init = initLine.split(" ");
   const first = await ready(host.quorlet(init));
+
   const asRoot = (line: string) => runPrinted(`quorlet ${line} --data-dir ${host.dataDir}`);
   const folder = tempDir();
   const issue = (name: string, prefix: string): Child =>
@@ -38,6 +37,7 @@ test("a production cluster gives an application access with one command", async 
   await t.test("init sets only what neither a flag nor the operator has set", async () => {
     assert.equal(await asRoot("config get retention"), "72h\n");
     assert.doesNotMatch(first.output, /Set storage-quota/);
+
     await asRoot("config set retention off");
     await first.stop();
     assert.doesNotMatch((await ready(host.quorlet(init))).output, /^(Set|Enabled) /m);
@@ -48,11 +48,13 @@ test("a production cluster gives an application access with one command", async 
     await succeeds(issue("app", "/app/"));
     for (const line of ["role add shared", "user grant-role root shared"]) await asRoot(line);
     const before = await asRoot("auth status");
+
     assert.doesNotMatch(await succeeds(issue("app", "/app/")), /Warning/);
     await fails(issue("app", "/"), /exists with other permissions/);
     await fails(issue("shared", "/"), /exists with other permissions/);
     await fails(issue("other", ""), /must not be empty/);
     await fails(issue("root", "/a"), /cannot restrict/);
+
     assert.equal(await asRoot("auth status"), before);
     assert.equal(existsSync(join(folder, "shared")), false);
   });
@@ -80,11 +82,14 @@ test("a production cluster gives an application access with one command", async 
           ...line.split(" "),
           `--credentials=${admin}`,
         ]);
+
       await fails(asAdmin(`shop --out ${out} --out-endpoints=http://lb:1`), /or https URLs/);
+
       const printed = await succeeds(
         asAdmin(`shop --out ${out} --out-endpoints=lb:1,https://lb:2`),
       );
       assert.equal(exportedVariables(printed).ETCDCTL_ENDPOINTS, "https://lb:1,https://lb:2");
+
       assert.match(await succeeds(asAdmin(`shop --out ${out}`)), /keeps its own.*=https:..lb:1,/s);
       await succeeds(asAdmin("revoke shop"));
     },
@@ -93,9 +98,11 @@ test("a production cluster gives an application access with one command", async 
   await t.test("the directory serves every client after it is moved", async () => {
     renameSync(join(folder, "app"), moved);
     await runPrinted(`quorlet --credentials ${moved} put /app/a 1`);
+
     using client = connectFromDirectory(moved);
     assert.equal((await client.get("/app/a"))?.text(), "1");
     await assert.rejects(client.get("/other"), /permission denied/);
+
     const printed = await succeeds(
       host.spawn([process.execPath, serverEntry, "credentials", "env", moved]),
     );
@@ -112,9 +119,12 @@ test("a production cluster gives an application access with one command", async 
         assert.match(notes.join(), note);
         assert.doesNotMatch(JSON.stringify(problems), /backup/);
       }, `${note}`);
+
     await reports(/No backup is following/);
+
     const backup = host.quorlet(["backup", "run", "--to", join(folder, "backup")]);
     await reports(/A backup is following/);
+
     await backup.stop();
     await reports(/No backup is following/);
   });
@@ -125,6 +135,7 @@ test("a production cluster gives an application access with one command", async 
       const doctor = async (): Promise<string> =>
         (await ownCtl({ tool: "quorlet", args: ["doctor", "--data-dir", host.dataDir] })).stdout;
       assert.doesNotMatch(await doctor(), /Authentication is off/);
+
       for (const line of ["user delete app", "auth disable"]) await asRoot(line);
       assert.match(await doctor(), /Authentication is off/);
       assert.match(
@@ -142,6 +153,7 @@ test("a production cluster gives an application access with one command", async 
     for (const line of ["user add idle --no-password", "user grant-role idle shared"]) {
       await asRoot(line);
     }
+
     await host.kill();
     const plainUrl = `http://127.0.0.1:${plainPort}`;
     const member = host.quorlet([
@@ -149,6 +161,7 @@ test("a production cluster gives an application access with one command", async 
       `--listen-client-urls=https://127.0.0.1:${clientPort},${plainUrl}`,
     ]);
     const { output } = await ready(member);
+
     assert.match(output, /no permissions:\n {2}idle\n {2}webshop\nThis command/);
     assert.ok(output.includes(`locks out the clients of ${plainUrl} `), output);
     assert.match(output, /Enabled authentication/);
@@ -167,9 +180,11 @@ test("a command finds this host's member only at the default endpoint", {
       ETCD_DATA_DIR: host.dataDir,
       ...env,
     });
+
   const member = await ready(run("init --production --advertise=127.0.0.1"));
   await succeeds(run("put where production"));
   assert.match(await succeeds(run("defrag")), /https:/);
+
   const soon = { ETCDCTL_COMMAND_TIMEOUT: "500ms" };
   for (const line of [
     "ctl get where",
@@ -179,11 +194,13 @@ test("a command finds this host's member only at the default endpoint", {
   ]) {
     await fails(run(line, soon), /deadline exceeded|no response/);
   }
+
   await fails(run("get where", { ...soon, ETCDCTL_ENDPOINTS: "" }), /no response/);
   for (const name of ["ETCDCTL_ENDPOINT", "QUORLET_NO_HOST_MEMBER"]) {
     await fails(run("get where", { ...soon, [name]: "1" }), /no response/);
   }
   assert.equal(await succeeds(run("get missing", { ETCDCTL_API: "3" })), "");
+
   const inShell = (...words: readonly string[]): Child =>
     host.spawn(words, {
       ...soon,
@@ -194,9 +211,11 @@ test("a command finds this host's member only at the default endpoint", {
     const script = `eval "$($Q credentials ${login})" || $Q get where`;
     await fails(inShell("sh", "-c", script), /no response from .*credentials-failed/);
   }
+
   const revoke =
     'eval "$($Q credentials env missing)"; ETCD_DATA_DIR=/none $Q credentials revoke app';
   await fails(inShell("sh", "-c", revoke), /a login has failed in this shell/);
+
   // A login is repeated with the variables of its first attempt, but only if they selected its
   // cluster.
   const logIn = `eval "$($Q credentials root --out ${join(tempDir(), "root")} --ttl=$TTL)"`;
@@ -206,10 +225,12 @@ test("a command finds this host's member only at the default endpoint", {
       "-c",
       `unset ETCDCTL_COMMAND_TIMEOUT; ${first}; TTL=1h; ${logIn} && $Q get where`,
     );
+
   const toRemote = `TTL=1h; ${logIn}; unset ETCD_DATA_DIR`;
   for (const first of [`TTL=x; ${logIn}; ${logIn}`, `${toRemote}; TTL=x; ${logIn}; ${logIn}`]) {
     assert.match(await succeeds(retry(first)), /^production$/m);
   }
+
   for (const other of [
     "$Q credentials env missing",
     "ETCD_DATA_DIR=/none $Q credentials app",
@@ -218,6 +239,7 @@ test("a command finds this host's member only at the default endpoint", {
     const first = `${toRemote}; eval "$(${other})"; export ETCDCTL_COMMAND_TIMEOUT=100ms`;
     await fails(retry(first), /credentials-failed/);
   }
+
   const atTerminal = inShell("script", "-qec", "$Q member list --command-timeout=1m", "/dev/null");
   assert.match(await succeeds(atTerminal), /^Using the member on this host/);
 
@@ -227,6 +249,7 @@ test("a command finds this host's member only at the default endpoint", {
   // Plain etcd, without flags or variables, takes over the port.
   await ready(host.spawn(["env", "-C", tempDir(), process.execPath, etcd]));
   await succeeds(run("put where development"));
+
   await ready(
     run(
       "serve --listen-client-urls=https://127.0.0.1:3379 --listen-peer-urls=https://127.0.0.1:3380",

@@ -26,6 +26,7 @@ import {
 
 const host = new SetupHost();
 after(() => host.kill());
+
 const [clientPort, peerPort, metricsPort, unusedPort] = await freePorts(4);
 const addresses = `--advertise 127.0.0.1 --client-port ${clientPort} --peer-port ${peerPort}`;
 const flags = `${addresses} --name one --tls-san db.test --cert-ttl 48h --tls-min-version TLS1.3`;
@@ -35,6 +36,7 @@ await ready(
     ETCD_ACCESS_LOG: relative(".", join(host.dataDir, "access.log")),
   }),
 );
+
 const variables = exportedVariables(
   await succeeds(host.quorlet(["credentials", "root", "--out", tempDir()])),
 );
@@ -68,7 +70,9 @@ test("the flags and variables of init are stored, and a later start can override
   assert.equal(stored.name, "one");
   assert.equal(stored.settings.requests?.txnOpsMax, 7);
   assert.equal(stored.settings.accessLog?.to, resolve(host.dataDir, "access.log"));
+
   assert.equal((await configOf("--max-txn-ops 9")).settings.requests?.txnOpsMax, 9);
+
   const ca = join(host.dataDir, "quorlet-pki/client-ca.crt");
   const repeated = await configOf(`--name one --client-cert-auth --trusted-ca-file ${ca}`);
   assert.deepEqual(repeated.clients, stored.clients);
@@ -99,8 +103,10 @@ test("a flag, variable or file that weakens security is rejected with its source
     const reason = (source: string): RegExp =>
       new RegExp(`for ${source}.*: the member in .* (requires mutual TLS|was set up with)`);
     await assert.rejects(configOf(`--${flag}=${value}`), reason(`--${flag}`));
+
     const variable = `ETCD_${flag.toUpperCase().replaceAll("-", "_")}`;
     await assert.rejects(configOf("", { environment: { [variable]: value } }), reason(variable));
+
     const file = join(tempDir(), "etcd.yml");
     writeFileSync(file, JSON.stringify({ [flag]: value }));
     await assert.rejects(configOf(`--config-file ${file}`), reason(`${flag} in `));
@@ -110,6 +116,7 @@ test("a flag, variable or file that weakens security is rejected with its source
 test("an embedded cluster cannot open a directory created by init, or its data", async () => {
   const link = join(tempDir(), "link");
   symlinkSync(join(host.dataDir, "member"), link);
+
   for (const dataDir of [host.dataDir, join(host.dataDir, "member"), link, copy("quorlet-pki")]) {
     await assert.rejects(Cluster.start({ dataDir }), /requires mutual TLS: run quorlet --data-dir/);
   }
@@ -120,9 +127,11 @@ test("an incomplete directory is rejected with a remedy", async () => {
   await assert.rejects(open(copy("member")), /keys of a cluster but not its data/);
   await assert.rejects(open(copy("quorlet-pki")), /keys are missing: restore/);
   await assert.rejects(open(copy("quorlet-pki/member.json")), /run its init or join command once/);
+
   const failedJoin = tempDir();
   mkdirSync(join(failedJoin, "quorlet-pki"));
   await assert.rejects(open(failedJoin), /unfinished init or join/);
+
   const damaged = copy();
   writeFileSync(join(damaged, "quorlet-pki/member.json"), '{"format":1,"config":{}}');
   await assert.rejects(open(damaged), /member.json is damaged/);
@@ -140,21 +149,26 @@ test("join rejects the token of another cluster from a file or a variable", asyn
   const file = join(tempDir(), "token");
   writeFileSync(file, token);
   const line = `join ${addresses}`.split(" ");
+
   await fails(host.quorlet([...line, "--token-file", file]), /different cluster/);
   await fails(host.quorlet(line, { QUORLET_JOIN_TOKEN: token }), /different cluster/);
 });
 
 test("the service's command restarts the member with mutual TLS", async () => {
   const service = { ETCD_DATA_DIR: host.dataDir };
+
   await ready(run("", service));
   assert.equal(await succeeds(run("get secret --print-value-only")), "value");
   await succeeds(run("probe", service));
+
   const range = (port = 0): Promise<Response> =>
     fetch(`http://127.0.0.1:${port}/v3/kv/range`, { method: "POST", body: '{"key":"c2VjcmV0"}' });
   await assert.rejects(range(clientPort));
   assert.equal((await range(metricsPort)).status, 404);
+
   const plainUrl = `--peer-urls http://127.0.0.1:${unusedPort}`;
   await fails(run(`member add two --learner ${plainUrl}`), /must start with https/);
+
   await host.kill();
   await fails(run("probe", service), /must be running/);
 });
@@ -164,17 +178,21 @@ test("a directory without a stored configuration restarts from its URLs and cert
   const local = new LocalMember(dataDir);
   const { config: _, ...record } = await local.record();
   writeFileSync(local.pki.file("member.json"), JSON.stringify(record));
+
   const certificate = (): X509Certificate => new X509Certificate(local.pki.read("server").cert);
   const lifetimeMs = ({ validFrom, validTo }: X509Certificate): number =>
     Date.parse(validTo) - Date.parse(validFrom);
   const before = certificate();
+
   const { output } = await ready(run(`--data-dir ${dataDir} --force-new-cluster`, {}));
+
   assert.match(
     output,
     /NOT in effect.*--client-cert-allowed-hostname.*--client-crl-file.*loopback/,
   );
   const command = `init --data-dir ${dataDir} --name one ${addresses} --tls-san db.test --cert-ttl 172800s`;
   assert.ok(output.includes(command), output);
+
   assert.match(await succeeds(run("member list")), /started, one, https:/);
   assert.notEqual(certificate().serialNumber, before.serialNumber);
   assert.equal(certificate().subjectAltName, before.subjectAltName);

@@ -17,6 +17,7 @@ test("a tunnel is published in one spelling, for peers and for clients", () => {
     ["tunnel+https://a.example.org:443/q", "tunnel+https://a.example.org:443/q"],
     ["http://[2001:db8::1]:8080/", "tunnel+http://[2001:db8::1]:8080"],
   ];
+
   for (const [given, url] of rows) {
     const flags = flagsOf(`--tunnel=${given}`);
     assert.equal(flags["initial-advertise-peer-urls"], url);
@@ -44,6 +45,7 @@ test("an invalid tunnel is rejected, and a password is not repeated", () => {
   ]) {
     assert.throws(() => flagsOf(`--tunnel=${text}`), /--tunnel: it must be a URL such as/, text);
   }
+
   assert.throws(
     () => flagsOf("--tunnel=https://me:hunter2@a.org"),
     ({ message }: Error) => /user name or password/.test(message) && !message.includes("hunter2"),
@@ -71,5 +73,6 @@ test("a token keeps the URLs of tunnels", () => {
     secret: newSecret(),
     cluster: { clusterId: "abc", historyId: "0123456789abcdef" },
   };
+
   assert.deepEqual(parseToken(formatToken(token)), token);
 });

@@ -71,11 +71,12 @@ test("endpoints come from repeated flags, a directory without keys, or etcd's de
 });
 
 test("an https URL is a tunnel only with the prefix or a path", () => {
-  const urls = ["https://a:2379", "https://a/", "https://a/quorlet", "tunnel+https://a"];
-  assert.deepEqual(
-    urls.map((url) => parseUpstream(url).route.tunnel !== undefined),
-    [false, false, true, true],
-  );
+  const isTunnel = (url: string): boolean => parseUpstream(url).route.tunnel !== undefined;
+
+  assert.equal(isTunnel("https://a:2379"), false);
+  assert.equal(isTunnel("https://a/"), false);
+  assert.equal(isTunnel("https://a/quorlet"), true);
+  assert.equal(isTunnel("tunnel+https://a"), true);
 });
 
 test("invalid lines are rejected", async () => {

@@ -286,10 +286,12 @@ test("a burst of clients opens a limited number of tunnels at a time", async (t)
   const gateway = await startGateway(t, [`tunnel+http://${proxy.address}`]);
   for (let i = 0; i < dialsMax + 5; i++) gateway.newClient();
   const untilDials = (count: number): Promise<void> =>
-    retryTransient(
-      () => assert.deepEqual([gateway.sockets.length, proxy.sockets.length], [dialsMax + 5, count]),
-      `${count} dials`,
-    );
+    retryTransient(() => {
+      assert.deepEqual(
+        { clients: gateway.sockets.length, dials: proxy.sockets.length },
+        { clients: dialsMax + 5, dials: count },
+      );
+    }, `${count} dials`);
 
   await untilDials(dialsMax);
   proxy.sockets[0]?.destroy();

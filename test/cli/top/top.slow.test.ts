@@ -19,8 +19,10 @@ test("top shows a learner, and a member without a quorum", async () => {
       async () => assert.match((await ownCtl({ tool: "quorlet", args })).stdout, text),
       `${text}`,
     );
+
   await shows(/ learner .*\nENDPOINT .* BATCH +WAITING +LOOP/s);
   await shows(/ leader +0\.\d+\.\d+ /);
+
   await cluster.members[1]?.kill();
   await shows(new RegExp(`${cluster.endpoints[0]} +\\w+ +(leader|follower) .*cannot read: `, "s"));
 });
@@ -31,9 +33,14 @@ test("top computes rates and means between two samples", () => {
     '# a 7\na{b="1"} 1e+01\na{b="} 2"} 20\nh_sum 13\nh_count 4\nback 1\n',
     3_000,
   );
+
   const trend = new Trend({ now, before });
-  assert.deepEqual([trend.perSec("a"), trend.value('a{b="1"}'), trend.mean("h")], [10, 10, 4]);
-  assert.deepEqual([trend.perSec("back"), trend.value("none")], [Number.NaN, Number.NaN]);
+
+  assert.equal(trend.perSec("a"), 10);
+  assert.equal(trend.value('a{b="1"}'), 10);
+  assert.equal(trend.mean("h"), 4);
+  assert.equal(trend.perSec("back"), Number.NaN);
+  assert.equal(trend.value("none"), Number.NaN);
 });
 
 test("top escapes terminal control characters in keys", () => {
@@ -68,10 +75,11 @@ test("top names the members whose load is missing", () => {
   });
   const load = mergeLoad([]);
   const rows = [rowOf("new:1", load), rowOf("old:1", undefined)];
+
+  const lines = screenLines({ rows, alarms: [], load, prefixes: undefined }, "");
+
   assert.deepEqual(
-    screenLines({ rows, alarms: [], load, prefixes: undefined }, "").filter((line) =>
-      line.includes("include"),
-    ),
+    lines.filter((line) => line.includes("include")),
     ["The load below does not include old:1."],
   );
 });
@@ -89,7 +97,9 @@ test("the load tables fit the terminal, and escape the names of keys and users",
     isRoot: true,
     hasAllLeases: true,
   };
+
   const lines = loadLines(load, { width: 80, height: 20 });
+
   assert.equal(lines.length, 20);
   assert.ok(lines.every((line) => line.length <= 80 && !line.includes("\x1b")));
 });

@@ -54,6 +54,7 @@ test("of three clients, top names first those with 90% of the reads and 90% of t
   const writer = new GatewayClient(cluster.endpoints[2] ?? "");
   const embedded = cluster.client();
   t.after(() => [reader.close(), writer.close()]);
+
   const range = encode("etcdserverpb.RangeRequest", { key: "/app/config/flags/a" });
   const blob = { key: base64("/app/blobs/1"), value: base64("x".repeat(6_000)) };
   await using _ = repeated(() =>
@@ -102,12 +103,14 @@ test("top counts watchers and leases from before its start, and lists a watcher 
     const response = await granter?.call(`/etcdserverpb.${method}`, request);
     assert.equal(response?.kind, "ok", `${method}: ${JSON.stringify(response)}`);
   };
+
   for (const ID of [1n, 2n, 3n]) await call("Lease/LeaseGrant", { ID, TTL: 600 });
   await call("KV/Put", { key: "/locks/a/1", lease: 1n });
   await call("Lease/LeaseRevoke", { ID: 3n });
   const renewal = encode("etcdserverpb.LeaseKeepAliveRequest", { ID: 1n });
   const renewed = await renewer?.first("/etcdserverpb.Lease/LeaseKeepAlive", renewal);
   assert.equal(renewed?.kind, "ok", JSON.stringify(renewed));
+
   watcher.create({ key: Buffer.from("/feed/"), range_end: Buffer.from("/feed0") });
   await watcher.until("the watch is created", () => watcher.responses.length > 0);
   watcher.pause();
@@ -127,7 +130,10 @@ test("top counts watchers and leases from before its start, and lists a watcher 
   await retryTransient(async () => {
     for (let i = 0; i < 10; i++) await client.put("/feed/a", Buffer.alloc(1 << 20));
     const { lagging, clients: busy } = await topOnce(cluster);
-    assert.deepEqual([lagging[0]?.key, lagging[0]?.rangeEnd], ["/feed/", "/feed0"]);
+    assert.deepEqual(
+      { key: lagging[0]?.key, rangeEnd: lagging[0]?.rangeEnd },
+      { key: "/feed/", rangeEnd: "/feed0" },
+    );
     assert.ok((lagging[0]?.revisionsBehind ?? 0) > 0);
     assert.equal(busy.find((row) => row.watchers === 1)?.client, lagging[0]?.client);
   }, "the watcher lags");
@@ -141,6 +147,7 @@ test("a user sees only its own client and the keys that it may read, and root se
     bob: { password: "b", write: [""], read: [""] },
   };
   await cluster.asOwner((channel) => enableTestUsers(channel, users));
+
   const ann = cluster.client({ user: "ann", password: "a" });
   const bob = cluster.client({ user: "bob", password: "b" });
   await bob.put("/secret/leased", "", { ttl: 600 });
