@@ -21,6 +21,7 @@ const allowed: Readonly<Record<Need, readonly CallerName[]>> = {
   beingTheReader: ["reader", "root"],
   root: ["root"],
 };
+
 const denials: Partial<Record<CallerName, RegExp>> = {
   anonymous: /user name is empty/,
   invalidToken: /invalid auth token/,
@@ -37,6 +38,7 @@ test("every method has a case, and every read states its consistency", () => {
   for (const [path, properties] of methodProperties) {
     const own = cases.filter((each) => each.path === path);
     assert.ok(own.length > 0, `${path} has no case`);
+
     // It reaches its quorum round only with a certificate.
     if (isWrite(properties) || path === "/quorlet.Credentials/List") continue;
     for (const { title, consistency } of own) assert.ok(consistency, title);
@@ -53,7 +55,9 @@ test("every field of the protobuf requests occurs in a case", () => {
       for (const inner of [fields[name] ?? []].flat()) visit(message, inner as Fields);
     }
   };
+
   for (const { path, fields } of cases) visit(findMethod(path)?.request, fields);
+
   // These concern only the watchers that the same stream was allowed to create.
   const exempt = ["cancel", "progress"].map((name) => `etcdserverpb.WatchRequest.${name}_request`);
   assert.deepEqual(
@@ -91,8 +95,10 @@ for (const path of methodProperties.keys()) {
     for (const { need, fields, result, ...each } of cases.filter((one) => one.path === path)) {
       for (const caller of callers) {
         if (stateOf(shared) !== initial) shared = new SecuredServer();
+
         const call = shared.send(caller, path, fields);
         await shared.finish([call]);
+
         const title = `${caller} gets "${call.result}" for ${each.title}`;
         checkNothingLeaks(caller, call, title);
         if (allowed[need].includes(caller)) {
@@ -112,11 +118,13 @@ for (const role of ["leader", "follower"]) {
     const { cluster } = server;
     const at = cluster.ids.find((id) => cluster.member(id).service.status().role === role);
     cluster.cut.add(at ?? assert.fail(`there is no ${role}`));
+
     const reads = cases
       .filter(({ consistency }) => consistency !== undefined)
       .map((each) => ({ ...each, call: server.send("root", each.path, each.fields, at) }));
     t.after(() => reads.map(({ call }) => call.close()));
     cluster.tick(2);
+
     for (const { call, title } of reads.filter(({ consistency }) => consistency === "local")) {
       await turnsUntil(() => call.result !== undefined, `${title} is served`, 20_000);
     }
@@ -125,6 +133,7 @@ for (const role of ["leader", "follower"]) {
       early.map(({ title }) => title),
       [],
     );
+
     cluster.cut.clear();
     await server.finish(reads.map(({ call }) => call));
     for (const { call, result, title } of reads) assert.match(`${call.result}`, result, title);

@@ -39,6 +39,7 @@ type Fields = Readonly<Record<string, unknown>>;
 
 const key = Buffer.from("a");
 const bcryptHash = `$2a$04$${"a".repeat(53)}`;
+
 /** Values that make any request valid, with exceptions by message type. */
 const common: Fields = {
   key,
@@ -48,6 +49,7 @@ const common: Fields = {
   ID: 1,
   peerURLs: ["http://a:1"],
 };
+
 const byType: Readonly<Record<string, Fields>> = {
   AuthUserAddRequest: { name: "new" },
   AlarmRequest: { action: 2 },
@@ -60,6 +62,7 @@ const byType: Readonly<Record<string, Fields>> = {
   LeaderKey: { lease: 1 },
   ProclaimRequest: { leader: { key, lease: 1 } },
 };
+
 /** Commands that enter the log as received count only with the fields that the applier decodes. */
 const decoders: Partial<Record<CommandKind, (body: Uint8Array) => unknown>> = {
   [CommandKind.put]: decodePutRequest,
@@ -90,6 +93,7 @@ function* variants(
     const target = field.oneof?.endsWith("target_union") ? field.number - 4 : 0;
     const base = { ...common, ...byType[type.name.replace(/.*\./, "")], target };
     const set = (value: unknown): Fields => ({ ...base, [name]: repeated ? [value] : value });
+
     if (!message?.fields.length || parents.includes(message)) {
       yield [name, base, set(otherValue(field))];
     } else {
@@ -106,10 +110,12 @@ function recordingMember(record: (...values: unknown[]) => number): FakeMember {
   member.auth.apply({ kind: "userAdd", request }, () => {});
   member.auth.apply({ kind: "roleAdd", name: "root" }, () => {});
   member.auth.apply({ kind: "userGrant", name: "root", role: "root" }, () => {});
+
   member.auth.prepare = (change) => {
     record(change);
     return {};
   };
+
   member.propose = (kind, body, completion) => {
     // The service itself handles `physical`, once the compaction is applied.
     if (kind === CommandKind.compact) {
@@ -117,11 +123,13 @@ function recordingMember(record: (...values: unknown[]) => number): FakeMember {
     }
     record(kind, decoders[kind]?.(body) ?? body);
   };
+
   member.leases = {
     ...member.leases,
     renew: (id) => record(id),
     timeToLive: (id, options) => record(id, options),
   };
+
   const calls = {
     create: record,
     requestProgress: record,
@@ -137,10 +145,12 @@ function recordingMember(record: (...values: unknown[]) => number): FakeMember {
       cancel: (id) => record(id) > 0,
     }),
   };
+
   member.state.step = (read) => {
     record("request" in read && read.request);
     throw errCanceled;
   };
+
   return member;
 }
 
@@ -153,6 +163,7 @@ function effectsOf(path: string, message: Uint8Array, isOverwritten = false): st
     hash: (password, _call, done) => done(`hash of ${password}`),
     check: (check) => record(check),
   };
+
   const { unary, stream } = bindMethods(member, undefined, { passwords });
   const call = Object.assign(new FakeCall(), {
     backlogBytes: 0,
@@ -160,11 +171,13 @@ function effectsOf(path: string, message: Uint8Array, isOverwritten = false): st
     write: (bytes: Uint8Array) => record(bytes) > 0,
     writeInParts: () => assert.fail("no message is long"),
   });
+
   unary.get(path)?.(call, message);
   stream.get(path)?.(call).onMessage(message);
   if (isOverwritten) message.fill(0xff);
   for (const read of member.reads) read.onReady();
   for (const read of member.longReads) read.onReady();
+
   const { reads, ranges, txns, hashes, changes, transfers } = member;
   const responses = call.responses.map((one) => (one instanceof Error ? one.message : one));
   record(responses, reads.length, ranges, txns, hashes, changes, transfers);
@@ -174,6 +187,7 @@ function effectsOf(path: string, message: Uint8Array, isOverwritten = false): st
 test("every request field has an effect or an exemption", () => {
   mock.method(Date, "now", () => 0);
   const ignored: string[] = [];
+
   for (const [path, { request }] of methodDescriptors()) {
     const effects = (fields: Fields): string =>
       effectsOf(path, encodeMessage(request.name, fields));
@@ -182,6 +196,7 @@ test("every request field has an effect or an exemption", () => {
       if (effects(a) === effects(b)) ignored.push(`${path.replace(/.*\./, "")} ${field}`);
     }
   }
+
   assert.deepEqual(ignored.sort(), Object.keys(exemptions).sort());
 });
 
@@ -202,6 +217,7 @@ test("the protobuf definitions include every request field of the etcd3 package'
     .parse(readFileSync(file, "utf8"), { keepCase: true })
     .root.lookup("etcdserverpb");
   assert.ok(namespace instanceof protobuf.Namespace);
+
   for (const type of namespace.nestedArray) {
     if (!(type instanceof protobuf.Type) || !/Request|Compare/.test(type.name)) continue;
     const { byNumber } = findMessage(`etcdserverpb.${type.name}`);

@@ -46,7 +46,9 @@ test("MemberList: members are sorted by ID, and the header has no revision", () 
       isLearner: false,
     },
   ];
+
   const call = run(member, "/etcdserverpb.Cluster/MemberList", new Uint8Array(0));
+
   assert.deepEqual(responseOf(call, "MemberListResponse"), {
     header: { ...ids, raft_term: "7" },
     members: [
@@ -64,10 +66,13 @@ test("MemberList: members are sorted by ID, and the header has no revision", () 
 test("MemberList: a linearizable request waits for the read index", () => {
   const message = encodeMessage("MemberListRequest", { linearizable: true });
   const member = new FakeMember();
+
   const call = run(member, "/etcdserverpb.Cluster/MemberList", message);
   assert.deepEqual(call.responses, []);
+
   member.reads[0]?.onReady();
   assert.deepEqual(responseOf(call, "MemberListResponse"), { header: { ...ids, raft_term: "7" } });
+
   const rejected = run(member, "/etcdserverpb.Cluster/MemberList", message);
   member.reads[1]?.onRejected(errStopped);
   assert.deepEqual(rejected.responses, [errStopped]);
@@ -88,7 +93,9 @@ test("Status: is served locally, and reports a missing leader", () => {
     downgradeInfo: {},
   };
   const path = "/etcdserverpb.Maintenance/Status";
+
   assert.deepEqual(responseOf(run(member, path, new Uint8Array(0)), "StatusResponse"), want);
+
   member.leader = noMember;
   const { leader, ...others } = want;
   assert.equal(leader, "3");
@@ -105,8 +112,11 @@ test("Alarm: a query is a linearizable read, or a local one on a full disk", () 
     member.status = () => ({ ...status, isDiskFull });
     member.raised = [1, 2].map((kind) => ({ memberId: 5n, kind }));
     const message = encodeMessage("AlarmRequest", { alarm: 2 });
+
     const call = run(member, "/etcdserverpb.Maintenance/Alarm", message);
-    assert.deepEqual([member.proposed.length, member.reads.length], [0, isDiskFull ? 0 : 1]);
+    assert.equal(member.proposed.length, 0);
+    assert.equal(member.reads.length, isDiskFull ? 0 : 1);
+
     member.reads[0]?.onReady();
     const alarms = [{ memberID: "5", alarm: 2 }];
     assert.deepEqual(responseOf(call, "AlarmResponse"), { header: headerNow, alarms });
@@ -118,11 +128,13 @@ test("Alarm: a change is proposed, and its response lists the alarms", () => {
   for (const fields of [{ action: 1, alarm: 2, memberID: "5" }, { action: 2 }]) {
     const member = new FakeMember();
     const message = encodeMessage("AlarmRequest", fields);
+
     const call = run(member, path, message);
     const [proposed] = member.proposed;
     assert.ok(proposed !== undefined);
     assert.equal(proposed.kind, CommandKind.alarm);
     assert.deepEqual(proposed.body, Buffer.from(message));
+
     const alarms = [
       { memberId: 0n, kind: 1 },
       { memberId: 2n ** 64n - 1n, kind: 2 },
@@ -139,7 +151,9 @@ test("Alarm: an unknown action or type, which crashes etcd 3.5, is rejected", ()
   for (const fields of [{ action: 7 }, { action: 1, alarm: 3 }, { alarm: -1 }]) {
     const member = new FakeMember();
     const message = encodeMessage("AlarmRequest", fields);
+
     const call = run(member, "/etcdserverpb.Maintenance/Alarm", message);
+
     assert.deepEqual(call.responses, [errUnknownAlarm]);
     assert.deepEqual(member.proposed, []);
   }
@@ -149,8 +163,10 @@ test("Alarm: a rejected proposal or command returns its error", () => {
   const member = new FakeMember();
   const message = encodeMessage("AlarmRequest", { action: 1, alarm: 1 });
   const calls = [0, 1].map(() => run(member, "/etcdserverpb.Maintenance/Alarm", message));
+
   member.proposed[0]?.completion.onOutcome({ kind: "rejected", error: errTooManyAlarms });
   member.proposed[1]?.completion.onRejected(errStopped);
+
   assert.deepEqual(
     calls.map(({ responses }) => responses),
     [[errTooManyAlarms], [errStopped]],
@@ -163,7 +179,9 @@ test("Status: alarms are listed in protobuf text format, with a trailing space",
     { memberId: 0n, kind: 1 },
     { memberId: 2n ** 63n, kind: 2 },
   ];
+
   const call = run(member, "/etcdserverpb.Maintenance/Status", new Uint8Array(0));
+
   const { errors } = responseOf(call, "StatusResponse") as { errors?: unknown };
   assert.deepEqual(errors, ["alarm:NOSPACE ", "memberID:9223372036854775808 alarm:CORRUPT "]);
 });
@@ -171,6 +189,7 @@ test("Status: alarms are listed in protobuf text format, with a trailing space",
 test("HashKV: returns the member's hash or error", () => {
   const path = "/etcdserverpb.Maintenance/HashKV";
   const member = new FakeMember();
+
   const calls = [3, 0, -3].map((revision) =>
     run(member, path, encodeMessage("HashKVRequest", { revision })),
   );
@@ -178,6 +197,7 @@ test("HashKV: returns the member's hash or error", () => {
     member.hashes.map((each) => each.revision),
     [3, 0, 0],
   );
+
   member.hashes[0]?.completion.onResult({
     hash: 0xffff_fff1,
     revision: Revision(11),
@@ -185,6 +205,7 @@ test("HashKV: returns the member's hash or error", () => {
     compactRevision: -1,
   });
   member.hashes[1]?.completion.onRejected(errCompacted);
+
   const [hashed, rejected] = calls;
   assert.ok(hashed !== undefined && rejected !== undefined);
   assert.deepEqual(responseOf(hashed, "HashKVResponse"), {
@@ -199,11 +220,13 @@ test("HashKV: returns the member's hash or error", () => {
 test("Defragment: responds without a header after the store is rebuilt, and is rejected by a learner", () => {
   const path = "/etcdserverpb.Maintenance/Defragment";
   const member = new FakeMember();
+
   const [done, rejected] = [1, 2].map(() => run(member, path, new Uint8Array(0)));
   member.defragments[0]?.onResult();
   member.defragments[1]?.onRejected(errStopped);
   assert.deepEqual(done?.responses, [Buffer.alloc(0)]);
   assert.deepEqual(rejected?.responses, [errStopped]);
+
   member.isLearner = true;
   assert.deepEqual(run(member, path, new Uint8Array(0)).responses, [errLearnerRejects]);
 });
@@ -213,9 +236,11 @@ test("Hash: returns the hash of HashKV without its revisions", () => {
   const call = run(member, "/etcdserverpb.Maintenance/Hash", new Uint8Array(0));
   const [asked] = member.hashes;
   assert.equal(asked?.revision, 0);
+
   const revision = Revision(11);
   const hashRevision = Revision(11);
   asked?.completion.onResult({ hash: 17, revision, hashRevision, compactRevision: -1 });
+
   const header = { ...headerNow, revision: "11" };
   assert.deepEqual(responseOf(call, "HashResponse"), { header, hash: 17 });
 });
@@ -226,6 +251,7 @@ test("Downgrade: a request is either rejected as in etcd or proposed", () => {
     const message = encodeMessage("DowngradeRequest", fields);
     return { member, call: run(member, "/etcdserverpb.Maintenance/Downgrade", message) };
   };
+
   const rows = [
     { fields: { version: "3.5.0" }, want: errDowngradeTarget },
     { fields: { version: "3.4-rc.0" }, want: errDowngradeVersionFormat },
@@ -235,6 +261,7 @@ test("Downgrade: a request is either rejected as in etcd or proposed", () => {
   for (const { fields, want } of rows) {
     assert.deepEqual(ask(fields).call.responses, [want], JSON.stringify(fields));
   }
+
   for (const fields of [
     { version: "3.4" },
     { action: 1, version: "03.4.7-rc.0+x" },
@@ -243,6 +270,7 @@ test("Downgrade: a request is either rejected as in etcd or proposed", () => {
     const { member, call } = ask(fields);
     const [proposed] = member.proposed;
     assert.equal(proposed?.kind, CommandKind.downgrade);
+
     proposed.completion.onOutcome({ kind: "downgrade", revision: Revision(9) });
     assert.deepEqual(responseOf(call, "DowngradeResponse"), {
       header: headerNow,
@@ -253,13 +281,16 @@ test("Downgrade: a request is either rejected as in etcd or proposed", () => {
 
 test("Auth: the disabled status and empty user list are returned after a quorum read", () => {
   const member = new FakeMember();
+
   const call = run(member, "/etcdserverpb.Auth/AuthStatus", new Uint8Array(0));
   assert.deepEqual(call.responses, []);
+
   member.reads[0]?.onReady();
   assert.deepEqual(responseOf(call, "AuthStatusResponse"), {
     header: headerNow,
     authRevision: "1",
   });
+
   const rejected = run(member, "/etcdserverpb.Auth/UserList", new Uint8Array(0));
   member.reads[1]?.onRejected(errStopped);
   assert.deepEqual(rejected.responses, [errStopped]);
@@ -269,8 +300,10 @@ test("health: Check and List report the serving status", () => {
   const member = new FakeMember();
   const check = (service: string): FakeCall =>
     run(member, "/grpc.health.v1.Health/Check", encodeMessage("HealthCheckRequest", { service }));
+
   assert.deepEqual(responseOf(check(""), "HealthCheckResponse"), { status: 1 });
   assert.deepEqual(check("etcdserverpb.KV").responses, [errUnknownService]);
+
   const list = run(member, "/grpc.health.v1.Health/List", new Uint8Array(0));
   // The bytes of etcd 3.5.30.
   assert.equal(
@@ -290,9 +323,11 @@ test("health: Watch sends the status once and stays open", () => {
       call,
     );
     const message = encodeMessage("HealthCheckRequest", { service });
+
     sendToStream(handler, message);
     sendToStream(handler, message);
     handler?.onHalfClose();
+
     assert.deepEqual(call.written, [want], reason);
     assert.equal(call.ended, false, reason);
     handler?.onCancel();
@@ -305,6 +340,7 @@ test("every service method rejects a malformed request with INTERNAL", () => {
     if (path.endsWith("/List")) continue;
     const call = new FakeCall();
     callUnary(method, call, Buffer.from("0b", "hex"));
+
     const [error] = call.responses;
     assert.ok(error instanceof EtcdError, path);
     assert.equal(error.code, StatusCode.internal, path);

@@ -42,9 +42,11 @@ for (const [method, request] of [
       peakBytes = Math.max(peakBytes, this.unflushedBytes);
       return takeBatch.call(this);
     });
+
     server.call("a", `${kv}/Put`, message("k", value.repeat(2).slice(900_000)));
     const writes = Array.from({ length: 30 }, () => server.call("a", `${kv}/${method}`, request));
     await server.settle(20);
+
     assert.deepEqual(new Set(writes.map(({ result }) => result)), new Set(["ok"]));
     assert.ok(peakBytes > 0 && peakBytes <= limits.storeBacklogBytes, `${peakBytes}`);
   });
@@ -57,10 +59,12 @@ test("a transaction may copy more than the backlog of the store can hold", async
     server.call("a", `${kv}/Put`, message(key, value));
     await server.settle();
   }
+
   const write = server.call("a", `${kv}/Txn`, txnOf(keys.map(ignoringValue)));
   await server.settle();
   const get = server.call("a", `${kv}/Range`, message("23"));
   await server.settle();
+
   assert.equal(write.result, "ok");
   assert.ok(get.response?.includes(value));
 });
@@ -73,12 +77,14 @@ test("concurrent grants stop at the limit of users and roles, and a deletion mak
     auth("RoleGrantPermission", Buffer.concat([message(role), secondField(message(0, key))]));
   for (const role of ["first", "second"]) auth("RoleAdd", message(role));
   await server.settle();
+
   const grants = [1, 2, 3, 4].map((i) => grant("first", i + value));
   await server.settle();
   assert.deepEqual(
     grants.map(({ result }) => result),
     ["ok", "ok", "ok", errAuthTooLarge(limits.authBytes)],
   );
+
   auth("RoleDelete", message("first"));
   await server.settle();
   const later = grant("second", value);
@@ -91,9 +97,11 @@ test("a queued write stays intact if the write that it displaces proposes a clea
   // Each call gets a lease of its own, which is revoked if the call fails.
   const lock = (address: string, name: string) =>
     server.call(address, "/v3lockpb.Lock/Lock", message(name));
+
   const heavy = Array.from({ length: 20 }, (_, i) => lock("a", i + value.slice(500_000)));
   const light = lock("b", value.slice(500_000));
   await server.settle(10);
+
   assert.ok(heavy.some(({ result }) => /too many requests/.test(`${result}`)));
   assert.equal(light.result, "ok");
 });

@@ -62,6 +62,7 @@ function opened() {
   const snapshots = new FakeSnapshots();
   const handler = new SnapshotCall(snapshots, call, new Writer());
   assert.ok(!snapshots.isAsked, "nothing happens before the request");
+
   sendToStream(handler, Buffer.alloc(0));
   sendToStream(handler, Buffer.alloc(0));
   assert.ok(snapshots.sink);
@@ -70,20 +71,25 @@ function opened() {
 
 test("each snapshot message has the remaining byte count, and the last one has the checksum", () => {
   const { call, sink, handler } = opened();
+
   handler.onHalfClose();
   sink.onBegin(5);
   assert.equal(sink.onBytes(Buffer.from("abc")), true);
   call.isFull = true;
   assert.equal(sink.onBytes(Buffer.from("de")), false);
   sink.onEnd();
+
   const reported = call.messages.map(({ header, remaining_bytes, blob }) => {
     assert.equal(header ?? null, null);
-    return [Number(remaining_bytes ?? 0), Buffer.from(blob as Uint8Array).toString("hex")];
+    return {
+      remainingBytes: Number(remaining_bytes ?? 0),
+      blob: Buffer.from(blob as Uint8Array).toString("hex"),
+    };
   });
   assert.deepEqual(reported, [
-    [2, Buffer.from("abc").toString("hex")],
-    [0, Buffer.from("de").toString("hex")],
-    [0, createHash("sha256").update("abcde").digest("hex")],
+    { remainingBytes: 2, blob: Buffer.from("abc").toString("hex") },
+    { remainingBytes: 0, blob: Buffer.from("de").toString("hex") },
+    { remainingBytes: 0, blob: createHash("sha256").update("abcde").digest("hex") },
   ]);
   assert.equal(call.ending, "ok");
 });
@@ -99,6 +105,7 @@ test("a snapshot call fails if the request is malformed or the member rejects it
   const rejected = opened();
   rejected.sink.onRejected(errStopped);
   assert.equal(rejected.call.ending, errStopped);
+
   const call = new FakeCall();
   const snapshots = new FakeSnapshots();
   sendToStream(new SnapshotCall(snapshots, call, new Writer()), Buffer.of(0x0a));

@@ -16,6 +16,7 @@ import { sendToStream } from "../../support/lentMessages.ts";
 function setUp() {
   const harness = new StoreHarness();
   for (let i = 0; i < 5_000; i++) harness.put(`k/${i}`);
+
   const auth = { revision: 1, isEnabled: true, rejection: undefined as EtcdError | undefined };
   const access = {
     existingUser: () => undefined,
@@ -28,6 +29,7 @@ function setUp() {
       ({ from }: { from: string }) =>
         from === "a" ? undefined : auth.rejection,
   } as unknown as Access;
+
   const step = (task: ReadTask<unknown>): unknown => {
     const rejection = task.authorize(access);
     if (rejection !== undefined) throw rejection;
@@ -41,6 +43,7 @@ function setUp() {
     state: { step },
     continueRead: (read: ReadCompletion) => reads.push(read),
   } as unknown as MemberService;
+
   const errors: EtcdError[] = [];
   const call = { fail: (error: EtcdError) => errors.push(error) } as unknown as StreamCall;
   return { stream: usageStream(member, call), auth, errors, reads };
@@ -51,10 +54,12 @@ const request = usageRequest(new Uint8Array(), { serializable: true });
 test("a scan fails if one of its permissions is revoked between two steps", () => {
   const { stream, auth, errors, reads } = setUp();
   sendToStream(stream, encodeUsage(request));
+
   reads[0]?.onReady();
   auth.revision++;
   reads[0]?.onReady();
   assert.ok(reads[0]?.hasMore);
+
   Object.assign(auth, { revision: 3, rejection: errPermissionDenied });
   reads[0]?.onReady();
   assert.deepEqual(errors, [errPermissionDenied]);
@@ -63,6 +68,7 @@ test("a scan fails if one of its permissions is revoked between two steps", () =
 test("a malformed or excessive request is rejected", () => {
   const changes = [{ depth: 33 }, { limit: 0 }, { prefix: "x".repeat(1_025) }, { separator: "€" }];
   const messages = changes.map((change) => encodeUsage({ ...request, ...change }));
+
   for (const message of [...messages, Buffer.from("{"), Buffer.from("null")]) {
     const { stream, errors } = setUp();
     sendToStream(stream, message);

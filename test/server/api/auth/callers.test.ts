@@ -15,6 +15,7 @@ const tableOf = (name: string): MethodTable => ({
   unary: new Map([[path, (call) => call.respond(Buffer.from(name))]]),
   stream: new Map(),
 });
+
 const root = { name: "root", password: "", passwordHash: "", hasNoPassword: false };
 const enablingAuth: readonly AuthChange[] = [
   { kind: "userAdd", request: root },
@@ -28,11 +29,13 @@ const setUp = (lookUpCaller: () => TokenLookup) => {
   const observers = new CallObservers(member, () => "");
   const callers = new Callers(member, tokens, () => tableOf("of a user"), observers);
   const put = callers.wrap(tableOf("of all")).unary.get(path);
+
   const ask = (token?: string): FakeCall => {
     const call = new FakeCall(token === undefined ? {} : { token });
     callUnary(put, call, new Uint8Array());
     return call;
   };
+
   const enable = (): void => {
     for (const change of enablingAuth) {
       assert.equal(
@@ -41,6 +44,7 @@ const setUp = (lookUpCaller: () => TokenLookup) => {
       );
     }
   };
+
   return { member, ask, enable };
 };
 
@@ -51,8 +55,11 @@ for (const [name, early] of [
   test(`a token ${name} is validated after a quorum read`, () => {
     let shown: TokenLookup = early;
     const { member, ask, enable } = setUp(() => shown);
+
     const call = ask("ann's");
-    assert.deepEqual([call.responses.length, member.reads.length], [0, 1]);
+    assert.equal(call.responses.length, 0);
+    assert.equal(member.reads.length, 1);
+
     enable();
     shown = { user: "ann", authRevision: undefined };
     member.reads[0]?.onReady();

@@ -20,6 +20,7 @@ const watchReason = (response: WireResponse): string =>
   response.kind === "ok"
     ? `${decodeMessage("WatchResponse", response.message).cancel_reason}`
     : textOf(response);
+
 const auth = (user: User, method: string, request: object): Promise<string> =>
   user.request(`Auth/${method}`, `Auth${method}Request`, request);
 
@@ -32,8 +33,10 @@ async function waitForLock(
 ): Promise<{ events: WireStream; result: Promise<WireResponse> }> {
   const root = await new User(client).logIn("root");
   assert.equal(await root.put(`${name}/holder`), "ok");
+
   const events = root.watch(`${name}/`, `${name}0`);
   await events.next();
+
   const request = encodeMessage("LockRequest", { name: Buffer.from(name), lease });
   const result = client.call("/v3lockpb.Lock/Lock", request, { token: await root.token(user) });
   await events.next();
@@ -49,11 +52,13 @@ for (const [kind, options, rejected] of [
     const client = new WireClient(member.endpoint);
     t.after(() => client.close());
     await makeUsers(client);
+
     const anonymous = new User(client);
     const token = await anonymous.token("root");
     const root = new User(client, token);
     const logIn = (name: string, password: string): Promise<string> =>
       anonymous.request("Auth/Authenticate", "AuthenticateRequest", { name, password });
+
     const watch = root.watch("a");
     const renewal = encodeMessage("LeaseKeepAliveRequest", { ID: 1 });
     const keepAlive = client.open("/etcdserverpb.Lease/LeaseKeepAlive", renewal, { token });
@@ -82,18 +87,18 @@ for (const [kind, options, rejected] of [
       const setPassword = () => auth(root, "UserChangePassword", { name: "bob", password: "bob" });
       await setPassword();
       await root.requestOk("Lease/LeaseGrant", "LeaseGrantRequest", { ID: 7, TTL: 600 });
+
       for (const lease of [7, 0]) {
         const { events, result } = await waitForLock(client, `l${lease}`, "bob", lease);
+
         await setPassword();
         assert.match(textOf(await result), rejected);
+
         await events.next();
         events.cancel();
         const range = { key: Buffer.from(`l${lease}/`), range_end: Buffer.from(`l${lease}0`) };
-        const { count } = await (await anonymous.logIn("root")).requestOk(
-          "KV/Range",
-          "RangeRequest",
-          range,
-        );
+        const admin = await anonymous.logIn("root");
+        const { count } = await admin.requestOk("KV/Range", "RangeRequest", range);
         assert.equal(Number(count), 1);
       }
     });
@@ -101,10 +106,12 @@ for (const [kind, options, rejected] of [
     await t.test("a lock waiter gets a response after an unrelated change of roles", async () => {
       const { events, result } = await waitForLock(client, "m", "root", 0);
       events.cancel();
+
       assert.equal(await auth(root, "RoleAdd", { name: "other" }), "ok");
       await (await anonymous.logIn("root")).requestOk("KV/DeleteRange", "DeleteRangeRequest", {
         key: Buffer.from("m/holder"),
       });
+
       assert.match(textOf(await result), kind === "jwt" ? rejected : /^ok$/);
     });
 
@@ -113,9 +120,11 @@ for (const [kind, options, rejected] of [
 
     await t.test("open streams lose their access after a password change", async () => {
       assert.match(watchReason(await watch.next()), rejected);
+
       watch.send(encodeMessage("WatchRequest", fields));
       assert.match(watchReason(await watch.next()), rejected);
       watch.cancel();
+
       keepAlive.send(renewal);
       assert.match(textOf(await keepAlive.next()), rejected);
     });
@@ -138,6 +147,7 @@ for (const [kind, options, rejected] of [
       await member.restart();
       const restarted = new WireClient(member.endpoint);
       t.after(() => restarted.close());
+
       assert.match(await auth(new User(restarted, token), "UserList", {}), rejected);
       assert.equal(await auth(new User(restarted, newToken), "UserList", {}), "ok");
     });

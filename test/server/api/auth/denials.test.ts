@@ -69,6 +69,7 @@ class Caller implements UnaryCall, StreamCall {
     const path = method.startsWith("/") ? method : `/etcdserverpb.${method}`;
     const type = findMethod(path)?.request.name ?? assert.fail(path);
     this.#isWatch = method === "Watch/Watch";
+
     callUnary(methods.unary.get(path), this, encode(type, fields));
     const stream = methods.stream.get(path)?.(this);
     for (const each of [fields, ...more]) sendToStream(stream, encode(type, each));
@@ -80,6 +81,7 @@ const addRoot = (name: string): readonly Request[] => [
   ["Auth/UserAdd", { name, options: { no_password: true } }],
   ["Auth/UserGrantRole", { user: name, role: "root" }],
 ];
+
 const enable: readonly Request[] = [...addRoot("root"), ["Auth/AuthEnable", {}]];
 const watch = (key: string): Fields => ({ create_request: { key } });
 
@@ -98,10 +100,12 @@ function laggingFollower(applied: readonly Request[], missed: readonly Request[]
     cluster.tick(1);
     assert.deepEqual(call.results, ["ok"], request[0]);
   };
+
   applied.forEach(change);
   cluster.paused.add(id);
   missed.forEach(change);
   cluster.paused.delete(id);
+
   return { cluster, id, methods: bindMethods(cluster.member(id).service) };
 }
 
@@ -127,8 +131,10 @@ for (const [change, user, applied, missed] of [
 ] as const) {
   test(`a member that has missed ${change} serves the callers that it allows`, () => {
     const { cluster, methods } = laggingFollower(applied, missed);
+
     const calls = requests.map((request) => new Caller(user).send(methods, request));
     cluster.tick(10);
+
     for (const [i, { results }] of calls.entries()) {
       assert.deepEqual([...new Set(results)], ["ok"], JSON.stringify(requests[i]));
     }
@@ -152,10 +158,12 @@ for (const [change, user, applied, missed] of [
       ["/v3electionpb.Election/Observe", { name: "led" }],
       ["/v3electionpb.Election/Resign", { leader: { key: "e/1", rev: 1 } }],
     ];
+
     const calls = requests.map((request) => new Caller(user).send(methods, request));
     cluster.tick(10);
     // The queues are checked in a microtask.
     await Promise.resolve();
+
     assert.deepEqual(
       calls.map(({ results }) => results),
       requests.map(() => ["ok"]),
@@ -176,19 +184,24 @@ test("a lock that is denied after its key was written leaves no key, and is not 
   const { cluster, id, methods } = laggingFollower([...enable, ...mayUseOneKey], []);
   const revisionNow = (): number => cluster.member(id).service.status().revision;
   const before = revisionNow();
+
   const lock = new Caller("ann").send(methods, ["/v3lockpb.Lock/Lock", { name: "a", lease: 7 }]);
   new Caller("root").send(methods, ["Auth/RoleAdd", { name: "other" }]);
   for (let i = 0; i < 3; i++) {
     cluster.tick(5);
     await Promise.resolve();
   }
-  assert.deepEqual([lock.results, revisionNow() - before], [[errPermissionDenied.message], 2]);
+
+  assert.deepEqual(lock.results, [errPermissionDenied.message]);
+  assert.equal(revisionNow() - before, 2);
 });
 
 test("a request that is not allowed is denied exactly once", () => {
   const { cluster, methods } = laggingFollower(enable, addRoot("ann"));
+
   const calls = requests.map((request) => new Caller(undefined).send(methods, request));
   cluster.tick(10);
+
   for (const [i, { results }] of calls.entries()) {
     assert.match(results.join(), /^[^,]*user name is empty$/, JSON.stringify(requests[i]));
   }
@@ -197,10 +210,12 @@ test("a request that is not allowed is denied exactly once", () => {
 test("without a quorum, a user gets an error to retry, and missing credentials are reported at once", () => {
   const { cluster, id, methods } = laggingFollower(enable, addRoot("ann"));
   cluster.cut.add(id);
+
   const calls = requests
     .filter(([method]) => !/Put|Lease|Status/.test(method))
     .map((request) => new Caller("ann").send(methods, request));
   cluster.tick(200);
+
   assert.deepEqual(
     new Set(calls.map(({ error }) => error?.code)),
     new Set([StatusCode.unavailable]),
@@ -237,9 +252,14 @@ test("the watches of a stream get their responses in order, and only a bounded n
       ["Watch/Watch", watch("secret")],
       ...Array(allowed).fill(watch("k")),
     );
+
   const few = start(1);
   const many = start(bufferedMessagesMax);
-  assert.deepEqual([few.results.length, many.results.length], [0, 1 + bufferedMessagesMax]);
+  assert.deepEqual(
+    { few: few.results.length, many: many.results.length },
+    { few: 0, many: 1 + bufferedMessagesMax },
+  );
+
   cluster.tick(1);
   assert.deepEqual(
     few.results.map((text) => (text.endsWith(errPermissionDenied.message) ? "denied" : text)),
@@ -251,8 +271,10 @@ test("the watches of a stream get their responses in order, and only a bounded n
 test("the messages of a stream that waits for a quorum round reach its handler intact", () => {
   const stream = new BufferedStream(new Caller("ann"), errPermissionDenied);
   for (const text of ["first", "second"]) sendToStream(stream, Buffer.from(text));
+
   const received: string[] = [];
   const onMessage = (message: Uint8Array): void => void received.push(`${Buffer.from(message)}`);
   stream.start(() => ({ ...noopStreamHandler, onMessage }));
+
   assert.deepEqual(received, ["first", "second"]);
 });

@@ -23,10 +23,15 @@ function assertDeniedWithForeignKey(server: SecuredServer, method: string, field
   server.cluster.settle();
   const before = server.send("reader", `${service}/${method}`, fields);
   server.cluster.settle();
+
   attachForeignKey(server);
   const after = server.send("reader", `${service}/${method}`, fields);
   server.cluster.settle();
-  assert.deepEqual([before.result, after.result, after.received], ["ok", denied, ""]);
+
+  assert.deepEqual(
+    { before: before.result, after: after.result, received: after.received },
+    { before: "ok", after: denied, received: "" },
+  );
 }
 
 test("LeaseTimeToLive does not reveal a key that its member applies while the request waits", () => {
@@ -35,17 +40,22 @@ test("LeaseTimeToLive does not reveal a key that its member applies while the re
   const { id } = followerOf(cluster);
   cluster.paused.add(id);
   attachForeignKey(server);
+
   const call = server.send("reader", `${service}/LeaseTimeToLive`, { ID, keys: true }, id);
   cluster.paused.clear();
   cluster.settle();
-  assert.deepEqual([call.result, call.received], [denied, ""]);
+
+  assert.equal(call.result, denied);
+  assert.equal(call.received, "");
 });
 
 test("every renewal of a stream needs the permission for the keys of its lease", () => {
   const server = new SecuredServer();
+
   const call = server.send("writer", `${service}/LeaseKeepAlive`, { ID });
   server.cluster.settle();
   assert.equal(call.result, "ok");
+
   attachForeignKey(server);
   sendToStream(call.stream, encode("etcdserverpb.LeaseKeepAliveRequest", { ID }));
   server.cluster.settle();
@@ -56,11 +66,13 @@ test("a denied renewal ends its stream only after the responses to earlier renew
   const server = new SecuredServer(3);
   attachForeignKey(server);
   const { id } = followerOf(server.cluster);
+
   const call = server.send("writer", `${service}/LeaseKeepAlive`, { ID: 404 }, id);
   for (const lease of [ID, 404]) {
     sendToStream(call.stream, encode("etcdserverpb.LeaseKeepAliveRequest", { ID: lease }));
   }
   server.cluster.settle();
+
   assert.equal(call.result, denied);
   assert.notEqual(call.received, "");
 });
@@ -70,6 +82,7 @@ test("listing the keys of a large lease needs the permission for each of them", 
   for (let i = 0; i <= listedPerStepMax; i++) {
     server.send("root", "/etcdserverpb.KV/Put", { key: `p/${i}`, lease: ID });
   }
+
   assertDeniedWithForeignKey(server, "LeaseTimeToLive", { ID, keys: true });
 });
 
@@ -78,5 +91,6 @@ test("listing many leases needs the permission for all their keys", () => {
   for (let i = 0; i < listedPerStepMax; i++) {
     server.send("root", `${service}/LeaseGrant`, { TTL: 60 });
   }
+
   assertDeniedWithForeignKey(server, "LeaseLeases", {});
 });

@@ -26,6 +26,7 @@ import { FakeMember } from "../fakeMember.ts";
 import { RecordedCall } from "../securedServer.ts";
 
 type Fields = Parameters<typeof encode>[1];
+
 interface Credentials {
   readonly token?: string;
   readonly certificate?: string;
@@ -34,6 +35,7 @@ interface Credentials {
 
 const owner = { isOwner: true };
 const ttlSec = 100;
+
 const hashOf = (password: string): string => `$2a$04$${password.padEnd(53, ".")}`;
 const responseOf = (type: string, { received }: RecordedCall) =>
   decodeMessage(type, Buffer.from(received, "latin1"));
@@ -51,6 +53,7 @@ function callOf({ token, certificate, isOwner = false }: Credentials, path: stri
 function start(kind: "simple" | "jwt", size = 1) {
   const cluster = new LocalCluster(size);
   cluster.tick(size > 1 ? 30 : 1);
+
   const clock = { nowMs: 1e6 };
   const checks: ((error?: EtcdError) => void)[] = [];
   const passwords: Passwords = {
@@ -59,6 +62,7 @@ function start(kind: "simple" | "jwt", size = 1) {
     check: ({ password, hash }, _call, done) =>
       void checks.push((error) => done(error ?? (!hash || hash === hashOf(password)))),
   };
+
   const options = {
     ttlSec,
     nowMs: () => clock.nowMs,
@@ -74,6 +78,7 @@ function start(kind: "simple" | "jwt", size = 1) {
         kind === "jwt" ? new JwtTokens(options) : new SimpleTokens(member, options),
     }),
   );
+
   /** @param at 0 for the leader. */
   const send = (
     credentials: Credentials,
@@ -89,8 +94,10 @@ function start(kind: "simple" | "jwt", size = 1) {
     cluster.settle();
     return call;
   };
+
   const change = (method: string, fields: Fields = {}): void =>
     assert.equal(send(owner, `Auth/${method}`, fields).result, "ok");
+
   const logIn = (
     name: string,
     password = name,
@@ -100,8 +107,10 @@ function start(kind: "simple" | "jwt", size = 1) {
     for (; checks.length > 0; cluster.settle()) checks.shift()?.(duringCheck());
     return { result: `${call.result}`, token: `${responseOf("AuthenticateResponse", call).token}` };
   };
+
   const get = (credentials: Credentials, key = "k"): string =>
     `${send(credentials, "KV/Range", { key }).result}`;
+
   /** Opens a stream whose handler only records its events. */
   const open = (credentials: Credentials, method: string) => {
     const path = `/etcdserverpb.${method}`;
@@ -112,6 +121,7 @@ function start(kind: "simple" | "jwt", size = 1) {
       onHalfClose: () => void events.push("halfClose"),
       onCancel: () => void events.push("cancel"),
     };
+
     const call = callOf(credentials, path);
     const table = tables[0]?.bindMore(({ access }) => {
       const method: StreamMethod = (opened) => {
@@ -122,6 +132,7 @@ function start(kind: "simple" | "jwt", size = 1) {
       return { unary: new Map(), stream: new Map([[path, method]]) };
     });
     const stream = table?.stream.get(path)?.(call) ?? assert.fail();
+
     const deliverAll = (): string => {
       sendToStream(stream, Buffer.of());
       cluster.settle();
@@ -132,6 +143,7 @@ function start(kind: "simple" | "jwt", size = 1) {
     };
     return deliverAll;
   };
+
   for (const name of ["root", "ann"]) {
     change("UserAdd", { name, password: name });
     change("RoleAdd", { name });
@@ -139,6 +151,7 @@ function start(kind: "simple" | "jwt", size = 1) {
   }
   change("RoleGrantPermission", { name: "ann", perm: { permType: 2, key: "k" } });
   change("AuthEnable");
+
   return { cluster, tables, members, clock, send, change, logIn, get, open };
 }
 
@@ -147,6 +160,7 @@ test("only the current password of a user is accepted", () => {
   const accepted = (name: string): string[] =>
     ["", "ann", "a", "b"].filter((password) => logIn(name, password).result === "ok");
   const hashedPassword = btoa(hashOf("b"));
+
   for (const [method, fields, expected] of [
     ["UserAdd", { name: "1", password: "a", hashedPassword }, ["a"]],
     ["UserAdd", { name: "2", hashedPassword }, ["b"]],
@@ -161,35 +175,50 @@ test("only the current password of a user is accepted", () => {
     change(method, fields);
     assert.deepEqual(accepted(fields.name), expected, JSON.stringify(fields));
   }
+
   assert.match(logIn("4").result, /no password/);
   assert.equal(logIn("root", "wrong", () => errTooManyRequests).result, errTooManyRequests.message);
 });
 
 test("a password is checked again if users change during the check, at most ten times", () => {
-  for (const [method, fields, times, expected] of [
-    ["UserChangePassword", { name: "root" }, 9, /^ok$/],
-    ["UserChangePassword", { name: "root" }, 10, /auth store is old/],
-    ["UserChangePassword", { name: "ann", password: "new" }, 1, /authentication failed/],
-    ["UserDelete", { name: "ann" }, 1, /authentication failed/],
-    ["AuthDisable", {}, 1, /not enabled/],
+  for (const { method, fields, times, expected } of [
+    { method: "UserChangePassword", fields: { name: "root" }, times: 9, expected: /^ok$/ },
+    {
+      method: "UserChangePassword",
+      fields: { name: "root" },
+      times: 10,
+      expected: /auth store is old/,
+    },
+    {
+      method: "UserChangePassword",
+      fields: { name: "ann", password: "new" },
+      times: 1,
+      expected: /authentication failed/,
+    },
+    { method: "UserDelete", fields: { name: "ann" }, times: 1, expected: /authentication failed/ },
+    { method: "AuthDisable", fields: {}, times: 1, expected: /not enabled/ },
   ] as const) {
     const { change, logIn } = start("simple");
+
     let count = 0;
-    assert.match(
-      logIn("ann", "ann", () => void (count++ < times && change(method, fields))).result,
-      expected,
-    );
+    const duringCheck = (): undefined => {
+      if (count++ < times) change(method, fields);
+    };
+
+    assert.match(logIn("ann", "ann", duringCheck).result, expected);
   }
 });
 
 test("a change that is rejected when it is applied is reported as rejected", () => {
   const { cluster, members, send } = start("simple");
   for (const { id } of members) cluster.paused.add(id);
+
   const calls = ["a", "b"].map((password) =>
     send(owner, "Auth/UserAdd", { name: "bob", password }),
   );
   cluster.paused.clear();
   cluster.settle();
+
   assert.match(`${calls.map(({ result }) => result)}`, /^ok,.*already exists$/);
 });
 
@@ -205,15 +234,22 @@ for (const [kind, lifetimeMs] of [
     const { clock, logIn, get, open } = start(kind);
     const root = logIn("root");
     const ann = { ...logIn("ann"), certificate: "root" };
-    assert.deepEqual([get(root, "other"), get(ann)], ["ok", "ok"]);
+
+    assert.equal(get(root, "other"), "ok");
+    assert.equal(get(ann), "ok");
     assert.match(get(ann, "other"), /permission denied/);
+
     for (const token of [`a${ann.token}`, `${ann.token}x`, `${"a".repeat(16)}.999`]) {
       assert.match(get({ ...ann, token }), /invalid auth token/);
     }
-    assert.deepEqual([open(ann, keepAlive)(), open(root, snapshot)()], [served, served]);
+
+    assert.equal(open(ann, keepAlive)(), served);
+    assert.equal(open(root, snapshot)(), served);
+
     const stream = open(ann, keepAlive);
     clock.nowMs += lifetimeMs - 1;
     assert.equal(get(root), "ok");
+
     clock.nowMs++;
     assert.match(get(ann), /invalid auth token/);
     assert.match(stream(), /^cancel: .*invalid auth token/);
@@ -224,12 +260,15 @@ for (const [kind, lifetimeMs] of [
       const { send, change, logIn, open } = start(kind);
       const ann = logIn("ann");
       const stream = open(ann, keepAlive);
+
       for (const method of methods) {
         change(method, { name: "ann", ...(method !== "UserDelete" && { password: "ann" }) });
       }
+
       const rejected = kind === "jwt" ? /store is old/ : /invalid auth token/;
       assert.match(`${send(ann, "Auth/UserGet", { name: "ann" }).result}`, rejected);
       assert.match(stream(), /^cancel: /);
+
       assert.equal(send(logIn("ann"), "Auth/UserGet", { name: "ann" }).result, "ok");
     }
   });
@@ -238,10 +277,12 @@ for (const [kind, lifetimeMs] of [
     const { cluster, members, send, change, logIn } = start(kind, 3);
     change("AuthDisable");
     assert.match(logIn("ann").result, /not enabled/);
+
     cluster.tick(1);
     cluster.cut.add(members[1]?.id ?? assert.fail());
     change("AuthEnable");
     const ann = logIn("ann");
+
     const calls = ["k", "other"].flatMap((key) => [
       send(ann, "KV/Range", { key, serializable: true }, 1),
       send(ann, "Watch/Watch", { create_request: { key } }, 1),
@@ -249,6 +290,7 @@ for (const [kind, lifetimeMs] of [
     send(ann, "KV/Put", { key: "k" }, 1).close();
     cluster.cut.clear();
     cluster.tick(20);
+
     assert.match(`${calls.map(({ result }) => result)}`, /^ok,ok,.*denied,.*denied$/);
     assert.equal(cluster.leader().service.state.revision, 1);
   });
@@ -261,12 +303,16 @@ test("an open stream of a certificate ends with its user or the required role", 
   const download = open(ann, snapshot);
   const kept = open(ann, keepAlive);
   const ended = open(ann, keepAlive);
+
   change("UserRevokeRole", { name: "ann", role: "root" });
   assert.match(download(), /^cancel: .*permission denied/);
+
   assert.equal(kept(), served);
+
   change("UserDelete", { name: "ann" });
   assert.match(ended(), /^cancel: .*permission denied/);
   assert.match(`${send(ann, "Lease/LeaseGrant", { TTL: 60 }).result}`, /permission denied/);
+
   change("AuthDisable");
   assert.equal(open(ann, keepAlive)(), served);
 });
@@ -285,8 +331,10 @@ test("a watch gets no event after it has lost its permission", () => {
       send(one, "Watch/Watch", { create_request: { key: "k" } }),
     );
     send(owner, "KV/Put", { key: "k", value: "before" });
+
     change(method, fields);
     assert.equal(responseOf("WatchResponse", watches[0] ?? assert.fail()).canceled, true, method);
+
     send(owner, "KV/Put", { key: "k", value: "after" });
     assert.deepEqual(
       watches.map(({ received }) => `${received.match(/before|after/g)}`),
@@ -315,11 +363,17 @@ test("a stream that is restarted after a denial keeps its request, its half-clos
     onMessage: (request) => void inner.writeInParts([request], 0),
     onHalfClose: () => void events.push(`${inner.mustPostpone?.(1, { onCapacity: () => {} })}`),
   }));
+
   sendToStream(stream, Buffer.from("request"));
   stream.onHalfClose();
   stream.fail(errInvalidAuthToken);
   member.reads[0]?.onReady();
-  assert.deepEqual([call.result, call.received, events], ["ok", "request", ["true"]]);
+
+  assert.deepEqual(
+    { result: call.result, received: call.received, events },
+    { result: "ok", received: "request", events: ["true"] },
+  );
+
   stream.fail(errInvalidAuthToken);
   assert.equal(call.result, errInvalidAuthToken.message);
 });

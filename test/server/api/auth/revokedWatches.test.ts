@@ -38,12 +38,14 @@ test("a revocation cancels watchers before a long deletion in the same turn send
   const { cluster } = server;
   const { id } = followerOf(cluster);
   const call = watch(server, id);
+
   cluster.paused.add(id);
   revokeAndPut(server);
   server.send("root", `${kv}/DeleteRange`, { key: "p/", range_end: "p0" });
   cluster.settle();
   cluster.paused.clear();
   cluster.settle();
+
   assertDenied(call);
 });
 
@@ -52,6 +54,7 @@ test("a revocation that arrives in a member's second snapshot cancels its watche
   const { cluster } = server;
   const { id, internals } = followerOf(cluster);
   const call = watch(server, id);
+
   for (const isRevoked of [false, true]) {
     const { applier } = internals;
     cluster.cut.add(id);
@@ -60,10 +63,12 @@ test("a revocation that arrives in a member's second snapshot cancels its watche
       server.send("root", `${kv}/Put`, { key: "other" });
       cluster.tick(1);
     }
+
     cluster.cut.clear();
     cluster.tick(10);
     assert.ok(internals.applier !== applier, "a snapshot has replaced the state");
   }
+
   assertDenied(call);
 });
 
@@ -72,16 +77,19 @@ test("a revocation cancels watchers before a new watch in the same turn sends th
   const { cluster } = server;
   const { id } = followerOf(cluster);
   const call = watch(server, id);
+
   cluster.cut.add(id);
   revokeAndPut(server);
   server.send("root", "/etcdserverpb.Auth/UserGrantRole", { user: "writer", role: "reader" });
   cluster.settle();
+
   cluster.cut.clear();
   // The follower does not know of the grant yet, so this watch waits until it has caught up.
   const request = { create_request: { key: "p/key" } };
   const other = server.send("writer", "/etcdserverpb.Watch/Watch", request, id);
   cluster.tick(20);
   assertDenied(call);
+
   server.send("root", `${kv}/Put`, { key: "p/key", value: "allowed" });
   cluster.tick(1);
   assert.match(other.received, /allowed/);
@@ -96,6 +104,7 @@ test("an observer does not follow a leader if a snapshot has just revoked its pe
     server.send("root", `${kv}/Put`, { key: "p/new/1", value });
     cluster.tick(1);
   };
+
   // The observer changes its watcher in a microtask, which here runs right after the snapshot.
   const tasks: (() => void)[] = [];
   t.mock.method(globalThis, "queueMicrotask", (task: () => void) => void tasks.push(task));
@@ -104,15 +113,18 @@ test("an observer does not follow a leader if a snapshot has just revoked its pe
       for (const task of tasks.splice(0)) task();
     }
   };
+
   const call = server.send("reader", "/v3electionpb.Election/Observe", { name: "p/new" }, id);
   cluster.tick(1);
   put("allowed");
+
   cluster.cut.add(id);
   revokeAndPut(server);
   for (let i = 0; i < 30; i++) put("forbidden");
   cluster.cut.clear();
   cluster.tick(10);
   t.mock.restoreAll();
+
   assert.deepEqual(call.received.match(/allowed|forbidden/g), ["allowed"]);
   assert.match(`${call.result}`, /permission denied/);
 });

@@ -44,7 +44,9 @@ test("each signing method accepts its own tokens and rejects altered ones", () =
   for (const method of jwtMethods) {
     const tokens = jwtTokens(method);
     const token = issue(tokens);
+
     assert.deepEqual(tokens.lookUpCaller(token), root, method);
+
     const [header, payload, signature] = token.split(".");
     const altered = `${header}.${external(claims).split(".")[1]}.${signature}`;
     for (const bad of [
@@ -64,16 +66,19 @@ test("nbf and exp are optional, and apply to cached tokens", () => {
   let nowMs = 0;
   const tokens = jwtTokens("RS256", () => nowMs);
   const token = external({ ...claims, nbf: 10, exp: 20 });
+
   const results = [9_999, 10_000, 19_999, 20_000].map((ms) => {
     nowMs = ms;
     return tokens.lookUpCaller(token);
   });
+
   assert.deepEqual(results, [undefined, root, root, undefined]);
   assert.deepEqual(tokens.lookUpCaller(external(claims)), root);
 });
 
 test("malformed claims are rejected, and a huge revision is limited to fit the log", () => {
   const tokens = jwtTokens("RS256");
+
   for (const bad of [
     { exp: "9" },
     { nbf: "0" },
@@ -86,6 +91,7 @@ test("malformed claims are rejected, and a huge revision is limited to fit the l
   ]) {
     assert.equal(tokens.lookUpCaller(external({ ...claims, ...bad })), undefined);
   }
+
   assert.deepEqual(tokens.lookUpCaller(external({ ...claims, revision: 2 ** 63 })), {
     ...root,
     authRevision: 2 ** 48 - 1,
@@ -96,6 +102,7 @@ test("PS256 signs with the salt length of RFC 7518, and accepts that of release 
   const tokens = jwtTokens("PS256");
   const padding = constants.RSA_PKCS1_PSS_PADDING;
   const [header, payload, signature = ""] = issue(tokens).split(".");
+
   assert.ok(
     verify(
       "sha256",
@@ -104,6 +111,7 @@ test("PS256 signs with the salt length of RFC 7518, and accepts that of release 
       Buffer.from(signature, "base64url"),
     ),
   );
+
   const saltLength = constants.RSA_PSS_SALTLEN_MAX_SIGN;
   assert.deepEqual(tokens.lookUpCaller(external(claims, "PS256", { padding, saltLength })), root);
 });
@@ -115,12 +123,15 @@ test("ES methods sign and verify on any curve, as in release 0.2.0", () => {
     for (const bits of [256, 384, 512] as const) {
       const tokens = new JwtTokens({ method: `ES${bits}`, privateKey: pem(key), ttlSec: 60 });
       const token = issue(tokens);
+
       const [header, payload, signature = ""] = token.split(".");
       const input = `${header}.${payload}`;
       assert.ok(
         verify(`sha${bits}`, Buffer.from(input), options, Buffer.from(signature, "base64url")),
       );
+
       assert.deepEqual(tokens.lookUpCaller(token), root);
+
       const otherAlgorithm = external(claims, "none", options);
       const altered = `${header}.${otherAlgorithm.split(".")[1]}.${signature}`;
       for (const bad of [otherAlgorithm, altered, `${input}.`, `${input}.AA`, ".."]) {
@@ -137,6 +148,7 @@ function applyingMember(): FakeMember {
   member.auth.apply({ kind: "userAdd", request }, () => {});
   member.auth.apply({ kind: "userGrant", name: "root", role: "root" }, () => {});
   member.auth.apply({ kind: "enable" }, () => {});
+
   member.propose = (_kind, body, completion) => {
     const change = decodeAuthChange(body);
     assert.ok(!(change instanceof Malformed));
@@ -150,10 +162,12 @@ test("a simple token stays valid for a full TTL after each use", () => {
   let nowMs = 0;
   const tokens = new SimpleTokens(applyingMember(), { ttlSec: 100, nowMs: () => nowMs });
   const token = issue(tokens);
+
   const results = [45, 99, 5, 99, 111].map((idleSec) => {
     nowMs += idleSec * 1000;
     return tokens.lookUpCaller(token) !== undefined;
   });
+
   assert.deepEqual(results, [true, true, true, true, false]);
 });
 
@@ -163,13 +177,16 @@ test("a simple token has one renewal at a time, and none while a full TTL remain
   const tokens = new SimpleTokens(member, { ttlSec: 100, nowMs: () => nowMs });
   const token = issue(tokens);
   assert.notEqual(issue(tokens), token);
+
   member.propose = FakeMember.prototype.propose;
   const renewalsAt = (second: number): number => {
     nowMs = second * 1_000;
     assert.ok(tokens.lookUpCaller(token));
     return member.proposed.length;
   };
+
   assert.deepEqual([9, 11, 12].map(renewalsAt), [0, 1, 1]);
+
   member.proposed[0]?.completion.onRejected(errNoLeader);
   assert.equal(renewalsAt(13), 2);
 });
@@ -178,9 +195,11 @@ test("an unknown simple token is invalid only once the member has applied its lo
   const member = new FakeMember();
   const tokens = new SimpleTokens(member);
   const { applied } = member.status();
+
   const results = [applied, applied + 1].map((index) =>
     tokens.lookUpCaller(`${"a".repeat(16)}.${index}`),
   );
+
   assert.deepEqual(results, [undefined, "later"]);
 });
 
@@ -196,6 +215,7 @@ test("unusable JWT keys are rejected at startup, and a public key alone only ver
   ] as const) {
     assert.throws(() => new JwtTokens({ ...options, ttlSec: 60 }), error);
   }
+
   const tokens = new JwtTokens({ method: "RS256", publicKey: pem(rsa), ttlSec: 60 });
   assert.throws(() => issue(tokens), errAuthUnsigned);
   assert.deepEqual(tokens.lookUpCaller(external(claims)), root);

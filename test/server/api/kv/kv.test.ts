@@ -33,6 +33,7 @@ import { emptyRange, emptyTxn, FakeCall, FakeMember } from "../fakeMember.ts";
 const utf8 = (text: string): Buffer => Buffer.from(text);
 const header = { cluster_id: "17293822569102704641", member_id: "9223372036854775810" };
 const key = utf8("k");
+
 const row = encodeKeyValue({
   key,
   createRevision: 2,
@@ -41,6 +42,7 @@ const row = encodeKeyValue({
   value: utf8("old"),
   lease: noLease,
 });
+
 const pair = {
   key,
   create_revision: "2",
@@ -60,10 +62,13 @@ test("a write is proposed with the request's original bytes, including unknown f
     { method: "Txn", kind: CommandKind.txn, message: encodeMessage("TxnRequest", putTxn()) },
     { method: "Compact", kind: CommandKind.compact, message: new Uint8Array(0) },
   ];
+
   for (const { method, kind, message } of rows) {
     const unknownField = Buffer.from("c03e05", "hex");
     const bytes = Buffer.concat([message, unknownField]);
+
     const { member, call } = run(method, bytes);
+
     const [proposed] = member.proposed;
     assert.equal(proposed?.kind, kind, method);
     assert.deepEqual(proposed.body, bytes, method);
@@ -107,6 +112,7 @@ test("a write's response contains its outcome and the current header", () => {
       },
     },
   ];
+
   for (const { method, outcome, want } of rows) {
     const { member, call } = run(method, requestOf(method));
     // The term may change while the command is pending: the response has the latest.
@@ -122,6 +128,7 @@ test("a rejected proposal returns its error unchanged", () => {
     const error = errFutureRevision;
     applied.member.proposed[0]?.completion.onOutcome({ kind: "rejected", error });
     assert.deepEqual(applied.call.responses, [errFutureRevision], method);
+
     const lost = run(method, requestOf(method));
     lost.member.proposed[0]?.completion.onRejected(errTimeout);
     assert.deepEqual(lost.call.responses, [errTimeout], method);
@@ -158,6 +165,7 @@ test("an invalid request is neither proposed nor read", () => {
       reason: "reads are checked too",
     },
   ];
+
   for (const { method, fields, want, reason } of rows) {
     const { member, call } = run(method, encodeMessage(`${method}Request`, fields));
     assert.deepEqual(call.responses, [want], `${method}: ${reason}`);
@@ -171,7 +179,9 @@ test("a compaction padded with unknown fields is too large like any other reques
       Buffer.from(`${physical}d23e80d45f`, "hex"),
       Buffer.alloc(1_567_232),
     ]);
+
     const { member, call } = run("Compact", Buffer.concat([padding, padding.subarray(2)]));
+
     assert.deepEqual(call.responses, [errRequestTooLarge]);
     assert.equal(member.proposed.length, 0);
   }
@@ -195,17 +205,19 @@ test("a deeply nested txn is rejected for having too many operations", () => {
 
 test("the number of operations in a txn is limited by the member's setting", () => {
   const requests = { txnOpsMax: 2, requestBytesMax: 1000 };
-  for (const [count, rejections] of [
-    [2, []],
-    [3, [errTooManyOps]],
-  ] as const) {
+  for (const { count, rejections } of [
+    { count: 2, rejections: [] },
+    { count: 3, rejections: [errTooManyOps] },
+  ]) {
     const member = new FakeMember();
     const call = new FakeCall();
     const success = Array.from({ length: count }, (_, i) => ({
       request_put: { key: utf8(`${i}`) },
     }));
     const service = new KvService(member, new Headers(member), new Writer(), requests);
+
     callUnary(service.txn, call, encodeMessage("TxnRequest", { success }));
+
     assert.deepEqual(call.responses, rejections, `${count} operations`);
   }
 });
@@ -218,10 +230,12 @@ test("a serializable range is served immediately, and a linearizable one after t
 
   const { member, call } = run("Range", message);
   assert.deepEqual(call.responses, []);
+
   // The bytes of the request were the caller's only within the call.
   message.fill(0xff);
   member.rangeResult = () => ({ ...emptyRange, rows: [row], more: true, count: 5 });
   member.reads[0]?.onReady();
+
   assert.deepEqual(responseOf(call, "RangeResponse"), {
     header: { ...header, revision: "9", raft_term: "7" },
     kvs: [pair],
@@ -238,6 +252,7 @@ test("a read that is rejected before or after the read index returns the error",
   const early = run("Range", encodeMessage("RangeRequest", { key }));
   early.member.reads[0]?.onRejected(errStopped);
   assert.deepEqual(early.call.responses, [errStopped]);
+
   for (const method of ["Range", "Txn"]) {
     const read = { key, revision: 5 };
     const late = run(
@@ -246,6 +261,7 @@ test("a read that is rejected before or after the read index returns the error",
     );
     late.member.rangeResult = reject;
     late.member.txnResult = reject;
+
     late.member.reads[0]?.onReady();
     assert.deepEqual(late.call.responses, [errCompacted], method);
   }
@@ -264,6 +280,7 @@ test("an internal error is not converted into a rejection", () => {
   member.rangeResult = () => {
     throw new TypeError("ours");
   };
+
   assert.throws(() => member.reads[0]?.onReady(), TypeError);
 });
 
@@ -285,6 +302,7 @@ test("a txn without writes is served as a read, and is linearizable unless all i
     { txn: { failure: [{ request_put: { key } }] }, want: "write", reason: "also if not taken" },
     { txn: { success: [{ request_delete_range: { key } }] }, want: "write", reason: "a delete" },
   ];
+
   for (const { txn, want, reason } of rows) {
     const { member } = run("Txn", encodeMessage("TxnRequest", txn));
     const got = {
@@ -306,7 +324,9 @@ test("a linearizable read-only txn is served from the state after the read index
     succeeded: true,
     results: [{ ...emptyRange, rows: [row], count: 1 }],
   });
+
   member.reads[0]?.onReady();
+
   assert.deepEqual(responseOf(call, "TxnResponse"), {
     header: { ...header, revision: "9", raft_term: "7" },
     succeeded: true,
@@ -325,7 +345,9 @@ test("a write txn's response is not encoded if it exceeds the client's size limi
     member.proposed[0]?.completion.onOutcome(outcome);
     return call.responses[0];
   };
+
   assert.ok(Buffer.isBuffer(serve(2 * row.length)));
+
   const rejected = serve(2 * row.length - 1);
   assert.ok(rejected instanceof EtcdError && rejected.code === StatusCode.resourceExhausted);
 });
@@ -346,11 +368,13 @@ test("a read that waits long for a quorum is reported as slow, whether it succee
       want: [{ tookMs: 7_000, ...facts, response: "", error: errTimeout.message }],
     },
   ];
+
   for (const { waitMs, end, want } of rows) {
     const { member } = run("Range", message);
     member.clockMs += waitMs;
     const [read] = member.reads;
     if (read !== undefined) end(read);
+
     assert.deepEqual(member.slowReads, want);
   }
 });
@@ -370,15 +394,18 @@ test("a compaction responds immediately, or after old revisions are removed if i
     },
     { physical: false, outcome: rejected(errCompacted), waits: false, reason: "refused" },
   ];
+
   for (const { physical, outcome, waits, reason } of rows) {
     const message = encodeMessage("CompactionRequest", { revision: 5, physical });
     const { member, call } = run("Compact", message);
     member.proposed[0]?.completion.onOutcome(outcome);
     assert.equal(call.responses.length, waits ? 0 : 1, reason);
+
     // Writes continue meanwhile; the header has the revision at the time of the response.
     if (waits) member.state.revision = Revision(20);
     for (const done of member.compactions) done();
     assert.equal(call.responses.length, 1, reason);
+
     if (outcome.kind === "rejected") {
       assert.equal(call.responses[0], outcome.error, reason);
     } else {
@@ -393,10 +420,12 @@ test("a response above the send limit is rejected, and the next response is sent
   const member = new FakeMember();
   const kv = new KvService(member, new Headers(member), new Writer(10_000));
   const message = encodeMessage("RangeRequest", { key, serializable: true });
+
   for (const rows of [1000, 1]) {
     const call = new FakeCall();
     member.rangeResult = () => ({ ...emptyRange, rows: Array(rows).fill(row) });
     callUnary(kv.range, call, message);
+
     const [response] = call.responses;
     if (rows === 1) assert.deepEqual(responseOf(call, "RangeResponse").kvs, [pair]);
     else assert.ok(response instanceof EtcdError && response.code === StatusCode.resourceExhausted);
@@ -411,11 +440,14 @@ test("a request with hasleader: true fails immediately if there is no leader", (
     { headers: { hasleader: "false" }, leader: 0n, want: false, reason: "not asked for" },
     { headers: {}, leader: 0n, want: false, reason: "not asked for" },
   ] as const;
+
   for (const { headers, leader, want, reason } of rows) {
     const member = new FakeMember();
     Object.assign(member, { leader });
     const call = new FakeCall(headers);
+
     callUnary(bindMethods(member).unary.get("/etcdserverpb.KV/Range"), call, message);
+
     assert.equal(call.responses[0] === errNoLeader, want, reason);
   }
 });

@@ -24,6 +24,7 @@ import { FakeCall, FakeMember } from "../fakeMember.ts";
 
 const keyCount = 1_000;
 const valueBytes = 2_000;
+const largeValues = { count: 10, bytes: 400_000 };
 
 const atOnce = {
   longDeletes: { keysMin: 1e9, keysPerStep: 64, batchRowsMax: 64 },
@@ -58,6 +59,7 @@ function served(outcome: Outcome) {
 test("a large deletion returns the deleted keys in several parts", () => {
   const [long, short] = machines();
   const { member, call, read } = served(long.do(command.delete("k", "l", true)));
+
   let steps = 0;
   do {
     assert.equal(call.responses.length, 0, "nothing before all is read");
@@ -67,6 +69,7 @@ test("a large deletion returns the deleted keys in several parts", () => {
     read.onReady();
     steps++;
   } while (read.hasMore === true);
+
   const want = short.do(command.delete("k", "l", true));
   assert.ok(want.kind === "deleteRange" && want.held === undefined);
   const header = new Headers(member).at(want.revision);
@@ -91,14 +94,18 @@ test("a large txn responds in parts, and its ranges see only the changes that pr
       op.put("y"),
     ],
   );
+
   const { member, call, read } = served(long.do(txn));
+
   long.apply(command.put("k7", "later"));
   long.apply(command.compact(long.applier.revision));
   while (long.applier.store.settle());
   while (long.applier.unflushedRows > 0) long.flush();
   while (long.applier.store.sweep(1_000));
+
   do read.onReady();
   while (read.hasMore === true);
+
   const want = short.do(txn);
   assert.ok(want.kind === "txn");
   const bytes = encodeTxnResponse(new Writer(), new Headers(member).at(want.revision), want);
@@ -115,11 +122,13 @@ test("a cancelled or oversized response stops reading and releases the history",
     const [machine] = machines();
     const { call, read } = served(machine.do(command.delete("k", "l", true)));
     read.onReady();
+
     Object.assign(call, change);
     do read.onReady();
     while (read.hasMore === true);
     const [response] = call.responses;
     assert.ok(response instanceof EtcdError && response.code === code);
+
     while (machine.applier.store.settle());
     while (machine.applier.unflushedRows > 0) machine.flush();
     machine.apply(command.compact(machine.applier.revision));
@@ -129,10 +138,12 @@ test("a cancelled or oversized response stops reading and releases the history",
 
 test("a write reports an unknown outcome if a snapshot replaces the store while its rows are read", () => {
   for (const ops of [[op.delete("k", "l", true)], [op.range("k", "l"), op.put("x")]]) {
-    const machine = filled(new Machine(), 10, 400_000);
+    const machine = filled(new Machine(), largeValues);
     const { call, read } = served(machine.do(command.txn([], ops)));
+
     read.onReady();
     assert.equal(call.responses.length, 0);
+
     machine.applier.store.replaced();
     read.onReady();
     assert.ok(call.responses[0] === errTimeoutLeaderFail);
@@ -142,36 +153,39 @@ test("a write reports an unknown outcome if a snapshot replaces the store while 
 
 const digits = [..."0123456789"];
 
-function filled(machine: Machine, count: number, bytes: number): Machine {
+function filled(machine: Machine, { count, bytes }: { count: number; bytes: number }): Machine {
   const puts = Array.from({ length: count }, (_, i) => op.put(`k${i}`, `${i}`.padEnd(bytes)));
   machine.do(command.txn([], puts));
   return machine;
 }
 
 test("a write with large values or many operations reads a bounded amount in each step", () => {
-  const large = { count: 10, bytes: 400_000 };
   const many = { count: 8_000, bytes: 100 };
   for (const [{ count, bytes }, ops] of [
-    [large, [op.delete("k", "l", true)]],
-    [large, [op.range("k", "l"), op.put("k3")]],
-    [large, digits.flatMap((i) => [op.range(`k${i}`), op.delete(`k${i}`, "", true)])],
-    [large, [...digits, "new"].map((i) => op.put(`k${i}`, "", { prevKv: true }))],
+    [largeValues, [op.delete("k", "l", true)]],
+    [largeValues, [op.range("k", "l"), op.put("k3")]],
+    [largeValues, digits.flatMap((i) => [op.range(`k${i}`), op.delete(`k${i}`, "", true)])],
+    [largeValues, [...digits, "new"].map((i) => op.put(`k${i}`, "", { prevKv: true }))],
     [many, digits.map((i) => op.range(`k${i}`, `k${i}a`))],
     [many, digits.map((i) => op.delete(`k${i}`, `k${i}a`, true))],
   ] as const) {
-    const machine = filled(new Machine(), count, bytes);
+    const machine = filled(new Machine(), { count, bytes });
+
     const outcome = machine.do(command.txn([], ops));
     assert.ok(outcome.kind === "txn" && sumRowBytes(outcome) < (count * bytes) / 3);
     const { member, call, read } = served(outcome);
+
     machine.do(command.delete("k", "l"));
     machine.do(command.compact(machine.applier.revision));
     while (machine.applier.store.settle());
     while (machine.applier.unflushedRows > 0) machine.flush();
     while (machine.applier.store.sweep(1_000));
     machine.flush();
+
     do read.onReady();
     while (read.hasMore === true);
-    const want = filled(new Machine(atOnce), count, bytes).do(command.txn([], ops));
+
+    const want = filled(new Machine(atOnce), { count, bytes }).do(command.txn([], ops));
     assert.ok(want.kind === "txn");
     const whole = encodeTxnResponse(new Writer(), new Headers(member).at(want.revision), want);
     const [response] = call.responses;
@@ -186,27 +200,32 @@ test("the writes of a batch share the bytes that are read at once, unless their 
     (key: string) => command.txn([], [op.range(key), op.put(key)]),
   ]) {
     const batch = (count: number) => Array.from({ length: count }, (_, i) => write(`k${i}`));
-    const outcomes = filled(new Machine(), 10, 400_000).apply(...batch(10));
+
+    const outcomes = filled(new Machine(), largeValues).apply(...batch(10));
     assert.equal(outcomes.filter((each) => collectHeldRows(each) === undefined).length, 3);
-    const wanted = filled(new Machine(atOnce), 10, 400_000).apply(...batch(10));
+
+    const wanted = filled(new Machine(atOnce), largeValues).apply(...batch(10));
     assert.ok(outcomes.map(show).join() === wanted.map(show).join());
-    const small = filled(new Machine(), 1_000, 3_000).apply(...batch(1_000));
+
+    const small = filled(new Machine(), { count: 1_000, bytes: 3_000 }).apply(...batch(1_000));
     assert.ok(small.every((each) => collectHeldRows(each) === undefined));
   }
 });
 
 test("many small deletions in one txn are treated as one large deletion", () => {
-  const machine = filled(new Machine(), 4_000, 1);
+  const machine = filled(new Machine(), { count: 4_000, bytes: 1 });
+
   machine.do(
     command.txn(
       [],
       digits.map((i) => op.delete(`k${i}`, `k${i}a`)),
     ),
   );
+
   assert.ok(machine.applier.store.settle(), "tombstones are left for later turns");
 });
 
 test("values omitted from a response still count towards the step budget", () => {
-  const { applier } = filled(new Machine(), 10, 400_000);
+  const { applier } = filled(new Machine(), largeValues);
   assert.ok("step" in applier.beginRange(rangeOf("k", "l", { keysOnly: true }), 1e9));
 });

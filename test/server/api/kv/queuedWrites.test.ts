@@ -22,13 +22,18 @@ for (const acquire of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]
     for (const id of [1, 2]) server.call("a", "/etcdserverpb.Lease/LeaseGrant", message(100, id));
     server.call("a", acquire, message("job", 1));
     await server.settle();
+
     server.flood("a");
     const release = server.call("a", "/v3lockpb.Lock/Unlock", message("job/1"));
     const again = server.call("a", acquire, message("job", 1));
     await server.settle();
     const other = server.call("b", acquire, message("job", 2));
     await server.settle();
-    assert.deepEqual([release.result, again.result, other.result], ["ok", "ok", "waiting"]);
+
+    assert.deepEqual(
+      { release: release.result, again: again.result, other: other.result },
+      { release: "ok", again: "ok", other: "waiting" },
+    );
   });
 }
 
@@ -42,8 +47,10 @@ test("a compaction waits for the queued writes that create its revision", async 
 
 test("queued writes do not exceed the quota by more than one of them", async () => {
   const server = new LocalServer({ quota: { bytes: 2_000_000 } });
+
   const puts = server.flood("a", 40);
   await server.settle();
+
   const stored = puts.filter(({ result }) => result === "ok").length;
   assert.ok(stored >= 4 && stored <= 5, `${stored} values of 400 kB were stored`);
   assert.equal(puts.filter(({ result }) => result === errNoSpace).length, 40 - stored);
@@ -57,9 +64,11 @@ test("a write that has waited in the queue does not also wait for the NOSPACE al
     () => fullMemoryLimits.storeBacklogBytes - 1,
   );
   const hasSpace = t.mock.method(Quota.prototype, "hasSpace", () => true);
+
   const [put] = server.flood("a", 1);
   await server.settle();
   assert.equal(put?.result, "waiting");
+
   t.mock.method(Quota.prototype, "reject", () => {});
   hasSpace.mock.mockImplementation(() => false);
   unflushed.mock.restore();
@@ -74,8 +83,10 @@ test("an applied write whose long response is rejected does not promise that it 
   t.mock.method(Reads.prototype, "addLong", (read: Parameters<Reads["addLong"]>[0]) =>
     read.onRejected(errNoLeader),
   );
+
   const deletion = server.call("a", "/etcdserverpb.KV/DeleteRange", message("key/", "key0", 1));
   await server.settle();
+
   assert.equal(deletion.result, errTimeout);
 });
 

@@ -62,6 +62,7 @@ function ask(harness: StoreHarness, request: object, member = new FakeMember()) 
   const stream = kv.rangeStream(call);
   sendToStream(stream, encodeMessage("RangeRequest", request));
   stream.onHalfClose();
+
   /** One turn of the member. */
   const turn = (): boolean => {
     const read = member.reads.shift() ?? member.longReads.shift();
@@ -70,10 +71,12 @@ function ask(harness: StoreHarness, request: object, member = new FakeMember()) 
     assert.notEqual(read.hasMore, true, "a stream does not stay at the head of a queue");
     return true;
   };
+
   const finish = (): FakeCall => {
     while (turn());
     return call;
   };
+
   return { call, stream, turn, finish };
 }
 
@@ -91,15 +94,18 @@ test("a range stream reads one revision despite concurrent writes, and only its 
   const harness = filled(count);
   const began = harness.store.revision;
   const { call, turn, finish } = ask(harness, all);
+
   turn();
   for (let i = 0; i < count; i += 2) harness.delete(`k${String(i).padStart(6, "0")}`);
   harness.put("k999999");
   finish();
+
   assert.equal(call.ending, "ok");
   assert.ok(call.parts.length > 2);
   const keys = keysOf(call);
   assert.equal(keys.length, count);
   assert.deepEqual(keys, keys.toSorted());
+
   const last = call.parts.at(-1);
   assert.equal(last?.header?.revision, `${began}`);
   assert.equal(last?.count, `${count}`);
@@ -129,18 +135,22 @@ test("a range stream that is too large to sort is rejected before its first row"
 
 test("a range stream's limit applies across all parts, and its count covers the entire range", () => {
   const harness = filled(1_500);
+
   const { parts } = ask(harness, { ...all, limit: 700 }).finish();
   assert.equal(parts.flatMap(({ kvs = [] }) => kvs).length, 700);
   assert.equal(parts.at(-1)?.more, true);
   assert.equal(parts.at(-1)?.count, "1500");
+
   const counted = ask(harness, { ...all, count_only: true }).finish().parts;
   assert.deepEqual(
-    counted.map(({ count, kvs }) => [count, kvs]),
-    [["1500", undefined]],
+    counted.map(({ count, kvs }) => ({ count, kvs })),
+    [{ count: "1500", kvs: undefined }],
   );
+
   const none = ask(harness, { key: Buffer.from("x") }).finish().parts;
   assert.equal(none.length, 1);
   assert.equal(none[0]?.header?.revision, `${harness.store.revision}`);
+
   const one = ask(harness, { key: Buffer.from("k000001"), keys_only: true }).finish().parts;
   assert.deepEqual(
     one[0]?.kvs?.map(({ value }) => value),
@@ -155,23 +165,42 @@ test("the last key of a range stream is in the message with the header, whatever
   for (let i = 0; i < 5; i++) large.put(`k${i}`, "v".repeat(bytes));
   const deleted = filled(3 * keys);
   for (let i = 10; i < 3 * keys; i++) deleted.delete(`k${String(i).padStart(6, "0")}`);
-  const cases: readonly [StoreHarness, count: number, limits: readonly number[]][] = [
-    [small, 3 * keys, [0, 1, rows - 1, rows, rows + 1, 2 * rows, 3 * keys]],
-    [large, 5, [0, 1, 2, 5, 6]],
-    [deleted, 10, [0, 9, 10, 11]],
+
+  const cases = [
+    {
+      harness: small,
+      count: 3 * keys,
+      limits: [0, 1, rows - 1, rows, rows + 1, 2 * rows, 3 * keys],
+    },
+    { harness: large, count: 5, limits: [0, 1, 2, 5, 6] },
+    { harness: deleted, count: 10, limits: [0, 9, 10, 11] },
   ];
-  for (const [harness, count, limits] of cases) {
+
+  for (const { harness, count, limits } of cases) {
     // A range at an earlier revision counts the keys beyond its limit in further steps.
     const earlier = harness.store.revision;
     harness.put("other");
+
     for (const request of limits.flatMap((limit) => [{ limit }, { limit, revision: earlier }])) {
       const call = ask(harness, { ...all, ...request }).finish();
+
       const expected = Math.min(request.limit || count, count);
       const last = call.parts.at(-1);
       assert.deepEqual(
-        [new Set(keysOf(call)).size, last?.header?.revision, last?.count, last?.more === true],
-        [expected, `${harness.store.revision}`, `${count}`, expected < count],
+        {
+          distinctKeys: new Set(keysOf(call)).size,
+          revision: last?.header?.revision,
+          count: last?.count,
+          more: last?.more === true,
+        },
+        {
+          distinctKeys: expected,
+          revision: `${harness.store.revision}`,
+          count: `${count}`,
+          more: expected < count,
+        },
       );
+
       const sizes = call.parts.map(({ kvs = [] }) => kvs.length);
       const sizeMax = harness === large ? 1 : rows;
       assert.ok(
@@ -185,14 +214,17 @@ test("the last key of a range stream is in the message with the header, whatever
 test("a range stream pauses while the client is not reading", () => {
   const harness = filled(3_000);
   const { call, stream, turn, finish } = ask(harness, all);
+
   call.isFull = true;
   turn();
   assert.ok(!turn(), "it waits");
   assert.equal(call.parts.length, 1);
+
   call.isFull = false;
   stream.onDrain();
   finish();
   assert.equal(keysOf(call).length, 3_000);
+
   const left = ask(harness, all);
   left.turn();
   left.stream.onCancel();
@@ -205,10 +237,12 @@ test("a range stream fails when its revision is compacted", () => {
   const harness = filled(3_000);
   const { turn, finish } = ask(harness, all);
   turn();
+
   harness.put("k");
   harness.put("k");
   harness.store.compact(harness.store.revision);
   const { ending } = finish();
+
   assert.ok(typeof ending === "object");
   assert.equal(ending.code, StatusCode.outOfRange);
   assert.equal(ending.message, "etcdserver: mvcc: required revision has been compacted");
@@ -225,14 +259,17 @@ test("invalid range streams are rejected with the codes and precedence of etcd 3
     [{ ...all, max_create_revision: -1 }, unimplemented, /revision filters$/],
     [{ ...all, revision: 1_000 }, outOfRange, /future revision/],
   ];
+
   for (const [request, code, text] of rows) {
     const { ending } = ask(filled(3), request).finish();
     assert.ok(typeof ending === "object", `${text}`);
     assert.equal(ending.code, code, `${text}`);
     assert.match(ending.message, text);
   }
+
   assert.equal(ask(filled(3), { ...all, sort_order: 1 }).finish().ending, "ok");
   assert.equal(keysOf(ask(filled(3), { ...all, sort_target: 4 }).finish()).length, 3);
+
   const learner = new FakeMember();
   learner.isLearner = true;
   const { ending } = ask(filled(3), { ...all, serializable: true }, learner).finish();

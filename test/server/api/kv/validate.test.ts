@@ -66,6 +66,7 @@ test("put requests are validated as in etcd", () => {
       reason: "a touch",
     },
   ];
+
   check(rows, (input) => checkPut(putOf(input)));
 });
 
@@ -85,7 +86,9 @@ test("range and deleteRange requests are validated as in etcd", () => {
       reason: "3.5 crashes",
     },
   ];
+
   check(rows, (input) => checkRange(rangeOf(input)));
+
   const request = { key: utf8(""), rangeEnd: utf8("z"), prevKv: true };
   assert.equal(checkDeleteRange(request), errEmptyKey);
   assert.equal(checkDeleteRange({ ...request, key: utf8("\0") }), undefined);
@@ -177,12 +180,14 @@ test("a txn with too many or malformed operations is rejected", () => {
       reason: "one of the two runs",
     },
   ];
+
   check(rows, (input) => checkTxn({ compare: [], success: [], failure: [], ...input }));
 });
 
 test("the limit on txn operations is configurable", () => {
   const limited = (success: RequestOp[], opsMax: number) =>
     checkTxn({ compare: [], success, failure: [] }, opsMax);
+
   assert.equal(limited(puts(1_024), 1_024), undefined);
   assert.equal(limited(puts(1_025), 1_024), errTooManyOps);
   assert.equal(limited([txn(puts(1_023))], 1_024), undefined, "what the outer op left over");
@@ -256,6 +261,7 @@ test("a txn with overlapping writes is rejected", () => {
       reason: "one of three",
     },
   ];
+
   for (const { ops, collide, reason } of rows) {
     const want = collide ? errDuplicateKey : undefined;
     assert.equal(checkTxn({ compare: [], success: ops, failure: [] }), want, reason);
@@ -278,11 +284,13 @@ test("the check for overlapping writes scales with the size of the txn", () => {
         times(keys, (i) => txn([del(`${from}/${String.fromCharCode(i >> 8, i & 255)}`)])),
     },
   ];
+
   for (const { name, keys, list } of shapes) {
     const costMs = (count: number): number => {
       const request = { compare: [], success: list(count, 0), failure: list(count, 1) };
       return cpuMsOf(() => assert.equal(checkTxn(request, 1_000_000), undefined));
     };
+
     costMs(keys);
     const ratio = costMs(8 * keys) / Math.max(costMs(keys), 0.5);
     // Eight times the work; sixty-four times would be quadratic.

@@ -62,9 +62,11 @@ class FakeStream implements StreamCall {
   cancelled = false;
   backlogBytes = 0;
   readonly messages: string[] = [];
+
   metadata(): string | undefined {
     return undefined;
   }
+
   writeInParts = (): boolean => assert.fail("no message is long");
 
   write(message: Uint8Array): boolean {
@@ -73,9 +75,11 @@ class FakeStream implements StreamCall {
     this.messages.push(`${ID} for ${TTL} @${revision}`);
     return true;
   }
+
   end(): void {
     this.messages.push("end");
   }
+
   fail(error: EtcdError): void {
     this.messages.push(error.message);
   }
@@ -98,8 +102,10 @@ test("a grant is proposed with its lease ID and effective TTL", () => {
     },
     { asked: { TTL: "9223372036854775807", ID: "9223372036854775807" }, entered: undefined },
   ];
+
   for (const [i, { asked, entered }] of rows.entries()) {
     callUnary(service.grant, new FakeCall(), encodeMessage("LeaseGrantRequest", asked));
+
     const proposed = member.proposed[i];
     assert.equal(proposed?.kind, CommandKind.leaseGrant);
     const fields = decodeMessage("LeaseGrantRequest", proposed.body);
@@ -119,6 +125,7 @@ test("a grant and a revoke return their applied outcomes", () => {
     ttlSec: 10,
   });
   assert.deepEqual(responseOf(call, "LeaseGrantResponse"), { ID: "77", TTL: "10" });
+
   const revoked = new FakeCall();
   const rejected = new FakeCall();
   for (const each of [revoked, rejected]) {
@@ -139,8 +146,10 @@ test("TimeToLive returns a lease's keys, and handles unknown leases and rejectio
       encodeMessage("LeaseTimeToLiveRequest", { ID: 5, keys: true }),
     );
   }
+
   const [first, second, third] = ttlRequests;
   assert.ok(first?.keys && first.id === 5n);
+
   first.done.onResponse({
     ttlSec: 7,
     grantedTtlSec: 10,
@@ -148,6 +157,7 @@ test("TimeToLive returns a lease's keys, and handles unknown leases and rejectio
   });
   second?.done.onResponse({ ttlSec: -1, grantedTtlSec: 0, keys: [] });
   third?.done.onRejected(errTooManyRequests);
+
   const [known, unknown, rejected] = calls;
   assert.ok(known && unknown && rejected);
   const keys = [Buffer.from("a"), Buffer.from("")];
@@ -164,7 +174,9 @@ test("TimeToLive returns a lease's keys, and handles unknown leases and rejectio
 test("the lease list contains the member's leases in the same order", () => {
   listed = [LeaseId(9n), LeaseId(-1n)];
   const call = new FakeCall();
+
   callUnary(service.leases, call, new Uint8Array());
+
   assert.deepEqual(responseOf(call, "LeaseLeasesResponse"), {
     leases: [{ ID: "9" }, { ID: "-1" }],
   });
@@ -176,15 +188,18 @@ test("large lists of leases and of a lease's keys are sorted and sent in steps",
   const finish = (call: FakeCall): void => {
     const [read] = member.longReads.splice(0);
     assert.ok(read);
+
     let steps = 0;
     do {
       assert.deepEqual(call.responses, []);
       read.onReady();
       steps++;
     } while (read.hasMore === true);
+
     assert.ok(steps > 9, `${steps} steps`);
     assert.ok(call.partBytesMax > 0);
   };
+
   const ends = Array.from({ length: count }, (_, i) => ({
     id: LeaseId(BigInt(i + 1)),
     endMs: random.integer(1e9),
@@ -193,9 +208,11 @@ test("large lists of leases and of a lease's keys are sorted and sent in steps",
   const list = new SortSteps({ count, at, order: (a, b) => a.endMs - b.endMs });
   const open = mock.fn(() => list);
   member.leases = { ...member.leases, longList: () => open, hasManyKeys: () => true };
+
   const listing = new FakeCall();
   callUnary(service.leases, listing, new Uint8Array());
   assert.equal(open.mock.callCount(), 0, "a read that waits for its turn holds no list");
+
   finish(listing);
   const byEnd = ends.toSorted((a, b) => a.endMs - b.endMs).map(({ id }) => ({ ID: `${id}` }));
   assert.deepEqual(responseOf(listing, "LeaseLeasesResponse"), { leases: byEnd });
@@ -210,6 +227,7 @@ test("large lists of leases and of a lease's keys are sorted and sent in steps",
     };
     return new SortSteps({ count, at: (i) => keys[i] ?? assert.fail(), order, release });
   };
+
   const requesting = new FakeCall();
   callUnary(
     service.timeToLive,
@@ -218,6 +236,7 @@ test("large lists of leases and of a lease's keys are sorted and sent in steps",
   );
   ttlRequests[0]?.done.onResponse({ ttlSec: 7, grantedTtlSec: 10, keys: [], manyKeys });
   assert.equal(isHeld, false, "it is not its turn yet");
+
   finish(requesting);
   assert.equal(isHeld, false);
   const reported = keys.toSorted().map((key) => Buffer.from(key));
@@ -234,6 +253,7 @@ test("lease methods reject malformed requests", () => {
     callUnary(method, call, Buffer.from("0aff", "hex"));
     assert.ok(call.responses[0] instanceof EtcdError && call.responses[0].code === 13);
   }
+
   assert.equal(member.proposed.length, 0);
 });
 
@@ -241,25 +261,31 @@ function opened(): { readonly stream: FakeStream; readonly handler: StreamHandle
   const stream = new FakeStream();
   return { stream, handler: service.keepAlive(stream) };
 }
+
 const keepAlive = (ID: number | string): Uint8Array =>
   encodeMessage("LeaseKeepAliveRequest", { ID });
 
 test("keep-alive: each request gets a response, with TTL 0 for an unknown lease", () => {
   const { stream, handler } = opened();
+
   for (const id of [5, 6, "-1"]) sendToStream(handler, keepAlive(id));
   for (const { id, sink } of renewals) {
     sink.onRenewed(id, { ttlSec: id === 6n ? 0 : 10, revision: Revision(4) });
   }
+
   assert.deepEqual(stream.messages, ["5 for 10 @4", "6 for 0 @4", "-1 for 10 @4"]);
 });
 
 test("keep-alive: a half-closed stream ends after its last response", () => {
   const { stream, handler } = opened();
+
   sendToStream(handler, keepAlive(5));
   handler.onHalfClose();
   assert.deepEqual(stream.messages, []);
+
   renewals[0]?.sink.onRenewed(LeaseId(5n), { ttlSec: 10, revision: Revision(4) });
   assert.deepEqual(stream.messages, ["5 for 10 @4", "end"]);
+
   const idle = opened();
   idle.handler.onHalfClose();
   assert.deepEqual(idle.stream.messages, ["end"]);
@@ -268,10 +294,12 @@ test("keep-alive: a half-closed stream ends after its last response", () => {
 test("keep-alive: a rejection ends the stream once, and later results are dropped", () => {
   const { stream, handler } = opened();
   for (const id of [5, 6, 7]) sendToStream(handler, keepAlive(id));
+
   renewals[0]?.sink.onRejected(errTooManyRequests);
   renewals[1]?.sink.onRejected(errTooManyRequests);
   renewals[2]?.sink.onRenewed(LeaseId(7n), { ttlSec: 10, revision: Revision(4) });
   sendToStream(handler, keepAlive(8));
+
   assert.deepEqual(stream.messages, [errTooManyRequests.message]);
   assert.equal(renewals.length, 3);
 });
@@ -282,6 +310,7 @@ test("keep-alive: a cancelled stream gets no response, and a malformed request e
   gone.handler.onCancel();
   renewals[0]?.sink.onRenewed(LeaseId(5n), { ttlSec: 10, revision: Revision(4) });
   assert.deepEqual(gone.stream.messages, []);
+
   const bad = opened();
   sendToStream(bad.handler, Buffer.from("0aff", "hex"));
   assert.match(bad.stream.messages[0] ?? "", /unmarshalling/);

@@ -23,7 +23,9 @@ test("a repeated Resign does not end a later leadership with the same lease", as
   await server.finish([
     server.send("root", `${election}/Campaign`, { name, lease, value: "again" }),
   ]);
+
   await server.finish([server.send("root", `${election}/Resign`, { leader })]);
+
   const call = server.send("root", `${election}/Leader`, { name });
   await server.finish([call]);
   assert.match(call.received, /again/);
@@ -33,16 +35,20 @@ test("an observer sees a value that is proclaimed in the same batch as the campa
   const server = new SecuredServer();
   const call = server.send("reader", `${election}/Observe`, { name: "p/new" });
   await settle(server);
+
   for (const value of ["first", "second"]) server.send("root", put, { key: "p/new/1", value });
   await settle(server);
+
   assert.deepEqual(call.received.match(/first|second/g), ["first", "second"]);
 });
 
 test("an observer fails when its permission is revoked", async () => {
   const server = new SecuredServer();
+
   const call = server.send("reader", `${election}/Observe`, { name });
   await settle(server);
   assert.equal(call.result, "ok");
+
   server.send("root", "/etcdserverpb.Auth/UserRevokeRole", { name: "reader", role: "reader" });
   await settle(server);
   assert.match(`${call.result}`, /permission denied/);
@@ -54,6 +60,7 @@ test("an observer finds the new leader if the change was compacted during a part
   const { id } = followerOf(cluster);
   const call = server.send("reader", `${election}/Observe`, { name }, id);
   await settle(server);
+
   cluster.cut.add(id);
   server.send("root", "/etcdserverpb.KV/DeleteRange", { key });
   for (let i = 0; i < 30; i++) {
@@ -62,7 +69,9 @@ test("an observer finds the new leader if the change was compacted during a part
     if (i === 3) server.send("root", "/etcdserverpb.KV/Compact", { revision });
     cluster.tick(1);
   }
+
   cluster.cut.clear();
   await settle(server, 10);
+
   assert.match(call.received, /successor/);
 });

@@ -13,15 +13,21 @@ for (const path of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]) {
     const locks = new LockCluster(path);
     await locks.acquire(1, locks.leader);
     const first = await locks.acquire(2, locks.follower);
+
     locks.cluster.cut.add(locks.follower);
     first.cancel();
     const repeated = await locks.acquire(2, locks.leader);
     await locks.release(1);
     const other = await locks.acquire(3, locks.leader);
     await locks.settle(150);
+
     locks.cluster.cut.clear();
     await locks.settle(100);
-    assert.deepEqual([repeated.result, locks.hasKey(2), other.result], ["ok", true, "waiting"]);
+
+    assert.deepEqual(
+      { repeated: repeated.result, hasKey: locks.hasKey(2), other: other.result },
+      { repeated: "ok", hasKey: true, other: "waiting" },
+    );
   });
 
   test(`${method} keeps its key when a later call with its lease is cancelled on a partitioned member`, async () => {
@@ -29,12 +35,15 @@ for (const path of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]) {
     await locks.acquire(1, locks.leader);
     const first = await locks.acquire(2, locks.leader);
     const later = await locks.acquire(2, locks.follower);
+
     locks.cluster.cut.add(locks.follower);
     later.cancel();
     await locks.release(1);
     locks.cluster.cut.clear();
     await locks.settle(100);
-    assert.deepEqual([first.result, locks.hasKey(2)], ["ok", true]);
+
+    assert.equal(first.result, "ok");
+    assert.equal(locks.hasKey(2), true);
   });
 
   for (const steps of [0, 1, 2]) {
@@ -43,6 +52,7 @@ for (const path of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]) {
       const holder = await locks.acquire(1, locks.leader);
       const { state } = locks.cluster.member(locks.follower).service;
       const { revision } = state;
+
       const repeated = locks.send(1, locks.follower);
       // The first command finds the key, and the second writes it again.
       const before = locks.cluster.appliedOf(locks.follower);
@@ -52,8 +62,13 @@ for (const path of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]) {
         isCancelled = true;
         repeated.cancel();
       };
+
       await locks.settle(10);
-      assert.deepEqual([holder.result, isCancelled, locks.hasKey(1)], ["ok", true, true]);
+
+      assert.deepEqual(
+        { holder: holder.result, isCancelled, hasKey: locks.hasKey(1) },
+        { holder: "ok", isCancelled: true, hasKey: true },
+      );
       assert.equal(state.revision, revision + Math.min(steps, 1));
     });
   }
@@ -63,9 +78,11 @@ for (const path of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]) {
     await locks.acquire(1, locks.leader);
     const first = await locks.acquire(2, locks.follower);
     const repeated = await locks.acquire(2, locks.leader);
+
     first.cancel();
     await locks.settle();
     assert.equal(locks.hasKey(2), true);
+
     repeated.cancel();
     await locks.settle();
     assert.equal(locks.hasKey(2), false);
@@ -76,12 +93,14 @@ for (const path of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]) {
     await locks.acquire(1, locks.leader);
     const { state } = locks.cluster.leader().service;
     const { revision } = state;
+
     const calls = Array.from({ length: 20 }, () => [locks.leader, locks.follower])
       .flat()
       .map((at) => locks.send(2, at));
     await locks.settle(5);
     await locks.release(1);
     await locks.settle(5);
+
     assert.deepEqual(new Set(calls.map(({ result }) => result)), new Set(["ok"]));
     assert.ok(state.revision - revision <= 8, `${state.revision - revision} revisions`);
   });
@@ -93,10 +112,15 @@ for (const path of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]) {
       const calls: CallState[] = [];
       for (let i = 0; i < 3; i++) calls.push(await locks.acquire(2, locks.follower));
       const kept = cancelled === "all" ? undefined : calls.pop();
+
       for (const call of calls) call.cancel();
       await locks.settle();
       await locks.release(1);
-      assert.deepEqual([kept?.result, locks.hasKey(2)], kept ? ["ok", true] : [undefined, false]);
+
+      assert.deepEqual(
+        { result: kept?.result, hasKey: locks.hasKey(2) },
+        kept ? { result: "ok", hasKey: true } : { result: undefined, hasKey: false },
+      );
     });
   }
 
@@ -104,10 +128,12 @@ for (const path of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]) {
     const locks = new LockCluster(path);
     await locks.acquire(1, locks.leader);
     const first = locks.lose(path, message("job", 2));
+
     const repeated = await locks.acquire(2, locks.leader);
     first.cancel();
     await locks.settle(60);
     await locks.release(1);
+
     assert.equal(repeated.result, "ok");
   });
 
@@ -115,19 +141,29 @@ for (const path of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]) {
     test(`${method} waits for a lost ${release} of its connection`, async () => {
       const locks = new LockCluster(path);
       await locks.acquire(1, locks.follower);
+
       const released = locks.lose(release, message("job/1"));
       const again = await locks.acquire(1, locks.follower);
-      assert.deepEqual([released.result, again.result], ["waiting", "waiting"]);
+      assert.deepEqual(
+        { released: released.result, again: again.result },
+        { released: "waiting", again: "waiting" },
+      );
+
       await locks.settle(60);
-      assert.deepEqual([released.result, again.result, locks.hasKey(1)], ["ok", "ok", true]);
+      assert.deepEqual(
+        { released: released.result, again: again.result, hasKey: locks.hasKey(1) },
+        { released: "ok", again: "ok", hasKey: true },
+      );
     });
   }
 
   test(`${method} fails if its connection has revoked the lease in a lost batch`, async () => {
     const locks = new LockCluster(path);
     locks.lose("/etcdserverpb.Lease/LeaseRevoke", message(1));
+
     const call = await locks.acquire(1, locks.follower);
     await locks.settle(60);
+
     assert.ok(call.result instanceof EtcdError);
   });
 
@@ -135,26 +171,34 @@ for (const path of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]) {
     const locks = new LockCluster(path);
     const released = locks.lose(unlock, message("job/1"));
     const call = await locks.acquire(2, locks.follower);
-    assert.deepEqual([released.result, call.result], ["waiting", "ok"]);
+
+    assert.equal(released.result, "waiting");
+    assert.equal(call.result, "ok");
   });
 
   test(`${method} needs no second command behind a release that was not overtaken`, async () => {
     const locks = new LockCluster(path);
     await locks.acquire(1, locks.follower);
     const before = locks.cluster.appliedOf(locks.leader);
+
     locks.call("client 1", unlock, message("job/1"), locks.follower);
     const again = await locks.acquire(1, locks.follower);
-    assert.deepEqual([again.result, locks.cluster.appliedOf(locks.leader)], ["ok", before + 1]);
+
+    assert.equal(again.result, "ok");
+    assert.equal(locks.cluster.appliedOf(locks.leader), before + 1);
   });
 }
 
 // The mutexes of client libraries use only the KV service.
 test("a cancelled deletion in a lost batch does not take effect after the next write of its connection", async () => {
   const locks = new LockCluster("/v3lockpb.Lock/Lock");
+
   locks.lose("/etcdserverpb.KV/DeleteRange", message("job/1")).cancel();
   const put = locks.call("client 1", "/etcdserverpb.KV/Put", message("job/1"), locks.follower);
   await locks.settle(60);
-  assert.deepEqual([put.result, locks.hasKey(1)], ["ok", true]);
+
+  assert.equal(put.result, "ok");
+  assert.equal(locks.hasKey(1), true);
 });
 
 test("the cleanup of a cancelled call leaves a key whose new holder arrived in a snapshot", async () => {
@@ -164,25 +208,33 @@ test("the cleanup of a cancelled call leaves a key whose new holder arrived in a
   const first = await locks.acquire(2, locks.follower);
   const { internals } = locks.cluster.member(locks.follower);
   const { applier } = internals;
+
   locks.cluster.cut.add(locks.follower);
   first.cancel();
   const repeated = await locks.acquire(2, locks.leader);
   for (let i = 0; i < 15; i++) await locks.release(1);
+
   locks.cluster.cut.clear();
   await locks.settle(30);
+
   assert.ok(internals.applier !== applier, "a snapshot has replaced the state");
-  assert.deepEqual([repeated.result, locks.hasKey(2)], ["ok", true]);
+  assert.equal(repeated.result, "ok");
+  assert.equal(locks.hasKey(2), true);
 });
 
 test("a lock keeps its key when it has overtaken a cleanup of the same member", async () => {
   const locks = new LockCluster("/v3lockpb.Lock/Lock");
   await locks.acquire(1, locks.leader);
+
   (await locks.acquire(2, locks.follower)).cancel();
   locks.cluster.cut.add(locks.follower);
   locks.cluster.settle();
   locks.cluster.cut.clear();
+
   const repeated = locks.send(2, locks.follower);
   await locks.release(1);
   await locks.settle(60);
-  assert.deepEqual([repeated.result, locks.hasKey(2)], ["ok", true]);
+
+  assert.equal(repeated.result, "ok");
+  assert.equal(locks.hasKey(2), true);
 });

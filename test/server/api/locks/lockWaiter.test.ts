@@ -80,27 +80,34 @@ for (const path of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]) {
       const { locks, call } = await waiting();
       write(locks, 2);
       await locks.settle();
+
       call.cancel();
       await locks.settle();
+
       assert.equal(locks.hasKey(2), false);
     });
 
     test(`${method} is granted with its lease after its key was written by ${kind}`, async () => {
       const { locks, call } = await waiting();
+
       write(locks, 2);
       await locks.release(1);
-      assert.deepEqual([call.result, rowLease(locks.rowOf(2) ?? assert.fail())], ["ok", 2n]);
+
+      assert.equal(call.result, "ok");
+      assert.equal(rowLease(locks.rowOf(2) ?? assert.fail()), 2n);
     });
   }
 
   test(`a cancelled ${method} removes a written key that became the first during a partition`, async () => {
     const { locks, call } = await waiting();
+
     locks.cluster.cut.add(locks.follower);
     call.cancel();
     writes.Proclaim?.(locks, 2);
     await locks.release(1);
     locks.cluster.cut.clear();
     await locks.settle(100);
+
     assert.equal(locks.hasKey(2), false);
   });
 
@@ -113,16 +120,20 @@ for (const path of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]) {
       .filter((id) => id > 3n);
     locks.call("writer", put, message(`job/${lease?.toString(16)}`));
     await locks.settle();
+
     call.cancel();
     await locks.settle();
+
     assert.equal(locks.hasKey(lease ?? assert.fail()), false);
   });
 
   test(`a cancelled ${method} removes a key that is written continuously`, async () => {
     const { locks, call } = await waiting();
     writeContinuously(locks, 2);
+
     call.cancel();
     await locks.settle();
+
     assert.equal(locks.hasKey(2), false);
   });
 
@@ -139,28 +150,33 @@ for (const path of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]) {
     writes.Proclaim?.(locks, 2);
     await locks.settle();
     const written = rowModRevision(locks.rowOf(2) ?? assert.fail());
+
     await locks.release(1);
-    assert.deepEqual(
-      [call.result, rowModRevision(locks.rowOf(2) ?? assert.fail())],
-      ["ok", written],
-    );
+
+    assert.equal(call.result, "ok");
+    assert.equal(rowModRevision(locks.rowOf(2) ?? assert.fail()), written);
   });
 
   test(`a cancelled ${method} leaves a key that a member of release 0.7.0 has claimed`, async () => {
     const { locks, call } = await waiting();
     putIf(locks, 2, CompareResult.equal, rowModRevision(locks.rowOf(2) ?? assert.fail()));
     await locks.settle();
+
     call.cancel();
     await locks.settle();
+
     assert.equal(locks.hasKey(2), true);
   });
 
   test(`${method} is granted although a later call with its lease has removed their key`, async () => {
     const { locks, call } = await waiting();
+
     (await locks.acquire(2, locks.leader)).cancel();
     await locks.settle();
     await locks.release(1);
-    assert.deepEqual([call.result, locks.hasKey(2)], ["ok", true]);
+
+    assert.equal(call.result, "ok");
+    assert.equal(locks.hasKey(2), true);
   });
 
   test(`${method} fails if a client deletes its key`, async () => {
@@ -173,10 +189,12 @@ for (const path of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]) {
   test(`${method} removes a key that was created although the call timed out`, async () => {
     const locks = new LockCluster(path);
     locks.cluster.isLost = ({ to }) => to === locks.follower;
+
     const call = locks.send(1, locks.follower);
     await locks.settle(100);
     assert.ok(call.result instanceof EtcdError);
     assert.equal(locks.hasKey(1), true);
+
     locks.cluster.isLost = () => false;
     await locks.settle(100);
     assert.equal(locks.hasKey(1), false);
@@ -186,10 +204,17 @@ for (const path of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]) {
     const { locks, call } = await waiting();
     const entering = locks.send(0, locks.follower);
     const claims = claimsOf(locks, locks.follower);
+
     claims.stop();
     const late = await locks.acquire(3, locks.follower);
-    assert.deepEqual([call.result, entering.result, late.result], Array(3).fill(errStopped));
-    assert.deepEqual([locks.hasKey(2), locks.hasKey(3), claims.calls.size], [false, false, 0]);
+
+    assert.deepEqual(
+      { waiting: call.result, entering: entering.result, late: late.result },
+      { waiting: errStopped, entering: errStopped, late: errStopped },
+    );
+    assert.equal(locks.hasKey(2), false);
+    assert.equal(locks.hasKey(3), false);
+    assert.equal(claims.calls.size, 0);
     assert.equal(locks.cluster.leader().service.leases.list().length, 3);
   });
 }
@@ -202,26 +227,30 @@ test("a cleanup that is rejected is repeated after a pause, and logged once", as
     propose: (kind, body, completion) =>
       isFull ? completion.onRejected(errNoSpace) : service.propose(kind, body, completion),
   });
+
   const timers: (() => void)[] = [];
   const warnings: unknown[] = [];
   const claims = new Claims(override(service, { as: () => full }), {
     log: { ...silentLog, warn: (_, fields) => void warnings.push(fields?.error) },
     setTimer: (run) => void timers.push(run),
   });
+
   const [lease = assert.fail()] = service.leases.list();
   let isDone = false;
   claims.revoke(lease, () => {
     isDone = true;
   });
+
   for (let i = 0; i <= 20; i++) {
-    assert.deepEqual([isDone, timers.length], [false, 1]);
+    assert.deepEqual({ isDone, timerCount: timers.length }, { isDone: false, timerCount: 1 });
     isFull = i < 20;
     timers.pop()?.();
     await locks.settle(1);
   }
+
   assert.deepEqual(
-    [isDone, service.leases.exists(lease), warnings],
-    [true, false, [errNoSpace.message]],
+    { isDone, hasLease: service.leases.exists(lease), warnings },
+    { isDone: true, hasLease: false, warnings: [errNoSpace.message] },
   );
 });
 
@@ -229,9 +258,12 @@ test("a lagging member removes the key of a failed call although its first clean
   const locks = new LockCluster("/v3lockpb.Lock/Lock");
   locks.cluster.isLost = ({ to, bytes }) =>
     to === locks.follower && Buffer.from(bytes).includes("job/");
+
   const call = locks.send(1, locks.follower);
   await locks.settle(150);
-  assert.deepEqual([call.result instanceof EtcdError, locks.hasKey(1)], [true, true]);
+  assert.ok(call.result instanceof EtcdError);
+  assert.equal(locks.hasKey(1), true);
+
   locks.cluster.isLost = () => false;
   await locks.settle(30);
   assert.equal(locks.hasKey(1), false);
@@ -242,6 +274,7 @@ test("a waiter fails if its key is created again while it confirms that it is th
   await locks.acquire(1, locks.leader);
   const second = await locks.acquire(2, locks.follower);
   const third = await locks.acquire(3, locks.leader);
+
   locks.call("client 1", unlock, message("job/1"));
   await locks.settle(1);
   locks.cluster.paused.add(locks.follower);
@@ -250,5 +283,7 @@ test("a waiter fails if its key is created again while it confirms that it is th
   await locks.settle(1);
   locks.cluster.paused.clear();
   await locks.settle();
-  assert.deepEqual([second.result instanceof EtcdError, third.result], [true, "ok"]);
+
+  assert.ok(second.result instanceof EtcdError);
+  assert.equal(third.result, "ok");
 });

@@ -60,6 +60,7 @@ function enter(queue: WaitQueue, lease: number): Call {
     respond: () => {},
     fail: () => {},
   };
+
   const spec = { name, lease: LeaseId(BigInt(lease)), value: undefined };
   queue.enter(
     unary,
@@ -146,6 +147,7 @@ function counting(member: Member): { member: MemberService; rows: () => number }
       },
     });
   };
+
   const wrapped = new Proxy(member.service, {
     get: (target, key) => {
       if (key === "state") return state();
@@ -162,16 +164,19 @@ test("a thousand lock waiters each read the queue once, and then track only thei
   const { member, rows } = counting(cluster.leader());
   const queue = queueOf(member);
   grant(cluster, ...Array.from({ length: count }, (_, i) => i + 1));
+
   const calls = Array.from({ length: count }, (_, i) => enter(queue, i + 1));
   await settle(cluster);
   assert.equal(queue.waitingCalls, count - 1);
   assert.equal(watchersOf(cluster.leader()), 1, "one watcher serves them all");
+
   for (const [i, call] of calls.entries()) {
     assert.equal(call.status, "ours", `number ${i}`);
     assert.equal(calls[i + 1]?.status ?? "waits", "waits", `behind ${i}`);
     revoke(cluster, i + 1);
     await settle(cluster);
   }
+
   assert.equal(watchersOf(cluster.leader()), 0);
   assert.equal(queue.waitingCalls, 0);
   // Once all of them, and one for each that comes to the front after a wait.
@@ -183,6 +188,7 @@ test("Lock calls on two members and client-side lock waiters share one queue ord
   const one = queueOf(cluster.leader().service);
   const two = queueOf(followerOf(cluster).service);
   grant(cluster, 1, 2, 3, 4, 5);
+
   putQueueKey(cluster, 1);
   const second = enter(two, 2);
   await settle(cluster, 3);
@@ -191,17 +197,22 @@ test("Lock calls on two members and client-side lock waiters share one queue ord
   await settle(cluster, 3);
   const fifth = enter(two, 5);
   await settle(cluster, 3);
+
   const messages = (): string => [second, fourth, fifth].map((call) => call.status).join();
   assert.equal(messages(), "waits,waits,waits");
+
   revoke(cluster, 3);
   await settle(cluster, 3);
   assert.equal(messages(), "waits,waits,waits", "one in the middle went");
+
   revoke(cluster, 1);
   await settle(cluster, 3);
   assert.equal(messages(), "ours,waits,waits");
+
   revoke(cluster, 2);
   await settle(cluster, 3);
   assert.equal(messages(), "ours,ours,waits");
+
   revoke(cluster, 4);
   await settle(cluster, 3);
   assert.equal(messages(), "ours,ours,ours");
@@ -215,12 +226,18 @@ test("a lock survives a leader failure, and passes to the next waiter after its 
   const holder = enter(queue, 1);
   const waiter = enter(queue, 2);
   await settle(cluster, 3);
+
   cluster.crash(leader.id);
   await settle(cluster, 60);
   assert.notEqual(cluster.leader().id, leader.id);
-  assert.deepEqual([holder.status, waiter.status], ["ours", "waits"]);
+  assert.deepEqual(
+    { holder: holder.status, waiter: waiter.status },
+    { holder: "ours", waiter: "waits" },
+  );
+
   await settle(cluster, (ttlSec - 100) * 10);
   assert.equal(waiter.status, "waits", "the lease of the holder lives");
+
   // Both were promised the same time; the waiter's is renewed.
   cluster
     .member(queue.member.id)
@@ -233,16 +250,23 @@ test("lock calls above the waiter limit are rejected until a waiter leaves", asy
   const cluster = started(1);
   const queue = queueOf(cluster.leader().service, { waitingMax: 3 });
   grant(cluster, 1, 2, 3, 4, 5);
+
   const calls = [1, 2, 3].map((lease) => enter(queue, lease));
   assert.equal(enter(queue, 4).status, errTooManyRequests.message);
+
   await settle(cluster);
   // The first one is through.
   const fifth = enter(queue, 5);
   await settle(cluster);
-  assert.deepEqual([calls[0]?.status, fifth.status, queue.waitingCalls], ["ours", "waits", 3]);
+  assert.deepEqual(
+    { first: calls[0]?.status, fifth: fifth.status, waitingCalls: queue.waitingCalls },
+    { first: "ours", fifth: "waits", waitingCalls: 3 },
+  );
   assert.equal(enter(queue, 4).status, errTooManyRequests.message);
+
   calls[1]?.cancel();
   assert.equal(enter(queue, 4).status, errTooManyRequests.message, "its place is not given up yet");
+
   await settle(cluster);
   assert.equal(enter(queue, 4).status, "waits");
 });
@@ -256,29 +280,38 @@ test("a waiter cancelled without a leader is removed from the queue after the ne
   const cancelled = enter(queue, 2);
   const last = enter(queue, 3);
   await settle(cluster, 3);
+
   for (const id of cluster.ids) cluster.cut.add(id);
   await settle(cluster, 20);
   cancelled.cancel();
   // The time limit for many requests; no longer wait is guaranteed.
   await settle(cluster, 1_500);
   assert.equal(queue.waitingCalls, 2);
+
   cluster.cut.clear();
   await settle(cluster, 120);
   assert.equal(queue.waitingCalls, 1, "it is out of the queue");
+
   revoke(cluster, 1);
   await settle(cluster, 5);
-  assert.deepEqual([holder.status, cancelled.status, last.status], ["ours", "waits", "ours"]);
+  assert.deepEqual(
+    { holder: holder.status, cancelled: cancelled.status, last: last.status },
+    { holder: "ours", cancelled: "waits", last: "ours" },
+  );
 });
 
 test("a cancelled Lock does not delete the key of its repetition", async () => {
   const cluster = started(3);
   const queue = queueOf(followerOf(cluster).service);
   grant(cluster, 1, 2);
+
   enter(queue, 1).cancel();
   const repeated = enter(queue, 1);
   const other = enter(queue, 2);
   await settle(cluster, 5);
-  assert.deepEqual([repeated.status, other.status], ["ours", "waits"]);
+  assert.equal(repeated.status, "ours");
+  assert.equal(other.status, "waits");
+
   const last = enter(queue, 2);
   other.cancel();
   await settle(cluster, 5);
@@ -291,14 +324,19 @@ test("the last of the cancelled calls with one lease deletes their key", async (
   const cluster = started(3);
   const queue = queueOf(followerOf(cluster).service);
   grant(cluster, 1, 2, 3);
-  const [, first, other] = [enter(queue, 1), enter(queue, 2), enter(queue, 3)];
+  enter(queue, 1);
+  const first = enter(queue, 2);
+  const other = enter(queue, 3);
   await settle(cluster, 5);
+
   const repeated = enter(queue, 2);
   first.cancel();
   repeated.cancel();
   revoke(cluster, 1);
   await settle(cluster, 5);
-  assert.deepEqual([other.status, queue.waitingCalls], ["ours", 0]);
+
+  assert.equal(other.status, "ours");
+  assert.equal(queue.waitingCalls, 0);
 });
 
 test("a waiter acquires the lock after its member installs a snapshot", async () => {
@@ -309,7 +347,9 @@ test("a waiter acquires the lock after its member installs a snapshot", async ()
   putQueueKey(cluster, 1);
   const second = enter(queue, 2);
   const third = enter(queue, 3);
+  const statuses = () => ({ second: second.status, third: third.status });
   await settle(cluster, 3);
+
   cluster.cut.add(away.id);
   revoke(cluster, 1);
   for (let i = 10; i < 40; i++) grant(cluster, i);
@@ -318,10 +358,12 @@ test("a waiter acquires the lock after its member installs a snapshot", async ()
   cluster.tick(1);
   compact(cluster.leader(), cluster.leader().service.state.revision);
   await settle(cluster, 5);
-  assert.deepEqual([second.status, third.status], ["waits", "waits"]);
+  assert.deepEqual(statuses(), { second: "waits", third: "waits" });
+
   cluster.cut.clear();
   await settle(cluster, 20);
-  assert.deepEqual([second.status, third.status], ["ours", "waits"]);
+  assert.deepEqual(statuses(), { second: "ours", third: "waits" });
+
   revoke(cluster, 2);
   await settle(cluster, 5);
   assert.equal(third.status, "ours");
@@ -341,28 +383,31 @@ test("a queue view identifies the first waiter after any removal", () => {
     view.join(Buffer.from(key), key);
   }
   view.join(Buffer.from("d"), "d");
+
   assert.deepEqual(
     [at("a", 2), at("b", 3), at("c", 4), at("d", 5), at("d", 6)].map((place) =>
       view.findPosition(place),
     ),
     ["first", "waits", "deleted", "deleted", "later"],
   );
+
   view.remove(Buffer.from("b"));
   assert.deepEqual(moved.splice(0), ["b"], "c still waits");
   assert.equal(view.findPosition(at("c", 5)), "waits");
+
   view.add(Buffer.from("d"), 6);
   view.add(Buffer.from("d"), 6);
   view.advanceTo(6);
   assert.deepEqual(moved.splice(0), ["d"]);
+
   view.remove(Buffer.from("a"));
   assert.deepEqual(moved.splice(0), ["a", "c"]);
   assert.equal(view.findPosition(at("c", 5)), "first");
+
   // A new generation of the same key, which is now last.
   view.add(Buffer.from("c"), 8);
   assert.deepEqual(moved.splice(0), ["c", "d", "c"]);
-  assert.deepEqual(
-    [view.findPosition(at("c", 5)), view.findPosition(at("c", 8))],
-    ["deleted", "waits"],
-  );
+  assert.equal(view.findPosition(at("c", 5)), "deleted");
+  assert.equal(view.findPosition(at("c", 8)), "waits");
   assert.equal(view.length, 2);
 });

@@ -5,10 +5,13 @@ import { message } from "../localServer.ts";
 import { Disk, filledServer } from "./coldDisk.ts";
 
 const range = message("key/", "key0");
+
 const txnOf = (op: Buffer): Buffer =>
   Buffer.concat([Buffer.of(0x12, op.length + 2, 0x0a, op.length), op]);
+
 const field = (tag: number, bytes: Buffer): Buffer =>
   Buffer.concat([Buffer.of(tag, bytes.length), bytes]);
+
 /** Compares the values of the keys with an empty one, which is less than all. */
 const valueCompare = (key: string, rangeEnd = ""): Buffer =>
   field(
@@ -19,6 +22,7 @@ const valueCompare = (key: string, rangeEnd = ""): Buffer =>
       Buffer.from(rangeEnd),
     ]),
   );
+
 const putOp = field(0x12, field(0x12, message("other", "new")));
 
 const requests: readonly (readonly [string, string, Buffer])[] = [
@@ -50,6 +54,7 @@ for (const [name, method, request] of requests) {
     const call = server.call("a", path, request);
     await server.settle();
     assert.equal(call.result, "waiting");
+
     await disk.finish(server);
     assert.deepEqual(call.response, expected.response);
     assert.equal(call.result, "ok");
@@ -61,14 +66,17 @@ test("a list that finds the store cold fetches its remaining rows", async () => 
   const disk = new Disk();
   const server = await filledServer(disk);
   disk.isEvicted = true;
+
   const list = server.call("a", "/etcdserverpb.KV/Range", range);
   await server.settle();
   await disk.finish(server);
   assert.equal(disk.blockingReads, 1);
+
   disk.isCold = false;
   const again = server.call("a", "/etcdserverpb.KV/Range", range);
   await server.settle();
-  assert.deepEqual([list.result, list.response], ["ok", again.response]);
+  assert.equal(list.result, "ok");
+  assert.deepEqual(list.response, again.response);
 });
 
 test("another client's put and get do not wait for all rows of a list", async () => {
@@ -77,11 +85,13 @@ test("another client's put and get do not wait for all rows of a list", async ()
   disk.isCold = true;
   const list = server.call("a", "/etcdserverpb.KV/Range", range);
   await server.settle();
+
   const put = server.call("b", "/etcdserverpb.KV/Put", message("other", "v"));
   const get = server.call("b", "/etcdserverpb.KV/Range", message("key/999"));
   await server.settle();
   assert.equal(put.result, "ok");
+
   for (let i = 0; i < 8; i++) disk.fetches.shift()?.();
   await server.settle();
-  assert.deepEqual([get.result, list.result], ["ok", "waiting"]);
+  assert.deepEqual({ get: get.result, list: list.result }, { get: "ok", list: "waiting" });
 });

@@ -15,9 +15,18 @@ type Work = (service: MemberService, done: (result: unknown) => void, server: Lo
 
 const onRejected = (error: Error): never => assert.fail(error);
 
+interface WatchCase {
+  readonly key: string;
+  readonly rangeEnd?: string;
+  /** The first revision, or 0 for the next one. */
+  readonly start?: number;
+  readonly eventCount: number;
+  readonly write?: [method: string, request: Buffer];
+}
+
 /** Ends with the hash of so many events with their previous key-values. */
 const watch =
-  (key: string, rangeEnd: string, start: number, count: number, write?: [string, Buffer]): Work =>
+  ({ key, rangeEnd = "", start = 0, eventCount, write }: WatchCase): Work =>
   (service, done, server) => {
     const hash = createHash("sha256");
     let received = 0;
@@ -25,7 +34,7 @@ const watch =
       onEvents: (_, { events }) => {
         for (const event of events) {
           hash.update(event);
-          if (++received === count) done(hash.digest("hex"));
+          if (++received === eventCount) done(hash.digest("hex"));
         }
         return true;
       },
@@ -34,6 +43,7 @@ const watch =
       onDenied: (_, error) => onRejected(error),
       onStopped: () => {},
     });
+
     const wants = { prevKv: true, noPut: false, noDelete: false, progress: false, fragment: false };
     stream.create({ key: utf8Bytes(key), rangeEnd: utf8Bytes(rangeEnd), start, wants, id: 0 });
     if (write !== undefined) server.call("a", `/etcdserverpb.KV/${write[0]}`, write[1]);
@@ -49,6 +59,7 @@ const usage =
         store.read.usage({ ...request, serializable: true }, defaultReadBounds.step).run(ranges),
       () => undefined,
     );
+
     const scan = {
       isScan: true,
       hasMore: false,
@@ -73,19 +84,28 @@ const download: Work = (service, done) => {
 };
 
 const put: [string, Buffer] = ["Put", message("key/7", "new")];
+const allKeys = { key: "key/", rangeEnd: "key0" };
+
 const works: Record<string, Work> = {
-  "the event of a put": watch("key/", "key0", 0, 1, put),
-  "the event of a put for a watcher of one key": watch("key/7", "", 0, 1, put),
-  "the events of a small deletion": watch("key/", "key0", 0, 11, [
-    "DeleteRange",
-    message("key/70", "key/71"),
-  ]),
-  "the events of a large deletion": watch("key/", "key0", 0, keyCount, [
-    "DeleteRange",
-    message("key/", "key0"),
-  ]),
-  "a watcher that reads the history": watch("key/", "key0", 1, keyCount),
-  "a watcher that uses the index": watch("key/70", "key/71", 1, 11),
+  "the event of a put": watch({ ...allKeys, eventCount: 1, write: put }),
+  "the event of a put for a watcher of one key": watch({ key: "key/7", eventCount: 1, write: put }),
+  "the events of a small deletion": watch({
+    ...allKeys,
+    eventCount: 11,
+    write: ["DeleteRange", message("key/70", "key/71")],
+  }),
+  "the events of a large deletion": watch({
+    ...allKeys,
+    eventCount: keyCount,
+    write: ["DeleteRange", message("key/", "key0")],
+  }),
+  "a watcher that reads the history": watch({ ...allKeys, start: 1, eventCount: keyCount }),
+  "a watcher that uses the index": watch({
+    key: "key/70",
+    rangeEnd: "key/71",
+    start: 1,
+    eventCount: 11,
+  }),
   "a hash": (service, onResult) => service.hashKv(0, { onResult, onRejected }),
   "a usage scan of all keys": usage("key/", "key0"),
   "a usage scan of a few keys": usage("key/70", "key/71"),
@@ -94,7 +114,7 @@ const works: Record<string, Work> = {
     service.defragment({ onResult: () => done("done"), onRejected }),
 };
 
-async function resultOf(work: Work, disk: Disk, isCold: boolean): Promise<unknown> {
+async function resultOf(work: Work, disk: Disk, { isCold }: { isCold: boolean }): Promise<unknown> {
   // The rows fill several runs.
   const server = await filledServer(disk, 4_500);
   disk.isCold = isCold;
@@ -102,12 +122,14 @@ async function resultOf(work: Work, disk: Disk, isCold: boolean): Promise<unknow
   const done = (value: unknown): void => {
     result = value;
   };
+
   work(server.cluster.leader().service, done, server);
   if (isCold) {
     const other = server.call("b", "/etcdserverpb.KV/Range", message("other"));
     await server.settle();
-    assert.deepEqual([other.result, result], ["ok", undefined]);
+    assert.deepEqual({ other: other.result, result }, { other: "ok", result: undefined });
   }
+
   await disk.finish(server, () => result !== undefined);
   return result ?? assert.fail("no result");
 }
@@ -115,7 +137,11 @@ async function resultOf(work: Work, disk: Disk, isCold: boolean): Promise<unknow
 for (const [name, work] of Object.entries(works)) {
   test(`in a cold store, ${name} needs no blocking read and is the same`, async () => {
     const disk = new Disk();
-    assert.deepEqual(await resultOf(work, disk, true), await resultOf(work, new Disk(), false));
+
+    const cold = await resultOf(work, disk, { isCold: true });
+    const warm = await resultOf(work, new Disk(), { isCold: false });
+
+    assert.deepEqual(cold, warm);
     assert.equal(disk.blockingReads, 0);
   });
 }

@@ -10,6 +10,7 @@ const all = { key: "k", range_end: "l" };
 const list = { request_range: all };
 const clear = { request_delete_range: all };
 const put = { request_put: { key: "k0" } };
+
 const requests = [
   ["a range", "Range", all],
   ["a sorted range", "Range", { ...all, sort_order: 2, sort_target: 3 }],
@@ -21,7 +22,7 @@ const requests = [
 ] as const;
 
 /** With `isStreamed`, the rows are read in small steps, and again when the client asks for them. */
-function filledServer(isStreamed: boolean): LocalServer {
+function filledServer({ isStreamed }: { isStreamed: boolean }): LocalServer {
   const step = { keys: 1, rows: 1, bytes: 100 };
   const thresholds = {
     readBounds: { singleStepKeysMax: 1, singleStepBytesMax: 100, step },
@@ -29,16 +30,18 @@ function filledServer(isStreamed: boolean): LocalServer {
     memoryLimits: { keptResponseBytes: 100 },
     recentBytesMax: 0,
   };
+
   const server = new LocalServer(isStreamed ? { thresholds } : {});
   for (let i = 0; i < 12; i++) server.call("a", `${kv}/Put`, message(`k${i}`, `value ${i}`));
   server.cluster.tick(5);
   return server;
 }
 
-/** @param overwrites whether the rows that a read needs are deleted first. */
-function compact(server: LocalServer, overwrites: boolean): CallState {
+/** With `overwrites`, the rows that a read needs are deleted first. */
+function compact(server: LocalServer, { overwrites }: { overwrites: boolean }): CallState {
   if (overwrites) server.call("b", `${kv}/DeleteRange`, message("k", "l"));
   server.cluster.settle();
+
   const { revision } = server.cluster.leader().service.state;
   const compaction = server.call("b", `${kv}/Compact`, message(revision, 1));
   server.cluster.tick(10);
@@ -53,6 +56,7 @@ function receive({ cluster }: LocalServer, call: CallState): Buffer {
     if (!isLast) request();
   };
   const request = (): void => call.later?.request({ onPart, onFailed: assert.ifError });
+
   request();
   cluster.tick(10);
   return Buffer.concat(parts);
@@ -63,14 +67,16 @@ for (const [name, method, fields] of requests) {
   const send = (server: LocalServer): CallState => server.call("a", `${kv}/${method}`, request);
 
   test(`a compaction does not change the response to ${name}`, () => {
-    const plain = filledServer(false);
-    const server = filledServer(true);
+    const plain = filledServer({ isStreamed: false });
+    const server = filledServer({ isStreamed: true });
     const { state } = server.cluster.leader().service;
     const { revision } = state;
+
     const call = send(server);
     server.cluster.settle();
     assert.ok(call.later, "the response is streamed");
-    const compaction = compact(server, state.revision === revision);
+
+    const compaction = compact(server, { overwrites: state.revision === revision });
     assert.deepEqual(receive(server, call), receive(plain, send(plain)));
     assert.equal(compaction.result, "ok");
   });
@@ -78,14 +84,17 @@ for (const [name, method, fields] of requests) {
   test(`${name} holds no revision after it is cancelled in any turn`, () => {
     for (let turns = 0, hasResponse = false; !hasResponse; turns++) {
       assert.ok(turns < 200, "there is no response");
-      const server = filledServer(true);
+      const server = filledServer({ isStreamed: true });
       const call = send(server);
       for (let i = 0; i < turns; i++) server.cluster.leader().turn();
       hasResponse = call.result !== "waiting";
+
       call.cancel();
       server.cluster.settle();
       call.later?.close();
-      assert.equal(compact(server, true).result, "ok", `cancelled after ${turns} turns`);
+
+      const compaction = compact(server, { overwrites: true });
+      assert.equal(compaction.result, "ok", `cancelled after ${turns} turns`);
     }
   });
 }

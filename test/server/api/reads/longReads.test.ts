@@ -39,10 +39,12 @@ function served() {
   member.store = harness.store;
   const headers = new Headers(member);
   const kv = new KvService(member, headers, new Writer());
+
   const call = new FakeCall();
   callUnary(kv.range, call, message);
   const [read] = member.reads;
   assert.ok(read);
+
   const expected = (): Buffer => {
     const response = range(harness.store, request);
     return Buffer.from(encodeRangeResponse(new Writer(), headers.at(response.revision), response));
@@ -52,12 +54,14 @@ function served() {
 
 test("a large range is sent in parts that concatenate to the complete response", () => {
   const { call, read, expected } = served();
+
   let steps = 0;
   do {
     assert.equal(call.responses.length, 0, "nothing before all is read");
     read.onReady();
     steps++;
   } while (read.hasMore === true);
+
   const [response] = call.responses;
   assert.ok(response instanceof Buffer && response.equals(expected()));
   assert.ok(steps > 2, `${steps} steps`);
@@ -69,31 +73,38 @@ test("a large range is sent in parts that concatenate to the complete response",
 
 test("backpressure from the client delays the start of a read, and makes a finished one start again", () => {
   const { member, kv, call, read, expected } = served();
+  const progress = () => ({ hasMore: read.hasMore, waiterCount: call.capacityWaiters.length });
+
   call.hasSpace = false;
   read.onReady();
-  assert.deepEqual([read.hasMore, call.capacityWaiters.length], [false, 1]);
+  assert.deepEqual(progress(), { hasMore: false, waiterCount: 1 });
+
   call.hasSpace = true;
   // It turns out to be a long one, and stands in line with those.
   call.capacityWaiters.pop()?.onCapacity();
   assert.deepEqual(member.longReads, [read]);
+
   call.hasSpace = false;
   read.onReady();
-  assert.deepEqual(
-    [read.hasMore, call.capacityWaiters.length],
-    [false, 1],
-    "its turn, and no room again",
-  );
+  assert.deepEqual(progress(), { hasMore: false, waiterCount: 1 }, "its turn, and no room again");
+
   call.hasSpace = true;
   call.capacityWaiters.pop()?.onCapacity();
   assert.deepEqual(member.longReads, [read, read]);
+
   read.onReady();
   call.hasSpace = false;
   while (read.hasMore === true) read.onReady();
-  assert.deepEqual([call.responses.length, call.capacityWaiters.length], [0, 1]);
+  assert.deepEqual(
+    { responseCount: call.responses.length, waiterCount: call.capacityWaiters.length },
+    { responseCount: 0, waiterCount: 1 },
+  );
+
   call.hasSpace = true;
   call.capacityWaiters.pop()?.onCapacity();
   while (call.responses.length === 0) read.onReady();
   assert.ok(call.responses[0] instanceof Buffer && call.responses[0].equals(expected()));
+
   // A txn that need not ask others waits with a copy of its request.
   const txn = new FakeCall();
   txn.hasSpace = false;
@@ -107,11 +118,13 @@ test("backpressure from the client delays the start of a read, and makes a finis
 test("a range that exceeds the client's size limit is rejected before it is fully read", () => {
   const { call, read } = served();
   call.responseBytesMax = (keyCount * valueBytes) / 2;
+
   let steps = 0;
   do {
     read.onReady();
     steps++;
   } while (read.hasMore === true);
+
   const [response] = call.responses;
   assert.ok(response instanceof EtcdError && response.code === StatusCode.resourceExhausted);
   assert.ok(steps <= 1 + keyCount / 2 / step.rows, `${steps} steps`);
@@ -119,9 +132,11 @@ test("a range that exceeds the client's size limit is rejected before it is full
 
 test("a large range stops reading when its request is cancelled", () => {
   const { call, read } = served();
+
   read.onReady();
   read.onReady();
   assert.equal(read.hasMore, true);
+
   call.cancelled = true;
   read.onReady();
   assert.equal(read.hasMore, false);
@@ -136,6 +151,7 @@ test("small ranges and read-only txns respect the client's size limit", () => {
   const txn = encodeMessage("TxnRequest", {
     success: [{ request_range: key }, { request_range: key }],
   });
+
   const serve = (responseBytesMax: number) => {
     const asked = new FakeCall();
     const guarded = new FakeCall();
@@ -148,7 +164,9 @@ test("small ranges and read-only txns respect the client's size limit", () => {
       response instanceof EtcdError ? response.code : response !== undefined,
     );
   };
+
   assert.deepEqual(serve(8 * 2 * valueBytes), [true, true]);
+
   const { resourceExhausted } = StatusCode;
   assert.deepEqual(serve(8 * valueBytes), [resourceExhausted, resourceExhausted]);
 });
@@ -157,14 +175,17 @@ test("a large historical or sorted range is sent in parts that concatenate to th
   const { member, kv } = served();
   const { store } = member;
   assert.ok(store);
+
   for (const fields of [{ revision: store.revision - 1 }, { sortOrder: 2 }]) {
     const asked = { ...request, ...fields };
     const call = new FakeCall();
     callUnary(kv.range, call, encodeRangeRequest(new Writer(), asked).slice());
     const read = member.reads.pop();
     assert.ok(read);
+
     do read.onReady();
     while (read.hasMore === true);
+
     const reported = range(store, asked);
     const header = new Headers(member).at(reported.revision);
     const want = Buffer.from(encodeRangeResponse(new Writer(), header, reported));
@@ -188,12 +209,15 @@ test("a txn over many keys is sent in parts that concatenate to the complete res
   for (const call of [whole, broken]) callUnary(kv.txn, call, asked);
   const [read, other] = member.reads.slice(-2);
   assert.ok(read && other);
+
   for (let i = 0; i < 3; i++) other.onReady();
   broken.cancelled = true;
   other.onReady();
   assert.deepEqual(broken.responses, [errCanceled]);
+
   do read.onReady();
   while (read.hasMore === true);
+
   const decoded = decodeTxnRequest(asked);
   assert.ok(!(decoded instanceof Malformed));
   const reported = readTxn(store, decoded, new ResponseBytes(Number.POSITIVE_INFINITY));
@@ -202,6 +226,7 @@ test("a txn over many keys is sent in parts that concatenate to the complete res
   assert.ok(response instanceof Buffer);
   assert.ok(response.equals(encodeTxnResponse(new Writer(), header, reported)));
   assert.ok(whole.partBytesMax < response.length / 2);
+
   store.compact(store.revision);
   while (store.sweep(100));
   assert.equal(store.takeBatch({ index: LogIndex(9), term: Term(1) })?.deletes.length, 0);

@@ -15,6 +15,7 @@ function started(body: (read: Read) => ReadSteps) {
   const call = new FakeCall();
   const read = new ReadDriver(member, call);
   const counts = { releases: 0 };
+
   function* steps(): ReadSteps {
     try {
       yield* body(read);
@@ -22,6 +23,7 @@ function started(body: (read: Read) => ReadSteps) {
       counts.releases++;
     }
   }
+
   read.start(steps());
   return { member, call, read, counts };
 }
@@ -47,12 +49,17 @@ for (const [name, end, errors] of endings) {
         yield wait;
         assert.fail("the read has continued");
       });
+
       end(read);
       assert.equal(counts.releases, 1);
+
       read.onReady();
       read.onCapacity();
       read.onRejected(errCompacted);
-      assert.deepEqual([call.responses, read.hasMore, read.waitsForClient], [errors, false, false]);
+      assert.deepEqual(
+        { responses: call.responses, hasMore: read.hasMore, waitsForClient: read.waitsForClient },
+        { responses: errors, hasMore: false, waitsForClient: false },
+      );
     }
   });
 }
@@ -62,7 +69,9 @@ test("a read that is ended within its own step releases its hold, and is not que
     read.end();
     yield "queue";
   });
-  assert.deepEqual([counts.releases, member.longReads.length], [1, 0]);
+
+  assert.equal(counts.releases, 1);
+  assert.equal(member.longReads.length, 0);
 });
 
 test("an error for the client fails the call, and any other error is thrown", () => {
@@ -71,9 +80,11 @@ test("an error for the client fails the call, and any other error is thrown", ()
       yield "step";
       throw error;
     });
+
   const { read, call } = failing(errCompacted);
   read.onReady();
   assert.deepEqual(call.responses, [errCompacted]);
+
   assert.throws(() => failing(new RangeError()).read.onReady(), RangeError);
 });
 
@@ -81,15 +92,23 @@ test("a read is queued once for each wait, except when it keeps its place", () =
   const { member, read } = started(function* () {
     yield* ["quorum", "step", "queue", "client", "step"] as const;
   });
-  const queued = () => [member.reads.length, member.longReads.length, read.hasMore];
-  assert.deepEqual(queued(), [1, 0, false]);
+  const queued = () => ({
+    reads: member.reads.length,
+    longReads: member.longReads.length,
+    hasMore: read.hasMore,
+  });
+  assert.deepEqual(queued(), { reads: 1, longReads: 0, hasMore: false });
+
   read.onReady();
   read.onCapacity();
-  assert.deepEqual(queued(), [1, 0, true]);
+  assert.deepEqual(queued(), { reads: 1, longReads: 0, hasMore: true });
+
   read.onReady();
-  assert.deepEqual(queued(), [1, 1, false]);
+  assert.deepEqual(queued(), { reads: 1, longReads: 1, hasMore: false });
+
   read.onReady();
-  assert.deepEqual(queued(), [1, 1, false]);
+  assert.deepEqual(queued(), { reads: 1, longReads: 1, hasMore: false });
+
   read.onCapacity();
-  assert.deepEqual(queued(), [1, 2, false]);
+  assert.deepEqual(queued(), { reads: 1, longReads: 2, hasMore: false });
 });

@@ -66,15 +66,23 @@ for (const [method, request] of [
       await server.settle();
       const reader = readerOf(call);
       assert.equal(reader.later.hasEffect, method === "DeleteRange");
+
       if (hasBegun) reader.request();
+
       server.call("b", `${kv}/Put`, message("k9", ""));
       await server.settle(2 * delayTicks);
       assert.equal(reader.errors.length, 0, "a pause alone does not end it");
+
       const compaction = server.call("b", `${kv}/Compact`, message(keyCount + 2, 1));
       await server.settle(delayTicks - 1);
-      assert.deepEqual([compaction.result, reader.errors.length], ["waiting", 0]);
+      assert.deepEqual(
+        { compaction: compaction.result, errorCount: reader.errors.length },
+        { compaction: "waiting", errorCount: 0 },
+      );
+
       await server.settle(10);
       assert.equal(compaction.result, "ok");
+
       if (!hasBegun) reader.request();
       await server.settle();
       assert.deepEqual(reader.errors, [errTimeout]);
@@ -88,30 +96,35 @@ async function delayedCompaction() {
   const server = await filledServer();
   setQuota(server, "k", 1e9);
   await server.settle(10);
+
   const call = server.call("a", `${kv}/Range`, message("k", "l"));
   await server.settle();
   const reader = readerOf(call);
   const ends: (EtcdError | undefined)[] = [];
   reader.later.onEnd((error) => ends.push(error));
   reader.request();
+
   server.call("b", `${kv}/Put`, message("k9", ""));
   server.call("b", `${kv}/Compact`, message(keyCount + 2));
   await server.settle(3 * delayTicks);
+
   const { store } = server.cluster.leader().internals.applier;
-  assert.deepEqual([store.isCompactionHeld, ends], [true, []]);
+  assert.deepEqual({ isHeld: store.isCompactionHeld, ends }, { isHeld: true, ends: [] });
   return { server, reader, store, ends };
 }
 
 test("a slow client receives its whole response if nothing waits for the compaction", async () => {
   const { server, reader, store, ends } = await delayedCompaction();
+
   for (let parts = 0; parts < keyCount && ends.length === 0; parts++) {
     reader.request();
     await server.settle(5);
   }
   reader.later.close();
+
   assert.deepEqual(
-    [reader.bytes, ends, store.compactionSettled],
-    [reader.later.length, [undefined], true],
+    { bytes: reader.bytes, ends, isCompacted: store.compactionSettled },
+    { bytes: reader.later.length, ends: [undefined], isCompacted: true },
   );
 });
 
@@ -146,9 +159,12 @@ const needs: Readonly<Record<string, (server: LocalServer, t: TestContext) => un
 for (const [need, cause] of Object.entries(needs)) {
   test(`${need} ends a response that delays a compaction`, async (t) => {
     const { server, store, ends } = await delayedCompaction();
+
     cause(server, t);
     await server.settle(10);
-    assert.deepEqual([ends, store.compactionSettled], [[errTimeout], true]);
+
+    assert.deepEqual(ends, [errTimeout]);
+    assert.equal(store.compactionSettled, true);
   });
 }
 
@@ -163,10 +179,12 @@ for (const protocol of ["gRPC", "JSON"]) {
       unary: new Map([[path, (call: UnaryCall) => void calls.push(call)]]),
       stream: new Map(),
     };
+
     const listener = new Listener({ onInternalError, stats });
     const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
     listener.serve(methods, openHttpFrontend({ methods, onInternalError, stats }));
     t.after(() => listener.close({ graceMs: 0 }));
+
     const session = connect(`http://127.0.0.1:${port}`).on("error", () => {});
     t.after(() => session.destroy());
     const isJson = protocol === "JSON";
@@ -177,25 +195,33 @@ for (const protocol of ["gRPC", "JSON"]) {
     const request = session.request({ ":method": "POST", ...headers }).on("error", () => {});
     request.end(isJson ? "{}" : grpcMessage(message()));
     await turnsUntil(() => calls.length > 0, "the request arrives");
+
     const read = server.call("a", path, message("k", "l"));
     await server.settle();
     calls[0]?.respondInParts([read.response ?? assert.fail()], read.later);
+
     server.call("b", `${kv}/Put`, message("k9", ""));
     server.call("b", `${kv}/Compact`, message(keyCount + 2, 1));
     await server.settle(2 * delayTicks);
+
     const { handled } = stats.of(path);
-    assert.deepEqual([handled[StatusCode.ok], handled[errTimeout.code]], [0, 1]);
+    assert.deepEqual(
+      { ok: handled[StatusCode.ok], timedOut: handled[errTimeout.code] },
+      { ok: 0, timedOut: 1 },
+    );
   });
 }
 
 test("a read of few keys that turns out to be streamed starts again among the large reads", async (t) => {
   const server = await filledServer();
   const { mock } = t.mock.method(LongReads.prototype, "add");
+
   const call = server.call("a", `${kv}/Range`, message("k", "l"));
   await server.settle();
   const [first, second] = mock.calls;
   assert.equal(mock.callCount(), 2);
   assert.ok(first?.this !== second?.this && first?.arguments[0] === second?.arguments[0]);
+
   const reader = readerOf(call);
   for (let parts = 0; parts < keyCount && reader.bytes < reader.later.length; parts++) {
     reader.request();
@@ -204,6 +230,7 @@ test("a read of few keys that turns out to be streamed starts again among the la
   assert.ok(reader.bytes > keyCount * valueBytes && reader.bytes === reader.later.length);
   const queues = new Set(mock.calls.map((each) => each.this));
   assert.equal(queues.size, 3, "the parts have a queue of their own");
+
   // Neither attempt still holds its revision.
   server.call("b", `${kv}/Put`, message("k9", ""));
   const compaction = server.call("b", `${kv}/Compact`, message(keyCount + 2, 1));
@@ -216,9 +243,14 @@ for (const isCancelled of [false, true]) {
     const server = await filledServer();
     const waiters: NonNullable<LocalServer["waiters"]> = [];
     server.waiters = waiters;
+
     const call = server.call("a", `${kv}/DeleteRange`, message("k", "l", 1));
     await server.settle();
-    assert.deepEqual([call.result, waiters.length], ["waiting", 1]);
+    assert.deepEqual(
+      { result: call.result, waiterCount: waiters.length },
+      { result: "waiting", waiterCount: 1 },
+    );
+
     server.waiters = undefined;
     if (isCancelled) {
       call.cancel();
@@ -227,6 +259,7 @@ for (const isCancelled of [false, true]) {
       assert.ok(readerOf(call).later.length > keyCount * valueBytes);
       call.later?.close();
     }
+
     const compaction = server.call("b", `${kv}/Compact`, message(keyCount + 2, 1));
     await server.settle(10);
     assert.equal(compaction.result, "ok");
