@@ -48,6 +48,7 @@ function start(t: TestContext) {
     removed: ["a"],
     onExchange: async (): Promise<unknown> => undefined,
   };
+
   const list = peers.responding.map((id) => ({ id, name: `m${id}`, clientUrls: [] }));
   const auth = { isEnabled: true, users: new Set(["root", "ann", "bob"]) };
   const parts = {
@@ -64,9 +65,11 @@ function start(t: TestContext) {
       isOutdated: (id: bigint) => id === peers.outdated,
     },
   } as never;
+
   const controller = new TrustController(parts);
   const issuer = new ClientIssuer(parts);
   const firstCa = pki.read("client-ca");
+
   /** Signs with the key of the first CA, without the member's knowledge. */
   const signed = (commonName: string, more: Partial<CertificateRequest> = {}): X509Certificate => {
     const hosts = hostsFor({ isRenewable: true, origins: [] });
@@ -79,6 +82,7 @@ function start(t: TestContext) {
     };
     return new X509Certificate(issueCertificate({ ...request, ...more }).cert);
   };
+
   const call =
     (method: "issue" | "renew") =>
     async (certificate: X509Certificate, request: Json = {}): Promise<X509Certificate> => {
@@ -91,9 +95,11 @@ function start(t: TestContext) {
       });
       return new X509Certificate(`${cert}`);
     };
+
   const accepts = (...all: X509Certificate[]): boolean[] =>
     all.map((one) => store.clientError(one) === undefined);
   const restarted = (): TrustController => new TrustController(parts);
+
   return {
     clock,
     pki,
@@ -110,12 +116,14 @@ function start(t: TestContext) {
 
 test("a certificate serves only a client, and a renewal cannot change its name or terms", async (t) => {
   const { pki, signed, issue, renew } = start(t);
+
   const issued = await issue(signed("root"), { ttlMs: 1_000, isRenewable: true });
   const renewed = await renew(issued, { name: "root", ttlMs: yearMs });
+
   for (const one of [issued, renewed]) {
     assert.deepEqual(
-      [one.subject, one.ca, one.keyUsage],
-      ["O=quorlet\nCN=bob", false, ["1.3.6.1.5.5.7.3.2"]],
+      { subject: one.subject, isCa: one.ca, keyUsage: one.keyUsage },
+      { subject: "O=quorlet\nCN=bob", isCa: false, keyUsage: ["1.3.6.1.5.5.7.3.2"] },
     );
     assert.deepEqual(parseClientTerms(one), {
       ...parseClientTerms(issued),
@@ -124,6 +132,7 @@ test("a certificate serves only a client, and a renewal cannot change its name o
     });
     assert.ok(pki.readTrust().certificates.some(({ serial }) => serial === serialOf(one)));
   }
+
   await assert.rejects(
     renew(await issue(signed("root"), { ttlMs: 100 * yearMs })),
     /not renewable/,
@@ -134,6 +143,7 @@ test("an invalid request, or one of an unsuitable caller, gets no certificate", 
   const { store, signed, issue } = start(t);
   const root = signed("root");
   const otherCurve = generateKeyPairSync("ec", { namedCurve: "P-384" }).privateKey;
+
   for (const request of [
     ...[1, "", "a\nb", "n".repeat(65)].map((name) => ({ name })),
     ...["1000", 999, 100 * yearMs + 1].map((ttlMs) => ({ ttlMs })),
@@ -142,6 +152,7 @@ test("an invalid request, or one of an unsuitable caller, gets no certificate", 
   ]) {
     await assert.rejects(issue(root, request), { status: 400 }, JSON.stringify(request));
   }
+
   await assert.rejects(
     issue(root, { publicKey: proofFor(newPrivateKey()).publicKey }),
     /must be signed/,
@@ -152,6 +163,7 @@ test("an invalid request, or one of an unsuitable caller, gets no certificate", 
     issue(signed("root", { hosts: [], validMs: yearMs - 1_000 })),
     /not renewable/,
   );
+
   Object.defineProperty(store, "isFull", { value: true });
   await assert.rejects(issue(root), /which is the limit/);
   await store.merge();
@@ -165,6 +177,7 @@ test("a renewal fails without a majority, or if the majority knows a revocation"
   const { peers, controller, signed, renew } = start(t);
   peers.onExchange = () => Promise.reject(new Error("no majority"));
   await assert.rejects(renew(signed("ann")), /no majority/);
+
   peers.onExchange = () => controller.revoke("ann");
   await assert.rejects(renew(signed("ann")), /is revoked/);
 });
@@ -178,9 +191,11 @@ for (const isSerial of [false, true]) {
     const derived = [await renew(ann), await issue(ann)];
     const sockets = [socketWith([ann]), socketWith([bob])];
     for (const socket of sockets) assert.equal(store.clients.admit(socket), undefined);
+
     const result = await controller.revoke(
       isSerial ? `serial=${ann.serialNumber.match(/../g)?.join(":")}` : "ann",
     );
+
     assert.deepEqual(result, {
       isSerial,
       listed: 2,
@@ -189,13 +204,9 @@ for (const isSerial of [false, true]) {
       unreachable: [],
       outdated: [],
     });
-    assert.deepEqual(accepts(ann, ...derived, unlisted, bob), [
-      false,
-      false,
-      false,
-      isSerial,
-      true,
-    ]);
+    assert.deepEqual(accepts(ann, ...derived), [false, false, false]);
+    assert.deepEqual(accepts(unlisted), [isSerial]);
+    assert.deepEqual(accepts(bob), [true]);
     assert.deepEqual(
       sockets.map(({ destroyed }) => destroyed),
       [true, false],
@@ -213,23 +224,31 @@ test("a revocation applies without a record of its certificate, and without a ma
   clock.nowMs += 25 * hourMs;
   await store.merge({}, true);
   const unlisted = signed("root");
+
   peers.responding = [1n];
   for (const target of ["ann", serialOf(unlisted)]) {
     const { listed, hasMajority, unreachable } = await controller.revoke(target);
-    assert.deepEqual([listed, hasMajority, unreachable], [0, false, ["m2", "m3"]]);
+    assert.deepEqual(
+      { listed, hasMajority, unreachable },
+      { listed: 0, hasMajority: false, unreachable: ["m2", "m3"] },
+    );
   }
+
   assert.deepEqual(accepts(issued, unlisted), [false, false]);
 });
 
 test("a revoked name can get a new certificate, and lose it, within one second", async (t) => {
   const { clock, pki, controller, signed, accepts, issue } = start(t);
   const root = signed("root", { nowMs: clock.nowMs - 48 * hourMs, validMs: yearMs });
+
   await controller.revoke("bob");
   const unlisted = new X509Certificate(pki.issueClientCertificate("bob", hourMs).cert);
   const issued = await issue(root);
   assert.deepEqual(accepts(issued), [true]);
+
   await controller.revoke("bob");
   assert.deepEqual(accepts(issued, unlisted), [false, false]);
+
   clock.nowMs -= 25 * hourMs;
   await assert.rejects(issue(root), /clock was ahead/);
 });
@@ -237,12 +256,14 @@ test("a revoked name can get a new certificate, and lose it, within one second",
 test("a connection needs a certificate, and is closed when that expires", (t) => {
   const { clock, store, signed } = start(t);
   assert.match(`${store.clients.admit(socketWith([]))}`, /didn't provide/);
+
   const socket = socketWith([signed("ann")]);
   store.clients.admit(socket);
-  for (const [stepMs, isClosed] of [
-    [hourMs - 1, false],
-    [1, true],
-  ] as const) {
+
+  for (const { stepMs, isClosed } of [
+    { stepMs: hourMs - 1, isClosed: false },
+    { stepMs: 1, isClosed: true },
+  ]) {
     clock.nowMs += stepMs;
     store.closeExpired();
     assert.equal(socket.destroyed, isClosed);
@@ -257,36 +278,52 @@ test("a rotation waits for every member, then rejects old peers, and finally old
   const client = socketWith([ann]);
   store.peers.admit(peer);
   store.clients.admit(client);
-  const state = (): unknown => [store.rotation?.phase, peer.destroyed, client.destroyed];
+  const state = (): unknown => ({
+    phase: store.rotation?.phase,
+    peerClosed: peer.destroyed,
+    clientClosed: client.destroyed,
+  });
+
   await controller.revoke("bob");
   assert.equal((await controller.status()).isExposed, true);
+
   await controller.rotate(hourMs / 2);
   const early = await renew(ann);
   for (const obstacle of [{ responding: [1n, 2n] }, { responding: [1n, 2n, 3n], outdated: 3n }]) {
     Object.assign(peers, obstacle);
     await controller.advance();
     await controller.finish();
-    assert.deepEqual(state(), [Phase.distributing, false, false]);
+    assert.deepEqual(state(), {
+      phase: Phase.distributing,
+      peerClosed: false,
+      clientClosed: false,
+    });
   }
+
   peers.outdated = 0n;
   await controller.advance();
   await controller.rotate(0);
   await restarted().advance();
-  assert.deepEqual(state(), [Phase.overlap, true, false]);
+  assert.deepEqual(state(), { phase: Phase.overlap, peerClosed: true, clientClosed: false });
   assert.deepEqual(accepts(revoked), [false]);
+
   for (const serialPrefix of [undefined, serialOf(ann), serialOf(early)]) {
     await assert.rejects(renew(signed("root", { serialPrefix })), /was not listed/);
   }
+
   const late = await renew(await renew(early));
   clock.nowMs += hourMs / 2;
   await restarted().advance();
-  assert.deepEqual(state(), [Phase.complete, true, true]);
+  assert.deepEqual(state(), { phase: Phase.complete, peerClosed: true, clientClosed: true });
   assert.deepEqual(accepts(ann, early, late), [false, false, true]);
   assert.equal((await controller.status()).isExposed, false);
+
   peers.removed = ["a", "b"];
   assert.equal((await controller.status()).isExposed, true);
+
   await controller.rotate(0);
-  assert.deepEqual([store.rotation?.generation, store.rotation?.formerFingerprints.length], [3, 4]);
+  assert.equal(store.rotation?.generation, 3);
+  assert.equal(store.rotation?.formerFingerprints.length, 4);
   await assert.rejects(renew(late), /without an overlap/);
 });
 
@@ -301,8 +338,10 @@ test("a revocation during a rotation outlasts the old CA", async (t) => {
     signed("ann", { issuer, serialPrefix: serialOf(ann).slice(0, 20) }),
     signed("bob", { issuer }),
   ];
+
   for (const target of [serialOf(ann), "bob"]) await controller.revoke(target);
   await controller.finish();
+
   assert.deepEqual(accepts(...unlisted), [false, false]);
 });
 
@@ -312,28 +351,26 @@ test("trust states merge to the later rotation and revocation, and incomplete on
   await controller.revoke("ann");
   await controller.rotate(0);
   const { state, rotation = assert.fail() } = store;
+
   const ascending = (
     [
-      [2, 3, "b", 2],
-      [2, 3, "b", 1],
-      [2, 3, "c", 3],
-      [2, 4, "a", 4],
-      [3, 1, "", 5],
+      { generation: 2, phase: 3, id: "b", overlapEndsMs: 2 },
+      { generation: 2, phase: 3, id: "b", overlapEndsMs: 1 },
+      { generation: 2, phase: 3, id: "c", overlapEndsMs: 3 },
+      { generation: 2, phase: 4, id: "a", overlapEndsMs: 4 },
+      { generation: 3, phase: 1, id: "", overlapEndsMs: 5 },
     ] as const
-  ).map(([generation, phase, id, overlapEndsMs]) => ({
-    ...rotation,
-    generation,
-    phase,
-    id,
-    overlapEndsMs,
-  }));
+  ).map((fields) => ({ ...rotation, ...fields }));
+
   for (const [i, a] of ascending.entries()) {
     for (const [k, b] of ascending.entries()) {
       assert.equal(laterRotation(a, b), ascending[Math.max(i, k)]);
     }
   }
+
   const merged = mergeTrust(state, { names: [{ name: "ann", untilMs: 1, generation: 2 }] }, 0);
   assert.deepEqual(merged.names, [{ name: "ann", untilMs: Date.now(), generation: 2 }]);
+
   assert.ok(isTrustState(state));
   const json = JSON.stringify(state);
   for (const { index, 1: name = "" } of json.matchAll(/"([\w-]+)":/g)) {

@@ -17,12 +17,16 @@ import {
 const dayMs = 86_400_000;
 const familyId = (family: number): string => `${family}`.padStart(20, "0");
 
-function record(
-  family: number,
-  days: number,
-  lifetimeDays = 365,
-  origins: readonly string[] = [],
-): CertificateRecord {
+interface RecordFields {
+  readonly family: number;
+  /** Days until the certificate expires. */
+  readonly days: number;
+  readonly lifetimeDays?: number;
+  readonly origins?: readonly string[];
+}
+
+function record(fields: RecordFields): CertificateRecord {
+  const { family, days, lifetimeDays = 365, origins = [] } = fields;
   const serial = `${familyId(family)}${days}`;
   const terms = {
     lifetimeMs: lifetimeDays * dayMs,
@@ -42,7 +46,13 @@ test("a revocation reaches renewals and issued certificates in any merge order",
     generation: 1,
     revoked: true,
   };
-  const records = [forgotten, record(1, 5), record(2, 5, 365, [familyId(1)]), record(3, 5)];
+  const records = [
+    forgotten,
+    record({ family: 1, days: 5 }),
+    record({ family: 2, days: 5, origins: [familyId(1)] }),
+    record({ family: 3, days: 5 }),
+  ];
+
   for (const order of [records, records.toReversed()]) {
     const merged = order.reduce(
       (state, one) => mergeTrust(state, { certificates: [one] }, 0),
@@ -56,12 +66,13 @@ test("a revocation reaches renewals and issued certificates in any merge order",
 });
 
 test("the record of an earlier release gains its terms, with equal JSON in any order", () => {
-  const { terms, ...released } = record(1, 5);
+  const { terms, ...released } = record({ family: 1, days: 5 });
   const records = [
     released,
-    record(1, 5),
+    record({ family: 1, days: 5 }),
     { ...released, terms: terms && { ...terms, isRemote: true } },
   ];
+
   for (const certificates of [records, records.toReversed()]) {
     const merged = mergeTrust(emptyTrust, { certificates }, 0);
     assert.equal(JSON.stringify(merged.certificates), JSON.stringify(records.slice(2)));
@@ -69,47 +80,57 @@ test("the record of an earlier release gains its terms, with equal JSON in any o
 });
 
 test("the renewals of one certificate are limited, and are removed when they expire", () => {
-  const certificates = Array.from({ length: 2 * familyRecordsMax }, (_, at) => record(1, at + 1));
+  const certificates = Array.from({ length: 2 * familyRecordsMax }, (_, at) =>
+    record({ family: 1, days: at + 1 }),
+  );
   const countAt = (days: number): number =>
     mergeTrust(emptyTrust, { certificates }, days * dayMs).certificates.length;
-  assert.deepEqual([countAt(0), countAt(2 * familyRecordsMax)], [familyRecordsMax, 1]);
+
+  assert.equal(countAt(0), familyRecordsMax);
+  assert.equal(countAt(2 * familyRecordsMax), 1);
 });
 
 test("a user is reported only if its newest certificate has a long lifetime and expires soon", () => {
-  const isReported = (certificates: readonly CertificateRecord[], isEnabled = false): boolean =>
+  const isReported = (
+    certificates: readonly CertificateRecord[],
+    { isEnabled = false } = {},
+  ): boolean =>
     expiringClients({ certificates, names: [] }, { isEnabled, users: new Map() }, 0).length > 0;
-  for (const [certificates, expected] of [
-    [[record(1, 29)], true],
-    [[{ ...record(1, 29), terms: undefined }], true],
-    [[record(1, 31)], false],
-    [[record(1, 2), record(2, 300)], false],
-    [[record(1, 2), { ...record(2, 300), revoked: true }], true],
-    [[{ ...record(1, 2), revoked: true }], false],
-    [[record(1, 1, 7)], false],
-    [[record(1, 10, 30)], false],
-    [[record(1, 7, 30)], true],
+
+  for (const { certificates, expected } of [
+    { certificates: [record({ family: 1, days: 29 })], expected: true },
+    { certificates: [{ ...record({ family: 1, days: 29 }), terms: undefined }], expected: true },
+    { certificates: [record({ family: 1, days: 31 })], expected: false },
+    { certificates: [record({ family: 1, days: 2 }), record({ family: 2, days: 300 })], expected: false },
+    { certificates: [record({ family: 1, days: 2 }), { ...record({ family: 2, days: 300 }), revoked: true }], expected: true },
+    { certificates: [{ ...record({ family: 1, days: 2 }), revoked: true }], expected: false },
+    { certificates: [record({ family: 1, days: 1, lifetimeDays: 7 })], expected: false },
+    { certificates: [record({ family: 1, days: 10, lifetimeDays: 30 })], expected: false },
+    { certificates: [record({ family: 1, days: 7, lifetimeDays: 30 })], expected: true },
   ] as const) {
     assert.equal(isReported(certificates), expected, JSON.stringify(certificates));
   }
-  assert.equal(isReported([record(1, 2)], true), false, "its user was deleted");
+
+  assert.equal(isReported([record({ family: 1, days: 2 })], { isEnabled: true }), false, "its user was deleted");
 });
 
 test("a user is reported with the end of an overlap that would lock one of its holders out", () => {
   const rotation = { generation: 2, phase: Phase.overlap, overlapEndsMs: 2 * dayMs } as Rotation;
   const auth = { isEnabled: false, users: new Map() };
   const fromNewCa = (family: number): CertificateRecord => ({
-    ...record(family, 365),
+    ...record({ family, days: 365 }),
     generation: 2,
   });
-  for (const [certificates, days] of [
-    [[record(1, 300)], 2],
-    [[record(1, 5, 7)], 2],
-    [[record(1, 1)], 1],
-    [[record(1, 1, 7)], undefined],
-    [[{ ...record(1, 300), revoked: true }], undefined],
-    [[record(1, 300), fromNewCa(1)], undefined],
-    [[record(1, 300), fromNewCa(1), record(2, 300)], 2],
-    [[record(1, 300), fromNewCa(2)], undefined],
+
+  for (const { certificates, days } of [
+    { certificates: [record({ family: 1, days: 300 })], days: 2 },
+    { certificates: [record({ family: 1, days: 5, lifetimeDays: 7 })], days: 2 },
+    { certificates: [record({ family: 1, days: 1 })], days: 1 },
+    { certificates: [record({ family: 1, days: 1, lifetimeDays: 7 })], days: undefined },
+    { certificates: [{ ...record({ family: 1, days: 300 }), revoked: true }], days: undefined },
+    { certificates: [record({ family: 1, days: 300 }), fromNewCa(1)], days: undefined },
+    { certificates: [record({ family: 1, days: 300 }), fromNewCa(1), record({ family: 2, days: 300 })], days: 2 },
+    { certificates: [record({ family: 1, days: 300 }), fromNewCa(2)], days: undefined },
   ] as const) {
     const [client] = expiringClients({ rotation, certificates, names: [] }, auth, 0);
     assert.equal(client?.expiresMs, days && days * dayMs, JSON.stringify(certificates));
@@ -119,19 +140,20 @@ test("a user is reported with the end of an overlap that would lock one of its h
 test("the index, and a copy made from its pages, equal the merge of the whole state", (t) => {
   const seed = Number(process.env.QUORLET_SEED ?? 1);
   t.diagnostic(`QUORLET_SEED=${seed}`);
+
   const random = new Prng(seed);
   const index = new TrustIndex(emptyTrust);
   const copy = new TrustIndex(emptyTrust);
   let expected: TrustState = emptyTrust;
   let { to: cursor } = index.pageAfter(undefined);
+
   for (let step = 0; step < 500; step++) {
     const family = random.integer(60);
-    const one = record(
+    const one = record({
       family,
-      1 + random.integer(9),
-      365,
-      family < 50 ? [] : [familyId(family - 50)],
-    );
+      days: 1 + random.integer(9),
+      origins: family < 50 ? [] : [familyId(family - 50)],
+    });
     const change = {
       certificates: [{ ...one, revoked: random.integer(50) === 0 }],
       names:
@@ -139,9 +161,11 @@ test("the index, and a copy made from its pages, equal the merge of the whole st
           ? [{ name: "app", untilMs: random.integer(9), generation: 1 }]
           : [],
     };
+
     expected = mergeTrust(expected, change, 0);
     index.merge(change, 0);
     assert.deepEqual(index.whole.state, expected);
+
     if (random.integer(5) > 0) continue;
     const page = index.pageAfter(cursor);
     copy.merge(page.trust, 0);

@@ -31,6 +31,7 @@ function start(own: ReturnType<typeof voter>, ...others: ReturnType<typeof voter
   };
   const handOver = (done: () => void): void => done();
   const member = { id: own.id, service, internals: { directory }, handOver };
+
   const exchange = {
     until: async (isEnough: (ids: Set<bigint>) => boolean) => isEnough(new Set(cluster.responding)),
     withMajority: async () => assert.ok(cluster.hasMajority, "no majority"),
@@ -41,14 +42,16 @@ function start(own: ReturnType<typeof voter>, ...others: ReturnType<typeof voter
 test("a join removes nothing while any member that it supersedes responds or leads", async () => {
   const { cluster, changes, controller } = start(voter(1n), unstarted(2n), voter(3n), voter(4n));
   const peerUrls = urlsOf(2n);
-  const replace = (leader: bigint, responding: bigint[]): Promise<void> => {
+  const replace = ({ leader, responding }: { leader: bigint; responding: bigint[] }) => {
     Object.assign(cluster, { leader, responding });
     return controller.admit({ ...candidate, peerUrls, replaces: MemberId(3n) });
   };
-  await assert.rejects(replace(1n, [1n, 3n]), /m3 is still running/);
-  await assert.rejects(replace(3n, [1n, 4n]), /m3 is still running/);
+
+  await assert.rejects(replace({ leader: 1n, responding: [1n, 3n] }), /m3 is still running/);
+  await assert.rejects(replace({ leader: 3n, responding: [1n, 4n] }), /m3 is still running/);
   assert.deepEqual(changes, []);
-  await replace(1n, [1n, 4n]);
+
+  await replace({ leader: 1n, responding: [1n, 4n] });
   assert.deepEqual(changes, [
     { kind: "remove", id: 2n },
     { kind: "remove", id: 3n },
@@ -72,8 +75,10 @@ test("a join with the ID of a removed member is rejected before it replaces anot
 
 test("a member leaves only if a majority of the remaining voters responds", async () => {
   const { cluster, changes, controller } = start(voter(1n), voter(2n), voter(3n), unstarted(4n));
+
   cluster.responding = [1n, 2n, 4n];
   await assert.rejects(controller.leave(), /would have no quorum/);
+
   cluster.responding = [1n, 2n, 3n];
   await controller.leave();
   assert.deepEqual(changes, [{ kind: "remove", id: 1n }]);
@@ -87,8 +92,10 @@ test("a learner is promoted only when it has the revocations of a majority", asy
     syncBuiltinESMExports();
   });
   const { cluster, changes, controller } = start({ ...voter(2n), isLearner: true }, voter(1n));
+
   cluster.hasMajority = false;
   await assert.rejects(controller.promote(Infinity), /no majority/);
+
   cluster.hasMajority = true;
   await controller.promote(Infinity);
   assert.deepEqual(changes, [{ kind: "promote", id: 2n }]);

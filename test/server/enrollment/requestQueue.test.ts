@@ -20,16 +20,19 @@ test("requests wait in order, within the limits of the queue, a family and the t
         () => "served",
         (error) => error.message,
       );
+
   const runs = Array.from({ length: runningMax + waitingMax }, (_, at) =>
     run(at < familyRequestsMax ? "same" : `${at}`),
   );
   assert.match(await run("same"), /too many requests/);
   assert.match(await run("late"), /too many clients/);
   assert.equal(finishers.length, runningMax);
+
   finishers[0]?.();
   await runs[0];
   t.mock.timers.tick(waitMsMax);
   assert.match((await runs[runningMax + 1]) ?? "", /too many clients/);
+
   for (const finish of finishers) finish();
   assert.equal(await runs[runningMax], "served");
 });

@@ -30,11 +30,13 @@ async function start(t: TestContext) {
   cluster.tick(1);
   const member = cluster.leader();
   const link = { send: () => true } as never;
+
   const service = new EnrollmentService(
     { directory: pki.path, subject, becomesVoter: false },
     { member, link, log: silentLog, trust: store, electionMs: 1_000 },
   );
   t.after(() => service.close());
+
   const caller =
     (isPeer: boolean) =>
     async (operation: Operation, body: Json = {}, head = {}): Promise<Json> => {
@@ -50,6 +52,7 @@ async function start(t: TestContext) {
         writeHead: (status: number) => Object.assign(result, { status }),
         end: (text: string) => Object.assign(result, JSON.parse(text)),
       };
+
       void service.serve(request as never, response as never, isPeer);
       await turnsUntil(() => {
         cluster.settle();
@@ -57,10 +60,12 @@ async function start(t: TestContext) {
       }, `a response to ${operation}`);
       return result;
     };
+
   const peer = caller(true);
   const anonymous = caller(false);
   const create = (secret: string): Promise<Json> =>
     peer("token-create", { hash: hashSecret(secret), expiresMs: Date.now() + hourMs });
+
   assert.equal((await create("secret")).status, 200);
   const size = (): number => member.service.members().length;
   return { clock, pki, store, cluster, peer, anonymous, create, size };
@@ -74,9 +79,12 @@ test("a valid token adds a learner, which receives the CAs and the revocations",
     cert: pki.read("peer-ca").cert,
     clusterId: "9",
   });
+
   assert.deepEqual(await anonymous("resolve", { ...joiner, name: "m1" }), { status: 200, id: "1" });
+
   clock.nowMs += hourMs - 1;
   const { authorities, trust, members } = await anonymous("join", joiner);
+
   assert.deepEqual(authorities, {
     "peer-ca": pki.read("peer-ca"),
     "client-ca": pki.read("client-ca"),
@@ -99,18 +107,23 @@ for (const cause of ["unknown", "expired", "revoked", "rotated"]) {
     await create("other");
     if (cause === "revoked") await peer("token-revoke", token);
     const request = { ...joiner, secret: cause === "unknown" ? hashSecret("secret") : "secret" };
+
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const { error, ...rest } = await anonymous(attempt % 2 ? "join" : "resolve", request);
-      assert.deepEqual([rest, size()], [{ status: 403 }, 1]);
+      assert.deepEqual(rest, { status: 403 });
+      assert.equal(size(), 1);
       assert.match(`${error}`, new RegExp(`token is ${cause.replace("rotated", "revoked")}`));
     }
+
     assert.equal((await anonymous("join", request)).status, 429);
     assert.equal(
       (await anonymous("join", request, { socket: { remoteAddress: "::1" } })).status,
       403,
     );
+
     const listed = listOf((await peer("token-list")).tokens).map((one) => (one as Json).revoked);
     assert.deepEqual(listed, [cause === "revoked" || cause === "rotated", false]);
+
     assert.equal((await anonymous("join", { ...joiner, secret: "other" })).status, 200);
   });
 }
@@ -142,6 +155,7 @@ test("a token does not replace a peer certificate for any other operation", asyn
     "token-list": {},
     "token-revoke": token,
   };
+
   for (const [operation, body] of Object.entries(others)) {
     const expected = { status: 403, error: "this operation requires a peer certificate" };
     assert.deepEqual(await anonymous(operation as Operation, { ...joiner, ...body }), expected);
@@ -150,9 +164,11 @@ test("a token does not replace a peer certificate for any other operation", asyn
 
 test("invalid requests, and those for another member, change nothing", async (t) => {
   const { store, peer, anonymous, size } = await start(t);
+
   for (const head of [{ method: "GET" }, { headers: { origin: "https://page.invalid" } }]) {
     assert.equal((await anonymous("join", joiner, head)).status, 400);
   }
+
   for (const [change, status] of [
     [{ secret: undefined }, 400],
     [{ name: "" }, 400],
@@ -174,6 +190,7 @@ test("invalid requests, and those for another member, change nothing", async (t)
       `${Object.keys(change)}`,
     );
   }
+
   for (const [operation, body, status] of [
     ["ca-rotate", {}, 400],
     ["ca-rotate", { overlapMs: -1 }, 400],
@@ -193,7 +210,9 @@ test("invalid requests, and those for another member, change nothing", async (t)
       `${operation} ${JSON.stringify(body)}`,
     );
   }
-  assert.deepEqual([size(), store.rotation], [1, undefined]);
+
+  assert.equal(size(), 1);
+  assert.equal(store.rotation, undefined);
 });
 
 test("tokens and rotations need a majority, which receives each stored change", async (t) => {
@@ -202,24 +221,29 @@ test("tokens and rotations need a majority, which receives each stored change", 
   const exchange = t.mock.method(TokenExchange.prototype, "withMajority", async () => {
     shared.push(`${new TokenStore(pki.file("tokens.json")).list().map(({ revoked }) => revoked)}`);
   });
+
   await create("other");
   await peer("token-revoke", token);
   assert.deepEqual(shared, ["false", "false,false", "false,false", "true,false"]);
+
   exchange.mock.mockImplementation(() => Promise.reject(new Error("no majority")));
   assert.equal((await anonymous("join", { ...joiner, secret: "other" })).status, 503);
   for (const operation of ["token-list", "credentials-list", "ca-rotate", "ca-finish"] as const) {
     assert.equal((await peer(operation, { overlapMs: 0 })).status, 503, operation);
   }
-  assert.deepEqual([size(), store.rotation], [1, undefined]);
+  assert.equal(size(), 1);
+  assert.equal(store.rotation, undefined);
 });
 
 test("a rotation proceeds to its overlap, which an operator can end", async (t) => {
   const { store, cluster, peer } = await start(t);
+
   await peer("ca-rotate", { overlapMs: hourMs });
   await turnsUntil(() => {
     cluster.settle();
     return store.rotation?.phase === Phase.overlap;
   }, "the overlap");
+
   await peer("ca-finish");
   assert.equal((await peer("ca-status")).phase, Phase.complete);
 });
@@ -228,9 +252,11 @@ test("a running member renews its certificate after half its lifetime, and close
   const { clock, pki, store } = await start(t);
   const { cert } = pki.read("peer");
   const closeExpired = t.mock.method(store.clients, "closeExpired");
+
   clock.nowMs += subject.validMs / 2;
   t.mock.timers.tick(2_000);
   await store.compact();
+
   assert.notEqual(pki.read("peer").cert, cert);
   assert.equal(closeExpired.mock.calls.at(-1)?.arguments[0], Date.now());
 });

@@ -21,6 +21,7 @@ async function open(id: bigint) {
   const warnings: string[] = [];
   const warn = (message: string): void => void warnings.push(message);
   const network = new PeerNetwork({ debug() {}, info() {}, warn, error: warn });
+
   const url = `https://127.0.0.1:${port}`;
   const file = pki.file("peer.pem");
   await network.listen({
@@ -36,6 +37,7 @@ async function open(id: bigint) {
     acceptsRelayed: () => true,
     members: () => "",
   });
+
   const follow = (peer: bigint, peerUrls: readonly string[]): void =>
     network.follow([
       { id: MemberId(peer), name: "", logId: 0, peerUrls, clientUrls: [], isLearner: false },
@@ -52,11 +54,14 @@ test("a URL without TLS is never dialled, and its member can still connect with 
   t.after(() => plain.close());
   await once(plain, "listening");
   const address = `127.0.0.1:${(plain.address() as AddressInfo).port}`;
+
   using one = await open(1n);
   using two = await open(2n);
+
   one.follow(2n, [`http://${address}`, `ws://${address}`]);
   two.follow(1n, [`http://${address}`, one.url]);
   await turnsUntil(() => one.network.link.connected(MemberId(2n)), "the members are connected");
+
   assert.equal(connections, 0);
   assert.ok(one.warnings.includes("ignoring a peer URL without TLS"));
 });

@@ -51,6 +51,7 @@ test("a member that missed a revocation learns it from any majority", async (t) 
   }));
   const trust = { index: new TrustIndex(emptyTrust), merge: async () => {} };
   let isolated = 3n;
+
   const nodes = members.map(({ id }): { store: TokenStore; exchange: TokenExchange } => {
     const store = new TokenStore(newFile());
     const send = (to: MemberId, frame: Uint8Array): boolean => {
@@ -68,12 +69,15 @@ test("a member that missed a revocation learns it from any majority", async (t) 
   });
   const [first, , third] = nodes;
   assert.ok(first && third);
+
   await third.store.merge([record]);
   await first.store.merge([revoked]);
   await first.exchange.withMajority();
+
   const alone = third.exchange.withMajority();
   for (let i = 0; i < 10; i++) t.mock.timers.tick(500);
   await assert.rejects(alone, /majority/);
+
   isolated = 1n;
   await third.exchange.withMajority();
   assert.deepEqual(third.store.find("secret"), revoked);
@@ -82,8 +86,10 @@ test("a member that missed a revocation learns it from any majority", async (t) 
 test("the number of addresses with invalid attempts is limited in each window", () => {
   let nowMs = 0;
   const limiter = new AttemptLimiter({ nowMs: () => nowMs });
+
   for (let i = 0; i < attemptAddressesMax; i++) limiter.count(`${i}`);
   assert.throws(() => limiter.count("another"), /too many/);
+
   nowMs += attemptWindowMs;
   limiter.count("another");
 });

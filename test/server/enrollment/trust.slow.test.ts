@@ -41,8 +41,8 @@ const oldResponse = {
   ...{ head: undefined, cursor: undefined, from: undefined, to: undefined },
 };
 
-/** @param listed how many of the members the member list contains. */
-async function clusterOf(size: number, listed = size) {
+/** `listed` is the number of members that the member list contains. */
+async function clusterOf(size: number, { listed = size } = {}) {
   const ids = Array.from({ length: size }, (_, at) => MemberId(BigInt(at + 1)));
   const list = ids.map((id) => ({
     id,
@@ -53,12 +53,14 @@ async function clusterOf(size: number, listed = size) {
   }));
   const exchanges = new Map<MemberId, TokenExchange>();
   const frames: string[] = [];
+
   const open = async (id: MemberId) => {
     const pki = new PkiDirectory(tempDir());
     for (const name of authorityNames) await pki.saveAuthority(name, original.read(name));
     await pki.renew(subject);
     const store = new TrustStore(pki, subject, silentLog);
     const member = { id, members: () => (id > listed ? list : list.slice(0, listed)) };
+
     const send = (to: MemberId, frame: Uint8Array): boolean => {
       const message = decodeIfKind(frame, ["tokens"]) ?? assert.fail();
       frames.push(JSON.stringify(message));
@@ -72,6 +74,7 @@ async function clusterOf(size: number, listed = size) {
       store,
     );
     exchanges.set(id, exchange);
+
     const parts = {
       member,
       removedMembers: () => [],
@@ -84,6 +87,7 @@ async function clusterOf(size: number, listed = size) {
     const controller = new TrustController(parts);
     return { id, pki, store, exchange, frames, exchanges, parts, controller };
   };
+
   return Promise.all(ids.map(open));
 }
 
@@ -92,10 +96,12 @@ test("a revocation survives any merge order and a clock that is far ahead", () =
     { certificates: [record] },
     { certificates: [{ ...record, name: "", expiresMs: 0, revoked: true }] },
   ];
+
   for (const order of [changes, changes.toReversed()]) {
     const merged = order.reduce((state, change) => mergeTrust(state, change, 0), emptyTrust);
     assert.deepEqual(mergeTrust(merged, {}, 1e15).certificates, [{ ...record, revoked: true }]);
   }
+
   assert.deepEqual(mergeTrust(emptyTrust, { certificates: [record] }, 1e15).certificates, []);
 });
 
@@ -107,6 +113,7 @@ test("rotations are ordered by generation, phase, ID and the earlier end of the 
     { generation: 3, phase: Phase.overlap, id: "b", overlapEndsMs: 3 },
     { generation: 3, phase: Phase.overlap, id: "b", overlapEndsMs: 2 },
   ] as Rotation[];
+
   for (const [i, own] of ascending.entries()) {
     for (const [j, rotation] of ascending.entries()) {
       const merged = mergeTrust({ ...emptyTrust, rotation: own }, { rotation }, 0);
@@ -128,6 +135,7 @@ test("a revocation is kept exactly until the rotation of its CA is complete", ()
     certificates: [{ ...record, revoked: true }],
     names: [{ name: "ann", untilMs: 1, generation: 1 }],
   };
+
   for (const phase of Object.values(Phase)) {
     const rotation = { generation: 2, phase } as Rotation;
     const kept = phase === Phase.complete ? emptyTrust : revoked;
@@ -143,8 +151,10 @@ test("a corrupt trust file is not treated as empty", () => {
 
 test("rotations that start on two members end with one set of CAs", async () => {
   const members = await clusterOf(3);
+
   await Promise.all(members.slice(0, 2).map(({ controller }) => controller.rotate(0)));
   await Promise.all(members.map(({ controller }) => controller.advance()));
+
   for (const { controller } of members) {
     assert.equal((await controller.status()).phase, Phase.complete);
   }
@@ -161,11 +171,13 @@ test("after a crash in any phase, the member accepts and is accepted by members 
     own: new X509Certificate(pki.read("peer").cert),
     issuers: readCertificates(pki.file("peer-ca.crt")),
   });
+
   for (const phase of [Phase.switching, Phase.overlap, Phase.complete]) {
     const before = identity();
     // The crash follows this write, and the next start renews the certificates.
     await pki.saveTrust({ ...emptyTrust, rotation: { ...rotation, phase } });
     await pki.renew(subject);
+
     const after = identity();
     assert.ok(before.issuers.some((ca) => after.own.verify(ca.publicKey)));
     assert.ok(after.issuers.some((ca) => before.own.verify(ca.publicKey)));
@@ -174,16 +186,18 @@ test("after a crash in any phase, the member accepts and is accepted by members 
 });
 
 test("a peer that is not in the member list receives no CA keys", async () => {
-  const [member = assert.fail(), removed = assert.fail()] = await clusterOf(2, 1);
+  const [member = assert.fail(), removed = assert.fail()] = await clusterOf(2, { listed: 1 });
   await member.controller.rotate(0);
   const tokens = [{ hash: "0".repeat(64), expiresMs: Date.now(), revoked: false }];
   await member.exchange.onMessage(member.id, { ...oldResponse, tokens });
+
   removed.exchange.poll(member.id);
   // The token record shows that the response has arrived.
   await turnsUntil(
     () => new TokenStore(removed.pki.file("tokens.json")).list().length > 0,
     "a response",
   );
+
   assert.equal(removed.store.state.rotation, undefined);
 });
 
@@ -194,8 +208,10 @@ test("the number of revocations is limited, and a rotation removes them", async 
     serial: `${at}`,
     revoked: true,
   }));
+
   await store.merge({ certificates });
   await assert.rejects(controller.revoke("bob"), /limit: run quorlet ca rotate/);
+
   await controller.rotate(0);
   await controller.advance();
   assert.deepEqual(store.state.certificates, []);
@@ -207,9 +223,11 @@ test("a clock that is ahead does not end the overlap of a rotation", async (t) =
   await controller.advance();
   const wallMs = Date.now();
   const monotonicMs = performance.now();
+
   t.mock.method(Date, "now", () => wallMs + 120_000);
   await controller.advance();
   assert.equal(store.state.rotation?.phase, Phase.overlap);
+
   t.mock.method(performance, "now", () => monotonicMs + 120_000);
   await controller.advance();
   assert.equal(store.state.rotation?.phase, Phase.complete);
@@ -221,16 +239,20 @@ test("a rotation waits for a new member that the local member list did not have 
   parts.catchUp = async () => {
     parts.member.members = () => [own, { ...own, id: MemberId(2n), name: "m2" }];
   };
+
   await controller.rotate(0);
   await controller.advance();
+
   assert.equal(store.rotation?.phase, Phase.distributing);
 });
 
 test("a revocation is written again after a failed write", async (t) => {
   const [{ pki, store } = assert.fail()] = await clusterOf(1);
   const certificates = [{ ...record, revoked: true }];
+
   t.mock.method(pki, "saveTrust", () => Promise.reject(new Error("ENOSPC")), { times: 1 });
   await assert.rejects(store.merge({ certificates }), /ENOSPC/);
+
   await store.merge();
   assert.deepEqual(pki.readTrust().certificates, certificates);
 });
@@ -239,9 +261,11 @@ test("a member replaces a certificate that it issued while its clock was ahead",
   const [{ pki, store } = assert.fail()] = await clusterOf(1);
   const startMs = (): number => Date.parse(new X509Certificate(pki.read("peer").cert).validFrom);
   const nowMs = Date.now();
+
   const clock = t.mock.method(Date, "now", () => nowMs + 30 * 86_400_000);
   await store.merge();
   assert.ok(startMs() > nowMs);
+
   clock.mock.restore();
   await store.merge();
   assert.ok(startMs() <= Date.now());
@@ -256,10 +280,13 @@ const issued = (client: number, renewals = 0): CertificateRecord => ({
   name: `client-${client}`,
   expiresMs: inOneHourMs + renewals,
 });
+
 const fleetOf = (length: number): readonly CertificateRecord[] =>
   Array.from({ length }, (_, at) => issued(at));
+
 const serialsIn = ({ certificates }: TrustState): readonly string[] =>
   certificates.map(({ serial }) => serial).sort();
+
 /** What a release before 0.8.0 reads. */
 const mainFileOf = (pki: PkiDirectory): TrustState =>
   JSON.parse(readFileSync(pki.file("trust.json"), "utf8"));
@@ -272,8 +299,10 @@ test("a renewal in a large fleet sends and writes only the records of its family
   const files = (): unknown => [first, second].map(({ pki }) => mainFileOf(pki));
   const before = files();
   first.frames.length = 0;
+
   await first.store.merge({ certificates: [issued(7, 1)] });
   await first.exchange.withMajority();
+
   assert.deepEqual(new Set(first.frames.join().match(/client-\d+/g)), new Set(["client-7"]));
   assert.deepEqual(files(), before);
   assert.deepEqual(serialsIn(second.pki.readTrust()), serialsIn(first.store.state));
@@ -285,7 +314,9 @@ test("an exchange ends only when both members have all pages, and revocations co
   await first.store.merge({ certificates: fleet.slice(0, 3 * pageRecordsMax) });
   await second.store.merge({ certificates: fleet.slice(3 * pageRecordsMax) });
   await second.store.merge({ certificates: [{ ...issued(fleet.length - 1), revoked: true }] });
+
   await Promise.all([1, 2, 3].map(() => first.exchange.withMajority()));
+
   for (const { pki } of [first, second]) {
     assert.deepEqual(serialsIn(pki.readTrust()), serialsIn({ certificates: fleet, names: [] }));
   }
@@ -298,18 +329,22 @@ test("concurrent renewals share a round, but never one that began before them", 
     await Promise.all([first.store.merge({ certificates: [one] }), first.exchange.withMajority()]);
     assert.ok(serialsIn(second.pki.readTrust()).includes(one.serial));
   };
+
   await Promise.all(fleetOf(20).map(renew));
   assert.equal(new Set(first.frames.map((frame) => JSON.parse(frame).id)).size, 2);
 });
 
 test("trust.json alone has every revocation and family, and all records after a stop", async () => {
   const [{ pki, store } = assert.fail()] = await clusterOf(1);
+
   for (const one of [issued(1), issued(2), issued(1, 1), issued(3), issued(2, 1)]) {
     await store.merge({ certificates: [one] });
   }
   assert.equal(mainFileOf(pki).certificates.length, 4);
+
   await store.merge({ certificates: [{ ...issued(2), revoked: true }] });
   assert.equal(mainFileOf(pki).certificates.filter(({ revoked }) => revoked).length, 2);
+
   await store.merge({ certificates: [issued(3, 1)] });
   await store.compact();
   assert.deepEqual(serialsIn(mainFileOf(pki)), serialsIn(store.state));
@@ -320,8 +355,10 @@ test("a journal with an incomplete line loses no other record, earlier or later"
   const [{ pki, store } = assert.fail()] = await clusterOf(1);
   await store.merge({ certificates: fleetOf(9) });
   await store.merge({ certificates: [issued(1, 1)] });
+
   appendFileSync(pki.file(journalName), '{"serial":"40');
   await new TrustStore(pki, subject, silentLog).merge({ certificates: [issued(1, 2)] });
+
   assert.equal(pki.readTrust().certificates.length, 11);
 });
 
@@ -329,8 +366,10 @@ test("a journal that an earlier release has left undoes no revocation and adds n
   const [{ pki, store } = assert.fail()] = await clusterOf(1);
   await store.merge({ certificates: fleetOf(2) });
   await store.merge({ certificates: [issued(0, 1), issued(1, 1)] });
+
   const certificates = [{ ...issued(0), revoked: true }];
   writeFileSync(pki.file("trust.json"), JSON.stringify({ format: 1, certificates, names: [] }));
+
   assert.deepEqual(pki.readTrust().certificates, [
     ...certificates,
     { ...issued(0, 1), revoked: true },
@@ -345,17 +384,20 @@ test("a member of 0.7.0 confirms only a request with the whole state", async () 
   const round = first.exchange.withMajority().then(() => {
     isConfirmed = true;
   });
+
   const respond = (): Promise<void> => {
     const { id } = JSON.parse(first.frames.at(-1) ?? "");
     const response = { ...oldResponse, id, digest: "other", trust: emptyTrust };
     return first.exchange.onMessage(second.id, response);
   };
+
   await respond();
   assert.equal(isConfirmed, false);
   assert.deepEqual(JSON.parse(first.frames.at(-1) ?? "").trust.certificates, [
     issued(1),
     issued(2),
   ]);
+
   await respond();
   await round;
 });
@@ -364,10 +406,12 @@ test("a member whose clock was ahead receives the records that it discarded", as
   const [first = assert.fail(), second = assert.fail()] = await clusterOf(2);
   await first.store.merge({ certificates: [issued(1)] });
   await first.exchange.withMajority();
+
   const clock = t.mock.method(Date, "now", () => inOneHourMs + 2 * 86_400_000);
   await second.exchange.withMajority();
   await second.store.merge({}, true);
   assert.deepEqual(second.store.state.certificates, []);
+
   clock.mock.restore();
   await second.exchange.withMajority();
   assert.deepEqual(second.store.state.certificates, [issued(1)]);
@@ -376,6 +420,7 @@ test("a member whose clock was ahead receives the records that it discarded", as
 test("a full list takes the renewals of its clients, but no other certificate", async () => {
   const [{ pki, store } = assert.fail()] = await clusterOf(1);
   await store.merge({ certificates: fleetOf(certificateRecordsMax) });
+
   for (const serialPrefix of [issued(1).serial.slice(0, 20), undefined]) {
     const { cert } = issueCertificate({
       issuer: pki.read("client-ca"),
@@ -398,6 +443,7 @@ test("a member loads the library that signs certificates before the first renewa
     import { TrustStore } from "${urlOf("trustStore")}";
     new TrustStore(new PkiDirectory(process.argv[1]));
     console.log(Object.keys(createRequire(process.argv[1]).cache).join());`;
+
   const args = [...loaderFlags, "--input-type=module", "-e", script, pki.path];
   assert.match(execFileSync(process.execPath, args, { encoding: "utf8" }), /asn1-x509/);
 });

@@ -11,13 +11,13 @@ const requestOf = (headers: Record<string, string>, more: Partial<HttpRequest> =
   ({ header: (name: string) => headers[name], ...more }) as HttpRequest;
 
 test("without TLS, the gateway serves only listed host names", () => {
-  for (const [hostWhitelist, host, rejected] of [
-    [[], "b", undefined],
-    [["a", "*"], "b", undefined],
-    [["a"], "a:2379", undefined],
-    [["::1"], "[::1]:2379", undefined],
-    [["a"], "b.a:2379", "b.a"],
-    [["a"], "", ""],
+  for (const { hostWhitelist, host, rejected } of [
+    { hostWhitelist: [], host: "b", rejected: undefined },
+    { hostWhitelist: ["a", "*"], host: "b", rejected: undefined },
+    { hostWhitelist: ["a"], host: "a:2379", rejected: undefined },
+    { hostWhitelist: ["::1"], host: "[::1]:2379", rejected: undefined },
+    { hostWhitelist: ["a"], host: "b.a:2379", rejected: "b.a" },
+    { hostWhitelist: ["a"], host: "", rejected: "" },
   ] as const) {
     const access = new SiteAccess({ cors: [], hostWhitelist });
     assert.equal(access.disallowedHost(requestOf({ host })), rejected);
@@ -27,11 +27,12 @@ test("without TLS, the gateway serves only listed host names", () => {
 
 test("another page may use a certificate only if its origin is listed by name", () => {
   const headers = { host: "own", origin: "https://page" };
-  for (const [cors, allowed] of [
-    [[], "*"],
-    [["*"], "*"],
-    [["https://page"], "https://page"],
-    [["https://other"], undefined],
+
+  for (const { cors, allowed } of [
+    { cors: [], allowed: "*" },
+    { cors: ["*"], allowed: "*" },
+    { cors: ["https://page"], allowed: "https://page" },
+    { cors: ["https://other"], allowed: undefined },
   ] as const) {
     const access = new SiteAccess({ cors, hostWhitelist: [] });
     assert.equal(
@@ -53,6 +54,7 @@ test("another page may use a certificate only if its origin is listed by name", 
 test("a list of origins excludes other pages, but not the member's own, also behind a proxy", () => {
   const access = new SiteAccess({ cors: ["https://listed"], hostWhitelist: [] });
   const origin = "https://site";
+
   for (const [headers, isRejected] of [
     [{}, false],
     [{ origin: "https://listed" }, false],
@@ -80,7 +82,9 @@ test("a WebSocket has its certificate's user, unless it comes from another page 
   certificateUsers.set(socket, "ann");
   const userWith = (headers: object): unknown =>
     webSocketUser({ socket, headers: { host: "own", ...headers } } as never);
-  assert.deepEqual([userWith({}), userWith({ origin: "https://own" })], ["ann", "ann"]);
+
+  assert.equal(userWith({}), "ann");
+  assert.equal(userWith({ origin: "https://own" }), "ann");
   for (const name of ["origin", "forwarded", "x-forwarded-for", "x-real-ip", "via"]) {
     assert.equal(userWith({ [name]: "http://own" }), undefined, name);
   }
@@ -99,6 +103,7 @@ test("the dashboard accepts only names that cannot be rebound, and only the memb
     "localhost:99999",
     undefined,
   ];
+
   assert.deepEqual(
     hosts.filter((host) => rules.resolveSite(host, false)),
     known,
@@ -107,6 +112,7 @@ test("the dashboard accepts only names that cannot be rebound, and only the memb
     hosts.filter((host) => rules.resolveSite(host, true)),
     [...known, "other"],
   );
+
   const site = new URL("http://listed:5");
   const own = [undefined, "http://listed:5", "https://listed:5", "http://m2:2"];
   assert.deepEqual(
@@ -115,6 +121,7 @@ test("the dashboard accepts only names that cannot be rebound, and only the memb
     ),
     own,
   );
+
   assert.match(
     `${rules.fields(site)}`,
     /connect-src 'self' ws:\/\/m1:1 ws:\/\/m2:2;.*frame-ancestors 'none'/,

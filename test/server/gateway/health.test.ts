@@ -37,6 +37,7 @@ function ask(
   const { pathname, searchParams } = new URL(url, "http://a");
   const page = healthPages(sourceOf(fault, counters)).get(pathname);
   assert.ok(page, url);
+
   const response = { status: 0, body: "", counters };
   const request = {
     method: "GET",
@@ -61,6 +62,7 @@ function ask(
     abort: () => assert.fail(),
     listen: () => assert.fail(),
   };
+
   page(request, reply);
   return response;
 }
@@ -92,6 +94,7 @@ function sourceOf(fault: HealthFault, counters: HealthCounters): HealthSource {
     beginTxn: () => assert.fail(),
     hasLongCompares: () => assert.fail(),
   };
+
   return {
     counters,
     writeObstacle: () => fault.obstacle,
@@ -113,37 +116,60 @@ function sourceOf(fault: HealthFault, counters: HealthCounters): HealthSource {
 
 const noLeader: HealthFault = { leader: noMember, quorum: errTimeout };
 
+interface PageCase {
+  readonly fault: HealthFault;
+  readonly url: string;
+  readonly status: number;
+  readonly body: string;
+}
+
 test("/health reports the reason for a failure", () => {
-  const rows: readonly (readonly [HealthFault, string, number, string])[] = [
-    [{}, "/health", 200, '{"health":"true","reason":""}'],
-    [noLeader, "/health", 503, '{"health":"false","reason":"RAFT NO LEADER"}\n'],
-    [noLeader, "/health?serializable=true", 200, '{"health":"true","reason":""}'],
-    [
-      { quorum: errTimeout },
-      "/health",
-      503,
-      '{"health":"false","reason":"RANGE ERROR:etcdserver: request timed out"}\n',
-    ],
-    [{ alarms: ["NOSPACE"] }, "/health", 503, '{"health":"false","reason":"ALARM NOSPACE"}\n'],
-    [{ alarms: ["NOSPACE"] }, "/health?exclude=NOSPACE", 200, '{"health":"true","reason":""}'],
-    [
-      { alarms: ["NOSPACE", "CORRUPT"], leader: noMember },
-      "/health?exclude=NOSPACE",
-      503,
-      '{"health":"false","reason":"ALARM CORRUPT"}\n',
-    ],
-    [
-      { local: errNoLeader },
-      "/health?serializable=true",
-      503,
-      '{"health":"false","reason":"RANGE ERROR:etcdserver: no leader"}\n',
-    ],
+  const healthy = { status: 200, body: '{"health":"true","reason":""}' };
+  const rows: readonly PageCase[] = [
+    { fault: {}, url: "/health", ...healthy },
+    {
+      fault: noLeader,
+      url: "/health",
+      status: 503,
+      body: '{"health":"false","reason":"RAFT NO LEADER"}\n',
+    },
+    { fault: noLeader, url: "/health?serializable=true", ...healthy },
+    {
+      fault: { quorum: errTimeout },
+      url: "/health",
+      status: 503,
+      body: '{"health":"false","reason":"RANGE ERROR:etcdserver: request timed out"}\n',
+    },
+    {
+      fault: { alarms: ["NOSPACE"] },
+      url: "/health",
+      status: 503,
+      body: '{"health":"false","reason":"ALARM NOSPACE"}\n',
+    },
+    { fault: { alarms: ["NOSPACE"] }, url: "/health?exclude=NOSPACE", ...healthy },
+    {
+      fault: { alarms: ["NOSPACE", "CORRUPT"], leader: noMember },
+      url: "/health?exclude=NOSPACE",
+      status: 503,
+      body: '{"health":"false","reason":"ALARM CORRUPT"}\n',
+    },
+    {
+      fault: { local: errNoLeader },
+      url: "/health?serializable=true",
+      status: 503,
+      body: '{"health":"false","reason":"RANGE ERROR:etcdserver: no leader"}\n',
+    },
   ];
-  for (const [fault, url, status, body] of rows) {
+
+  for (const { fault, url, status, body } of rows) {
     const response = ask(fault, url);
-    assert.deepEqual([response.status, response.body], [status, body], url);
+
+    assert.deepEqual({ status: response.status, body: response.body }, { status, body }, url);
     const { successes, failures } = response.counters;
-    assert.deepEqual([successes, failures], status === 200 ? [1, 0] : [0, 1]);
+    assert.deepEqual(
+      { successes, failures },
+      status === 200 ? { successes: 1, failures: 0 } : { successes: 0, failures: 1 },
+    );
   }
 });
 
@@ -168,42 +194,46 @@ test("etcd's liveness probe passes on the metrics port while a member waits for 
 });
 
 test("/livez and /readyz name the check that failed", () => {
-  const rows: readonly (readonly [HealthFault, string, number, string])[] = [
-    [{}, "/livez", 200, "ok\n"],
-    [{}, "/livez?verbose", 200, "[+]serializable_read ok\nok\n"],
-    [noLeader, "/livez", 200, "ok\n"],
-    [{}, "/readyz/linearizable_read", 200, "ok\n"],
-    [{}, "/readyz/non_learner?verbose", 200, "[+]non_learner ok\nok\n"],
-    [
-      noLeader,
-      "/readyz",
-      503,
-      "[+]data_corruption ok\n[+]serializable_read ok\n" +
+  const ok = { status: 200, body: "ok\n" };
+  const rows: readonly PageCase[] = [
+    { fault: {}, url: "/livez", ...ok },
+    { fault: {}, url: "/livez?verbose", status: 200, body: "[+]serializable_read ok\nok\n" },
+    { fault: noLeader, url: "/livez", ...ok },
+    { fault: {}, url: "/readyz/linearizable_read", ...ok },
+    { fault: {}, url: "/readyz/non_learner?verbose", status: 200, body: "[+]non_learner ok\nok\n" },
+    {
+      fault: noLeader,
+      url: "/readyz",
+      status: 503,
+      body:
+        "[+]data_corruption ok\n[+]serializable_read ok\n" +
         "[-]linearizable_read failed: etcdserver: request timed out\n[+]non_learner ok\n\n",
-    ],
-    [noLeader, "/readyz?exclude=linearizable_read&exclude=nothing", 200, "ok\n"],
-    [noLeader, "/readyz/serializable_read", 200, "ok\n"],
-    [
-      { alarms: ["CORRUPT"] },
-      "/readyz/data_corruption",
-      503,
-      "[-]data_corruption failed: alarm activated: CORRUPT\n\n",
-    ],
-    [{ alarms: ["NOSPACE"] }, "/readyz", 200, "ok\n"],
-    [
-      { isLearner: true },
-      "/readyz/non_learner",
-      503,
-      "[-]non_learner failed: not supported for learner\n\n",
-    ],
+    },
+    { fault: noLeader, url: "/readyz?exclude=linearizable_read&exclude=nothing", ...ok },
+    { fault: noLeader, url: "/readyz/serializable_read", ...ok },
+    {
+      fault: { alarms: ["CORRUPT"] },
+      url: "/readyz/data_corruption",
+      status: 503,
+      body: "[-]data_corruption failed: alarm activated: CORRUPT\n\n",
+    },
+    { fault: { alarms: ["NOSPACE"] }, url: "/readyz", ...ok },
+    {
+      fault: { isLearner: true },
+      url: "/readyz/non_learner",
+      status: 503,
+      body: "[-]non_learner failed: not supported for learner\n\n",
+    },
   ];
-  for (const [fault, url, status, body] of rows) {
+
+  for (const { fault, url, status, body } of rows) {
     const response = ask(fault, url);
-    assert.deepEqual([response.status, response.body], [status, body], url);
+    assert.deepEqual({ status: response.status, body: response.body }, { status, body }, url);
   }
+
   const { checks } = ask(noLeader, "/readyz").counters;
   const { last, errors } = checks.get("readyz linearizable_read") ?? {};
-  assert.deepEqual([last, errors], [false, 1]);
+  assert.deepEqual({ last, errors }, { last: false, errors: 1 });
 });
 
 test("a member that can read but not commit is alive, but neither healthy nor ready", () => {
@@ -220,8 +250,10 @@ test("a quorum read that hangs fails the check once, at its timeout", (t) => {
   for (const url of ["/health", "/readyz"]) {
     const held: (() => void)[] = [];
     const response = ask({ hold: (ready) => held.push(ready) }, url);
+
     t.mock.timers.tick(healthReadMsMax);
     for (const ready of held) ready();
+
     assert.equal(response.status, 503);
     assert.match(response.body, /request timed out/);
   }

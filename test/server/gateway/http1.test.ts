@@ -68,6 +68,7 @@ async function openListener(
       ["/etcdserverpb.Lease/LeaseKeepAlive", listen],
     ]),
   };
+
   const onInternalError = (error: unknown): void => assert.fail(`${error}`);
   const listener = new Listener({ onInternalError });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
@@ -95,6 +96,7 @@ test("requests are parsed at any chunk boundary, and pipelined requests keep the
     assert.match(raw.text, /^HTTP\/1\.1 200 OK\r\n/, `cut at ${cut}`);
     raw.socket.destroy();
   }
+
   const raw = new Raw(port);
   raw.send(put + request("POST /v3/kv/nothing", "{}") + put);
   await raw.until(/revision":"5"}}.*Not Found.*revision":"5"}}$/s);
@@ -109,6 +111,7 @@ test("request deadlines start at the first byte, and idle connections are closed
     ["a body that trickles", request("POST /v3/kv/put", " ".repeat(999)).slice(0, -900), " "],
     ["idle behind an answer", put, ""],
   ];
+
   await Promise.all(
     rows.map(async ([name, first, trickle]) => {
       const raw = new Raw(port);
@@ -120,6 +123,7 @@ test("request deadlines start at the first byte, and idle connections are closed
       assert.equal(/^HTTP\/1\.1 200/.test(raw.text), isAccepted, `${name}: ${raw.text}`);
     }),
   );
+
   assert.equal(hung.length, 0);
 });
 
@@ -127,18 +131,22 @@ test("request bodies are limited individually and in total", async (t) => {
   const limits = { bodyBytesMax: 1000 };
   const memory = new SocketMemories(clientMemory({ unfinishedRequestBytes: 1500 }));
   const { port } = await openListener(t, { limits, memory });
+
   const long = new Raw(port);
   long.send(request("POST /v3/kv/put", "x".repeat(1001)));
   await long.until(/^HTTP\/1\.1 429 .*received message larger than max \(1001 vs\. 2097152\)/s);
+
   const started = request("POST /v3/kv/put", `{"key":"YQ==","value":"${"A".repeat(960)}"}`);
   const first = new Raw(port);
   first.send(started.slice(0, -4));
   const echo = new Raw(port);
   echo.send(put);
   await echo.until(/200 OK/);
+
   const second = new Raw(port);
   second.send(started.slice(0, -4));
   await second.until(/^HTTP\/1\.1 429 .*unfinished requests/s);
+
   // A body's memory is released when its request completes or is aborted.
   first.send(started.slice(-4));
   await first.until(/200 OK/);
@@ -155,9 +163,11 @@ test("the largest unfinished body makes space for a smaller one", async (t) => {
   const large = new Raw(port);
   const echo = new Raw(port);
   const small = new Raw(port);
+
   large.send(putOf(960).slice(0, -4));
   echo.send(put);
   await echo.until(/200 OK/);
+
   small.send(putOf(100).slice(0, -4));
   await large.until(/unfinished requests/);
   small.send(putOf(100).slice(-4));
@@ -170,6 +180,7 @@ test("hosts and origins are checked against their allow lists", async (t) => {
     hostWhitelist: ["good.example", "127.0.0.1", "::1"],
   };
   const { port } = await openListener(t, { access });
+
   const rows = [
     { headers: "host: good.example", status: 200, origin: undefined },
     { headers: "host: good.example:2379", status: 200, origin: undefined },
@@ -186,6 +197,7 @@ test("hosts and origins are checked against their allow lists", async (t) => {
       origin: undefined,
     },
   ];
+
   for (const { headers, status, origin } of rows) {
     const raw = new Raw(port);
     raw.send(
@@ -219,6 +231,7 @@ test("an upgrade to an unsupported protocol is ignored, also with a body or in a
   const range = request("POST /v3/kv/range?later", "{}");
   const upgrades = new Map<string, UpgradeHandler>([["/v1/ws", () => assert.fail("an upgrade")]]);
   const { port, hung } = await openListener(t, { upgrades });
+
   const rows: readonly (readonly [name: string, sent: readonly string[], want: RegExp])[] = [
     ["a page", [page], /^HTTP\/1\.1 200 .*etcdserver/s],
     ["a call", [call], /^HTTP\/1\.1 200 .*"5"}}$/s],
@@ -228,6 +241,7 @@ test("an upgrade to an unsupported protocol is ignored, also with a body or in a
     ["one after the other", [page + put + page + put + chunked], /(etcds.*"5".*){2}"5"/s],
     ["behind a call that waits", [range + page], /"count":"7".*etcdserver/s],
   ];
+
   for (const [name, sent, want] of rows) {
     const raw = new Raw(port);
     for (const chunk of sent) {
@@ -258,11 +272,13 @@ test("a WebSocket upgrade is routed to the handler for its path", async (t) => {
     upgrades,
     access: { cors: ["*"], hostWhitelist: ["good.example"] },
   });
+
   const unlisted = new Raw(strict.port);
   unlisted.send(
     "GET /v1/ws HTTP/1.1\r\nhost: evil.example\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n",
   );
   await unlisted.until(/^HTTP\/1\.1 421 /);
+
   for (const { path, want } of rows) {
     const raw = new Raw(port);
     raw.send(
@@ -294,14 +310,17 @@ test("a client disconnect cancels its call", async (t) => {
   waiting.send(request("POST /v3/kv/range", "{}"));
   const watching = new Raw(port);
   watching.send(request("POST /v3/watch", '{"create_request":{}}'));
+
   await settled(() => hung.length === 1 && events.includes("half-close"));
   assert.deepEqual(events, ["message", "half-close"]);
   assert.equal(hung[0]?.cancelled, false);
+
   hung[0]?.onCancel(() => void events.push("gone"));
   waiting.socket.destroy();
   watching.socket.destroy();
   await settled(() => events.includes("gone") && events.includes("cancel"));
   assert.equal(hung[0]?.cancelled, true);
+
   // Responses to unknown calls are dropped.
   hung[0]?.respond(new Uint8Array(0));
   assert.equal(streams[0]?.write(new Uint8Array(0)), false);
@@ -321,6 +340,7 @@ test("a client that half-closes its connection still receives its responses", as
     ["half a call", put.slice(0, -1), /^HTTP\/1\.1 400 /],
     ["half a head", "GET /version HT", /^HTTP\/1\.1 400 /],
   ];
+
   for (const [name, sent, want] of rows) {
     const raw = new Raw(port);
     raw.socket.end(sent);
@@ -336,20 +356,23 @@ test("a client that half-closes its connection still receives its responses", as
     await raw.closed();
     assert.match(raw.text, want, name);
   }
+
   // Blocking and endless calls have ended, so no waiter may remain.
-  const capacityWaiters = new Raw(port);
-  capacityWaiters.send(range);
+  const waiter = new Raw(port);
+  waiter.send(range);
   await settled(() => hung.length === 1);
   hung[0]?.onCancel(() => void events.push("left the line"));
-  capacityWaiters.socket.end();
-  await capacityWaiters.closed();
-  assert.match(capacityWaiters.text, /^HTTP\/1\.1 499 .*context canceled/s);
+  waiter.socket.end();
+  await waiter.closed();
+  assert.match(waiter.text, /^HTTP\/1\.1 499 .*context canceled/s);
   assert.ok(events.includes("left the line"));
+
   const watching = new Raw(port);
   watching.socket.end(request("POST /v3/watch", '{"create_request":{}}'));
   await watching.closed();
   assert.match(watching.text, /^HTTP\/1\.1 499 .*"http_code":499,"message":"context canceled"/s);
   assert.deepEqual(events.slice(-3), ["message", "half-close", "cancel"]);
+
   const renewing = new Raw(port);
   renewing.socket.end(request("POST /v3/lease/keepalive", '{"ID":"5"}'));
   await settled(() => streams.length === 2 && events.at(-1) === "half-close");
@@ -368,12 +391,14 @@ test("a stream accepts requests for as long as it is open", async (t) => {
   const watching = new Raw(port);
   watching.send(`POST /v3/watch HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n${chunk}`);
   await settled(() => events.length === 1);
+
   for (const name of ["put", "nothing"]) {
     const late = new Raw(port);
     late.send(request(`POST /v3/kv/${name}?x`, "{}").slice(0, -1));
     await late.closed();
     assert.match(late.text, name === "put" ? /^HTTP\/1\.1 400 / : /^HTTP\/1\.1 404 /);
   }
+
   watching.send(chunk);
   await settled(() => events.length === 2);
   assert.deepEqual(events, ["message", "message"]);
@@ -389,6 +414,7 @@ test("a stream's backlog is bounded, and drains", async (t) => {
   await settled(() => streams.length === 1);
   const [stream] = streams;
   assert.ok(stream);
+
   const message = encodeMessage("WatchResponse", { cancel_reason: "x".repeat(50_000) });
   let written = 0;
   // The system's own buffers take some of it first.
@@ -399,6 +425,7 @@ test("a stream's backlog is bounded, and drains", async (t) => {
   assert.ok(written < 1000, "it says when to stop");
   assert.ok(stream.backlogBytes > 100_000);
   assert.ok(!events.includes("drain"));
+
   raw.socket.resume();
   await settled(() => events.includes("drain"));
 });
@@ -420,9 +447,11 @@ test("pipelined requests run once and in order, however many wait", async (t) =>
   const count = 3_000;
   const raw = new Raw(port);
   const last = "GET /version HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n";
+
   raw.send(request("POST /v3/kv/range", "{}") + put.repeat(count) + last);
   await settled(() => hung.length === 1);
   assert.deepEqual(events, []);
+
   hung[0]?.respond(encodeMessage("RangeResponse", { kvs: [{ value: Buffer.alloc(4 << 20) }] }));
   await raw.closed();
   assert.equal(events.length, count);
@@ -436,6 +465,7 @@ test("a client that reads its response slowly does not hit the idle timeout", as
   slow.pause();
   slow.write(request("POST /v3/kv/range", "{}"));
   await settled(() => hung.length === 1);
+
   const value = Buffer.alloc(16 << 20);
   hung[0]?.respond(encodeMessage("RangeResponse", { kvs: [{ value }] }));
   for (let i = 0; i < 3; i++) {
@@ -443,6 +473,7 @@ test("a client that reads its response slowly does not hit the idle timeout", as
     idle.send(put);
     await idle.closed();
   }
+
   let bytes = 0;
   for await (const chunk of slow) bytes += chunk.length;
   assert.ok(bytes > (value.length / 3) * 4, `${bytes} bytes`);
@@ -453,6 +484,7 @@ test("a response that exceeds the maximum string length is rejected", async (t) 
   const { bufferedResponseBytesMax } = defaultGatewayLimits;
   const tooLong = Buffer.alloc(bufferedResponseBytesMax + 1);
   const rejection = `larger than max \\(${tooLong.length} vs. ${bufferedResponseBytesMax}\\)`;
+
   const raw = new Raw(port);
   raw.send(request("POST /v3/kv/range", "{}"));
   await settled(() => hung.length === 1);
@@ -460,6 +492,7 @@ test("a response that exceeds the maximum string length is rejected", async (t) 
   await raw.until(
     new RegExp(`^HTTP/1.1 429 .*trying to send message ${rejection}.*"code":8}$`, "s"),
   );
+
   const watching = new Raw(port);
   watching.send(request("POST /v3/watch", '{"create_request":{}}'));
   await settled(() => streams.length === 1);
@@ -494,6 +527,7 @@ test("a stream's final error is readable by clients of every etcd version", asyn
     http_status: "Gateway Timeout",
     code: 4,
   };
+
   const started = new Raw(port);
   started.send(request("POST /v3/watch", '{"create_request":{}}', "grpc-timeout: 200m\r\n"));
   await settled(() => streams.length === 1);
@@ -501,12 +535,14 @@ test("a stream's final error is readable by clients of every etcd version", asyn
   await started.until(/0\r\n\r\n$/);
   assert.ok(started.text.includes(`{"result":{"created":true}}\n`), started.text);
   assert.ok(started.text.includes(`${JSON.stringify({ error })}\n`), started.text);
+
   const silent = new Raw(port);
   silent.send(request("POST /v3/watch", "{}", "grpc-timeout: 20m\r\n"));
   await silent.until(/}\n$/);
   assert.match(silent.text, /^HTTP\/1\.1 504 /);
   const body: unknown = JSON.parse(silent.text.slice(silent.text.indexOf("\r\n\r\n")));
   assert.deepEqual(body, { error });
+
   const unreadable = new Raw(port);
   unreadable.send(request("POST /v3/watch", '{"create_request":7}'));
   await unreadable.until(
@@ -528,6 +564,7 @@ test("a metrics address serves only metrics and health checks", async (t) => {
   listener.serve(methods, openHttpFrontend({ methods, onInternalError, pages, upgrades }));
   t.after(() => listener.close({ graceMs: 0 }));
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 }, { serves: "metrics" });
+
   const head = "host: a\r\nconnection: close\r\n";
   const rows: readonly (readonly [sent: string, want: RegExp])[] = [
     [`GET /metrics HTTP/1.1\r\n${head}\r\n`, /^HTTP\/1.1 200 .*\/metrics$/s],
@@ -540,6 +577,7 @@ test("a metrics address serves only metrics and health checks", async (t) => {
     ],
     ["PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", /^$/],
   ];
+
   for (const [sent, want] of rows) {
     const raw = new Raw(port);
     raw.send(sent);

@@ -39,6 +39,7 @@ async function openSession(
       ],
     ]),
   };
+
   const onInternalError = (error: unknown): void => assert.fail(`${error}`);
   const listener = new Listener({ onInternalError, ...options });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
@@ -46,6 +47,7 @@ async function openSession(
     methods,
     openHttpFrontend({ methods, onInternalError, limits: { bodyBytesMax: 1_000_000 } }),
   );
+
   const session = connect(`http://127.0.0.1:${port}`, { maxSessionMemory: 100 });
   t.after(async () => {
     session.destroy();
@@ -73,6 +75,7 @@ async function ask(
     status = head[":status"];
     type = head["content-type"];
   });
+
   if (!endStream) stream.end(body);
   const parts: Buffer[] = [];
   for await (const part of stream) parts.push(part as Buffer);
@@ -122,6 +125,7 @@ test("the content type decides between JSON and gRPC", async (t) => {
     ],
     [{ ":path": "/nothing" }, "", { status: 415, type: "application/grpc", body: "" }],
   ];
+
   for (const [headers, body, want] of rows) {
     assert.deepEqual(await ask(session, headers, body), want, JSON.stringify(headers));
   }
@@ -131,10 +135,12 @@ test("a request above the limit of open requests is rejected", async (t) => {
   const session = await openSession(t, [], { http2: { streamsPerConnectionMax: 1 } });
   const watch = session.request({ ":method": "POST", ":path": "/v3/watch" }).resume();
   await once(watch, "response");
+
   const put = { ":path": "/v3/kv/put" };
   assert.equal((await ask(session, put, "{}")).status, 429);
   const call = { ":path": "/etcdserverpb.KV/Put", "content-type": "application/grpc" };
   assert.equal((await ask(session, call, Buffer.alloc(5))).status, 200);
+
   watch.close();
   await once(watch, "close");
   assert.equal((await ask(session, put, "{}")).body, '{"header":{}}');
@@ -144,8 +150,10 @@ test("large bodies are accepted up to the size limit and rejected above it", asy
   const session = await openSession(t);
   const body = (length: number): string =>
     JSON.stringify({ value: Buffer.alloc(length).toString("base64") });
+
   const fine = await ask(session, { ":path": "/v3/kv/put" }, body(700_000));
   assert.match(fine.body, /"revision":"700004"/);
+
   const rejected = await ask(session, { ":path": "/v3/kv/put" }, body(900_000));
   assert.equal(rejected.status, 429);
   assert.match(rejected.body, /received message larger than max/);
@@ -155,6 +163,7 @@ test("a stream's lines are delivered as they are written, followed by the end of
   const events: string[] = [];
   const session = await openSession(t, events);
   const stream = session.request({ ":method": "POST", ":path": "/v3/watch" });
+
   stream.write('{"create_request":{}}{"progress_');
   let text = "";
   for await (const part of stream) {
@@ -163,6 +172,7 @@ test("a stream's lines are delivered as they are written, followed by the end of
   }
   const line: unknown = JSON.parse(text);
   assert.deepEqual(line, { result: { created: true, cancel_reason: long } });
+
   stream.close();
   const giveUp = Date.now() + 60_000;
   while (!events.includes("cancel")) {
@@ -178,9 +188,11 @@ for (const hasLength of [true, false]) {
     const session = await openSession(t, [], { memory });
     const body = Buffer.from(`{"key":"YQ==","value":"${"A".repeat(200_000)}"}`);
     const headers = { ":path": "/v3/kv/put", ...(hasLength && { "content-length": body.length }) };
+
     const responses = await Promise.all(
       Array.from({ length: 100 }, () => ask(session, headers, body)),
     );
+
     assert.deepEqual(new Set(responses.map(({ status }) => status)), new Set([200]));
   });
 }

@@ -24,12 +24,14 @@ async function openListener(
 ): Promise<TestListener> {
   const streams: StreamCall[] = [];
   const events: string[] = [];
+
   const range = (call: UnaryCall, message: Uint8Array): void => {
     const { limit } = decodeMessage("RangeRequest", Uint8Array.from(message));
     const value = Buffer.alloc(100_000, "v");
     const part = encodeMessage("RangeResponse", { kvs: [{ value }] });
     call.respondInParts(Array.from({ length: Number(limit) }, () => part));
   };
+
   const watch = (call: StreamCall) => {
     streams.push(call);
     return {
@@ -43,10 +45,12 @@ async function openListener(
       onCancel: () => void events.push("cancel"),
     };
   };
+
   const methods: MethodTable = {
     unary: new Map([["/etcdserverpb.KV/Range", range]]),
     stream: new Map([["/etcdserverpb.Watch/Watch", watch]]),
   };
+
   const onInternalError = (error: unknown): void => assert.fail(`${error}`);
   const listener = new Listener({ onInternalError });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
@@ -95,11 +99,13 @@ class SocketClient {
 test("a WebSocket carries one message per frame in both directions", async (t) => {
   const { url, streams, events } = await openListener(t);
   const talk = new SocketClient(`${url}/v3/watch`);
+
   talk.say('{"create_request":{}}', '{"create_request":{"watch_id":"7"}}');
   await turnsUntil(() => talk.received.length === 2, "two answers");
   streams[0]?.write(encodeMessage("WatchResponse", { cancel_reason: "a\nb" }));
   talk.say('{"create_request":{}}{"create_request":{}}');
   await turnsUntil(() => talk.received.length === 5, "all answers");
+
   assert.deepEqual(talk.received, [
     '{"result":{"watch_id":"1","created":true}}',
     '{"result":{"watch_id":"2","created":true}}',
@@ -109,6 +115,7 @@ test("a WebSocket carries one message per frame in both directions", async (t) =
   ]);
   assert.equal(events[1], 'create {"watch_id":"7"}');
   assert.equal(streams.length, 1);
+
   talk.socket.close();
   await turnsUntil(() => events.includes("cancel"), "the watch hears of it");
   assert.ok(!events.includes("half-close"));
@@ -121,10 +128,12 @@ test("a token is accepted as the subprotocol after Bearer, and headers apply as 
     { protocols: [], headers: { authorization: "xyz" }, spoken: "", want: "xyz" },
     { protocols: [], headers: {}, spoken: "", want: undefined },
   ];
+
   for (const { protocols, headers, spoken, want } of rows) {
     const talk = new SocketClient(`${url}/v3beta/watch`, protocols, { headers });
     talk.say('{"create_request":{}}');
     await turnsUntil(() => talk.received.length === 1, "an answer");
+
     assert.equal(talk.socket.protocol, spoken);
     assert.equal(streams.pop()?.metadata("authorization"), want);
     talk.socket.terminate();
@@ -133,13 +142,16 @@ test("a token is accepted as the subprotocol after Bearer, and headers apply as 
 
 test("a WebSocket closes after an error or a unary response", async (t) => {
   const { url } = await openListener(t);
+
   const late = new SocketClient(`${url}/v3/watch`, [], { headers: { "grpc-timeout": "50m" } });
   assert.equal(await late.ended(), 1000);
   assert.match(late.received.join(), /^{"error":{"grpc_code":4,"http_code":504,[^}]*}}$/);
+
   const unreadable = new SocketClient(`${url}/v3/watch`);
   unreadable.say("{]");
   assert.equal(await unreadable.ended(), 1000);
   assert.match(unreadable.received.join(), /^{"error":"invalid character [^}]*"code":3}$/);
+
   // A long response is one message, though it is written and sent in parts.
   const single = new SocketClient(`${url}/v3/kv/range`);
   single.say('{"limit":100}', '{"limit":100}');
@@ -153,21 +165,25 @@ test("a WebSocket closes after an error or a unary response", async (t) => {
 test("upgrades with an unknown origin, host or path are rejected", async (t) => {
   const access = { cors: ["https://a.example"], hostWhitelist: ["127.0.0.1"] };
   const { url, streams } = await openListener(t, { access });
+
   const rows = [
     { path: "/v3/watch", options: { origin: "https://evil.example" }, want: 403 },
     { path: "/v3/watch", options: { headers: { host: "evil.example" } }, want: 421 },
     { path: "/v3/nothing", options: {}, want: 404 },
   ];
+
   for (const { path, options, want } of rows) {
     assert.equal(await new SocketClient(url + path, [], options).ended(), want, path);
   }
   assert.equal(streams.length, 0);
+
   for (const origin of ["https://a.example", url.replace("ws", "http")]) {
     const talk = new SocketClient(`${url}/v3/watch`, [], { origin });
     talk.say('{"create_request":{}}');
     await turnsUntil(() => talk.received.length === 1, "an answer");
     talk.socket.terminate();
   }
+
   const everybody = await openListener(t);
   const talk = new SocketClient(`${everybody.url}/v3/watch`, [], {
     origin: "https://evil.example",
@@ -183,6 +199,7 @@ test("a slow reader receives all watch events, and is notified when the member s
   const talk = new SocketClient(`${url}/v3/watch`);
   talk.say('{"create_request":{}}');
   await turnsUntil(() => talk.received.length === 1, "it is created");
+
   talk.socket.pause();
   const message = encodeMessage("WatchResponse", { cancel_reason: "x".repeat(50_000) });
   let written = 1;
@@ -191,9 +208,11 @@ test("a slow reader receives all watch events, and is notified when the member s
     await new Promise(setImmediate);
   }
   assert.ok(written < 1_000, "it says when to stop");
+
   talk.socket.resume();
   await turnsUntil(() => events.includes("drain"), "there is room again");
   await turnsUntil(() => talk.received.length === written + 1, "all of it");
+
   const closed = listener.close({ graceMs: 10_000 });
   assert.equal(await talk.ended(), 1001);
   await closed;

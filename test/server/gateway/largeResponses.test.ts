@@ -48,6 +48,7 @@ test("a response converted in parts gives the same JSON as one converted at once
     ),
     [text({ kvs: [{ key: Buffer.from("a") }] }), text({ kvs: [{}] })],
   ];
+
   for (const parts of responses) {
     for (const utf8 of [false, true]) {
       const json = new JsonParts(type, { utf8 });
@@ -63,6 +64,7 @@ test("a txn response converted in parts gives the same JSON as one converted at 
   const txn = findMessage("etcdserverpb.TxnResponse");
   const header = { ids: encodeHeaderIds(1n, 2n), revision: 7, raftTerm: 3 };
   let longest = 0;
+
   for (let round = 0; round < 40; round++) {
     const results = Array.from({ length: random.integer(4) }, (_, i) => {
       const counts = Array.from({ length: random.integer(4) }, () => random.integer(3));
@@ -75,12 +77,14 @@ test("a txn response converted in parts gives the same JSON as one converted at 
     });
     const response = { succeeded: random.oneIn(2), results };
     const parts = encodeTxnParts(new Writer(), header, response);
+
     const json = new JsonParts(txn, { utf8: false });
     const got = parts.map((part) => json.next(part)).join("") + json.end();
     assert.equal(got, writeJson(Buffer.concat(parts), txn, { utf8: false }));
     JSON.parse(got);
     longest = Math.max(longest, parts.length);
   }
+
   assert.ok(longest > 8);
 });
 
@@ -91,6 +95,7 @@ async function serve(t: TestContext, parts: readonly Uint8Array[]): Promise<numb
     unary: new Map([["/etcdserverpb.KV/Range", range]]),
     stream: new Map(),
   };
+
   const onInternalError = (error: unknown): void => assert.fail(`${error}`);
   const listener = new Listener({ onInternalError });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
@@ -127,6 +132,7 @@ test("a large response is identical over each HTTP version, and yields between i
   const want = writeJson(Buffer.concat(parts), type, { utf8: true });
   const port = await serve(t, parts);
   const client = new GatewayClient(`127.0.0.1:${port}`);
+
   let turns = 0;
   let isOver = false;
   const count = (): void => {
@@ -134,12 +140,15 @@ test("a large response is identical over each HTTP version, and yields between i
     if (!isOver) setImmediate(count);
   };
   count();
+
   const response = await client.request({ method: "POST", path, body: "{}" });
   isOver = true;
+
   assert.equal(response.status, 200);
   assert.equal(response.headers["transfer-encoding"], "chunked");
   assert.equal(response.text, want);
   assert.ok(turns >= parts.length, `${turns} turns`);
+
   // The connection remains usable afterwards.
   assert.equal((await client.request({ method: "POST", path, body: "{}" })).text, want);
   client.close();
@@ -165,23 +174,29 @@ class SlowReply implements HttpReply {
   respond(): void {
     assert.fail("in parts");
   }
+
   begin(): void {}
+
   write(part: string): boolean {
     this.taken += part;
     this.backlogBytes += part.length;
     return false;
   }
+
   end(): void {
     this.ended = "end";
     this.isOver = true;
   }
+
   abort(): void {
     this.ended = "abort";
     this.isOver = true;
   }
+
   listen(events: Parameters<HttpReply["listen"]>[0]): void {
     this.#events = events;
   }
+
   drain(): void {
     this.#events?.onDrain();
   }
@@ -190,6 +205,7 @@ class SlowReply implements HttpReply {
 test("a response respects backpressure, and a stalled client is disconnected", async () => {
   const stallMsMax = defaultGatewayLimits.responseStallMsMax;
   const turn = (): Promise<void> => new Promise(setImmediate);
+
   for (const isUnresponsive of [false, true]) {
     const timers = new ManualTimers();
     const reply = new SlowReply();
@@ -197,6 +213,7 @@ test("a response respects backpressure, and a stalled client is disconnected", a
     const json = new JsonParts(type, { utf8: false });
     const deadlines = new DeadlineWheel(timers);
     new ChunkedResponse({ reply, json, message, deadlines, stallMsMax }).start();
+
     for (let i = 0; i < message.length; i++) {
       const { length } = reply.taken;
       await turn();
@@ -205,6 +222,7 @@ test("a response respects backpressure, and a stalled client is disconnected", a
       timers.advance(stallMsMax - 1_000);
       assert.equal(reply.ended, "none");
       if (isUnresponsive) break;
+
       // Slowly, but it takes.
       for (let step = 0; step < 5; step++) {
         reply.backlogBytes--;
@@ -216,6 +234,7 @@ test("a response respects backpressure, and a stalled client is disconnected", a
       reply.drain();
       await turn();
     }
+
     timers.advance(2_000);
     assert.equal(reply.ended, isUnresponsive ? "abort" : "end");
     if (isUnresponsive) continue;

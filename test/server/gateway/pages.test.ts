@@ -17,6 +17,7 @@ test("metrics are compressed on request, over HTTP/1.1 and HTTP/2", async (t) =>
   listener.serve(methods, openHttpFrontend({ methods, onInternalError, pages }));
   t.after(() => listener.close({ graceMs: 0 }));
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
+
   const rows: readonly (readonly [accepted: string, isCompressed: boolean])[] = [
     ["gzip", true],
     ["deflate, GZIP;q=0.5, br", true],
@@ -27,6 +28,7 @@ test("metrics are compressed on request, over HTTP/1.1 and HTTP/2", async (t) =>
     ["xgzip", false],
     ["", false],
   ];
+
   for (const [accepted, isCompressed] of rows) {
     const headers = { "accept-encoding": accepted, connection: "close" };
     const response = await fetch(`http://127.0.0.1:${port}/metrics`, { headers });
@@ -36,6 +38,7 @@ test("metrics are compressed on request, over HTTP/1.1 and HTTP/2", async (t) =>
     // The client unfolds it.
     assert.equal(await response.text(), text);
   }
+
   const session = connect(`http://127.0.0.1:${port}`);
   const stream = session.request({ ":path": "/metrics", "accept-encoding": "gzip" });
   const parts: Buffer[] = [];

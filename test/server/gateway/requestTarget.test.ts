@@ -23,6 +23,7 @@ async function openListener(
   };
   const onInternalError = (error: unknown): void => assert.fail(`${error}`);
   const pages = new Map([["/health", textPage("text/plain", () => "well")]]);
+
   const listener = new Listener({ onInternalError });
   listener.serve(
     methods,
@@ -55,10 +56,12 @@ test("a request target is matched without its escapes, host and legacy prefix", 
     ["/%zz", ""],
     ["/%", ""],
   ];
+
   for (const [sent, path, host] of rows) {
     const target = readTarget(sent);
-    assert.deepEqual([target.path, target.host], [path, host], sent);
+    assert.deepEqual({ path: target.path, host: target.host }, { path, host }, sent);
   }
+
   assert.equal(readTarget("/health?a=%2F&b").query.get("a"), "/");
 });
 
@@ -70,6 +73,7 @@ test("a cleaned path has no empty or dot segments", () => {
     "/a/..": "/",
     "/a/b/": "/a/b/",
   };
+
   for (const [path, clean] of Object.entries(rows)) assert.equal(cleanPath(path), clean);
 });
 
@@ -92,6 +96,7 @@ test("request targets are routed as in etcd", async (t) => {
     ["CONNECT a:80 HTTP/1.1", /^HTTP\/1.1 404 /],
     ["HEAD /health HTTP/1.1", /^HTTP\/1.1 405 .*\r\n\r\n$/s],
   ];
+
   for (const [line, want] of rows) assert.match(await say(port, line), want, line);
 });
 
@@ -114,15 +119,16 @@ async function head(session: ClientHttp2Session, path: string, method = "HEAD"):
   });
   let bytes = 0;
   for await (const part of stream) bytes += (part as Buffer).length;
-  return method === "HEAD" ? [status, bytes] : status;
+  return method === "HEAD" ? { status, bytes } : status;
 }
 
 test("HEAD over HTTP/2 returns only headers, and the connection stays usable", async (t) => {
   const session = connect(`http://127.0.0.1:${await openListener(t)}`);
   t.after(() => session.destroy());
-  assert.deepEqual(await head(session, "/health"), [405, 0]);
-  assert.deepEqual(await head(session, "/version"), [405, 0]);
-  assert.deepEqual(await head(session, "/v3/kv/put"), [501, 0]);
+
+  assert.deepEqual(await head(session, "/health"), { status: 405, bytes: 0 });
+  assert.deepEqual(await head(session, "/version"), { status: 405, bytes: 0 });
+  assert.deepEqual(await head(session, "/v3/kv/put"), { status: 501, bytes: 0 });
   assert.equal(await head(session, "/health", "GET"), 200);
 });
 
@@ -137,6 +143,7 @@ test("with TLS, a host that is not on the allow list is also served over HTTP/2"
     secure.destroy();
     plain.destroy();
   });
+
   assert.equal(await head(secure, "/health", "GET"), 200);
   assert.equal(await head(plain, "/health", "GET"), 421);
   // Whatever is no call of gRPC is the gateway's.

@@ -26,6 +26,7 @@ async function openListener(t: TestContext, access?: AccessRules): Promise<TestL
     call.respond(response);
   };
   const methods = { unary: new Map([["/etcdserverpb.KV/Range", range]]), stream: new Map() };
+
   const onInternalError = (error: unknown): void => assert.fail(`${error}`);
   const listener = new Listener({ onInternalError });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
@@ -33,6 +34,7 @@ async function openListener(t: TestContext, access?: AccessRules): Promise<TestL
     methods,
     openHttpFrontend({ methods, onInternalError, ...(access && { access }) }),
   );
+
   const client = new GatewayClient(`127.0.0.1:${port}`);
   t.after(async () => {
     client.close();
@@ -47,18 +49,21 @@ const rejection = /^\{"error":"(.*)","message":"\1","code":3\}$/;
 test("__proto__, constructor and toString are treated as ordinary field names", async (t) => {
   const { post, seen } = await openListener(t);
   const names = ["__proto__", "constructor", "toString", "hasOwnProperty", "\\u005f_proto__"];
+
   for (const name of names) {
     for (const value of ["1", "null", '{"key":"AA==","isAdmin":true}', "[[]]"]) {
       const { status } = await post(`{"${name}":${value},"key":"Zm9v"}`);
       assert.equal(status, 200, `${name}: ${value}`);
     }
   }
+
   assert.ok(seen.every((request) => Object.keys(request).join() === "key"));
   assert.equal(({} as Record<string, unknown>).isAdmin, undefined);
 });
 
 test("both JSON readers reject invalid base64", async (t) => {
   const { post, seen } = await openListener(t);
+
   for (const text of ["Zm9v=", "Z===", "====", "Zm9v!", "Zm 9v", "Zm9v\\u0000", "_+8=", "é"]) {
     for (const body of [`{"key":"${text}"}`, `{"key":"${text}","unknown":{}}`]) {
       const response = await post(body);
@@ -66,6 +71,7 @@ test("both JSON readers reject invalid base64", async (t) => {
       assert.match(response.text, rejection, text);
     }
   }
+
   assert.equal(seen.length, 0);
 });
 
@@ -84,6 +90,7 @@ test("an unknown enum name is rejected in any position, and enum numbers are acc
     assert.ok(type);
     return reader.read(Buffer.from(text), type);
   };
+
   const txn = "/etcdserverpb.KV/Txn";
   const compare = "etcdserverpb.Compare_Compare";
   const rows: readonly (readonly [rpc: string, text: string, enumName: string])[] = [
@@ -102,10 +109,12 @@ test("an unknown enum name is rejected in any position, and enum numbers are acc
       "etcdserverpb.WatchCreateRequest_FilterType",
     ],
   ];
+
   for (const [rpc, text, enumName] of rows) {
     const message = new RegExp(`^unknown value "[^"]*" for enum ${enumName}$`);
     assert.throws(() => read(rpc, text), { code: 3, message }, text);
   }
+
   for (const result of ['"NOT_EQUAL"', "3", "9", "null"]) {
     assert.ok(read(txn, `{"compare":[{"result":${result}}]}`), result);
   }
@@ -126,6 +135,7 @@ test("a 64-bit number is parsed exactly or rejected, even in floating-point nota
     ["NaN", undefined],
     ['"Infinity"', undefined],
   ];
+
   for (const [text, want] of rows) {
     const { status } = await post(`{"key":"Zm9v","limit":${text}}`);
     assert.equal(status, want === undefined ? 400 : 200, text);
@@ -138,14 +148,18 @@ test("a million keys are parsed in one pass or rejected for their size", async (
   const many = (count: number, member: (i: number) => string): string =>
     `{${Array.from({ length: count }, (_, i) => member(i)).join()},"key":"Zm9v"}`;
   const before = process.cpuUsage();
+
   assert.equal((await post(many(400_000, () => '"a":1'))).status, 200);
   assert.equal((await post(many(300_000, (i) => `"x${i.toString(36)}":0`))).status, 200);
+
   const twice = await post(many(300_000, (i) => (i === 299_999 ? '"key":""' : '"b":[]')));
   assert.equal(twice.status, 400);
   assert.match(twice.text, /duplicate field/);
+
   const whole = await post(many(1_000_000, () => '"a":1'));
   assert.equal(whole.status, 429);
   assert.match(whole.text, /message larger than max/);
+
   assert.equal((await post('{"key":"Zm9v"}')).status, 200);
   assert.equal(seen.length, 3);
   // Time that grows with the square of the count would be minutes.
@@ -175,6 +189,7 @@ test("CVE-2018-1099: a Host that is not on the allow list is rejected by both re
     await raw.closed();
     return raw.text;
   };
+
   // A query is not for our own reader.
   for (const path of ["/v3/kv/range", "/v3/kv/range?encoding=utf8"]) {
     for (const host of ["evil.example", "good.example.evil.example", "127.0.0.1", "[::1]:1"]) {
@@ -182,6 +197,7 @@ test("CVE-2018-1099: a Host that is not on the allow list is rejected by both re
     }
   }
   assert.equal(seen.length, 0);
+
   assert.match(await ask("/v3/kv/range", "good.example:2379"), /^HTTP\/1.1 200 .*HTTP\/1.1 200 /s);
 });
 
@@ -196,6 +212,7 @@ test("CVE-2018-1098: a page from another origin may not read responses", async (
     await raw.closed();
     return raw.text;
   };
+
   for (const method of ["POST", "OPTIONS"]) {
     for (const origin of ["http://evil.example", "null", "http://good.example.evil", ""]) {
       assert.doesNotMatch(await ask(method, origin), /access-control-allow-origin/i, origin);

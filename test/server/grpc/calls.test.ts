@@ -68,15 +68,17 @@ function call(
 }
 
 const rejectedWith = (code: number, details: string) => (error: ServiceError) => {
-  assert.deepEqual([error.code, error.details], [code, details]);
+  assert.deepEqual({ code: error.code, details: error.details }, { code, details });
   return true;
 };
 
 test("grpc-js: messages of many lengths are echoed, sequentially and concurrently", async () => {
   const lengths = [0, 1, 4, 5, 16_378, 16_379, 16_380, 65_530, 65_531, 100_000, 2_097_152];
+
   for (const length of lengths) {
     assert.deepEqual(await call("/test.T/Echo", pattern(length)), pattern(length), `${length}`);
   }
+
   const responses = await Promise.all(
     lengths.map((length) => call("/test.T/Echo", pattern(length))),
   );
@@ -94,6 +96,7 @@ test("grpc-js: compressed requests of many lengths are decoded", async () => {
   const gzip = new Client(`127.0.0.1:${listener.port}`, credentials.createInsecure(), {
     "grpc.default_compression_algorithm": compressionAlgorithms.gzip,
   });
+
   for (const length of [0, 1, 1000, 200_000]) {
     const response = await new Promise<Buffer | undefined>((resolve, reject) => {
       gzip.makeUnaryRequest("/test.T/Echo", same, same, pattern(length), (error, bytes) => {
@@ -124,9 +127,11 @@ test("grpc-js: errors keep their code and message", async () => {
       details: "grpc: received message larger than max (2097153 vs. 2097152)",
     },
   ];
+
   for (const { path, message, code, details } of rows) {
     await assert.rejects(call(path, pattern(message)), rejectedWith(code, details), path);
   }
+
   assert.deepEqual(await call("/test.T/Echo", pattern(3)), pattern(3));
 });
 
@@ -141,6 +146,7 @@ test("grpc-js: metadata is available by name, and binary values are decoded", as
     { name: "content-type", want: Buffer.from("application/grpc") },
     { name: ":authority", want: Buffer.from(`127.0.0.1:${listener.port}`) },
   ];
+
   for (const { name, want } of rows) {
     assert.deepEqual(await call("/test.T/Meta", Buffer.from(name), metadata), want, name);
   }
@@ -148,10 +154,12 @@ test("grpc-js: metadata is available by name, and binary values are decoded", as
 
 const wrapped = (flag: number, length: number, body = Buffer.alloc(length)): Buffer =>
   Buffer.concat([Buffer.from([flag]), u32(length), body]);
+
 const compressed = (body: Buffer): Buffer => {
   const bytes = gzipSync(body);
   return wrapped(1, bytes.length, bytes);
 };
+
 const cardinality = "cardinality violation: received";
 
 const requestRows: readonly {
@@ -245,15 +253,18 @@ const decodeMessage = (response: Response): string =>
 for (const { reason, body, more, code, message } of requestRows) {
   test(`an invalid request body is rejected: ${reason}`, async () => {
     const peer = await RawPeer.start(listener.port);
+
     peer.headers(1, grpcHeaders("/test.T/Echo", more));
     for (const part of body) peer.data(1, part);
     peer.data(1, Buffer.alloc(0), Flag.endStream);
     const response = await peer.response(1);
+
     assert.deepEqual(
-      [response.trailers.get("grpc-status"), decodeMessage(response)],
-      [`${code}`, message],
+      { status: response.trailers.get("grpc-status"), message: decodeMessage(response) },
+      { status: `${code}`, message },
     );
     assert.equal(response.head.get(":status"), "200");
+
     peer.call(3, "/test.T/Echo", "next");
     assert.deepEqual((await peer.response(3)).body, grpcMessage("next"));
     peer.destroy();
@@ -316,9 +327,11 @@ for (const { reason, pairs, http, code } of headRows) {
       [":path", "/test.T/Echo"],
       ...rest,
     ];
+
     peer.headers(1, headerBlock(block), Flag.endStream);
     const { head } = await peer.response(1);
-    assert.deepEqual([head.get(":status"), head.get("grpc-status")], [http, code]);
+
+    assert.deepEqual({ http: head.get(":status"), code: head.get("grpc-status") }, { http, code });
     peer.destroy();
   });
 }
@@ -327,6 +340,7 @@ test("grpc-js: a megabyte of metadata is accepted, and excess metadata fails onl
   const own = await openListener(t, { accounts: { unfinishedRequestBytes: 2_500_000 } });
   const other = new Client(`127.0.0.1:${own.port}`, credentials.createInsecure());
   t.after(() => other.close());
+
   const send = (path: string, bytes: number) => {
     const metadata = new Metadata();
     metadata.set("long", "m".repeat(bytes));
@@ -342,6 +356,7 @@ test("grpc-js: a megabyte of metadata is accepted, and excess metadata fails onl
       if (path === "/test.T/Hang") t.after(() => sent.cancel());
     });
   };
+
   const talk = other.makeBidiStreamRequest("/test.T/Talk", same, same);
   talk.on("error", () => {});
   t.after(() => talk.cancel());
@@ -351,15 +366,18 @@ test("grpc-js: a megabyte of metadata is accepted, and excess metadata fails onl
     assert.equal(`${message}`, "still here");
   };
   await echo();
+
   for (let i = 0; i < 5; i++) assert.equal(`${await send("/test.T/Meta", 1_000_000)}`.length, 1e6);
   const tooLong = await send("/test.T/Meta", 1_100_000);
   assert.equal(tooLong instanceof Error && tooLong.code, StatusCode.resourceExhausted);
   await echo();
+
   void send("/test.T/Hang", 1_000_000);
   void send("/test.T/Hang", 1_000_000);
   await turnsUntil(() => own.seen.hung.length === 2, "both are under way");
   const third = await send("/test.T/Meta", 1_000_000);
   assert.equal(third instanceof Error && third.code, StatusCode.resourceExhausted);
+
   own.seen.hung[0]?.respond(Buffer.alloc(0));
   assert.equal(`${await send("/test.T/Meta", 1_000_000)}`.length, 1e6);
   await echo();
@@ -367,6 +385,7 @@ test("grpc-js: a megabyte of metadata is accepted, and excess metadata fails onl
 
 test("content types with a suffix, and a missing te, are served", async () => {
   const peer = await RawPeer.start(listener.port);
+
   for (const [i, type] of ["application/grpc+proto", "application/grpc;v=1"].entries()) {
     const id = 2 * i + 1;
     peer.headers(
@@ -387,10 +406,12 @@ test("content types with a suffix, and a missing te, are served", async () => {
 test("a body is read correctly when it arrives byte by byte and ends with trailers", async () => {
   const peer = await RawPeer.start(listener.port);
   const message = grpcMessage(pattern(300));
+
   peer.headers(1, grpcHeaders("/test.T/Echo"));
   for (const byte of message) peer.data(1, Buffer.from([byte]));
   peer.headers(1, headerBlock([["x-checksum", "1"]]), Flag.endStream);
   assert.deepEqual((await peer.response(1)).body, message);
+
   peer.headers(3, grpcHeaders("/test.T/Echo"));
   // Padding counts for windows, not for messages.
   for (const byte of message) peer.data(3, Buffer.from([3, byte, 0, 0, 0]), Flag.padded);
@@ -411,18 +432,20 @@ test("an expired deadline fails the call, cancels the handler and drops its late
   const timers = new ManualTimers();
   const timed = await openListener(t, { timers });
   const peer = await RawPeer.start(timed.port);
+
   peer.call(1, "/test.T/Hang", "", [["grpc-timeout", "50m"]]);
   peer.call(3, "/test.T/Echo", "in time", [["grpc-timeout", "50m"]]);
   assert.deepEqual((await peer.response(3)).body, grpcMessage("in time"));
+
   timers.advance(49);
   assert.equal(timed.seen.hung[0]?.cancelled, false);
+
   timers.advance(10);
   const response = await peer.response(1);
-  assert.deepEqual(
-    [response.trailers.get("grpc-status"), decodeMessage(response)],
-    ["4", "context deadline exceeded"],
-  );
+  assert.equal(response.trailers.get("grpc-status"), "4");
+  assert.equal(decodeMessage(response), "context deadline exceeded");
   assert.equal(timed.seen.hung[0]?.cancelled, true);
+
   timed.seen.hung[0]?.respond(Buffer.from("late"));
   peer.call(5, "/test.T/Echo", "next");
   assert.deepEqual((await peer.response(5)).body, grpcMessage("next"));
@@ -435,6 +458,7 @@ test("a lost connection cancels its calls", async () => {
   peer.call(1, "/test.T/Hang", "");
   peer.call(3, "/test.T/Echo", "");
   await peer.response(3);
+
   peer.destroy();
   const hung = listener.seen.hung[hungBefore];
   while (hung?.cancelled === false) await call("/test.T/Echo", pattern(1));
@@ -444,9 +468,11 @@ test("a lost connection cancels its calls", async () => {
 
 test("a bug in a method is reported, and ends only its call", async () => {
   const peer = await RawPeer.start(listener.port);
+
   peer.call(1, "/test.T/Throw", "");
   assert.equal(await peer.resetOf(1), 2);
   assert.match(`${listener.seen.internalErrors.pop()}`, /a bug/);
+
   peer.call(3, "/test.T/Echo", "next");
   assert.deepEqual((await peer.response(3)).body, grpcMessage("next"));
   peer.destroy();
@@ -458,6 +484,7 @@ test("responding twice is an internal error", async () => {
   peer.call(1, "/test.T/Hang", "");
   peer.call(3, "/test.T/Echo", "");
   await peer.response(3);
+
   const hung = listener.seen.hung[hungBefore];
   hung?.respond(Buffer.from("once"));
   assert.throws(() => hung?.respond(Buffer.from("twice")), /answered once/);
@@ -472,6 +499,7 @@ test("percentEncode escapes the bytes that grpc-message does not allow", () => {
     { text: "\u{1f600}", want: "%F0%9F%98%80" },
     { text: "", want: "" },
   ];
+
   for (const { text, want } of rows) assert.equal(percentEncode(text), want, JSON.stringify(text));
 });
 

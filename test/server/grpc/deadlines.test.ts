@@ -18,6 +18,7 @@ test("every deadline fires once, at its time or up to a tick later, unless remov
     fc.record({ kind: fc.constant("remove" as const), ms: fc.nat(20) }),
     fc.record({ kind: fc.constant("advance" as const), ms: fc.oneof(fc.nat(30), fc.nat(500_000)) }),
   );
+
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const timers = new ManualTimers();
@@ -31,6 +32,7 @@ test("every deadline fires once, at its time or up to a tick later, unless remov
         };
         armed.push(Object.assign(entry, { deadline: wheel.add(ms, { onDeadline }) }));
       };
+
       for (const { kind, ms } of steps) {
         if (kind === "add") add(ms);
         if (kind === "advance") timers.advance(ms);
@@ -38,6 +40,7 @@ test("every deadline fires once, at its time or up to a tick later, unless remov
         if (removed !== undefined) wheel.remove(removed.deadline);
         assert.equal(wheel.count, armed.filter(({ fired }) => fired < 0).length);
       }
+
       timers.advance(3_000_000);
       for (const { dueMs, fired } of armed) {
         assert.ok(fired >= dueMs && fired <= dueMs + 2 * tickMs, `due ${dueMs}, fired ${fired}`);
@@ -54,6 +57,7 @@ test("a deadline callback may add and remove other deadlines", () => {
   const events: string[] = [];
   const neighbour = wheel.add(8, { onDeadline: () => void events.push("neighbour") });
   wheel.remove(neighbour);
+
   let second: Deadline | undefined;
   wheel.add(8, {
     onDeadline() {
@@ -63,8 +67,10 @@ test("a deadline callback may add and remove other deadlines", () => {
     },
   });
   second = wheel.add(8, { onDeadline: () => void events.push("second") });
+
   timers.advance(100);
   assert.deepEqual(events, ["first", "third"]);
+
   wheel.remove(neighbour);
   assert.equal(wheel.count, 0, "removing twice does nothing");
 });
@@ -80,6 +86,7 @@ test("a one-day deadline passes through all wheel levels and fires on time", () 
       firedMs = timers.nowMs();
     },
   });
+
   timers.advance(dayMs + 10);
   assert.ok(firedMs >= 12_345 + dayMs && firedMs <= 12_345 + dayMs + tickMs, `${firedMs}`);
 });
@@ -110,5 +117,6 @@ test("grpc-timeout values are parsed, and malformed ones are rejected", () => {
     { text: "5s", want: undefined },
     { text: "5S ", want: undefined },
   ];
+
   for (const { text, want } of rows) assert.equal(parseTimeoutMs(text), want, JSON.stringify(text));
 });

@@ -52,10 +52,11 @@ interface Asked {
   readonly error_response?: { readonly error_code: number; readonly error_message: string };
 }
 
-function ask(version: string, ...ttlRequests: readonly object[]): readonly Asked[] {
+function ask(version: string, ...requests: readonly object[]): readonly Asked[] {
   const path = `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`;
   const method = withReflection(served).stream.get(path);
   assert.ok(method, path);
+
   const responses: Asked[] = [];
   let ended = false;
   const call: StreamCall = {
@@ -72,8 +73,9 @@ function ask(version: string, ...ttlRequests: readonly object[]): readonly Asked
     },
     fail: (error) => assert.fail(error.message),
   };
+
   const handler = method(call);
-  for (const question of ttlRequests) {
+  for (const question of requests) {
     sendToStream(handler, Request.encode(Request.fromObject(question)).finish());
   }
   handler.onHalfClose();
@@ -88,12 +90,14 @@ for (const version of ["v1", "v1alpha"]) {
       { host: "h", list_services: "*" },
       { file_containing_symbol: "etcdserverpb.KV" },
     );
+
     assert.equal(list?.valid_host, "h");
     assert.deepEqual(list?.original_request, { host: "h", list_services: "*" });
     assert.deepEqual(
       list?.list_services_response?.service.map(({ name }) => name),
       ["etcdserverpb.KV", "grpc.health.v1.Health"],
     );
+
     const files = found?.file_descriptor_response?.file_descriptor_proto ?? [];
     // The files join to something that a client can use.
     const set = { file: files.map((file) => descriptorTypes.FileDescriptorProto.decode(file)) };
@@ -115,6 +119,7 @@ test("an unknown symbol or file returns an error, and the stream stays open", ()
     {},
     { file_by_filename: "header.proto" },
   );
+
   assert.deepEqual(
     responses.map(({ error_response: error }) => error?.error_code),
     [5, 5, 5, 3, undefined],

@@ -19,6 +19,7 @@ test("grpc-js: a bidirectional stream exchanges messages and ends after a half-c
   const same = (bytes: Buffer): Buffer => bytes;
   const stream = client.makeBidiStreamRequest("/test.T/Talk", same, same);
   const lengths = [0, 10, 20_000, 70_000, 1_000_000, 3];
+
   let next = 0;
   stream.write(pattern(lengths[next] ?? 0));
   for await (const message of stream) {
@@ -27,6 +28,7 @@ test("grpc-js: a bidirectional stream exchanges messages and ends after a half-c
     if (next < lengths.length) stream.write(pattern(lengths[next] ?? 0));
     else stream.end();
   }
+
   assert.equal(next, lengths.length);
 });
 
@@ -35,13 +37,19 @@ test("messages split at any byte are delivered one by one", async (t) => {
   const peer = await RawPeer.start(listener.port);
   const messages = [0, 1, 5, 300, 2].map((length) => grpcMessage(pattern(length)));
   const bytes = Buffer.concat(messages);
+
   for (let step = 1; step < 12; step++) {
     const id = 2 * step - 1;
     peer.headers(id, grpcHeaders("/test.T/Talk"));
     for (let at = 0; at < bytes.length; at += step) peer.data(id, bytes.subarray(at, at + step));
     peer.data(id, Buffer.alloc(0), Flag.endStream);
+
     const response = await peer.response(id);
-    assert.deepEqual([response.body, ended(response)], [bytes, "0"], `by ${step}`);
+    assert.deepEqual(
+      { body: response.body, status: ended(response) },
+      { body: bytes, status: "0" },
+      `by ${step}`,
+    );
   }
   peer.destroy();
 });
@@ -63,15 +71,16 @@ test("open streams do not slow other clients, unlike requests that need as much 
     send(id, 1);
     return peer.response(id);
   };
+  const usage = () => ({ usedBytes: memory.openCalls.used, isShort: memory.isShort });
 
   const streams = Array.from({ length: 5 }, () => open("Talk"));
   await call(open("Echo"));
-  assert.deepEqual([memory.openCalls.used, memory.isShort], [15_360, false]);
+  assert.deepEqual(usage(), { usedBytes: 15_360, isShort: false });
 
   for (const id of streams) await call(id);
   for (let i = 0; i < 5; i++) send(open("Hang"), 2_048);
   await call(open("Echo"));
-  assert.deepEqual([memory.openCalls.used, memory.isShort], [15_360, true]);
+  assert.deepEqual(usage(), { usedBytes: 15_360, isShort: true });
 });
 
 test("a long-running stream exhausts neither its flow-control window nor its buffer limit", async (t) => {
@@ -84,10 +93,12 @@ test("a long-running stream exhausts neither its flow-control window nor its buf
   ]);
   peer.window(0, 0x7000_0000);
   peer.headers(1, grpcHeaders("/test.T/Talk"));
+
   // Never at a message border with the end of a frame, 6 MB altogether.
   const bytes = Buffer.concat(Array.from({ length: 600 }, () => grpcMessage(pattern(10_000))));
   let window = 65_535;
   let responded = 0;
+
   for (let at = 0; at < bytes.length || responded < bytes.length; ) {
     const length = Math.min(9000, bytes.length - at, window, peer.connectionWindow);
     if (length > 0) {
@@ -109,8 +120,10 @@ test("write and onDrain apply backpressure, so that memory stays bounded", async
   const listener = await openListener(t, { grpc: { streamBacklogBytesMax: 50_000 } });
   const peer = await RawPeer.start(listener.port, [setting(Setting.initialWindowSize, 20_000)]);
   peer.window(0, 0x7000_0000);
+
   peer.headers(1, grpcHeaders("/test.T/Pour"));
   peer.data(1, grpcMessage("2000"));
+
   let received = 0;
   let backlogMax = 0;
   for (;;) {
@@ -125,6 +138,7 @@ test("write and onDrain apply backpressure, so that memory stays bounded", async
     }
     if (frame.flags & Flag.endStream) break;
   }
+
   assert.equal(received, 2000 * 1005);
   assert.ok(backlogMax > 40_000 && backlogMax < 52_000, `backlog ${backlogMax}`);
   peer.destroy();
@@ -134,10 +148,12 @@ test("an unread stream stays bounded and does not slow other streams", async (t)
   const listener = await openListener(t, { grpc: { streamBacklogBytesMax: 50_000 } });
   const peer = await RawPeer.start(listener.port, [setting(Setting.initialWindowSize, 5000)]);
   peer.window(0, 0x7000_0000);
+
   for (let id = 1; id < 21; id += 2) {
     peer.headers(id, grpcHeaders("/test.T/Pour"));
     peer.data(id, grpcMessage("100000"));
   }
+
   for (let id = 21; id < 61; id += 2) {
     peer.call(id, "/test.T/Echo", "quick");
     assert.deepEqual((await peer.response(id)).body, grpcMessage("quick"));
@@ -150,9 +166,11 @@ test("a client that sends requests but reads no responses gets no more flow-cont
   const listener = await openListener(t, { grpc: { streamBacklogBytesMax: 10_000 } });
   const peer = await RawPeer.start(listener.port, [setting(Setting.initialWindowSize, 0)]);
   peer.headers(1, grpcHeaders("/test.T/Talk"));
+
   let window = 65_535;
   const message = grpcMessage(pattern(1000));
   for (; window >= message.length; window -= message.length) peer.data(1, message);
+
   peer.call(3, "/test.T/Refuse", "");
   const frames: number[] = [];
   await peer.next((frame) => {
@@ -160,6 +178,7 @@ test("a client that sends requests but reads no responses gets no more flow-cont
     return frame.streamId === 3 && (frame.flags & Flag.endStream) !== 0;
   }, "the neighbour");
   assert.deepEqual(frames, []);
+
   // Taking it all opens the window again.
   peer.window(1, 1_000_000);
   await peer.next(
@@ -198,6 +217,7 @@ test("a malformed or reset stream ends with the expected status and handler even
     },
     { reason: "half-close", body: Buffer.alloc(0), flags: Flag.endStream, status: "0", events: [] },
   ];
+
   let id = 1;
   for (const { reason, body, flags, status, events } of rows) {
     listener.seen.events.length = 0;
@@ -207,6 +227,7 @@ test("a malformed or reset stream ends with the expected status and handler even
     assert.deepEqual(listener.seen.events, events, reason);
     id += 2;
   }
+
   peer.headers(id, grpcHeaders("/test.T/Talk"), Flag.endStream);
   assert.equal(ended(await peer.response(id)), "0", "ended by its headers");
 });
@@ -218,8 +239,10 @@ test("an expired deadline ends a stream immediately, even with a backlog", async
   peer.headers(1, grpcHeaders("/test.T/Pour", [["grpc-timeout", "1S"]]));
   peer.data(1, grpcMessage("10000"));
   await peer.next(({ type, streamId }) => type === FrameType.headers && streamId === 1, "the head");
+
   timers.advance(1010);
   const trailers = await peer.next(({ type }) => type === FrameType.headers, "the end");
+
   assert.equal(trailers.fields?.get("grpc-status"), "4");
   assert.equal(await peer.resetOf(1), ErrorCode.noError);
   assert.deepEqual(listener.seen.events, ["cancel"]);
@@ -229,10 +252,12 @@ test("an expired deadline ends a stream immediately, even with a backlog", async
 test("a bug in a handler is reported, and ends only its stream", async (t) => {
   const listener = await openListener(t);
   const peer = await RawPeer.start(listener.port);
+
   peer.headers(1, grpcHeaders("/test.T/Trip"));
   peer.data(1, Buffer.concat([grpcMessage("x"), grpcMessage("y")]));
   assert.equal(await peer.resetOf(1), ErrorCode.internalError);
   assert.equal(listener.seen.internalErrors.length, 1);
+
   peer.call(3, "/test.T/Echo", "next");
   assert.deepEqual((await peer.response(3)).body, grpcMessage("next"));
   peer.destroy();
@@ -241,8 +266,10 @@ test("a bug in a handler is reported, and ends only its stream", async (t) => {
 test("a backlog above the limit ends the stream with RESOURCE_EXHAUSTED", async (t) => {
   const listener = await openListener(t, { http2: { queuedBytesPerConnectionMax: 100_000 } });
   const peer = await RawPeer.start(listener.port, [setting(Setting.initialWindowSize, 0)]);
+
   peer.headers(1, grpcHeaders("/test.T/Pour"));
   peer.data(1, grpcMessage("1000"));
+
   // Without a bound the stream would wait for window: what is asked behind it is answered in any
   // case.
   peer.call(3, "/test.T/Echo", "behind");

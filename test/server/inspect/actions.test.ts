@@ -16,6 +16,7 @@ test("a data directory restarts with the membership that was set in the dashboar
       changePolicy: { strict: false },
     });
     await cluster.client().put("kept", "1");
+
     using page = pageChannel(cluster);
     await inspect(page, "Order", { kind: "add" });
     await inspect(page, "Order", { kind: "add" });
@@ -23,6 +24,7 @@ test("a data directory restarts with the membership that was set in the dashboar
     using other = pageChannel({ endpoints: cluster.endpoints.slice(1) });
     await inspect(other, "Order", { kind: "remove", member: cluster.member(0).id.toString(16) });
   }
+
   await using again = await Cluster.start({ dataDir });
   assert.deepEqual(
     again.members.map(({ name }) => name),

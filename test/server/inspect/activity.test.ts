@@ -31,6 +31,7 @@ test("a lagging reader misses samples, and sampling stops when the last reader l
   cluster.begin();
   const { member, clock } = cluster.members[0] ?? {};
   assert.ok(member && clock);
+
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const stopObserving = t.mock.fn();
   const observe = t.mock.method(member.internals, "observe", () => stopObserving);

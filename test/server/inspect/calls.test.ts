@@ -19,6 +19,7 @@ await cluster.asOwner((channel) => enableTestUsers(channel, users));
 const client = cluster.client({ user: "root", password: "r" });
 const root = pageChannel(cluster, { user: "root", password: "r" });
 const ann = pageChannel(cluster, { user: "ann", password: "a" });
+
 after(async () => {
   root.close();
   ann.close();
@@ -39,6 +40,7 @@ test("key listings match a reference model for all bytes and separators", async 
   const keys = [...new Set(Array.from({ length: 3_000 }, draw))].sort();
   await Promise.all(keys.map((key) => client.put(Buffer.from(key, "latin1"), "")));
   await client.delete({ prefix: "tb" });
+
   for (const separator of ["/", "", "\xff", "ab"]) {
     for (const withDeleted of [false, true]) {
       const counts = new Map<string, number>();
@@ -47,11 +49,13 @@ test("key listings match a reference model for all bytes and separators", async 
         const name = at < 0 ? key : key.slice(0, at + separator.length);
         counts.set(name, (counts.get(name) ?? 0) + 1);
       }
+
       const items = await all("" as string, async (from) => {
         const slice = await inspect(root, "List", { prefix: "t", separator, withDeleted, from });
         assert.ok(slice.items.length <= itemsMax);
         return slice;
       });
+
       assert.deepEqual(
         items.map((item) => [item.key, item.kind === "folder" ? item.count : 1]),
         [...counts],
@@ -70,7 +74,9 @@ test("a key's history spans all its generations since the last compaction", asyn
     const { items } = await inspect(root, "History", { key: "h", from: 0 });
     return items.map(({ version, readAt }) => `${version}@${readAt - first}`).join(" ");
   };
+
   assert.equal(await history(), "1@4 0@3 2@1 1@0");
+
   await client.compact(first + 2);
   assert.equal(await history(), "1@4 0@3 2@2");
 });
@@ -93,9 +99,11 @@ test("an activity sample keeps the fields that pages of release 0.3.0 read", asy
 test("requests that would block the member are rejected", async () => {
   const long = "a".repeat(251);
   const fields = { prefix: "", from: '\\"['.repeat(2_000), inValues: true, withDeleted: false };
+
   await inspect(root, "Search", { ...fields, text: long.slice(1) });
   await assert.rejects(inspect(root, "Search", { ...fields, text: long }), /at most 250/);
   await assert.rejects(inspect(root, "List", { ...fields, separator: long }), /at most 250/);
+
   const nested = Buffer.from("[".repeat(2_000) + "]".repeat(2_000));
   await assert.rejects(root.unary(inspectPath("Hello"), nested), /too many JSON elements/);
 });
@@ -104,7 +112,10 @@ test("a lease shows fewer keys if they are long", async () => {
   await using lease = await client.lease({ ttl: 600 });
   for (const letter of "xyz") await client.put(letter.repeat(70_000), "", { lease: lease.id });
   const [shown] = (await inspect(root, "Leases", { from: 0 })).items;
-  assert.deepEqual([shown?.keyCount, shown?.keys.length], [3, 1]);
+  assert.deepEqual(
+    { keyCount: shown?.keyCount, shownKeys: shown?.keys.length },
+    { keyCount: 3, shownKeys: 1 },
+  );
 });
 
 test("unauthenticated dashboard calls return no data", async () => {
@@ -132,8 +143,10 @@ test("a user sees no keys outside its permissions", async () => {
     seen.push(...changes.map(({ key }) => key));
     return seen.includes("app/c/1");
   });
+
   const { users: known } = await inspect(ann, "Users", {});
   assert.deepEqual(known, [{ name: "ann", roles: ["ann"] }]);
+
   for (const key of ["app/a/1", "app/b/1", "app/c/1"]) await client.put(key, "needle");
   assert.equal((await received).isRoot, false);
   assert.deepEqual(seen, ["app/a/1", "app/c/1"]);
@@ -145,6 +158,7 @@ test("a user sees no keys outside its permissions", async () => {
     withDeleted: true,
   });
   assert.deepEqual(listed.items, [{ kind: "folder", key: "app/", count: 2 }]);
+
   const found = await inspect(ann, "Search", {
     text: "needle",
     inValues: true,
@@ -155,6 +169,7 @@ test("a user sees no keys outside its permissions", async () => {
     found.items.map(({ key }) => key),
     seen,
   );
+
   await assert.rejects(inspect(ann, "History", { key: "app/b/1", from: 0 }), /permission denied/);
   await assert.rejects(inspect(ann, "Order", { kind: "mend" }), /permission denied/);
 
@@ -164,6 +179,7 @@ test("a user sees no keys outside its permissions", async () => {
   }
   assert.deepEqual((await inspect(ann, "Queues", { from: 0 })).items, ["app/a/lock"]);
   assert.equal((await inspect(root, "Queues", { from: 0 })).items.length, 2);
+
   for (const response of [
     await inspect(ann, "Leases", { from: 0 }),
     await inspect(ann, "Watchers", {}),
@@ -179,6 +195,7 @@ test("a user's activity stream ends when the user is deleted", async () => {
     /the auth token is no longer valid/,
   );
   await sampleOf(ann);
+
   const request = encodePairRequest(new Writer(), ["ann", ""]);
   await cluster.asOwner((channel) => channel.unary("/etcdserverpb.Auth/UserDelete", request));
   await ended;

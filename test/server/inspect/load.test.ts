@@ -40,6 +40,7 @@ function setUp() {
   const revoked = new Set<LeaseId>();
   const leases = { exists: (id: LeaseId) => !revoked.has(id) };
   const holders = new LeaseHolders({ times: clock, leases } as unknown as MemberService);
+
   const read = (address: string, key: string, fields: Partial<EndedRequest> = {}): void =>
     sampler.onRequest({
       path: "/etcdserverpb.KV/Range",
@@ -53,12 +54,14 @@ function setUp() {
       summary: () => ({ kind: "read", keys: { from: key, to: `${key}\0` } }),
       ...fields,
     });
+
   const report = (request: Partial<LoadRequest> = {}, member = "1") => {
     const state = { hub: { streams: [] }, applier: { lessor: { count: 0, all: () => [] } } };
     const { access } = new FakeMember();
     const sources = { ...state, member, access, sampler, holders, nowMs: clock.ms };
     return loadReport(sources as unknown as LoadSources, { ...defaultLoadRequest, ...request });
   };
+
   return { clock, sampler, holders, revoked, read, report };
 }
 
@@ -69,11 +72,13 @@ test(`a bounded sample estimates rates, and finds rare large responses (seed ${s
     read(i % 10 === 0 ? "a:1" : "b:1", "/small/key");
     if (i % 100_000 === 50_000) read("c:1", "/large/key", { responseBytes: 100e6 });
   }
+
   let samples = 0;
   sampler.forEach(() => {
     samples++;
   });
   assert.ok(samples < 3 * samplesPerSliceMax, `${samples} samples`);
+
   const clients = new Map(report().clients.map((row) => [row.client, row]));
   assert.ok(Math.abs((clients.get("b:1")?.readsPerSec ?? 0) / 90_000 - 1) < 0.1);
   assert.ok(Math.abs((clients.get("c:1")?.bytesPerSec ?? 0) / (300e6 / 2.9) - 1) < 0.01);
@@ -84,14 +89,17 @@ test("rates cover three seconds and slow requests thirty, without waits for lock
   read("a:1", "/slow", { startMs: -700 });
   read("a:1", "/lock", { startMs: -9_000, path: "/v3lockpb.Lock/Lock" });
   for (let i = 0; i < 100; i++) read("a:1", "/fast");
+
   clock.ms = 2_000;
   assert.equal(report().clients[0]?.readsPerSec, 51);
+
   clock.ms = 3_000;
   assert.deepEqual(report().clients, []);
   assert.deepEqual(
-    [report().slowest[0]?.keys?.from, report().slowest[0]?.durationMs],
-    ["/slow", 700],
+    { key: report().slowest[0]?.keys?.from, durationMs: report().slowest[0]?.durationMs },
+    { key: "/slow", durationMs: 700 },
   );
+
   clock.ms = 1e9;
   assert.deepEqual(report().slowest, []);
 });
@@ -102,8 +110,13 @@ test("the probes of top and of a backup are left out, and a failed write counts 
   const summary = () => ({ kind: "write", keys: undefined }) as const;
   for (const error of [undefined, errNoSpace, errNoSpace]) read("a:1", "", { summary, error });
   clock.ms = 1_000;
-  const rows = report().clients.map((row) => [row.client, row.writesPerSec, row.bytesPerSec]);
-  assert.deepEqual(rows, [["a:1", 1, 300]]);
+
+  const rows = report().clients.map(({ client, writesPerSec, bytesPerSec }) => ({
+    client,
+    writesPerSec,
+    bytesPerSec,
+  }));
+  assert.deepEqual(rows, [{ client: "a:1", writesPerSec: 1, bytesPerSec: 300 }]);
 });
 
 test("requests that are rejected for overload count for their client and prefix, on all members", () => {
@@ -112,17 +125,22 @@ test("requests that are rejected for overload count for their client and prefix,
     read("a:1", "/a/b", { error });
   }
   clock.ms = 1_000;
+
   const own = report();
   const olderRelease = JSON.parse(
     JSON.stringify({ ...own, member: "other" }, (name, value) =>
       name === "rejectedPerSec" ? undefined : value,
     ),
   );
+
   const { clients, prefixes } = mergeLoad([own, olderRelease]);
-  const rates = [...clients, ...prefixes].map((row) => [row.readsPerSec, row.rejectedPerSec]);
+  const rates = [...clients, ...prefixes].map(({ readsPerSec, rejectedPerSec }) => ({
+    readsPerSec,
+    rejectedPerSec,
+  }));
   assert.deepEqual(rates, [
-    [2, 2],
-    [2, 2],
+    { readsPerSec: 2, rejectedPerSec: 2 },
+    { readsPerSec: 2, rejectedPerSec: 2 },
   ]);
 });
 
@@ -131,6 +149,7 @@ test("connections with one request each count as one client of their host", () =
   for (let port = 1; port <= 90; port++) read(`[::1]:${port}`, `/${port}/key`);
   for (let i = 0; i < 10; i++) read("[::1]:5000", "/key");
   clock.ms = 1_000;
+
   const rates = (request: Partial<LoadRequest>): readonly string[] =>
     report(request).clients.map(({ client, readsPerSec }) => `${client} ${readsPerSec}`);
   assert.deepEqual(rates({}), ["[::1]:* 90", "[::1]:5000 10"]);
@@ -148,6 +167,7 @@ test("a request counts under the longest prefix within the depth that contains i
     [{ from: "/a/b/page2", to: "/a0" }, "/a/"],
     [{ from: "\0", to: undefined }, ""],
   ] as const;
+
   for (const [keys, prefix] of rows) {
     const { read, report } = setUp();
     read("a:1", "", { summary: () => ({ kind: "read", keys }) });
@@ -162,11 +182,13 @@ test("a transaction counts as a write of its first written key, and long keys ar
     );
   const read = { request_range: { key: "r" } };
   const nested = { request_txn: { failure: [{ request_put: { key: "w" } }] } };
+
   assert.deepEqual(summary("Txn", { success: [read, nested] }), {
     kind: "write",
     keys: { from: "w", to: "w\0" },
   });
   assert.equal(summary("Txn", { success: [read] })?.kind, "read");
+
   const long = summary("Put", { key: "k".repeat(100_000) });
   assert.deepEqual(long?.keys, withPrefix("k".repeat(summaryKeyBytesMax)));
   assert.equal(summarizers.get("/etcdserverpb.KV/Put")?.(Buffer.from([0xff]))?.keys, undefined);
@@ -182,6 +204,7 @@ test("merging counts a member once, and a lease for the client that used it last
     member.read("b:1", "/key");
     member.clock.ms = 1_000;
   }
+
   const { clients } = mergeLoad([first.report(), first.report(), second.report({}, "2")]);
   assert.deepEqual(
     clients.map(({ client, readsPerSec, leases }) => `${client} ${readsPerSec} ${leases}`),
@@ -203,10 +226,11 @@ for (const { title, grantMs, renewalMs, holder } of [
       second.holders.hold(LeaseId(7n), 60, { user: "", address: "renewer:1" }, "renewal");
       first.clock.ms = 30_000;
       second.clock.ms = 30_000 + delayMs;
+
       const { clients } = mergeLoad([first.report(), second.report({}, "2")]);
       assert.deepEqual(
-        clients.map(({ client, leases }) => [client, leases]),
-        [[holder, 1]],
+        clients.map(({ client, leases }) => ({ client, leases })),
+        [{ client: holder, leases: 1 }],
       );
     }
   });
@@ -215,13 +239,21 @@ for (const { title, grantMs, renewalMs, holder } of [
 test("the table of lease holders is bounded, and revoked leases make space in it", () => {
   const { clock, holders, revoked } = setUp();
   const client = { user: "", address: "a:1" };
+
   for (let id = 0n; id <= heldLeasesMax; id++) holders.hold(LeaseId(id), 60, client, "grant");
-  assert.deepEqual([holders.current().size, holders.isComplete], [heldLeasesMax, false]);
+  assert.deepEqual(
+    { size: holders.current().size, isComplete: holders.isComplete },
+    { size: heldLeasesMax, isComplete: false },
+  );
+
   revoked.add(LeaseId(0n));
   clock.ms = 1_000;
   holders.hold(LeaseId(-1n), 600, client, "grant");
   clock.ms = 60_000;
-  assert.deepEqual([[...holders.current().keys()], holders.isComplete], [[-1n], true]);
+  assert.deepEqual(
+    { leases: [...holders.current().keys()], isComplete: holders.isComplete },
+    { leases: [-1n], isComplete: true },
+  );
 });
 
 test("requests are observed only until some time after the last report", (t) => {
@@ -229,11 +261,16 @@ test("requests are observed only until some time after the last report", (t) => 
   const observers = new CallObservers(new FakeMember(), () => "");
   const monitor = new LoadMonitor(observers);
   assert.equal(observers.isActive, false);
+
   void monitor.sampler();
   t.mock.timers.tick(loadIdleMs - 1);
   void monitor.sampler();
   t.mock.timers.tick(loadIdleMs - 1);
   assert.equal(observers.isActive, true);
+
   t.mock.timers.tick(1);
-  assert.deepEqual([observers.isActive, observers.load], [false, undefined]);
+  assert.deepEqual(
+    { isActive: observers.isActive, load: observers.load },
+    { isActive: false, load: undefined },
+  );
 });

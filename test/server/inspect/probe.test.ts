@@ -16,11 +16,13 @@ test("a put that the state machine rejects is not counted as a write", () => {
   const probe = new Probe(id, service.times);
   internals.observe(probe);
   const put = bindMethods(service).unary.get("/etcdserverpb.KV/Put");
+
   const unknownLease = 7;
   for (const lease of [0, unknownLease, unknownLease]) {
     callUnary(put, new FakeCall(), encode("etcdserverpb.PutRequest", { key: "k", lease }));
   }
   cluster.settle();
+
   const { writes, batchCommands } = probe.takeBatches();
-  assert.deepEqual([writes, batchCommands.total], [1, 3]);
+  assert.deepEqual({ writes, commands: batchCommands.total }, { writes: 1, commands: 3 });
 });

@@ -22,6 +22,7 @@ import { pageChannel, sampleOf } from "./pageCalls.ts";
 const cluster = await Cluster.start({ members: 2, ui: "read", cors: ["*"] });
 after(() => cluster.close());
 const [own = "", peer = ""] = cluster.endpoints;
+
 const browser = { accept: "text/html,application/xhtml+xml,*/*;q=0.8" };
 const rebound = own.replace("127.0.0.1", "other.example");
 
@@ -34,6 +35,7 @@ test("the dashboard is disabled unless it is requested or dev listens on loopbac
   await using plain = await Cluster.start({ members: 1 });
   assert.equal((await responseTo(`http://${plain.endpoints[0]}/ui/`)).statusCode, 404);
   assert.equal((await responseTo(`http://${plain.endpoints[0]}/`, browser)).statusCode, 404);
+
   const lines = [[], ["--host=::1"], ["--host=0.0.0.0"], ["--host=0.0.0.0", "--ui=write"]];
   const modes = lines.map((args) => devConfig(args).ui);
   assert.deepEqual(modes, ["write", "write", "off", "write"]);
@@ -41,7 +43,9 @@ test("the dashboard is disabled unless it is requested or dev listens on loopbac
 
 test("the root URL redirects only a browser to the dashboard", async () => {
   const { statusCode, headers } = await responseTo(`http://${own}/`, browser);
-  assert.deepEqual([statusCode, headers.location], [302, "ui/"]);
+  assert.equal(statusCode, 302);
+  assert.equal(headers.location, "ui/");
+
   const java = "text/html, image/gif, image/jpeg, */*; q=0.2";
   for (const accept of ["", "*/*", "application/json", "text/html;q=0", java]) {
     assert.equal((await responseTo(`http://${own}/`, { accept })).statusCode, 404, accept);
@@ -82,6 +86,7 @@ test("a member started with etcd's flags rejects dashboard actions and logs the 
   });
   await child.line({ pattern: /^ready/, timeoutMs: 60_000 });
   assert.ok(child.output.includes(`Dashboard: http://${clients}/ui/`));
+
   using channel = pageChannel({ endpoints: [clients] });
   await new Client(channel).put("a", "1");
   await assert.rejects(
@@ -106,6 +111,7 @@ test("only known dashboard files are served, with a strict Content-Security-Poli
     `${headers["content-security-policy"]}`,
     /^default-src 'none'; script-src 'self';.*frame-ancestors 'none'/,
   );
+
   assert.equal((await responseTo(`http://${own}/ui/`, { host: rebound })).statusCode, 421);
   assert.equal((await responseTo(`http://${own}/ui/member.js`)).statusCode, 404);
 });
@@ -119,6 +125,7 @@ test("only a member's origin may open the dashboard socket, regardless of --cors
     { host: own, origin: "null", want: /403/ },
     { host: rebound, origin: `http://${rebound}`, want: /403/ },
   ];
+
   for (const { host, origin, want } of rows) {
     const socket = new WebSocket(`ws://${own}/ui/ws`, { origin, headers: { host } });
     assert.match(
@@ -146,6 +153,7 @@ test("advertised and allow-listed hosts are served, and a host name cannot exten
     "",
     undefined,
   ];
+
   assert.deepEqual(
     hosts.filter((host) => rules.resolveSite(host, false)),
     hosts.slice(0, 3),
@@ -204,6 +212,7 @@ test("starting a member loads no dashboard module", () => {
     const imports = readFileSync(file, "utf8").matchAll(/(?:from|import) "(\.[^"]+\.js)"/g);
     for (const [, next = ""] of imports) started.add(join(dirname(file), next));
   }
+
   assert.ok(started.has(built("src/server/host/dashboardRoutes.js")));
   assert.deepEqual(
     [...started].filter((file) => file.startsWith(built("src/server/inspect"))),

@@ -23,6 +23,7 @@ async function openListener(t: TestContext, more: Partial<ClientSocketLimits> = 
     return { notifyLeader() {} };
   };
   const listener = new ClientSocketServer({ attach, limits: { ...limits, ...more } });
+
   const server = createServer().on("upgrade", (request, socket, head) =>
     listener.accept(request, socket, head),
   );
@@ -32,6 +33,7 @@ async function openListener(t: TestContext, more: Partial<ClientSocketLimits> = 
     listener.close();
     server.close();
   });
+
   const url = `ws://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const dial = async (options = {}): Promise<WebSocket> => {
     const socket = new WebSocket(url, options);
@@ -44,13 +46,16 @@ async function openListener(t: TestContext, more: Partial<ClientSocketLimits> = 
 test("a client that reads a response slowly does not time out", async (t) => {
   const { ports, dial } = await openListener(t);
   const slow = await dial();
+
   slow.pause();
   ports[0]?.post(Buffer.alloc(longBytes));
   assert.ok((ports[0]?.backlogBytes ?? 0) > 0, "it waits");
+
   const other = await dial();
   let pings = 0;
   other.on("ping", () => pings++);
   await turnsUntil(() => pings > 3 * limits.missedHeartbeatsMax, "many beats");
+
   const message = once(slow, "message");
   slow.resume();
   const [data] = await message;
@@ -60,12 +65,14 @@ test("a client that reads a response slowly does not time out", async (t) => {
 test("a client that stops sending or reading is disconnected", async (t) => {
   const { ports, dial } = await openListener(t, { stallMsMax: 50 });
   await once(await dial({ autoPong: false }), "close");
+
   const unresponsive = await dial();
   unresponsive.pause();
   let isClosed = false;
   ports[1]?.onClose(() => {
     isClosed = true;
   });
+
   ports[1]?.post(Buffer.alloc(longBytes));
   await turnsUntil(() => isClosed, "the member gives it up");
   unresponsive.terminate();

@@ -26,9 +26,11 @@ for (const isSecure of [false, true]) {
     const frontend = openHttpFrontend({ methods, pages, onInternalError });
     const listener = new Listener({ onInternalError });
     t.after(() => listener.close({ graceMs: 0 }));
+
     const rules = isSecure ? { tls: withOwnCertificate({ auto: true }, [host]) } : {};
     const { port } = await listener.listen({ host, port: 0 }, rules);
     const metrics = await listener.listen({ host, port: 0 }, { ...rules, serves: "metrics" });
+
     const send = async (data: string | Buffer, to = port): Promise<Socket> => {
       const ALPNProtocols = typeof data === "string" ? ["h2", "http/1.1"] : ["h2"];
       const secure =
@@ -41,12 +43,13 @@ for (const isSecure of [false, true]) {
       return socket;
     };
     const close = "Connection: close\r\n";
+
     listener.serveHealth(frontend);
     const grpc = await send(Buffer.concat([connectionPreface, emptySettings]));
     const other = await send(get("/v3/kv/range", close));
     assert.match(await text(await send(get("/livez", close), metrics.port)), /alive$/);
     assert.match(await text(await send(get("/livez"))), /Connection: close.*alive$/s);
-    assert.deepEqual([grpc.bytesRead, other.bytesRead], [0, 0]);
+    assert.deepEqual({ grpc: grpc.bytesRead, other: other.bytesRead }, { grpc: 0, other: 0 });
 
     listener.serve(methods, frontend);
     await once(grpc, "data");

@@ -58,10 +58,12 @@ test("a large message gives the same JSON as lines, as server-sent events and ov
   const lines = [whole, whole, head].map(
     (one) => `{"result":${writeJson(one, type, { utf8: false })}}`,
   );
+
   assert.ok((await post(url)) === lines.map((line) => `${line}\n`).join(""));
   assert.ok(
     (await post(url, "text/event-stream")) === lines.map((line) => `data: ${line}\n\n`).join(""),
   );
+
   const socket = new WebSocket(url);
   const closed = once(socket, "close");
   const frames = on(socket, "message");
@@ -75,17 +77,11 @@ test("JSON: a failure within a message aborts the response, and an oversized mes
     setImmediate(() => call.fail(errStopped));
   });
   await assert.rejects(post(await urlOf(t, failing)));
+
   const part = event(0);
   const tooMany = Array(Math.ceil(defaultGatewayLimits.responseBytesMax / part.length)).fill(part);
-  assert.match(
-    await post(
-      await urlOf(
-        t,
-        methodsOf((call) => call.writeInParts(tooMany, 0)),
-      ),
-    ),
-    /larger than max/,
-  );
+  const oversized = methodsOf((call) => call.writeInParts(tooMany, 0));
+  assert.match(await post(await urlOf(t, oversized)), /larger than max/);
 });
 
 async function recordsOf(flags: number, limits: Partial<SessionLimits>): Promise<string> {
@@ -101,11 +97,13 @@ async function recordsOf(flags: number, limits: Partial<SessionLimits>): Promise
     onResponse: hear("a"),
     onLeader() {},
   };
+
   const listener = new BatchServer({
     requestFlush: () => setImmediate(() => listener.flush()),
     onInternalError,
     limits,
   });
+
   const writer = new BatchWriter();
   writer.define(0, path);
   writer.open({ id: 1, method: 0, creditBytes: 1_000, flags });
@@ -117,6 +115,7 @@ async function recordsOf(flags: number, limits: Partial<SessionLimits>): Promise
     onCapacity() {},
     close() {},
   });
+
   listener.serve(methodsOf(sendAndEnd));
   await turnsUntil(() => /[.!]/.test(received), "the stream ends");
   return received;

@@ -31,6 +31,7 @@ function opened(responseBytesMax = defaultSessionLimits.responseBytesMax) {
     onMessage: () => {},
     onEnd: () => {},
   };
+
   let deliver = (_batch: Uint8Array): void => {};
   const port = {
     backlogBytes: 0,
@@ -45,6 +46,7 @@ function opened(responseBytesMax = defaultSessionLimits.responseBytesMax) {
     post: (batch: Uint8Array) => void assert.ok(readResponses(batch, visitor)),
     close: () => {},
   } satisfies SessionPort & { hasSpace: () => void };
+
   const listener = new BatchServer({
     requestFlush: () => setImmediate(() => listener.flush()),
     onInternalError: (error) => assert.fail(`${error}`),
@@ -55,6 +57,7 @@ function opened(responseBytesMax = defaultSessionLimits.responseBytesMax) {
     unary: new Map([[path, (call) => call.respondInParts(parts)]]),
     stream: new Map(),
   });
+
   const writer = new BatchWriter();
   writer.define(0, path);
   const ask = (...ids: readonly number[]): void => {
@@ -74,9 +77,11 @@ async function turns(count: number): Promise<void> {
 
 test("the parts of two responses are interleaved, one per turn", async () => {
   const { received, chunks, ask } = opened();
+
   ask(1, 2);
   await turns(6);
   assert.ok(received.length < 8, `${received.length} parts in 6 turns`);
+
   await turns(40);
   const each = (id: number): string[] => [...Array(9).fill(`part of ${id}`), `end of ${id}`];
   assert.deepEqual(
@@ -89,10 +94,12 @@ test("the parts of two responses are interleaved, one per turn", async () => {
 
 test("a session stops sending until a stalled client has buffer space", async () => {
   const { received, port, ask } = opened();
+
   port.backlogBytes = postedBytesMax + 1;
   ask(1);
   await turns(20);
   assert.deepEqual(received, []);
+
   port.backlogBytes = 0;
   port.hasSpace();
   await turns(3);
@@ -100,6 +107,7 @@ test("a session stops sending until a stalled client has buffer space", async ()
   await turns(20);
   const { length } = received;
   assert.ok(length > 0 && length < 6, `${length} parts`);
+
   port.backlogBytes = 0;
   port.hasSpace();
   await turns(40);
@@ -108,10 +116,12 @@ test("a session stops sending until a stalled client has buffer space", async ()
 
 test("queued responses count towards the backlog, and cancelled ones do not", async () => {
   const { received, ask, cancel } = opened(bytesAll + 1_000);
+
   ask(1, 2, 3);
   cancel(1);
   ask(4);
   await turns(60);
+
   const ends = received.filter((line) => !line.startsWith("part"));
   assert.deepEqual(ends, ["3 failed: 8", "end of 2", "end of 4"]);
   assert.ok(received.filter((line) => line === "part of 1").length === 0);
@@ -119,10 +129,11 @@ test("queued responses count towards the backlog, and cancelled ones do not", as
 
 test("a client that grants more than the maximum stream credit is disconnected", () => {
   const { creditBytesMax } = defaultSessionLimits;
-  for (const [creditBytes, isKept] of [
-    [creditBytesMax, true],
-    [creditBytesMax + 1, false],
-  ] as const) {
+
+  for (const { creditBytes, isKept } of [
+    { creditBytes: creditBytesMax, isKept: true },
+    { creditBytes: creditBytesMax + 1, isKept: false },
+  ]) {
     let deliver = (_batch: Uint8Array): void => {};
     let isClosed = false;
     const listener = new BatchServer({
@@ -143,10 +154,12 @@ test("a client that grants more than the maximum stream credit is disconnected",
     });
     const nothing = { onMessage() {}, onHalfClose() {}, onDrain() {}, onCancel() {} };
     listener.serve({ unary: new Map(), stream: new Map([["/watch", () => nothing]]) });
+
     const writer = new BatchWriter();
     writer.define(0, "/watch");
     writer.open({ id: 1, method: 0, creditBytes, flags: 0 });
     deliver(writer.finish());
+
     assert.equal(!isClosed, isKept, `${creditBytes} bytes`);
   }
 });

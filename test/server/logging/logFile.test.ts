@@ -41,7 +41,9 @@ function firstLetters(folder: string): readonly string[] {
 test("a file at its size limit is rotated to a timestamped name without splitting lines", async (t) => {
   const folder = join(folderFor(t), "made");
   const file = new RotatedFile(join(folder, "etcd.log"), usual);
+
   for (const letter of "abc") await file.write(large(letter));
+
   const [first = "", second = "", last] = readdirSync(folder).sort();
   assert.match(first, rotatedName);
   assert.match(second, rotatedName);
@@ -55,6 +57,7 @@ test("rotation counts the existing file size and leaves no empty file", async (t
   writeFileSync(path, large("a"));
   await new RotatedFile(path, usual).write(large("b"));
   assert.deepEqual(firstLetters(folder), ["a", "b"]);
+
   const other = join(folderFor(t), "etcd.log");
   await new RotatedFile(other, usual).write(Buffer.alloc(3 << 20, "x"));
   assert.equal(readFileSync(other).length, 3 << 20);
@@ -63,8 +66,10 @@ test("rotation counts the existing file size and leaves no empty file", async (t
 test("without rotation, the log file keeps growing and its directory must exist", async (t) => {
   const folder = folderFor(t);
   const file = new RotatedFile(join(folder, "etcd.log"));
+
   for (const letter of "abc") await file.write(large(letter));
   assert.deepEqual(readdirSync(folder), ["etcd.log"]);
+
   assert.throws(() => RotatedFile.check(join(folder, "none", "etcd.log")), { code: "ENOENT" });
   assert.throws(() => RotatedFile.check(join(folder, "etcd.log", "below")), { code: "ENOTDIR" });
 });
@@ -75,9 +80,11 @@ test("a moved log file is recreated at the next check", async (t) => {
   const path = join(folder, "etcd.log");
   const file = new RotatedFile(path);
   await file.write(Buffer.from("a"));
+
   renameSync(path, `${path}.1`);
   await file.write(Buffer.from("b"));
   assert.deepEqual(readdirSync(folder), ["etcd.log.1"]);
+
   t.mock.timers.tick(checkEveryMs);
   await file.write(Buffer.from("c"));
   assert.equal(readFileSync(`${path}.1`, "utf8"), "ab");
@@ -96,8 +103,10 @@ test("rotated files are limited by count and age, and compressed if configured",
     maxbackups: 2,
     compress: true,
   });
+
   for (const letter of "abcd") await file.write(large(letter));
   await file.pruning;
+
   const names = readdirSync(folder).sort();
   const aside = names.filter((name) => name.endsWith(".gz"));
   assert.deepEqual(

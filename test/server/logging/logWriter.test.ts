@@ -17,9 +17,11 @@ test("lines for an unread pipe are dropped without blocking, and counted when re
   // It opens the pipe, and reads on request.
   const reader = spawn("sh", ["-c", 'exec 3<"$0"; echo open; read go; exec cat <&3', pipe]);
   t.after(() => reader.kill());
+
   const write = feedWriter(writerTo(pipe).feed());
   const line = `${"x".repeat(1_000)}\n`;
   write(line);
+
   let lost = 0;
   for await (const text of createInterface({ input: reader.stdout })) {
     if (text === "open") {
@@ -41,8 +43,10 @@ test("two feeds write to one file, although another target fails", async (t) => 
   const path = join(folderFor(t), "log");
   const writer = writerTo("/dev/full", path);
   const writes = [writer.feed(), writer.feed()].map(feedWriter);
+
   for (let i = 0; i < 100; i++) writes[i % 2]?.("line\n");
   await turnsUntil(() => readLength(path) >= 500, "the lines are written");
+
   assert.equal(readFileSync(path, "utf8"), "line\n".repeat(100));
 });
 
@@ -53,8 +57,10 @@ test("at exit, every line is written once and in order, wherever the writer was"
     const writer = writerTo(path);
     lines.forEach(feedWriter(writer.feed()));
     await turnsUntil(() => readLength(path) >= writtenBytes, "the first lines are written");
+
     await writer.stop();
     writer.flush();
+
     assert.equal(readFileSync(path, "utf8"), lines.join(""));
   }
 });
@@ -63,11 +69,13 @@ test("the last lines of a thread that has ended are kept", async (t) => {
   const path = join(folderFor(t), "log");
   const writer = writerTo(path);
   const feed = writer.feed();
+
   feedWriter(feed)("last words\n");
   feed.port.close();
   await turnsUntil(() => writer.openFeeds === 0, "the end is known");
   await writer.stop();
   writer.flush();
+
   assert.equal(readFileSync(path, "utf8"), "last words\n");
 });
 
@@ -83,10 +91,13 @@ test("a process exits although nobody reads its stderr", async (t) => {
     const write = feedWriter(writer.feed());
     for (let i = 0; i < 4_000; i++) write("x".repeat(1_000));
     setImmediate(() => writer.stop().then(() => process.exit(7)));`;
+
   const loader = import.meta.url.endsWith(".ts") ? ["--import", "tsx"] : [];
   const child = spawn(process.execPath, [...loader, "--input-type=module", "-e", script]);
   t.after(() => child.kill("SIGKILL"));
-  assert.deepEqual(await once(child, "exit"), [7, null]);
+
+  const [code, signal] = await once(child, "exit");
+  assert.deepEqual({ code, signal }, { code: 7, signal: null });
 });
 
 const writerTo = (...paths: readonly string[]): LogWriter =>

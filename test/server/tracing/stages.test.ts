@@ -26,7 +26,7 @@ import { LocalCluster } from "../../support/localCluster.ts";
 const putPath = "/etcdserverpb.KV/Put";
 const rangePath = "/etcdserverpb.KV/Range";
 const put = encode("etcdserverpb.PutRequest", { key: "secret", value: "secret" });
-const read = (serializable: boolean) =>
+const read = ({ serializable }: { serializable: boolean }) =>
   encode("etcdserverpb.RangeRequest", { key: "secret", serializable });
 
 const callWith = (mark?: string): UnaryCall => ({
@@ -48,6 +48,7 @@ function setUp(t: TestContext) {
   const parts = { member, observers, incarnation: 1, name: "m", disk: new DiskCounters() };
   const streams = new StageStreams({ ...parts, link: {} });
   t.after(() => streams.close());
+
   const call = (path: string, message: Uint8Array, mark?: string): void =>
     callUnary(unary.get(path), callWith(mark), message);
   /** The requests wait this long for the member's next turn. */
@@ -56,6 +57,7 @@ function setUp(t: TestContext) {
     cluster.pass(ms);
     cluster.settle();
   };
+
   return {
     cluster,
     member,
@@ -108,21 +110,22 @@ test("a recording has the stages of the requests that are marked for it", async 
   const other = open("other");
   assert.equal(mine.report().isLeader, true);
   other.report();
+
   call(putPath, put, "mine.1");
   for (const mark of [undefined, "other.9", "nobody.1", "mine.x"]) call(putPath, put, mark);
   await finish(7);
-  call(rangePath, read(false), "mine.2");
-  call(rangePath, read(true), "mine.3");
+  call(rangePath, read({ serializable: false }), "mine.2");
+  call(rangePath, read({ serializable: true }), "mine.3");
   await finish(3);
 
   const samples = mine.report().samples.toSorted((a, b) => a.id - b.id);
   const instant = { forwarding: 0, "log sync": 0, quorum: 0, apply: 0, response: 0 };
   assert.deepEqual(
-    samples.map(({ id, durationMs, stages }) => [id, durationMs, stages]),
+    samples.map(({ id, durationMs, stages }) => ({ id, durationMs, stages })),
     [
-      [1, 7, { "write window": 0, batching: 7, ...instant }],
-      [2, 3, { quorum: 3, read: 0 }],
-      [3, 0, { quorum: 0, read: 0 }],
+      { id: 1, durationMs: 7, stages: { "write window": 0, batching: 7, ...instant } },
+      { id: 2, durationMs: 3, stages: { quorum: 3, read: 0 } },
+      { id: 3, durationMs: 0, stages: { quorum: 0, read: 0 } },
     ],
   );
   assert.deepEqual(
@@ -136,13 +139,15 @@ test("a serializable read that waits for rows has not waited for a quorum", asyn
   const { cluster, observers, open } = setUp(t);
   const client = open();
   client.report();
-  const call = observers.unary(rangePath, callWith("r.1"), read(true));
+
+  const call = observers.unary(rangePath, callWith("r.1"), read({ serializable: true }));
   const attempt = () => call.mustWait(0, { onCapacity() {} });
   attempt();
   await Promise.resolve();
   cluster.pass(9);
   attempt();
   call.respond(Buffer.of());
+
   assert.deepEqual(client.report().samples[0]?.stages, { quorum: 0, read: 9 });
 });
 
@@ -150,14 +155,18 @@ test("a write's wait for the write window is a stage of its own", (t) => {
   const { cluster, call, open } = setUp(t);
   const client = open();
   client.report();
+
   const large = encode("etcdserverpb.PutRequest", { key: "k", value: Buffer.alloc(1 << 20) });
   for (let id = 0; id < 40; id++) call(putPath, large, `r.${id}`);
   cluster.pass(7);
   cluster.settle();
+
   const waits = client
     .report()
-    .samples.map(({ stages }) => [stages["write window"], stages.batching]);
-  assert.deepEqual([waits.length, waits[0]?.[0], waits.at(-1)], [40, 0, [7, 0]]);
+    .samples.map(({ stages }) => ({ window: stages["write window"], batching: stages.batching }));
+  assert.equal(waits.length, 40);
+  assert.equal(waits[0]?.window, 0);
+  assert.deepEqual(waits.at(-1), { window: 7, batching: 0 });
 });
 
 test("a member is observed only while a recording is open", (t) => {
@@ -184,10 +193,12 @@ test("a member is observed only while a recording is open", (t) => {
       assert.match(`${client.error}`, /too many requests/);
     },
   ];
+
   for (const end of endings) {
     const client = open();
     client.report();
     for (const [i, part] of state().entries()) assert.notEqual(part, before[i]);
+
     end(client);
     client.report();
     assert.deepEqual(state(), before);
@@ -201,14 +212,17 @@ test("recordings, and their samples and activities, are limited", (t) => {
     clients.findIndex(({ error }) => error),
     stageStreamsMax,
   );
+
   const [client = assert.fail()] = clients;
   client.report(1_000_000);
-  const message = read(true);
+  const message = read({ serializable: true });
   for (let i = 0; i <= pendingSamplesMax; i++) call(rangePath, message);
   const { storeFlushSec } = member.internals.numbers().counters;
   for (let i = 0; i <= pendingActivitiesMax; i++) storeFlushSec.observe(0.004);
+
   const { samples, activities, nowMs } = client.report();
-  assert.deepEqual([samples.length, activities.length], [pendingSamplesMax, pendingActivitiesMax]);
+  assert.equal(samples.length, pendingSamplesMax);
+  assert.equal(activities.length, pendingActivitiesMax);
   assert.deepEqual(activities[0], { kind: "store commit", startMs: nowMs - 4, durationMs: 4 });
 });
 
@@ -217,6 +231,7 @@ test("the end of a replacement keeps a later one", () => {
   const restore = replaceMethod(object, "next", (next) => (n) => next(n) + 1);
   replaceMethod(object, "next", (next) => (n) => next(n) + 10);
   assert.equal(object.next(0), 11);
+
   restore();
   assert.equal(object.next(0), 10);
 });
@@ -228,6 +243,7 @@ test("a thread's totals include the nearest CPU limit in both versions of contro
   };
   const limited = "usage_usec 1\nnr_periods 40\nnr_throttled 30\n";
   const throttling = { periods: 40, throttledPeriods: 30 };
+
   assert.deepEqual(totalsOf({}), {});
   assert.deepEqual(
     totalsOf({

@@ -40,6 +40,7 @@ test("members continue the caller's trace and show where a request waited", asyn
       "--distributed-tracing-service-name=store",
     ],
   });
+
   for (const [at, endpoint] of cluster.endpoints.entries()) {
     const client = new WireClient(endpoint);
     t.after(() => client.close());
@@ -47,6 +48,7 @@ test("members continue the caller's trace and show where a request waited", asyn
     const read = newTrace();
     const local = newTrace();
     const failed = newTrace();
+
     await client.call(putPath, put);
     await client.call(putPath, put, newTrace("00").headers);
     await client.call(putPath, put, { ...write.headers, tracestate: "vendor=1" });
@@ -58,13 +60,14 @@ test("members continue the caller's trace and show where a request waited", asyn
     gateway.close();
 
     const { span, children } = await collector.trace(write.id);
-    assert.deepEqual(
-      [span.name, span.parentId, span.traceState, span.attributes["rpc.response.status_code"]],
-      ["etcdserverpb.KV/Put", callerSpan, "vendor=1", "OK"],
-    );
+    assert.equal(span.name, "etcdserverpb.KV/Put");
+    assert.equal(span.parentId, callerSpan);
+    assert.equal(span.traceState, "vendor=1");
+    assert.equal(span.attributes["rpc.response.status_code"], "OK");
     assert.equal(span.resource["service.name"], "store");
     assert.equal(span.resource["service.instance.id"], cluster.member(at).name);
     assert.ok(Math.abs(Number(span.startNs / 1_000_000n) - Date.now()) < 120_000);
+
     assert.deepEqual(
       children.map(({ name }) => name),
       ["queue", "propose", "log sync", "quorum", "apply"],
@@ -73,6 +76,7 @@ test("members continue the caller's trace and show where a request waited", asyn
       [...children.map(({ startNs }) => startNs), span.endNs],
       [span.startNs, ...children.map(({ endNs }) => endNs)],
     );
+
     const phasesOf = async ({ id }: { id: string }): Promise<readonly string[]> =>
       (await collector.trace(id)).children.map(({ name }) => name);
     assert.deepEqual(await phasesOf(read), ["quorum", "read"]);
@@ -80,6 +84,7 @@ test("members continue the caller's trace and show where a request waited", asyn
     const { attributes } = (await collector.trace(failed.id)).span;
     assert.equal(attributes["rpc.response.status_code"], "INVALID_ARGUMENT");
   }
+
   // At the default rate of 0, only the callers' sampled traces were exported.
   assert.equal(new Set(collector.spans.map(({ traceId }) => traceId)).size, 8);
   assert.doesNotMatch(JSON.stringify(collector.spans.map((span) => span.attributes)), /secret/);
@@ -104,7 +109,9 @@ test("a member serves while its collector is down, and exports again when it is 
       assert.equal((await client.call(putPath, put)).kind, "ok");
     }
   };
+
   await putUntil(/failed to export traces/);
+
   using collector = await Collector.start(port);
   await putUntil(/exporting traces again/);
   assert.equal(cluster.output.match(/failed to export traces/g)?.length, 1);
@@ -136,11 +143,13 @@ test("the sampling rate applies unless a valid traceparent decides", (t) => {
   const sampled = (header?: string): number =>
     Array.from({ length: 100 }, () => begin(header)).filter(Boolean).length;
   const ids = `${"a".repeat(32)}-${callerSpan}`;
+
   assert.deepEqual(
     [`00-${ids}-01`, `00-${ids}-03`, `01-${ids}-01-x`].map(sampled),
     [100, 100, 100],
   );
   assert.deepEqual([`00-${ids}-00`, `00-${ids}-02`].map(sampled), [0, 0]);
+
   const zeros = [
     `00-${"0".repeat(32)}-${callerSpan}-01`,
     `00-${"a".repeat(32)}-${"0".repeat(16)}-01`,
@@ -151,12 +160,12 @@ test("the sampling rate applies unless a valid traceparent decides", (t) => {
 });
 
 test("each wait of a write counts for its phase, also if the write times out", async () => {
-  for (const [stepCount, expected] of [
-    [4, "queue 1, propose 2, log sync 30, quorum 400, apply 5000"],
-    [3, "queue 1, propose 2, log sync 30, quorum 5000"],
-    [2, "queue 1, propose 2, log sync 5000"],
-    [1, "queue 1, propose 5000"],
-  ] as const) {
+  for (const { stepCount, expected } of [
+    { stepCount: 4, expected: "queue 1, propose 2, log sync 30, quorum 400, apply 5000" },
+    { stepCount: 3, expected: "queue 1, propose 2, log sync 30, quorum 5000" },
+    { stepCount: 2, expected: "queue 1, propose 2, log sync 5000" },
+    { stepCount: 1, expected: "queue 1, propose 5000" },
+  ]) {
     const { clock, self, batches, records, begin } = setUp(1_000_000);
     let onSynced = (): void => {};
     const log: Pick<RaftLog, "save"> = {
@@ -166,22 +175,31 @@ test("each wait of a write counts for its phase, also if the write times out", a
       },
     };
     batches.timeSaves(log);
+
     const builder = new BatchBuilder();
     builder.add(CommandKind.put, put);
     const data = builder.finish({ member: self.id, incarnation: 1, sequence: 1 });
     const write = { entries: [{ kind: EntryKind.normal, data }] } as unknown as LogWrite;
-    const steps: readonly (readonly [number, () => void])[] = [
-      [1, () => batches.onBatch(1)],
-      [2, () => log.save(write, true, () => {})],
-      [30, () => onSynced()],
-      [400, () => [batches.onApply(), batches.onOutcome(1)]],
+    const steps: readonly { waitMs: number; step: () => void }[] = [
+      { waitMs: 1, step: () => batches.onBatch(1) },
+      { waitMs: 2, step: () => log.save(write, true, () => {}) },
+      { waitMs: 30, step: () => onSynced() },
+      {
+        waitMs: 400,
+        step: () => {
+          batches.onApply();
+          batches.onOutcome(1);
+        },
+      },
     ];
+
     const trace = begin();
     await Promise.resolve();
-    for (const [ms, step] of steps.slice(0, stepCount)) {
-      clock.ms += ms;
+    for (const { waitMs, step } of steps.slice(0, stepCount)) {
+      clock.ms += waitMs;
       step();
     }
+
     const request = {
       path: putPath,
       startMs: 0,
@@ -190,6 +208,7 @@ test("each wait of a write counts for its phase, also if the write times out", a
       summary: () => ({ kind: "write" }),
     };
     trace?.onRequest(request as EndedRequest);
+
     const phases = records[0]?.phases.map(({ name, fromMs, toMs }) => `${name} ${toMs - fromMs}`);
     assert.equal(phases?.join(", "), expected);
   }
@@ -200,9 +219,11 @@ test("records for the exporter's thread are limited, and its failure only ends t
   const log = { ...silentLog, error: (message: string) => void errors.push(message) };
   const data = { url: "", serviceName: "", instanceId: "", samplesPerMillion: 0, memberId: "1" };
   const exporter = new ExporterThread(data, log, new URL("file:///missing/traceExporter.js"));
+
   let added = 0;
   for (; exporter.hasCapacity; added++) exporter.add({} as TraceRecord);
   assert.equal(added, pendingRecordsMax);
+
   await turnsUntil(() => errors.length > 0, "the failure is logged");
   await exporter.close();
 });
