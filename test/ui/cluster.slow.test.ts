@@ -21,6 +21,7 @@ describe("the dashboard shows a live cluster", { skip }, () => {
     const url = /Dashboard: (\S+)/.exec(server.output)?.[1] ?? assert.fail(server.output);
     const byName = url.replace("127.0.0.1", "localhost");
     await using tab = await Tab.open(browser, byName, { viewport: { width: 360, height: 740 } });
+
     await tab.waitForText("3 of 3 up");
     await tab.waitForText(/m\d is leader in term \d/);
     await tab.waitForText("read only");
@@ -44,9 +45,11 @@ describe("the dashboard shows a live cluster", { skip }, () => {
     // What a browser's toolbars leave of 1366 × 768.
     const viewport = { width: 1366, height: 660 };
     await using tab = await Tab.open(browser, `http://${cluster.endpoints[0]}`, { viewport });
+
     await tab.waitForText("3 of 3 up");
     await tab.waitForText("WebSockets", "Members");
     await tab.waitForText(/direct \d+\.\d ms/, "Links");
+
     for (const part of [tab.button("Heal all"), tab.button("Kill"), tab.card("Recent activity")]) {
       const { y, height } = (await part.boundingBox()) ?? assert.fail(`${part}`);
       assert.ok(y + height <= viewport.height, `${part} ends at ${y + height}`);
@@ -128,15 +131,19 @@ describe("the dashboard shows a live cluster", { skip }, () => {
     await t.test("a partition and a pause are shown until all faults are healed", async () => {
       await tab.button("Partition one way").click();
       await tab.waitForText(`Partition: ${name} → m`, "Events");
+
       await tab.button("Partition").click();
       await tab.page.getByRole("img", { name: /^Partition: m\d ↔ m\d$/ }).waitFor();
+
       await tab.page
         .getByRole("group", { name: `Member ${name}` })
         .getByText("Isolate")
         .click();
       await tab.page.getByRole("img", { name: /↔.*↔/ }).waitFor();
+
       await tab.button("Pause").click();
       await tab.waitForText(`${name} is paused`, "Events");
+
       await tab.button("Heal all").click();
       await tab.waitForText("Partition healed", "Events");
       await tab.waitForText("3 of 3 up");
@@ -158,16 +165,20 @@ describe("the dashboard shows a live cluster", { skip }, () => {
     await cluster.addMember({ learner: true });
     await cluster.asOwner((channel) => enableTestUsers(channel, { root: { password: "r" } }));
     const leader = await cluster.leader();
+
     await using tab = await Tab.open(browser, `http://${leader.endpoint}/ui/`);
     await tab.logIn("root", "r");
     await tab.waitForText("learner", "Members");
+
     await tab.visit("Watch");
     await tab.button("Watch").click();
     await tab.waitForText("Waiting for a change…");
+
     await leader.kill();
     await cluster.leader({ except: leader.name });
     const client = cluster.client({ user: "root", password: "r", retryForMs: 30_000 });
     await client.put("later", "1", { repeatable: true });
+
     await tab.waitForText("later", "Changes");
   });
 
@@ -176,10 +187,13 @@ describe("the dashboard shows a live cluster", { skip }, () => {
     await using tab = await Tab.open(browser, `https://${cluster.endpoints[0]}/ui/`, {
       ignoreHTTPSErrors: true,
     });
+
     await tab.button("Kill").click();
     await tab.waitForText("cannot kill m1");
+
     await cluster.member(0).kill();
     await tab.waitForText("Cluster unreachable");
+
     await cluster.member(0).restart();
     await tab.waitForText("m1 is reachable again", "Events");
   });

@@ -15,6 +15,7 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
   const url = `http://${cluster.endpoints[0]}/ui/#`;
   await using tab = await Tab.open(browser, url);
   const { page } = tab;
+
   const row = (name: string) => page.getByRole("treeitem", { name, exact: true });
   /** Performs an action that must open a dialog. */
   const answer = (choice: "accept" | "dismiss", act: () => Promise<unknown>): Promise<unknown> =>
@@ -35,13 +36,16 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
     for (let part = 0; part < 800; part += 20) {
       await Promise.all(Array.from({ length: 20 }, (_, i) => fill(part + i)));
     }
+
     await tab.visit("Keys");
     await row("many/ 100,000").waitFor();
     const tree = page.getByRole("tree");
+
     await tree.press("ArrowRight");
     await row("100000").waitFor();
     for (const key of ["ArrowDown", "ArrowDown", "Enter"]) await tree.press(key);
     await tab.waitForText("v100001", "Value");
+
     while ((await tree.getByText(/^101\d{3}$/).count()) === 0) await tree.press("End");
     assert.ok((await page.getByRole("treeitem").count()) < 100);
 
@@ -60,9 +64,11 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
       await client.put("many/102500", '{"a":1.10}');
       await page.goto(`${url}/keys/many/102500`);
       await row("102500").waitFor();
+
       await tab.button("Edit").click();
       await tab.button("Format JSON").click();
       assert.equal(await tab.field("New value").inputValue(), '{\n  "a": 1.10\n}');
+
       await answer("accept", () => page.goto(`${url}/keys/`));
       await tab.field("Prefix to delete").fill("many/10000");
       await tab.button("Count keys").click();
@@ -70,6 +76,7 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
       await client.put("many/10000x", "");
       await tab.button("Really delete 10 keys?").click();
       await tab.waitForText("Nothing was deleted");
+
       for (const label of ["Count keys", "Delete 11 keys", "Really delete 11 keys?"]) {
         await tab.button(label).click();
       }
@@ -82,18 +89,22 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
     await client.put("config", "first");
     await page.goto(`${url}/keys/config`);
     await tab.waitForText("first", "Value");
+
     await tab.button("Edit").click();
     await tab.field("New value").fill("mine");
     await client.put("config", "theirs", { lease: lease.id });
+
     // The page has reloaded the other change, and must still compare with the version that the edit
     // started from.
     await tab.waitForText(lease.id.toString(16));
     await tab.button("Save").click();
     await tab.waitForText("theirs", "Conflicting change");
     assert.equal((await client.get("config"))?.text(), "theirs");
+
     await tab.button("Overwrite").click();
     await tab.waitForText("mine", "Value");
     assert.equal((await client.get("config"))?.lease, lease.id);
+
     await tab.button("Delete").click();
     await tab.button("Really delete?").click();
     await tab.waitForText("This key does not exist.");
@@ -116,9 +127,11 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
       const markup = `</pre><script>document.title="ran"</script><img src=x onerror="document.title='ran'">`;
       await page.goto(`${url}/watch/%3c`);
       await tab.waitForText("Waiting for a change…");
+
       await client.put(markup, markup.repeat(50));
       await tab.waitForText("<…", "Watchers");
       await tab.waitForText("127.0.0.1:", "Watchers");
+
       await tab.card("Changes").getByRole("link", { name: markup }).click();
       assert.equal(await tab.card("Value").textContent(), markup.repeat(50));
       await tab.waitForText(markup, "Difference");
@@ -127,6 +140,7 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
         async () => assert.equal(await page.title(), "Keys · Quorlet"),
         "the title is updated",
       );
+
       await tab.button("Bytes").click();
       await tab.waitForText("3c 2f 70 72 65 3e", "Value");
     },
@@ -136,22 +150,26 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
     const bytes = Buffer.from("out/\xff\0\r\n", "latin1");
     await client.put(bytes, bytes);
     await client.put("out/text", "old");
+
     await tab.visit("Keys");
     await tab.field("Prefix").fill("out/");
     const [download] = await Promise.all([
       page.waitForEvent("download"),
       tab.button("Export").click(),
     ]);
+
     await client.delete(bytes);
     await client.put("out/text", "new");
     await tab.field("File to import").setInputFiles(await download.path());
     await tab.button("Import 2 keys").click();
     await tab.waitForText("1 written, 1 skipped.");
     assert.deepEqual(Buffer.from((await client.get(bytes))?.value ?? []), bytes);
+
     await tab.field("Overwrite existing keys").check();
     await tab.button("Import 2 keys").click();
     await tab.waitForText("2 written");
     assert.equal((await client.get("out/text"))?.text(), "old");
+
     const buffer = Buffer.from(
       '{"key":"out/text","value":"old"}\n{"key":"l","value":"","lease":"7"}',
     );
@@ -159,6 +177,7 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
       .field("File to import")
       .setInputFiles({ name: "keys", mimeType: "text/plain", buffer });
     await tab.waitForText(/1 key has a lease/);
+
     await tab.field("Skip keys with a lease").check();
     await tab.button("Import 1 key").click();
     await tab.waitForText("1 written, 0 skipped.");
@@ -171,11 +190,14 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
       await client.lock("job", { ttl: 300 });
       const waiter = client.lock("job", { ttl: 100 });
       await client.election("chief").campaign("node-a");
+
       await tab.visit("Locks");
       await tab.waitForText("lock · 1 waiting", "job");
       await tab.waitForText(/^1 registered$/, "chief");
+
       await tab.button("Show as election").click();
       await tab.waitForText(/leader\s*node-a/, "chief");
+
       await tab.visit("Leases");
       await page
         .getByRole("row", { name: /\dm\d+s of 5m0s job\// })
@@ -189,6 +211,7 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
   await t.test("the usage view leads from a prefix to its keys, and names stay text", async () => {
     const prefix = "use/<img src=x>/";
     for (const value of ["old", "new"]) await client.put(`${prefix}key`, value);
+
     await tab.visit("Usage");
     await page.getByRole("link", { name: "Break down use/" }).click();
     const cells = tab
@@ -198,15 +221,18 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
     await cells.first().waitFor();
     assert.deepEqual(await cells.allTextContents(), ["1", "22 B", "22 B", "2"]);
     await tab.waitForText(`${prefix}key`, "Most rewritten keys");
+
     const watch = client.watch({ prefix: "observed/" });
     await tab.waitForText("observed/", "Load by prefix");
     await tab.card("Table of clients").waitFor();
+
     const size = page.viewportSize() ?? assert.fail();
     await page.setViewportSize({ width: 375, height: 740 });
     const clipped = `[...document.querySelectorAll(".scroller")].filter((box) => box.scrollWidth > box.clientWidth)`;
     assert.deepEqual(await page.evaluate(`${clipped}.map((box) => box.ariaLabel)`), []);
     await page.setViewportSize(size);
     watch.close();
+
     await tab.card("Storage by prefix").getByRole("link", { name: prefix, exact: true }).click();
     await row("key").waitFor();
   });
@@ -215,6 +241,7 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
     await page.goto(`${url}/keys/out/text`);
     await tab.card("out/text").getByRole("button", { name: "Edit" }).click();
     await tab.field("New value").fill("unsaved");
+
     for (const leave of [
       () => tab.visit("Leases"),
       () => page.getByRole("link", { name: "New, import, export" }).click(),
@@ -240,15 +267,19 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
         bob: { password: "b" },
       };
       await cluster.asOwner((channel) => enableTestUsers(channel, users));
+
       await tab.logIn("ann", "a");
       assert.equal(await tab.field("New value").inputValue(), "unsaved");
+
       await answer("accept", () => tab.button("Log out ann").click());
       await tab.logIn("bob", "wrong");
       await tab.waitForText("Incorrect user name or password.");
+
       await tab.logIn("bob", "b");
       await page.goto(`${url}/keys/config`);
       await tab.waitForText("No keys are visible to this user.");
       await tab.waitForText("permission denied", "config");
+
       await tab.visit("Cluster");
       await tab.waitForText("Keys appear here as they are written.");
       assert.equal(await tab.button("Kill").count(), 0);
@@ -265,9 +296,11 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
       "text",
       "\\xff\\x00\\x0d\\x0a",
     ]);
+
     await tab.button("Edit").click();
     await tab.button("Save").click();
     await tab.waitForText("permission denied");
+
     await tab.visit("Keys");
     const buffer = Buffer.from('{"key":"out/new","value":""}');
     await tab
@@ -275,11 +308,13 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
       .setInputFiles({ name: "keys", mimeType: "text/plain", buffer });
     await tab.button("Import 1 key").click();
     await tab.waitForText(/stopped at out\/new: .*permission denied/);
+
     await tab.visit("Usage");
     await tab.waitForText("Only the keys that this user may read are counted.");
     assert.deepEqual(await tab.card("Table of prefixes").locator(".code").allTextContents(), [
       "out/",
     ]);
+
     await tab.visit("Users");
     await tab.field("Check a key").fill("out/x");
     await tab.waitForText("ann can read this key through the role ann.");
@@ -293,9 +328,11 @@ test("under NOSPACE, the dashboard names the largest prefix and the remedy", {
   await using cluster = await Cluster.start({ members: 1, ui: "read", quota: { bytes: 2 << 20 } });
   const browser = await launch();
   t.after(() => browser.close());
+
   await assert.rejects(async () => {
     for (let i = 0; i < 1_000; i++) await cluster.client().put("state/a", "x".repeat(50_000));
   }, /space exceeded/);
+
   await using tab = await Tab.open(browser, `http://${cluster.endpoints[0]}/ui/`);
   await tab.waitForText(/The largest prefix is state\/, .* Compaction will help/);
   await tab.page.getByRole("link", { name: "Show usage" }).click();

@@ -55,8 +55,8 @@ class Run {
   readonly #lastSamples = new Map<SimMember, ActivitySample>();
   #hidden: readonly SimMember[] = [];
 
-  /** @param hiddenOdds one in this many members is hidden, or none if it is 0. */
-  constructor(seed: number, hiddenOdds: number) {
+  /** One in `hiddenOdds` members is hidden, or none if it is 0. */
+  constructor(seed: number, { hiddenOdds }: { hiddenOdds: number }) {
     const random = new Prng(seed);
     const config = withFocus(drawConfig(random), { ...faultFree, members: seed % 2 ? 3 : 5 });
     this.#random = random.fork();
@@ -243,13 +243,13 @@ function checkEvents(seed: number, run: Run): readonly ClusterEvent[] {
 
 test(`every event holds in the simulator's state, from seed ${firstSeed}`, () => {
   for (let seed = firstSeed; seed < firstSeed + scaled(4); seed++) {
-    checkEvents(seed, new Run(seed, 3));
+    checkEvents(seed, new Run(seed, { hiddenOdds: 3 }));
   }
 });
 
 test(`with nothing hidden, each leader, obstacle and recovery is an event, from seed ${firstSeed}`, () => {
   for (let seed = firstSeed; seed < firstSeed + scaled(2); seed++) {
-    const run = new Run(seed, 0);
+    const run = new Run(seed, { hiddenOdds: 0 });
     const events = checkEvents(seed, run);
     const findLast = (text: string): number =>
       events.findLast((event) => event.text.startsWith(text))?.position ?? -1;

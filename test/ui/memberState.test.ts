@@ -53,8 +53,10 @@ test("a member is unreachable from the time of its last sample", () => {
   const member = { id: "1", name: "m1", raft };
   const up = sceneOf(2_000, { ...member, health: "up" });
   const silent = sceneOf(2_200, { ...member, health: "silent", lastSeenAtMs: 1_000 });
+
   const [event] = deriveClusterEvents([up, silent]);
-  assert.deepEqual([event?.text, event?.atMs], ["m1 is unreachable", 1_000]);
+  assert.equal(event?.text, "m1 is unreachable");
+  assert.equal(event?.atMs, 1_000);
 });
 
 test("an election before the page opened has the leader's time, or is marked as earlier", () => {
@@ -63,13 +65,15 @@ test("an election before the page opened has the leader's time, or is marked as 
   const leader = { id: "2", name: "m2", health: "up", raft: { ...raft, role: "leader" } } as const;
   const second = sceneOf(9_200, ...members.with(1, { ...leader, electedAtMs: 1_000 }));
   const times = (...scenes: Scene[]): unknown =>
-    deriveClusterEvents(scenes).map(({ text, atMs, isTimeUpperBound }) => [
+    deriveClusterEvents(scenes).map(({ text, atMs, isTimeUpperBound }) => ({
       text,
       atMs,
       isTimeUpperBound,
-    ]);
-  assert.deepEqual(times(first), [["m2 is leader in term 4", 9_000, true]]);
-  assert.deepEqual(times(first, second), [["m2 is leader in term 4", 1_000, false]]);
+    }));
+
+  const elected = { text: "m2 is leader in term 4" };
+  assert.deepEqual(times(first), [{ ...elected, atMs: 9_000, isTimeUpperBound: true }]);
+  assert.deepEqual(times(first, second), [{ ...elected, atMs: 1_000, isTimeUpperBound: false }]);
 });
 
 test("the end of a disk fault is an event, and so is the next write", () => {
@@ -134,6 +138,7 @@ test("an election is listed after the fault that caused it", () => {
   const m2 = { id: "2", name: "m2", health: "up", raft: { ...raft, role: "leader" } } as const;
   const elected = { ...m1, raft: { ...m2.raft, term: 5 }, electedAtMs: 1_050 };
   const down = { ...m2, health: "down" } as const;
+
   for (const later of [
     [sceneOf(1_200, elected, down)],
     [sceneOf(1_100, m1, down), sceneOf(1_200, elected, down)],

@@ -84,8 +84,10 @@ test("the simulator runs in the browser", { skip }, async (t) => {
   await t.test("the tour steps forward and backward, and plays a chapter", async () => {
     await tab.button("Step").click();
     await tab.waitForText("Step 2 of");
+
     await tab.field("Time").press("ArrowLeft");
     await tab.waitForText("Step 1 of");
+
     await tab.field("Speed").selectOption({ label: "3×" });
     await tab.button("2. Leader failover").click();
     await tab.waitForText("its heartbeats stop");
@@ -98,6 +100,7 @@ test("the simulator runs in the browser", { skip }, async (t) => {
       const lines = traceOf(seed);
       if (lines === undefined) continue;
       compared++;
+
       await run(seed);
       await tab.card(`Seed ${seed}`).waitFor();
       assert.equal(await page.evaluate("recording.failure"), undefined, `seed ${seed}`);
@@ -106,6 +109,7 @@ test("the simulator runs in the browser", { skip }, async (t) => {
       );
       assert.equal(digestOf(trace), digestOf(lines.join()), `seed ${seed}`);
     }
+
     await run("x");
     await tab.waitForText("The seed must be a non-negative integer.");
   });
@@ -116,6 +120,7 @@ test("the simulator runs in the browser", { skip }, async (t) => {
     await page.route("**/simulator.js", (route) =>
       route.fulfill({ contentType: "text/javascript", body }),
     );
+
     await page.reload();
     await run(1);
     await tab.waitForText(/Failed at .* throws Error: planted/);

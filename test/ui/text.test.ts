@@ -22,6 +22,7 @@ test("escaped keys and edited values convert back to their original bytes", () =
     "\xef\xbb\xbf",
     "\xe2\x80\xae",
   ];
+
   const property = fc.property(fc.string({ unit: fc.constantFrom(...parts) }), (latin1) => {
     assert.equal(unescapeBytes(escapeBytes(latin1)), latin1);
     assert.doesNotMatch(escapeBytes(latin1), /\p{C}/u);
@@ -29,6 +30,7 @@ test("escaped keys and edited values convert back to their original bytes", () =
     assert.equal(toLatin1(encodeDraft(draft)), latin1);
     assert.doesNotMatch(draft.text, /\r/);
   });
+
   fc.assert(property, { numRuns: 3_000 });
   assert.equal(shownKey(" a b "), "\\x20a b\\x20");
 });
@@ -39,6 +41,7 @@ test("JSON is indented and keeps its numbers", () => {
     assert.equal(indented(JSON.stringify(value)), JSON.stringify(value, undefined, 2));
   });
   fc.assert(property);
+
   assert.equal(indented("[ 9007199254740993,1.0]"), "[\n  9007199254740993,\n  1.0\n]");
   assert.ok(indented("[".repeat(10_000) + "]".repeat(10_000)).length < 1_000_000);
 });
@@ -57,6 +60,7 @@ test("an import reports the first line that is not a valid key-value", () => {
       line,
     );
   }
+
   assert.throws(() => parseLines(Buffer.from('{"key":"a","value":"é"}', "latin1")), /UTF-8/);
 });
 
@@ -66,14 +70,18 @@ test("reloading the key tree leaves no gaps", async () => {
     const rest = keys.filter((key) => key >= from);
     return { items: rest.slice(0, 2).map((key) => ({ kind: "key", key })), next: rest[2] };
   });
+
   async function rowsAfter(from: string): Promise<string> {
     await tree.load({ prefix: "", from }, new AbortController().signal);
     return tree.rows.value.map(({ entry }) => entry?.key ?? "…").join("");
   }
+
   assert.equal(await rowsAfter(""), "ac…");
   assert.equal(await rowsAfter("e"), "aceg");
+
   keys = [..."bceg"];
   assert.equal(await rowsAfter(""), "bceg");
+
   keys = [..."bcdeg"];
   assert.equal(await rowsAfter(""), "bc…");
   assert.equal(await rowsAfter("g"), "bc…");
