@@ -36,6 +36,7 @@ function storeAt(applied: number): MemoryEngine {
   const deferred: (() => void)[] = [];
   const engine = new MemoryEngine({ defer: (run) => void deferred.push(run) });
   if (applied === 0) return engine;
+
   const saved = { ...freshState, applied: { index: LogIndex(applied), term: Term(1) } };
   const row = { table: Table.meta, key: savedStateKey, value: encodeSavedState(saved) };
   engine.submit({ puts: [row], deletes: [] }, (error) => assert.equal(error, undefined));
@@ -86,10 +87,12 @@ test("the status tells whether the store or the log has caused a repair", () => 
     const { isRepairing, hasLostStore } = boot(log, storeAt(applied)).service.status();
     return isRepairing ? (hasLostStore ? "store" : "log") : "none";
   };
+
   const intact = new MemoryLog({ membership });
   const damaged = new MemoryLog({ membership });
   intact.save({ entries: [], snapshot: base }, true, () => {});
   damaged.restart(base, { index: LogIndex(9), term: Term(1) });
+
   assert.equal(causeOf(intact, 4), "none");
   assert.equal(causeOf(intact, 0), "store");
   assert.equal(causeOf(intact, 0), "store", "also after a restart during the repair");
@@ -103,16 +106,18 @@ test("if the store is lost during a repair, the later of the old floor and the l
   const kind = EntryKind.barrier;
   const entries = [5, 6, 7].map((i) => ({ term: Term(2), index: LogIndex(i), kind, data }));
   const at = (index: number, term: number) => ({ index: LogIndex(index), term: Term(term) });
-  for (const [old, expected] of [
-    [at(5, 2), at(7, 2)],
-    [at(9, 2), at(9, 2)],
+
+  for (const { old, expected } of [
+    { old: at(5, 2), expected: at(7, 2) },
+    { old: at(9, 2), expected: at(9, 2) },
     // An idle leader of term 2 has no entry 9, and one of term 3 has no entry 7.
-    [at(9, 1), at(7, 2)],
-    [at(5, 3), at(5, 3)],
-  ] as const) {
+    { old: at(9, 1), expected: at(7, 2) },
+    { old: at(5, 3), expected: at(5, 3) },
+  ]) {
     const log = new MemoryLog({ membership });
     log.restart(base, old);
     log.save({ entries }, true, () => {});
+
     boot(log, storeAt(0));
     assert.deepEqual(log.initialState().repair, expected);
   }
@@ -134,6 +139,7 @@ for (const { compacted, last, applied, reason, lost } of rows) {
       assert.equal(run().service.status().applied, applied);
       return;
     }
+
     assert.throws(run, (error: unknown) => {
       assert.ok(error instanceof LogFault, "a fault of the disk, not a mistake of ours");
       assert.equal(error.failure.kind, "unlikeStore");

@@ -52,8 +52,10 @@ test("times are rejected while the leader's clock is far ahead, and work again a
   const before = fixture.write(0);
   fixture.write(0);
   assert.equal(fixture.warnings.join(), "");
+
   const during = fixture.write(yearMs);
   assert.deepEqual(fixture.at(during), ["skipped", "wrongClock"]);
+
   fixture.write(0);
   const after = fixture.write(0);
   assert.deepEqual(
@@ -64,6 +66,7 @@ test("times are rejected while the leader's clock is far ahead, and work again a
       [6, 6],
     ],
   );
+
   for (const event of ["set forward", "set back", "dated ahead of", "dated before"]) {
     assert.ok(
       fixture.warnings.some((text) => text.includes(event)),
@@ -84,7 +87,9 @@ test("a step of the wall clock neither expires a lease nor compacts history", ()
   const { cluster } = fixture;
   const lease = encodeLeaseGrantRequest(new Writer(), { id: LeaseId(7n), ttlSec: 60 });
   propose(cluster.leader(), CommandKind.leaseGrant, lease);
+
   for (const offsetMs of [0, yearMs, -yearMs]) fixture.write(offsetMs);
+
   const again = propose(cluster.leader(), CommandKind.leaseGrant, lease);
   const seen = watchAll(cluster.leader(), 2);
   cluster.tick(1);

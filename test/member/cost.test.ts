@@ -27,8 +27,10 @@ for (const [operation, role, expected] of [
       (each) => each.service.status().role === role,
     );
     assert.ok(member);
+
     operations[operation](member);
     const counts = cluster.settleCounting();
+
     const synced = saves.flatMap(({ calls }) => calls).filter((call) => call.arguments[1]);
     assert.ok(member.internals.isIdle, "the request has completed");
     assert.deepEqual({ ...counts, syncs: synced.length }, expected);

@@ -21,6 +21,7 @@ function start(members = 3) {
   cluster.tick(100);
   const leader = cluster.leader();
   const followers = [...cluster.members.values()].filter((member) => member !== leader);
+
   /** Puts at the leader, one after another and without a pause. */
   const burst = (count: number) =>
     Array.from({ length: count }, () => {
@@ -35,21 +36,24 @@ function start(members = 3) {
     cluster.pass(deferMsMax);
     cluster.settleCounting();
   };
+
   const [near, far] = followers;
   assert.ok(near && far);
   return { cluster, leader, followers, near, far, burst, lagOf, expire };
 }
 
-for (const [members, expected] of [
-  [3, [6, 2, 2, 2]],
-  [5, [12, 4, 4, 4]],
-] as const) {
+for (const { members, framesPerPut } of [
+  { members: 3, framesPerPut: [6, 2, 2, 2] },
+  { members: 5, framesPerPut: [12, 4, 4, 4] },
+]) {
   test(`${members} members: a burst reaches a quorum at once, and the others in one batch`, () => {
     const { cluster, leader, followers, burst, lagOf, expire } = start(members);
-    assert.deepEqual(burst(4), expected);
+
+    assert.deepEqual(burst(4), framesPerPut);
     const lastIndex = cluster.logOf(leader.id).lastIndex();
     const holders = cluster.ids.filter((id) => cluster.logOf(id).lastIndex() === lastIndex);
     assert.equal(holders.length, (members + 1) / 2);
+
     expire();
     assert.deepEqual(new Set(followers.map(lagOf)), new Set([0]));
   });
@@ -58,11 +62,13 @@ for (const [members, expected] of [
 test("writes with short pauses are deferred once they are steady, until a longer pause", () => {
   const { cluster, far, burst, lagOf } = start();
   const gapMs = 2 * deferMsMax;
+
   for (let i = 0; i < steadyRoundsMin + 3; i++) {
     cluster.pass(gapMs);
     burst(1);
     assert.equal(lagOf(far), Math.max(0, i + 1 - steadyRoundsMin));
   }
+
   cluster.pass(steadyGapFactor * deferMsMax);
   cluster.settleCounting();
   assert.equal(lagOf(far), 0);
@@ -80,6 +86,7 @@ test("writes with long pauses are never deferred", () => {
 test("a heartbeat carries the deferred messages, and the deferral continues", () => {
   const { cluster, leader, followers, burst, lagOf } = start();
   burst(4);
+
   leader.handle({ kind: "tick" });
   assert.equal(cluster.settleCounting().frames, 5);
   assert.deepEqual(followers.map(lagOf), [0, 0]);
@@ -97,6 +104,7 @@ test("entries beyond the size limit are not deferred", () => {
 test("a command that is no write of keys reaches all followers at once", () => {
   const { cluster, leader, followers, burst, lagOf } = start();
   burst(3);
+
   const body = encodeCompactionRequest(new Writer(), { revision: 2, physical: false });
   leader.service.propose(CommandKind.compact, body, { onOutcome() {}, onRejected: assert.fail });
   cluster.settleCounting();
@@ -108,6 +116,7 @@ test("a follower's hash includes deferred writes, or is local if the leader is u
     const { cluster, far, burst } = start();
     burst(3);
     if (isCut) cluster.cut.add(far.id);
+
     let revision = 0;
     far.service.hashKv(0, {
       onResult: ({ hashRevision }) => (revision = hashRevision),
@@ -119,6 +128,7 @@ test("a follower's hash includes deferred writes, or is local if the leader is u
       cluster.pass(pauseMsMax);
       cluster.settle();
     }
+
     assert.equal(revision, isCut ? 2 : 4);
   }
 });
@@ -126,10 +136,12 @@ test("a follower's hash includes deferred writes, or is local if the leader is u
 test("a follower that stalls delays one write, and is then left out of the quorum", () => {
   const { cluster, leader, near, burst, expire } = start();
   burst(2);
+
   cluster.cut.add(near.id);
   const result = put(leader, "key", "value");
   cluster.settleCounting();
   assert.equal(kindOf(result), "waiting");
+
   expire();
   assert.equal(kindOf(result), "put");
   assert.deepEqual(burst(3).slice(1), [2, 2]);
@@ -139,6 +151,7 @@ test("after a late commit, steady writes go to all voters for a few rounds", (t)
   const { cluster, leader, followers, near, burst, expire } = start();
   const saves = followers.map(({ id }) => t.mock.method(cluster.logOf(id), "save").mock);
   const saveCount = (): number => saves.reduce((sum, each) => sum + each.callCount(), 0);
+
   /** @returns for each put, the number of followers that wrote it. */
   const steady = (count: number): number[] =>
     Array.from({ length: count }, () => {
@@ -147,13 +160,17 @@ test("after a late commit, steady writes go to all voters for a few rounds", (t)
       burst(1);
       return saveCount() - before;
     });
+
   steady(steadyRoundsMin + 2);
+
   cluster.cut.add(near.id);
   const result = put(leader, "key", "value");
   cluster.settleCounting();
   assert.equal(kindOf(result), "waiting");
+
   expire();
   assert.equal(kindOf(result), "put");
+
   cluster.cut.clear();
   assert.deepEqual(steady(broadcastRoundsMax + 2), [2, 2, 2, 2, 1, 1]);
 });
@@ -164,13 +181,16 @@ test("a request at a follower ends its deferral", () => {
     (member: Member) => member.service.readIndex({ onReady: () => {}, onRejected: assert.fail }),
     (member: Member) => assert.equal(member.service.state.revision, 2),
   ];
+
   for (const request of requests) {
     const { cluster, far, burst, lagOf } = start();
     burst(3);
     assert.equal(lagOf(far), 2);
+
     request(far);
     cluster.settleCounting();
     assert.ok(far.internals.isIdle, "the request has completed");
+
     burst(2);
     assert.equal(lagOf(far), 0);
   }
@@ -181,6 +201,7 @@ test("the watchers of a follower receive events at once", () => {
   const { revisions } = watchAll(far, 1);
   burst(3);
   assert.deepEqual(revisions, [2, 3, 4]);
+
   for (let tick = 0; tick < 30; tick++) {
     cluster.tick(1);
     burst(3);

@@ -104,7 +104,9 @@ test("other writes pass the queue of a greedy client, whose own writes stay in o
   writes.add("small", small, "a");
   writes.add("large", large, "b");
   writes.add("own", small);
+
   writes.applyAll();
+
   for (const name of ["small", "own"]) assert.ok(writes.applied.indexOf(name) <= 4, name);
   assert.ok(writes.applied.indexOf("large") <= 7);
   assert.deepEqual(
@@ -117,6 +119,7 @@ test("the connections of one user share one place in the queue", () => {
   const writes = new Writes();
   for (let i = 0; i < 20; i++) writes.add("alice", large, `connection ${i}`, "alice");
   writes.add("bob", large, "connection 0", "bob");
+
   writes.applyAll();
   assert.ok(writes.applied.indexOf("bob") <= 4);
 });
@@ -125,6 +128,7 @@ test("a full queue rejects the newest writes of the heaviest client", () => {
   const writes = new Writes();
   const greedy = writes.flood(Math.ceil(fullMemoryLimits.queuedWriteBytes / large.length) + 4);
   assert.deepEqual([...writes.rejected], [[greedy.at(-1), errTooManyRequests]]);
+
   writes.add("other", large, "other");
   writes.add("own", small);
   assert.deepEqual([...writes.rejected.keys()], [greedy.at(-1), greedy.at(-2)]);
@@ -133,6 +137,7 @@ test("a full queue rejects the newest writes of the heaviest client", () => {
 test("one connection of a user does not delay the user's other connections", () => {
   const writes = new Writes();
   for (let i = 0; i < 20; i++) writes.add("loader", large, "first", "app");
+
   writes.add("replica", large, "second", "app");
   writes.applyAll();
   assert.ok(writes.applied.indexOf("replica") <= 4);
@@ -144,8 +149,10 @@ test("a queued write is rejected only shortly before its own timeout", () => {
   writes.tick(40);
   writes.add("later", large, "greedy");
   writes.add("impatient", large, "greedy").remainingMs = () => 10;
+
   writes.tick(25);
   assert.equal(writes.rejected.size, 0);
+
   writes.tick(3);
   writes.applyAll();
   assert.deepEqual(writes.applied, [...greedy.slice(0, 3), "later"]);
@@ -161,8 +168,10 @@ test("each command of a batch has its own timeout", () => {
   writes.tick(50);
   writes.add("new", small, "b");
   writes.pending.proposeTurn();
+
   writes.tick(69);
   assert.deepEqual([...writes.rejected], [["old", errTimeout]]);
+
   writes.applyAll();
   assert.deepEqual(writes.applied, ["new"]);
 });
@@ -178,7 +187,9 @@ test("a queued write that its client has abandoned is not proposed", () => {
   const writes = new Writes();
   const greedy = writes.flood(5);
   writes.add("abandoned", small, "greedy").cancelled = true;
+
   writes.applyAll();
+
   assert.deepEqual(writes.applied, greedy);
   assert.deepEqual([...writes.rejected], [["abandoned", errCanceled]]);
 });
@@ -186,6 +197,7 @@ test("a queued write that its client has abandoned is not proposed", () => {
 test("while the store is behind, large writes wait or expire, and small ones are served", (t) => {
   const cluster = new LocalCluster(1, 1);
   cluster.tick(30);
+
   const results: string[] = [];
   const put = (address: string, value: Uint8Array): void => {
     const options = { lease: noLease, prevKv: false, ignoreValue: false, ignoreLease: false };
@@ -196,18 +208,22 @@ test("while the store is behind, large writes wait or expire, and small ones are
       onRejected: (error) => void results.push(`${address}: ${error.message}`),
     });
   };
+
   const behind = t.mock.getter(
     Applier.prototype,
     "unflushedBytes",
     () => fullMemoryLimits.storeBacklogBytes - 1,
   );
+
   put("expired", large);
   put("bystander", small);
   cluster.tick(70);
   put("delayed", large);
   cluster.tick(5);
+
   assert.deepEqual(results.splice(0), ["bystander", `expired: ${errTooManyRequests.message}`]);
   assert.equal(cluster.leader().internals.numbers().pendingCommands, 1);
+
   behind.mock.restore();
   cluster.leader().turn();
   cluster.settle();
@@ -220,11 +236,14 @@ test("a light client passes the queue while the store is behind, and so does a d
   for (let i = 0; i < 40; i++) writes.add("light", small, "a");
   writes.add("medium", new Uint8Array(1_000), "b");
   writes.add("deletion", new Uint8Array(1_000), "c", "", CommandKind.deleteRange);
+
   for (let i = 0; i < 3; i++) {
     writes.applyAll();
     writes.tick(1);
   }
-  assert.deepEqual([writes.applied.length, writes.applied.includes("medium")], [41, false]);
+
+  assert.equal(writes.applied.length, 41);
+  assert.equal(writes.applied.includes("medium"), false);
 });
 
 test("a small window does not keep a light client waiting for the store", () => {
@@ -232,25 +251,28 @@ test("a small window does not keep a light client waiting for the store", () => 
   Object.assign(writes.space, { isLow: false, smallBytesMax: small.length });
   writes.flood(3);
   writes.add("light", small, "a");
+
   writes.tick(1);
   writes.applyAll();
+
   assert.deepEqual(writes.applied, ["light"]);
 });
 
 test("commands that need no window are rejected while too many of their bytes are in progress", () => {
   const writes = new Writes();
+
   writes.add("first", new Uint8Array(fullMemoryLimits.queuedWriteBytes + (1 << 20)));
   writes.add("rejected", small);
   writes.applyAll();
   writes.add("later", small);
+
   assert.deepEqual([...writes.rejected], [["rejected", errTooManyRequests]]);
 });
 
 function readOf(
   address: string,
   served: string[],
-  keysToVisit?: number,
-  steps = 1,
+  { keysToVisit, steps = 1 }: { keysToVisit?: number; steps?: number } = {},
 ): ReadCompletion {
   let left = steps;
   return {
@@ -276,11 +298,14 @@ test("reads that do not fit into a turn are shared between clients by their time
     };
     ready.serve(serve, () => nowMs < endMs);
   };
+
   ready.add(Array.from({ length: 100 }, () => readOf("slow", served)));
   ready.add(Array.from({ length: 32 }, () => readOf("quick", served)));
+
   turn();
   turn();
   assert.equal(served.filter((name) => name === "quick").length, 32);
+
   while (!ready.isEmpty) turn();
   assert.equal(served.length, 132);
 });
@@ -293,18 +318,23 @@ test("at the limit of unanswered reads, a client that has sent few is still serv
     const read = { call, onReady: () => {}, onRejected: () => void rejected.push(address) };
     for (let i = 0; i < count; i++) reads.add(read);
   };
+
   add("greedy", fullMemoryLimits.waitingRequests + reservedReadsPerClient + 1);
   add("bystander", reservedReadsPerClient);
+
   assert.deepEqual(rejected, ["greedy"]);
 });
 
 test("a moderate read does not wait for large ones, and clients take turns with those", () => {
   const served: string[] = [];
   const reads = newReads();
-  for (let i = 0; i < 3; i++) reads.addLong(readOf("greedy", served, 100_000, 50));
-  reads.addLong(readOf("other", served, 100_000, 50));
-  reads.addLong(readOf("moderate", served, 2_000, 8));
+  const largeRead = { keysToVisit: 100_000, steps: 50 };
+  for (let i = 0; i < 3; i++) reads.addLong(readOf("greedy", served, largeRead));
+  reads.addLong(readOf("other", served, largeRead));
+  reads.addLong(readOf("moderate", served, { keysToVisit: 2_000, steps: 8 }));
+
   Array.from(reads.serveLong());
+
   assert.deepEqual(served, ["moderate", "greedy", "other", "greedy", "greedy"]);
   assert.equal(reads.count, 0);
 });

@@ -18,6 +18,7 @@ test("a follower with a full disk reports it, logs dropped entries once, and end
     Object.assign(cluster.logOf(id), { isOutOfSpace: isFull, hasSpace: () => !isFull });
   const accepts = (): boolean | undefined => leader.internals.numbers().acceptingPeers.get(id);
   assert.equal(accepts(), true);
+
   setFull(true);
   cluster.tick(11);
   assert.equal(accepts(), false, "although it lacks no entry");
@@ -38,6 +39,7 @@ test("a follower with a full disk reports it, logs dropped entries once, and end
   setFull(false);
   cluster.tick(1);
   assert.equal(cluster.appliedOf(id), cluster.appliedOf(leader.id));
+
   cluster.tick(20);
   assert.equal(accepts(), true);
 });
@@ -47,6 +49,7 @@ test("a follower requests entries once its disk has space, even if it has droppe
   cluster.tick(30);
   const id = cluster.ids.find((one) => one !== cluster.leader().id) ?? assert.fail();
   const requests = t.mock.method(RaftNode.prototype, "requestEntries");
+
   for (const isOutOfSpace of [true, false]) {
     Object.assign(cluster.logOf(id), { isOutOfSpace });
     cluster.tick(5);
@@ -66,9 +69,11 @@ test("a member that is elected with a full disk hands over, unless all disks are
   const full = cluster.ids.find((one) => one !== first.id) ?? assert.fail();
   fill(full);
   cluster.tick(11);
+
   first.service.transferLeadership(full, { onResult() {}, onRejected: assert.fail });
   cluster.tick(2);
   assert.equal(cluster.leader().id, full);
+
   cluster.tick(25);
   assert.notEqual(cluster.leader().id, full);
 

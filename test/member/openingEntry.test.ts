@@ -65,6 +65,7 @@ test("all members share a history ID that survives restarts, and another cluster
   const cluster = started(3, 1);
   const { historyId } = cluster.leader().service.status();
   assert.match(historyId ?? "", /^[0-9a-f]{16}$/);
+
   for (const id of cluster.ids) cluster.crash(id);
   for (const id of cluster.ids) cluster.start(id);
   cluster.tick(30);
@@ -77,6 +78,7 @@ test("each restore continues above all earlier ones, from whichever file", () =>
   const revisions = [5, first, first, 5].map((fileRevision, i) =>
     revisionOf(restored([fileRevision], nowMs + 1_000 * (i + 1))),
   );
+
   assert.deepEqual(
     [first, ...revisions],
     [...new Set([first, ...revisions])].sort((a, b) => a - b),
@@ -89,8 +91,10 @@ test("the same command from a later leader does not raise the revision again", (
   const revision = revisionOf(cluster);
   const body = encodeRestoreCompletion({ from: provisionalRevision(5), to: revision + 1_000 });
   const { applied } = cluster.leader().service.status();
+
   propose(followerOf(cluster), CommandKind.raiseRevision, body);
   cluster.tick(2);
+
   for (const status of statuses(cluster)) {
     assert.ok(status.applied > applied);
     assert.equal(status.revision, revision);
@@ -114,6 +118,7 @@ test("with a wrong clock, a restore warns and continues above its file, with roo
     assert.ok(revisionOf(restored([next], timeMs)) > next + 1e9);
     assert.match(warnings.join(), /revisions may repeat/);
   }
+
   const ahead = revisionOf(restored([5], Date.UTC(2090, 0)));
   const [once = 0, twice = 0] = [0, 1_000].map((ms) => revisionOf(restored([ahead], nowMs + ms)));
   assert.ok(ahead < once && once < twice);

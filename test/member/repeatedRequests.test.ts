@@ -18,10 +18,12 @@ function start({ isOutdated = false } = {}) {
   const leader = cluster.leader();
   const [follower, other] = [...cluster.members.values()].filter((member) => member !== leader);
   assert.ok(follower && other);
+
   const signal = (kind: "peerConnected" | "peerDisconnected", peer: Member = leader): void => {
     follower.handle({ kind, peer: peer.id });
     peer.handle({ kind, peer: follower.id });
   };
+
   /** Each request is sent in a turn of its own, and is lost. */
   const lose = <T>(request: () => T): T => {
     cluster.isLost = ({ from }) => from === follower.id;
@@ -31,6 +33,7 @@ function start({ isOutdated = false } = {}) {
     cluster.isLost = () => false;
     return result;
   };
+
   return { cluster, leader, follower, other, signal, lose };
 }
 
@@ -42,18 +45,24 @@ for (const isOutdated of [false, true]) {
   test(`lost requests are repeated without a tick when the link to ${leaderName} returns`, () => {
     const { cluster, follower, signal, lose } = start({ isOutdated });
     const done: string[] = [];
+
     const writes = [lose(() => put(follower, "a", "1")), lose(() => put(follower, "a", "2"))];
     lose(() => {
       follower.service.readIndex({ onReady: () => done.push("read"), onRejected: assert.fail });
       const sink = { onRenewed: () => done.push("renewal"), onRejected: assert.fail };
       follower.service.leases.renew(LeaseId(1n), sink);
     });
-    assert.deepEqual([writes.map(kindOf), done], [["waiting", "waiting"], []]);
+    assert.deepEqual(
+      { writes: writes.map(kindOf), done },
+      { writes: ["waiting", "waiting"], done: [] },
+    );
+
     signal("peerConnected");
     writes.push(put(follower, "a", "3"));
     signal("peerConnected");
     cluster.pass(10);
     cluster.settle();
+
     assert.deepEqual(writes.map(revisionOf), [2, 3, 4]);
     assert.deepEqual(done.sort(), ["read", "renewal"]);
     assert.equal(revisionOf(putAndSettle(cluster, follower)), 5, "each was applied once");
@@ -68,33 +77,41 @@ function putAndSettle(cluster: LocalCluster, member: Member): Result {
 
 test("a write whose response was lost is applied once", () => {
   const { cluster, leader, follower, signal } = start();
+
   cluster.isLost = ({ to }) => to === follower.id;
   const result = put(follower, "a", "1");
   cluster.settle();
-  assert.deepEqual([kindOf(result), leader.service.status().revision], ["waiting", 2]);
+  assert.equal(kindOf(result), "waiting");
+  assert.equal(leader.service.status().revision, 2);
+
   cluster.isLost = () => false;
   signal("peerDisconnected");
   signal("peerConnected");
   cluster.tick(2);
-  assert.deepEqual([revisionOf(result), revisionOf(putAndSettle(cluster, follower))], [2, 3]);
+  assert.equal(revisionOf(result), 2);
+  assert.equal(revisionOf(putAndSettle(cluster, follower)), 3);
   assertEqualStates(cluster);
 });
 
 test("a later write does not overtake one that was lost with one of the two connections", () => {
   const { cluster, follower, signal, lose } = start();
   const first = lose(() => put(follower, "a", "1"));
+
   signal("peerDisconnected");
   const second = put(follower, "a", "2");
   cluster.tick(1);
+
   assert.deepEqual([first, second].map(revisionOf), [2, 3]);
 });
 
 test("a connection to another peer repeats requests only while the leader is reached by relay", () => {
   const { cluster, follower, other, signal, lose } = start();
   const result = lose(() => put(follower, "a", "1"));
+
   signal("peerConnected", other);
   cluster.tick(1);
   assert.equal(kindOf(result), "waiting");
+
   cluster.relayed.add(follower.id);
   signal("peerConnected", other);
   cluster.settle();
@@ -105,23 +122,28 @@ test("a write that makes a proxy close each connection stops being repeated, and
   const { cluster, follower, signal } = start();
   let closes = 0;
   cluster.isLost = ({ bytes }) => bytes.length > 100_000 && ++closes > 0;
+
   const large = put(follower, "a", Buffer.alloc(100_000));
   for (let i = 0; i < 2 * linkRepeatsMax; i++) {
     cluster.settle();
     signal("peerConnected");
   }
+
   assert.equal(closes, 1 + linkRepeatsMax);
-  assert.deepEqual([kindOf(putAndSettle(cluster, follower)), kindOf(large)], ["put", "waiting"]);
+  assert.equal(kindOf(putAndSettle(cluster, follower)), "put");
+  assert.equal(kindOf(large), "waiting");
 });
 
 test("a read is repeated a limited number of times, since each time discards the earlier response", () => {
   const { cluster, follower, signal } = start();
   let requests = 0;
   cluster.isLost = ({ bytes }) => firstMessageKind(bytes) === Kind.readIndex && ++requests > 0;
+
   follower.service.readIndex({ onReady: assert.fail, onRejected: assert.fail });
   for (let i = 0; i < 2 * linkRepeatsMax; i++) {
     cluster.settle();
     signal("peerConnected");
   }
+
   assert.equal(requests, 1 + linkRepeatsMax);
 });

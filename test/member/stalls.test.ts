@@ -39,10 +39,12 @@ test("a follower with a hung disk fails requests, logs the cause and recovers", 
     cluster.ids.find((id) => id !== cluster.leader().id) ?? assert.fail(),
   );
   const log = cluster.logOf(follower.id);
+
   const resume = hangLog(t, log);
   put(cluster.leader(), "first", "v");
   cluster.tick(19);
   assert.notEqual(follower.internals.writeObstacle, "disk stalled");
+
   cluster.cut.add(follower.id);
   const open = put(follower, "open", "v");
   cluster.tick(4);
@@ -76,7 +78,10 @@ test("a follower with a hung disk fails requests, logs the cause and recovers", 
   cluster.tick(30);
   const later = put(follower, "later", "v");
   cluster.tick(2);
-  assert.deepEqual([kindOf(later), follower.internals.writeObstacle], ["put", undefined]);
+  assert.deepEqual(
+    { later: kindOf(later), obstacle: follower.internals.writeObstacle },
+    { later: "put", obstacle: undefined },
+  );
   assertEqualStates(cluster);
 });
 
@@ -88,10 +93,12 @@ test("members report a stalled commit although heartbeats arrive", () => {
       cluster.ids.find((id) => (id === cluster.leader().id) === isLeader) ?? assert.fail(),
     );
     assert.equal(member.internals.writeObstacle, undefined);
+
     cluster.isLost = ({ bytes }) => bytes.length > 1_400;
     put(member, "large", "x".repeat(4_000));
     cluster.tick(25);
     assert.equal(member.internals.writeObstacle, "commit stalled");
+
     cluster.isLost = () => false;
     cluster.tick(60);
     assert.equal(member.internals.writeObstacle, undefined);
@@ -103,10 +110,12 @@ test("when all disks pause, requests are rejected only after the request timeout
   cluster.tick(30);
   const { term } = cluster.leader().service;
   const hangAll = (): (() => void)[] => cluster.ids.map((id) => hangLog(t, cluster.logOf(id)));
+
   const resumes = hangAll();
   const puts = cluster.ids.map((id) => put(cluster.member(id), "k", "v"));
   cluster.tick(40);
   assert.equal(cluster.leader().internals.writeObstacle, "disk stalled");
+
   for (const resume of resumes) {
     resume();
     cluster.tick(3);
@@ -134,15 +143,18 @@ test("a hung store causes rejections once its backlog is high", () => {
     hasPeers: () => true,
     onRejecting: (file) => causes.push(file),
   });
-  const stateAfter = (ticks: number): unknown[] => {
+  const stateAfter = (ticks: number) => {
     for (let i = 0; i < ticks; i++) stalls.tick();
-    return [stalls.isDiskStalled, stalls.rejectsRequests, stalls.reason];
+    return { isStalled: stalls.isDiskStalled, rejects: stalls.rejectsRequests, reason: stalls.reason };
   };
-  assert.deepEqual(stateAfter(100), [true, false, undefined]);
+
+  assert.deepEqual(stateAfter(100), { isStalled: true, rejects: false, reason: undefined });
+
   store.isHigh = true;
-  assert.deepEqual(stateAfter(2), [true, true, "disk stalled"]);
+  assert.deepEqual(stateAfter(2), { isStalled: true, rejects: true, reason: "disk stalled" });
+
   store.batch++;
-  assert.deepEqual(stateAfter(1), [false, false, undefined]);
+  assert.deepEqual(stateAfter(1), { isStalled: false, rejects: false, reason: undefined });
   assert.deepEqual(causes, ["store"]);
 });
 
@@ -153,8 +165,10 @@ test("a store batch that waits for a slow log is written after the sync, without
   const resume = hangLog(t, cluster.logOf(follower));
   put(cluster.leader(), "key", "value");
   cluster.tick(8);
+
   const submit = t.mock.method(MemoryEngine.prototype, "submit");
   resume();
   cluster.settleCounting();
+
   assert.equal(submit.mock.callCount(), 1);
 });

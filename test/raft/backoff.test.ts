@@ -48,16 +48,18 @@ for (const [what, drops] of [
   ["entries", entries],
   ["all appends", appends],
 ] as const) {
-  for (const [entryBytes, resumeTicksMax] of [
-    [100, 5],
-    [megabyte, 32],
-  ] as const) {
+  for (const { entryBytes, resumeTicksMax } of [
+    { entryBytes: 100, resumeTicksMax: 5 },
+    { entryBytes: megabyte, resumeTicksMax: 32 },
+  ]) {
     test(`a follower that drops ${what} gets few repeats of ${entryBytes}-byte entries, and catches up later`, () => {
       const cluster = newCluster(entryBytes);
       run(cluster, 50, drops);
+
       const repeated = run(cluster, 320, drops);
       assert.ok(repeated.filter(entries).length <= 320 / 5);
       assert.ok(entryBytesOf(repeated) <= 10 * megabyte);
+
       run(cluster, resumeTicksMax, nothing);
       assert.ok(hasCaughtUp(cluster));
     });
@@ -68,11 +70,14 @@ test("a pause is short while a commit needs the follower", () => {
   const cluster = newCluster(megabyte);
   run(cluster, 50, entries);
   while (run(cluster, 1, entries).length === 0);
+
   cluster.isolate([healthy]);
   assert.equal(run(cluster, 20, entries).length, 0, "nothing is uncommitted");
+
   cluster.propose(leader, "x");
   assert.equal(run(cluster, 1, entries).length, 1);
   assert.equal(run(cluster, 50, entries).length, 10);
+
   run(cluster, 5, nothing);
   assert.ok(hasCaughtUp(cluster));
 });
@@ -81,6 +86,7 @@ test("a pause stays long while the other voters commit", () => {
   const cluster = newCluster(megabyte);
   run(cluster, 50, entries);
   while (run(cluster, 1, entries).length === 0);
+
   for (let tick = 0; tick < 20; tick++) {
     cluster.propose(leader, "x");
     assert.equal(run(cluster, 1, entries).length, 0);
@@ -97,8 +103,10 @@ test("a pause ends when the follower requests entries, has reconnected, or is to
     const cluster = newCluster(megabyte);
     run(cluster, 50, entries);
     while (run(cluster, 1, entries).length === 0);
+
     run(cluster, 2, nothing);
     assert.ok(!hasCaughtUp(cluster));
+
     recover(cluster);
     run(cluster, 1, nothing);
     assert.ok(hasCaughtUp(cluster));
@@ -113,10 +121,15 @@ test("a follower counts as accepting entries unless it is stuck, is silent or re
     assert.equal(node.acceptingPeers().get(healthy), true);
     return node.acceptingPeers().get(follower);
   };
-  assert.deepEqual([acceptsAfter(19, entries), acceptsAfter(1, entries)], [true, false]);
+
+  assert.equal(acceptsAfter(19, entries), true);
+  assert.equal(acceptsAfter(1, entries), false);
   assert.equal(acceptsAfter(5, nothing), true);
+
   node.reportDiskFault(follower);
-  assert.deepEqual([acceptsAfter(19, nothing), acceptsAfter(1, nothing)], [false, true]);
+  assert.equal(acceptsAfter(19, nothing), false);
+  assert.equal(acceptsAfter(1, nothing), true);
+
   cluster.isolate([follower]);
   assert.equal(acceptsAfter(20, nothing), false);
 });
@@ -129,14 +142,15 @@ test("entries that were lost twice are repeated without a pause", () => {
 });
 
 test("the pause after a failed snapshot grows with the bytes that were sent in vain", () => {
-  for (const [sentBytes, expected] of [
-    [0, 20],
-    [100 * megabyte, 2],
-  ] as const) {
+  for (const { sentBytes, expected } of [
+    { sentBytes: 0, expected: 20 },
+    { sentBytes: 100 * megabyte, expected: 2 },
+  ]) {
     const cluster = newCluster(100);
     run(cluster, 2, entries);
     const { log, node } = cluster.member(leader);
     log.compact(LogIndex(log.lastIndex()), node.membership);
+
     const countSnapshots = (ticks: number): number => {
       let count = 0;
       for (let tick = 0; tick < ticks; tick++) {
@@ -146,8 +160,10 @@ test("the pause after a failed snapshot grows with the bytes that were sent in v
       }
       return count;
     };
+
     countSnapshots(600);
     assert.equal(countSnapshots(640), expected);
+
     run(cluster, 300, nothing);
     assert.equal(cluster.member(follower).log.lastIndex(), log.lastIndex());
   }

@@ -48,6 +48,7 @@ function start(config: Partial<RaftConfig> = {}, size = 3) {
   const cluster = new ManualCluster(config);
   cluster.add(self, { voters: votersOf(size) }, { terms: [1, 1, 2], term: 2, commit: 1 });
   const { node } = cluster.member(self);
+
   /** Delivers messages in one turn, by default from member 2 in term 3. @returns the replies. */
   const receive = (...messages: readonly object[]): string => {
     cluster.act(self, () => {
@@ -61,8 +62,10 @@ function start(config: Partial<RaftConfig> = {}, size = 3) {
       .filter(Boolean)
       .join(", ");
   };
+
   const state = (): string =>
     `${node.role} ${node.term} [${cluster.terms(self)}] ${node.status().commit}`;
+
   return {
     cluster,
     node,
@@ -87,6 +90,7 @@ test("a message with an impossible number, address or snapshot has no effect", (
     timeoutNow,
     snapshot(9, 3),
   ];
+
   const invalid = valid.flatMap((message) => {
     const numbers = Object.entries({ ...message, term: 3 }).filter(
       ([, value]) => typeof value === "number",
@@ -101,6 +105,7 @@ test("a message with an impossible number, address or snapshot has no effect", (
       { from: 0n },
     ].map((change) => ({ ...message, ...change }));
   });
+
   const many = { outgoing: votersOf(membersMax), learners: votersOf(membersMax) };
   const snapshots = [
     snapshot(0, 3),
@@ -110,10 +115,14 @@ test("a message with an impossible number, address or snapshot has no effect", (
     snapshot(9, 3, many),
   ];
   const ofStrangers = [appendReply, voteReply].map((reply) => ({ ...reply, from: 9n }));
+
   const { receive, state } = start();
   for (const message of [...invalid, ...snapshots, ...ofStrangers]) {
-    assert.deepEqual([receive(message), state()], ["", unchanged], `${Object.entries(message)}`);
+    const label = `${Object.entries(message)}`;
+    assert.equal(receive(message), "", label);
+    assert.equal(state(), unchanged, label);
   }
+
   for (const message of valid) {
     const member = start();
     member.receive(message);
@@ -131,8 +140,10 @@ test("entries that no leader can have sent are not stored", () => {
     [entry(4, 3, 9)],
     [entry(4, 3, -1)],
   ]) {
-    assert.deepEqual([receive({ ...append, entries }), state()], ["", inNextTerm]);
+    assert.equal(receive({ ...append, entries }), "");
+    assert.equal(state(), inNextTerm);
   }
+
   assert.equal(
     receive(
       { ...append, prevTerm: 4 },
@@ -146,102 +157,109 @@ const afterFirst = { ...append, prevIndex: 1, prevTerm: 1 };
 const conflict = { ...afterFirst, entries: [entry(2, 3)] };
 
 /** The messages of one turn, the replies, and the state afterwards. */
-const turns: Record<string, readonly [readonly object[], string, string]> = {
-  "commits only the entries that it has compared": [
-    [{ ...afterFirst, entries: [entry(2, 1)], commit: 3 }],
-    "has 2 to 2 in 3",
-    "follower 3 [1,1,2] 2",
-  ],
-  "commits no entry of an earlier leader for a heartbeat": [
-    [{ ...heartbeat, commit: 3 }],
-    "rejects 3 to 2 in 3",
-    inNextTerm,
-  ],
-  "acknowledges its commit index for an earlier append": [
-    [{ ...append, prevIndex: 0, prevTerm: 0 }],
-    "has 1 to 2 in 3",
-    inNextTerm,
-  ],
-  "merges the acknowledgements of one term": [
-    [afterFirst, append, afterFirst],
-    "has 3 to 2 in 3",
-    inNextTerm,
-  ],
-  "acknowledges in each term of one leader": [
-    [{ ...append, term: 2 }, conflict],
-    "has 3 to 2 in 2, has 2 to 2 in 3",
-    "follower 3 [1,3] 1",
-  ],
-  "does not merge a rejection": [
-    [{ ...append, prevTerm: 3 }, append],
-    "rejects 3 to 2 in 3, has 3 to 2 in 3",
-    inNextTerm,
-  ],
-  "ignores a second leader of one term": [
-    [heartbeat, ...[conflict, snapshot(9, 3), timeoutNow].map((one) => ({ ...one, from: 3n }))],
-    "",
-    inNextTerm,
-  ],
-  "keeps its log for a snapshot that the log contains": [
-    [snapshot(2, 1)],
-    "has 2 to 2 in 3",
-    "follower 3 [1,1,2] 2",
-  ],
-  "keeps its log for a snapshot at its commit index": [
-    [snapshot(1, 1)],
-    "has 1 to 2 in 3",
-    inNextTerm,
-  ],
-  "replaces its log by a snapshot that differs": [
-    [snapshot(2, 3)],
-    "has 2 to 2 in 3",
-    "follower 3 [] 2",
-  ],
-  "votes for one candidate per term": [
-    [vote, { ...vote, from: 3n }, vote],
-    "yes to 2 in 3, no to 3 in 3, yes to 2 in 3",
-    inNextTerm,
-  ],
-  "grants no vote in the term of its leader": [
-    [heartbeat, { ...vote, from: 3n }, { ...vote, from: 3n, pre: true }],
-    "no to 3 in 3, no to 3 in 3",
-    inNextTerm,
-  ],
-  "keeps its vote after a pre-vote": [
-    [
+const turns: Record<string, { messages: readonly object[]; replies: string; after: string }> = {
+  "commits only the entries that it has compared": {
+    messages: [{ ...afterFirst, entries: [entry(2, 1)], commit: 3 }],
+    replies: "has 2 to 2 in 3",
+    after: "follower 3 [1,1,2] 2",
+  },
+  "commits no entry of an earlier leader for a heartbeat": {
+    messages: [{ ...heartbeat, commit: 3 }],
+    replies: "rejects 3 to 2 in 3",
+    after: inNextTerm,
+  },
+  "acknowledges its commit index for an earlier append": {
+    messages: [{ ...append, prevIndex: 0, prevTerm: 0 }],
+    replies: "has 1 to 2 in 3",
+    after: inNextTerm,
+  },
+  "merges the acknowledgements of one term": {
+    messages: [afterFirst, append, afterFirst],
+    replies: "has 3 to 2 in 3",
+    after: inNextTerm,
+  },
+  "acknowledges in each term of one leader": {
+    messages: [{ ...append, term: 2 }, conflict],
+    replies: "has 3 to 2 in 2, has 2 to 2 in 3",
+    after: "follower 3 [1,3] 1",
+  },
+  "does not merge a rejection": {
+    messages: [{ ...append, prevTerm: 3 }, append],
+    replies: "rejects 3 to 2 in 3, has 3 to 2 in 3",
+    after: inNextTerm,
+  },
+  "ignores a second leader of one term": {
+    messages: [
+      heartbeat,
+      ...[conflict, snapshot(9, 3), timeoutNow].map((one) => ({ ...one, from: 3n })),
+    ],
+    replies: "",
+    after: inNextTerm,
+  },
+  "keeps its log for a snapshot that the log contains": {
+    messages: [snapshot(2, 1)],
+    replies: "has 2 to 2 in 3",
+    after: "follower 3 [1,1,2] 2",
+  },
+  "keeps its log for a snapshot at its commit index": {
+    messages: [snapshot(1, 1)],
+    replies: "has 1 to 2 in 3",
+    after: inNextTerm,
+  },
+  "replaces its log by a snapshot that differs": {
+    messages: [snapshot(2, 3)],
+    replies: "has 2 to 2 in 3",
+    after: "follower 3 [] 2",
+  },
+  "votes for one candidate per term": {
+    messages: [vote, { ...vote, from: 3n }, vote],
+    replies: "yes to 2 in 3, no to 3 in 3, yes to 2 in 3",
+    after: inNextTerm,
+  },
+  "grants no vote in the term of its leader": {
+    messages: [heartbeat, { ...vote, from: 3n }, { ...vote, from: 3n, pre: true }],
+    replies: "no to 3 in 3, no to 3 in 3",
+    after: inNextTerm,
+  },
+  "keeps its vote after a pre-vote": {
+    messages: [
       { ...vote, pre: true },
       { ...vote, from: 3n, term: 2 },
     ],
-    "yes to 2 in 3, yes to 3 in 2",
-    unchanged,
-  ],
-  "rejects the requests of an earlier term": [
-    [
+    replies: "yes to 2 in 3, yes to 3 in 2",
+    after: unchanged,
+  },
+  "rejects the requests of an earlier term": {
+    messages: [
       { ...vote, term: 1 },
       { ...snapshot(9, 1), term: 1 },
     ],
-    "no to 2 in 2, rejects 0 to 2 in 2",
-    unchanged,
-  ],
+    replies: "no to 2 in 2, rejects 0 to 2 in 2",
+    after: unchanged,
+  },
 };
 
-for (const [title, [messages, replies, expected]] of Object.entries(turns)) {
+for (const [title, { messages, replies, after }] of Object.entries(turns)) {
   test(`a follower ${title}`, () => {
     const { receive, state } = start();
-    assert.deepEqual([receive(...messages), state()], [replies, expected]);
+    assert.equal(receive(...messages), replies);
+    assert.equal(state(), after);
   });
 }
 
 test("a follower promises nothing before its write, and replaced entries are no longer durable", () => {
-  for (const [message, durable] of [
-    [conflict, 1],
-    [{ ...afterFirst, entries: [entry(2, 1), entry(3, 3)] }, 2],
-    [snapshot(2, 3), 1],
-    [vote, 3],
-  ] as const) {
+  for (const { message, durableIndex } of [
+    { message: conflict, durableIndex: 1 },
+    { message: { ...afterFirst, entries: [entry(2, 1), entry(3, 3)] }, durableIndex: 2 },
+    { message: snapshot(2, 3), durableIndex: 1 },
+    { message: vote, durableIndex: 3 },
+  ]) {
     const { cluster, node, receive } = start();
     cluster.hold(self);
-    assert.deepEqual([receive(message), receive(message), node.durableIndex], ["", "", durable]);
+
+    assert.equal(receive(message), "");
+    assert.equal(receive(message), "");
+    assert.equal(node.durableIndex, durableIndex);
   }
 });
 
@@ -255,8 +273,10 @@ test("a completed write makes only its own entries, term and vote durable", () =
   const durability = new Durability(write(0));
   const complete = (n: number): string =>
     `${[durability.complete(n, 0), durability.index, durability.term, durability.vote]}`;
+
   for (const n of [1, 2, 3]) durability.begin(write(n));
   assert.deepEqual([4, 1, 1].map(complete), ["false,0,0,0", "true,10,1,1", "false,10,1,1"]);
+
   durability.truncate(LogIndex(25));
   assert.deepEqual([2, 3].map(complete), ["true,20,2,2", "true,25,3,3"]);
 });
@@ -267,12 +287,14 @@ test("a candidate counts only real votes of its term, and its own only once it i
   campaign();
   campaign();
   assert.equal(cluster.network.length, 0);
+
   cluster.act(self, (member) => member.persist());
   receive({ ...voteReply, term: 4 }, { ...voteReply, term: 4, from: 9n });
   for (const change of [{ term: 3 }, { term: 4, pre: true }, { term: 5, pre: true }]) {
     receive({ ...voteReply, from: 3n, ...change });
   }
   assert.equal(node.role, "candidate");
+
   cluster.act(self, (member) => member.persist());
   assert.equal(node.role, "leader");
 });
@@ -280,14 +302,16 @@ test("a candidate counts only real votes of its term, and its own only once it i
 test("pre-votes and the votes of an earlier election do not count in the next one", () => {
   const { node, receive, campaign } = start({ preVote: true }, 5);
   campaign();
-  for (const [term, role] of [
-    [2, "preCandidate"],
-    [4, "preCandidate"],
-    [3, "candidate"],
+
+  for (const { term, role } of [
+    { term: 2, role: "preCandidate" },
+    { term: 4, role: "preCandidate" },
+    { term: 3, role: "candidate" },
   ]) {
     receive(...[2n, 3n].map((from) => ({ ...voteReply, pre: true, term, from })));
     assert.equal(node.role, role);
   }
+
   receive({ ...voteReply, from: 4n });
   assert.equal(node.role, "candidate");
 });
@@ -303,13 +327,16 @@ function leader(size: number, config: Partial<RaftConfig> = {}) {
 test("a read waits for the leader's first commit, and then for a majority of its own round", () => {
   const { receive } = leader(5);
   const from = (id: bigint, readId: number): object => ({ ...heartbeatReply, from: id, readId });
+
   assert.equal(receive(readIndex) + receive(from(2n, 1), from(3n, 1)), "");
   assert.equal(receive(appendReply, { ...appendReply, from: 3n }) + receive(readIndex), "");
+
   assert.equal(
     receive(from(2n, 2), from(2n, 1), from(9n, 2), from(3n, 3), { ...from(3n, 2), term: 2 }),
     "",
   );
-  assert.deepEqual([receive(from(3n, 1)), receive(from(4n, 2))], ["read at 4", "read at 4"]);
+  assert.equal(receive(from(3n, 1)), "read at 4");
+  assert.equal(receive(from(4n, 2)), "read at 4");
 });
 
 test("among three voters, only a voter's read of the current term needs no round", () => {
@@ -328,9 +355,11 @@ test("a lease serves reads for two ticks less than the election timeout, from th
   const { cluster, receive } = leader(3, leased);
   const read = (): string => receive({ ...readIndex, term: 0 });
   assert.equal(receive(appendReply) + read(), "");
+
   cluster.tick([self], 8);
   receive(heartbeatReply);
   assert.equal(read(), "read at 4");
+
   cluster.tick([self], 1);
   assert.equal(read(), "");
 });
@@ -343,7 +372,9 @@ test("a follower that may back a lease, also from before its start, votes only i
       receive({ ...heartbeat, term: 2 });
     }
     cluster.tick([self], 9);
-    assert.deepEqual([receive(appendReply, voteReply, vote), state()], ["", unchanged]);
+
+    assert.equal(receive(appendReply, voteReply, vote), "");
+    assert.equal(state(), unchanged);
     assert.equal(receive({ ...vote, transfer: true }), "yes to 2 in 3");
   }
 });
@@ -365,25 +396,25 @@ test("waiting reads are limited, and every ending frees their places", () => {
     () => rounds.confirm(open())[0]?.requests,
     () => rounds.abandon(),
   ];
+
   for (const end of [...endings, ...endings]) {
     for (let i = 0; i < readsPendingMax; i++) gather();
-    assert.deepEqual([gather(), end()?.length], [false, readsPendingMax]);
+    assert.equal(gather(), false);
+    assert.equal(end()?.length, readsPendingMax);
   }
+
   const forwarded = new ForwardedReads();
   for (let id = 0; id < readsForwardedMax; id++) assert.equal(forwarded.add(id), undefined);
-  assert.deepEqual(
-    [forwarded.add(-1), forwarded.abandon().length, forwarded.complete(1)],
-    [0, readsForwardedMax, false],
-  );
+  assert.equal(forwarded.add(-1), 0);
+  assert.equal(forwarded.abandon().length, readsForwardedMax);
+  assert.equal(forwarded.complete(1), false);
 });
 
 test("without leases, a completed round confirms no later read", () => {
   const { receive } = leader(3, { checkQuorum: true });
   receive(appendReply);
   for (const readId of [1, 2]) {
-    assert.deepEqual(
-      [receive({ ...readIndex, term: 0 }), receive({ ...heartbeatReply, readId })],
-      ["", "read at 4"],
-    );
+    assert.equal(receive({ ...readIndex, term: 0 }), "");
+    assert.equal(receive({ ...heartbeatReply, readId }), "read at 4");
   }
 });

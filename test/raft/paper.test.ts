@@ -83,16 +83,20 @@ test("paper 5.1: a higher term makes a member in any role a follower of that ter
     const cluster = clusterOf(3);
     if (role === "candidate") cluster.act(one, ({ node }) => node.campaign());
     if (role === "leader") cluster.elect(one);
+
     step(cluster, append({ term: 9 }));
+
     const { role: now, term, leader } = status(cluster, one);
-    assert.deepEqual([now, term, leader], ["follower", 9, two], role);
+    assert.deepEqual({ role: now, term, leader }, { role: "follower", term: 9, leader: two }, role);
   }
 });
 
 test("paper 5.1: a message with a stale term is rejected, and the sender learns the current term", () => {
   const cluster = clusterOf(3, [{ term: 5 }]);
+
   step(cluster, append({ term: 4, entries: [entry(1, 4)] }));
   step(cluster, vote({ term: 4 }));
+
   assert.equal(status(cluster, one).lastIndex, 0);
   assert.deepEqual(
     cluster.network.map(({ kind, term }) => [kind, term]),
@@ -111,8 +115,10 @@ test("paper 5.2: every member begins as a follower", () => {
 test("paper 5.2: a leader sends heartbeats to all others every heartbeat interval", () => {
   const cluster = clusterOf(3, [], { heartbeatTicks: 3 });
   cluster.elect(one);
+
   cluster.tick([one], 2);
   assert.equal(cluster.network.length, 0);
+
   cluster.tick([one], 1);
   assert.deepEqual(
     cluster.network.map(({ kind, to }) => [kind, to]),
@@ -125,9 +131,11 @@ test("paper 5.2: a leader sends heartbeats to all others every heartbeat interva
 
 test("paper 5.2: after an election timeout, a follower increments its term and requests votes", () => {
   const cluster = clusterOf(3, [{ term: 1 }]);
+
   cluster.tick([one], 10);
+
   const { role, term, vote: voted } = status(cluster, one);
-  assert.deepEqual([role, term, voted], ["candidate", 2, one]);
+  assert.deepEqual({ role, term, voted }, { role: "candidate", term: 2, voted: one });
   assert.deepEqual(
     cluster.network.map(({ to }) => to),
     [two, three],
@@ -142,6 +150,7 @@ test("paper 5.2: a candidate wins only with a majority of votes", () => {
     { members: 5, granted: 2, want: "leader", reason: "three of five" },
     { members: 5, granted: 1, want: "candidate", reason: "two of five" },
   ];
+
   for (const { members, granted, want, reason } of rows) {
     const cluster = clusterOf(members);
     cluster.act(one, ({ node }) => node.campaign());
@@ -163,18 +172,22 @@ test("paper 5.2: a majority of rejections ends a candidacy, and duplicate replie
     });
   const cluster = clusterOf(3);
   cluster.act(one, ({ node }) => node.campaign());
+
   reject(cluster, two);
   reject(cluster, two);
   assert.equal(status(cluster, one).role, "candidate");
+
   reject(cluster, three);
   assert.equal(status(cluster, one).role, "follower");
 });
 
 test("paper 5.2: one vote per term, first come first served", () => {
   const cluster = clusterOf(3);
+
   step(cluster, vote({ term: 1, from: two }));
   step(cluster, vote({ term: 1, from: three }));
   step(cluster, vote({ term: 1, from: two }));
+
   const granted = cluster.network.map((m) => (m.kind === "voteReply" ? [m.to, m.granted] : []));
   assert.deepEqual(granted, [
     [two, true],
@@ -187,7 +200,8 @@ test("paper 5.2: a candidate that hears the leader of its term follows it", () =
   const cluster = clusterOf(3);
   cluster.act(one, ({ node }) => node.campaign());
   step(cluster, append({ term: 1 }));
-  assert.deepEqual([status(cluster, one).role, status(cluster, one).leader], ["follower", two]);
+  assert.equal(status(cluster, one).role, "follower");
+  assert.equal(status(cluster, one).leader, two);
 });
 
 test("paper 5.2: each election draws a new timeout from [min, 2 * min)", () => {
@@ -200,6 +214,7 @@ test("paper 5.2: each election draws a new timeout from [min, 2 * min)", () => {
     for (; status(cluster, self).role === "follower"; ticks++) cluster.tick([self], 1);
     drawn.add(ticks);
   }
+
   assert.deepEqual([...drawn], [10, 11, 12, 13, 14, 15, 16, 17, 18, 19]);
 });
 
@@ -209,6 +224,7 @@ test("thesis 3.4: only a granted vote or a message from the leader resets the el
   step(cluster, vote({ term: 2, last: [1, 1] }));
   cluster.tick([one], 1);
   assert.equal(status(cluster, one).role, "candidate", "a rejected vote does not reset the timer");
+
   const other = clusterOf(3, [{ terms: [1, 1] }]);
   other.tick([one], 9);
   step(other, vote({ term: 2, last: [2, 1] }));
@@ -219,8 +235,10 @@ test("thesis 3.4: only a granted vote or a message from the leader resets the el
 test("paper 5.3: a leader appends and replicates; an entry on a majority is committed", () => {
   const cluster = clusterOf(3);
   cluster.elect(one);
+
   cluster.propose(one, "a", "b");
   assert.equal(status(cluster, one).commit, 1);
+
   cluster.settle();
   for (const id of cluster.ids) assert.deepEqual(cluster.applied(id), ["a", "b"]);
 });
@@ -237,18 +255,19 @@ test("paper 5.3: committing an entry commits all earlier entries, including thos
 
 test("paper 5.3: a follower rejects an append whose previous entry does not match its log", () => {
   const rows = [
-    { prev: [3, 2] as const, want: true, hint: [2, 2], reason: "beyond the end" },
-    { prev: [2, 1] as const, want: true, hint: [1, 1], reason: "another term there" },
-    { prev: [2, 2] as const, want: false, hint: [0, 0], reason: "it matches" },
-    { prev: [0, 0] as const, want: false, hint: [0, 0], reason: "from the very start" },
+    { prev: [3, 2] as const, want: true, hint: { index: 2, term: 2 }, reason: "beyond the end" },
+    { prev: [2, 1] as const, want: true, hint: { index: 1, term: 1 }, reason: "another term there" },
+    { prev: [2, 2] as const, want: false, hint: { index: 0, term: 0 }, reason: "it matches" },
+    { prev: [0, 0] as const, want: false, hint: { index: 0, term: 0 }, reason: "from the very start" },
   ];
+
   for (const { prev, want, hint, reason } of rows) {
     const cluster = clusterOf(3, [{ terms: [1, 2] }]);
     step(cluster, append({ term: 3, prev }));
     const [reply] = cluster.network;
     assert.ok(reply?.kind === "appendReply", reason);
     assert.equal(reply.rejected, want, reason);
-    assert.deepEqual([reply.hintIndex, reply.hintTerm], hint, reason);
+    assert.deepEqual({ index: reply.hintIndex, term: reply.hintTerm }, hint, reason);
   }
 });
 
@@ -260,6 +279,7 @@ test("paper 5.3: a follower truncates its log at the first conflict and keeps ma
     { entries: [], want: [1, 2, 2], reason: "a heartbeat cuts nothing" },
     { entries: [entry(2, 2), entry(3, 2), entry(4, 3)], want: [1, 2, 2, 3], reason: "longer" },
   ];
+
   for (const { entries, want, reason } of rows) {
     const cluster = clusterOf(3, [{ terms: [1, 2, 2], term: 3 }]);
     step(cluster, append({ term: 3, prev: [1, 1], entries }));
@@ -273,6 +293,7 @@ test("paper 5.3: a follower adopts the leader's commit index, up to the last new
     { entries: [entry(2, 1)], commit: 9, want: 2, reason: "last new entry" },
     { entries: [], commit: 9, want: 1, reason: "what follows prev is not known to match" },
   ];
+
   for (const { entries, commit, want, reason } of rows) {
     const cluster = clusterOf(3, [{ terms: [1, 1, 1] }]);
     step(cluster, append({ term: 1, prev: [1, 1], entries, commit }));
@@ -291,6 +312,7 @@ test("paper 5.4.1: a member votes only for a candidate whose log is at least as 
     { own: [2], last: [9, 1] as const, want: false, reason: "older term though longer" },
     { own: [], last: [0, 0] as const, want: true, reason: "both empty" },
   ];
+
   for (const { own, last, want, reason } of rows) {
     const cluster = clusterOf(3, [{ terms: own }]);
     step(cluster, vote({ term: 9, last }));
@@ -307,11 +329,13 @@ test("paper 5.4.2: only entries of the current term are committed by counting re
     { index: 2, want: 0, reason: "term 2 on a majority" },
     { index: 3, want: 3, reason: "the barrier of term 3 takes them along" },
   ];
+
   for (const { index, want, reason } of rows) {
     const cluster = clusterOf(3, [{ terms: [1, 2] }, { term: 2 }, { term: 2 }]);
     cluster.act(one, ({ node }) => node.campaign());
     cluster.deliver();
     cluster.deliver(({ to }) => to === one);
+
     step(cluster, {
       kind: "appendReply",
       from: two,
@@ -322,6 +346,7 @@ test("paper 5.4.2: only entries of the current term are committed by counting re
       hintIndex: LogIndex(0),
       hintTerm: Term(0),
     });
+
     assert.equal(status(cluster, one).commit, want, reason);
   }
 });
@@ -338,8 +363,11 @@ test("thesis 3.8: term, vote and log survive a crash, and nothing else is needed
   cluster.elect(one);
   cluster.propose(one, "a");
   cluster.settle();
+
   for (const id of cluster.ids) cluster.restart(id);
-  assert.deepEqual([status(cluster, two).term, status(cluster, two).vote], [1, one]);
+  assert.equal(status(cluster, two).term, 1);
+  assert.equal(status(cluster, two).vote, one);
+
   cluster.elect(two);
   for (const id of cluster.ids) assert.deepEqual(cluster.applied(id), ["a"]);
 });
@@ -351,11 +379,13 @@ test("thesis 6.2: with checkQuorum, a leader steps down only when partitioned fr
   ]) {
     const cluster = clusterOf(3, [], { checkQuorum: true });
     cluster.elect(one);
+
     cluster.isolate(cut);
     for (let i = 0; i < 20; i++) {
       cluster.tick([one], 1);
       cluster.settle();
     }
+
     assert.equal(status(cluster, one).role, want);
   }
 });
@@ -366,14 +396,17 @@ test("thesis 6.4.1: a lease serves reads without a quorum round, and expires wit
   cluster.tick([one], 1);
   cluster.settle();
   cluster.takeEvents();
+
   cluster.act(one, ({ node }) => node.readIndex(1));
   assert.deepEqual(cluster.takeEvents(), ["1 read 1 at 1"]);
+
   cluster.isolate([one]);
   // Sent at tick 1, trusted for min - 2 = 8 more.
   cluster.tick([one], 8);
   cluster.takeEvents();
   cluster.act(one, ({ node }) => node.readIndex(2));
   assert.deepEqual(cluster.takeEvents(), ["1 read 2 at 1"]);
+
   cluster.tick([one], 1);
   cluster.takeEvents();
   cluster.act(one, ({ node }) => node.readIndex(3));
@@ -387,12 +420,14 @@ test("thesis 6.4.1: a lease expires by the clock, even if a blocked thread count
   cluster.tick([one], 1);
   cluster.settle();
   cluster.takeEvents();
+
   cluster.isolate([one]);
   cluster.act(one, ({ node }) => {
     node.setTime(108);
     node.readIndex(1);
   });
   assert.deepEqual(cluster.takeEvents(), ["1 read 1 at 1"], "eight of ten ticks are over");
+
   cluster.act(one, ({ node }) => {
     node.setTime(108.5);
     node.readIndex(2);
@@ -406,12 +441,14 @@ test("thesis 6.4.1: a restarted follower grants no vote while its leader's lease
   cluster.elect(one);
   cluster.tick([one], 1);
   cluster.settle();
+
   cluster.isolate([one]);
   cluster.restart(two);
   cluster.restart(three);
   cluster.act(two, ({ node }) => node.campaign());
   cluster.settle();
   assert.equal(status(cluster, two).role, "candidate", "one is still trusted by its own lease");
+
   cluster.tick([three], 10);
   cluster.act(two, ({ node }) => node.campaign());
   cluster.settle();
@@ -423,6 +460,7 @@ test("thesis 3.10: a leader stops using its lease after it sends timeoutNow", ()
   cluster.elect(one);
   cluster.tick([one], 1);
   cluster.settle();
+
   cluster.act(one, ({ node }) => node.transferLeadership(two));
   cluster.takeEvents();
   cluster.act(one, ({ node }) => node.readIndex(1));

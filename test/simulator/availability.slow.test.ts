@@ -47,6 +47,7 @@ test("transfers become rare if the links of every new leader turn slow", () => {
   const config = withFocus(drawConfig(random), onlyScenario("leaderLinksSlow"));
   const cluster = new SimCluster({ random, config, doubles: {}, traceSink: undefined });
   cluster.heal();
+
   const terms = Array.from({ length: 300 }, () => {
     const leader = cluster.members.find(({ member }) => member?.service.status().role === "leader");
     cluster.network.heal();
@@ -57,6 +58,7 @@ test("transfers become rare if the links of every new leader turn slow", () => {
     cluster.run(1_000_000);
     return cluster.members[0]?.member?.service.term;
   });
+
   const early = new Set(terms.slice(0, 100)).size;
   const late = new Set(terms.slice(200)).size;
   assert.ok(early > 4 && late <= 4, `seed ${seedFirst}: ${early} terms at first, ${late} later`);
@@ -80,17 +82,22 @@ test("a leader whose entries are queued on a slow link keeps its leadership", ()
       close: () => {},
     }),
   };
+
   const cluster: SimCluster = new SimCluster({ random, config, doubles, traceSink: undefined });
   cluster.heal();
   cluster.run(8_000_000);
+
   const leader = cluster.members.find(({ member }) => member?.service.status().role === "leader");
   assert.ok(leader?.member);
   const { term } = leader.member.service;
+
   const outcomes: string[] = [];
   slowId = leader.id;
   cluster.workload.probe(leader, (state) => outcomes.push(state));
   cluster.run(6_000_000);
-  assert.deepEqual([outcomes, leader.member.service.term], [["done"], term]);
+
+  assert.deepEqual(outcomes, ["done"]);
+  assert.equal(leader.member.service.term, term);
 });
 
 test("a probe result from before all links dropped large frames causes no transfer", () => {
@@ -101,19 +108,23 @@ test("a probe result from before all links dropped large frames causes no transf
     const cluster = new SimCluster({ random, config, doubles: {}, traceSink: undefined });
     cluster.heal();
     cluster.run(8_000_000);
+
     const leader = cluster.members.find(({ member }) => member?.service.status().role === "leader");
     const follower = cluster.members.find((member) => member !== leader);
     assert.ok(leader?.member && follower);
     const { term } = leader.member.service;
+
     // This starts the large probes while the links still work.
     leader.receive(follower.id, encodeMessage({ kind: "writesStalled" }));
     cluster.run(600_000 + phase * 25_000);
     leader.receive(follower.id, encodeMessage({ kind: "writesStalled" }));
+
     for (const member of cluster.members) {
       cluster.faults.partial.dropLargeFrames(member, "outbound");
     }
     cluster.workload.probe(leader, () => {}, { isLarge: true });
     cluster.run(4_000_000);
+
     assert.equal(leader.member.service.term, term, `seed ${seedFirst}, phase ${phase}`);
   }
 });
@@ -125,9 +136,11 @@ test("a past fault of the leader's links causes no transfer when all links turn 
     const cluster = new SimCluster({ random, config, doubles: {}, traceSink: undefined });
     cluster.heal();
     cluster.run(8_000_000);
+
     const leader = cluster.members.find(({ member }) => member?.service.status().role === "leader");
     assert.ok(leader?.member);
     const { term } = leader.member.service;
+
     const slowDown = (members: readonly SimMember[], writes: number): void => {
       cluster.network.heal();
       for (const member of members) cluster.faults.partial.delay(member, 300_000);
@@ -136,10 +149,12 @@ test("a past fault of the leader's links causes no transfer when all links turn 
         cluster.run(200_000);
       }
     };
+
     // Just too short for a transfer.
     slowDown([leader], 14);
     slowDown([], healthyWrites);
     slowDown(cluster.members, 20);
+
     assert.equal(leader.member.service.term, term, `seed ${seedFirst}, ${healthyWrites} writes`);
   }
 });

@@ -27,6 +27,7 @@ for (const name of names) {
     const cluster = new SimCluster({ random, config, doubles: {}, traceSink: undefined });
     const [follower, leader] = cluster.members;
     assert.ok(leader && follower);
+
     const writeFor = (seconds: number) => {
       for (let i = 0; i < 2 * seconds; i++) {
         cluster.run(510_000);
@@ -37,9 +38,11 @@ for (const name of names) {
         term: follower.member?.service.term ?? 0,
       };
     };
+
     cluster.heal();
     const { leads, term } = writeFor(15);
     assert.ok(leads);
+
     scenarios[name].inject({
       leader,
       follower,
@@ -48,6 +51,7 @@ for (const name of names) {
       run: (us) => cluster.run(us),
     });
     assert.deepEqual(writeFor(90), { leads: false, term: term + 1 });
+
     cluster.heal();
     assert.deepEqual(writeFor(30), { leads: true, term: term + 2 });
   });
@@ -61,12 +65,17 @@ test("the highest priority leads, equal priorities do not compete, and repeated 
   }
   cluster.tick(120);
   assert.equal(cluster.leader().id, 5n);
+
   for (const holdTicks of [100, 200, 400]) {
     const { term } = cluster.leader().service;
     transfer(cluster.leader(), memberId(3));
     cluster.tick(holdTicks);
     assert.equal(cluster.leader().id, 3n);
+
     cluster.tick(100);
-    assert.deepEqual([cluster.leader().id, cluster.leader().service.term], [5n, term + 2]);
+    assert.deepEqual(
+      { leader: cluster.leader().id, term: cluster.leader().service.term },
+      { leader: 5n, term: term + 2 },
+    );
   }
 });

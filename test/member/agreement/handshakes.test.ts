@@ -11,11 +11,14 @@ test("a member that keeps its leader stops with an error if a peer keeps reporti
   const peer = followerOf(cluster).id;
   const reject = (): unknown => handshakes.onGreeting(peer, { logId: 0, rejection: "removed" });
   assert.equal(reject(), "undecided");
+
   cluster.tick(70);
   assert.equal(handshakes.onGreeting(peer, { logId: 0 }), "member");
   assert.equal(reject(), "undecided", "the time starts again after any other response");
+
   cluster.tick(70);
   assert.equal(cluster.faults.length, 0);
+
   reject();
   assert.ok(cluster.faults[0] instanceof ExcludedError);
   assert.deepEqual(cluster.removed, []);

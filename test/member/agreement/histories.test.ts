@@ -39,13 +39,16 @@ function afterRestore(options: Partial<MachineClusterOptions> = {}): {
   const restored = machines.slice(0, -1);
   const missed = machines.at(-1);
   assert.ok(missed);
+
   cluster.start(...machines);
   write(cluster, 1);
   cluster.powerOff(...machines);
   const images = restored.map(({ image }) => image);
+
   cluster.start(...machines);
   write(cluster, 2);
   cluster.powerOff(...machines);
+
   for (const [i, machine] of restored.entries()) machine.restore(images[i] ?? []);
   cluster.start(...restored);
   write(cluster, 20);
@@ -53,23 +56,31 @@ function afterRestore(options: Partial<MachineClusterOptions> = {}): {
 }
 
 const compacting = { compaction: { snapshotEntries: 4, catchUpEntries: 2 } };
-const rows: readonly (readonly [string, Partial<MachineClusterOptions>, peers: string])[] = [
-  ["a voter", {}, "m1, m2"],
-  ["a voter that needs a snapshot", { settingsOf: () => compacting }, "m1, m2"],
-  ["the learner of a single voter", { voters: 1, learners: 1 }, "m1"],
-  [
-    "a voter behind a relay",
-    { delayUsOf: (from, to) => (from + to === 4n ? undefined : 500) },
-    "m1, m2",
-  ],
+
+const rows: readonly { name: string; options: Partial<MachineClusterOptions>; peers: string }[] = [
+  { name: "a voter", options: {}, peers: "m1, m2" },
+  {
+    name: "a voter that needs a snapshot",
+    options: { settingsOf: () => compacting },
+    peers: "m1, m2",
+  },
+  { name: "the learner of a single voter", options: { voters: 1, learners: 1 }, peers: "m1" },
+  {
+    name: "a voter behind a relay",
+    options: { delayUsOf: (from, to) => (from + to === 4n ? undefined : 500) },
+    peers: "m1, m2",
+  },
 ];
-for (const [name, options, peers] of rows) {
+
+for (const { name, options, peers } of rows) {
   test(`${name} with another history keeps its data, serves none, and causes no election`, () => {
     const { cluster, missed } = afterRestore(options);
     const term = cluster.leader?.member?.service.term;
+
     cluster.start(missed);
     cluster.run(5 * secondUs);
     write(cluster, 1);
+
     const service = missed.member?.service;
     const reason = `the history of m${missed.id} differs from that of ${peers} starting at log index 5`;
     assert.equal(service?.status().isolationReason, reason);
@@ -84,10 +95,12 @@ test("an isolated member catches up when it returns to a state that the others s
   const { cluster, missed } = afterRestore();
   cluster.start(missed);
   cluster.run(secondUs);
+
   cluster.powerOff(missed);
   missed.restore([]);
   cluster.start(missed);
   write(cluster, 1);
+
   assert.equal(cluster.readHistory(missed).length, 22);
   for (const { member } of cluster.machines) {
     assert.equal(member?.internals.divergence.differences.size, 0);
@@ -105,9 +118,11 @@ test("a difference within one term is still found after a compaction and a resta
   write(cluster, 1);
   const missed = machines.find((one) => one !== cluster.leader) ?? assert.fail();
   const resumed = machines.filter((one) => one !== missed);
+
   // These images include the memory, so the leader continues its term.
   const images = resumed.map(({ image }) => image);
   write(cluster, 1);
+
   cluster.powerOff(...machines);
   for (const [i, machine] of resumed.entries()) machine.restore(images[i] ?? []);
   cluster.start(...resumed);
@@ -115,6 +130,7 @@ test("a difference within one term is still found after a compaction and a resta
   cluster.start(missed);
   cluster.run(secondUs);
   assert.equal(missed.member?.service.isIsolated, true);
+
   for (let i = 0; i < 3; i++) write(cluster, 10);
   cluster.powerOff(...machines);
   cluster.start(...machines);
@@ -127,6 +143,7 @@ test("with the history check set to report, a member with another history is nam
   const { cluster, missed } = afterRestore({ settingsOf: () => ({ historyCheck: "report" }) });
   cluster.start(missed);
   cluster.run(5 * secondUs);
+
   assert.ok(cluster.put(missed, secondUs));
   assert.deepEqual(
     [...(cluster.leader?.member?.internals.divergence.differences.keys() ?? [])],
@@ -147,6 +164,7 @@ test("followers accept a new leader without a further round trip", () => {
   cluster.start(...cluster.machines);
   write(cluster, 30);
   assert.ok(cluster.leader && requests > 0);
+
   requests = 0;
   cluster.powerOff(cluster.leader);
   write(cluster, 1);
@@ -158,17 +176,21 @@ test("the appends of a leader whose release sends no summaries are compared with
   const first = MemberId(1n);
   const second = MemberId(2n);
   const third = MemberId(3n);
+
   cluster.tick(30);
   put(cluster.leader(), "old", "value");
   cluster.tick(20);
+
   for (const id of cluster.ids) cluster.crash(id);
   for (const id of [first, second]) cluster.wipe(id);
   for (const id of cluster.ids) cluster.outdated.add(id);
   for (const id of [first, second]) cluster.start(id);
   cluster.tick(30);
   for (const key of ["a", "b", "c"]) put(cluster.leader(), key, "value");
+
   const { service } = cluster.start(third);
   cluster.tick(80);
+
   assert.equal(service.isIsolated, true);
   assert.equal(service.status().revision, 2);
 });
@@ -190,6 +212,7 @@ test("a limited number of frames wait for a comparison, and are handled after it
   const peer = MemberId(2n);
   cluster.tick(30);
   const responses = recordHashResponses(cluster);
+
   member.handle({ kind: "peerConnected", peer });
   const requests = Array.from({ length: 2 * waitingFramesMax }, (_, i) => i);
   for (const request of requests) {
@@ -197,6 +220,7 @@ test("a limited number of frames wait for a comparison, and are handled after it
     member.handle({ kind: "frame", from: peer, bytes });
   }
   cluster.settle();
+
   assert.deepEqual(responses, requests.slice(waitingFramesMax));
 });
 
@@ -206,6 +230,7 @@ test("frames that wait for a comparison are dropped with their connection", () =
   const peer = MemberId(2n);
   cluster.tick(30);
   const responses = recordHashResponses(cluster);
+
   for (const request of [1, 2]) {
     member.handle({ kind: "peerDisconnected", peer });
     member.handle({ kind: "peerConnected", peer });
@@ -213,6 +238,7 @@ test("frames that wait for a comparison are dropped with their connection", () =
     member.handle({ kind: "frame", from: peer, bytes });
   }
   cluster.settle();
+
   assert.deepEqual(responses, [2]);
 });
 
@@ -234,6 +260,7 @@ test("a snapshot is accepted only in a term for which its sender's history was c
     cluster.settle();
     return hasAck;
   };
+
   assert.equal(isAccepted(Term(leader.service.term + 1)), false);
   assert.equal(isAccepted(Term(leader.service.term)), true);
 });
@@ -248,6 +275,7 @@ test("the frames of a running transfer do not wait for the comparison on a new c
     if (frameKind(bytes).startsWith("snapshot")) responses.push(frameKind(bytes));
     return true;
   };
+
   member.handle({ kind: "peerConnected", peer });
   const totals = { rows: 0, bytes: 0, digest: 0 };
   const end = {
@@ -259,6 +287,7 @@ test("the frames of a running transfer do not wait for the comparison on a new c
   } as const;
   member.handle({ kind: "frame", from: peer, bytes: encodeMessage(end) });
   cluster.settle();
+
   assert.deepEqual(
     responses,
     ["snapshotRejection"],
@@ -284,9 +313,11 @@ test("a restored member does not follow a cluster that its peers began with empt
   for (const host of [0, 1]) hosts.start(host, { force: false });
   hosts.pause(5);
   assert.ok(hosts.put(0, "before"));
+
   hosts.restore(2, "right");
   hosts.start(2, { force: false });
   hosts.pause(8);
+
   assert.equal(hosts.observe(2).state, "otherFile");
   assert.ok(hosts.put(0, "after"));
 });

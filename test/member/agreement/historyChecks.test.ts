@@ -13,6 +13,7 @@ import { put, watchAll } from "../support.ts";
 
 type Summary = PeerMessage<"historySummary">;
 type Changes = Partial<Summary>;
+
 const compacting = { compaction: { snapshotEntries: 4, catchUpEntries: 8 } };
 
 function write(cluster: LocalCluster, count: number): void {
@@ -63,6 +64,7 @@ class ScriptedPeer {
     const writer = new FrameWriter();
     writer.add({ ...envelope, kind: "heartbeatReply", readId: 0 });
     writer.add({ ...envelope, kind: "heartbeat", commit: LogIndex(0), readId: 1 });
+
     return this.#deliver(writer.finish())
       .map((frame) => decodeFrame(frame))
       .flatMap((frame) => (frame.kind === "messages" ? frame.messages : []))
@@ -91,10 +93,12 @@ function historyIn(frames: readonly Frame[]): Summary {
 function setUp(role: "leader" | "follower" = "follower", cluster = started(3, 1)) {
   write(cluster, 2);
   const member = role === "leader" ? cluster.leader() : followerOf(cluster);
+
   const [peer, other] = cluster.ids
     .filter((id) => id !== member.id)
     .map((id) => new ScriptedPeer(cluster, id, member.id));
   assert.ok(peer && other);
+
   return { cluster, member, peer, other, term: member.service.term, shared: peer.shared };
 }
 
@@ -121,15 +125,19 @@ const logs: readonly (readonly [string, (shared: Summary, term: number) => Chang
   ["has replaced the last committed entry", replacedLast],
   ["has other data in an entry", (shared) => otherData(shared, shared.last)],
 ];
+
 for (const [name, changesOf] of logs) {
   test(`a new leader is not followed if its log ${name}`, () => {
     const { peer, term, shared } = setUp();
     const leaderTerm = term + 1;
     const changes = { ...changesOf(shared, leaderTerm), leaderTerm };
+
     peer.send(changes);
     assert.equal(peer.isFollowed(leaderTerm), false, "after its announcement");
+
     peer.compare(changes);
     assert.equal(peer.isFollowed(leaderTerm), false, "after a comparison");
+
     peer.compare({ leaderTerm });
     assert.equal(peer.isFollowed(leaderTerm), true, "with the same log");
   });
@@ -137,26 +145,33 @@ for (const [name, changesOf] of logs) {
 
 test("an announcement suffices only if it has the checksum of the last common entry", () => {
   const { peer, term } = setUp();
+
   peer.send({ leaderTerm: term + 1, checksums: [] });
   assert.equal(peer.isFollowed(term + 1), false);
+
   peer.send({ leaderTerm: term + 1 });
   assert.equal(peer.isFollowed(term + 1), true);
 });
 
 test("a leader is compared again in its next term, and after another leader was followed", () => {
   const { peer, other, term } = setUp();
+
   peer.compare({ leaderTerm: term + 2 });
   assert.equal(peer.isFollowed(term + 3), false);
+
   other.compare({ leaderTerm: term + 1 });
   assert.equal(other.isFollowed(term + 1), true);
+
   assert.equal(peer.isFollowed(term + 2), false);
 });
 
 test("a leader that reconnects without a committed entry is no longer followed", () => {
   const { peer, term, shared } = setUp();
   peer.compare({ leaderTerm: term + 1 });
+
   peer.connect();
   peer.compare({ ...endingAt(shared, shared.last - 1), leaderTerm: term + 1 });
+
   assert.equal(peer.isFollowed(term + 1), false);
 });
 
@@ -164,8 +179,10 @@ test("the response to a request of an earlier connection is ignored", () => {
   const { peer, term } = setUp();
   const earlier = peer.connect();
   const current = peer.connect();
+
   peer.send({ response: earlier.request, leaderTerm: term + 1 });
   assert.equal(peer.isFollowed(term + 1), false);
+
   peer.send({ response: current.request, leaderTerm: term + 1 });
   assert.equal(peer.isFollowed(term + 1), true);
 });
@@ -179,9 +196,11 @@ test("two terms at one index are a difference as soon as both are committed", ()
 
 test("an entry that a leader has lost in its own term is a difference for both members", () => {
   const { peer, shared } = setUp("leader");
+
   const longer = endingAt(shared, shared.last + 1);
   const { lostIndex } = historyIn(peer.send({ ...longer, request: 1 }));
   assert.equal(peer.compare(longer), longer.last);
+
   assert.equal(setUp("follower").peer.compare({ lostIndex }), longer.last);
 });
 
@@ -205,10 +224,13 @@ test("a leader without writes stands by while a history with later members has a
 
   peer.compare(changes);
   assert.equal(member.service.isIsolated, false);
+
   peer.compare({ ...changes, membershipIndex: shared.membershipIndex + 1 });
   assert.match(`${member.service.status().isolationReason}`, /is standing by/);
+
   cluster.tick(40);
   assert.equal(member.service.isIsolated, true, "during an election of the other side");
+
   cluster.tick(20);
   assert.equal(member.service.isIsolated, false);
 });
@@ -217,27 +239,33 @@ test("peers that have agreed on this connection count for no quorum once they di
   const { cluster, member, peer, other, shared } = setUp("leader");
   cluster.cut.add(other.id);
   peer.compare(otherData(shared, shared.last));
+
   const result = put(member, "key", "value");
   cluster.settle();
+
   assert.deepEqual(result, { outcome: undefined, error: undefined });
 });
 
 test("a member ends its watches when it becomes isolated", () => {
   const { member, peer, other, shared } = setUp();
   watchAll(member, 0);
+
   const streamCounts = [peer, other].map((each) => {
     each.compare(otherData(shared, shared.last));
     return member.internals.hub.streamCount;
   });
+
   assert.deepEqual(streamCounts, [1, 0]);
 });
 
 test("a difference is no longer reported after the peer is removed, even if it stays connected", () => {
   const { cluster, member, peer, shared } = setUp("leader");
   assert.equal(peer.compare(otherData(shared, shared.last)), shared.last);
+
   cluster.paused.add(peer.id);
   change(member, { kind: "remove", id: peer.id });
   cluster.tick(2);
+
   assert.equal(member.service.members().length, 2);
   assert.equal(member.internals.divergence.differences.size, 0);
 });
@@ -249,8 +277,12 @@ test("a peer that is many terms and entries behind receives those that it can co
     cluster.settle();
     write(cluster, 2);
   }
+
   const { spans, checksums } = peer.request();
-  assert.deepEqual([spans[0], spans.at(-1)?.term], [shared.spans[0], term + 8]);
+  assert.deepEqual(
+    { firstSpan: spans[0], lastTerm: spans.at(-1)?.term },
+    { firstSpan: shared.spans[0], lastTerm: term + 8 },
+  );
   assert.deepEqual(checksums, shared.checksums);
 });
 
@@ -258,12 +290,15 @@ test("a term's mark and all entries that have differed outlast a compaction and 
   const { cluster, member, peer, shared } = setUp("follower", started(3, 1, compacting));
   const indexes = [shared.last - 1, shared.last];
   const compareEach = () => indexes.map((index) => peer.compare(otherData(shared, index)));
+
   assert.deepEqual(compareEach(), indexes);
+
   peer.compare();
   write(cluster, 30);
   cluster.crash(member.id);
   cluster.start(member.id);
   cluster.settle();
+
   assert.ok(cluster.logOf(member.id).firstIndex() > shared.last);
   assert.deepEqual(compareEach(), indexes);
   assert.equal(peer.compare({ spans: shared.spans.map((span) => ({ ...span, mark: 1 })) }), 1);

@@ -30,6 +30,7 @@ function newCluster(options: LocalOptions = {}): { cluster: LocalCluster; thirdE
       return engine;
     },
   });
+
   cluster.tick(30);
   for (const key of ["a", "b", "c", "d", "name"]) put(cluster.leader(), key, "text");
   cluster.tick(30);
@@ -64,6 +65,7 @@ function restartWith(cluster: LocalCluster, engine: Engine, row: TableRow): void
 
 const lease = { id: LeaseId(7n), ttlSec: 600, remainingSec: 0, changedIndex: LogIndex(1) };
 const user = { name: "former", passwordHash: "", roles: [], hasNoPassword: true };
+
 const rows: readonly (readonly [string, (engine: Engine) => TableRow, readonly string[]])[] = [
   ["key", (engine) => changedRow(engine, "name", "nome"), ["keys", "values"]],
   ["value", (engine) => changedRow(engine, "text", "test"), ["values"]],
@@ -93,17 +95,20 @@ const rows: readonly (readonly [string, (engine: Engine) => TableRow, readonly s
     ["settings"],
   ],
 ];
+
 for (const [name, rowOf, parts] of rows) {
   test(`a different ${name} is reported after a start, and raises no alarm`, () => {
     const errors: string[] = [];
     const log = { ...silentLog, error: (message: string) => void errors.push(message) };
     const { cluster, thirdEngine } = newCluster({ log });
     assert.equal(errors.length, 0);
+
     restartWith(cluster, thirdEngine, rowOf(thirdEngine));
     assert.deepEqual(differingParts(comparisonOf(cluster, first, third)), parts);
     assert.deepEqual(differingParts(comparisonOf(cluster, third, second)), parts);
     assert.deepEqual(differingParts(comparisonOf(cluster, first, second)), []);
     assert.deepEqual(errors, Array(4).fill("the state of a peer differs"));
+
     const result = put(cluster.member(third), "later", "text");
     cluster.tick(2);
     assert.equal(kindOf(result), "put");
@@ -114,10 +119,12 @@ test("idle members exchange no digests until the daily scan, which finds a chang
   const { cluster, thirdEngine } = newCluster();
   cluster.tick(120);
   assert.equal(comparisonOf(cluster, first, third).uncompared, undefined);
+
   thirdEngine.submit({ puts: [changedRow(thirdEngine, "text", "test")], deletes: [] }, () => {});
   cluster.isLost = ({ bytes }) =>
     frameKind(bytes) === "stateDigests" && assert.fail("a digest was sent");
   cluster.tick(300);
+
   cluster.isLost = () => false;
   cluster.pass(24 * 3_600_000);
   cluster.tick(30);
@@ -129,9 +136,11 @@ test("of a store that exceeds the memory, the keys are compared and no rows are 
   t.mock.method(MemoryEngine.prototype, "size", () => size);
   const { cluster, thirdEngine } = newCluster({ memory: { bytes: 2 ** 30 } });
   restartWith(cluster, thirdEngine, changedRow(thirdEngine, "name", "nome"));
+
   const scan = t.mock.method(MemoryEngine.prototype, "scan");
   cluster.pass(24 * 3_600_000);
   cluster.tick(30);
+
   assert.equal(scan.mock.callCount(), 0);
   assert.deepEqual(differingParts(comparisonOf(cluster, first, third)), ["keys"]);
   assert.equal(comparisonOf(cluster, first, third).uncompared, "size");
@@ -168,6 +177,7 @@ test("reports name the member that differs from the most others, once", () => {
     { id: "c", name: "m3", isIsolated: true, differences: [{ peer: "a", index: 9 }] },
     { id: "d", name: "m4" },
   ];
+
   assert.deepEqual(differenceSentences(reports), [
     "The history of m3 differs from that of m1, m2 starting at log index 7, so it serves no data.",
     "The state of m4 differs from that of m1, m2 in its users.",

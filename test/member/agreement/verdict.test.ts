@@ -23,6 +23,7 @@ const backgrounds = booleans.flatMap((isUnused) => [
   ...standings.map((standing) => ({ standing, origin: "import" as const, isUnused })),
   { standing: "provisional" as const, origin: "empty" as const, isUnused },
 ]);
+
 const parties: readonly Party[] = listings.flatMap((listing) =>
   backgrounds.flatMap((background) =>
     booleans.flatMap((hasLeader) =>
@@ -30,6 +31,7 @@ const parties: readonly Party[] = listings.flatMap((listing) =>
     ),
   ),
 );
+
 const selves: readonly Self[] = parties.flatMap((party) =>
   booleans.flatMap((hasWrites) =>
     booleans.flatMap((isConnected) =>
@@ -42,6 +44,7 @@ const selves: readonly Self[] = parties.flatMap((party) =>
     ),
   ),
 );
+
 const peers: readonly Peer[] = [...parties, ...listings.map((listing) => ({ listing }))];
 
 function forAll(holds: (verdict: Verdict, self: Self, peer: Peer) => boolean): void {
@@ -96,6 +99,7 @@ test("of two established members that lead different histories, one gives way on
   const rest = { hasWrites: true, isConnected: false, keptLeader: "briefly" } as const;
   const givesWay = (self: Party, peer: Party): boolean =>
     ["standBy", "stopForOtherCluster"].includes(verdictOn({ ...self, ...rest }, peer));
+
   for (const a of leaders) {
     for (const b of leaders) {
       const isDisputed = a.listing === "otherLog" || a.listing === "removed";
@@ -133,6 +137,7 @@ const healthy = {
   hasLeader: true,
   historyIds: ["first"],
 } as const;
+
 const forced = { listing: "removed", historyIds: ["forced", "first"] } as const;
 const unused = { origin: "restore", isUnused: true, historyIds: ["restored"] } as const;
 const restored = {
@@ -147,6 +152,7 @@ const unrelated = { historyIds: ["unrelated"] } as const;
 const emptied = { listing: "unseen", standing: "provisional", historyIds: [] } as const;
 const otherLog = { listing: "otherLog" } as const;
 const removed = { listing: "removed" } as const;
+
 const rows: readonly (readonly [string, Partial<Self>, Partial<Self>, Verdict])[] = [
   ["an ordinary removal", {}, removed, "leave"],
   ["the removal of a member without data", { ...emptied, hasWrites: false }, forced, "leave"],
@@ -170,6 +176,7 @@ const rows: readonly (readonly [string, Partial<Self>, Partial<Self>, Verdict])[
   ["two clusters that have used all hosts", otherLog, otherLog, "separate"],
   ["a peer that is not listed", { listing: "unknown" }, otherLog, "wait"],
 ];
+
 for (const [name, self, peer, verdict] of rows) {
   test(`the verdict for ${name} is ${verdict}`, () => {
     const own = {
@@ -191,6 +198,7 @@ test("of an earlier release, only a rejection shows that it has another history"
     isConnected: false,
     keptLeader: "briefly" as const,
   };
+
   assert.equal(verdictOn(self, { listing: "unseen" }), "rejectLog");
   assert.equal(verdictOn(self, otherLog), "separate");
   assert.equal(verdictOn(self, removed), "wait");
@@ -204,22 +212,20 @@ test("of an earlier release, only a rejection shows that it has another history"
 });
 
 test("a quorum establishes an import only towards the peers that it has included", () => {
-  const table: readonly (readonly [
-    Parameters<typeof determineStanding>[0]["origin"],
-    string,
-    Standing,
-  ])[] = [
-    ["restore", "", "restored"],
-    ["restore", "committed", "established"],
-    ["import", "peer writes", "provisional"],
-    ["import", "committed writes", "provisional"],
-    ["import", "committed peer", "established"],
-    ["empty", "peer writes", "provisional"],
-    ["empty", "committed", "provisional"],
-    ["empty", "committed writes", "established"],
-    ["empty", "committed peer", "established"],
+  type Origin = Parameters<typeof determineStanding>[0]["origin"];
+  const table: readonly { origin: Origin; facts: string; standing: Standing }[] = [
+    { origin: "restore", facts: "", standing: "restored" },
+    { origin: "restore", facts: "committed", standing: "established" },
+    { origin: "import", facts: "peer writes", standing: "provisional" },
+    { origin: "import", facts: "committed writes", standing: "provisional" },
+    { origin: "import", facts: "committed peer", standing: "established" },
+    { origin: "empty", facts: "peer writes", standing: "provisional" },
+    { origin: "empty", facts: "committed", standing: "provisional" },
+    { origin: "empty", facts: "committed writes", standing: "established" },
+    { origin: "empty", facts: "committed peer", standing: "established" },
   ];
-  for (const [origin, facts, standing] of table) {
+
+  for (const { origin, facts, standing } of table) {
     const isLogCommitted = facts.includes("committed");
     const includesPeer = facts.includes("peer");
     const hasWrites = facts.includes("writes");

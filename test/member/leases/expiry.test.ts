@@ -35,8 +35,10 @@ test("a lease and its keys expire half an election timeout after the TTL, and no
   grant(cluster.leader(), lease, 5);
   put(cluster.leader(), "a", lease);
   cluster.settle();
+
   cluster.tick(5 * secTicks + graceTicks - 1);
   assert.ok(isAlive(cluster.leader()));
+
   cluster.tick(1);
   for (const id of cluster.ids) assert.ok(!isAlive(cluster.member(id)), `on member ${id}`);
   const range = cluster.leader().service.state.range({
@@ -62,9 +64,11 @@ test("a new leader gives every lease its full TTL plus an election timeout", () 
   grant(cluster.leader(), lease, 5);
   cluster.settle();
   cluster.tick(4 * secTicks);
+
   changeLeader(cluster);
   // It may have been in office for the tick in progress.
   const ticks = ticksUntilDeleted(cluster, 200);
+
   const want = 5 * secTicks + electionTicks + graceTicks;
   assert.ok(ticks >= want - 1 && ticks <= want, `${ticks} ticks`);
 });
@@ -73,9 +77,11 @@ test("no lease expires without a leader", () => {
   const cluster = started();
   grant(cluster.leader(), lease, 2);
   cluster.settle();
+
   for (const id of cluster.ids) cluster.cut.add(id);
   cluster.tick(200);
   for (const id of cluster.ids) assert.ok(isAlive(cluster.member(id)));
+
   cluster.cut.clear();
   cluster.tick(30);
   assert.ok(isAlive(cluster.leader()), "the time begins anew");
@@ -92,6 +98,7 @@ test("a renewal of an expiring lease waits until the expiry is applied", () => {
   cluster.tick(2 * secTicks + graceTicks - 1);
   renew(leader, LeaseId(1n));
   cluster.settle();
+
   // The entry of the expiry cannot be committed.
   for (const id of cluster.ids) {
     if (id !== leader.id) cluster.paused.add(id);
@@ -100,6 +107,7 @@ test("a renewal of an expiring lease waits until the expiry is applied", () => {
   const renewal = renew(leader);
   cluster.settle();
   assert.equal(renewal.ttlSec, undefined);
+
   cluster.paused.clear();
   cluster.settle();
   assert.equal(renewal.ttlSec, 0);
@@ -113,15 +121,18 @@ test("no lease of an expiring batch is renewed, until its ID is granted again", 
   cluster.settle();
   cluster.tick(2 * secTicks + graceTicks - 1);
   confirmLeader(cluster);
+
   pauseFollowers(cluster);
   cluster.tick(1);
   const renewals = ids.map((id) => renew(leader, id));
+
   cluster.paused.clear();
   cluster.settle();
   grant(leader, lease, 5);
   cluster.settle();
   renewals.push(renew(leader));
   cluster.settle();
+
   assert.deepEqual(
     renewals.map(({ ttlSec }) => ttlSec),
     [0, 0, 5],
@@ -136,11 +147,14 @@ test("leases expire in batches that are limited by lease count and key count", (
     for (const n of [0, 1, 2]) put(cluster.leader(), `${i}/${n}`, LeaseId(BigInt(i)));
   }
   cluster.settle();
+
   const { leases } = cluster.leader().service;
   assert.equal(leases.list().length, count);
   assert.deepEqual(allOf(leases.longList()?.()).toSorted(), leases.list().toSorted());
+
   const { revision } = cluster.leader().service.state;
   cluster.tick(2 * secTicks + graceTicks);
+
   assert.equal(cluster.leader().service.leases.list().length, 0);
   assert.equal(cluster.leader().service.state.revision, revision + count, "a revision each");
 });
@@ -151,6 +165,7 @@ test("a lease that reuses an ID gets its own TTL", () => {
   grant(leader, lease, 2);
   cluster.settle();
   cluster.tick(2 * secTicks + graceTicks - 1);
+
   // Revoked and granted in the turn in which it ends.
   for (const id of cluster.ids) {
     if (id !== leader.id) cluster.paused.add(id);
@@ -160,7 +175,9 @@ test("a lease that reuses an ID gets its own TTL", () => {
   cluster.tick(1);
   cluster.paused.clear();
   cluster.settle();
-  assert.deepEqual([gone.text, again.text], ["leaseRevoke", "leaseGrant"]);
+  assert.equal(gone.text, "leaseRevoke");
+  assert.equal(again.text, "leaseGrant");
+
   cluster.tick(29 * secTicks);
   assert.ok(isAlive(leader));
   ticksUntilDeleted(cluster, 2 * secTicks);

@@ -11,22 +11,31 @@ test("a proof counts from the start of its round, only in its term, and is renew
     graceMs: 100,
     requestTurn: () => {},
   });
+
   proof.onConfirmed(Term(2), 100);
   assert.equal(proof.holds(Term(3)), false);
-  for (const [ms, holds, isDue] of [
-    [150, true, false],
-    [151, true, true],
-    [200, true, true],
-    [201, false, true],
-  ] as const) {
+
+  for (const { ms, holds, isDue } of [
+    { ms: 150, holds: true, isDue: false },
+    { ms: 151, holds: true, isDue: true },
+    { ms: 200, holds: true, isDue: true },
+    { ms: 201, holds: false, isDue: true },
+  ]) {
     nowMs = ms;
-    assert.deepEqual([proof.holds(Term(2)), proof.isDue], [holds, isDue], `${ms}`);
+    const actual = { holds: proof.holds(Term(2)), isDue: proof.isDue };
+    assert.deepEqual(actual, { holds, isDue }, `${ms}`);
   }
+
   proof.onRoundStarted();
   assert.equal(proof.isDue, false);
+
   proof.onRoundEnded();
   assert.equal(proof.isDue, true);
+
   proof.onConfirmed(Term(2), nowMs);
   proof.end();
-  assert.deepEqual([proof.holds(Term(2)), proof.isDue], [false, false]);
+  assert.deepEqual(
+    { holds: proof.holds(Term(2)), isDue: proof.isDue },
+    { holds: false, isDue: false },
+  );
 });

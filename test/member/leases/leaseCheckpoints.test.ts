@@ -26,19 +26,23 @@ test("checkpoints preserve the remaining TTL of long leases across leader change
   grant(cluster.leader(), lease, 60);
   cluster.settle();
   cluster.tick(32 * secTicks);
+
   changeLeader(cluster);
   const left = timeToLive(cluster.leader());
   cluster.settle();
   const [sec] = left.text.split(" ");
   assert.ok(Number(sec) >= 28 && Number(sec) <= 42, left.text);
+
   const old = [...cluster.cut];
   cluster.cut.clear();
   cluster.tick(5);
   assert.equal(old.length, 1);
+
   // Renewed: the whole time again, also for the leader after this one.
   const renewal = renew(cluster.leader());
   cluster.settle();
   assert.equal(renewal.ttlSec, 60);
+
   changeLeader(cluster);
   const after = timeToLive(cluster.leader());
   cluster.settle();
@@ -53,12 +57,14 @@ test("a renewal of a checkpointed lease completes only after the checkpoint is c
   const leader = cluster.leader();
   renew(leader, LeaseId(1n));
   cluster.settle();
+
   for (const id of cluster.ids) {
     if (id !== leader.id) cluster.paused.add(id);
   }
   const renewal = renew(leader);
   cluster.settle();
   assert.equal(renewal.ttlSec, undefined, "the clearing is not committed");
+
   cluster.paused.clear();
   cluster.settle();
   assert.equal(renewal.ttlSec, 60);
@@ -85,6 +91,7 @@ for (const { name, ttlSec, checkpointSec, heldSec, leastSec } of [
     put(cluster.leader(), "a", lease);
     cluster.settle();
     const grantedMs = cluster.nowMs;
+
     cluster.tick(heldSec * secTicks);
     for (let i = 0; i < 30; i++) {
       put(cluster.leader(), `k${i}`);
@@ -92,9 +99,11 @@ for (const { name, ttlSec, checkpointSec, heldSec, leastSec } of [
     }
     const first = cluster.logOf(cluster.leader().id).firstIndex();
     assert.ok(first > away.service.status().applied + 1, "the log does not lead there any more");
+
     cluster.cut.clear();
     cluster.tick(5);
     assert.ok(isAlive(away), "the snapshot brought it");
+
     let text = "waiting";
     cluster.leader().service.transferLeadership(away.id, {
       onResult: () => {
@@ -105,16 +114,19 @@ for (const { name, ttlSec, checkpointSec, heldSec, leastSec } of [
       },
     });
     cluster.tick(3);
-    assert.deepEqual([text, cluster.leader().id], ["done", away.id]);
+    assert.deepEqual({ text, leader: cluster.leader().id }, { text: "done", leader: away.id });
+
     const left = timeToLive(away);
     cluster.settle();
     const [, leftSec, keys] = /^(\d+) of \d+ (.*)$/.exec(left.text) ?? [];
     assert.equal(keys, "[a]");
+
     // Never shorter than promised; longer by what passed since the note, and an election timeout.
     const heldUntilNowSec = Math.ceil((cluster.nowMs - grantedMs) / 1_000);
     const most = leastSec + Math.min(checkpointSec, heldSec) + 2;
     assert.ok(Number(leftSec) >= Math.max(leastSec, ttlSec - heldUntilNowSec) - 1, left.text);
     assert.ok(Number(leftSec) <= Math.min(most, ttlSec + 2), left.text);
+
     const ticks = ticksUntilDeleted(cluster, (most + 5) * secTicks);
     assert.ok(ticks >= (Number(leftSec) - 1) * secTicks, `gone after ${ticks} ticks`);
   });
@@ -125,6 +137,7 @@ test("a checkpoint that is committed during a renewal does not shorten the lease
   const leader = cluster.leader();
   grant(leader, lease, 60);
   cluster.settle();
+
   const applied = cluster.appliedOf(leader.id);
   while (cluster.logOf(leader.id).lastIndex() === applied) {
     cluster.paused.clear();
@@ -132,9 +145,11 @@ test("a checkpoint that is committed during a renewal does not shorten the lease
     pauseFollowers(cluster);
     cluster.tick(1);
   }
+
   const renewal = renew(leader);
   cluster.paused.clear();
   cluster.settle();
+
   assert.equal(renewal.ttlSec, 60);
   assert.equal(followerOf(cluster).internals.applier.lessor.get(lease)?.remainingSec, 0);
 });
@@ -145,8 +160,10 @@ test("a checkpoint never records less time than the lease has left", () => {
   grant(cluster.leader(), lease, 60);
   cluster.settle();
   const endMs = cluster.nowMs + 60_000;
+
   cluster.pass(tickMs / 2);
   for (let ticks = 0; ticks < 100 && !lessor.get(lease)?.remainingSec; ticks++) cluster.tick(1);
+
   assert.equal(lessor.get(lease)?.remainingSec, Math.ceil((endMs - cluster.nowMs) / 1_000));
 });
 
@@ -163,11 +180,14 @@ test("a new leader does not count from a checkpoint that its predecessor's last 
   const follower = followerOf(cluster);
   const applied = cluster.appliedOf(old.id);
   confirmLeader(cluster);
+
   // The followers do not learn of the commit.
   cluster.isLost = ({ from }) => from === old.id && cluster.appliedOf(old.id) > applied;
   renew(old);
   cluster.settle();
-  assert.deepEqual([renew(old).ttlSec, cluster.appliedOf(follower.id)], [60, applied]);
+  assert.equal(renew(old).ttlSec, 60);
+  assert.equal(cluster.appliedOf(follower.id), applied);
+
   changeLeader(cluster);
   const left = timeToLive(follower);
   cluster.settle();
@@ -179,7 +199,9 @@ test("a renewal fails within the request timeout if its checkpoint cannot be cle
   // Heartbeats still arrive, but no entry from this one on.
   cluster.isLost = ({ bytes }) => Buffer.from(bytes).includes("lost entry");
   put(cluster.leader(), "lost entry");
+
   const renewal = renew(cluster.leader());
   cluster.tick(8 * secTicks);
+
   assert.equal(renewal.error, errTimeout);
 });

@@ -13,6 +13,7 @@ function stalledTerm(ttlSec: number, checkpointPeriodSec: number) {
   const { service, internals } = followerOf(cluster);
   grant(cluster.leader(), lease, ttlSec);
   cluster.settle();
+
   let nowMs = 0;
   const proposals: { kind: CommandKind; timeOut(): void }[] = [];
   const term = new LeaseTerm({
@@ -27,6 +28,7 @@ function stalledTerm(ttlSec: number, checkpointPeriodSec: number) {
     onSettled() {},
     onExpired: undefined,
   });
+
   const nextProposal = () => {
     for (let ticks = 0; ticks < 100 && proposals.length === 0; ticks++) {
       nowMs += tickMs;
@@ -37,17 +39,19 @@ function stalledTerm(ttlSec: number, checkpointPeriodSec: number) {
   return { term, nextProposal };
 }
 
-for (const [name, kind, ttlSec, periodSec] of [
-  ["an expiry", CommandKind.leaseExpire, 2, 300],
-  ["a checkpoint", CommandKind.leaseCheckpoint, 60, 2],
+for (const { name, kind, ttlSec, periodSec } of [
+  { name: "an expiry", kind: CommandKind.leaseExpire, ttlSec: 2, periodSec: 300 },
+  { name: "a checkpoint", kind: CommandKind.leaseCheckpoint, ttlSec: 60, periodSec: 2 },
 ] as const) {
   test(`${name} that has timed out is repeated, and blocks renewals since it may still be applied`, () => {
     const { term, nextProposal } = stalledTerm(ttlSec, periodSec);
+
     for (let i = 0; i < 3; i++) {
       const proposal = nextProposal();
       assert.equal(proposal.kind, kind);
       proposal.timeOut();
     }
+
     assert.equal(term.renew(lease), "wait");
   });
 }

@@ -27,6 +27,7 @@ test("a lease can be granted, renewed, queried and listed on every member", () =
   const granted = grant(followerOf(cluster), lease, 10);
   cluster.settle();
   assert.equal(granted.text, "leaseGrant");
+
   put(cluster.leader(), "b", lease);
   put(cluster.leader(), "a", lease);
   cluster.tick(25);
@@ -37,11 +38,13 @@ test("a lease can be granted, renewed, queried and listed on every member", () =
     assert.equal(left.text, "7 of 10 [a b]");
     assert.deepEqual(member.service.leases.list(), [lease]);
   }
+
   for (const id of cluster.ids) {
     const renewal = renew(cluster.member(id));
     cluster.settle();
     assert.equal(renewal.ttlSec, 10);
   }
+
   const left = timeToLive(followerOf(cluster));
   cluster.settle();
   assert.equal(left.text, "10 of 10 [a b]");
@@ -66,10 +69,12 @@ test("the keys of a large lease are listed incrementally and in order, even acro
   const cluster = started();
   const leader = cluster.leader();
   assert.equal(leader.service.leases.longList(), undefined);
+
   grant(leader, lease, 60);
   const keys = Array.from({ length: listedPerStepMax + 1 }, (_, i) => `${i}`);
   for (const key of keys.slice(1)) put(leader, key, lease);
   cluster.settle();
+
   const ask = (): LeaseTimeToLive | undefined => {
     let reported: LeaseTimeToLive | undefined;
     const onResponse = (answer: LeaseTimeToLive): void => {
@@ -80,12 +85,16 @@ test("the keys of a large lease are listed incrementally and in order, even acro
     cluster.settle();
     return reported;
   };
+
   const few = ask();
-  assert.deepEqual([few?.keys.length, few?.manyKeys], [listedPerStepMax, undefined]);
+  assert.equal(few?.keys.length, listedPerStepMax);
+  assert.equal(few?.manyKeys, undefined);
+
   put(leader, "0", lease);
   cluster.settle();
   const many: string[] = [];
   const list = ask()?.manyKeys?.();
+
   revoke(leader, lease);
   put(leader, "other");
   cluster.settle();
@@ -93,6 +102,7 @@ test("the keys of a large lease are listed incrementally and in order, even acro
   cluster.tick(secTicks);
   put(leader, "new");
   cluster.settle();
+
   for (let some = list?.step(100); some !== undefined; some = list?.step(100)) many.push(...some);
   list?.end();
   assert.deepEqual(many, keys.toSorted());
@@ -104,6 +114,7 @@ test("a stopping member rejects pending and new lease requests", () => {
   cluster.cut.add(cluster.leader().id);
   const waiting = renew(follower);
   cluster.settle();
+
   follower.handle({ kind: "stop" });
   assert.equal(waiting.error, errStopped);
   assert.equal(renew(follower).error, errStopped);
@@ -115,9 +126,11 @@ test("leases survive the crash of all members", () => {
   grant(cluster.leader(), lease, 20);
   put(cluster.leader(), "a", lease);
   cluster.tick(3);
+
   for (const id of cluster.ids) cluster.crash(id);
   for (const id of cluster.ids) cluster.start(id);
   cluster.tick(30);
+
   const left = timeToLive(followerOf(cluster));
   cluster.settle();
   assert.match(left.text, /^(19|20|21) of 20 \[a\]$/);
@@ -136,12 +149,15 @@ test("a new leader answers requests that arrive before its first commit, without
   const successor = followerOf(cluster);
   grant(old, lease, 10);
   cluster.tick(1);
+
   let results: [Renewal, { text: string }] | undefined;
   cluster.onStep = () => {
     if (old.service.status().leader === successor.id) results ??= [renew(old), timeToLive(old)];
   };
+
   old.service.transferLeadership(successor.id, { onResult() {}, onRejected: assert.fail });
   cluster.settle();
+
   assert.deepEqual(results, [{ ttlSec: 10, error: undefined }, { text: "10 of 10 []" }]);
 });
 
@@ -150,12 +166,15 @@ test("a lagging follower lists the keys of a lease only after it has caught up",
   const follower = followerOf(cluster);
   grant(follower, lease, 60);
   cluster.settle();
+
   cluster.isLost = ({ to, bytes }) => to === follower.id && frameKind(bytes) === "raft";
   put(cluster.leader(), "a", lease);
   cluster.settle();
+
   const left = timeToLive(follower);
   cluster.settle();
   cluster.isLost = () => false;
   cluster.tick(2 * electionTicks);
+
   assert.equal(left.text, "60 of 60 [a]");
 });

@@ -22,6 +22,7 @@ test("a member is added if the active voters are a quorum of the enlarged cluste
         isLearner: false,
       };
     });
+
     for (let active = 1; active <= members.length; active++) {
       const view: ClusterView = {
         policy: defaultMemberSettings.changePolicy,
@@ -31,6 +32,7 @@ test("a member is added if the active voters are a quorum of the enlarged cluste
         isActive: (id) => id <= active,
         isInSync: () => true,
       };
+
       for (const kind of ["addVoter", "addLearner"] as const) {
         const error = findChangeRejection(
           { kind, id: MemberId(99n), peerUrls: ["http://a:1"] },
@@ -53,17 +55,20 @@ test("with mutual TLS, both the receiving member and the leader reject other pee
     isActive: () => true,
     isInSync: () => true,
   };
+
   for (const kind of ["addVoter", "addLearner", "update"] as const) {
     const request = (peerUrls: readonly string[]) => ({
       kind,
       id: kind === "update" ? id : MemberId(2n),
       peerUrls,
     });
+
     for (const urls of [[], ["http://a:1"], ["ws://a:1"], ["unix://a:1"], ["https://a:1", "a:2"]]) {
       assert.equal(shapeRejection(request(urls), policy), errPeerUrlWithoutTls);
       assert.equal(findChangeRejection(request(urls), view), errMemberBadUrls);
       assert.equal(shapeRejection(request(urls), defaultMemberSettings.changePolicy), undefined);
     }
+
     const secure = request(["https://a:1", "wss://a:2/path", "unixs://a:3"]);
     assert.equal(shapeRejection(secure, policy) ?? findChangeRejection(secure, view), undefined);
   }

@@ -82,6 +82,7 @@ function checkAll(
         isActive: (id: MemberId) => active.has(id),
         isInSync: (id: MemberId) => members[Number(id) - 1]?.condition === "healthy",
       };
+
       for (const target of kind.startsWith("add") ? [added] : members) {
         const actual = findChangeRejection({ kind, id: target.id, peerUrls: ["http://a:1"] }, view);
         if (actual === expected(members, policy, target)) continue;

@@ -38,6 +38,7 @@ function assertEqualStates(cluster: LocalCluster): void {
     cluster.settle();
     return found;
   });
+
   assert.equal(new Set(states).size, 1, states.join(", "));
 }
 
@@ -46,6 +47,7 @@ function grow(cluster: LocalCluster, id: number, through: Member): void {
   const result = change(through, addVoter(id));
   cluster.settle();
   assert.equal(result.text, "done", `m${id} is added`);
+
   cluster.join(memberId(id));
   cluster.tick(30);
 }
@@ -54,6 +56,7 @@ function remove(cluster: LocalCluster, id: MemberId, through: Member): void {
   const result = change(through, { kind: "remove", id });
   cluster.settle();
   assert.equal(result.text, "done", `m${id} is removed`);
+
   cluster.tick(1);
   assert.deepEqual(cluster.removed.splice(0), [id], "it is told");
   cluster.members.delete(id);
@@ -64,12 +67,14 @@ suite("adding and removing members", () => {
   test("a cluster grows from one to five members and shrinks back, accepting a put after each change", () => {
     const cluster = started(1, 1);
     assertLists(cluster, "m1");
+
     let key = 0;
     const write = (): void => {
       const result = put(cluster.leader(), `k${key++}`);
       cluster.tick(1);
       assert.equal(result.text, "done");
     };
+
     write();
     for (const id of [2, 3, 4, 5]) {
       grow(cluster, id, id % 2 === 0 ? cluster.leader() : followerOf(cluster));
@@ -77,6 +82,7 @@ suite("adding and removing members", () => {
     }
     assertLists(cluster, "m1 m2 m3 m4 m5");
     assertEqualStates(cluster);
+
     for (const id of [1, 2, 3, 4].map(memberId)) {
       remove(cluster, id, cluster.member(memberId(5)));
       cluster.tick(40);
@@ -89,15 +95,19 @@ suite("adding and removing members", () => {
   test("a single voter may add a second voter that has not started, and then waits for it", () => {
     const cluster = started(1, 2);
     const leader = cluster.leader();
+
     const added = change(leader, addVoter(2));
     cluster.settle();
     assert.equal(added.text, "done", "the new member can be started only now");
+
     const waits = put(leader, "k");
     cluster.settle();
     assert.equal(waits.text, "waiting");
+
     const third = change(leader, addVoter(3));
     cluster.settle();
     assert.match(third.text, /not enough started members/, "one of three could do nothing");
+
     cluster.join(memberId(2));
     cluster.tick(40);
     assert.equal(waits.text, "done");
@@ -107,11 +117,14 @@ suite("adding and removing members", () => {
   test("a leader that removes itself responds to the request, and another member is elected", () => {
     const cluster = started(3, 3);
     const leader = cluster.leader();
+
     const result = change(leader, { kind: "remove", id: leader.id });
     cluster.settle();
     assert.equal(result.text, "done");
     assert.deepEqual(cluster.removed, [leader.id]);
+
     assert.match(put(leader, "k").text, /server stopped/);
+
     cluster.members.delete(leader.id);
     cluster.tick(40);
     const written = put(cluster.leader(), "k");
@@ -123,9 +136,11 @@ suite("adding and removing members", () => {
   test("a removed member detects its removal as soon as it restarts", () => {
     const cluster = started(3, 4);
     const victim = followerOf(cluster).id;
+
     change(cluster.leader(), { kind: "remove", id: victim });
     cluster.tick(2);
     assert.deepEqual(cluster.removed.splice(0), [victim]);
+
     cluster.crash(victim);
     cluster.start(victim);
     cluster.tick(3);
@@ -135,10 +150,12 @@ suite("adding and removing members", () => {
   test("a restarted member loads the applied membership from the store, not the log", () => {
     const cluster = started(3, 5);
     grow(cluster, 4, cluster.leader());
+
     for (const id of cluster.ids) cluster.crash(id);
     for (const id of cluster.ids) cluster.start(id);
     cluster.tick(40);
     assertLists(cluster, "m1 m2 m3 m4");
+
     remove(cluster, memberId(4), cluster.leader());
     assertLists(cluster, "m1 m2 m3");
   });
@@ -149,27 +166,33 @@ suite("learners", () => {
     const cluster = started(3, 6);
     for (let i = 0; i < 50; i++) put(cluster.leader(), `k${i}`);
     cluster.tick(2);
+
     const added = change(followerOf(cluster), addLearner(4));
     cluster.settle();
     assert.equal(added.text, "done");
     assertLists(cluster, "m1 m2 m3 (4)*");
+
     const early = change(cluster.leader(), { kind: "promote", id: memberId(4) });
     cluster.settle();
     assert.match(early.text, /in sync with leader/);
+
     cluster.join(memberId(4));
     cluster.tick(5);
     assert.ok(cluster.member(memberId(4)).service.status().isLearner);
     assert.equal(cluster.member(memberId(4)).service.status().isLearner, true);
     assertEqualStates(cluster);
+
     const promoted = change(followerOf(cluster), { kind: "promote", id: memberId(4) });
     cluster.settle();
     assert.equal(promoted.text, "done");
     cluster.tick(1);
     assertLists(cluster, "m1 m2 m3 m4");
     assert.equal(cluster.member(memberId(4)).service.status().isLearner, false);
+
     const again = change(followerOf(cluster), { kind: "promote", id: memberId(4) });
     cluster.settle();
     assert.match(again.text, /can only promote a learner member$/);
+
     // With its vote two of four may fail to reach: three are a quorum, and it is one of them.
     cluster.cut.add(followerOf(cluster).id);
     const written = put(cluster.leader(), "k");
@@ -191,9 +214,11 @@ suite("learners", () => {
 
   test("a promotion waits for a connected learner to catch up", () => {
     const { cluster, promote } = withLaggingLearner();
+
     const result = promote();
     cluster.tick(7);
     assert.equal(result.text, "waiting");
+
     cluster.isLost = () => false;
     cluster.tick(5);
     assert.equal(result.text, "done");
@@ -215,9 +240,11 @@ suite("learners", () => {
       if (frameKind(frame.bytes) === "changeRequest") request ??= frame;
       return frame.from === memberId(4);
     };
+
     const result = promote();
     cluster.tick(17);
     assert.match(result.text, /in sync with leader/);
+
     cluster.isLost = () => false;
     cluster.tick(10);
     const { from, bytes } = request ?? assert.fail("no request was sent");
@@ -234,6 +261,7 @@ suite("learners", () => {
       cluster.settle();
       assert.equal(result.text, want);
     }
+
     const two = started(3, 8, { changePolicy: { learnersMax: 2 } });
     for (const id of [4, 5]) {
       const result = change(two.leader(), addLearner(id));
@@ -247,6 +275,7 @@ suite("learners", () => {
     change(cluster.leader(), addLearner(4));
     cluster.tick(20);
     assertLists(cluster, "m1 m2 m3 (4)*");
+
     cluster.join(memberId(4));
     cluster.tick(15);
     assertLists(cluster, "m1 m2 m3 m4");
@@ -258,9 +287,11 @@ suite("learners", () => {
     cluster.join(memberId(4));
     cluster.crash(memberId(4));
     cluster.start(memberId(4), { placement: { readReplica: true } });
+
     cluster.tick(50);
     transfer(cluster.leader(), followerOf(cluster).id);
     cluster.tick(50);
+
     assertLists(cluster, "m1 m2 m3 m4*");
   });
 
@@ -271,6 +302,7 @@ suite("learners", () => {
     cluster.join(memberId(3));
     cluster.tick(5);
     assert.equal(transfer(cluster.leader(), memberId(3)).text, "bad leader transferee");
+
     for (const id of [1, 2].map(memberId)) cluster.cut.add(id);
     cluster.tick(100);
     assert.equal(cluster.member(memberId(3)).service.status().role, "follower");
@@ -287,11 +319,14 @@ test("a peer is rejected if its log ID changes", () => {
   const cluster = started(3, 27);
   const { directory } = cluster.leader().internals;
   const newcomer = memberId(4);
+
   directory.rememberLogId(newcomer, 7);
   assert.equal(directory.determineListing(newcomer, 7), "unknown");
+
   change(cluster.leader(), addVoter(4));
   cluster.settle();
   assert.equal(directory.determineListing(newcomer, 5), "unseen");
+
   directory.rememberLogId(newcomer, 4);
   directory.rememberLogId(newcomer, 5);
   assert.equal(directory.determineListing(newcomer, 0), "sameLog", "it reports no log ID");
@@ -301,6 +336,7 @@ test("a peer is rejected if its log ID changes", () => {
     "otherLog",
     "it was emptied before it published",
   );
+
   cluster.join(newcomer);
   cluster.tick(30);
   assertLists(cluster, "m1 m2 m3 m4");
@@ -314,10 +350,12 @@ test("a removed member does not fall back to the initial member list", () => {
   const [first, second] = cluster.ids.filter((id) => id !== leader.id);
   assert.ok(first && second);
   const { directory } = cluster.member(second).internals;
+
   for (const id of [first, second]) {
     change(leader, { kind: "remove", id });
     cluster.tick(2);
   }
+
   assert.deepEqual(
     directory.links().map(({ id }) => id),
     [leader.id],
@@ -329,12 +367,15 @@ suite("pending membership changes", () => {
     const cluster = started(5, 11, lax);
     const leader = cluster.leader();
     const follower = followerOf(cluster);
+
     cluster.cut.add(leader.id);
     const result = change(follower, addVoter(6));
     cluster.settle();
     assert.equal(result.text, "waiting");
+
     cluster.tick(40);
     assert.equal(result.text, "done");
+
     cluster.cut.clear();
     cluster.tick(5);
     assertLists(cluster, "m1 m2 m3 m4 m5 (6)");
@@ -344,16 +385,19 @@ suite("pending membership changes", () => {
     const cluster = started(3, 12, lax);
     const leader = cluster.leader();
     const others = cluster.ids.filter((id) => id !== leader.id);
+
     for (const id of others) cluster.cut.add(id);
     const result = change(leader, addLearner(4));
     cluster.settle();
     assert.equal(result.text, "waiting", "it is in the log of one");
+
     cluster.cut.clear();
     cluster.cut.add(leader.id);
     cluster.tick(40);
     const other = change(cluster.leader(), addLearner(5));
     cluster.settle();
     assert.equal(other.text, "done");
+
     cluster.cut.clear();
     cluster.tick(20);
     assert.match(result.text, /too many learner/, "asked again, and judged by what is there now");
@@ -366,9 +410,11 @@ suite("pending membership changes", () => {
     for (const id of cluster.ids) {
       if (id !== leader.id) cluster.cut.add(id);
     }
+
     const result = change(leader, addVoter(4));
     cluster.tick(69);
     assert.equal(result.text, "waiting");
+
     cluster.tick(1);
     assert.match(result.text, /^request timed out/);
   });
@@ -376,10 +422,12 @@ suite("pending membership changes", () => {
   test("membership changes are queued in order, up to a limit", () => {
     const cluster = started(3, 14, lax);
     const follower = followerOf(cluster);
+
     const results = Array.from({ length: changesWaitingMax + 1 }, (_, i) =>
       change(follower, i % 2 === 0 ? addVoter(10 + i) : { kind: "remove", id: memberId(9 + i) }),
     );
     assert.equal(results.pop()?.text, "too many requests");
+
     cluster.tick(60);
     assert.deepEqual(new Set(results.map(({ text }) => text)), new Set(["done"]));
     assertLists(cluster, "m1 m2 m3");
@@ -390,7 +438,9 @@ suite("pending membership changes", () => {
     const member = cluster.leader();
     const waiting = change(member, addVoter(4));
     const moving = transfer(member, followerOf(cluster).id);
+
     member.handle({ kind: "stop" });
+
     for (const { text } of [waiting, moving, change(member, addVoter(5))]) {
       assert.equal(text, "server stopped");
     }
@@ -410,6 +460,7 @@ suite("leadership transfer", () => {
   test("a leadership transfer under load loses no writes", () => {
     const cluster = started(3, 17);
     const results: { text: string }[] = [];
+
     for (let round = 0; round < 6; round++) {
       const leader = cluster.leader();
       const to = followerOf(cluster).id;
@@ -420,6 +471,7 @@ suite("leadership transfer", () => {
       assert.equal(moved.text, "done");
       assert.equal(cluster.leader().id, to);
     }
+
     cluster.tick(30);
     assert.deepEqual(new Set(results.map(({ text }) => text)), new Set(["done"]));
     assertEqualStates(cluster);
@@ -433,15 +485,18 @@ suite("leadership transfer", () => {
     for (let i = 0; i < 3; i++) put(leader, `k${i}`);
     cluster.settle();
     cluster.cut.clear();
+
     const waiting = put(leader, "under way");
     const reported: string[] = [];
     leader.handOver(() => reported.push("done"));
     cluster.settle();
+
     assert.deepEqual(reported, ["done"]);
     assert.notEqual(cluster.leader().id, leader.id);
     assert.notEqual(cluster.leader().id, behind);
     assert.equal(waiting.text, "done", "the next leader answers what the old one was asked");
     assert.ok(leader.internals.isIdle);
+
     followerOf(cluster).handOver(() => reported.push("a follower has nothing to hand over"));
     assert.equal(reported.length, 2);
   });
@@ -452,12 +507,14 @@ suite("leadership transfer", () => {
       .leader()
       .handOver(() => count++);
     assert.equal(count, 1);
+
     const cluster = started(3, 25);
     const leader = cluster.leader();
     for (const id of cluster.ids) {
       if (id !== leader.id) cluster.cut.add(id);
     }
     cluster.tick(11);
+
     leader.handOver(() => count++);
     assert.equal(count, 2);
   });
@@ -465,9 +522,11 @@ suite("leadership transfer", () => {
   test("a leader that removes itself hands over leadership immediately", () => {
     const cluster = started(3, 26);
     const leader = cluster.leader();
+
     const result = change(leader, { kind: "remove", id: leader.id });
     const before = cluster.nowMs;
     cluster.settle();
+
     assert.equal(result.text, "done");
     assert.equal(cluster.nowMs, before, "no time passed");
     cluster.members.delete(leader.id);
@@ -487,13 +546,17 @@ suite("leadership transfer", () => {
     const leader = cluster.leader();
     const to = followerOf(cluster).id;
     cluster.cut.add(to);
+
     const results = Array.from({ length: leaderTransfersMax }, () => transfer(leader, to));
     assert.equal(transfer(leader, to).text, "too many requests");
+
     cluster.tick(69);
     assert.equal(results[0]?.text, "waiting");
+
     const written = put(leader, "k");
     cluster.tick(1);
     assert.equal(results[0]?.text, "request timed out, leader transfer took too long");
+
     cluster.tick(30);
     assert.equal(written.text, "done", "the leader leads on");
   });
@@ -503,9 +566,11 @@ test("updating the peer URLs of a learner does not promote it", () => {
   const cluster = started(3, 8);
   change(cluster.leader(), addLearner(4));
   cluster.settle();
+
   const request = { kind: "update", id: memberId(4), peerUrls: ["http://moved:2380"] } as const;
   const result = change(cluster.leader(), request);
   cluster.settle();
+
   assert.equal(result.text, "done");
   assert.equal(listOf(cluster.leader().service.members()), "m1 m2 m3 (4)*");
 });

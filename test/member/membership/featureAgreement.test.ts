@@ -49,9 +49,11 @@ const levels = (cluster: LocalCluster): number[] =>
 test("the first use raises the level on all members, also on one that is down", () => {
   const cluster = started();
   assert.deepEqual(levels(cluster), [0, 0, 0]);
+
   cluster.crash(m3);
   cluster.tick(40);
   assert.equal(use(cluster), "used");
+
   cluster.start(m3);
   restart(cluster, m2);
   assert.deepEqual(levels(cluster), [1, 1, 1]);
@@ -61,10 +63,12 @@ test("a member that was downgraded prevents the use, even while it is down", () 
   const cluster = started();
   restart(cluster, m3, { isOutdated: true });
   assert.match(use(cluster), /Quorlet 0\.7\.0 or later; upgrade and start m3 \(before 0\.7\.0\)$/);
+
   cluster.crash(m3);
   cluster.tick(40);
   assert.match(use(cluster), /upgrade and start m3 /);
   assert.deepEqual(levels(cluster), [0, 0]);
+
   cluster.outdated.clear();
   cluster.start(m3);
   assert.equal(use(cluster), "used");
@@ -76,6 +80,7 @@ test("a learner that has not started prevents the use", () => {
   cluster.leader().service.changeMembership(learner, { onResult() {}, onRejected: assert.fail });
   cluster.tick(5);
   assert.match(use(cluster), /upgrade and start a \(not started\)$/);
+
   cluster.join(learner.id);
   assert.equal(use(cluster), "used");
 });
@@ -101,6 +106,7 @@ test("the store keeps its format until a feature is used, and one of a later rel
     assert.ok((bytes[0] ?? 0) > 4);
     assert.deepEqual(decodeSavedState(bytes), state);
   }
+
   const later = encodeSavedState({ ...freshState, featureLevel: supportedLevel + 1 });
   assert.throws(() => decodeSavedState(later), UnsupportedFeatureError);
 });

@@ -27,6 +27,7 @@ function assertAlone(cluster: LocalCluster, id: MemberId): void {
   const member = cluster.member(id);
   assert.equal(member.service.status().role, "leader");
   assert.equal(listOf(member.service.members()), `m${id}`);
+
   const result = put(member, "after");
   cluster.settle();
   assert.equal(result.text, "done");
@@ -39,6 +40,7 @@ test("a follower forced into a new cluster keeps all acknowledged writes and rem
   // It holds the entries and has not heard yet that they are committed.
   cluster.settle();
   assert.deepEqual(new Set(results.map(({ text }) => text)), new Set(["done"]));
+
   const before = cluster.member(id).service.status().revision;
   force(cluster, id);
   assertAlone(cluster, id);
@@ -52,6 +54,7 @@ test("a forced member connects to no former member, even before it has applied t
   const cluster = started(3, 1);
   const { id } = followerOf(cluster);
   for (const other of cluster.ids) cluster.crash(other);
+
   const { directory } = cluster.start(id, { forceAlone: true }).internals;
   assert.equal(directory.list().length, 3);
   assert.deepEqual(
@@ -68,6 +71,7 @@ test("the members that a force asks include one that only the log has", () => {
   }
   change(leader, addVoter(5));
   cluster.settle();
+
   const emptyStore = new MemoryEngine({ defer: (run) => run() });
   const ids = recordedMembers(leader.internals.raftLog, emptyStore).map(({ id }) => id);
   assert.deepEqual(new Set(ids), new Set([1, 2, 3, 5].map(memberId)));
@@ -79,8 +83,10 @@ test("a new cluster can be forced from a learner, or with a membership change in
   cluster.settle();
   cluster.join(memberId(4));
   cluster.tick(10);
+
   force(cluster, memberId(4));
   assertAlone(cluster, memberId(4));
+
   const other = started(3, 3);
   const leader = other.leader();
   for (const id of other.ids) {
@@ -89,6 +95,7 @@ test("a new cluster can be forced from a learner, or with a membership change in
   change(leader, addVoter(5));
   other.settle();
   other.cut.clear();
+
   force(other, leader.id);
   assertAlone(other, leader.id);
 });
@@ -98,11 +105,13 @@ test("a forced cluster can grow again, and forcing it a second time changes noth
   const id = memberId(1);
   force(cluster, id);
   const { term } = cluster.member(id).service.status();
+
   cluster.crash(id);
   cluster.start(id, { forceAlone: true });
   cluster.tick(30);
   assertAlone(cluster, id);
   assert.equal(cluster.member(id).service.status().term, term + 1, "one election, no forced term");
+
   change(cluster.member(id), addVoter(7));
   cluster.settle();
   cluster.join(memberId(7));
@@ -126,12 +135,15 @@ test("an option that was left set does not remove the members that were added si
   const cluster = started(3, 6);
   const id = memberId(1);
   force(cluster, id);
+
   const restart = (): void => {
     cluster.crash(id);
     cluster.start(id, { forceAlone: true, wasForced: true });
     cluster.tick(30);
   };
+
   restart();
+
   change(cluster.member(id), addVoter(7));
   cluster.settle();
   assert.throws(restart, /the previous start had this flag too/);
@@ -141,11 +153,13 @@ test("forcing a new cluster gives it a new history ID, unless it has one member 
   const cluster = started(3, 7);
   const historyId = (id: number): unknown =>
     cluster.member(memberId(id)).service.status().historyId;
+
   const ids = [historyId(1)];
   for (const id of [1, 2, 1]) {
     force(cluster, memberId(id));
     ids.push(historyId(id));
   }
+
   assert.equal(new Set(ids).size, 3);
   assert.equal(ids[3], ids[1]);
 });

@@ -14,9 +14,11 @@ test("a member publishes its attributes again if an entry of an earlier start re
   const name = (): string | undefined => leader.internals.directory.get(id)?.name;
   const attributes = { id, logId: Number(id), name: "old", peerUrls: [], clientUrls: [] };
   const earlier = encodeAttributes(attributes);
+
   propose(leader, CommandKind.memberPublish, earlier);
   cluster.settle();
   assert.equal(name(), "old");
+
   cluster.tick(1);
   assert.equal(name(), `m${id}`);
 });

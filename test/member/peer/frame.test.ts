@@ -140,6 +140,7 @@ function rawFrame(header: Uint8Array, options: { claimedBytes?: number; payload?
   prefix.writeUInt32LE(options.claimedBytes ?? header.length, 2);
   return Buffer.concat([prefix, header, Buffer.from(options.payload ?? [])]);
 }
+
 const packed = (...numbers: readonly unknown[]): Uint8Array => Buffer.from(pack(numbers));
 const bytes = (...values: readonly number[]): Uint8Array => Buffer.from(values);
 
@@ -163,6 +164,7 @@ test("a header with a value of any other msgpack type is rejected before it is d
     rejectAll([{ frame, reason: new RegExp(`type 0x${tag.toString(16)}`), what: `tag ${tag}` }]);
   }
   assert.equal(unpack.mock.callCount(), 0);
+
   assert.equal(decodeFrame({ from, to, bytes: rawFrame(packed(10, 1)) }).kind, "messages");
   assert.equal(unpack.mock.callCount(), 1, "msgpackr decodes a valid header");
 });

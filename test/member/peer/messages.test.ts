@@ -38,6 +38,7 @@ test("every message has a number of its own, and keeps its recorded bytes", () =
   const kinds = Object.keys(messageTypes);
   assert.deepEqual([...new Set(samples.map(({ message }) => message.kind))], kinds);
   assert.equal(new Set(Object.values(messageTypes).map(({ number }) => number)).size, kinds.length);
+
   for (const { message, current } of samples) {
     assert.deepEqual(encodeMessage(message), current, message.kind);
     assert.deepEqual(decodeMessage(current), message);
@@ -46,6 +47,7 @@ test("every message has a number of its own, and keeps its recorded bytes", () =
 
 test("unknown messages, further fields and an unexpected payload are ignored", () => {
   assert.deepEqual(decodeMessage(frameOf(200, pack([1]))), { kind: "unknown" });
+
   const later = [7, [8, 9, -1, "new"], { a: [Buffer.of(1), 2.5, null] }];
   const found = { revision: 8, hash: 9, compactRevision: -1 };
   const { number } = messageTypes.hashResponse;
@@ -80,6 +82,7 @@ test("the largest messages that members send are within the limits", () => {
     },
     { ...tokens, tokens: Array(40_000).fill(tokens.tokens[0]) },
   ];
+
   for (const message of messages) {
     assert.equal(decodeMessage(encodeMessage(message)).kind, message.kind);
   }
@@ -114,6 +117,7 @@ test("values beyond the limits of the table are rejected", () => {
     [{ kind: "ping", sentMs: Number.NaN, confirms: false }, /sentMs/],
     [{ ...tokens, id: "é".repeat(33) }, /text\(64\)/],
   ];
+
   for (const [message, reason] of rows) assertRejected(encodeMessage(message), reason);
   assertRejected(frameOf(messageTypes.snapshotRejection.number, pack([1, 5])), /reason/);
 });
@@ -127,10 +131,12 @@ test("msgpack that would be expensive is rejected before it is decoded", (t) => 
     [Buffer.of(0xd4, 0x72, 0x40), /type 0xd4/],
     [Buffer.of(0x90, 0), /after its end/],
   ];
+
   for (const [header, reason] of rows) {
     assertRejected(frameOf(messageTypes.tokens.number, header), reason);
   }
   assertRejected(frameOf(messageTypes.ping.number, Buffer.alloc(20_000)), /too large/);
+
   assert.equal(unpack.mock.callCount(), 0);
 });
 
@@ -150,8 +156,10 @@ test("random changes of a frame make neither the decoder nor the translation thr
     }
     return Buffer.from(copy);
   };
+
   const peer = new LegacyPeer();
   const accepted = new Set<string>();
+
   for (let round = 0; round < scaled(100); round++) {
     for (const { message, current, legacy } of samples) {
       const end = 6 + current.readUInt32LE(2);
@@ -161,6 +169,7 @@ test("random changes of a frame make neither the decoder nor the translation thr
         header,
         current.subarray(end + 4),
       );
+
       for (const frame of [resealed, changed(current), peer.receive(changed(legacy))]) {
         const decoded = decodeMessage(frame);
         peer.send(frame);
@@ -170,5 +179,6 @@ test("random changes of a frame make neither the decoder nor the translation thr
       }
     }
   }
+
   assert.ok(accepted.size > 20, "the changes also reach the checks of the fields");
 });

@@ -24,6 +24,7 @@ function network(count: number, { old = 0, lostData = 0, unmarked = 0 } = {}) {
   let nowMs = 0;
   /** Directions of the relay frames that were sent. */
   const sent: string[] = [];
+
   const link = (n: number | bigint): RelayLink => links[Number(n) - 1] ?? assert.fail();
   const links = ids.map((id) => {
     const send = (to: MemberId, bytes: Uint8Array): boolean => {
@@ -59,6 +60,7 @@ function network(count: number, { old = 0, lostData = 0, unmarked = 0 } = {}) {
     relay.onFrame = (from, frame) => received.push(`${from}>${id}: ${frame.join()}`);
     return relay;
   });
+
   /** @returns the route from member 1 to member 2. */
   const routeAfter = (ticks: number): string => {
     for (let i = 0; i < ticks; i++) {
@@ -74,13 +76,16 @@ test("all kinds of frames are relayed when one or both directions fail", () => {
   for (const directions of [["1>2"], ["2>1"], ["1>2", "2>1"]]) {
     const { link, dropped, received, routeAfter } = network(3);
     assert.equal(routeAfter(30), "direct");
+
     for (const direction of directions) dropped.add(direction);
     assert.equal(routeAfter(15), "relayed");
+
     link(1).send(idOf(2), Uint8Array.of(1));
     link(2).send(idOf(1), Uint8Array.of(2), true);
     assert.ok(link(1).sendBulk(idOf(2), Uint8Array.of(3)));
     assert.deepEqual(received, ["1>2: 1", "2>1: 2", "1>2: 3"]);
     assert.equal(link(1).bulkConnection(idOf(2)), undefined, "a relay may drop chunks");
+
     dropped.clear();
     assert.equal(routeAfter(5), "relayed", "the direct link must first stay up");
     assert.equal(routeAfter(timeoutTicks), "direct");
@@ -91,9 +96,12 @@ test("without heartbeats, one ping and one pong per interval prove both directio
   const { link, sent, routeAfter } = network(2);
   routeAfter(timeoutTicks);
   sent.length = 0;
+
   for (let i = 0; i < 6 * timeoutTicks; i++) {
-    assert.deepEqual([routeAfter(1), link(2).route(idOf(1)).state], ["direct", "direct"]);
+    assert.equal(routeAfter(1), "direct");
+    assert.equal(link(2).route(idOf(1)).state, "direct");
   }
+
   assert.equal(sent.length, 2 * (20 + 3), "20 intervals, and 3 round trips that member 2 measures");
 });
 
@@ -105,8 +113,10 @@ test("without heartbeats, both ends relay one timeout after a failure of either 
         const routesAfter = (ticks: number) => [routeAfter(ticks), link(2).route(idOf(1)).state];
         const label = `${directions}, phase ${phase}, unmarked ${unmarked}`;
         routesAfter(30 + phase);
+
         for (const direction of directions) dropped.add(direction);
         assert.deepEqual(routesAfter(timeoutTicks + 1), ["relayed", "relayed"], label);
+
         dropped.clear();
         assert.deepEqual(routesAfter(15), ["direct", "direct"], label);
       }
@@ -118,9 +128,12 @@ test("both ends relay within one ping interval after their connection has closed
   for (let phase = 0; phase < 2 * timeoutTicks; phase++) {
     const { link, closed, routeAfter } = network(3);
     routeAfter(30 + phase);
+
     closed.add("1>2").add("2>1");
     link(2).onDisconnected(idOf(1));
-    assert.deepEqual([routeAfter(3), link(2).route(idOf(1)).state], ["relayed", "relayed"]);
+
+    assert.equal(routeAfter(3), "relayed");
+    assert.equal(link(2).route(idOf(1)).state, "relayed");
   }
 });
 
@@ -130,6 +143,7 @@ function withHeartbeats() {
   const leader = idOf(1);
   const follower = idOf(2);
   const term = Term(1);
+
   const send = (message: Message): void => {
     const writer = new FrameWriter();
     writer.add(message);
@@ -137,6 +151,7 @@ function withHeartbeats() {
   };
   link(2).onFrame = () =>
     send({ kind: "heartbeatReply", from: follower, to: leader, term, readId: 0 });
+
   /** @returns the routes from the leader and from the follower. */
   const routesAfter = (ticks: number): string[] => {
     for (let i = 0; i < ticks; i++) {
@@ -152,6 +167,7 @@ test("heartbeats replace the pings of a link, except those that measure the roun
   const { sent, routesAfter } = withHeartbeats();
   routesAfter(timeoutTicks);
   sent.length = 0;
+
   assert.deepEqual(routesAfter(6 * timeoutTicks), ["direct", "direct"]);
   assert.equal(sent.filter((direction) => direction === "1>2").length, 6, "3 pings and 3 pongs");
 });
@@ -161,8 +177,10 @@ test("with heartbeats, both ends relay as early after a failure of either direct
     for (let phase = 0; phase < 2 * timeoutTicks; phase++) {
       const { dropped, routesAfter } = withHeartbeats();
       routesAfter(30 + phase);
+
       for (const direction of directions) dropped.add(direction);
       assert.deepEqual(routesAfter(13), ["relayed", "relayed"], `${directions}, phase ${phase}`);
+
       dropped.clear();
       assert.deepEqual(routesAfter(15), ["direct", "direct"]);
     }
@@ -173,9 +191,11 @@ test("a relay that fails is replaced, but never by two hops", () => {
   const { link, dropped, received, routeAfter } = network(4);
   dropped.add("1>2");
   assert.equal(routeAfter(15), "relayed");
+
   dropped.add("3>2");
   assert.equal(routeAfter(15), "relayed");
   link(1).send(idOf(2), Uint8Array.of(1));
+
   dropped.add("1>4");
   assert.equal(routeAfter(60), "down");
   link(1).send(idOf(2), Uint8Array.of(2));
@@ -202,6 +222,7 @@ test("malformed relay frames are passed to the member, which counts them", () =>
 function stoppingRelay(count: number, links: readonly string[]) {
   const net = network(count);
   const voters = Array.from({ length: count }, (_, i) => idOf(i + 1));
+
   net.routeAfter(30);
   for (const [a, b] of links) net.closed.add(`${a}>${b}`).add(`${b}>${a}`);
   net.routeAfter(15);
@@ -212,11 +233,13 @@ function stoppingRelay(count: number, links: readonly string[]) {
 test("voters depend on their relay until they have stopped sending frames through it", () => {
   const { link, closed, routeAfter, dependents } = stoppingRelay(3, ["12"]);
   assert.equal(dependents(), "1,2");
+
   closed.clear();
   do {
     link(1).send(idOf(2), Uint8Array.of(1));
     assert.equal(dependents(), "1,2");
   } while (routeAfter(1) === "relayed");
+
   routeAfter(4);
   assert.equal(dependents(), "");
 });
@@ -225,8 +248,11 @@ test("a healthy member that stops has no dependents, and sends no frame to find 
   const { link, sent, routeAfter } = network(3);
   routeAfter(30);
   sent.length = 0;
+
   link(3).prepareToStop();
-  assert.deepEqual([link(3).dependents([1, 2, 3].map(idOf)), sent], [[], []]);
+
+  assert.deepEqual(link(3).dependents([1, 2, 3].map(idOf)), []);
+  assert.deepEqual(sent, []);
 });
 
 test("a member that has just returned depends on the relay only if it has no direct link", () => {
@@ -234,9 +260,11 @@ test("a member that has just returned depends on the relay only if it has no dir
     const { link, closed, routeAfter } = network(3);
     for (const direction of ["1>2", "2>1", "3>2", "2>3"]) closed.add(direction);
     routeAfter(5);
+
     for (const direction of ["3>2", "2>3", ...(isLinked ? ["1>2", "2>1"] : [])]) {
       closed.delete(direction);
     }
+
     link(3).prepareToStop();
     assert.equal(link(3).dependents([1, 2, 3].map(idOf)).join(), isLinked ? "" : "1,2");
   }
@@ -260,12 +288,16 @@ test("a link that has long been relayed has no dependents, even after a restart 
     for (const direction of ["2>3", "3>2"]) closed.delete(direction);
     routeAfter(15);
   };
+
   restart(longTicks);
   assert.equal(dependents(), "1,2", "the time for which a member is down does not count");
+
   routeAfter(longTicks);
   assert.equal(dependents(), "");
+
   restart(30);
   assert.equal(dependents(), "");
+
   closed.clear();
   routeAfter(50);
   closed.add("1>2").add("2>1");

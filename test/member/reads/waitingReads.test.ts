@@ -10,6 +10,7 @@ import { newReads } from "./newReads.ts";
 function setUp(readsMax = 100) {
   const reads = newReads({ readsMax });
   const events: string[] = [];
+
   const add = (name: string, more = {}): void =>
     reads.add({
       onReady: () => void events.push(name),
@@ -23,6 +24,7 @@ function setUp(readsMax = 100) {
   };
   const confirm = (requestId: number, index: number): void =>
     reads.onConfirmed({ requestId, index: LogIndex(index) }, LogIndex(0));
+
   return { reads, add, apply, confirm };
 }
 
@@ -33,6 +35,7 @@ test("each confirmed read waits for its own index", () => {
     reads.startRound();
     confirm(round, 2 * round);
   }
+
   assert.deepEqual([1, 2, 3, 4, 5].map(apply), ["", "read 1", "", "read 2", ""]);
 });
 
@@ -43,11 +46,14 @@ test("without a quorum, only the reads that wait for a leader remain", () => {
     add(name);
     add(`patient ${name}`, { waitsForLeader: true });
   }
+
   reads.rejectUnconfirmed(errNoLeader);
   assert.equal(apply(0), "queued rejected,sent rejected");
+
   reads.startRound();
   for (const round of [1, 2]) confirm(round, 1);
-  assert.deepEqual([apply(1), reads.count], ["patient sent,patient queued", 0]);
+  assert.equal(apply(1), "patient sent,patient queued");
+  assert.equal(reads.count, 0);
 });
 
 test("the reserve for further clients ends at one and a half times the limit", () => {
@@ -66,8 +72,12 @@ test("a read that waits for the disk is rejected with all others, and is not ser
   const reads = newReads({ fetches });
   const errors: unknown[] = [];
   reads.addLong({ onReady: assert.fail, onRejected: (error) => void errors.push(error) });
+
   reads.rejectAll(errNoLeader);
   for (const done of pending) done();
   reads.serveDue(() => true);
-  assert.deepEqual([pending.length, errors, reads.count], [1, [errNoLeader], 0]);
+
+  assert.equal(pending.length, 1);
+  assert.deepEqual(errors, [errNoLeader]);
+  assert.equal(reads.count, 0);
 });

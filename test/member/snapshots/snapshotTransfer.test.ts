@@ -69,6 +69,7 @@ function worldWith(
   const source = new MemoryEngine({ defer });
   source.submit({ puts: rows, deletes: [] }, () => {});
   for (const run of deferred.splice(0)) run();
+
   let connection: number | undefined;
   const toPeer: Uint8Array[] = [];
   const toLeader: Uint8Array[] = [];
@@ -84,6 +85,7 @@ function worldWith(
     },
     connection: () => connection,
   });
+
   const world: World = {
     sender,
     receiver: undefined,
@@ -163,10 +165,15 @@ const rowsOf = (count: number, valueBytes: number): readonly TableRow[] =>
 test("a transfer delivers all rows, and the new store replaces the old one", () => {
   const world = worldWith(rowsOf(3_000, 2_000));
   assert.equal(world.sender.isReading, true);
+
   world.settle();
   // Nothing of the store is needed any more, though the peer is not done.
-  assert.deepEqual([world.sender.isReading, world.sender.end], [false, undefined]);
+  assert.deepEqual(
+    { isReading: world.sender.isReading, end: world.sender.end },
+    { isReading: false, end: undefined },
+  );
   assert.equal(world.receiver?.step, "finished");
+
   world.receiver.take();
   let error: Error | undefined | "none" = "none";
   world.receiver.commit((each) => {
@@ -174,9 +181,11 @@ test("a transfer delivers all rows, and the new store replaces the old one", () 
   });
   world.settle();
   assert.equal(error, undefined);
+
   world.receiver.close();
   world.settle();
   assert.deepEqual(world.sender.end, { kind: "done" });
+
   let count = 0;
   world.backend.engine.scan({ table: Table.key, from: Buffer.of(0) }, () => ++count > 0);
   assert.equal(count, 3_000);
@@ -184,6 +193,7 @@ test("a transfer delivers all rows, and the new store replaces the old one", () 
 
 test("the receiver indexes a bounded number of rows per turn, and all rows before it finishes", () => {
   const world = worldWith(rowsOf(3_000, 1));
+
   let indexed = 0;
   for (let turn = 0; turn < 100 && stepOf(world) !== "finishing"; turn++) {
     world.runDeferred();
@@ -194,16 +204,20 @@ test("the receiver indexes a bounded number of rows per turn, and all rows befor
     assert.ok(rows - indexed <= indexedRowsMax);
     indexed = rows;
   }
-  assert.deepEqual([stepOf(world), indexed], ["finishing", 3_000]);
+
+  assert.equal(stepOf(world), "finishing");
+  assert.equal(indexed, 3_000);
 });
 
 test("the sender limits frames and rows per turn, and unacknowledged frames to a window", () => {
   const world = worldWith(rowsOf(60, 200_000));
   world.sender.turn();
   assert.equal(world.toPeer.length, 1, "first the offer alone");
+
   world.deliver();
   world.receiver?.turn();
   world.deliver();
+
   let sent = 0;
   for (let turn = 0; turn < 100; turn++) {
     const before = world.toPeer.length;
@@ -212,6 +226,7 @@ test("the sender limits frames and rows per turn, and unacknowledged frames to a
     sent = world.toPeer.length;
   }
   assert.equal(sent, windowFramesMax);
+
   const small = worldWith(rowsOf(5 * rowsPerTurnMax, 1));
   small.sender.turn();
   small.deliver();
@@ -237,6 +252,7 @@ test("a sender whose disk is slow reads a few rows in a turn, and loses none", (
       }),
   });
   const world = worldWith(rowsOf(3_000, 1), { slow });
+
   let turns = 0;
   const { turn } = world.sender;
   world.sender.turn = () => {
@@ -246,7 +262,9 @@ test("a sender whose disk is slow reads a few rows in a turn, and loses none", (
     assert.ok(nowMs <= untilMs + rowMs, `a turn took ${nowMs - untilMs + budgetMs} ms`);
     return more;
   };
+
   world.settle();
+
   assert.equal(stepOf(world), "finished");
   assert.ok(turns > 700, `${turns} turns`);
 });
@@ -256,6 +274,7 @@ test("the sender retries when the bulk connection is full, and loses nothing", (
   world.isBulkFull = true;
   world.settle();
   assert.equal(world.receiver?.step, undefined);
+
   world.isBulkFull = false;
   world.settle();
   assert.equal(stepOf(world), "finished");
@@ -272,8 +291,10 @@ test("after a loss, the sender resends only from the receiver's position", () =>
     if (before < dropped && count >= dropped) world.toPeer.splice(dropped - 1 - before, 1);
     deliver();
   };
+
   world.settle();
   assert.equal(stepOf(world), "building");
+
   const sentBytes = world.sender.sentBytes;
   for (let i = 0; i < 10; i++) world.sender.tick();
   world.settle();
@@ -287,6 +308,7 @@ test("no chunk is sent twice over a slow link", () => {
   const ticksPerChunk = 40;
   const underWay: Uint8Array[] = [];
   let sentCount = 0;
+
   for (let tick = 1; stepOf(world) !== "finished"; tick++) {
     assert.ok(tick < 100 * ticksPerChunk, "it comes to an end");
     while (world.sender.turn() && underWay.length < windowFramesMax) {
@@ -298,12 +320,14 @@ test("no chunk is sent twice over a slow link", () => {
       world.toPeer.push(frame);
       sentCount++;
     }
+
     world.receiver?.turn();
     world.deliver();
     world.runDeferred();
     world.sender.tick();
     world.receiver?.tick();
   }
+
   const { length } = underWay;
   assert.equal(length, 0, `${length} frames more than the ${sentCount} that were needed`);
 });
@@ -315,12 +339,15 @@ test("unacknowledged chunks are resent after a reconnection", () => {
   world.deliver();
   world.receiver?.turn();
   world.deliver();
+
   while (world.sender.turn());
   const lost = world.toPeer.splice(0);
   assert.equal(lost.length, windowFramesMax);
+
   for (let i = 0; i < resendTicksMin; i++) world.sender.tick();
   world.sender.turn();
   assert.equal(world.toPeer.length, 0, "it may still arrive");
+
   world.connection = 2;
   world.settle();
   assert.equal(stepOf(world), "finished");
@@ -345,6 +372,7 @@ test("a transfer fails if the receiver stops responding or makes no progress", (
   silent.sender.turn();
   for (let i = 0; i <= silentTicksMax; i++) silent.sender.tick();
   assert.deepEqual(silent.sender.end, { kind: "failed", reason: "the peer stopped responding" });
+
   const stuck = worldWith(rowsOf(1, 1));
   for (let i = 0; i <= stalledTicksMax; i++) {
     stuck.sender.onAck({ kind: "snapshotAck", transfer: 5, next: 0, nextExpected: 0, done: false });
@@ -368,6 +396,7 @@ test("the receiver aborts if the leader stops sending, unless the snapshot is co
   for (let i = 0; i <= leaderSilentTicksMax; i++) world.receiver?.tick();
   assert.equal(world.receiver?.step, "over");
   world.backend.begin().abandon();
+
   const whole = worldWith(rowsOf(1, 1));
   whole.settle();
   for (let i = 0; i <= leaderSilentTicksMax; i++) whole.receiver?.tick();
@@ -381,6 +410,7 @@ const withByte = (at: number, byte: number) => (bytes: Uint8Array) => {
   const payload = chunk.payload.with(at, byte);
   return encodeMessage({ ...chunk, payload, checksum: crc32c(payload) });
 };
+
 const damages = [
   { name: "a chunk with other rows in it", change: withByte(-1, 99) },
   {
@@ -394,6 +424,7 @@ const damages = [
   },
   { name: "a chunk with malformed rows", change: withByte(0, 77) },
 ];
+
 for (const { name, change } of damages) {
   test(`the receiver detects damage despite valid checksums: ${name}`, () => {
     const world = worldWith(rowsOf(3, 100));
@@ -429,8 +460,10 @@ for (const failing of ["add", "finish"] as const) {
         },
       };
     };
+
     const world = worldWith(rowsOf(3, 100), { backend: failingBackend });
     world.settle();
+
     assert.equal(world.receiver?.step, "over");
     assert.equal(world.receiver.reason, "EIO");
     assert.equal(world.sender.end?.kind, "failed");

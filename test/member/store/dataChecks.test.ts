@@ -74,6 +74,7 @@ class Fixture {
         fail: (error) => void this.faults.push(error.message),
       });
     });
+
     const [first] = all;
     assert.ok(first);
     this.#checks = all;
@@ -92,21 +93,20 @@ class Fixture {
 }
 
 test("the leader identifies the members whose hash differs from the majority, and none without a majority", () => {
-  const rows: readonly (readonly [hashes: readonly number[], blamed: readonly bigint[]])[] = [
-    [[1, 1, 1], []],
-    [[1, 1, 2], [3n]],
-    [[2, 1, 1], [1n]],
-    [[1, 2], [noMember]],
-    [
-      [1, 1, 1, 2, 3],
-      [4n, 5n],
-    ],
-    [[1, 2, 3], [noMember]],
+  const rows: readonly { hashes: readonly number[]; blamed: readonly bigint[] }[] = [
+    { hashes: [1, 1, 1], blamed: [] },
+    { hashes: [1, 1, 2], blamed: [3n] },
+    { hashes: [2, 1, 1], blamed: [1n] },
+    { hashes: [1, 2], blamed: [noMember] },
+    { hashes: [1, 1, 1, 2, 3], blamed: [4n, 5n] },
+    { hashes: [1, 2, 3], blamed: [noMember] },
   ];
-  for (const [hashes, blamed] of rows) {
+
+  for (const { hashes, blamed } of rows) {
     const fixture = new Fixture(hashes, { everyMs: 60_000 }).run(59);
     assert.equal(fixture.requests, 0);
     assert.deepEqual(fixture.run(3).raised, blamed, `${hashes}`);
+
     const other = new Fixture(hashes, { everyMs: 60_000 });
     other.isLeader = false;
     assert.equal(other.run(100).requests, 0, "others leave it to the leader");
@@ -117,9 +117,11 @@ test("a starting member stops if its hash differs from the majority, and continu
   assert.deepEqual(new Fixture([1, 1, 2], { atStart: true }).run(3).faults, []);
   assert.equal(new Fixture([2, 1, 1], { atStart: true }).run(3).faults.length, 1);
   assert.equal(new Fixture([2, 1], { atStart: true }).run(3).faults.length, 1);
+
   const fixture = new Fixture([2, 1, 1], { atStart: true });
   for (const side of fixture.sides.slice(1)) side.isFar = true;
   assert.deepEqual(fixture.run(20).faults, []);
+
   for (const side of fixture.sides.slice(1)) side.isFar = false;
   assert.equal(fixture.run(7).faults.length, 1, "it tries again");
 });
@@ -130,6 +132,7 @@ test("clients wait for the initial check, unless it is off or no peer can be com
   assert.equal(new Fixture([1, 1, 1], { atStart: true }).isServing, false);
   assert.equal(new Fixture([1, 1, 2], { atStart: true }).run(3).isServing, true);
   assert.equal(new Fixture([2, 1, 1], { atStart: true }).run(60).isServing, false);
+
   const alone = new Fixture([1, 1, 1], { atStart: true });
   for (const side of alone.sides.slice(1)) side.isFar = true;
   assert.equal(alone.run(7).isServing, true);
@@ -138,17 +141,25 @@ test("clients wait for the initial check, unless it is off or no peer can be com
 test("a starting member that differs from the only reachable peer waits for the third member", () => {
   const fixture = new Fixture([1, 2, 1], { atStart: true });
   const third = fixture.sides[2] ?? assert.fail();
+
   third.isFar = true;
-  assert.deepEqual([fixture.run(200).faults, fixture.isServing], [[], false]);
+  assert.deepEqual(
+    { faults: fixture.run(200).faults, isServing: fixture.isServing },
+    { faults: [], isServing: false },
+  );
+
   third.isFar = false;
-  assert.deepEqual([fixture.run(10).faults, fixture.isServing], [[], true]);
+  assert.deepEqual(
+    { faults: fixture.run(10).faults, isServing: fixture.isServing },
+    { faults: [], isServing: true },
+  );
 });
 
 test("if a learner and the only voter differ at the start, the learner stops", () => {
-  for (const [learner, faults] of [
-    [1n, 1],
-    [2n, 0],
-  ] as const) {
+  for (const { learner, faults } of [
+    { learner: 1n, faults: 1 },
+    { learner: 2n, faults: 0 },
+  ]) {
     const fixture = new Fixture([1, 2], { atStart: true });
     fixture.learners = [learner];
     assert.equal(fixture.run(5).faults.length, faults);
@@ -160,10 +171,12 @@ test("the hash of a compacted revision is compared once, and only with peers at 
   const fixture = new Fixture([1, 1, 2], { compactedEveryMs: 10_000 });
   const [first, , third] = fixture.sides;
   assert.ok(first && third);
+
   third.compacted = 4;
   assert.deepEqual(fixture.run(11).raised, []);
   assert.equal(fixture.requests, 2);
   assert.equal(fixture.run(50).requests, 2);
+
   for (const side of fixture.sides) side.compacted = 6;
   assert.deepEqual(fixture.run(12).raised, [3n]);
 });
@@ -179,9 +192,11 @@ test("a late response to an earlier comparison does not replace the current one"
   const third = fixture.sides[2] ?? assert.fail();
   const delayed: (() => void)[] = [];
   third.delayed = delayed;
+
   fixture.run(60);
   third.hash = 2;
   fixture.run(60);
+
   third.delayed = undefined;
   for (const deliver of delayed) deliver();
   assert.deepEqual(fixture.run(2).raised, [3n]);
@@ -230,11 +245,14 @@ test("a row corrupted on disk raises the CORRUPT alarm for its member and blocks
     engineOf: (options) => (++made === 2 ? new RottenEngine(options) : new MemoryEngine(options)),
   });
   cluster.tick(30);
+
   const before = put(cluster.leader(), "k", "v");
   cluster.tick(5);
   assert.equal(kindOf(before), "put");
+
   cluster.tick(60);
   assert.deepEqual(cluster.leader().service.alarms(), [{ memberId: 2n, kind: AlarmKind.corrupt }]);
+
   const after = [put(cluster.leader(), "k", "w"), compact(cluster.leader(), 2)];
   cluster.tick(2);
   assert.deepEqual(after.map(kindOf), ["rejected", "rejected"]);
@@ -252,6 +270,7 @@ test("a member that is briefly behind the leader is still compared", () => {
   const leader = cluster.leader();
   put(leader, "k", "v");
   cluster.tick(5);
+
   for (let tick = 0; tick < 60; tick++) {
     // The followers do not yet know that the end of this burst is committed.
     for (let i = 0; i < 3; i++) {
@@ -263,5 +282,6 @@ test("a member that is briefly behind the leader is still compared", () => {
     cluster.pass(defaultTiming.tickMs);
     cluster.settle();
   }
+
   assert.deepEqual(leader.service.alarms(), [{ memberId: 2n, kind: AlarmKind.corrupt }]);
 });

@@ -71,20 +71,21 @@ function putMany(cluster: LocalCluster, count: number, value = "v"): void {
   for (const result of results) assert.equal(kindOf(result), "put");
 }
 
-function numbers(member: Member): readonly (number | undefined)[] {
+function defragMetrics(member: Member): Record<"inFlight" | "completed", number | undefined> {
   const text = new MetricsText();
   writeDefrag(text, member.internals.numbers());
   const page = parseMetrics(text.take());
-  return [
-    numberOf(page, "etcd_disk_defrag_inflight"),
-    numberOf(page, "etcd_disk_backend_defrag_duration_seconds_count"),
-  ];
+  return {
+    inFlight: numberOf(page, "etcd_disk_defrag_inflight"),
+    completed: numberOf(page, "etcd_disk_backend_defrag_duration_seconds_count"),
+  };
 }
 
 test("the metrics show the progress of a compaction and a defragmentation", () => {
   const cluster = started(1);
   const leader = cluster.leader();
   putMany(cluster, 4 * copyRowsMax);
+
   const operations = (): ReturnType<typeof parseOperations> => {
     const text = new MetricsText();
     // Later, so that there is an estimate.
@@ -94,10 +95,12 @@ test("the metrics show the progress of a compaction and a defragmentation", () =
   };
   const seen: ReturnType<typeof parseOperations>[number][] = [];
   cluster.onStep = () => void seen.push(...operations());
+
   ask(leader);
   cluster.tick(20);
   compact(leader, 4 * copyRowsMax);
   cluster.tick(20);
+
   for (const kind of ["defragment", "compaction"]) {
     const own = seen.filter((one) => one.kind === kind && one.ratio > 0 && one.ratio < 1);
     assert.ok(new Set(own.map(({ ratio }) => ratio)).size > 1, kind);
@@ -113,6 +116,7 @@ test("puts, reads and compaction continue during a defragmentation, and concurre
   const cluster = started(1);
   const leader = cluster.leader();
   putMany(cluster, 3 * copyRowsMax);
+
   const first = ask(leader);
   let isOver = false;
   let during = 0;
@@ -120,7 +124,7 @@ test("puts, reads and compaction continue during a defragmentation, and concurre
   const results = [compact(leader, 2 * copyRowsMax)];
   cluster.onStep = () => {
     isOver ||= first.done > 0;
-    if (isOver || numbers(leader)[0] !== 1 || during >= 40) return;
+    if (isOver || defragMetrics(leader).inFlight !== 1 || during >= 40) return;
     second ??= ask(leader);
     results.push(put(leader, `key${during}`, `during ${during++}`));
     // Time passes, so that batches leave.
@@ -128,6 +132,7 @@ test("puts, reads and compaction continue during a defragmentation, and concurre
   };
   cluster.tick(20);
   cluster.onStep = () => {};
+
   assert.deepEqual(
     [first, second],
     [
@@ -137,8 +142,9 @@ test("puts, reads and compaction continue during a defragmentation, and concurre
   );
   assert.ok(during > 5, `${during} puts meanwhile`);
   for (const result of results) assert.ok(["put", "compact"].includes(kindOf(result)));
-  assert.deepEqual(numbers(leader), [0, 1]);
+  assert.deepEqual(defragMetrics(leader), { inFlight: 0, completed: 1 });
   assertEqualStates(cluster);
+
   // And what is in the store is the whole of it.
   const { id } = leader;
   const hash = hashOf(cluster, id);
@@ -154,11 +160,13 @@ test("a defragmentation completes while a large deletion is partly written", () 
   const leader = cluster.leader();
   for (let i = 0; i < 4 * copyRowsMax; i++) put(leader, `key${i}`, "v");
   cluster.tick(5);
+
   const requested = ask(leader);
   const { kind, body } = command.delete("k", "l");
   leader.service.propose(kind, body, { onOutcome() {}, onRejected: assert.fail });
   cluster.tick(20);
   assert.deepEqual(requested, { done: 1, error: undefined });
+
   cluster.crash(leader.id);
   cluster.start(leader.id);
   cluster.tick(40);
@@ -173,6 +181,7 @@ test("a crash at any step of a defragmentation loses no data", () => {
     const { id } = cluster.leader();
     const requested = ask(cluster.leader());
     const results = [put(cluster.leader(), "late", "1"), compact(cluster.leader(), 100)];
+
     let steps = 0;
     cluster.onStep = () => {
       if (++steps !== step) return;
@@ -183,10 +192,12 @@ test("a crash at any step of a defragmentation loses no data", () => {
     };
     cluster.tick(60);
     cluster.onStep = () => {};
+
     assert.deepEqual(cluster.faults, []);
     assert.equal(results.length, 2);
     assertEqualStates(cluster);
   }
+
   assert.ok(died > 5, `${died} times`);
 });
 
@@ -198,6 +209,7 @@ test("an incoming snapshot takes priority over a defragmentation, which restarts
   cluster.cut.add(away);
   for (let i = 0; i < 20; i++) putMany(cluster, 1);
   cluster.cut.clear();
+
   const requested = ask(cluster.member(away));
   // The offer comes while the rows are read.
   let wasUnderWay = false;
@@ -210,6 +222,7 @@ test("an incoming snapshot takes priority over a defragmentation, which restarts
   };
   cluster.tick(40);
   cluster.onStep = () => {};
+
   assert.ok(gaveWay);
   assert.deepEqual(requested, { done: 1, error: undefined });
   assert.deepEqual(cluster.faults, []);
@@ -238,18 +251,27 @@ test("a defragmentation waits for an outgoing snapshot and keeps its copy up to 
   });
   cluster.tick(5);
   assert.ok(taken.bytes > 0 && taken.bytes < taken.wanted, `${taken.bytes} of ${taken.wanted}`);
+
   const requested = ask(leader);
   for (let i = 0; i < 40; i++) {
     const result = put(leader, `beside${i}`, "1");
     cluster.tick(1);
     assert.equal(kindOf(result), "put");
   }
-  assert.deepEqual([numbers(leader)[0], requested.done, taken.error], [1, 0, ""]);
+  assert.deepEqual(
+    { inFlight: defragMetrics(leader).inFlight, done: requested.done, error: taken.error },
+    { inFlight: 1, done: 0, error: "" },
+  );
+
   for (let i = 0; i < 1_000 && !taken.isOver; i++) {
     run.resume();
     cluster.settle();
   }
-  assert.deepEqual([taken.bytes, taken.error, taken.isOver], [taken.wanted, "", true]);
+  assert.deepEqual(
+    { bytes: taken.bytes, error: taken.error, isOver: taken.isOver },
+    { bytes: taken.wanted, error: "", isOver: true },
+  );
+
   cluster.tick(10);
   assert.deepEqual(requested, { done: 1, error: undefined });
   assertEqualStates(cluster);
@@ -268,6 +290,7 @@ test("a defragmentation interrupts a slow reader after a timeout and does not wa
   });
   cluster.tick(5);
   assert.equal(leader.internals.numbers().openDownloads, 1);
+
   const requested = ask(leader);
   // It takes a piece now and then: never long enough without to be given up for that alone.
   for (let passed = 0; passed < heldMsMax - 120_000; passed += 60_000) {
@@ -275,15 +298,18 @@ test("a defragmentation interrupts a slow reader after a timeout and does not wa
     cluster.tick(1);
     cluster.pass(60_000);
   }
-  assert.deepEqual([requested.done, rejected], [0, []]);
+  assert.deepEqual({ done: requested.done, rejected }, { done: 0, rejected: [] });
+
   cluster.pass(120_000);
   cluster.tick(5);
   assert.equal(requested.done, 1);
+
   // It has not been notified, because it is not reading, but its snapshot is gone.
   assert.equal(leader.internals.numbers().openDownloads, 0);
   const again = ask(leader);
   cluster.tick(5);
   assert.equal(again.done, 1);
+
   run.resume();
   cluster.tick(1);
   assert.deepEqual(rejected, [errDownloadInterrupted]);
@@ -304,18 +330,23 @@ test("compacted rows are removed before the copy starts, and while it waits for 
   const many = 4 * copyRowsMax;
   putMany(cluster, many);
   assert.ok(rows() >= many);
+
   /** Rows in the store while it is rebuilt. */
   const seen: number[] = [];
   cluster.onStep = () => {
     if (leader.internals.numbers().isDefragmenting) seen.push(rows());
   };
+
   assert.equal(kindOf(compact(leader, many)), "waiting");
   cluster.settle();
   const behind = ask(leader);
   cluster.tick(20);
-  assert.deepEqual([behind.done, seen.length > 0], [1, true]);
+  assert.equal(behind.done, 1);
+  assert.ok(seen.length > 0);
   assert.ok(Math.max(...seen) < 100, `${Math.max(...seen)} rows`);
+
   putMany(cluster, many);
+
   // A reader lets it last.
   const run = leader.service.downloads.open({
     onBegin: () => {},
@@ -323,18 +354,24 @@ test("compacted rows are removed before the copy starts, and while it waits for 
     onEnd: () => {},
     onRejected: (error) => assert.fail(error),
   });
+
   cluster.tick(5);
   const before = ask(leader);
   cluster.tick(1);
   const dropping = compact(leader, leader.service.status().revision);
   cluster.tick(30);
-  assert.deepEqual([kindOf(dropping), before.done], ["compact", 0]);
+  assert.deepEqual({ dropping: kindOf(dropping), done: before.done }, { dropping: "compact", done: 0 });
   assert.ok(rows() < 100, `${rows()} rows`);
+
   const after = ask(leader);
   run.cancel();
   cluster.tick(1);
-  assert.deepEqual([before.done, after.done], [1, 1]);
-  assert.deepEqual(numbers(leader), [0, 3], "the request after the compaction gets a new copy");
+  assert.deepEqual({ before: before.done, after: after.done }, { before: 1, after: 1 });
+  assert.deepEqual(
+    defragMetrics(leader),
+    { inFlight: 0, completed: 3 },
+    "the request after the compaction gets a new copy",
+  );
   assertEqualStates(cluster);
 });
 
@@ -347,6 +384,7 @@ test("a store copy waits for one compaction, restarts after too many changes, an
   const rows = numbered(0, 3 * copyRowsMax, 10);
   backend.engine.submit({ puts: rows, deletes: [] }, () => {});
   runDeferred();
+
   const current = { store: { compactedRevision: 5, sweptRevision: 4 } };
   const scheduler = new Scheduler({ clock: { nowMs: () => 0 }, requestTurn() {} });
   const locks = new StoreLocks({
@@ -369,29 +407,41 @@ test("a store copy waits for one compaction, restarts after too many changes, an
     state: { current },
     tookSec: new Histogram([1]),
   });
+
   let done = 0;
   defragment.add({ onResult: () => void done++, onRejected: (error) => assert.fail(error) });
   run();
+
   // Others come before its rows are gone, all the time.
   current.store = { compactedRevision: 9, sweptRevision: 4 };
   run();
   assert.equal(defragment.isRunning, false);
+
   current.store = { compactedRevision: 12, sweptRevision: 5 };
   run();
   assert.equal(defragment.isRunning, true);
+
   current.store = { compactedRevision: 12, sweptRevision: 12 };
   const batch = { puts: rows.slice(0, 10), deletes: [] };
   for (let times = 0; times < copyRestartsMax; times++) {
     run();
     assert.equal(defragment.isRunning, true);
     defragment.onBatch(batch);
-    assert.deepEqual([defragment.isRunning, !locks.canWrite()], [false, false]);
+    assert.deepEqual(
+      { isRunning: defragment.isRunning, pausesWrites: !locks.canWrite() },
+      { isRunning: false, pausesWrites: false },
+    );
   }
+
   run();
   defragment.onBatch(batch);
   runDeferred();
   run();
-  assert.deepEqual([defragment.isRunning, !locks.canWrite()], [true, true]);
+  assert.deepEqual(
+    { isRunning: defragment.isRunning, pausesWrites: !locks.canWrite() },
+    { isRunning: true, pausesWrites: true },
+  );
+
   for (let i = 0; i < 20 && done === 0; i++) {
     runDeferred();
     run();
@@ -408,12 +458,14 @@ test("a defragmentation fails on a full disk, and the member keeps running", () 
   });
   putMany(cluster, 10);
   const member = cluster.leader();
+
   const { submit } = MemoryEngine.prototype;
   // What is built beside is no engine of this test.
   MemoryEngine.prototype.submit = function (batch, done) {
     if (!isFull || this instanceof Tight) submit.call(this, batch, done);
     else submit.call(this, { puts: [], deletes: [] }, () => done(new Error("ENOSPC")));
   };
+
   try {
     isFull = true;
     const requested = ask(member);
@@ -426,6 +478,7 @@ test("a defragmentation fails on a full disk, and the member keeps running", () 
   } finally {
     MemoryEngine.prototype.submit = submit;
   }
+
   assert.deepEqual(cluster.faults, []);
   putMany(cluster, 10);
   assertEqualStates(cluster);
@@ -435,11 +488,14 @@ test("pending defragmentation requests are limited, and rejected when the member
   const cluster = started(5);
   const member = cluster.leader();
   putMany(cluster, 10);
+
   const requested = Array.from({ length: defragmentsMax + 1 }, () => ask(member));
   assert.equal(requested.at(-1)?.error, errTooManyRequests);
+
   member.handle({ kind: "stop" });
   assert.equal(requested[0]?.error, errStopped);
   assert.equal(ask(member).error, errStopped);
+
   // Nor does any other long work keep its caller waiting.
   const reported: unknown[] = [];
   member.service.hashKv(0, {
@@ -455,6 +511,7 @@ test("a download that starts at any step of a defragmentation is complete", () =
     const cluster = started(9);
     const leader = cluster.leader();
     putMany(cluster, 10, "v".repeat(50_000));
+
     const requested = ask(leader);
     let steps = 0;
     let taker: DownloadReceiver | undefined;
@@ -464,7 +521,12 @@ test("a download that starts at any step of a defragmentation is complete", () =
       taker = new DownloadReceiver(leader.service);
     };
     cluster.tick(5);
-    assert.deepEqual([taker?.isEnded, requested.done], [true, 1], `step ${step}`);
+
+    assert.deepEqual(
+      { isEnded: taker?.isEnded, done: requested.done },
+      { isEnded: true, done: 1 },
+      `step ${step}`,
+    );
   }
 });
 
@@ -478,9 +540,11 @@ test("a stalled download does not block a defragmentation during a NOSPACE alarm
     onEnd() {},
     onRejected() {},
   });
+
   const requested = ask(leader);
   cluster.tick(40);
   assert.equal(requested.done, 0);
+
   const alarm = { action: AlarmAction.activate, memberId: leader.id, alarm: AlarmKind.noSpace };
   const body = encodeAlarmRequest(new Writer(), alarm);
   leader.service.propose(CommandKind.alarm, body, { onOutcome() {}, onRejected: assert.fail });
@@ -498,21 +562,24 @@ test("a stalled download is interrupted only once the store has grown beyond its
     putMany(cluster, 10, "v".repeat(50_000));
     cluster.tick(20);
   };
+
   grow();
   quota.bytes = 1_000;
   cluster.tick(20);
   leader.service.downloads.open({ onBegin() {}, onBytes: () => false, onEnd() {}, onRejected });
   cluster.tick(40);
   assert.deepEqual(errors, [], "the store has not grown");
+
   quota.bytes = 2 ** 30;
   cluster.tick(5);
   grow();
   assert.deepEqual(errors, [], "the store is within its quota");
+
   quota.bytes = 1_000;
   cluster.tick(1);
   assert.deepEqual(
-    [errors, leader.internals.numbers().openDownloads],
-    [[errDownloadInterrupted], 0],
+    { errors, openDownloads: leader.internals.numbers().openDownloads },
+    { errors: [errDownloadInterrupted], openDownloads: 0 },
   );
 });
 
@@ -524,9 +591,11 @@ test("a physical compaction does not wait for a later compaction", () => {
   const settled: number[] = [];
   for (const revision of [100, 200]) compact(leader, revision);
   cluster.settle();
+
   for (const at of [100, 200]) leader.service.compactionSettled(at, () => void settled.push(at));
   cluster.tick(5);
   assert.deepEqual(settled, [100]);
+
   release();
   cluster.tick(5);
   assert.deepEqual(settled, [100, 200]);

@@ -28,15 +28,21 @@ test("a member with a full disk rejects writes, except those that still fit into
   });
   const accepts = (...lengths: readonly number[]): boolean =>
     diskSpace.accepts(lengths.map((length) => new Uint8Array(length)));
-  for (const [state, want, reason] of [
-    [{}, [false, true, true, true], "there is room"],
-    [{ log: true }, [true, true, true, false], "the rest of a segment"],
-    [{ log: false, store: true }, [true, true, true, true], "memory holds it"],
-    [{ store: false }, [false, true, true, true], "there is room again"],
-  ] as const) {
+
+  for (const { state, isFull, acceptsMore, reason } of [
+    { state: {}, isFull: false, acceptsMore: true, reason: "there is room" },
+    { state: { log: true }, isFull: true, acceptsMore: false, reason: "the rest of a segment" },
+    { state: { log: false, store: true }, isFull: true, acceptsMore: true, reason: "memory holds it" },
+    { state: { store: false }, isFull: false, acceptsMore: true, reason: "there is room again" },
+  ]) {
     Object.assign(full, state);
     if (diskSpace.tick() === "full") handedOver++;
-    assert.deepEqual([diskSpace.isFull, accepts(), accepts(5, 5), accepts(5, 6)], want, reason);
+
+    assert.equal(diskSpace.isFull, isFull, reason);
+    assert.equal(accepts(), true, reason);
+    assert.equal(accepts(5, 5), true, reason);
+    assert.equal(accepts(5, 6), acceptsMore, reason);
   }
-  assert.deepEqual([checks, handedOver, lines.length], [4, 1, 2]);
+
+  assert.deepEqual({ checks, handedOver, warnings: lines.length }, { checks: 4, handedOver: 1, warnings: 2 });
 });

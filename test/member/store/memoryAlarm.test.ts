@@ -21,6 +21,7 @@ function started(smallMembers: readonly MemberId[]) {
   const cluster = new LocalCluster(3, 1, { log });
   for (const id of smallMembers) restart(cluster, id, small);
   cluster.tick(40);
+
   const write = (name: string): string => {
     const result = put(cluster.leader(), longKey(name), "v");
     cluster.tick(30);
@@ -37,14 +38,18 @@ function restart(cluster: LocalCluster, id: MemberId, settings = {}): void {
 
 test("a warning precedes the alarm, which ends when keys are deleted and compacted", () => {
   const { cluster, warnings, write } = started([m1, m2]);
+
   assert.deepEqual(["a", "b"].map(write), ["put", "put"]);
   assert.match(warnings.join(), /index of keys is approaching its share/);
+
   assert.deepEqual(["c", "d"].map(write), ["put", errNoSpace.message]);
   assert.match(warnings.join(), /no memory is left for the index of keys/);
   assert.equal(cluster.member(m1).service.status().isOutOfMemory, true);
+
   restart(cluster, m1, small);
   restart(cluster, m2, small);
   assert.equal(cluster.leader().service.alarms().length, 2);
+
   // The compaction keeps these tombstones, and no later revision can be written.
   const all = { key: Buffer.from("a"), rangeEnd: Buffer.from("z"), prevKv: false };
   propose(cluster.leader(), CommandKind.deleteRange, encodeDeleteRangeRequest(new Writer(), all));
@@ -57,6 +62,7 @@ test("a warning precedes the alarm, which ends when keys are deleted and compact
 test("the alarm ends when the members are restarted with more memory", () => {
   const { cluster, write } = started([m1, m2]);
   assert.equal(["a", "b", "c", "d"].map(write).at(-1), errNoSpace.message);
+
   restart(cluster, m1);
   restart(cluster, m2);
   assert.equal(write("d"), "put");
@@ -75,6 +81,7 @@ test("deleting 30% of the keys and compacting once ends the alarm, also above th
   for (let i = 0; i < 100; i++) put(member, longKey(`${100 + i}`), "v");
   cluster.tick(30);
   assert.equal(member.service.alarms().length, 1);
+
   const range = { key: Buffer.from("100"), rangeEnd: Buffer.from("130"), prevKv: false };
   propose(member, CommandKind.deleteRange, encodeDeleteRangeRequest(new Writer(), range));
   cluster.tick(5);

@@ -82,9 +82,11 @@ test("a write above the quota raises NOSPACE, which clears below 90% of the quot
   const fixture = new Fixture(1_000).holds(900);
   assert.equal(fixture.request(99), true);
   assert.deepEqual(fixture.raised, []);
+
   assert.equal(fixture.request(100), false);
   assert.deepEqual(fixture.rejected, [full]);
   assert.deepEqual(fixture.raised, [self]);
+
   assert.deepEqual(fixture.holds(900).raised, [self], "nine tenths are not below them");
   assert.deepEqual(fixture.holds(899).raised, []);
   assert.equal(fixture.text.length, 2);
@@ -97,30 +99,36 @@ test("a store that exceeds its quota raises NOSPACE without a request", () => {
 test("a write larger than the quota raises NOSPACE only in manual mode, as in etcd", () => {
   const fixture = new Fixture(1_000);
   assert.equal(fixture.request(1_000), false);
-  assert.deepEqual([fixture.rejected, fixture.raised], [[full], []]);
+  assert.deepEqual({ rejected: fixture.rejected, raised: fixture.raised }, { rejected: [full], raised: [] });
+
   const manual = new Fixture(1_000, { isManual: true });
   manual.request(1_000);
-  assert.deepEqual([manual.rejected, manual.raised], [[full], [self]]);
+  assert.deepEqual({ rejected: manual.rejected, raised: manual.raised }, { rejected: [full], raised: [self] });
   assert.deepEqual(manual.holds(0).raised, [self], "an operator ends it");
 });
 
 test("a write is rejected even if raising NOSPACE fails, and the next write retries the alarm", () => {
   const fixture = new Fixture(1_000).holds(950);
+
   fixture.error = errTimeout;
   fixture.request(100);
-  assert.deepEqual([fixture.rejected, fixture.raised], [[full], []]);
+  assert.deepEqual({ rejected: fixture.rejected, raised: fixture.raised }, { rejected: [full], raised: [] });
+
   fixture.error = undefined;
   fixture.request(100);
-  assert.deepEqual([fixture.rejected, fixture.raised], [[full, full], [self]]);
+  assert.deepEqual({ rejected: fixture.rejected, raised: fixture.raised }, { rejected: [full, full], raised: [self] });
 });
 
 test("calls waiting for NOSPACE are limited, and all complete when the member stops", () => {
   const fixture = new Fixture(1_000).holds(950);
   fixture.isLed = false;
+
   for (let i = 0; i < rejectedMax; i++) fixture.request(100);
   assert.equal(fixture.rejected.length, 0);
+
   fixture.request(100);
   assert.equal(fixture.rejected.length, 1);
+
   fixture.quota.rejectAll();
   assert.equal(fixture.rejected.length, rejectedMax + 1);
 });
@@ -141,21 +149,25 @@ test("the NOSPACE alarm of a removed member is also cleared without a quota", ()
 
 test("a member logs a rate-limited warning an hour before it expects to reach the quota", () => {
   const fixture = new Fixture(100_000);
-  const minutes = (count: number, bytesEach: number): void => {
-    for (let step = 0; step < 4 * count; step++) {
+  const grow = ({ minutes, bytesEach }: { minutes: number; bytesEach: number }): void => {
+    for (let step = 0; step < 4 * minutes; step++) {
       fixture.nowMs += 15_000;
       fixture.holds(fixture.storeBytes + bytesEach / 4);
     }
   };
-  minutes(20, 1_000);
+
+  grow({ minutes: 20, bytesEach: 1_000 });
   assert.equal(fixture.quota.numbers.secondsLeft, 80 * 60);
   assert.deepEqual(fixture.text, []);
-  minutes(21, 1_000);
+
+  grow({ minutes: 21, bytesEach: 1_000 });
   assert.equal(Math.round(fixture.quota.numbers.secondsLeft), 59 * 60);
   assert.equal(fixture.text.length, 1);
-  minutes(10, 1_000);
+
+  grow({ minutes: 10, bytesEach: 1_000 });
   assert.equal(fixture.text.length, 2, "again after 10 minutes");
-  minutes(15, 0);
+
+  grow({ minutes: 15, bytesEach: 0 });
   assert.equal(fixture.quota.numbers.secondsLeft, Number.POSITIVE_INFINITY);
 });
 
@@ -163,8 +175,10 @@ test("restarting without a quota clears the member's NOSPACE alarm, but not one 
   const none = Number.POSITIVE_INFINITY;
   const fixture = new Fixture(none, {}, [self, MemberId(2n)]).holds(1);
   assert.deepEqual(fixture.raised, [2n]);
+
   fixture.raised.push(self);
   assert.deepEqual(fixture.holds(1).raised, [2n, self]);
+
   assert.deepEqual(new Fixture(none, { isManual: true }, [self]).holds(1).raised, [self]);
 });
 
@@ -189,6 +203,7 @@ test("a cluster rejects writes while one member is full, and accepts them after 
     cluster.tick(1);
     return kindOf(result);
   };
+
   let written = 0;
   while (write() === "put") written++;
   assert.ok(written > 40 && written < 60, `${written} puts of 1000 bytes`);
@@ -197,11 +212,13 @@ test("a cluster rejects writes while one member is full, and accepts them after 
     [first],
     "on when the caller hears of it",
   );
+
   const other = put(cluster.member(second), "k", "small");
   const removed = remove(member, "none");
   cluster.tick(1);
   assert.equal(kindOf(other), "rejected");
   assert.equal(kindOf(removed), "deleteRange");
+
   const compacted = compact(member, written);
   cluster.tick(10);
   assert.equal(kindOf(compacted), "compact");
@@ -227,8 +244,10 @@ test("a put in a nested transaction is rejected at the quota and during an alarm
     cluster.tick(1);
     return kindOf(result);
   };
+
   assert.equal(write(10), "txn");
   assert.equal(write(70_000), full);
+
   const alarm = { action: AlarmAction.activate, memberId: 9n, alarm: AlarmKind.noSpace };
   propose(member, CommandKind.alarm, encodeAlarmRequest(new Writer(), alarm));
   cluster.tick(1);

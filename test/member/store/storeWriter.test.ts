@@ -17,6 +17,7 @@ function writer(wakeIn?: () => void) {
     calls: [] as string[],
     done: (_error?: Error): void => {},
   };
+
   const engine = {
     submit(_batch: EngineBatch, done: (error: Error | undefined) => void) {
       state.done = done;
@@ -47,6 +48,7 @@ function writer(wakeIn?: () => void) {
     wakeIn,
     isAwaited: () => state.isAwaited,
   });
+
   /**
    * Milliseconds until a batch leaves, tried each of them; those before are to have been too early.
    */
@@ -59,16 +61,19 @@ function writer(wakeIn?: () => void) {
     }
     throw new Error("never");
   };
+
   return { state, writer, leavesAfter };
 }
 
 test("a batch waits until the log holds its entries, but not for later ones", () => {
   const { state, writer: store, leavesAfter } = writer();
+
   state.appliedIndex = 5;
   state.durableIndex = 4;
   leavesAfter(4_000);
   state.done();
-  assert.deepEqual([store.written, store.isIdle], [0, false]);
+  assert.deepEqual({ written: store.written, isIdle: store.isIdle }, { written: 0, isIdle: false });
+
   state.appliedIndex = 9;
   state.durableIndex = 5;
   store.turn();
@@ -88,8 +93,10 @@ test("steady small changes share one batch per second, unless they stop or a tas
     }
     return store.taken - taken;
   };
+
   assert.equal(batchesIn(3_500), 3);
   assert.equal(leavesAfter(1), 100);
+
   state.done();
   state.isAwaited = true;
   assert.equal(batchesIn(3_000), 15);
@@ -97,13 +104,13 @@ test("steady small changes share one batch per second, unless they stop or a tas
 
 test("a flush is delayed 200 ms for a few rows, 40 ms for 2,000 and not at all for 4,000", () => {
   const { state, leavesAfter } = writer();
-  for (const [rows, ms] of [
-    [1, 200],
-    [1_999, 200],
-    [2_000, 40],
-    [3_999, 40],
-    [4_000, 0],
-  ] as const) {
+  for (const { rows, ms } of [
+    { rows: 1, ms: 200 },
+    { rows: 1_999, ms: 200 },
+    { rows: 2_000, ms: 40 },
+    { rows: 3_999, ms: 40 },
+    { rows: 4_000, ms: 0 },
+  ]) {
     assert.equal(leavesAfter(rows), ms, `${rows} rows`);
     state.done();
   }
@@ -114,15 +121,17 @@ test("the writer pauses between the parts of a large change for the duration of 
   const { state, leavesAfter } = writer(() => wakes++);
   state.isPartlyWritten = true;
   assert.equal(leavesAfter(10_000), 0);
-  for (const [tookMs, restMs] of [
-    [7, 7],
-    [500, pauseMsMax],
-  ] as const) {
+
+  for (const { tookMs, restMs } of [
+    { tookMs: 7, restMs: 7 },
+    { tookMs: 500, restMs: pauseMsMax },
+  ]) {
     state.nowMs += tookMs;
     state.done();
     assert.equal(leavesAfter(10_000), restMs);
   }
   assert.equal(wakes, 7 + pauseMsMax);
+
   state.nowMs += 7;
   state.bytes++;
   state.done();
@@ -137,11 +146,11 @@ test("a few large rows are flushed immediately", () => {
 
 test("512 KiB are flushed after 20 ms if at least 128 rows share the commit", () => {
   const { state, leavesAfter } = writer();
-  for (const [kib, rows, ms] of [
-    [512, 128, 20],
-    [511, 128, 200],
-    [512, 127, 200],
-  ] as const) {
+  for (const { kib, rows, ms } of [
+    { kib: 512, rows: 128, ms: 20 },
+    { kib: 511, rows: 128, ms: 200 },
+    { kib: 512, rows: 127, ms: 200 },
+  ]) {
     state.bytes = kib << 10;
     assert.equal(leavesAfter(rows), ms, `${rows} rows of ${kib} KiB`);
     state.done();
@@ -151,11 +160,13 @@ test("512 KiB are flushed after 20 ms if at least 128 rows share the commit", ()
 test("only one batch is written at a time", () => {
   const { state, writer: each, leavesAfter } = writer();
   leavesAfter(4_000);
+
   state.rows = 10_000;
   state.nowMs += 10_000;
   each.turn();
   assert.equal(each.taken, 1);
   assert.equal(each.isIdle, false);
+
   state.done();
   each.turn();
   assert.equal(each.taken, 2);
@@ -189,11 +200,17 @@ test("a batch that fails on a full disk is retried until space is available", ()
     },
     onDone: () => void state.done++,
   });
+
   writer.turn();
   submitted[0]?.done(new EngineFault({ kind: "noSpace" }));
-  assert.deepEqual([writer.isOutOfSpace, writer.isIdle, state.done], [true, false, 0]);
+  assert.deepEqual(
+    { isOutOfSpace: writer.isOutOfSpace, isIdle: writer.isIdle, done: state.done },
+    { isOutOfSpace: true, isIdle: false, done: 0 },
+  );
+
   writer.turn();
   assert.equal(submitted.length, 1, "not at once");
+
   for (let tries = 2; tries < 4; tries++) {
     state.nowMs += 500;
     writer.turn();
@@ -202,7 +219,10 @@ test("a batch that fails on a full disk is retried until space is available", ()
     assert.equal(submitted.at(-1)?.batch, submitted[0]?.batch);
     submitted.at(-1)?.done(tries === 2 ? new EngineFault({ kind: "noSpace" }) : undefined);
   }
-  assert.deepEqual([writer.isOutOfSpace, writer.isIdle], [false, true]);
+  assert.deepEqual(
+    { isOutOfSpace: writer.isOutOfSpace, isIdle: writer.isIdle },
+    { isOutOfSpace: false, isIdle: true },
+  );
   assert.deepEqual(state, { nowMs: 2_000, taken: 1, written: 1, done: 1 });
 });
 
@@ -211,6 +231,7 @@ test("a written batch is reported before the source may free its rows", () => {
   leavesAfter(1);
   state.done();
   assert.deepEqual(state.calls.splice(0), ["onWritten", "batchWritten", "onDone"]);
+
   leavesAfter(1);
   state.done(new Error("EIO"));
   assert.deepEqual(state.calls, ["onDone"]);

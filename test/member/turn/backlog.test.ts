@@ -22,6 +22,7 @@ const value = "v".repeat(100_000);
 const lease = LeaseId(7n);
 
 const copyOf = (key: string): PutRequest => ({ ...putRequest(key, "", false), ignoreValue: true });
+
 const valueAt = (member: Member, key: string): string => {
   const { read } = member.internals.applier.store;
   return Buffer.from(
@@ -105,6 +106,7 @@ class Cluster extends LocalCluster {
     this.crash(id);
     this.#held.delete(Number(id));
     const { applier } = this.start(id, small).internals;
+
     const takeBatch = applier.takeBatch.bind(applier);
     t.mock.method(applier, "takeBatch", () => {
       peak.backlog = Math.max(peak.backlog, applier.store.backlogBytes);
@@ -126,6 +128,7 @@ for (const form of ["commands of one entry", "puts of one transaction"]) {
     cluster.tick(15);
     const { id } = cluster.followers[0] ?? assert.fail();
     const peak = cluster.watchSmall(id, t);
+
     const success = keys.map((key) => ({ kind: "put", request: copyOf(key) }) as const);
     const txn = encodeTxnRequest(new Writer(), { compare: [], success, failure: [] });
     if (form.startsWith("puts")) {
@@ -134,12 +137,11 @@ for (const form of ["commands of one entry", "puts of one transaction"]) {
       for (const key of keys) cluster.put(leader, copyOf(key));
     }
     cluster.tick(15);
+
     assert.ok(Math.max(peak.backlog, peak.batch) < limit, JSON.stringify(peak));
     const { applier } = cluster.member(id).internals;
-    assert.deepEqual(
-      [applier.revision, applier.unflushedBytes],
-      [leader.internals.applier.revision, 0],
-    );
+    assert.equal(applier.revision, leader.internals.applier.revision);
+    assert.equal(applier.unflushedBytes, 0);
     for (const key of keys) assert.equal(valueAt(cluster.member(id), key), key + value);
   });
 }
@@ -150,9 +152,11 @@ test("a member replays a log that is much larger than its limit in bounded memor
   cluster.hold(id);
   for (let i = 0; i < 100; i++) cluster.put(cluster.leader(), putRequest(`k${i}`, value, false));
   cluster.tick(2);
+
   const peak = cluster.watchSmall(id, t);
   cluster.member(id).turn();
   assert.ok(cluster.member(id).internals.isPaused);
+
   cluster.tick(40);
   assert.equal(cluster.appliedOf(id), cluster.appliedOf(cluster.leader().id));
   // The limit, and the entries that are applied at once.
@@ -171,6 +175,7 @@ for (const [name, request] of [
     cluster.put(leader, putRequest("k", value, false));
     cluster.tick(15);
     cluster.grant(2);
+
     cluster.hold(leader.id);
     const flood = members.flatMap((member) =>
       Array.from({ length: 20 }, () => cluster.put(member, request, "flood")),
@@ -178,9 +183,11 @@ for (const [name, request] of [
     cluster.tick(30);
     assert.ok(leader.internals.applier.unflushedBytes < limit);
     assert.equal(leader.service.leases.exists(lease), false);
+
     const others = members.map((member) => cluster.put(member, putRequest("a", "b", false), "a"));
     cluster.settle();
     assert.deepEqual(new Set(others.map(({ result }) => result)), new Set(["put"]));
+
     cluster.release(leader.id);
     cluster.tick(30);
     assert.deepEqual(new Set(flood.map(({ result }) => result)), new Set(["put"]));
@@ -196,6 +203,7 @@ test("a leader with a slow store drops the large batches of a follower that igno
   cluster.hold(leader.id);
   cluster.put(leader, putRequest("a", "b", false));
   cluster.tick(15);
+
   for (let i = 0; i < 14; i++) {
     cluster.put(follower, putRequest("k", value, false), "flood");
     cluster.tick(1);
@@ -206,7 +214,9 @@ test("a leader with a slow store drops the large batches of a follower that igno
     "other",
   );
   cluster.tick(1);
-  assert.deepEqual([other.result, leader.internals.isPaused], ["put", false]);
+
+  assert.equal(other.result, "put");
+  assert.equal(leader.internals.isPaused, false);
 });
 
 test("a long pause is reported, and a lease whose renewal waits for it does not expire", () => {
@@ -217,6 +227,7 @@ test("a long pause is reported, and a lease whose renewal waits for it does not 
   cluster.hold(leader.id);
   for (let i = 0; i < 30; i++) cluster.put(leader, putRequest("k", value, false));
   cluster.tick(10);
+
   const renewals: number[] = [];
   leader.service.leases.renew(lease, {
     onRenewed: (_, { ttlSec }) => void renewals.push(ttlSec),
@@ -226,7 +237,9 @@ test("a long pause is reported, and a lease whose renewal waits for it does not 
   assert.equal(leader.internals.writeObstacle, "store backlog full");
   assert.equal(Math.round(leader.internals.numbers().pausedSec), 4);
   assert.equal(cluster.warnings.filter((line) => line.startsWith("applying is paused")).length, 1);
+
   cluster.release(leader.id);
   cluster.tick(10);
-  assert.deepEqual([renewals, leader.service.leases.exists(lease)], [[2], true]);
+  assert.deepEqual(renewals, [2]);
+  assert.equal(leader.service.leases.exists(lease), true);
 });

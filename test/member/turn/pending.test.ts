@@ -24,10 +24,12 @@ import type { Outcome } from "../../../src/state/apply/outcome.ts";
 class Caller implements ProposalCompletion {
   outcome: Outcome | undefined;
   error: EtcdError | undefined;
+
   onOutcome(outcome: Outcome): void {
     assert.equal(this.outcome ?? this.error, undefined, "answered once");
     this.outcome = outcome;
   }
+
   onRejected(error: EtcdError): void {
     assert.equal(this.outcome ?? this.error, undefined, "answered once");
     this.error = error;
@@ -74,10 +76,12 @@ function at<T>(items: readonly T[], index: number): T {
 test("the commands of one turn form one batch and receive their outcomes by position", () => {
   const { pending, proposed } = setUp();
   const callers = [new Caller(), new Caller()];
+
   pending.add(CommandKind.put, body("a"), at(callers, 0));
   pending.add(CommandKind.txn, body("bc"), at(callers, 1));
   pending.proposeTurn();
   assert.equal(proposed.length, 1);
+
   const data = at(proposed, 0);
   assert.deepEqual(batchOrigin(data), { member: self, incarnation: 3, sequence: 1 });
   const seen: string[] = [];
@@ -85,6 +89,7 @@ test("the commands of one turn form one batch and receive their outcomes by posi
     seen.push(`${kind}:${Buffer.from(data.subarray(from, to))}`),
   );
   assert.deepEqual(seen, ["1:a", "3:bc"]);
+
   assert.equal(pending.onCommitted(data, 1), true);
   completeAll(pending.take(data) ?? [], [put(2), put(3)]);
   assert.deepEqual(
@@ -99,6 +104,7 @@ test("a batch of another member or an earlier incarnation completes no pending c
   const { pending, proposed } = setUp();
   pending.add(CommandKind.put, body("a"), new Caller());
   pending.proposeTurn();
+
   for (const other of [
     new Pending({ ...options, self: MemberId(8n) }),
     new Pending({ ...options, incarnation: 4 }),
@@ -113,6 +119,7 @@ test("a large turn is cut into several entries, in order", () => {
   const { pending, proposed } = setUp();
   const big = new Uint8Array(batchBytesMax / 2 + 1);
   for (let i = 0; i < 3; i++) pending.add(CommandKind.put, big, new Caller());
+
   pending.proposeTurn();
   assert.deepEqual(
     proposed.map((data) => batchOrigin(data).sequence),
@@ -126,6 +133,7 @@ test("pending batches are proposed in order, in groups that fit into a message",
   const big = new Uint8Array(batchBytesMax - 64);
   const count = (3 * proposalBytesMax) / batchBytesMax;
   for (let i = 0; i < count; i++) pending.add(CommandKind.put, big, new Caller());
+
   for (const send of ["proposeTurn", "onLeader"] as const) {
     pieces.length = 0;
     pending[send]();
@@ -145,6 +153,7 @@ test("other commands in flight do not extend the timeout of a command", () => {
   const { pending } = setUp();
   const callers = Array.from({ length: 5 }, () => new Caller());
   const endedAt = new Map<Caller, number>();
+
   for (let tick = 0; tick < 200; tick++) {
     const caller = callers[tick];
     if (caller) pending.add(CommandKind.put, body("a"), caller);
@@ -154,6 +163,7 @@ test("other commands in flight do not extend the timeout of a command", () => {
       if (each.error && !endedAt.has(each)) endedAt.set(each, tick + 1);
     }
   }
+
   assert.deepEqual(
     callers.map((caller) => endedAt.get(caller)),
     [70, 71, 72, 73, 74],
@@ -168,6 +178,7 @@ test("all pending batches are resent to a new leader, unchanged and in order", (
     pending.proposeTurn();
   }
   const first = proposed.splice(0);
+
   pending.onLeader();
   assert.deepEqual(proposed, first);
 });
@@ -177,12 +188,14 @@ test("an unacknowledged batch is resent with backoff until it times out", () => 
   const caller = new Caller();
   pending.add(CommandKind.put, body("a"), caller);
   pending.proposeTurn();
+
   const sentAt: number[] = [];
   for (let tick = 1; tick <= 70; tick++) {
     const before = proposed.length;
     pending.tick();
     if (proposed.length > before) sentAt.push(tick);
   }
+
   assert.deepEqual(sentAt, [20, 60]);
   assert.equal(caller.error, errTimeout);
   assert.equal(pending.commands, 0);
@@ -202,8 +215,10 @@ test("a batch in the leader's own log is resent only after a leader change", () 
   const pending = new Pending({ ...options, propose: (datas) => proposed.push(...datas) > 0 });
   pending.add(CommandKind.put, body("a"), new Caller());
   pending.proposeTurn();
+
   for (let tick = 1; tick < 70; tick++) pending.tick();
   assert.equal(proposed.length, 1);
+
   pending.onLeader();
   assert.equal(proposed.length, 2);
 });
@@ -213,8 +228,10 @@ test("a large batch is resent only after the time that a slow link needs for it"
   const slowTicks = 30;
   pending.add(CommandKind.put, new Uint8Array(slowTicks * forwardBytesPerTick), new Caller());
   pending.proposeTurn();
+
   for (let tick = 1; tick < 20 + slowTicks; tick++) pending.tick();
   assert.equal(proposed.length, 1);
+
   pending.tick();
   assert.equal(proposed.length, 2);
 });
@@ -235,11 +252,13 @@ test("an overtaken batch is proposed again with a new sequence number while its 
   pending.add(CommandKind.put, body("a"), caller);
   pending.proposeTurn();
   const first = at(proposed, 0);
+
   pending.renew(first);
   pending.proposeTurn();
   const second = at(proposed, 1);
   assert.equal(batchOrigin(second).sequence, 2);
   assert.equal(pending.take(first), undefined);
+
   completeAll(pending.take(second) ?? [], [put(9)]);
   assert.deepEqual(caller.outcome, put(9));
 });
@@ -251,6 +270,7 @@ test("an overtaken batch is proposed again without its cancelled commands", () =
   pending.add(CommandKind.put, body("a"), cancelled);
   pending.add(CommandKind.put, body("b"), kept);
   pending.proposeTurn();
+
   cancelled.call.cancelled = true;
   pending.renew(at(proposed, 0));
   pending.proposeTurn();
@@ -258,8 +278,12 @@ test("an overtaken batch is proposed again without its cancelled commands", () =
   const bodies: string[] = [];
   forEachCommand(renewed, (_, from, to) => bodies.push(`${renewed.subarray(from, to)}`));
   completeAll(pending.take(renewed) ?? [], [put(9)]);
-  assert.deepEqual([bodies, cancelled.error, kept.outcome], [["b"], errCanceled, put(9)]);
-  assert.deepEqual([pending.commands, pending.inFlightBytes], [0, 0]);
+
+  assert.deepEqual(bodies, ["b"]);
+  assert.deepEqual(cancelled.error, errCanceled);
+  assert.deepEqual(kept.outcome, put(9));
+  assert.equal(pending.commands, 0);
+  assert.equal(pending.inFlightBytes, 0);
 });
 
 test("stopping rejects both proposed and queued commands", () => {
@@ -268,7 +292,9 @@ test("stopping rejects both proposed and queued commands", () => {
   pending.add(CommandKind.put, body("a"), at(callers, 0));
   pending.proposeTurn();
   pending.add(CommandKind.put, body("b"), at(callers, 1));
+
   pending.rejectAll(errStopped);
+
   assert.deepEqual(
     callers.map((caller) => caller.error),
     [errStopped, errStopped],
@@ -285,8 +311,10 @@ test("a snapshot fails only the batches that it may contain, and reports their p
     pending.proposeTurn();
     return caller;
   });
+
   pending.onStateReplaced({ incarnation: 2, sequence: 9 });
   pending.onStateReplaced({ incarnation: 3, sequence: 1 });
+
   assert.deepEqual(
     callers.map(({ error }) => error),
     [errTimeoutLeaderFail, undefined],
@@ -312,11 +340,13 @@ test("a command of an overtaken batch keeps its own timeout", () => {
   pending.add(CommandKind.put, body("a"), early, 0, 0);
   pending.add(CommandKind.put, body("b"), late);
   pending.proposeTurn();
+
   pending.tick();
   pending.renew(at(proposed, 0));
   pending.proposeTurn();
   pending.tick();
-  assert.deepEqual([early.error, late.error], [errTimeout, undefined]);
+
+  assert.deepEqual({ early: early.error, late: late.error }, { early: errTimeout, late: undefined });
 });
 
 test("a member that was resumed from an old image continues after its last applied batch", () => {

@@ -38,6 +38,7 @@ function follower(delay?: (complete: () => void) => void, committedBytesMax = 1 
     log,
     new Prng(1),
   );
+
   /** What the pump did, in order. */
   const done: string[] = [];
   const wakes: true[] = [];
@@ -67,6 +68,7 @@ function follower(delay?: (complete: () => void) => void, committedBytesMax = 1 
       fail: (error) => void failures.push(error),
     },
   });
+
   const turn = (hasTime?: () => boolean): readonly string[] => {
     pump.drain(hasTime);
     outbox.flush();
@@ -86,6 +88,7 @@ test("potentially large messages use separate frames if the link supports it", (
     sent.push(`${isLong ? "long" : "short"}: ${frame.messages.map(({ kind }) => kind)}`);
     return true;
   };
+
   const to = leader;
   const commit = LogIndex(0);
   const messages: readonly Message[] = [
@@ -100,11 +103,13 @@ test("potentially large messages use separate frames if the link supports it", (
     connected: () => true,
     close: () => {},
   };
+
   for (const link of [plain, { ...plain, separatesLongFrames: true }]) {
     const outbox = new Outbox(link, () => {});
     outbox.add(messages);
     outbox.flush();
   }
+
   assert.deepEqual(sent, [
     "short: append,heartbeat,forward",
     "short: heartbeat",
@@ -114,17 +119,21 @@ test("potentially large messages use separate frames if the link supports it", (
 
 test("nothing is saved, sent or applied until a received snapshot is installed", () => {
   const { raft, log, pump, turn } = follower();
+
   raft.step({ kind: "snapshot", ...from, meta });
   assert.deepEqual(turn(), ["saved 10", "appendReply 10"]);
   assert.ok(pump.isHeld);
+
   for (const index of [11, 12]) {
     raft.step(append(index));
     assert.deepEqual(turn(), [], `entry ${index}`);
     assert.equal(log.lastIndex(), 10, "its write would be one of the state of before");
   }
+
   // A second one, as a leader sends that has not heard of the first.
   raft.step({ kind: "snapshot", ...from, meta });
   assert.deepEqual(turn(), []);
+
   raft.applied(meta.index);
   pump.resume();
   assert.deepEqual(turn(), ["apply 11", "apply 12", "appendReply 12"]);
@@ -133,17 +142,25 @@ test("nothing is saved, sent or applied until a received snapshot is installed",
 test("processing pauses when the write of a snapshot starts, not when it completes", () => {
   const writes: (() => void)[] = [];
   const { raft, log, pump, turn } = follower((complete) => void writes.push(complete));
+
   raft.step({ kind: "snapshot", ...from, meta });
   raft.step(append(11));
   assert.deepEqual(turn(), []);
   raft.step(append(12));
   assert.deepEqual(turn(), []);
-  assert.deepEqual([log.lastIndex(), writes.length], [11, 1], "one write, of what came with it");
+  assert.deepEqual(
+    { lastIndex: log.lastIndex(), writes: writes.length },
+    { lastIndex: 11, writes: 1 },
+    "one write, of what came with it",
+  );
+
   for (const complete of writes.splice(0)) complete();
   assert.deepEqual(turn(), ["saved 10", "appendReply 11"]);
+
   raft.applied(meta.index);
   pump.resume();
   assert.deepEqual(turn(), ["apply 11"]);
+
   for (const complete of writes.splice(0)) complete();
   assert.deepEqual(turn(), ["apply 12", "appendReply 12"]);
 });
@@ -154,8 +171,10 @@ test("a backlog is applied over several turns, and messages are handled between 
   const start = { prevIndex: LogIndex(0), prevTerm: Term(0), commit: LogIndex(4) };
   raft.step({ kind: "append", ...from, ...start, entries });
   const noTime = (): boolean => false;
+
   const done = [...turn(noTime)];
   assert.ok(!done.includes("apply 4"));
+
   for (let turns = 1; turns <= 6; turns++) {
     raft.step({ kind: "heartbeat", ...from, commit: LogIndex(4), readId: turns });
     const received = turn(noTime);
@@ -165,6 +184,7 @@ test("a backlog is applied over several turns, and messages are handled between 
     );
     done.push(...received);
   }
+
   assert.deepEqual(
     done.filter((what) => what.startsWith("apply")),
     ["apply 1", "apply 2", "apply 3", "apply 4"],
@@ -181,12 +201,14 @@ test("entries are not acknowledged after a failed write, even if a later write s
     writes.push(done);
     return false;
   });
+
   const uncommitted = { kind: "append", ...from, commit: LogIndex(0) } as const;
   raft.step({ ...uncommitted, prevIndex: LogIndex(0), prevTerm: Term(0), entries: [entry(1)] });
   assert.deepEqual(turn(), []);
   raft.step({ ...uncommitted, prevIndex: LogIndex(1), prevTerm: term, entries: [entry(2)] });
   assert.deepEqual(turn(), []);
   assert.equal(writes.length, 2);
+
   const error = new Error("EIO");
   writes[0]?.(error);
   writes[1]?.();
@@ -198,11 +220,13 @@ test("a repeated append is not acknowledged before the first one is durable", ()
   const writes: (() => void)[] = [];
   const { raft, turn } = follower((complete) => void writes.push(complete));
   const start = { prevIndex: LogIndex(0), prevTerm: Term(0), commit: LogIndex(0) };
+
   for (let i = 0; i < 2; i++) {
     raft.step({ kind: "append", ...from, ...start, entries: [entry(1)] });
     assert.deepEqual(turn(), []);
   }
   assert.equal(writes.length, 1);
+
   writes[0]?.();
   assert.deepEqual(turn(), ["appendReply 1", "appendReply 1"]);
 });
@@ -221,6 +245,7 @@ test("the log is asked to cache the entries that are applied next, unless applyi
     raft.step({ kind: "append", ...from, ...start, entries: [1, 2, 3, 4].map(entry) });
     return raft.ready().cacheAfter;
   };
+
   assert.equal(cacheAfter(true), 0, "the committed entries are not durable here yet");
   assert.equal(cacheAfter(false), 3);
 });
