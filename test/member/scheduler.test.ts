@@ -38,7 +38,9 @@ test("tasks share one budget equally", () => {
   }
   scheduler.job(greedy).start();
   scheduler.job(greedy).start();
+
   scheduler.turn();
+
   assert.deepEqual(ends, [longStepMs / 2, longStepMs]);
 });
 
@@ -49,11 +51,13 @@ test("a turn is requested only for a task that can continue", () => {
     assert.fail("continued");
   }
   scheduler.job(waits).start();
+
   const requested = Array.from({ length: 6 }, () => {
     world.requested = [];
     scheduler.turn();
     return world.requested;
   });
+
   assert.deepEqual(requested, [[0], [3], [], [0], [], []]);
 });
 
@@ -66,7 +70,9 @@ test("of two tasks that wait for the same lock, one gets it", () => {
   }
   scheduler.job(lock).start();
   scheduler.job(lock).start();
+
   for (let i = 0; i < 3; i++) scheduler.turn();
+
   assert.equal(holders, 1);
 });
 
@@ -85,9 +91,11 @@ for (const how of ["outside", "inside", "stop"]) {
     });
     job.start();
     job.start();
+
     scheduler.turn();
     if (how === "outside") job.cancel();
     if (how === "stop") scheduler.stop();
+
     assert.equal(released, 1);
     scheduler.turn();
   });

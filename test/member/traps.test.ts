@@ -14,10 +14,12 @@ for (const seed of [1, 2, 3, 4]) {
     cluster.tick(30);
     let nextId = 4;
     const isPresent = (id: number): boolean => cluster.members.has(memberId(id));
+
     for (let step = 0; step < stepCount; step++) {
       const alive = [...cluster.members.values()];
       const requested = alive[random.integer(alive.length)] ?? assert.fail("someone lives");
       const target = 1 + random.integer(nextId - 1);
+
       switch (random.integer(5)) {
         case 0:
           change(requested, random.integer(2) === 0 ? addVoter(nextId) : addLearner(nextId));
@@ -39,6 +41,7 @@ for (const seed of [1, 2, 3, 4]) {
         default:
           put(requested, `k${step}`);
       }
+
       cluster.tick(random.integer(15));
       // The member itself asserts that list and configuration agree; it would have failed.
       assert.deepEqual(cluster.faults, []);
@@ -47,6 +50,7 @@ for (const seed of [1, 2, 3, 4]) {
         cluster.ids.splice(cluster.ids.indexOf(id), 1);
       }
     }
+
     cluster.tick(120);
     const lists = new Set<string>();
     const leader = cluster.leader();
@@ -55,6 +59,7 @@ for (const seed of [1, 2, 3, 4]) {
       if (member !== undefined) lists.add(listOf(member.service.members()));
     }
     assert.equal(lists.size, 1, [...lists].join(" | "));
+
     const written = put(leader, "last");
     cluster.tick(2);
     assert.equal(written.text, "done");
@@ -69,15 +74,19 @@ test("trap: etcd #21610: a member that was removed while offline does not disrup
   const leader = cluster.leader();
   const victim =
     cluster.ids.find((id) => id !== leader.id) ?? assert.fail("three are more than one");
+
   cluster.cut.add(victim);
   cluster.tick(15);
   const removed = change(leader, { kind: "remove", id: victim });
   cluster.tick(2);
   assert.equal(removed.text, "done");
+
   for (let i = 0; i < 30; i++) put(leader, `k${i}`);
   cluster.tick(20);
+
   cluster.cut.clear();
   cluster.tick(60);
+
   assert.deepEqual(cluster.faults, []);
   // No peer sends to it any more; it learns of its removal in the handshake
   // (server/transport/handshake.ts).

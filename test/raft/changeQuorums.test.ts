@@ -10,14 +10,17 @@ const ids = [1n, 2n, 3n, 4n].map(MemberId);
 const subsets = Array.from({ length: 2 ** ids.length }, (_, bits) =>
   ids.filter((_id, i) => (bits >> i) & 1),
 );
+
 const roles = subsets.flatMap((voters) =>
   subsets
     .filter((learners) => voters.length > 0 && !learners.some((id) => voters.includes(id)))
     .map((learners) => ({ voters, learners })),
 );
+
 const memberships: readonly Membership[] = roles.flatMap((one) =>
   subsets.map((outgoing) => ({ ...one, outgoing })),
 );
+
 const changes: readonly MembershipChange[] = [
   { kind: "leave" },
   ...roles.map((one) => ({ kind: "joint" as const, ...one })),
@@ -50,6 +53,7 @@ test("the quorums before and after a change intersect, and a joint membership ca
         assert.equal(typeof after !== "string", change.kind === "leave");
       }
       if (typeof after === "string") continue;
+
       for (const quorum of quorums) {
         const others = ids.filter((id) => !quorum.includes(id));
         assert.ok(

@@ -37,9 +37,9 @@ function run(cluster: ManualCluster, ticks: number): void {
 }
 
 /** As seen by member 3. */
-function leaderAndTerm(cluster: ManualCluster): readonly number[] {
+function leaderAndTerm(cluster: ManualCluster): { leader: number; term: number } {
   const { leader, term } = cluster.member(id(3)).node;
-  return [Number(leader), term];
+  return { leader: Number(leader), term };
 }
 
 test("a leader that has exited is replaced without a tick, whichever voter notices first", () => {
@@ -49,8 +49,9 @@ test("a leader that has exited is replaced without a tick, whichever voter notic
   ]) {
     const cluster = newCluster(3);
     cluster.isolate([id(1)]);
+
     reportExit(cluster, ...order);
-    assert.deepEqual(leaderAndTerm(cluster), [2, 2]);
+    assert.deepEqual(leaderAndTerm(cluster), { leader: 2, term: 2 });
   }
 });
 
@@ -60,10 +61,12 @@ test("the second voter campaigns after one tick if the first has an older log", 
   cluster.propose(id(1), "a");
   cluster.settle();
   cluster.heal();
+
   cluster.isolate([id(1)]);
   reportExit(cluster, 2, 3);
   run(cluster, 1);
-  assert.deepEqual(leaderAndTerm(cluster), [3, 2]);
+
+  assert.deepEqual(leaderAndTerm(cluster), { leader: 3, term: 2 });
 });
 
 test("the second voter campaigns after two ticks if the first is down", () => {
@@ -71,7 +74,7 @@ test("the second voter campaigns after two ticks if the first is down", () => {
   cluster.isolate([id(1), id(2)]);
   reportExit(cluster, 3, 4, 5);
   run(cluster, 2);
-  assert.deepEqual(leaderAndTerm(cluster), [3, 2]);
+  assert.deepEqual(leaderAndTerm(cluster), { leader: 3, term: 2 });
 });
 
 test("simultaneous pre-candidates do not split the vote", () => {
@@ -80,16 +83,17 @@ test("simultaneous pre-candidates do not split the vote", () => {
   reportExit(cluster, 3);
   cluster.tick([id(3)], 2);
   reportExit(cluster, 2);
-  assert.deepEqual(leaderAndTerm(cluster), [2, 2]);
+  assert.deepEqual(leaderAndTerm(cluster), { leader: 2, term: 2 });
 });
 
 test("a silent leader is replaced after exactly one election timeout", () => {
   const cluster = newCluster(3);
   cluster.isolate([id(1)]);
   run(cluster, 9);
-  assert.deepEqual(leaderAndTerm(cluster), [1, 1]);
+  assert.deepEqual(leaderAndTerm(cluster), { leader: 1, term: 1 });
+
   run(cluster, 1);
-  assert.deepEqual(leaderAndTerm(cluster), [2, 2]);
+  assert.deepEqual(leaderAndTerm(cluster), { leader: 2, term: 2 });
 });
 
 test("false exit reports at a minority do not depose the leader and do not accumulate", () => {
@@ -102,8 +106,9 @@ test("false exit reports at a minority do not depose the leader and do not accum
     reportExit(cluster, ...observers);
     run(cluster, 1);
   }
+
   run(cluster, 30);
-  assert.deepEqual(leaderAndTerm(cluster), [1, 1]);
+  assert.deepEqual(leaderAndTerm(cluster), { leader: 1, term: 1 });
 });
 
 test("exit reports are ignored with lease reads and without pre-vote", () => {
@@ -112,6 +117,6 @@ test("exit reports are ignored with lease reads and without pre-vote", () => {
     cluster.isolate([id(1)]);
     reportExit(cluster, 2, 3);
     run(cluster, 9);
-    assert.deepEqual(leaderAndTerm(cluster), [1, 1]);
+    assert.deepEqual(leaderAndTerm(cluster), { leader: 1, term: 1 });
   }
 });

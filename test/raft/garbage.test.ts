@@ -74,10 +74,12 @@ for (const role of ["follower", "candidate", "leader"]) {
       fc.property(fc.array(someMessage, { maxLength: 30 }), (messages) => {
         const cluster = clusterOf(role);
         const before = cluster.applied(one).slice();
+
         for (const message of messages) {
           cluster.act(one, ({ node }) => node.step(forged(message)));
           cluster.tick([one], 1);
         }
+
         const { commit, lastIndex, applied } = cluster.member(one).node.status();
         assert.ok(applied <= commit && commit <= lastIndex, `${applied} ${commit} ${lastIndex}`);
         assert.deepEqual(cluster.applied(one).slice(0, before.length), before);

@@ -42,6 +42,7 @@ test("applyChange returns the new membership, or the reason for a rejection", ()
     { before: of([1]), change: { kind: "leave" }, want: "not in a joint change" },
     { before: of([1], [], [2]), change: joint, want: "a joint change is in progress" },
   ];
+
   for (const { before, change, want } of rows) assert.deepEqual(applyChange(before, change), want);
 });
 
@@ -89,13 +90,16 @@ test("the latest configuration in the log is in force, until its entry is trunca
     kind: 2 as const,
     data: encodeChange({ kind: "addVoter", id: id(added) }, new Uint8Array()),
   });
+
   assert.equal(all.append(entry(5, 2)), true);
   assert.ok(!all.append(entry(6, 2)), "void");
   assert.equal(all.append(entry(7, 3)), true);
   assert.deepEqual(all.latest, of([1, 2, 3]));
   assert.deepEqual(all.at(LogIndex(6)), of([1, 2]));
+
   all.truncate(LogIndex(6));
   assert.deepEqual(all.latest, of([1, 2]));
+
   all.forgetBefore(LogIndex(5));
   all.truncate(LogIndex(0));
   assert.deepEqual(all.latest, of([1, 2]), "applied entries are never truncated");

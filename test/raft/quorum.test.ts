@@ -20,6 +20,7 @@ test("majorityIndex returns the highest index stored by a majority", () => {
     { acked: [4, 4, 2, 1], count: 4, want: 2, reason: "three of four" },
     { acked: [], count: 0, want: Number.MAX_SAFE_INTEGER, reason: "nobody holds back nothing" },
   ];
+
   for (const { acked, count, want, reason } of rows) {
     assert.equal(majorityIndex(ackedOf(acked), voters(count)), want, reason);
   }
@@ -40,6 +41,7 @@ test("a joint configuration needs a majority of both the old and the new voters"
   const membership = { voters: voters(3), outgoing: [4n, 5n].map(MemberId), learners: [] };
   const acked = ackedOf([9, 9, 9, 4, 2]);
   assert.equal(jointIndex(acked, membership), 2);
+
   const won = new Map(voters(3).map((id) => [id, true]));
   assert.equal(jointVote(won, membership), "pending");
   assert.equal(jointVote(new Map([...won, [MemberId(4n), false]]), membership), "lost");
@@ -54,6 +56,7 @@ test("voteResult decides as soon as the remaining votes cannot change the outcom
     { votes: [true, true, false, false], count: 4, want: "lost", reason: "a tie is lost" },
     { votes: [], count: 0, want: "won", reason: "an empty half decides nothing" },
   ];
+
   for (const { votes, count, want, reason } of rows) {
     const given = new Map(votes.map((vote, i) => [MemberId(BigInt(i + 1)), vote]));
     given.set(MemberId(99n), true);

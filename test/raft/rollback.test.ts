@@ -29,9 +29,11 @@ function afterRollback(): ManualCluster {
   const cluster = newCluster();
   cluster.elect(a);
   const restore = cluster.member(c).log.saveImage();
+
   cluster.isolate([b]);
   commit(cluster, a, "x", "y");
   cluster.heal();
+
   restore();
   cluster.restart(c);
   return cluster;
@@ -46,6 +48,7 @@ test("a rolled-back follower stores a repair floor at the first heartbeat, and c
   const cluster = afterRollback();
   heartbeat(cluster, a);
   assert.deepEqual(cluster.member(c).log.durableRepair, { index: 3, term: 1 });
+
   cluster.settle();
   assert.deepEqual(cluster.applied(c), ["x", "y"]);
   assert.equal(cluster.member(c).log.durableRepair, undefined);
@@ -56,9 +59,11 @@ test("a rolled-back follower elects no leader that lacks its lost entries, even 
   heartbeat(cluster, a);
   cluster.take(() => true);
   cluster.isolate([a]);
+
   cluster.restart(c);
   cluster.act(b, ({ node }) => node.campaign());
   cluster.settle();
+
   assert.notEqual(cluster.member(b).node.role, "leader");
   assert.equal(cluster.member(c).node.mayCampaign, false);
 });
@@ -69,6 +74,7 @@ test("a rollback is detected if an append reaches the follower before any heartb
   for (let i = 0; i < 2; i++) cluster.deliver();
   cluster.deliver(({ kind }) => kind === "heartbeat");
   assert.equal(cluster.member(c).node.isRepairing, true);
+
   cluster.settle();
   assert.deepEqual(cluster.applied(c), ["x", "y", "z"]);
 });
@@ -79,6 +85,7 @@ test("a follower that is rolled back after a change of leader catches up as a la
   cluster.restart(a);
   cluster.elect(a);
   cluster.heal();
+
   heartbeat(cluster, a);
   cluster.settle();
   assert.deepEqual(cluster.applied(c), ["x", "y"]);
@@ -90,12 +97,15 @@ for (const term of [1, 2]) {
     const restore = cluster.member(c).log.saveImage();
     cluster.elect(a);
     commit(cluster, a, "x");
+
     restore();
     cluster.restart(c);
     heartbeat(cluster, a);
+
     assert.equal(cluster.member(c).node.status().commit, 0);
     // Only a forgotten term proves the rollback of a log that is long enough.
     assert.equal(cluster.member(c).node.isRepairing, term === 1);
+
     cluster.settle();
     assert.deepEqual(cluster.applied(c), ["..", "x"]);
   });
@@ -109,10 +119,12 @@ test("a follower that is rolled back to a repair of an earlier term finishes it 
   cluster.restart(c);
   cluster.elect(a);
   commit(cluster, a, "x");
+
   restore();
   cluster.restart(c);
   heartbeat(cluster, a);
   assert.equal(cluster.member(c).node.isRepairing, true);
+
   cluster.settle();
   assert.equal(cluster.member(c).node.isRepairing, false);
 });
@@ -125,9 +137,11 @@ test("the floor of an earlier term does not hide a rollback", () => {
   cluster.restart(c);
   cluster.elect(a);
   commit(cluster, a, "x", "y");
+
   restore();
   cluster.restart(c);
   heartbeat(cluster, a);
+
   // With the old floor, entry 2 would end the repair, and c could elect a leader without x and y.
   assert.deepEqual(log.durableRepair, { index: 4, term: 2 });
 });
@@ -138,17 +152,20 @@ test("a repaired follower does not vote again in the term whose vote it forgot",
   cluster.act(b, ({ node }) => node.campaign());
   const request = cluster.take(() => true).find(({ to }) => to === c);
   assert.ok(request);
+
   cluster.isolate([b]);
   // The leader's disk is slow, so it has committed nothing in its own term yet.
   cluster.act(a, ({ node }) => node.campaign());
   cluster.deliver();
   cluster.hold(a);
   cluster.settle();
+
   restore();
   cluster.restart(c);
   heartbeat(cluster, a);
   cluster.take(() => true);
   cluster.restart(c);
+
   cluster.act(c, ({ node }) => node.step(request));
   assert.equal(cluster.member(c).node.status().vote, 0n);
 });
@@ -158,16 +175,20 @@ test("a member under log repair does not confirm reads for a deposed leader", ()
   cluster.elect(a);
   const restore = cluster.member(c).log.saveImage();
   commit(cluster, a, "old");
+
   cluster.isolate([a]);
   cluster.elect(b);
   commit(cluster, b, "new");
+
   restore();
   cluster.restart(c);
   cluster.heal();
   cluster.isolate([b]);
+
   cluster.act(a, ({ node }) => node.readIndex(7));
   cluster.deliver();
   cluster.deliver();
+
   assert.equal(cluster.member(c).node.isRepairing, true);
   assert.ok(!cluster.takeEvents().some((line) => line.startsWith("1 read 7 at")));
 });
@@ -181,10 +202,12 @@ for (const reply of [
     cluster.elect(a);
     cluster.tick([a], 1);
     cluster.settle();
+
     cluster.isolate([a]);
     cluster.act(c, ({ node }) => node.campaign());
     cluster.act(b, ({ node }) => node.step({ ...reply, from: c, to: b, term: Term(2) }));
     cluster.settle();
+
     cluster.act(a, ({ node }) => node.readIndex(7));
     assert.ok(cluster.takeEvents().includes("1 read 7 at 1"), "the lease still holds");
     assert.notEqual(cluster.member(c).node.role, "leader");

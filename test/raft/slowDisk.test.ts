@@ -16,6 +16,7 @@ test("a write that completes together with a slow one does not make the disk cou
 test("a disk counts as fast after one fast write, even if writes always overlap", () => {
   const durability = new Durability(state);
   const begin = (tick: number): number => durability.begin({ ...state, tick });
+
   const slow = begin(0);
   const overlapping = begin(3);
   durability.complete(slow, 3);
@@ -23,6 +24,7 @@ test("a disk counts as fast after one fast write, even if writes always overlap"
   durability.complete(overlapping, 3);
   begin(3);
   assert.equal(durability.isSlow(3), true);
+
   durability.complete(fast, 4);
   assert.equal(durability.isSlow(4), false);
 });

@@ -51,11 +51,13 @@ test("trap: etcd #8243, #8501, #9586: no mix of pre-vote and check-quorum deadlo
       cluster.restart(ids[i] ?? one, mode);
     });
     recover(cluster, `${reason} at first`);
+
     const lost = cluster.ids.find((id) => cluster.member(id).node.role !== "leader") ?? one;
     cluster.isolate([lost]);
     cluster.tick([lost], 70);
     cluster.heal();
     recover(cluster, `${reason} after one was partitioned`);
+
     const leader = cluster.ids.find((id) => cluster.member(id).node.role === "leader") ?? one;
     cluster.isolate([leader]);
     cluster.tick(cluster.ids, 70);
@@ -79,11 +81,13 @@ test("trap: openraft #1796: pre-vote and check-quorum can be turned on one membe
   for (const target of modes) {
     const cluster = clusterOf({ preVote: false, checkQuorum: false });
     cluster.elect(one);
+
     // Some member is at a higher term with an older log while the switch happens.
     cluster.isolate([three]);
     cluster.tick([three], 60);
     cluster.propose(one, "a");
     cluster.settle();
+
     for (const id of ids) {
       cluster.restart(id, target);
       cluster.settle();
@@ -96,13 +100,16 @@ test("trap: openraft #1796: pre-vote and check-quorum can be turned on one membe
 test("trap: etcd #11483, #20418: a read is confirmed, reported lost or dropped, and a retry with a new ID succeeds", () => {
   const cluster = clusterOf({});
   cluster.elect(one);
+
   cluster.act(two, ({ node }) => node.readIndex(1));
   cluster.take(() => true);
   cluster.act(two, ({ node }) => node.readIndex(2));
   cluster.settle();
+
   const events = cluster.takeEvents();
   assert.ok(events.includes("2 read 2 at 1"), "the retry with a new ID succeeds");
   assert.ok(!events.some((line) => line.startsWith("2 read 1 ")), "its message was lost");
+
   cluster.tick([two], 20);
   assert.ok(cluster.takeEvents().includes("2 read 1 lost"), "the read is lost with the leader");
 });
@@ -111,12 +118,14 @@ test("reads beyond the limit are reported as lost, on the leader and on a follow
   const cluster = clusterOf({});
   cluster.elect(one);
   cluster.isolate([one]);
+
   for (let i = 0; i <= readsPendingMax; i++) cluster.member(one).node.readIndex(i);
   cluster.act(one, () => {});
   assert.ok(
     cluster.takeEvents().includes(`1 read ${readsPendingMax} lost`),
     "the read beyond the limit is lost",
   );
+
   for (let i = 0; i <= readsForwardedMax; i++) cluster.member(two).node.readIndex(i);
   cluster.act(two, () => {});
   assert.ok(cluster.takeEvents().includes("2 read 0 lost"), "the oldest read is evicted");
@@ -133,11 +142,13 @@ test("a large probe that may still be in transit is retried without its entries"
     peer.allowRetry();
     assert.equal(peer.onHeartbeatReply(1), true);
     assert.equal(peer.mayAppend, isRepeated, `${bytes} bytes`);
+
     // The retry has no entries, and the probe still counts as large.
     peer.sent({ count: 0, bytes: 0, commit: LogIndex(4) });
     peer.allowRetry();
     peer.onHeartbeatReply(2);
     assert.equal(peer.mayAppend, isRepeated, `${bytes} bytes, after the retry`);
+
     peer.accepted(LogIndex(4), LogIndex(1));
     assert.equal(peer.mayAppend, true, "entries are sent after the reply");
   }
@@ -146,13 +157,16 @@ test("a large probe that may still be in transit is retried without its entries"
 test("proposals are rejected at the uncommitted byte limit, but one oversized proposal is accepted", () => {
   const cluster = clusterOf({ uncommittedBytesMax: 10 });
   assert.equal(cluster.propose(one, "x"), "noLeader");
+
   cluster.elect(one);
   assert.equal(cluster.propose(one, "12345678901234567890"), "accepted");
   assert.equal(cluster.propose(one, "x"), "overloaded");
+
   cluster.settle();
   assert.equal(cluster.propose(one, "12345"), "accepted");
   assert.equal(cluster.propose(one, "12345"), "accepted");
   assert.equal(cluster.propose(one, "1"), "overloaded");
+
   cluster.settle();
   assert.equal(cluster.propose(one, "123456789"), "accepted");
   assert.equal(
@@ -160,6 +174,7 @@ test("proposals are rejected at the uncommitted byte limit, but one oversized pr
     "accepted",
     "the last proposal may exceed the limit",
   );
+
   cluster.settle();
   assert.equal(cluster.applied(three).length, 5);
 });
@@ -186,10 +201,12 @@ test("an invalid or excessive term is ignored, and a member never exceeds termMa
         readId: 0,
       }),
     );
+
   for (const term of [2 ** 53, termMax + 1, Number.NaN, -1, 1.5, Number.POSITIVE_INFINITY]) {
     heartbeat(term);
     assert.equal(cluster.member(one).node.term, 0, `term ${term}`);
   }
+
   heartbeat(termMax);
   cluster.tick([one], 30);
   assert.equal(cluster.member(one).node.term, termMax);
@@ -199,6 +216,7 @@ test("an append reply with an index beyond the leader's log is ignored", () => {
   const cluster = clusterOf({});
   cluster.elect(one);
   cluster.propose(one, "a");
+
   cluster.act(one, ({ node }) =>
     node.step({
       kind: "appendReply",
@@ -211,6 +229,7 @@ test("an append reply with an index beyond the leader's log is ignored", () => {
       hintTerm: Term(0),
     }),
   );
+
   assert.equal(cluster.member(one).node.status().commit, 1);
 });
 
@@ -219,6 +238,7 @@ test("a follower ignores a second leader of one term, and never overwrites a com
   cluster.elect(one);
   cluster.propose(one, "a");
   cluster.settle();
+
   const forged = (from: MemberId, term: number) => ({
     kind: "append" as const,
     from,
@@ -229,10 +249,12 @@ test("a follower ignores a second leader of one term, and never overwrites a com
     commit: LogIndex(2),
     entries: [{ index: LogIndex(2), term: Term(term), kind: 0 as const, data: Buffer.from("b") }],
   });
+
   cluster.tick([one], 1);
   cluster.settle();
   cluster.act(two, ({ node }) => node.step(forged(three, 1)));
   cluster.act(two, ({ node }) => node.step(forged(three, 7)));
+
   assert.deepEqual(cluster.terms(two), [1, 1]);
   assert.deepEqual(cluster.applied(two), ["a"]);
 });
@@ -244,6 +266,7 @@ test("installing a snapshot discards a longer conflicting log and its durable in
   const from = { from: two, to: one, term: Term(3) };
   const membership = { voters: ids, outgoing: [], learners: [] };
   const meta = { index: LogIndex(2), term: Term(2), membership };
+
   cluster.act(one, ({ node }) => node.step({ kind: "snapshot", ...from, meta }));
   cluster.hold(one);
   cluster.act(one, ({ node }) =>
@@ -256,7 +279,9 @@ test("installing a snapshot discards a longer conflicting log and its durable in
       entries: [{ index: LogIndex(3), term: Term(3), kind: 0, data: Buffer.from("new") }],
     }),
   );
+
   assert.deepEqual(cluster.applied(one), [], "its entry is not on disk yet");
+
   cluster.act(one, (member) => member.persist());
   assert.deepEqual(cluster.applied(one), ["new"]);
 });
@@ -267,10 +292,12 @@ test("trap: a member sees its own removal only in a snapshot (etcd #21610)", () 
   const from = { from: two, to: one, term: Term(3) };
   const membership = { voters: [two, three], outgoing: [], learners: [] };
   const meta = { index: LogIndex(9), term: Term(2), membership };
+
   cluster.act(one, ({ node }) => node.step({ kind: "snapshot", ...from, meta }));
   const { node } = cluster.member(one);
   assert.equal(node.status().commit, 9);
   assert.deepEqual(node.membership, membership);
+
   cluster.tick([one], 100);
   cluster.settle();
   assert.equal(node.role, "follower", "a removed member does not campaign");
@@ -285,12 +312,14 @@ test("trap: a learner is added again with an empty directory (etcd #21178)", () 
   cluster.act(one, () => node.propose(["a", "b", "c"].map((text) => Buffer.from(text))));
   cluster.settle();
   assert.equal(node.peers()[0]?.match, 4);
+
   const reply = { kind: "appendReply", from: two, to: one, term: node.term } as const;
   const hint = { hintIndex: LogIndex(0), hintTerm: Term(0) };
   cluster.act(one, (member) =>
     member.node.step({ ...reply, rejected: true, index: LogIndex(4), ...hint }),
   );
   assert.equal(node.peers()[0]?.match, 0);
+
   cluster.settle();
   assert.equal(node.peers()[0]?.match, 4, "it has everything again");
 });
@@ -298,11 +327,13 @@ test("trap: a learner is added again with an empty directory (etcd #21178)", () 
 test("replies from non-members do not depose the leader", () => {
   const cluster = clusterOf({});
   cluster.elect(one);
+
   for (const kind of ["heartbeatReply", "timeoutNow"] as const) {
     cluster.act(one, ({ node }) =>
       node.step({ kind, from: MemberId(77n), to: one, term: Term(50), readId: 0 }),
     );
   }
+
   assert.equal(cluster.member(one).node.role, "leader");
 });
 
@@ -324,18 +355,22 @@ test("trap: Ongaro 2015: a membership change waits for a committed entry of the 
   const voters = [...ids, four];
   for (const id of voters) cluster.add(id, { voters });
   cluster.elect(one);
+
   cluster.isolate([one]);
   assert.equal(change(cluster, one, { kind: "addVoter", id: five }), "accepted");
   assert.deepEqual(membersOf(cluster, one).voters.length, 5, "in the log of one alone");
+
   cluster.tick([two], 20);
   cluster.deliver(({ kind }) => kind === "vote" || kind === "voteReply");
   cluster.deliver(({ kind }) => kind === "vote" || kind === "voteReply");
   assert.equal(cluster.member(two).node.role, "leader");
   assert.equal(cluster.member(two).node.status().commit, 1, "its barrier is on its way");
   assert.equal(change(cluster, two, { kind: "remove", id: one }), "busy");
+
   cluster.settle();
   assert.equal(change(cluster, two, { kind: "remove", id: one }), "accepted");
   assert.equal(change(cluster, two, { kind: "remove", id: three }), "busy", "one at a time");
+
   cluster.settle();
   cluster.heal();
   cluster.tick([one], 60);
@@ -351,6 +386,7 @@ test("trap: etcd #7280, #11284, #12359, #7625: a membership change takes effect 
   cluster.elect(one);
   cluster.propose(one, "a");
   cluster.settle();
+
   cluster.isolate([three]);
   change(cluster, one, { kind: "addVoter", id: four });
   // Two holds the change, and does not know that it is committed: it is not applied there.
@@ -358,6 +394,7 @@ test("trap: etcd #7280, #11284, #12359, #7625: a membership change takes effect 
   cluster.take(() => true);
   assert.deepEqual(cluster.member(two).node.membership.voters, ids, "applied");
   assert.deepEqual(membersOf(cluster, two).voters, [...ids, four], "in force");
+
   cluster.heal();
   cluster.isolate([one]);
   cluster.add(four, { voters: [] });
@@ -365,6 +402,7 @@ test("trap: etcd #7280, #11284, #12359, #7625: a membership change takes effect 
   cluster.deliver(({ to }) => to === three);
   cluster.deliver(({ to }) => to === two);
   assert.equal(cluster.member(two).node.role, "candidate", "two of four are no quorum");
+
   cluster.settle();
   assert.equal(cluster.member(two).node.role, "leader", "with the new member's vote they are");
 });
@@ -374,10 +412,12 @@ test("trap: etcd #10998: a learner votes before it learns of its promotion", () 
   const voters = [one, two];
   for (const id of ids) cluster.add(id, { voters, learners: [three] });
   cluster.elect(one);
+
   cluster.isolate([three]);
   change(cluster, one, { kind: "promote", id: three });
   cluster.settle();
   assert.equal(cluster.member(one).node.status().commit, 2, "committed by two of three");
+
   cluster.heal();
   cluster.isolate([one]);
   cluster.take(() => true);
@@ -386,6 +426,7 @@ test("trap: etcd #10998: a learner votes before it learns of its promotion", () 
     [three],
     "it still considers itself a learner",
   );
+
   cluster.act(two, ({ node }) => node.campaign());
   cluster.settle();
   assert.equal(cluster.member(two).node.role, "leader");
@@ -400,6 +441,7 @@ test("trap: etcd #21178: a learner that returns with an empty directory catches 
   for (const text of ["a", "b", "c"]) cluster.propose(one, text);
   cluster.settle();
   assert.deepEqual(cluster.applied(three), ["a", "b", "c"]);
+
   cluster.wipe(three);
   // Also while it is removed and added again under the same id, which raft itself does not forbid.
   assert.equal(change(cluster, one, { kind: "remove", id: three }), "accepted");
@@ -409,6 +451,7 @@ test("trap: etcd #21178: a learner that returns with an empty directory catches 
     cluster.tick([one], 1);
     cluster.settle();
   }
+
   assert.deepEqual(cluster.applied(three), ["a", "b", "c"]);
   assert.deepEqual(membersOf(cluster, three).learners, [three]);
 });
@@ -419,8 +462,10 @@ test("trap: etcd #21610: a member that finds itself removed by a snapshot neithe
   const membership = { voters: [one, two], outgoing: [], learners: [] };
   const meta = { index: LogIndex(9), term: Term(1), membership };
   const from = { from: one, to: three, term: Term(1) };
+
   cluster.act(three, ({ node }) => node.step({ kind: "snapshot", ...from, meta }));
   assert.deepEqual(membersOf(cluster, three), membership);
+
   cluster.act(three, ({ node }) => node.applied(LogIndex(9)));
   cluster.tick([three], 100);
   assert.equal(cluster.member(three).node.role, "follower");
@@ -432,22 +477,28 @@ test("trap: etcd #14370: a single voter acknowledges nothing that is not on its 
   cluster.hold(one);
   cluster.act(one, ({ node }) => node.campaign());
   assert.equal(cluster.member(one).node.role, "candidate", "its own vote is not on disk");
+
   cluster.act(one, (member) => member.persist());
   assert.equal(cluster.member(one).node.role, "leader");
+
   cluster.act(one, (member) => member.persist());
   cluster.propose(one, "a");
   assert.deepEqual(cluster.applied(one), []);
+
   cluster.act(one, (member) => member.persist());
   assert.deepEqual(cluster.applied(one), ["a"]);
+
   // The same holds for the addition of a second voter, which it may commit alone.
   assert.equal(change(cluster, one, { kind: "addVoter", id: two }), "accepted");
   assert.equal(cluster.member(one).node.status().commit, 2);
+
   cluster.act(one, (member) => member.persist());
   assert.equal(
     cluster.member(one).node.status().commit,
     3,
     "the operator can start the new member now",
   );
+
   cluster.propose(one, "b");
   cluster.act(one, (member) => member.persist());
   assert.deepEqual(cluster.applied(one), ["a"], "and nothing else without the second");

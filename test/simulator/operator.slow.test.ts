@@ -10,10 +10,12 @@ import { scaled } from "../support/scale.ts";
 test("an operator's mistakes keep the rules, and the advice leads to a healthy cluster", (t) => {
   const world = { sites: new Sites(), trace: new Trace(new EventQueue(), undefined) };
   const first = Number(process.env.QUORLET_SEED ?? 1);
+
   for (let seed = first; seed < first + scaled(80); seed++) {
     assert.doesNotThrow(() => checkOperatorSequence(world, seed), `seed ${seed}`);
   }
   t.diagnostic(`seeds from ${first}: ${[...world.sites.counts].join(" ")}`);
+
   if (first !== 1) return;
   for (const rule of [
     "clone",

@@ -15,10 +15,10 @@ import { AuthAction, encodeAuthChange } from "../../src/state/auth/changes.ts";
  */
 function checkEvent({ isEnabled }: { readonly isEnabled: boolean }): void {
   const batch = new BatchBuilder();
-  for (const [action, name, role] of [
-    [AuthAction.userAdd, "root", ""],
-    [AuthAction.userGrant, "root", "root"],
-    [AuthAction.enable, "", ""],
+  for (const { action, name, role } of [
+    { action: AuthAction.userAdd, name: "root", role: "" },
+    { action: AuthAction.userGrant, name: "root", role: "root" },
+    { action: AuthAction.enable, name: "", role: "" },
   ] as const) {
     const request = new Writer();
     request.string(0x12, role);
@@ -26,6 +26,7 @@ function checkEvent({ isEnabled }: { readonly isEnabled: boolean }): void {
     batch.add(CommandKind.auth, encodeAuthChange(action, request.finish()));
   }
   const data = batch.finish({ member: MemberId(1n), incarnation: 1, sequence: 1 });
+
   const checker = new PermissionChecker();
   const authVersion = authVersionOf({ revision: 3, isEnabled });
   checker.onRead({ user: "ann", key: "g/1", applied: 1, authVersion, rejection: undefined });

@@ -14,6 +14,7 @@ test(`the final checks wait for requests that a follower has yet to resend (seed
   const { cluster, leader } = startIdleCluster({ relay: 0, features });
   const [, follower] = cluster.members;
   assert.ok(follower);
+
   // The batch is lost twice, so the follower waits four more seconds before its third attempt.
   cluster.network.partition(follower.id, leader.id);
   const body = encodeLeaseIdRequest(new Writer(), { id: LeaseId(1n) });
@@ -24,6 +25,7 @@ test(`the final checks wait for requests that a follower has yet to resend (seed
     openCount--;
     rejection = error;
   };
+
   // These requests fill the member's limit, but the workload does not track them.
   follower.withService((service) => {
     while (rejection === undefined) {
@@ -32,8 +34,10 @@ test(`the final checks wait for requests that a follower has yet to resend (seed
     }
   });
   assert.equal(rejection, errTooManyRequests);
+
   cluster.run(2_500_000);
   assert.ok(openCount > 0);
+
   cluster.network.heal();
   checkProgress(cluster);
   assert.equal(openCount, 0);

@@ -30,6 +30,7 @@ function call(times: Times, parts: Pick<RegisterCall, "found" | "wrote">): Regis
   const [callUs, returnUs] = times;
   return { op: operation(++lastId, times), callUs, returnUs, ...parts };
 }
+
 const put = (value: string, ...times: Times) => call(times, { wrote: { value } });
 const del = (...times: Times) => call(times, { wrote: { value: undefined } });
 const get = (value: string | undefined, ...times: Times) => call(times, { found: { value } });
@@ -98,6 +99,7 @@ test("the register checker accepts linearizable histories and rejects others", (
       reason: "one swap after the other",
     },
   ];
+
   for (const { calls, want, reason } of rows) assert.equal(isLinearizable(calls), want, reason);
 });
 
@@ -109,6 +111,7 @@ test("the register search agrees with an exhaustive search on random histories",
     assert.equal(isLinearizable(calls), want, `seed ${seed}: ${JSON.stringify(calls)}`);
     if (want) linearizable++;
   }
+
   assert.ok(linearizable > 300 && linearizable < 2700, `${linearizable} of 3000 are linearizable`);
 });
 

@@ -62,10 +62,12 @@ function traced(seed: number): { lines: readonly string[]; result: SeedResult } 
 test("a seed replays identically, also in another process and without tracing", () => {
   const [shortest] = [...results.values()].sort((a, b) => a.steps - b.steps);
   const seed = shortest?.seed ?? seedFirst;
+
   const first = traced(seed);
   assert.ok(first.lines.length > 100, `seed ${seed} has a trace`);
   assert.deepEqual(traced(seed), first);
   assert.deepEqual(resultOf(seed), first.result, "tracing changes nothing");
+
   const args = [
     ...nodeArgs(new URL("main.ts", import.meta.url)),
     "--seed",
@@ -77,6 +79,7 @@ test("a seed replays identically, also in another process and without tracing", 
     encoding: "utf8",
     maxBuffer: 1 << 28,
   });
+
   assert.equal(status, 0, stdout.slice(-2000));
   assert.equal(stdout.slice(0, first.lines.join("\n").length), first.lines.join("\n"));
   assert.match(stdout, /\nno (other )?violations\n$/);

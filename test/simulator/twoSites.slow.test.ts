@@ -32,6 +32,7 @@ class TwoSites {
     });
     this.cluster = new SimCluster({ random, config, doubles: {}, traceSink: undefined });
     this.cluster.heal();
+
     const all = this.cluster.members;
     this.arbiter = all[arbiterId - 1] ?? assert.fail();
     const others = all.filter((member) => member !== this.arbiter);
@@ -40,6 +41,7 @@ class TwoSites {
     for (const member of halves[0]) partial.delay(member, 10_000, [...halves[1]]);
     partial.delay(this.arbiter, 40_000);
     this.arbiter.disk.delaySyncs(1_000 * arbiterSyncMs);
+
     this.cluster.run(5_000_000 + random.integer(100_000));
     this.sites = halves[0].some(leads) ? halves : [halves[1], halves[0]];
     assert.ok(this.sites[0].some(leads), "a site has the leader");
@@ -58,6 +60,7 @@ class TwoSites {
     const startUs = queue.nowUs;
     const elapsedMs = (): number => (queue.nowUs - startUs) / 1_000;
     const writes: [number, number][] = [];
+
     for (let i = 0; elapsedMs() < forMs; i++) {
       const beganMs = elapsedMs();
       workload.probe(at[i % at.length] ?? assert.fail(), (state) => {
@@ -75,6 +78,7 @@ class TwoSites {
   lose(site: 0 | 1): { writesMs: number; leaderMs: number; hasArbiterLed: boolean } {
     const survivors = this.sites[site === 0 ? 1 : 0];
     for (const member of this.sites[site]) this.cluster.faults.partial.partition(member);
+
     let leaderMs = 0;
     let hasArbiterLed = false;
     let elapsedMs = 0;
@@ -124,6 +128,7 @@ for (const [layout, members] of [
         sites.cluster.faults.partial.delay(member, 10_000_000, [...survivors]);
       }
       assert.ok(sites.write(lost, 300).length > 0, label);
+
       const { writesMs, leaderMs, hasArbiterLed } = sites.lose(0);
       assert.ok(hasArbiterLed, label);
       assert.ok(writesMs <= 2 * electionMs, `${label}: writes resume after ${writesMs} ms`);
@@ -134,8 +139,10 @@ for (const [layout, members] of [
   check("both sites keep writing when only the link between them fails", (sites, label) => {
     const [near, far] = sites.sites;
     const { term } = sites;
+
     for (const member of near) sites.cluster.faults.partial.partition(member, [...far]);
     const writes = sites.write([...near, ...far], 8 * electionMs);
+
     const sentCount = (7 * electionMs) / writeGapMs;
     assert.equal(writes.filter(([beganMs]) => beganMs < 7 * electionMs).length, sentCount, label);
     assert.equal(sites.term, term, label);

@@ -322,6 +322,7 @@ const heartbeat: Message = {
   commit: LogIndex(2),
   readId: 3,
 };
+
 const forward = (...lengths: readonly number[]): Message => ({
   kind: "forward",
   from,
@@ -339,15 +340,18 @@ test("a message that does not fit leaves the frame intact and goes into the next
     { held: [heartbeat], next: forward(1_200), reason: "a long one travels alone" },
     { held: [forward(1_200)], next: heartbeat, reason: "and nothing behind it" },
   ];
+
   for (const { held, next, reason } of rows) {
     const writer = new FrameWriter(limits);
     for (const message of held) assert.equal(writer.add(message), true, reason);
     assert.equal(writer.add(next), false, reason);
+
     const first = decodeFrame({ from, to, bytes: writer.finish() }, limits);
     assert.equal(first.kind === "messages" && first.messages.length, held.length, reason);
     assert.equal(writer.add(next), true, reason);
     assert.equal(writer.count, 1, reason);
   }
+
   assert.throws(() => new FrameWriter(limits).add(forward(2_000)), /larger than a frame/);
 });
 
@@ -358,6 +362,7 @@ test("the frame decoder enforces the same limits as the writer", () => {
     { frame: frameOf([forward(1, 1, 1), forward(1, 1)]), reason: /too many entries/ },
     { frame: frameOf([forward(1_000)]), reason: /too large/ },
   ];
+
   for (const { frame, reason } of rows) {
     const decoded = decodeFrame({ from, to, bytes: frame }, limits);
     assert.match(decoded.kind === "bad" ? decoded.reason : "", reason);
@@ -368,6 +373,7 @@ test("a long frame owns its memory and an entry never pins a much larger frame",
   const frame = frameOf([forward(100_000), forward(300), forward(50_000)]);
   assert.equal(frame.byteLength, frame.buffer.byteLength, "transferable");
   assert.ok(isRaftFrame(frame));
+
   const decoded = decodeFrame({ from, to, bytes: frame });
   assert.ok(decoded.kind === "messages");
   const datas = decoded.messages.map((m) => (m.kind === "forward" ? m.datas[0] : undefined));
@@ -378,10 +384,12 @@ test("a long frame owns its memory and an entry never pins a much larger frame",
 test("short frames share buffers, and later frames leave earlier ones intact", () => {
   const messages = Array.from({ length: 1_100 }, (_, length) => forward(length));
   const writer = new FrameWriter();
+
   const frames = messages.map((message) => {
     writer.add(message);
     return writer.finish();
   });
+
   const buffers = new Set(frames.slice(0, 100).map(({ buffer }) => buffer));
   assert.ok(buffers.size <= 2, `${buffers.size} buffers`);
   for (const [i, message] of messages.entries()) {

@@ -20,6 +20,7 @@ test("every message is sent and received as the bytes of version 4, also through
   for (const { message, current, legacy } of legacySamples) {
     assert.deepEqual(peer.send(current), legacy, message.kind);
     assert.deepEqual(peer.receive(legacy), current, message.kind);
+
     const envelope = peer.send(relayed(current));
     if (message.kind.startsWith("relay")) {
       assert.equal(envelope, undefined, "no second hop");
@@ -28,6 +29,7 @@ test("every message is sent and received as the bytes of version 4, also through
       assert.deepEqual(peer.receive(envelope), relayed(current), message.kind);
     }
   }
+
   for (const { message, legacy } of earlierSamples) {
     assert.deepEqual(decodeMessage(peer.receive(legacy)), message);
   }

@@ -284,7 +284,7 @@ test("the parts of a streamed response do not wait for reads that came earlier, 
   );
 
   reads.rejectAll(errStopped);
-  assert.equal(parts[2]?.error, errStopped);
+  assert.deepEqual(parts[2]?.error, errStopped);
   assert.equal(reads.count, 0);
   assert.equal(reads.hasLong, false);
 });

@@ -17,10 +17,12 @@ test("in a full queue, a request gets only its first rows fetched, and still end
       pending.push(done);
     },
   }));
+
   assert.ok(fetches.begin({}, () => ended++));
   wantedRows = 512;
   for (let i = 0; i < 100; i++) assert.ok(fetches.begin({}, () => ended++));
   for (let done = pending.pop(); done !== undefined; done = pending.pop()) done();
+
   assert.equal(ended, 101);
   assert.ok(fetchedRows <= 8 * (portionsMax + 110), `${fetchedRows} rows`);
 });

@@ -29,6 +29,7 @@ onEachEngine("a download reports damage to any byte of a row", async (engine, t)
   const directory = tempDir();
   const store = new LmdbEngine({ engine, directory, mapBytes: 1 << 20 });
   t.after(() => store.close());
+
   const storedOf = (main: number): Buffer =>
     Buffer.concat([Buffer.of(RowFlag.put), Buffer.from(`row ${main}.`)]);
   const puts = [2, 3, 4].map((main) => ({
@@ -37,10 +38,12 @@ onEachEngine("a download reports damage to any byte of a row", async (engine, t)
     value: storedOf(main),
   }));
   await submit(store, { puts });
+
   const fd = fs.openSync(path.join(directory, "data.mdb"), "r+");
   t.after(() => fs.closeSync(fd));
   const intact = fs.readFileSync(fd);
   const valueAt = intact.indexOf(storedOf(3));
+
   for (
     let at = valueAt - revisionKeyBytes - rowHeadBytes;
     at < valueAt + storedOf(3).length;
@@ -51,5 +54,6 @@ onEachEngine("a download reports damage to any byte of a row", async (engine, t)
     assert.throws(() => download(store), EngineFault, `byte ${at - valueAt}`);
     fs.writeSync(fd, intact, at, 1, at);
   }
+
   download(store);
 });

@@ -67,7 +67,7 @@ function started(): Fixture {
 }
 
 /** One entry each. */
-function putMany({ cluster }: Fixture, count: number, valueBytes: number): void {
+function putMany({ cluster }: Fixture, { count, valueBytes }: { count: number; valueBytes: number }): void {
   for (let i = 0; i < count; i++) put(cluster.leader(), `k${i}`, Buffer.alloc(valueBytes, i));
   cluster.settle();
 }
@@ -90,17 +90,21 @@ test("a download contains exactly the state that was applied when it was request
   compact(cluster.leader(), 3);
   remove(cluster.leader(), "a");
   cluster.settle();
+
   const taker = new DownloadReceiver(cluster.leader().service);
   cluster.settle();
   assert.equal(taker.fileBytes, undefined, "its rows are not in the store yet");
+
   cluster.tick(5);
   assert.ok(taker.isEnded);
   assert.equal(taker.file.length, taker.fileBytes);
+
   const { buckets } = readBolt(taker.file);
   assert.equal(revisionsOf(buckets.get("key")), "3.0 4.0t");
   const [second, deletion] = buckets.get("key") ?? [];
   assert.equal(second?.value.toString("latin1"), "\n\x01a\x10\x02\x18\x03\x20\x02*\x012");
   assert.equal(deletion?.value.toString("latin1"), "\n\x01a");
+
   const texts = (name: string): readonly string[] =>
     (buckets.get(name) ?? []).map(({ key, value }) => `${key}=${value.toString("latin1")}`);
   const u64 = (value: number): string => `${"\0".repeat(7)}${String.fromCharCode(value)}`;
@@ -124,8 +128,10 @@ test("a download contains exactly the state that was applied when it was request
 test("a download excludes concurrent writes and sends a bounded amount per turn", () => {
   const fixture = started();
   const { cluster, engine } = fixture;
-  putMany(fixture, 3 * downloadRowsMax, 100);
+
+  putMany(fixture, { count: 3 * downloadRowsMax, valueBytes: 100 });
   cluster.tick(5);
+
   const taker = new DownloadReceiver(cluster.leader().service);
   let chunks = 0;
   let longest = 0;
@@ -138,7 +144,9 @@ test("a download excludes concurrent writes and sends a bounded amount per turn"
     if (taker.chunkCount > chunks) put(cluster.leader(), `late${late++}`, "x");
     chunks = taker.chunkCount;
   };
+
   cluster.settle();
+
   assert.ok(taker.isEnded && taker.chunkCount > 10 && longest === downloadRowsMax);
   assert.equal(taker.file.length, taker.fileBytes);
   const rows = readBolt(taker.file).buckets.get("key") ?? [];
@@ -151,17 +159,20 @@ test("a download excludes concurrent writes and sends a bounded amount per turn"
 test("a download whose client stops reading holds only its snapshot, and times out", () => {
   const fixture = started();
   const { cluster, engine } = fixture;
-  putMany(fixture, 4, 20 * chunkBytes);
+  putMany(fixture, { count: 4, valueBytes: 20 * chunkBytes });
   cluster.tick(5);
+
   const taker = new DownloadReceiver(cluster.leader().service, 3);
   cluster.settle();
   cluster.tick(downloadStalledTicksMax);
   assert.equal(taker.chunkCount, 3);
   assert.equal(engine.openPins, 1);
   assert.equal(cluster.leader().internals.numbers().openDownloads, 1);
+
   taker.resume(4);
   cluster.settle();
   assert.equal(taker.chunkCount, 7);
+
   cluster.tick(downloadStalledTicksMax + 1);
   assert.equal(taker.error, errTimeout);
   assert.equal(engine.openPins, 0);
@@ -178,8 +189,9 @@ test("a download whose client stops reading holds only its snapshot, and times o
 test("a download releases its snapshot when the client disconnects or the member stops", () => {
   const fixture = started();
   const { cluster, engine } = fixture;
-  putMany(fixture, 4, 20 * chunkBytes);
+  putMany(fixture, { count: 4, valueBytes: 20 * chunkBytes });
   cluster.tick(5);
+
   const takers = Array.from(
     { length: downloadsMax },
     () => new DownloadReceiver(cluster.leader().service, 1),
@@ -187,9 +199,11 @@ test("a download releases its snapshot when the client disconnects or the member
   assert.equal(new DownloadReceiver(cluster.leader().service).error, errTooManyRequests);
   cluster.settle();
   assert.equal(engine.openPins, downloadsMax);
+
   takers[0]?.cancel();
   takers[1]?.cancel();
   assert.equal(engine.openPins, downloadsMax - 2);
+
   takers[0]?.resume(9);
   const early = new DownloadReceiver(cluster.leader().service);
   const { id } = cluster.leader();
@@ -206,16 +220,19 @@ test("a download releases its snapshot when the client disconnects or the member
 test("a download whose snapshot is invalidated restarts or is aborted", () => {
   const fixture = started();
   const { cluster, engine } = fixture;
-  putMany(fixture, 2 * downloadRowsMax, 100);
+  putMany(fixture, { count: 2 * downloadRowsMax, valueBytes: 100 });
   cluster.tick(5);
+
   const early = new DownloadReceiver(cluster.leader().service);
   cluster.leader().turn();
   assert.equal(engine.pins.length, 1);
   assert.equal(early.fileBytes, undefined);
+
   engine.pins[0]?.close();
   cluster.settle();
   assert.equal(engine.pins.length, 2);
   assert.equal(readBolt(early.file).buckets.get("key")?.length, 2 * downloadRowsMax);
+
   const late = new DownloadReceiver(cluster.leader().service, 1);
   cluster.settle();
   engine.pins[2]?.close();

@@ -28,6 +28,7 @@ test("rows of all sizes are reassembled incrementally from chunks split at any o
   const engine = await engineWith(puts);
   const source = new RowsToChunks(engine.pin());
   const sink = new ChunksToRows();
+
   const rows: TableRow[] = [];
   while (!source.isEnded) {
     const chunk = source.next(1 + random.integer(50));
@@ -37,16 +38,18 @@ test("rows of all sizes are reassembled incrementally from chunks split at any o
     for (let row = sink.next(); row !== undefined; row = sink.next()) rows.push(row);
     assert.ok(sink.isDrained);
   }
+
   assert.ok(sink.isBetweenRows);
   assert.deepEqual(sink.totals, source.totals);
   assert.equal(rows.length, puts.length);
+
   const expected: TableRow[] = [];
   engine.pin().next((row) => expected.push(row) > 0);
   const plain = ({ table, key, value }: TableRow) => [table, Buffer.from(key), Buffer.from(value)];
   assert.deepEqual(rows.map(plain), expected.map(plain));
 });
 
-function rowHead(table: number, keyBytes: number, valueBytes: number): Buffer {
+function rowHead({ table, keyBytes, valueBytes }: Record<"table" | "keyBytes" | "valueBytes", number>): Buffer {
   const head = Buffer.alloc(7);
   head[0] = table;
   head.writeUInt16LE(keyBytes, 1);
@@ -55,15 +58,16 @@ function rowHead(table: number, keyBytes: number, valueBytes: number): Buffer {
 }
 
 for (const { name, head } of [
-  { name: "of an unknown table", head: rowHead(6, 1, 0) },
-  { name: "without a key", head: rowHead(1, 0, 0) },
-  { name: "with a key above the bound", head: rowHead(1, 512, 0) },
-  { name: "that claims 4 GiB", head: rowHead(1, 1, 0xffffffff) },
+  { name: "of an unknown table", head: rowHead({ table: 6, keyBytes: 1, valueBytes: 0 }) },
+  { name: "without a key", head: rowHead({ table: 1, keyBytes: 0, valueBytes: 0 }) },
+  { name: "with a key above the bound", head: rowHead({ table: 1, keyBytes: 512, valueBytes: 0 }) },
+  { name: "that claims 4 GiB", head: rowHead({ table: 1, keyBytes: 1, valueBytes: 0xffffffff }) },
 ]) {
   test(`a row ${name} is rejected, whether in one chunk or two`, () => {
     const whole = new ChunksToRows();
     whole.push(Buffer.concat([head, Buffer.alloc(20)]));
     assert.throws(() => whole.next(), RowsFault);
+
     const cut = new ChunksToRows();
     cut.push(head.subarray(0, 5));
     assert.equal(cut.next(), undefined);

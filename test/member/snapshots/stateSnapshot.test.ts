@@ -42,6 +42,7 @@ test("a snapshot has the index, term and membership of its rows, not Raft's curr
     { index: 7, term: 3, voters: [1n, 2n] },
     { index: 8, term: 8, voters: [1n, 2n, 3n] },
   ];
+
   for (const { index, term, voters } of rows) {
     const snapshot = takeSnapshot(engineAt(index, term), raft);
     assert.ok(snapshot);

@@ -19,7 +19,7 @@ class Fixture {
   /** What the next compactions end with. */
   errors: (EtcdError | undefined)[] = [];
   /** By minute: the revision that was to go. */
-  readonly compactions: [minute: number, revision: number][] = [];
+  readonly compactions: { minute: number; revision: number }[] = [];
   #minute = 0;
   readonly #compactor: AutoCompactor;
 
@@ -33,7 +33,7 @@ class Fixture {
       isSpaceShort: () => this.isSpaceShort,
       isLeader: () => this.isLeader,
       compact: (revision, done) => {
-        this.compactions.push([this.#minute, revision]);
+        this.compactions.push({ minute: this.#minute, revision });
         done(this.errors.shift());
       },
     });
@@ -51,11 +51,12 @@ test("periodic compaction with a retention under an hour runs once per retention
   const fixture = new Fixture({ mode: "periodic", periodMs: 10 * minuteMs });
   fixture.run(9);
   assert.deepEqual(fixture.compactions, []);
+
   fixture.run(26);
   assert.deepEqual(fixture.compactions, [
-    [10, 1],
-    [20, 10],
-    [30, 20],
+    { minute: 10, revision: 1 },
+    { minute: 20, revision: 10 },
+    { minute: 30, revision: 20 },
   ]);
 });
 
@@ -63,11 +64,12 @@ test("periodic compaction with a longer retention starts after that period and t
   const fixture = new Fixture({ mode: "periodic", periodMs: hours(24) * minuteMs });
   fixture.run(hours(24) - 1);
   assert.deepEqual(fixture.compactions, []);
+
   fixture.run(hours(3));
   assert.deepEqual(fixture.compactions, [
-    [hours(24), 1],
-    [hours(25), hours(1) - 5],
-    [hours(26), hours(2) - 5],
+    { minute: hours(24), revision: 1 },
+    { minute: hours(25), revision: hours(1) - 5 },
+    { minute: hours(26), revision: hours(2) - 5 },
   ]);
 });
 
@@ -76,20 +78,22 @@ test("a new leader compacts using the revisions that it sampled as a follower", 
   fixture.isLeader = false;
   fixture.run(33);
   assert.deepEqual(fixture.compactions, []);
+
   fixture.isLeader = true;
   fixture.run(2);
-  assert.deepEqual(fixture.compactions, [[34, 24]]);
+  assert.deepEqual(fixture.compactions, [{ minute: 34, revision: 24 }]);
 });
 
 test("a failed compaction is retried after a tenth of the period, unless the revision is already compacted", () => {
   const fixture = new Fixture({ mode: "periodic", periodMs: 10 * minuteMs });
   fixture.errors = [errTimeout, errCompacted];
+
   fixture.run(31);
   assert.deepEqual(fixture.compactions, [
-    [10, 1],
-    [11, 1],
-    [21, 11],
-    [31, 21],
+    { minute: 10, revision: 1 },
+    { minute: 11, revision: 1 },
+    { minute: 21, revision: 11 },
+    { minute: 31, revision: 21 },
   ]);
 });
 
@@ -97,24 +101,25 @@ test("revision-based compaction checks the revision every five minutes", () => {
   const fixture = new Fixture({ mode: "revision", revisions: 12 });
   fixture.run(21);
   assert.deepEqual(fixture.compactions, [
-    [15, 4],
-    [20, 9],
+    { minute: 15, revision: 4 },
+    { minute: 20, revision: 9 },
   ]);
+
   fixture.isLeader = false;
   fixture.run(10);
   assert.equal(fixture.compactions.length, 2);
 });
 
 test("after an outage, watchers get time to resume, unless space is short", () => {
-  for (const [periodMinutes, state, firstMinute] of [
-    [5, {}, 5],
-    [hours(24), {}, 10],
-    [hours(24), { servingSinceMs: 7 * minuteMs }, 17],
-    [hours(24), { isSpaceShort: true }, 1],
-  ] as const) {
+  for (const { periodMinutes, state, firstMinute } of [
+    { periodMinutes: 5, state: {}, firstMinute: 5 },
+    { periodMinutes: hours(24), state: {}, firstMinute: 10 },
+    { periodMinutes: hours(24), state: { servingSinceMs: 7 * minuteMs }, firstMinute: 17 },
+    { periodMinutes: hours(24), state: { isSpaceShort: true }, firstMinute: 1 },
+  ]) {
     const fixture = new Fixture({ mode: "periodic", periodMs: periodMinutes * minuteMs });
     Object.assign(fixture, { expiredRevision: 1 }, state);
     fixture.run(20);
-    assert.deepEqual(fixture.compactions[0], [firstMinute, 1]);
+    assert.deepEqual(fixture.compactions[0], { minute: firstMinute, revision: 1 });
   }
 });

@@ -64,12 +64,15 @@ test("the log is compacted up to a margin before the second-to-last store batch"
   const fixture = new Fixture();
   fixture.append(110);
   assert.equal(fixture.base(), 0, "nothing is in the store");
+
   fixture.flush();
   assert.equal(fixture.base(), 0, "a power cut may undo the last batch");
+
   fixture.append(50);
   fixture.flush();
   assert.equal(fixture.base(), 100);
   assert.equal(fixture.log.lastIndex(), 160);
+
   fixture.append(50);
   fixture.flush();
   assert.equal(fixture.base(), 100, "a little at a time is not worth a sync");
@@ -81,6 +84,7 @@ test("a few large entries trigger log compaction by their size", () => {
   fixture.flush();
   fixture.flush();
   assert.equal(fixture.base(), 0);
+
   fixture.append(2, mebibyte);
   fixture.flush();
   fixture.flush();
@@ -100,6 +104,7 @@ test("only a snapshot in progress or a slightly lagging peer delays log compacti
       peers: [120, 90].map((match) => ({ match, silentTicks: 0 })),
     },
   ];
+
   for (const { reason, keepFrom, peers, base } of rows) {
     const fixture = new Fixture();
     fixture.append(300);
@@ -109,6 +114,7 @@ test("only a snapshot in progress or a slightly lagging peer delays log compacti
       const id = MemberId(BigInt(i + 2));
       return { id, state: "replicate", match: LogIndex(match), silentTicks };
     });
+
     assert.equal(fixture.base(keepFrom), base, reason);
   }
 });
@@ -124,6 +130,7 @@ test("trap: entries of earlier incarnations are compacted, however often the mem
     );
     fixture.start(fixture.log.lastIndex());
   }
+
   // What a start found in the store is sure as soon as a batch followed.
   fixture.append(1, mebibyte);
   fixture.flush();
@@ -135,14 +142,17 @@ test("after a snapshot is installed, log compaction counts from its index", () =
   fixture.append(109);
   fixture.flush();
   fixture.flush();
+
   const snapshot = { index: LogIndex(500), term: Term(1), membership };
   fixture.log.save({ entries: [], snapshot }, true, () => {});
   fixture.compaction.onRestored(LogIndex(500));
   assert.equal(fixture.base(), 500);
+
   fixture.append(109);
   fixture.flush();
   fixture.flush();
   assert.equal(fixture.base(), 500);
+
   fixture.append(1);
   fixture.flush();
   fixture.flush();

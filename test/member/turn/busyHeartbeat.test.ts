@@ -33,23 +33,27 @@ function afterLongTxn(role: "leader" | "follower", ticksAtRow: (row: number) => 
     },
   });
   cluster.tick(longTicks);
+
   const leader = cluster.leader();
   for (let i = 0; i < longTicks * rowsPerTick; i++) put(leader, `k${i}`, "v");
   cluster.tick(longTicks);
   const grant = command.grant(7n, 2);
   propose(leader, grant.kind, grant.body);
   cluster.settle();
+
   const { term } = leader.service;
   const at = cluster.ids.findIndex((id) => (id === leader.id) === (role === "leader"));
   const slow = cluster.ids[at];
   const engine = engines[at];
   assert.ok(slow !== undefined && engine !== undefined);
+
   let rows = 0;
   engine.onGet = () => {
     cluster.paused.add(slow);
     cluster.tick(ticksAtRow(rows++));
     cluster.paused.delete(slow);
   };
+
   const all = { end: "l", target: CompareTarget.value, result: CompareResult.greater };
   const { kind, body } = command.txn([compareOf("k", all)], [op.put("x")]);
   propose(leader, kind, body);
@@ -77,12 +81,13 @@ for (const role of ["leader", "follower"] as const) {
 }
 
 test("a lease that is due during a long command gets one election timeout to be renewed", () => {
-  for (const [ticks, want] of [
-    [0, "leaseRevoke"],
-    [defaultTiming.electionTicks, "rejected"],
-  ] as const) {
+  for (const { ticks, want } of [
+    { ticks: 0, want: "leaseRevoke" },
+    { ticks: defaultTiming.electionTicks, want: "rejected" },
+  ]) {
     const { cluster } = afterLongTxn("leader", steadily);
     cluster.tick(ticks);
+
     const { kind, body } = command.revoke(7n);
     const revoked = propose(cluster.leader(), kind, body);
     cluster.settle();

@@ -26,20 +26,25 @@ test("requests fail fast without a majority, but wait through a brief loss of it
   const cluster = new LocalCluster(3);
   cluster.tick(30);
   const away = cluster.leader();
+
   cluster.cut.add(away.id);
   cluster.tick(15);
   const early = read(away);
   cluster.tick(1);
   assert.equal(early.text, "waiting");
+
   cluster.tick(lossTicks);
   assert.equal(early.text, "etcdserver: no leader");
+
   const late = read(away);
   const write = put(away, "k", "v");
   assert.equal(late.text, "etcdserver: no leader");
   assert.equal(kindOf(write), "etcdserver: no leader");
+
   const other = put(cluster.leader(), "k", "other");
   cluster.tick(1);
   assert.equal(kindOf(other), "put", "the others go on");
+
   cluster.cut.clear();
   cluster.tick(20);
   const again = read(away);
@@ -51,12 +56,14 @@ test("requests wait while a reachable majority has not yet elected a leader", ()
   const cluster = new LocalCluster(3);
   cluster.tick(30);
   const [first = noMember, second = noMember, third = noMember] = cluster.ids;
+
   // They hear nothing, though the connections stand.
   cluster.isLost = () => true;
   cluster.tick(2 * lossTicks);
   const requested = read(cluster.member(first));
   cluster.tick(1);
   assert.equal(requested.text, "waiting");
+
   for (const id of [second, third]) cluster.crash(id);
   cluster.tick(1);
   assert.equal(requested.text, "etcdserver: no leader");
@@ -67,12 +74,14 @@ test("a member knows at once that it cannot reach a quorum, so that its shutdown
   cluster.tick(30);
   const leader = cluster.leader();
   const followers = cluster.ids.filter((id) => id !== leader.id);
+
   const results = followers.map((id) => {
     cluster.cut.add(id);
-    return [leader.mayReachQuorum, cluster.members.get(id)?.mayReachQuorum];
+    return { leader: leader.mayReachQuorum, follower: cluster.members.get(id)?.mayReachQuorum };
   });
+
   assert.deepEqual(results, [
-    [true, false],
-    [false, false],
+    { leader: true, follower: false },
+    { leader: false, follower: false },
   ]);
 });

@@ -23,6 +23,7 @@ function setUp() {
   let nowMs = 0;
   const proposed: number[] = [];
   const wakes: number[] = [];
+
   const pending = new Pending({
     self,
     incarnation: 1,
@@ -42,6 +43,7 @@ function setUp() {
     clock: { nowMs: () => nowMs },
     wakeIn: (ms) => void wakes.push(ms),
   });
+
   return {
     raft,
     pending,
@@ -69,19 +71,24 @@ test("a leader delays proposals while a round is recent, and small proposals sli
   const { raft, rounds, add, pass, turn, wakes } = setUp();
   add(10);
   assert.ok(turn(), "nothing is on its way: it leaves at once");
+
   raft.uncommittedBytes = 1_000;
   add(9);
   assert.ok(!turn(), "a near peer would answer soon");
   assert.deepEqual(wakes, [holdMsMin], "and if not, it is looked at again");
+
   pass(holdMsMin);
   assert.ok(rounds.isDue);
   assert.ok(turn(), "nobody waits for a far one");
+
   raft.uncommittedBytes = 1_900;
   pass(holdMsMin);
   add(2);
   assert.ok(!turn(), "too little for a round of its own");
+
   pass(wakes.at(-1) ?? 0);
   assert.ok(rounds.isDue, "but not for long");
+
   raft.uncommittedBytes = 0;
   raft.isCommitting = false;
   assert.ok(rounds.isDue, "all is committed");
@@ -100,13 +107,16 @@ test("delayed proposals, including forwarded ones, are all released after the lo
       term: Term(0),
       datas: [new Uint8Array(bytes)],
     });
+
   forward(400);
   pass(holdMsMin);
   turn();
   assert.equal(forwards(), 0);
+
   forward(100);
   turn();
   assert.equal(forwards(), 2);
+
   forward(1);
   pass(holdMsMax);
   turn();
@@ -120,12 +130,15 @@ test("a follower holds a third batch, and further ones ever longer", () => {
     raft.isCommitting = false;
     return went;
   };
+
   for (let i = 0; i < 2; i++) {
     add(1);
     assert.ok(asFollower());
   }
+
   add(50);
   assert.ok(!asFollower(), "two are enough while answers are near");
+
   for (let ms = 0; ms < 400; ms++) {
     pass(1);
     if (asFollower()) add(50);

@@ -65,6 +65,7 @@ function slowMember(): {
       new SlowEngine(options, () => disk.getMs > 0 && cluster.pass(disk.getMs)),
   });
   cluster.tick(50);
+
   const { unary } = bindMethods(cluster.leader().service);
   const ask = (method: string, type: string, request: object): void => {
     const call = new FakeCall();
@@ -74,6 +75,7 @@ function slowMember(): {
   };
   const put = (key: string, value: string, more: object = {}): void =>
     ask("KV/Put", "PutRequest", { key: Buffer.from(key), value: Buffer.from(value), ...more });
+
   for (const key of "abcdefg") put(key, "secret");
   cluster.tick(20);
   return { cluster, lines, disk, ask, put };
@@ -85,11 +87,13 @@ const took = "apply request took too long";
 test("a request delayed by the store is logged once, in etcd's format", () => {
   const { cluster, lines, disk, ask, put } = slowMember();
   assert.equal(lines.length, 0);
+
   // A row that was read once stays in memory: each request has a key of its own.
   const key = (name: string): Buffer => Buffer.from(name, "latin1");
   disk.getMs = slowApplyMs;
   ask("KV/Range", "RangeRequest", { key: key("a") });
   assert.equal(lines.length, 0, "just within what is expected");
+
   disk.getMs = 150;
   put("b", "hidden", { prev_kv: true });
   put("new", "quick");
@@ -105,6 +109,7 @@ test("a request delayed by the store is logged once, in etcd's format", () => {
     failure: [{ request_put }, { request_delete_range: { key: key("q") } }],
   });
   ask("KV/DeleteRange", "DeleteRangeRequest", { key: key("g"), prev_kv: true });
+
   const facts = lines.map(([message, fields = {}]) => {
     assert.equal(message, took);
     const { took: time, "expected-duration": expected, prefix, request, response } = fields;
@@ -132,6 +137,7 @@ test("a request delayed by the store is logged once, in etcd's format", () => {
     ],
     ["150.000ms", 'delete_range:<key:"g" prev_kv:true>', "size:25"],
   ]);
+
   assert.equal(cluster.leader().internals.numbers().counters.slowApplies, facts.length);
   assert.doesNotMatch(JSON.stringify(lines), /secret|hidden|guess|quick/);
 });
@@ -139,6 +145,7 @@ test("a request delayed by the store is logged once, in etcd's format", () => {
 test("the slow request log is rate-limited and truncates large requests", () => {
   const { lines, disk, ask, cluster } = slowMember();
   disk.getMs = 0;
+
   // All of one moment: a clock that only the disk moves would let the second pass.
   const { times } = cluster.leader().service;
   for (let i = 0; i < 100; i++) {
@@ -146,11 +153,13 @@ test("the slow request log is rate-limited and truncates large requests", () => 
   }
   assert.equal(lines.length, pacedLinesMax);
   assert.equal(cluster.leader().internals.numbers().counters.slowApplies, 100);
+
   cluster.pass(pacedMs);
   disk.getMs = 150;
   const key = Buffer.alloc(2_000, "k");
   const many = Array(100).fill({ request_range: { key } });
   ask("KV/Txn", "TxnRequest", { success: [{ request_range: { key: Buffer.from("a") } }, ...many] });
+
   const [, fields] = lines.at(-1) ?? [];
   assert.equal(lines.length, pacedLinesMax + 1);
   assert.equal(fields?.["lines skipped"], 100 - pacedLinesMax);
@@ -161,18 +170,21 @@ test("slow batches of small entries, slow ReadIndex rounds and waiting commands 
   const { log, lines } = memoryLog();
   const counters = new MemberCounters(slowRequestMs);
   const times = new RequestTimes({ clock: { nowMs: () => 0 }, log }, counters, slowApplyMs);
+
   times.onRound(3, slowApplyMs);
   times.onRound(3, slowApplyMs + 1);
   // The time that remains after subtracting the individually slow command.
   times.onSlow({ kind: CommandKind.put, body: Buffer.alloc(0), outcome: undefined, tookMs: 150 });
   times.onRound(3, 200);
   assert.equal(counters.slowApplies, 2);
+
   const seldom = new RateLimitedLog(log, { nowMs: () => 0 });
   for (const slowReads of [0, 1, 1, 2]) counters.onReadsTick(slowReads, seldom);
   counters.onOutcome(5, 299, seldom);
   counters.onOutcome(5, 300, seldom);
   counters.onOutcome(7, 400, seldom);
   assert.equal(counters.slowCommands, 12);
+
   const more = { "expected-duration": "100ms", prefix: "", response: "" };
   assert.deepEqual(lines, [
     [took, { took: "101.000ms", ...more, request: "entries:3" }],
@@ -181,6 +193,7 @@ test("slow batches of small entries, slow ReadIndex rounds and waiting commands 
     ["request stats", { "time spent": "300ms", "expected-duration": "300ms", "request count": 5 }],
   ]);
 });
+
 test("a completed batch reports how long its first command waited", () => {
   const reported: string[] = [];
   const proposed: Uint8Array[] = [];
@@ -193,6 +206,7 @@ test("a completed batch reports how long its first command waited", () => {
     resendTicksMin: 20,
     onOutcome: (commands, ticks) => void reported.push(`${commands} ${ticks}`),
   });
+
   for (const key of ["a", "b"]) {
     const completion = { onOutcome() {}, onRejected() {} };
     pending.add(CommandKind.put, Buffer.from(key), completion);
@@ -200,6 +214,7 @@ test("a completed batch reports how long its first command waited", () => {
   pending.proposeTurn();
   for (let tick = 0; tick < 4; tick++) pending.tick();
   pending.take(proposed[0] ?? new Uint8Array(0));
+
   assert.deepEqual(reported, ["2 4"]);
 });
 
@@ -207,9 +222,11 @@ test("a higher slow request threshold delays the warning", () => {
   const { log, lines } = memoryLog();
   const counters = new MemberCounters(1_000);
   const times = new RequestTimes({ clock: { nowMs: () => 0 }, log }, counters, 500);
+
   times.onRound(3, 500);
   counters.onOutcome(5, 999, new RateLimitedLog(log, { nowMs: () => 0 }));
   assert.deepEqual(lines, []);
+
   times.onRound(3, 501);
   assert.equal(lines[0]?.[1]["expected-duration"], "500ms");
 });

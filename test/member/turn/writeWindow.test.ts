@@ -35,20 +35,21 @@ class Path {
    */
   flood(
     commands: number,
-    memberCount = 1,
-    onDone = (_count: number): void => {},
+    { memberCount = 1, onDone }: { memberCount?: number; onDone?: (count: number) => void } = {},
   ): { latencyMs: number; tookMs: number } {
     const startMs = this.nowMs;
     let sent = 0;
     let latencyMs = 0;
+
     for (let done = 0; done < commands; done++) {
       for (const window of this.windows.slice(0, memberCount)) {
         for (; sent < commands && window.cost < window.limit; sent++) this.#send(window);
       }
       const tookMs = this.#complete();
-      onDone(done);
+      onDone?.(done);
       if (2 * done > commands) latencyMs = Math.max(latencyMs, tookMs);
     }
+
     return { latencyMs, tookMs: this.nowMs - startMs };
   }
 
@@ -69,6 +70,7 @@ class Path {
     const { window, mark, startMs, endMs } =
       this.#batches.shift() ?? assert.fail("nothing was sent");
     this.nowMs = Math.max(this.nowMs, endMs);
+
     for (const each of this.windows) {
       each.deliveredCost += commandCost;
       each.logIndex++;
@@ -118,20 +120,22 @@ test("the windows of several members recover when the disks slow down during a f
     if (done === 1_000) path.syncMs = 100;
   };
   // The link alone takes 6 s.
-  assertBelow(path.flood(6_000, 3, slowDown).tookMs, 9_000);
+  assertBelow(path.flood(6_000, { memberCount: 3, onDone: slowDown }).tookMs, 9_000);
 });
 
 test("members that flood the log together do not take each other's queues for the base latency", () => {
-  assertBelow(new Path().flood(50_000, 3).latencyMs, 60);
+  assertBelow(new Path().flood(50_000, { memberCount: 3 }).latencyMs, 60);
 });
 
 test("a member that joins a flood on a slow log gets a similar share", () => {
   for (const costPerMs of [2_000, 10_000, 30_000]) {
     const path = new Path();
     path.costPerMs = costPerMs;
-    path.flood(2_000, 2);
+    path.flood(2_000, { memberCount: 2 });
+
     path.doneCounts.clear();
-    path.flood(6_000, 3);
+    path.flood(6_000, { memberCount: 3 });
+
     const counts = [...path.doneCounts.values()];
     assert.equal(counts.length, 3);
     assertBelow(Math.max(...counts), 1.25 * Math.min(...counts));
@@ -142,10 +146,12 @@ test("a member with a low estimate of the base latency keeps a share of the log"
   const path = new Path();
   const [first] = path.windows;
   path.delayMs = 200;
-  path.flood(3, 3);
+  path.flood(3, { memberCount: 3 });
+
   const mark = { costBefore: 0, costAfter: 0, deliveredCost: first?.deliveredCost ?? 0 };
   first?.adapt({ mark, cost: 0, startMs: 0, endMs: 1, memberCount: 3, isLimiting: false });
-  path.flood(6_000, 3);
+
+  path.flood(6_000, { memberCount: 3 });
   const counts = [...path.doneCounts.values()];
   assertBelow(Math.max(...counts), 3 * Math.min(...counts));
 });
@@ -163,16 +169,18 @@ test("the window shrinks when the disks recover during a flood", () => {
   const recover = (done: number): void => {
     if (done === 1_000) path.syncMs = 0;
   };
-  assertBelow(path.flood(60_000, 1, recover).latencyMs, 30);
+  assertBelow(path.flood(60_000, { onDone: recover }).latencyMs, 30);
 });
 
 test("one slow round trip does not raise the latency that queued commands expect", () => {
   const path = new Path();
   const [window] = path.windows;
   path.flood(10);
+
   path.delayMs = 3_000;
   path.flood(3);
   assertBelow(window?.expectedLatencyMs ?? Number.NaN, 20);
+
   path.flood(3);
   assert.ok((window?.expectedLatencyMs ?? 0) > 3_000);
 });

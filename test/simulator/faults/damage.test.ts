@@ -31,13 +31,16 @@ test("a disk counts as damaged until the write that ends its repair is durable",
     },
     membership,
   );
+
   const { log } = disk.open();
   const repair = { index: LogIndex(3), term: Term(1) };
   log.save({ hardState: hardState(1, 0n, 0), entries: [], repair }, true, ignore);
   queue.runUntil(1_000_000);
+
   log.save({ entries: entries(1, 4), repaired: true }, true, ignore);
   assert.equal(log.initialState().repair, undefined);
   assert.equal(disk.isDamaged, true, "a crash could still bring the repair floor back");
+
   queue.runUntil(2_000_000);
   assert.equal(disk.isDamaged, false);
 });
