@@ -34,10 +34,12 @@ test("a writer that was suspended until its next number is free again is superse
     return await real.create(name, content);
   };
   const writer = await startWriter(withMethods(real, { create }));
+
   suspension = async () => {
     const successor = await startWriter(real);
     while ((await manifestNumbers(real)).includes(2)) await successor.commit([]);
   };
+
   await assert.rejects(writer.commit([]), Superseded);
   assert.notEqual((await openArchive(real)).manifest.writerId, writer.manifest.writerId);
 });
@@ -58,11 +60,13 @@ test("a writer removes its manifest from a backup that was mounted directly befo
       return current.create(name, content);
     },
   });
+
   // The other backup has a number that this writer no longer has.
   const other = await startWriter(mounted);
   while ((await manifestNumbers(own)).includes(2) || (await manifestNumbers(own)).length < 2) {
     await writer.commit([]);
   }
+
   mounts = true;
   await assert.rejects(writer.commit([]), Superseded);
   assert.equal((await openArchive(mounted)).manifest.writerId, other.manifest.writerId);
@@ -71,9 +75,11 @@ test("a writer removes its manifest from a backup that was mounted directly befo
 test("a writer whose manifests were deleted continues, unless it finds another's snapshot", async () => {
   const destination = await newDestination();
   const writer = await startWriter(destination);
+
   await destination.remove(manifestName(1));
   await writer.commit([]);
   assert.equal(writer.hasLostFiles, true);
+
   await destination.remove(manifestName(2));
   await destination.create(snapshotName(1, 1, 1), []);
   await assert.rejects(writer.commit([]), Superseded);
@@ -83,6 +89,7 @@ test("a writer whose manifests were deleted continues, unless it finds another's
 test("a writer does not continue after a newer manifest that it cannot read", async () => {
   const destination = await newDestination();
   const writer = await startWriter(destination);
+
   await destination.create(manifestName(2), [Buffer.from("damaged")]);
   await assert.rejects(writer.commit([]), Superseded);
   assert.deepEqual(await manifestNumbers(destination), [2, 1]);
@@ -99,8 +106,10 @@ test("a repeated request that finds its own manifest continues with the next num
 test("a writer does not continue another backup whose manifest has the same number", async () => {
   const destination = await newDestination();
   const writer = await startWriter(destination);
+
   await destination.remove(manifestName(1));
   await startWriter(destination);
+
   await assert.rejects(writer.commit([]), Superseded);
   assert.deepEqual(await manifestNumbers(destination), [1]);
 });
@@ -111,8 +120,10 @@ test("a writer that has stored nothing removes no manifest because of a foreign 
   await startWriter(foreign);
   await (await startWriter(real)).commit([]);
   await real.remove(manifestName(1));
+
   const writer = await newWriter(withMethods(real, { create: () => assert.fail("full") }));
   await assert.rejects(writer.commit([]), /full/);
+
   await real.create(manifestName(1), foreign.read(manifestName(1)));
   await assert.rejects(writer.commit([]));
   assert.deepEqual(await manifestNumbers(real), [2, 1]);

@@ -50,21 +50,24 @@ describe("continuous backup", { concurrency: 3 }, () => {
     await using member = await startMember();
     const backup = new TestBackup();
     await using run = backup.start(member.endpoints);
-    const states: [number, string[]][] = [];
+
+    const states: { timeMs: number; keys: string[] }[] = [];
     for (const value of ["a", "b", "c"]) {
       await member.client.put("key", value);
       await backup.caughtUp();
-      states.push([Date.now(), await servedKeys(member.client)]);
+      states.push({ timeMs: Date.now(), keys: await servedKeys(member.client) });
       await backup.caughtUp();
     }
+
     const { end } = await backup.caughtUp();
     const idle = await backup.caughtUp();
     assert.equal(idle.end.segment, end.segment, "no segment is stored without writes");
     await run.stop();
-    for (const [timeMs, keys] of states) {
+
+    for (const { timeMs, keys } of states) {
       assert.deepEqual(await backup.restoredKeys(toTime(timeMs)), keys);
     }
-    assert.deepEqual(await backup.restoredKeys(toTime(idle.end.confirmedMs)), states[2]?.[1]);
+    assert.deepEqual(await backup.restoredKeys(toTime(idle.end.confirmedMs)), states[2]?.keys);
     assert.equal(statSync(backup.out).mode & 0o777, 0o600);
 
     const early = await backup.command("restore", "--to-time=1h");
@@ -81,14 +84,18 @@ describe("continuous backup", { concurrency: 3 }, () => {
     await backup.caughtUp();
     await member.client.put("before", "the stop");
     await first.stop();
+
     const before = await servedKeys(member.client);
     const stoppedMs = Date.now();
     for (const value of ["a", "b", "c"]) await member.client.put("during", value);
     await sleep(stoppedMs + 3_100 - Date.now());
+
     await using _ = backup.start(member.endpoints);
     assert.equal((await backup.caughtUp()).number, 1);
+
     assert.deepEqual(await backup.restoredKeys(), await servedKeys(member.client));
     assert.deepEqual(await backup.restoredKeys(toTime(stoppedMs + 2_000)), before);
+
     const { stderr } = await backup.command("restore", toTime(stoppedMs + 2_000));
     assert.match(stderr, /^Warning: the backup was stopped or disconnected from/);
   });
@@ -98,14 +105,17 @@ describe("continuous backup", { concurrency: 3 }, () => {
     const backup = new TestBackup();
     await using run = backup.start(member.endpoints);
     await backup.caughtUp();
+
     const short = await member.client.lease({ ttl: 2 });
     const long = await member.client.lease({ ttl: 777, id: -5n });
     await member.client.put("short", "", { lease: short.id });
     await member.client.put("long", "", { lease: long.id });
     await run.stop();
+
     const ended = await member.client.lease({ ttl: 900 });
     const { header } = await member.client.put("ended", "", { lease: ended.id });
     await member.client.revokeLease(ended.id);
+
     await using _ = backup.start(member.endpoints);
     await backup.caughtUp();
     const { stderr } = await backup.command("restore", `--to-revision=${header.revision}`);
@@ -128,12 +138,14 @@ describe("continuous backup", { concurrency: 3 }, () => {
     const backup = new TestBackup();
     await using run = backup.start(member.endpoints);
     await backup.caughtUp();
+
     await quorlet("config", "set", "retention", "72h", `--endpoints=${member.endpoints}`);
     await quorlet("quota", "set", "team/", "--keys=5", `--endpoints=${member.endpoints}`);
     await backup.until(
       "a snapshot has both",
       ({ snapshots }) => snapshots.at(-1)?.configVersion === 2,
     );
+
     assert.match(await run.stop(), /settings or quotas changed/);
     await backup.restoredKeys();
     for (const row of ["config/setting/retention72h", "config/quota/team/"]) {
@@ -147,6 +159,7 @@ describe("continuous backup", { concurrency: 3 }, () => {
     const backup = new TestBackup();
     await using run = backup.start(member.endpoints, "--user=root:secret");
     await backup.caughtUp();
+
     await quorlet("user", "add", "root:secret", where);
     await quorlet("user", "add", "guest:secret", where);
     assert.equal((await quorlet("auth", "enable", where)).code, 0);
@@ -156,6 +169,7 @@ describe("continuous backup", { concurrency: 3 }, () => {
       ({ snapshots, end }) =>
         end.revision === 2 && /-on$/.test(snapshots.at(-1)?.authVersion ?? ""),
     );
+
     assert.match(await run.stop(), /users or roles changed/);
     assert.equal((await backup.restoredKeys()).length, 1);
     assert.ok(readFileSync(backup.out).includes("guest"));
@@ -180,6 +194,7 @@ describe("continuous backup", { concurrency: 3 }, () => {
     const tls = [`--cacert=${ETCDCTL_CACERT}`, `--cert=${ETCDCTL_CERT}`, `--key=${ETCDCTL_KEY}`];
     await using _ = backup.start(ETCDCTL_ENDPOINTS, ...tls);
     await backup.caughtUp();
+
     const stop = new AbortController();
     const { stderr } = await ownCtl({
       tool: "quorlet",
@@ -196,14 +211,18 @@ describe("continuous backup", { concurrency: 3 }, () => {
     await using first = backup.start(member.endpoints);
     await backup.caughtUp();
     await first.stop();
+
     for (const value of ["a", "b", "c"]) await member.client.put("key", value);
     await member.client.compact(4);
+
     await using second = backup.start(member.endpoints);
     await backup.until("a second period began", ({ number }) => number === 2);
+
     assert.match(
       (await backup.command("list")).stdout,
       /^period 1: .*\n {2}from revision 1 .*\n {2}to {3}revision 1 .*\ngap: the history after revision 1 was compacted.*\nperiod 2: .*\n {2}from revision 4 /,
     );
+
     const { code, stderr } = await backup.command("restore", "--to-revision=3");
     assert.equal(code, 1);
     assert.match(stderr, /before it is revision 1 .*\n.*after it is revision 4 /);
@@ -222,6 +241,7 @@ describe("continuous backup", { concurrency: 3 }, () => {
     const period = await backup.caughtUp();
     await run.stop();
     assert.equal((await backup.command("restore")).stderr, "");
+
     const destination = await openDestination(backup.directory, { write: true });
     const { manifest, manifestNumber } = await openArchive(destination);
     const periods = [period, { ...period, number: 2, gapReason: "a gap", snapshots: [] }];
@@ -229,6 +249,7 @@ describe("continuous backup", { concurrency: 3 }, () => {
       manifestName(manifestNumber + 1),
       encodeFile({ ...manifest, periods }),
     );
+
     for (const command of ["restore", "verify"]) {
       const { stderr } = await backup.command(command);
       assert.match(stderr, /^Warning: later writes are not recoverable: a gap, and period 2/);
@@ -243,6 +264,7 @@ describe("continuous backup", { concurrency: 3 }, () => {
     const backup = new TestBackup();
     const empty = `${backup.out}.empty`;
     await quorlet("snapshot", "save", empty, `--endpoints=${member.endpoint}`);
+
     const deleted = "";
     const write = (value: string): Promise<unknown> =>
       value === deleted ? client.delete("key") : client.put("key", value);
@@ -255,16 +277,19 @@ describe("continuous backup", { concurrency: 3 }, () => {
       { values: ["a", "b", deleted], bump: 1_000, reason: /its revision 1002 differs/ },
       { values: ["a"], bump: 1_003, reason: /its revision 1004 differs/ },
     ];
+
     for (const [index, { values, bump, reason }] of histories.entries()) {
       if (index > 0) await restoreMember(empty, member, bump);
       for (const value of values) await retryTransient(() => write(value), "a write");
       await using _ = await startRunner(backup, member.endpoints, { channel: withoutHistoryId });
+
       const period = await backup.until("a period began", ({ number }) => number === index + 1);
       assert.match(period.gapReason, reason);
       const warning = new RegExp(index === 0 ? "^$" : `--period ${index} `);
       assert.match((await backup.command("restore")).stderr, warning);
       assert.deepEqual(await backup.restoredKeys(), await servedKeys(client));
     }
+
     const ambiguous = await backup.command("restore", "--to-revision=4");
     assert.match(ambiguous.stderr, /occurs in periods 1, 2, .* select one with --period/);
     assert.deepEqual(await backup.restoredKeys("--to-revision=4", "--period=1"), [
@@ -279,10 +304,12 @@ describe("continuous backup", { concurrency: 3 }, () => {
     await using first = backup.start(member.endpoints);
     await backup.caughtUp();
     await first.stop();
+
     const files = readdirSync(backup.directory);
     const { code, stderr } = await backup.start(other.endpoint).result;
     assert.equal(code, 1);
     assert.deepEqual(readdirSync(backup.directory), files);
+
     const [, id] = /another cluster.* --new-cluster-id (\w+) /.exec(stderr) ?? assert.fail(stderr);
     await using _ = backup.start(other.endpoint, `--new-cluster-id=${id}`);
     await backup.until("the new cluster is backed up", ({ clusterId }) => clusterId === id);
@@ -301,8 +328,10 @@ describe("continuous backup", { concurrency: 3 }, () => {
         await member.client.put("key", `${Math.random()}`);
         assert.ok(holds((await backup.periods())[0]?.snapshots[0]?.revision ?? 0));
       }, "old snapshots expired");
+
     await writeUntil((oldest) => oldest > 10);
     const logs = [await first.stop()];
+
     const { header } = await member.client.put("after", "the first process");
     await writeUntil((oldest) => oldest > header.revision);
     logs.push(await second.stop());
@@ -312,11 +341,13 @@ describe("continuous backup", { concurrency: 3 }, () => {
     assert.deepEqual(others, []);
     const verified = await backup.command("verify");
     assert.equal(verified.code, 0, verified.stderr);
+
     const oldest = period?.snapshots[0]?.revision ?? 0;
     for (const revision of [oldest, period?.end.revision ?? 0]) {
       const keys = await backup.restoredKeys(`--to-revision=${revision}`);
       assert.deepEqual(keys, await servedKeys(member.client, revision));
     }
+
     const files = readdirSync(backup.directory);
     assert.ok(files.includes("notes.txt") && !files.includes(segmentName(1, 1)), `${files}`);
   });
@@ -331,9 +362,11 @@ describe("continuous backup", { concurrency: 3 }, () => {
       await intact.caughtUp();
     }
     await run.stop();
+
     const files = readdirSync(intact.directory);
     const snapshot = files.find((name) => name.startsWith("snapshot")) ?? "";
     const manifests = files.filter((name) => name.startsWith("manifest"));
+
     const flipByte = (path: string): void => {
       const bytes = readFileSync(path);
       bytes.writeUInt8(bytes.readUInt8(bytes.length >> 1) ^ 1, bytes.length >> 1);
@@ -345,6 +378,7 @@ describe("continuous backup", { concurrency: 3 }, () => {
       for (const name of names) damage(join(copy.directory, name));
       return copy;
     };
+
     const damages = [
       flipByte,
       (path: string) => rmSync(path),
@@ -356,6 +390,7 @@ describe("continuous backup", { concurrency: 3 }, () => {
       [segmentName(1, 3), "moment before it is revision 3 at"],
       [snapshot, "No earlier moment"],
     ] as const;
+
     for (const damage of damages) {
       for (const [name, moment] of expectations) {
         const backup = damaged([name], damage);
@@ -369,12 +404,15 @@ describe("continuous backup", { concurrency: 3 }, () => {
         }
       }
     }
+
     const latest = await servedKeys(member.client);
     const withoutNewest = damaged(manifests.slice(-1), flipByte);
     assert.deepEqual(await withoutNewest.restoredKeys(), latest);
     assert.match((await withoutNewest.command("verify")).stderr, /manifest-\d+ is damaged/);
+
     const withoutManifests = damaged(manifests, (path) => rmSync(path));
     assert.match((await withoutManifests.start(member.endpoints).result).stderr, /are missing/);
+
     const newer = damaged([manifestName(10 ** 9)], (path) =>
       writeFileSync(path, Buffer.concat(encodeFile({ format: 3 }))),
     );
@@ -400,6 +438,7 @@ describe("continuous backup", { concurrency: 3 }, () => {
     for (const [flags, message] of rejected) {
       assert.match((await backup.command("restore", ...flags)).stderr, message);
     }
+
     for (const flag of [
       "--keep-for=7",
       "--keep-for=-1h",
@@ -413,6 +452,7 @@ describe("continuous backup", { concurrency: 3 }, () => {
         /^Error: --\S+ must be/m,
       );
     }
+
     for (const [flags, message] of [
       [["--include-cas"], /requires --key-file/],
       [["--include-cas", "--key-file=key.txt"], /requires --data-dir, or --cas-from/],
@@ -422,6 +462,7 @@ describe("continuous backup", { concurrency: 3 }, () => {
     ] as const) {
       assert.match((await backup.start("127.0.0.1:0", ...flags).result).stderr, message);
     }
+
     assert.deepEqual(readdirSync(backup.directory), []);
   });
 });

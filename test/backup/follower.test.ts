@@ -22,6 +22,7 @@ async function follow(t: TestContext, cluster = new ScriptedCluster("a=1")) {
   const { clusterId, historyId, revision } = await source.head();
   const end = { segment: 0, revision, receivedMs: 0, confirmedMs: 0, eventBytes: 0, digests: [] };
   let period: Period = { number: 1, clusterId, historyId, gapReason: "", snapshots: [], end };
+
   const buffer = new ChangeBuffer(source, end);
   const errors: string[] = [];
   const segmentEnds: number[] = [];
@@ -32,6 +33,7 @@ async function follow(t: TestContext, cluster = new ScriptedCluster("a=1")) {
     whenFull: async () => void segmentEnds.push((await buffer.take()).end.revision),
     onError: ({ message }) => void errors.push(message),
   });
+
   const stop = new AbortController();
   let gap: string | undefined;
   Promise.all([follower.watchChanges(stop.signal), follower.watchHead(stop.signal)]).catch(
@@ -41,6 +43,7 @@ async function follow(t: TestContext, cluster = new ScriptedCluster("a=1")) {
       stop.abort();
     },
   );
+
   /** @returns the gap, or else the last revision and whether the current time is confirmed. */
   const pass = async (seconds: number): Promise<string> => {
     for (let step = 0; step < 2 * seconds; step++) {
@@ -52,6 +55,7 @@ async function follow(t: TestContext, cluster = new ScriptedCluster("a=1")) {
       `${buffer.confirmedMs === runtime.uptimeMs() ? "current" : "behind"} at ${buffer.revision}`
     );
   };
+
   await pass(1);
   period = { ...period, snapshots: [{ ...file, revision, timeMs: 0 }] };
   return { cluster, source, period, buffer, follower, errors, segmentEnds, stop, pass };
@@ -84,6 +88,7 @@ for (const [change, expected] of reconnections) {
     const { cluster, pass } = await follow(t);
     cluster.write("b=1 a", "c=1 b");
     assert.equal(await pass(1), "current at 4");
+
     Object.assign(cluster, change).disconnect();
     assert.match(await pass(12), expected);
   });
@@ -98,6 +103,7 @@ for (const [revision, expected] of [
     cluster.write(...Array.from({ length: 19 }, () => "b=1 c=1"));
     await pass(1);
     assert.equal((await buffer.take()).end.digests.length, 16);
+
     cluster.history[revision - 2] = "b=2 c=1";
     cluster.disconnect();
     assert.match(await pass(1), expected);
@@ -122,9 +128,11 @@ test("a period without a history ID adopts that of a cluster which continues it"
     Object.assign(new ScriptedCluster("a=1"), { historyId: "" }),
   );
   await pass(2);
+
   cluster.historyId = "new";
   assert.equal(await pass(3), "current at 2");
-  assert.deepEqual([follower.historyId, cluster.watchRequests.length], ["new", 2]);
+  assert.equal(follower.historyId, "new");
+  assert.equal(cluster.watchRequests.length, 2);
 });
 
 for (const isReconnected of [false, true]) {
@@ -133,9 +141,11 @@ for (const isReconnected of [false, true]) {
       t,
       Object.assign(new ScriptedCluster("a=1"), { historyId: "" }),
     );
+
     cluster.compacted = 3;
     if (isReconnected) cluster.disconnect();
     else cluster.send({ compact_revision: 3 });
+
     assert.match(await pass(1), isReconnected ? /^reset/ : /^gap/);
   });
 }
@@ -147,14 +157,18 @@ for (const isInterrupted of [false, true]) {
       Array.from(decodeEventChanges((await buffer.take()).events), ({ key }) =>
         Buffer.from(key),
       ).join();
+
     cluster.write("b=1");
     cluster.history.push("c=1 d=1");
     cluster.send({ fragment: true, events: [eventOf(4, "c=1")] });
     cluster.send({});
-    assert.deepEqual([await pass(1), await take()], ["behind at 3", "b"]);
+    assert.equal(await pass(1), "behind at 3");
+    assert.equal(await take(), "b");
+
     if (isInterrupted) cluster.disconnect();
     else cluster.send({ events: [eventOf(4, "d=1")] });
-    assert.deepEqual([await pass(1), await take()], ["current at 4", "c,d"]);
+    assert.equal(await pass(1), "current at 4");
+    assert.equal(await take(), "c,d");
   });
 }
 
@@ -162,26 +176,34 @@ test("a late revision is dated by the first read that showed it", async (t) => {
   const { cluster, buffer, follower, stop, pass } = await follow(t);
   cluster.history.push("b=1");
   await pass(2);
+
   const timeout = new AbortController();
   const abandoned = follower.catchUp(timeout.signal);
   await pass(1);
   timeout.abort();
   assert.equal(await abandoned, false);
+
   const caughtUp = follower.catchUp(stop.signal);
   cluster.sendFrom(3);
   await pass(1);
   assert.equal(await caughtUp, true);
+
   const { times, end, firstRevision, events } = await buffer.take();
   assert.deepEqual(times, [[3, 1_000, 2_000]]);
-  assert.deepEqual([firstRevision, end.receivedMs, end.eventBytes], [3, 2_000, events.length]);
+  assert.equal(firstRevision, 3);
+  assert.equal(end.receivedMs, 2_000);
+  assert.equal(end.eventBytes, events.length);
   assert.deepEqual((await buffer.take()).end, end);
 });
 
 test("a stream is replaced when it is behind and silent for a minute, but not when it is idle", async (t) => {
   const { cluster, pass } = await follow(t);
   await pass(65);
+
   cluster.history.push("b=1");
-  assert.deepEqual([await pass(60), await pass(4)], ["behind at 2", "current at 3"]);
+  assert.equal(await pass(60), "behind at 2");
+  assert.equal(await pass(4), "current at 3");
+
   cluster.disconnect();
   await pass(1);
   assert.deepEqual(
@@ -194,6 +216,7 @@ test("a revision that is too large even in fragments is a gap", async (t) => {
   const { cluster, pass } = await follow(t);
   cluster.disconnect(errTooLarge);
   assert.equal(await pass(1), "current at 2");
+
   cluster.disconnect(errTooLarge);
   assert.match(await pass(1), /^gap: revision 3 cannot be received/);
 });
@@ -201,10 +224,12 @@ test("a revision that is too large even in fragments is a gap", async (t) => {
 test("repeated revisions that are too large are skipped, except for the last one", async (t) => {
   const { cluster, pass } = await follow(t, new ScriptedCluster("a=1", "b=1"));
   cluster.isSilent = true;
+
   for (const expected of [/^behind/, /^behind/, /^behind/, /^gap: revision 3 cannot/]) {
     cluster.disconnect(errTooLarge);
     assert.match(await pass(2), expected);
   }
+
   assert.deepEqual(
     cluster.watchRequests.map(({ startRevision }) => startRevision),
     [1, 1, 2, 3],
@@ -215,11 +240,15 @@ test("a cancelled watch and a failed read are reported and repeated", async (t) 
   const { cluster, errors, pass } = await follow(t);
   cluster.send({ canceled: true, cancel_reason: "expired" });
   await pass(1);
+
   cluster.error = errLost;
   assert.equal(await pass(1), "behind at 2");
+
   cluster.error = undefined;
   assert.equal(await pass(1), "current at 2");
-  assert.deepEqual([cluster.logins, ...errors], [1, "watch canceled: expired", errLost.message]);
+
+  assert.equal(cluster.logins, 1);
+  assert.deepEqual(errors, ["watch canceled: expired", errLost.message]);
 });
 
 test("a full buffer is stored between two revisions, also within a message", async (t) => {
@@ -227,18 +256,22 @@ test("a full buffer is stored between two revisions, also within a message", asy
   Object.defineProperty(buffer, "isFull", {
     get: () => buffer.revision >= (segmentEnds.at(-1) ?? 2) + 2,
   });
+
   cluster.history.push("b=1", "c=1 d=1", "e=1", "f=1");
   cluster.sendFrom(3);
-  assert.deepEqual([await pass(1), segmentEnds], ["current at 6", [4, 6]]);
+
+  assert.equal(await pass(1), "current at 6");
+  assert.deepEqual(segmentEnds, [4, 6]);
 });
 
-for (const [count, bytes] of [
-  [16, 1 << 20],
-  [10_000, 1],
-] as const) {
+for (const { count, bytes } of [
+  { count: 16, bytes: 1 << 20 },
+  { count: 10_000, bytes: 1 },
+]) {
   test(`a buffer is full after ${count} leased events of ${bytes} bytes`, async (t) => {
     const buffer = new ChangeBuffer({ leaseTtl: async () => 0 }, (await follow(t)).period.end);
     const event = Buffer.alloc(bytes);
+
     for (let revision = 1; revision <= count; revision++) {
       buffer.add(event, {
         revision,
@@ -250,6 +283,7 @@ for (const [count, bytes] of [
       assert.equal(buffer.isFull, false);
       buffer.completeRevision(0);
     }
+
     assert.equal(buffer.isFull, true);
   });
 }
@@ -260,10 +294,13 @@ test("a comparison finds a gap or none, and fails if it could not be completed",
   await pass(1);
   const recorded = { ...period, end: (await buffer.take()).end };
   const { signal } = new AbortController();
+
   assert.equal(await findGap(source, recorded, signal), undefined);
   await assert.rejects(findGap(source, recorded, stop.signal), { code: StatusCode.canceled });
+
   cluster.history = ["a=2"];
   assert.match(`${await findGap(source, recorded, signal)}`, /revision 2 differs/);
+
   cluster.error = errLost;
   await assert.rejects(findGap(source, recorded, signal), errLost);
 });
@@ -274,6 +311,7 @@ test("leases whose TTLs must be requested again do not fill an empty buffer", as
     (await follow(t)).period.end,
   );
   const event = Buffer.of();
+
   for (let id = 1n; id <= 10_000n; id++) {
     buffer.add(event, {
       revision: 3,
@@ -285,5 +323,6 @@ test("leases whose TTLs must be requested again do not fill an empty buffer", as
   }
   buffer.completeRevision(0);
   await buffer.take();
+
   assert.equal(buffer.isFull, false);
 });

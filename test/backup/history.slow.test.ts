@@ -88,6 +88,7 @@ describe("the history of a backup", { concurrency: 4 }, () => {
       await backup.until("a period began", ({ number }) => number === 2);
       await emptied.client.put("new", "");
       await backup.until("retention ran", ({ snapshots }) => snapshots[0]?.revision === 2);
+
       assert.deepEqual(
         await backup.restoredKeys("--period=1"),
         await servedKeys(production.client),
@@ -99,11 +100,13 @@ describe("the history of a backup", { concurrency: 4 }, () => {
         const { stderr } = await backup.command("restore", ...flags);
         assert.match(stderr, /--period 1 selects the state before/);
       }
+
       assert.match((await backup.command("list")).stdout, /held: revision 2 /);
       await second.logged(/is held; run quorlet backup release/);
       assert.equal(second.runner.status.heldPeriods, 1);
       const wrong = await backup.command("release", "--period=2");
       assert.match(wrong.stderr, /must be a held period \(1\), but is 2/);
+
       await second.stop();
       assert.equal(newestFormat(backup), 2, "a release without holds must not continue it");
 
@@ -120,11 +123,13 @@ describe("the history of a backup", { concurrency: 4 }, () => {
 
     test(`a second cluster ${name} does not take over from a running backup`, async () => {
       const backup = new TestBackup();
-      await using _ = await startRunner(backup, production.endpoints, changes);
+      await using first = await startRunner(backup, production.endpoints, changes);
       await backup.caughtUp();
+
       await using second = await startRunner(backup, staging.endpoints, changes);
       await second.logged(/this cluster is not backed up .* backs up a different cluster/);
-      await _.stop();
+
+      await first.stop();
       const { ageMs } = second.runner.status;
       await second.until("its age grows", (status) => status.ageMs > ageMs + 500);
       assert.equal(second.runner.status.state, "standby");
@@ -139,11 +144,14 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     const channel = withIds(() => ({ historyId }));
     await using _ = await startRunner(backup, cluster.endpoints, { channel });
     assert.equal((await backup.caughtUp()).historyId, undefined);
+
     historyId = "aa";
     await backup.until("it is recorded", (period) => period.historyId === "aa");
+
     historyId = "";
     await cluster.client.put("through a member that was rolled back", "");
     assert.equal((await backup.caughtUp()).number, 1);
+
     historyId = "bb";
     const { gapReason } = await backup.until("a period began", ({ number }) => number === 2);
     assert.match(gapReason, /history ID changed from aa to bb/);
@@ -159,18 +167,22 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     await using _ = await startRunner(backup, original.endpoints, { channel, destination });
     using _resumes = suspension;
     await backup.caughtUp();
+
     suspension.suspend();
     await copy.client.put("of the copy", "");
     const settings = { idleIntervalMs: 3_600_000 };
     await using second = await startRunner(backup, copy.endpoints, { channel, settings });
     await backup.until("the copy took over", ({ end }) => end.revision === 3);
+
     await original.client.put("of the original", "");
     suspension.resume();
     await backup.until("the original took it back", ({ number }) => number === 2);
     await copy.client.put("again", "");
     await second.logged(/this cluster is not backed up/);
+
     assert.deepEqual(await backup.restoredKeys(), await servedKeys(original.client));
     assert.equal((await backup.periods())[0]?.heldRevision, 2);
+
     const foreign = /period 1 has the data of another cluster, .* --period 1 --to-revision 2 /;
     assert.match((await backup.command("list")).stderr, foreign);
     assert.match((await backup.command("restore", "--period=1")).stderr, foreign);
@@ -185,11 +197,14 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     await using _ = await startRunner(backup, production.endpoints, { channel, destination });
     using _resumes = suspension;
     await backup.caughtUp();
+
     suspension.suspend();
     await using _second = await startRunner(backup, staging.endpoints, { channel });
     await backup.until("the other cluster took over", ({ number }) => number === 2);
+
     suspension.resume();
     await backup.until("the original took it back", ({ number }) => number === 3);
+
     const { stderr } = await backup.command("restore", "--to-revision=3");
     assert.match(stderr, /period 2 has the data of another cluster/);
     assert.match((await backup.command("restore")).stderr, /--period 2 selects the other one/);
@@ -204,6 +219,7 @@ describe("the history of a backup", { concurrency: 4 }, () => {
       writeFileSync(file, keys.join("\n"));
       return `--key-file=${file}`;
     };
+
     for (const flag of [keyFlag(older), keyFlag(newer, older)]) {
       await using running = backup.start(production.endpoints, flag);
       const startMs = Date.now();
@@ -213,6 +229,7 @@ describe("the history of a backup", { concurrency: 4 }, () => {
       }, "the backup is running");
       await running.stop();
     }
+
     const names = readdirSync(backup.directory);
     await using stale = backup.start(production.endpoints, keyFlag(older));
     assert.match((await stale.result).stderr, /not encrypted with a key in .* add the new one/);
@@ -223,11 +240,14 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     const backup = new TestBackup();
     await using first = await startRunner(backup, production.endpoints);
     await backup.caughtUp();
+
     const { manifest } = await openArchive(await openDestination(backup.directory));
     const clusterId = recoveredClusterId(manifest);
     const channel = withIds(() => ({ clusterId }));
+
     await using drill = await startRunner(backup, staging.endpoints, { channel });
     await drill.logged(/this cluster is not backed up/);
+
     await Promise.all([drill.stop(), first.stop()]);
     await using _ = await startRunner(backup, staging.endpoints, { channel });
     await backup.until("it continues", (period) => period.clusterId === clusterId.toString(16));
@@ -239,6 +259,7 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     await using first = await startRunner(backup, production.endpoints);
     await backup.caughtUp();
     await first.stop();
+
     const names = readdirSync(backup.directory);
     const { manifest } = await openArchive(await openDestination(backup.directory));
     const clusterId = recoveredClusterId(manifest, "drill");
@@ -246,6 +267,7 @@ describe("the history of a backup", { concurrency: 4 }, () => {
       channel: withIds(() => ({ clusterId })),
       newClusterId: clusterId.toString(16),
     };
+
     await using drill = await startRunner(backup, staging.endpoints, changes);
     assert.match(`${await drill.ended}`, /with --drill, so it must not be backed up there/);
     assert.deepEqual(readdirSync(backup.directory), names);
@@ -256,12 +278,14 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     await using first = await startRunner(backup, production.endpoints);
     await backup.caughtUp();
     await first.stop();
+
     const { manifest } = await openArchive(await openDestination(backup.directory));
     const clusterId = recoveredClusterId(manifest);
     const channel = withIds(() => ({ clusterId }));
     await using recovered = await startRunner(backup, staging.endpoints, { channel });
     await backup.until("the recovered cluster took over", ({ number }) => number === 2);
     const during = `--to-time=${new Date((await backup.caughtUp()).end.confirmedMs).toISOString()}`;
+
     await using early = await startRunner(backup, production.endpoints);
     await early.logged(/not backed up .* stop that process and restart this one/);
     await early.logged(/\(\w+, while this one is \w+\).* shut down this cluster if that one has/);
@@ -272,9 +296,11 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     assert.match(gapReason, /the cluster of period 1 returned/);
     assert.deepEqual(await backup.restoredKeys(), await servedKeys(production.client));
     assert.deepEqual(await backup.restoredKeys("--period=2"), await servedKeys(staging.client));
+
     for (const command of ["restore", "list", "verify"]) {
       assert.match((await backup.command(command)).stderr, /two clusters .* --period 2 selects/);
     }
+
     for (const period of [1, 2]) await backup.command("release", `--period=${period}`);
     assert.equal((await backup.command("restore")).stderr, "");
     const { stderr } = await backup.command("restore", during);
@@ -286,12 +312,14 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     await using first = await startRunner(backup, production.endpoints);
     await backup.caughtUp();
     await first.stop();
+
     const hourMs = 3_600_000;
     await using second = await startRunner(backup, production.endpoints, {
       channel: (real) =>
         withChannelMethods(real, { unary: (_path, _request, options) => hang(options) }),
       runtime: otherHost(() => hourMs),
     });
+
     await second.until("it has read the backup", ({ revision }) => revision > 0);
     assert.ok(second.runner.status.ageMs >= hourMs);
   });
@@ -302,15 +330,18 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     await using first = await startRunner(backup, cluster.endpoints);
     await backup.caughtUp();
     await first.stop();
+
     for (const key of ["a", "b"]) await cluster.client.put(key, "");
     await cluster.client.compact(3);
     await using second = await startRunner(backup, cluster.endpoints);
     await backup.until("a period began", ({ number }) => number === 2);
     await second.stop();
+
     for (const key of ["a", "b"]) await cluster.client.put(key, "");
     await cluster.client.compact(5);
     await using _ = await startRunner(backup, cluster.endpoints, { runtime: otherHost() });
     await backup.until("a period began", ({ number }) => number === 3);
+
     const held = (await backup.periods()).map(({ heldRevision = 0 }) => heldRevision);
     assert.deepEqual(held, [0, 3, 0]);
   });
@@ -322,6 +353,7 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     await using first = await startRunner(share, cluster.endpoints);
     await share.caughtUp();
     await first.stop();
+
     const before = readdirSync(share.directory);
     const mounted = await openDestination(share.directory);
     let isMounted = false;
@@ -339,10 +371,13 @@ describe("the history of a backup", { concurrency: 4 }, () => {
       };
     };
     let mounts = false;
+
     await using second = await startRunner(mountPoint, cluster.endpoints, { destination });
     await mountPoint.caughtUp();
+
     mounts = true;
     await cluster.client.put("b", "");
+
     assert.match(`${await second.ended}`, /now holds a different backup/);
     assert.deepEqual(readdirSync(share.directory), before);
   });
@@ -356,11 +391,14 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     await using _ = await startRunner(backup, cluster.endpoints, { settings, destination });
     using _resumes = suspension;
     await backup.until("a snapshot is stored", () => true);
+
     const runtime = otherHost(() => -86_400_000);
     await using standby = await startRunner(backup, cluster.endpoints, { settings, runtime });
     await standby.logged(/standing by/);
+
     await cluster.client.put("b", "");
     await standby.until("it has seen the write", ({ revision }) => revision === 3);
+
     suspension.suspend();
     await cluster.client.put("c", "");
     await standby.until("the age grows", ({ ageMs }) => ageMs > 1_000);
@@ -368,6 +406,7 @@ describe("the history of a backup", { concurrency: 4 }, () => {
       "it took over",
       ({ state, revision }) => state === "active" && revision === 4,
     );
+
     await standby.logged(/the clock stepped back by 86\d\d\d/);
     assert.deepEqual(await backup.restoredKeys(), await servedKeys(cluster.client));
   });

@@ -20,17 +20,17 @@ function periodsOf(clusters: string): readonly Period[] {
 }
 
 /** The number of each period's rival, or 0, and whether the last cluster has returned. */
-const table: Readonly<Record<string, readonly [rivals: string, hasReturned: boolean]>> = {
-  "a1 b2 c3": ["0 0 0", false],
-  "a1 b2 a1": ["0 3 2", true],
-  "a1 a2 a1": ["0 3 2", true],
-  "a1 b2 a1 b2": ["0 3 4 3", true],
-  "a b2 a1": ["0 3 2", true],
+const table: Readonly<Record<string, { rivals: string; hasReturned: boolean }>> = {
+  "a1 b2 c3": { rivals: "0 0 0", hasReturned: false },
+  "a1 b2 a1": { rivals: "0 3 2", hasReturned: true },
+  "a1 a2 a1": { rivals: "0 3 2", hasReturned: true },
+  "a1 b2 a1 b2": { rivals: "0 3 4 3", hasReturned: true },
+  "a b2 a1": { rivals: "0 3 2", hasReturned: true },
   // The first period precedes the upgrade to 0.5.0, and the cluster was emptied after the second.
-  "a a1 a2": ["0 0 0", false],
+  "a a1 a2": { rivals: "0 0 0", hasReturned: false },
 };
 
-for (const [clusters, [rivals, hasReturned]] of Object.entries(table)) {
+for (const [clusters, { rivals, hasReturned }] of Object.entries(table)) {
   test(`the periods of the clusters ${clusters} have the rivals ${rivals}`, () => {
     const periods = periodsOf(clusters);
     assert.equal(
@@ -58,23 +58,28 @@ test("a released period, or one without a snapshot, is no rival of its successor
 });
 
 test("a gap holds the last recoverable period if it may be a reset, and changes no other hold", () => {
-  const next = (periods: readonly Period[], mayBeReset: boolean): Period[] =>
-    withNewPeriod(periods, { head, gap: new HistoryGap("", { mayBeReset }), reclaim: undefined });
+  const next = (periods: readonly Period[], gap: { mayBeReset: boolean }): Period[] =>
+    withNewPeriod(periods, { head, gap: new HistoryGap("", gap), reclaim: undefined });
+  const reset = { mayBeReset: true };
+  const noReset = { mayBeReset: false };
   const periods = withoutHolds(periodsOf("a1 a2"), [1]).map((one) => endingAt(7, one));
-  assert.equal(holdsOf(next(periods, false)), "1:0 2:0 3:-");
-  assert.equal(holdsOf(next(periods, true)), "1:0 2:7 3:-");
-  assert.equal(holdsOf(next(next(periods, true), false)), "1:0 2:7 4:-");
-  assert.equal(holdsOf(next(next(periods, false), true)), "1:0 2:7 4:-");
+
+  assert.equal(holdsOf(next(periods, noReset)), "1:0 2:0 3:-");
+  assert.equal(holdsOf(next(periods, reset)), "1:0 2:7 3:-");
+  assert.equal(holdsOf(next(next(periods, reset), noReset)), "1:0 2:7 4:-");
+  assert.equal(holdsOf(next(next(periods, noReset), reset)), "1:0 2:7 4:-");
 });
 
 test("a writer that takes the destination back holds its own state and marks the other's", () => {
   const periods = withoutHolds(periodsOf("a1 a1 b2"), [1, 2]).map((one) => endingAt(9, one));
-  for (const [revision, foreign] of [
-    [5, 6],
-    [9, undefined],
-  ] as const) {
+
+  for (const { revision, foreign } of [
+    { revision: 5, foreign: 6 },
+    { revision: 9, foreign: undefined },
+  ]) {
     const reclaim = { writerId: "other", own: endingAt(revision, periods[1]) };
     const next = withNewPeriod(periods, { head, gap: undefined, reclaim });
+
     assert.equal(holdsOf(next), `1:0 2:${revision} 3:9 4:-`);
     assert.deepEqual(
       next.map((one) => one.foreignRevision),

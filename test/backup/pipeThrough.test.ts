@@ -21,9 +21,11 @@ test("a consumer's error is reported, and the source is closed", async () => {
       onClosed();
     }
   }
+
   const transfer = pipeThrough(endless, createGzip(), async (chunks) => {
     for await (const _ of chunks) throw failure;
   });
+
   await assert.rejects(transfer, isFailure);
   await closed;
 });
@@ -33,6 +35,7 @@ test("a source's error is reported", async () => {
     yield Buffer.alloc(1);
     throw failure;
   }
+
   const transfer = pipeThrough(failing, createGzip(), async (chunks) => {
     await buffer(chunks);
   });

@@ -45,11 +45,13 @@ describe("a running backup", { concurrency: 4 }, () => {
       await cluster.client().put(key, "");
     }
     await backup.caughtUp();
+
     const names = readdirSync(backup.directory).filter((name) => !name.startsWith("."));
     for (let i = 0; i < 5; i++) await backup.caughtUp();
     const left = names.filter((name) => existsSync(join(backup.directory, name)));
     assert.ok(left.length < names.length);
     for (const name of left) copyFileSync(join(backup.directory, name), join(copy.directory, name));
+
     assert.deepEqual(await copy.restoredKeys(), await servedKeys(cluster.client()));
     assert.equal((await copy.command("verify")).code, 0);
   });
@@ -62,6 +64,7 @@ describe("a running backup", { concurrency: 4 }, () => {
     await backup.caughtUp();
     const destination = await openDestination(backup.directory);
     const outdated = await openArchive(destination);
+
     await cluster.client().put("a", "");
     await retryTransient(async () => {
       const { manifest } = await openArchive(destination);
@@ -69,10 +72,13 @@ describe("a running backup", { concurrency: 4 }, () => {
       assert.equal(manifest.periods[0]?.snapshots[0]?.revision, 2);
     }, "many snapshots expired");
     await run.stop();
+
     assert.ok((await manifestNumbers(destination)).length <= checkpointsKept + 3);
     assert.equal((await verifyBackup(outdated, reading)).revision, 2);
+
     const file = await openScratchFile(tmpdir());
     assert.equal((await restoreBackup(outdated, {}, { ...reading, file })).revision, 2);
+
     const expired = restoreBackup(outdated, { revision: 1 }, { ...reading, file });
     await assert.rejects(
       expired.finally(() => file.close()),
@@ -91,11 +97,13 @@ describe("a running backup", { concurrency: 4 }, () => {
     const settings = { idleIntervalMs: 3_600_000 };
     await using run = await startRunner(backup, idle.endpoints, { destination, settings });
     await backup.until("a snapshot is stored", () => true);
+
     await retryTransient(async () => {
       const before = requests;
       await sleep(500);
       assert.ok(requests === before && run.runner.status.ageMs < 250);
     }, "ten flush intervals passed without a request");
+
     const { stdout, stderr } = await backup.command("restore", "--to-time=0s");
     const [, time] = /^Warning: .* complete only up to (\S+);/.exec(stderr) ?? assert.fail(stderr);
     assert.ok(stdout.includes(`at ${time} `), stdout);
@@ -108,6 +116,7 @@ describe("a running backup", { concurrency: 4 }, () => {
     const runtime = otherHost(() => shiftMs);
     const settings = { snapshotIntervalMs: 100, keepMs: 86_400_000 };
     await using run = await startRunner(backup, cluster.endpoints, { runtime, settings });
+
     for (const ms of [0, 30 * 86_400_000, 0]) {
       shiftMs = ms;
       const { header } = await cluster.client().put("key", `${ms}`);
@@ -116,9 +125,11 @@ describe("a running backup", { concurrency: 4 }, () => {
         ({ snapshots }) => snapshots.at(-1)?.revision === header.revision,
       );
     }
+
     assert.equal(run.runner.status.clockSteps, 2);
     assert.deepEqual(await backup.restoredKeys("--to-revision=2"), ["key=0 2 2 1 0"]);
     assert.match((await backup.command("list")).stderr, /^Warning: the backup's clock stepped/);
+
     await cluster.close();
     await run.until("the age grows", ({ ageMs }) => ageMs > 300);
   });
@@ -128,6 +139,7 @@ describe("a running backup", { concurrency: 4 }, () => {
     await using run = await startRunner(backup, idle.endpoints);
     await backup.caughtUp();
     await run.stop();
+
     const { destination, manifest, manifestNumber } = await openArchive(
       await openDestination(backup.directory),
     );
@@ -137,6 +149,7 @@ describe("a running backup", { concurrency: 4 }, () => {
       manifestName(manifestNumber + 1),
       encodeFile({ ...manifest, periods: [{ ...period, end }] }),
     );
+
     for (const command of ["list", "restore", "verify"]) {
       const { stdout, stderr } = await backup.command(command, "-w=json");
       assert.ok(stdout.includes(new Date(end.confirmedMs).toISOString()), stdout);
@@ -150,15 +163,18 @@ describe("a running backup", { concurrency: 4 }, () => {
     await using run = await startRunner(backup, idle.endpoints, {
       bundleSource: async () => bundle,
     });
+
     const { clusterId } = await backup.caughtUp();
     await run.until("the bundle was rejected", ({ failures }) => failures > 0);
     const stored = async () =>
       readBundles(await openArchive(await openDestination(backup.directory)), 1);
     assert.deepEqual(await stored(), []);
+
     for (const text of ["first", "revoked", "rotated", "revoked again"]) {
       bundle = { clusterId, bytes: Buffer.from(text) };
       await retryTransient(async () => assert.equal(`${await stored()}`, text), "it is stored");
     }
+
     await run.stop();
     const name = (await backup.periods())[0]?.bundles?.at(-1) ?? "";
     writeFileSync(join(backup.directory, name), "damaged");
@@ -176,10 +192,12 @@ describe("a running backup", { concurrency: 4 }, () => {
       "member/member-0123456789abcdef/store/data.mdb",
       "member/quorlet.json",
     ];
+
     for (const name of [...files, "quorlet-pki/ca.key", "etcd/member/snap/db", "key.txt"]) {
       const out = join(folder, name);
       mkdirSync(dirname(out), { recursive: true });
       writeFileSync(out, "precious");
+
       const { stderr } = await backup.command("restore", `--out=${out}`, `--key-file=${key}`);
       assert.match(stderr, /--out must not replace/, name);
       assert.equal(readFileSync(out, "utf8"), "precious");

@@ -44,24 +44,31 @@ test("each revision and each time is restored with the users of its snapshot", a
   for (const revision of [2, 3, 4, 5, 6]) {
     const found = await backup.restore({ revision });
     assert.deepEqual(
-      [found.revision, found.authRevision, found.warnings],
-      [revision, revision < 4 ? 1 : 2, ""],
+      { revision: found.revision, authRevision: found.authRevision, warnings: found.warnings },
+      { revision, authRevision: revision < 4 ? 1 : 2, warnings: "" },
     );
   }
-  for (const [ms, revision, authRevision] of [
-    [0, 2, 1],
-    [499, 2, 1],
-    [500, 3, 1],
-    [1_500, 4, 1],
-    [3_499, 4, 2],
-    [5_500, 6, 2],
-  ] as const) {
+
+  for (const { ms, revision, authRevision } of [
+    { ms: 0, revision: 2, authRevision: 1 },
+    { ms: 499, revision: 2, authRevision: 1 },
+    { ms: 500, revision: 3, authRevision: 1 },
+    { ms: 1_500, revision: 4, authRevision: 1 },
+    { ms: 3_499, revision: 4, authRevision: 2 },
+    { ms: 5_500, revision: 6, authRevision: 2 },
+  ]) {
     const found = await backup.restore({ timeMs: epochMs + ms });
     assert.deepEqual(
-      [found.timeMs - epochMs, found.revision, found.authRevision, found.warnings],
-      [ms, revision, authRevision, ""],
+      {
+        ms: found.timeMs - epochMs,
+        revision: found.revision,
+        authRevision: found.authRevision,
+        warnings: found.warnings,
+      },
+      { ms, revision, authRevision, warnings: "" },
     );
   }
+
   for (const [target, error] of [
     [{ revision: 1 }, /revision 1 is not in the backup.\nThe first .* revision 2 .*$/],
     [{ revision: 7 }, /revision 7 is not in the backup.\nThe last .* revision 6 .*$/],
@@ -71,17 +78,20 @@ test("each revision and each time is restored with the users of its snapshot", a
   ] as const) {
     await assert.rejects(backup.restore(target), error);
   }
+
   const { snapshots, segments, revision } = await backup.verify();
-  assert.deepEqual([snapshots, segments, revision], [2, 4, 6]);
+  assert.deepEqual({ snapshots, segments, revision }, { snapshots: 2, segments: 4, revision: 6 });
 });
 
 test("a restore can end at any revision or time within a segment", async () => {
   const backup = await start();
+
   for (const changes of ["b=1", "c=1 d=1", "e=1"]) {
     backup.cluster.write(changes);
     await backup.pass(0.01);
   }
   await backup.stop();
+
   assert.equal(backup.destination.names("segment").length, 1);
   for (const target of [{ revision: 4 }, { timeMs: epochMs + 510 }, { timeMs: epochMs + 519 }]) {
     assert.equal((await backup.restore(target)).revision, 4);
@@ -94,13 +104,17 @@ test("an idle backup confirms the time at the idle interval, and when its cluste
     await backup.pass(seconds);
     return ((await backup.periods())[0]?.end.confirmedMs ?? 0) - epochMs;
   };
-  assert.deepEqual([await confirmedAfter(5), await confirmedAfter(4)], [5_000, 5_000]);
+
+  assert.equal(await confirmedAfter(5), 5_000);
+  assert.equal(await confirmedAfter(4), 5_000);
   assert.match(
     (await backup.restore({ timeMs: epochMs + 15_000 })).warnings,
     /complete only up to/,
   );
   await assert.rejects(backup.restore({ timeMs: epochMs + 15_001 }), /not in the backup/);
+
   assert.equal(await confirmedAfter(2), 10_000);
+
   backup.cluster.error = errLost;
   assert.equal(await confirmedAfter(1), 11_000);
   await backup.record("b=1");
@@ -111,9 +125,11 @@ test("a restarted backup continues its period, and knows no exact times for its 
   const backup = await start();
   await backup.stop();
   await backup.record("b=1", "c=1", "d=1", "e=1");
+
   await (await backup.start()).pass(3);
   assert.equal(await backup.outline(), "2..6");
   assert.equal((await backup.restore()).revision, 6);
+
   const { revision, warnings } = await backup.restore({ timeMs: epochMs + 2_500 });
   assert.equal(revision, 2);
   assert.match(warnings, /stopped or disconnected/);
@@ -121,11 +137,13 @@ test("a restarted backup continues its period, and knows no exact times for its 
 
 test("a stop waits for the acknowledged writes, and reports if it cannot store them", async () => {
   const backup = await start();
+
   backup.cluster.history.push("b=1");
   const stopped = backup.stop();
   setImmediate(() => backup.cluster.sendFrom(3));
   await stopped;
   assert.equal(await backup.outline(), "2..3");
+
   const failing = await start();
   failing.cluster.write("b=1");
   failing.destination.fails = () => true;
@@ -138,13 +156,16 @@ test("restored leases have their latest TTL, or a default if they ended too earl
   leases.set(2, 20).set(4, 40).set(5, 50).set(6, 66);
   await backup.start();
   leases.set(1, 10).set(3, 30).set(4, 44).set(9, 90).delete(6);
+
   backup.cluster.write("a=1@3 b=1@1 c=1@4 d=1@5 e=1@6");
   await backup.record("f=1@9 g=1@8");
   leases.delete(3);
   await backup.record("h=1@3");
+
   const early = await backup.restore({ revision: 3 });
   const late = await backup.restore();
-  assert.deepEqual([early.leases, early.warnings], ["1:10 2:20 3:30 4:44 5:50 6:66", ""]);
+  assert.equal(early.leases, "1:10 2:20 3:30 4:44 5:50 6:66");
+  assert.equal(early.warnings, "");
   assert.equal(late.leases, `${early.leases} 8:60 9:90`);
   assert.match(late.warnings, /TTL of 60 s \(1 in this file/);
 });
@@ -153,6 +174,7 @@ test("values that exceed the buffers are restored from segments and snapshots", 
   const backup = await start();
   await backup.record(`b=1 c=${"x".repeat(1_100_000)} d=1`, "e=1");
   assert.equal((await backup.restore()).revision, 4);
+
   await backup.changeUsers();
   assert.equal((await backup.restore()).authRevision, 2);
 });
@@ -168,8 +190,10 @@ for (const [reason, cause] of Object.entries(snapshotCauses)) {
   test(`one snapshot is taken for the reason "${reason}"`, async () => {
     const backup = await start({ snapshotIntervalMs: 20_000 });
     await backup.record("b=1");
+
     await cause(backup);
     assert.doesNotMatch(backup.log, new RegExp(reason));
+
     await backup.pass(10);
     assert.equal(await backup.outline(), "2,3..3");
     assert.match(backup.log, new RegExp(reason));
@@ -187,11 +211,13 @@ for (const [what, difference] of Object.entries({
     const backup = await start();
     const { cluster } = backup;
     await backup.record("b=1");
+
     cluster.configVersion++;
     cluster.snapshotSender = () => Object.assign(new ScriptedCluster(), cluster, difference);
     await backup.changeUsers();
     assert.equal(await backup.outline(), "2..3");
     assert.match(backup.log, /is behind|future revision/);
+
     cluster.snapshotSender = () => cluster;
     await backup.pass(2);
     assert.equal(await backup.outline(), "2,3..3");
@@ -207,14 +233,15 @@ test("a snapshot of a cluster that was reset meanwhile does not join the earlier
   assert.equal(await backup.outline(), "2..2 held 2 | 2..2");
 });
 
-for (const [before, after] of [
-  [1, 0],
-  [0, 1],
-  [1, 1],
-] as const) {
+for (const { before, after } of [
+  { before: 1, after: 0 },
+  { before: 0, after: 1 },
+  { before: 1, after: 1 },
+]) {
   test(`no write is lost or repeated with ${before} directly before a snapshot and ${after} during it`, async () => {
     const backup = await start();
     const { cluster, destination } = backup;
+
     cluster.snapshotSender = () => {
       if (before) cluster.write("b=1");
       return cluster;
@@ -223,8 +250,10 @@ for (const [before, after] of [
       if (after && step === "create" && name.startsWith("snapshot")) cluster.write("c=1");
       return false;
     };
+
     await backup.changeUsers();
     await backup.record("d=1");
+
     assert.equal(await backup.outline(), `2,${2 + before}..${cluster.revision}`);
     assert.equal((await backup.restore()).revision, cluster.revision);
   });
@@ -234,12 +263,15 @@ for (const failing of ["create", "created"]) {
   for (const kind of ["segment", "manifest", "snapshot"]) {
     test(`nothing is lost if the ${failing === "create" ? "requests" : "responses"} for a ${kind} are lost`, async () => {
       const backup = await start();
+
       backup.destination.fails = (step, name) => step === failing && name.startsWith(kind);
       await backup.record("b=1", "c=1");
       await backup.changeUsers();
+
       backup.destination.fails = () => false;
       await backup.pass(2);
       await backup.record("d=1");
+
       assert.match(backup.log, /failed; retrying/);
       assert.doesNotMatch(backup.log, /standing by/);
       assert.equal(await backup.outline(), "2,4..5");
@@ -256,6 +288,7 @@ test("a segment that another process has stored is not recorded as this one's", 
   await other.record("z=1");
   const name = segmentName(1, 1);
   backup.destination.files.set(name, other.destination.files.get(name) ?? assert.fail());
+
   await backup.record("b=1");
   await backup.pass(3);
   assert.equal(await backup.outline(), "2..2 | 3..3");
@@ -269,11 +302,13 @@ test("retention removes only unneeded files, and the backup is complete before e
     if (step === "remove" && !name.startsWith("manifest")) await backup.verify();
     return false;
   };
+
   for (const changes of ["b=1", "c=1"]) {
     await backup.record(changes);
     await backup.changeUsers();
   }
   await backup.pass(1);
+
   assert.doesNotMatch(backup.log, /failed/);
   assert.equal(await backup.outline(), "3,4..4");
   assert.deepEqual(destination.names("segment"), [segmentName(1, 2)]);
@@ -300,6 +335,7 @@ test("nothing expires while a file of the latest state is missing", async () => 
   const { destination } = backup;
   destination.files.delete(destination.names("snapshot")[1] ?? "");
   destination.fails = (step, name) => step === "create" && name.startsWith("snapshot");
+
   await (await backup.start({ keepSnapshots: 1, snapshotIntervalMs: 1 })).pass(2);
   assert.equal(await backup.outline(), "2,4..6");
   assert.equal((await backup.restore()).revision, 6);
@@ -312,6 +348,7 @@ test("a full destination loses a manifest only if retention can then free space"
     const before = destination.names();
     destination.fails = (step, name) =>
       step === "create" && (destination.files.size >= before.length || name.startsWith("snapshot"));
+
     await (await backup.start({ keepSnapshots, snapshotIntervalMs: 1 })).pass(2);
     if (keepSnapshots === 1) assert.equal(await backup.outline(), "4..6");
     else assert.deepEqual(destination.names(), before);
@@ -323,13 +360,19 @@ test("the last three manifests stay, and an older one from which the segments le
   const { destination } = backup;
   await backup.record("b=1", "c=1", "d=1", "e=1");
   const count = destination.names("manifest").length;
+
   destination.fails = (step) => step === "remove";
   await backup.record("f=1", "g=1");
   assert.match(backup.log, /remove failed/);
   assert.equal(await backup.outline(), "2..8");
+
   destination.fails = () => false;
   await backup.record("h=1");
-  assert.deepEqual([count, destination.names("manifest").length], [5, 5]);
+  assert.deepEqual(
+    { before: count, after: destination.names("manifest").length },
+    { before: 5, after: 5 },
+  );
+
   for (const name of destination.names("manifest").slice(-3)) {
     destination.files.set(name, Buffer.of(1));
   }
@@ -343,16 +386,19 @@ test("the state before a reset is held until its release, whatever the retention
   const backup = await start({ keepSnapshots: 1, snapshotIntervalMs: 5_000 });
   const { destination } = backup;
   await assert.rejects(release(backup, 1), /has no held period/);
+
   backup.cluster.write("b=1");
   destination.fails = (step, name) => step === "create" && name.startsWith("snapshot");
   await reset(backup, "y=1");
   await assert.rejects(release(backup, 1), /no later period has a snapshot/);
   const original = new ScriptedCluster("a=1", "b=1");
   assert.match((await backup.restore({}, original)).warnings, /later writes are not recoverable/);
+
   destination.fails = () => false;
   await backup.pass(1);
   await reset(backup, "z=1");
   await backup.pass(11);
+
   assert.equal(await backup.outline(), "2..3 held 3 | 2..2 held 2 | 2,2..2");
   assert.match(
     `${destination.files.get(destination.names("manifest").at(-1) ?? "")}`,
@@ -361,6 +407,7 @@ test("the state before a reset is held until its release, whatever the retention
   assert.match((await backup.restore()).warnings, /may have been reset.*--period 2 selects/);
   await assert.rejects(backup.restore({ revision: 2 }), /occurs in periods 1, 2, 3/);
   await assert.rejects(release(backup, 3), /must be a held period \(1, 2\)/);
+
   await release(backup, 2);
   await backup.pass(6);
   assert.equal(await backup.outline(), "2..3 held 3 | 2,2..2");
@@ -373,9 +420,11 @@ test("the state before a reset is held until its release, whatever the retention
 
 test("a compaction of unrecorded revisions starts a period without a hold", async () => {
   const backup = await start();
+
   Object.assign(backup.cluster, { history: ["a=1", "b=1", "c=1"], compacted: 4 });
   backup.cluster.send({ canceled: true, compact_revision: 4 });
   await backup.pass(2);
+
   assert.equal(await backup.outline(), "2..2 | 4..4");
   await assert.rejects(
     backup.restore({ revision: 3 }),
@@ -384,17 +433,20 @@ test("a compaction of unrecorded revisions starts a period without a hold", asyn
 });
 
 test("another cluster continues a backup only if it was recovered from it, or is named", async () => {
-  for (const [origin, newClusterId, error] of [
-    [undefined, undefined, /backup of another cluster/],
-    [undefined, "3", /backup of another cluster/],
-    [undefined, "2", undefined],
-    ["recovery", undefined, undefined],
-    ["drill", undefined, /with --drill/],
-  ] as const) {
+  const rows: readonly { origin?: "recovery" | "drill"; newClusterId?: string; error?: RegExp }[] = [
+    { error: /backup of another cluster/ },
+    { newClusterId: "3", error: /backup of another cluster/ },
+    { newClusterId: "2" },
+    { origin: "recovery" },
+    { origin: "drill", error: /with --drill/ },
+  ];
+
+  for (const { origin, newClusterId, error } of rows) {
     const backup = await start();
     await backup.stop();
     const { manifest } = await openArchive(backup.destination);
     backup.cluster.clusterId = origin ? recoveredClusterId(manifest, origin) : 2n;
+
     await (await backup.start({}, { newClusterId })).pass(30);
     if (error) await assert.rejects(backup.stop(), error);
     assert.equal(await backup.outline(), error ? "2..2" : "2..2 held 2 | 2..2");
@@ -407,6 +459,7 @@ test("the latest CAs of the recorded cluster are kept, and are verified", async 
   const { destination } = backup;
   await backup.pass(2);
   assert.equal(destination.names("cas").length, 1);
+
   for (const version of [1, 2, 3, 4]) {
     Object.assign(bundle, { clusterId: version < 4 ? "1" : "2", bytes: Buffer.of(version) });
     await backup.pass(1);
@@ -415,9 +468,11 @@ test("the latest CAs of the recorded cluster are kept, and are verified", async 
   await backup.pass(1);
   assert.deepEqual(await readBundles(await openArchive(destination), 1), [Buffer.of(3)]);
   assert.equal(destination.names("cas").length, 3);
+
   const [oldest = "", , newest = ""] = (await backup.periods())[0]?.bundles ?? [];
   destination.files.set(newest, destination.files.get(oldest) ?? assert.fail());
   await assert.rejects(backup.verify(), /cas-.* has the contents of another file/);
+
   for (const name of destination.names("cas")) destination.files.delete(name);
   await assert.rejects(backup.verify(), /cas-.* is missing/);
 });
@@ -426,9 +481,11 @@ test("the CAs for an earlier period include those of later ones, which may have 
   const bundle = { clusterId: "1", bytes: Buffer.of(1) };
   const backup = await start({}, { bundleSource: async () => bundle });
   await backup.record("b=1", "c=1");
+
   await reset(backup, "d=1");
   bundle.bytes = Buffer.of(2);
   await backup.pass(2);
+
   const archive = await openArchive(backup.destination);
   assert.deepEqual(await readBundles(archive, 1), [Buffer.of(1), Buffer.of(2)]);
   assert.deepEqual(await readBundles(archive, 2), [Buffer.of(2)]);
@@ -441,9 +498,11 @@ test("unchanged CAs are stored again after a snapshot, so that they need no olde
   await backup.pass(2);
   const older = destination.names("cas");
   assert.equal(older.length, 1);
+
   await backup.changeUsers();
   await backup.pass(1);
   for (const name of older) destination.files.delete(name);
+
   assert.deepEqual(await readBundles(await openArchive(destination), 1), [bundle.bytes]);
 });
 
@@ -452,15 +511,19 @@ test("verify names each missing or damaged file, and the last revision before it
   const { files } = backup.destination;
   // Four segments, then two snapshots.
   const revisions = [2, 3, 4, 5, undefined, 4];
+
   for (const [at, name] of backup.destination.names("s").entries()) {
     const intact = files.get(name) ?? assert.fail();
     const last = revisions[at] ? `The last .* revision ${revisions[at]} ` : "No earlier";
     const message = new RegExp(`^${name} is .*\n${last}.*$`);
+
     files.delete(name);
     await assert.rejects(backup.verify(), { message });
+
     // In a snapshot, this byte is part of a time that gzip does not check.
     files.set(name, Buffer.from(intact).fill(7, 4, 5));
     await assert.rejects(backup.verify(), { message });
+
     if (at === 2 || at === 3) await assert.rejects(backup.restore(), { message });
     else assert.equal((await backup.restore()).revision, 6);
     files.set(name, intact);
@@ -472,6 +535,7 @@ test("verify checks the files of earlier periods", async () => {
   await backup.record("b=1");
   await reset(backup, "c=1");
   assert.equal(await backup.outline(), "2..3 held 3 | 2..2");
+
   backup.destination.files.delete(segmentName(1, 1));
   await assert.rejects(backup.verify(), new RegExp(`${segmentName(1, 1)} is missing`));
 });
@@ -481,6 +545,7 @@ test("a backup without its manifests is not taken for an empty destination", asy
   const { destination } = backup;
   for (const name of destination.names("manifest")) destination.files.delete(name);
   const files = new Map(destination.files);
+
   await backup.start();
   await assert.rejects(backup.stop(), /contains backup files, but its manifest.* are missing/);
   assert.deepEqual(destination.files, files);
@@ -490,6 +555,7 @@ test("a backup whose newest manifest is damaged is continued", async () => {
   const backup = await twoSnapshots();
   const { destination } = backup;
   destination.files.set(destination.names("manifest").at(-1) ?? "", Buffer.of(1));
+
   await (await backup.start()).pass(30);
   await backup.record("e=1");
   await backup.stop();
@@ -501,6 +567,7 @@ test("an intact segment of another backup, period or revision is rejected", asyn
   const { files } = backup.destination;
   const name = segmentName(1, 2);
   const { header, body } = decodeFile<object>(name, files.get(name) ?? assert.fail());
+
   for (const [change, error] of [
     [{ backupId: "other" }, /belongs to another backup/],
     [{ period: 2 }, /has the contents of/],
@@ -521,8 +588,10 @@ test("files that expire while they are read are no error, but other missing file
   const second = await openArchive(backup.destination);
   await backup.changeUsers();
   await backup.pass(1);
+
   assert.equal((await backup.restore({}, backup.cluster, first)).revision, 4);
   assert.equal((await backup.verify(second)).revision, 4);
+
   backup.destination.files.delete(segmentName(1, 2));
   await assert.rejects(backup.verify(second), { message: /^segment-\S+2 is missing\n.*$/ });
 });
@@ -537,12 +606,14 @@ test("a restore that starts again after its files expired keeps nothing of the f
   const archive = await openArchive(destination);
   const [name = ""] = destination.names("snapshot");
   const snapshot = destination.files.get(name) ?? assert.fail();
+
   // After a compaction, the snapshots are smaller.
   cluster.history[0] = "";
   await backup.changeUsers();
   await backup.changeUsers();
   await backup.pass(1);
   assert.deepEqual(destination.names(segmentName(1, 1)), []);
+
   // As if the restore had read the snapshot just before its removal.
   destination.files.set(name, snapshot);
   assert.equal((await backup.restore({}, cluster, archive)).revision, 3);
@@ -553,10 +624,11 @@ test("revisions that share a time mark are not restored for a time before the la
   backup.cluster.write("b=1");
   await backup.pass(0.005);
   await backup.record("c=1");
-  for (const [ms, revision] of [
-    [504, 2],
-    [505, 4],
-  ] as const) {
+
+  for (const { ms, revision } of [
+    { ms: 504, revision: 2 },
+    { ms: 505, revision: 4 },
+  ]) {
     assert.equal((await backup.restore({ timeMs: epochMs + ms })).revision, revision);
   }
 });
@@ -565,10 +637,12 @@ test("a failed request for a TTL is reported, and is repeated for the next segme
   const backup = await start();
   const { cluster } = backup;
   cluster.leases.set(1, 10);
+
   cluster.error = errLost;
   cluster.write("b=1@1");
   await backup.pass(0);
   assert.match(backup.log, /connection was lost/);
+
   cluster.error = undefined;
   await backup.record("c=1", "d=1");
   assert.equal((await backup.restore()).leases, "1:10");

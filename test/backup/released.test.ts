@@ -30,6 +30,7 @@ test("a backup of 0.4.1 is restored, verified and continued in the same period",
   const backup = new TestBackup();
   const archive = join(release, "backup.tgz");
   execFileSync("tar", ["-xzf", archive, "--strip-components=1", "-C", backup.directory]);
+
   assert.equal((await backup.command("verify")).code, 0);
   const checkRevisions = async (): Promise<void> => {
     for (const revision of [13, 24]) {
@@ -49,6 +50,7 @@ test("a backup of 0.4.1 is restored, verified and continued in the same period",
   });
   const client = connect(cluster.endpoints);
   t.after(() => client.close());
+
   const channel = withIds(() => ({ clusterId: BigInt(`0x${period.clusterId}`) }));
   await using _ = await startRunner(backup, cluster.endpoints, { channel });
   const { header } = await client.put("after the upgrade", "");
@@ -56,7 +58,8 @@ test("a backup of 0.4.1 is restored, verified and continued in the same period",
     "it is stored",
     ({ end, historyId }) => end.revision === header.revision && historyId !== undefined,
   );
-  assert.deepEqual([number, historyId], [1, await client.historyId()]);
+
+  assert.deepEqual({ number, historyId }, { number: 1, historyId: await client.historyId() });
   assert.deepEqual(await backup.restoredKeys(), await servedKeys(client));
   await checkRevisions();
 
@@ -83,6 +86,7 @@ for (const [release, commit] of Object.entries({
     const folder = join(releases, commit);
     const archive = join(folder, "backup.tgz");
     execFileSync("tar", ["-xzf", archive, "--strip-components=1", "-C", backup.directory]);
+
     assert.equal((await backup.command("verify")).code, 0);
     for (const revision of [13, 24]) {
       const keys = await backup.restoredKeys(`--to-revision=${revision}`);

@@ -48,20 +48,24 @@ const allFiles = (periods: readonly Period[]): string[] =>
 test("retention keeps every moment of the given age, the newest snapshots, and exactly their files", () => {
   const counts = fc.array(fc.integer({ min: 1, max: 5 }), { minLength: 1, maxLength: 4 });
   const rules = fc.record({ keepMs: fc.nat(500), keepSnapshots: fc.nat(6) });
+
   fc.assert(
     fc.property(counts, rules, fc.nat(600), (snapshotCounts, retention, nowMs) => {
       const periods = periodsOf(snapshotCounts);
       const kept = retainedPeriods(periods, { ...retention, graceMs: 0 }, ageAt(nowMs));
+
       for (let timeMs = Math.max(0, nowMs - retention.keepMs); timeMs < nowMs; timeMs++) {
         const wasRecorded = timeMs % 100 <= 10 * (snapshotCounts[Math.floor(timeMs / 100)] ?? -1);
         if (wasRecorded) assert.ok(findRestorePoint(kept, { timeMs }).snapshots.length > 0);
       }
+
       const total = periods.flatMap(({ snapshots }) => snapshots).length;
       const keptCount = kept.flatMap(({ snapshots }) => snapshots).length;
       assert.ok(keptCount >= Math.min(total, Math.max(1, retention.keepSnapshots)));
       if (retention.keepMs === 0) {
         assert.equal(keptCount, Math.min(total, retention.keepSnapshots || total));
       }
+
       const removed = unneededFiles({ backupId, periods: kept }, allFiles(periods));
       assert.deepEqual(
         allFiles(periods).filter((name) => !removed.includes(name)),
@@ -98,6 +102,7 @@ test("a hold keeps the snapshots from its revision on, while older and newer one
   const periods = periodsOf([4, 2, 2]).map((one, at) => ({ ...one, heldRevision: at ? 0 : 25 }));
   const kept = retainedPeriods(periods, { keepMs: 1, keepSnapshots: 1, graceMs: 0 }, ageAt(999));
   assert.deepEqual(timesOf(kept), [[20, 30], [210]]);
+
   const removed = unneededFiles({ backupId, periods: kept }, allFiles(periods));
   assert.deepEqual(
     allFiles(periods).filter((name) => !removed.includes(name)),
@@ -110,7 +115,9 @@ test("a replaced snapshot stays for the grace time, even if only one is to be ke
     timesOf(
       retainedPeriods(periodsOf([3]), { keepMs: 0, keepSnapshots: 1, graceMs: 50 }, ageAt(nowMs)),
     );
-  assert.deepEqual([keptAt(21), keptAt(70)], [[[10, 20]], [[20]]]);
+
+  assert.deepEqual(keptAt(21), [[10, 20]]);
+  assert.deepEqual(keptAt(70), [[20]]);
 });
 
 test("a release is removed once it is applied, and a bundle once it is no longer recorded", () => {
@@ -122,6 +129,7 @@ test("a release is removed once it is applied, and a bundle once it is no longer
   const pending = releaseName(1, backupId);
   const applied = releaseName(2, backupId);
   const names = [recorded, replaced, pending, applied, releaseName(2, randomUUID())];
+
   assert.deepEqual(unneededFiles({ backupId, periods }, names), [replaced, applied]);
 });
 
@@ -132,6 +140,7 @@ test("a period that has no snapshot yet stays with its segments, as do the files
     ageAt(999),
   );
   assert.deepEqual(timesOf(periods), [[10], []]);
+
   const names = [
     manifestName(1),
     segmentName(2, 1),

@@ -37,6 +37,7 @@ async function startWithCluster(changes: RunnerChanges) {
     ...changes,
     settings,
   });
+
   const dispose = (): Promise<void> => stop().finally(() => cluster.close());
   await backup.caughtUp();
   return { client: cluster.client(), backup, runner, logged, [Symbol.asyncDispose]: dispose };
@@ -74,9 +75,11 @@ test("a transaction in several fragments is stored whole, also if the stream end
   }));
   await using running = await startWithCluster({ channel });
   const { client, backup } = running;
+
   await client.txn().then(op.put("a", "1"), op.put("b", "2"), op.put("c", "3")).commit();
   await retryTransient(() => assert.ok(endStream), "the first fragment arrived");
   assert.equal((await backup.periods())[0]?.end.revision, 1);
+
   endStream?.();
   assert.equal((await backup.caughtUp()).number, 1);
   assert.deepEqual(await backup.restoredKeys(), await servedKeys(client));
@@ -96,9 +99,11 @@ test("after a watch message is too large, the watch continues with fragments", a
   }));
   await using running = await startWithCluster({ channel });
   const { client, backup } = running;
+
   for (let i = 0; i < 30; i++) await client.put(`long/${i}`.padEnd(100_000), "");
   await client.put("kept", "");
   await client.delete({ prefix: "long/" });
+
   assert.equal((await backup.caughtUp()).number, 1);
   assert.equal(rejections, 1);
   assert.deepEqual(await backup.restoredKeys(), await servedKeys(client));
@@ -126,8 +131,10 @@ test("a revision that is too large even for fragments is a gap, after which the 
   const channel = failingAtDeletion(() => errResponseTooLarge(2, 1));
   await using running = await startWithCluster({ channel });
   const { client, backup, runner } = running;
+
   await deleteTwoKeys(client);
   assert.match((await backup.caughtUp()).gapReason, /^revision \d+ cannot be received/);
+
   await client.put("later", "");
   assert.equal((await backup.caughtUp()).number, runner.status.gaps + 1);
   assert.deepEqual(await backup.restoredKeys(), await servedKeys(client));
@@ -137,9 +144,11 @@ test("a watch that fails again and again at one revision is counted and logged",
   let error: EtcdError | undefined = errNoLeader;
   await using running = await startWithCluster({ channel: failingAtDeletion(() => error) });
   const { client, backup, runner, logged } = running;
+
   await deleteTwoKeys(client);
   await logged(/a request to the cluster failed/);
   assert.ok(runner.status.failures > 0);
+
   error = undefined;
   assert.equal((await backup.caughtUp()).number, 1);
 });
@@ -162,7 +171,9 @@ test("a watch message that is larger than a segment is stored in several segment
     settings: { snapshotIntervalMs: 3_600_000 },
   });
   const { client, backup } = running;
+
   for (let i = 0; i < revisions; i++) await client.put(`key${i}`, `${i}`.padEnd(1 << 20));
+
   assert.ok((await backup.caughtUp()).end.segment >= 3);
   assert.deepEqual(await backup.restoredKeys(), await servedKeys(client));
 });
@@ -179,12 +190,15 @@ test("a snapshot is restorable if a segment is stored while its scratch file is 
     }
     return await open(...call);
   });
+
   await backup.until(
     "a snapshot has the write",
     ({ snapshots }) => snapshots.at(-1)?.revision === 2,
   );
+
   await client.put("key", "after the snapshot");
   const { snapshots } = await backup.caughtUp();
+
   assert.equal(snapshots.find(({ revision }) => revision === 2)?.nextSegment, 2);
   assert.deepEqual(await backup.restoredKeys(), await servedKeys(client));
 });
@@ -206,10 +220,12 @@ test("retention removes expired files from a full destination, and the backup co
   await using running = await startWithCluster({ destination, settings: { keepMs: 5_000 } });
   const { client, backup } = running;
   await backup.until("there are several snapshots", ({ snapshots }) => snapshots.length > 3);
+
   filesMax = 0;
   await client.put("key", "value");
   await backup.until("the write is stored", ({ end }) => end.revision === 2);
   assert.ok(rejections > 0);
+
   filesMax = Number.POSITIVE_INFINITY;
 });
 
@@ -231,15 +247,21 @@ test("failed and unacknowledged writes to the destination leave a valid backup w
   });
   await using running = await startWithCluster({ destination });
   const { client, backup, runner } = running;
+
   isFailing = true;
   await retryTransient(async () => {
     await client.put(`key${calls % 5}`, `${calls}`);
     assert.ok(calls > 80);
   }, "many writes to the destination failed");
   isFailing = false;
+
   const { number, end } = await backup.caughtUp();
-  assert.deepEqual([number, runner.status.gaps, runner.status.state], [1, 0, "active"]);
+  assert.deepEqual(
+    { number, gaps: runner.status.gaps, state: runner.status.state },
+    { number: 1, gaps: 0, state: "active" },
+  );
   assert.ok(runner.status.failures > 0);
+
   for (let revision = end.revision; revision > 0; revision -= 7) {
     const keys = await backup.restoredKeys(`--to-revision=${revision}`);
     assert.deepEqual(keys, await servedKeys(client, revision));

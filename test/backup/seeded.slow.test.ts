@@ -63,6 +63,7 @@ class Workload {
     const key = `k${below(4)}/${below(8)}`;
     const value = "v".repeat(below(10) === 0 ? below(9_000) : below(3));
     const lease = this.#leases[below(2 * this.#leases.length + 1)] ?? 0n;
+
     switch (below(10)) {
       case 0:
         return await client.delete(below(3) === 0 ? { prefix: key.slice(0, 2) } : key);
@@ -99,6 +100,7 @@ async function backUpAndRestore(t: TestContext, program: Program): Promise<void>
   const client = connect(cluster.endpoints, { limits: { timeoutMsDefault: 1_000 } });
   t.after(() => client.close());
   const workload = new Workload(client, random);
+
   const backup = new TestBackup();
   const args = [quorletProgram.path, ...backup.runArguments(cluster.endpoints)];
   const startBackup = (): Child =>
@@ -109,6 +111,7 @@ async function backUpAndRestore(t: TestContext, program: Program): Promise<void>
         client.compact(revision).catch((error: Error) => assert.match(error.message, /compacted/)),
       "the compaction succeeded",
     );
+
   let child = startBackup();
   t.after(() => child.kill9());
   await backup.caughtUp();
@@ -118,11 +121,13 @@ async function backUpAndRestore(t: TestContext, program: Program): Promise<void>
     const member = random.integer(3);
     const killsMember = round % 2 === 0;
     const killsBackup = round % 3 === 1 || round === gapRound;
+
     const writing = workload.write(writesPerRound);
     await workload.write(random.integer(writesPerRound));
     await Promise.all([killsMember && cluster.kill9(member), killsBackup && child.kill9()]);
     await writing;
     const revision = await workload.readHistory();
+
     if (round === gapRound) {
       // A member that is down could still serve the history that the others compact.
       if (killsMember) await cluster.run(member);
@@ -133,9 +138,11 @@ async function backUpAndRestore(t: TestContext, program: Program): Promise<void>
       await compact(Math.max(1, Math.min(revision, stored) - random.integer(3)));
       if (killsMember) await cluster.run(member);
     }
+
     if (killsBackup) child = startBackup();
     if (round === gapRound) await backup.caughtUp();
   }
+
   const { end } = await backup.caughtUp();
   await child.stop();
   assert.equal(child.ending, "ended with 0", child.output);
@@ -145,6 +152,7 @@ async function backUpAndRestore(t: TestContext, program: Program): Promise<void>
   const reasons = periods.slice(1).map(({ period }) => period.gapReason);
   assert.ok(reasons.length <= 1, `only one compaction overtook the backup: ${reasons}`);
   assert.equal(periods[0]?.first.revision, 1);
+
   const recoverable = periods.flatMap(({ first, last }) =>
     Array.from({ length: last.revision - first.revision + 1 }, (_, i) => first.revision + i),
   );
@@ -155,6 +163,7 @@ async function backUpAndRestore(t: TestContext, program: Program): Promise<void>
     assert.deepEqual(keys, workload.served.get(revision), `revision ${revision}`);
     assert.deepEqual(readRestored(backup.out).missingLeases, []);
   }
+
   const verified = await backup.command("verify");
   assert.equal(verified.code, 0, verified.stderr);
 
@@ -191,6 +200,7 @@ async function resetAndRestore(t: TestContext, program: Program): Promise<void> 
   await using cluster = await ProcessCluster.start({ program, flags, members: 1 });
   const client = connect(cluster.endpoints, { retryForMs: 30_000 });
   t.after(() => client.close());
+
   const backup = new TestBackup();
   const dataDir = cluster.dataDir(0);
   const clone = `${cluster.dataDir(0)}.clone`;
@@ -200,6 +210,7 @@ async function resetAndRestore(t: TestContext, program: Program): Promise<void> 
       runtime: { ...systemRuntime(), wallMs: () => Date.now() + shiftMs },
       settings: { snapshotIntervalMs: 300, keepMs: 3_600_000 },
     });
+
   let run = await start();
   t.after(() => run[Symbol.asyncDispose]());
   const recorded: Recorded[] = [];
@@ -210,16 +221,19 @@ async function resetAndRestore(t: TestContext, program: Program): Promise<void> 
       const key = `k${random.integer(4)}`;
       await retryTransient(() => client.put(key, `${recorded.length}/${count}`), "a write");
     }
+
     const { revision } = (await client.getAll("k")).header;
     const { number } = await backup.until(
       "the writes are stored",
       ({ number, end }) => number >= periodCount && end.revision === revision,
     );
     periodCount = number;
+
     const timeMs = Date.now() + 20;
     await backup.until("the time is confirmed", ({ end }) => end.confirmedMs > timeMs + 20);
     recorded.push({ timeMs, period: number, revision, keys: await servedKeys(client) });
   };
+
   /** Half of the changes happen while the backup is stopped. */
   const change = async (step: () => unknown): Promise<void> => {
     const restarts = random.integer(2) === 0;
@@ -227,6 +241,7 @@ async function resetAndRestore(t: TestContext, program: Program): Promise<void> 
     await step();
     if (restarts) run = await start();
   };
+
   const replaceData = (fill: () => unknown): Promise<void> =>
     change(async () => {
       await cluster.kill9();
@@ -235,6 +250,7 @@ async function resetAndRestore(t: TestContext, program: Program): Promise<void> 
       await cluster.run(0);
       periodCount++;
     });
+
   const restoreData = async (): Promise<void> => {
     await backup.restoredKeys(
       `--period=${recorded[0]?.period}`,
@@ -248,10 +264,12 @@ async function resetAndRestore(t: TestContext, program: Program): Promise<void> 
     if (program.kind === "etcd") execFileSync(`${program.path}utl`, args, { stdio: "pipe" });
     else assert.equal((await quorlet(...args)).code, 0);
   };
+
   const stepClock = (direction: number) => (): Promise<void> =>
     change(() => {
       shiftMs = direction * (random.integer(2) === 0 ? 2_000 : 30 * 86_400_000);
     });
+
   const events = [
     () => replaceData(() => {}),
     () => replaceData(restoreData),
@@ -274,6 +292,7 @@ async function resetAndRestore(t: TestContext, program: Program): Promise<void> 
     await event?.();
     await writeAndRecord();
   }
+
   const isCorrected = random.integer(2) === 0;
   if (isCorrected) shiftMs = 0;
   await writeAndRecord();
@@ -281,17 +300,20 @@ async function resetAndRestore(t: TestContext, program: Program): Promise<void> 
 
   const held = (await backup.periods()).map(({ heldRevision = 0 }) => heldRevision > 0);
   assert.deepEqual(held, [true, true, true, false]);
+
   for (const { timeMs, period, revision, keys } of recorded) {
     assert.deepEqual(
       await backup.restoredKeys(`--period=${period}`, `--to-revision=${revision}`),
       keys,
     );
+
     const time = new Date(timeMs).toISOString();
     const { code, stderr } = await backup.command("restore", `--to-time=${time}`);
     if (!isCorrected && /^Warning: the backup's clock stepped/m.test(stderr)) continue;
     assert.equal(code, 0, stderr);
     assert.deepEqual(readRestored(backup.out).keys, keys, `${time}: ${stderr}`);
   }
+
   assert.equal((await backup.command("verify")).code, 0);
 }
 

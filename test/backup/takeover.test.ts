@@ -48,6 +48,7 @@ function manifestOf(world: World): Manifest {
     snapshots: [{ ...common, ...file, timeMs: 0, authVersion: "1" }],
     end: { ...common, segment: 0, receivedMs: 0, confirmedMs, digests: [] },
   };
+
   const process = { id: writerId, host: world.writerHost, pid: 7, scope: "" };
   const writer = {
     ...process,
@@ -65,6 +66,7 @@ function observe(world: World, action: Action): Observation {
     const kind = action.kind === "readBackup" ? "backup" : "finalBackup";
     return { kind, backup: world.isEmpty ? undefined : backup, ageMs: world.ageSec * 1_000 };
   }
+
   if (!world.isReachable) return { kind: "clusterUnreachable" };
   const { revision, authVersion, gap } = world;
   const continuesOwnPeriod = world.continuesOwnPeriod && action.compare?.ownPeriod !== undefined;
@@ -123,14 +125,17 @@ class Waiting {
 type Round = readonly [sec: number, changes: Changes, expected: string];
 
 const holds = "holds and starts a period";
+
 const paired: readonly Round[] = [
   [0, {}, "following"],
   [60, { confirmedMs: 2 }, "following"],
 ];
+
 const inConflict: readonly Round[] = [
   [0, { gap: restored }, "diverged"],
   [1, { confirmedMs: 2 }, "conflict"],
 ];
+
 const omitted: readonly Round[] = [
   [0, { revision: 11 }, "behind"],
   [2, {}, "behind"],

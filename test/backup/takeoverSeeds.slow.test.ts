@@ -114,6 +114,7 @@ class Process {
         const start = { head: await this.#head(), gap, reclaim };
         await writer.commit(withNewPeriod(writer.manifest.periods, start));
       }
+
       for (let dueMs = 0; host.isAlive; await host.pause(flushIntervalMs)) {
         const startMs = host.uptimeMs();
         try {
@@ -144,11 +145,13 @@ class Process {
       await writer.commit(withLastPeriod(writer.manifest, { ...period, end }).periods);
       throw error;
     });
+
     const { revision, sentMs: timeMs, digests } = read;
     if (revision === period.end.revision) this.#confirmedMs = timeMs;
     const { isStopping } = this;
     if (!isDue && !isStopping && revision === period.end.revision) return false;
     if (isStopping) writer.announceStop();
+
     const file = { name: `${period.number}`, bytes: 0, sha256: "", nextSegment: 1, eventBytes: 0 };
     const [snapshot = { ...file, revision, timeMs, authVersion: "" }] = period.snapshots;
     const end = { ...period.end, revision, confirmedMs: timeMs, digests };
@@ -217,9 +220,11 @@ class World implements VirtualWorld {
     const before = this.current;
     // A superseded process can fill the place of a removed manifest, which no reader uses.
     if (parsed?.kind !== "manifest" || parsed.number <= (before?.number ?? 0)) return;
+
     const manifest = decodeFile<Manifest>(name, this.files.get(name) ?? assert.fail()).header;
     const process = this.#processes.find((one) => one.host === host) ?? assert.fail();
     this.current = { number: parsed.number, manifest, process };
+
     if (before && before.manifest.writerId !== manifest.writerId) {
       this.#checkTakeover(before, this.current);
     }
@@ -229,6 +234,7 @@ class World implements VirtualWorld {
   #checkTakeover(before: Current, { manifest, process }: Current): void {
     assert.ok(!this.#writerIds.has(manifest.writerId), "a superseded writer never writes again");
     assert.equal(process.baseNumber, before.number, "a takeover continues the current manifest");
+
     const last = before.manifest.periods.at(-1) ?? assert.fail();
     if (manifest.periods.at(-1)?.number === last.number) {
       assert.equal(
@@ -259,6 +265,7 @@ function injectFault(world: World, clustersMax: number): void {
   const cluster = world.pick(clusters);
   const kind = random.integer(13);
   const process = running[random.integer(running.length || 1)];
+
   if (process === undefined || (kind < 3 && running.length < 4)) {
     world.start(cluster);
   } else if (kind === 3) {
@@ -291,11 +298,13 @@ async function runSeed(seed: number, clustersMax: number): Promise<World> {
     injectFault(world, clustersMax);
     await world.advance(world.random.integer(world.pick([100, flushIntervalMs, idleIntervalMs])));
   }
+
   for (const { host, isStopping } of world.running) {
     if (isStopping) host.isAlive = false;
   }
   if (world.running.length === 0) world.start(world.pick(world.clusters));
   await world.advance(settleMs);
+
   const states = (): string[] => world.running.map(({ state }) => state);
   // The remedy in the message of a conflict.
   const [first] = world.running;
@@ -303,6 +312,7 @@ async function runSeed(seed: number, clustersMax: number): Promise<World> {
     first.host.isAlive = false;
     world.start(first.cluster);
   }
+
   for (const cluster of world.clusters) world.write(cluster);
   await world.advance(2 * settleMs);
 
@@ -311,6 +321,7 @@ async function runSeed(seed: number, clustersMax: number): Promise<World> {
   assert.equal(world.current?.manifest.writerId, manifest.writerId, "the writer stays");
   assert.ok(writer.host.isAlive, "there is a writer");
   assert.deepEqual(manifest.periods.at(-1)?.end.digests, writer.cluster.digests());
+
   const expected = ({ cluster }: Process): string =>
     cluster === writer.cluster ? "waiting" : "conflict";
   assert.deepEqual(
@@ -322,10 +333,13 @@ async function runSeed(seed: number, clustersMax: number): Promise<World> {
 
 const firstSeed = Number(process.env.QUORLET_SEED ?? randomInt(2 ** 30));
 
-for (const [title, clustersMax] of [
-  ["the processes of one cluster have one writer at a time, and one in the end", 1],
-  ["the processes of several clusters never mix or lose their histories", 3],
-] as const) {
+for (const { title, clustersMax } of [
+  {
+    title: "the processes of one cluster have one writer at a time, and one in the end",
+    clustersMax: 1,
+  },
+  { title: "the processes of several clusters never mix or lose their histories", clustersMax: 3 },
+]) {
   test(title, async (t) => {
     const totals = { takeovers: 0, reclaims: 0, periods: 0 };
     for (let seed = firstSeed; seed < firstSeed + scaled(25); seed++) {
@@ -336,6 +350,7 @@ for (const [title, clustersMax] of [
         totals[name] += counts[name];
       }
     }
+
     t.diagnostic(`QUORLET_SEED=${firstSeed} ${JSON.stringify(totals)}`);
     assert.ok(totals.takeovers > 0);
   });

@@ -47,12 +47,14 @@ test("whatever the wall clock does, ages never exceed the true ones, and a corre
     start: fc.constantFrom("continue", "restart", "reboot"),
     seconds: fc.integer({ min: 1, max: 20 }),
   });
+
   fc.assert(
     fc.property(fc.array(phase, { maxLength: 6 }), (phases) => {
       const host = new Host();
       let timeline = new Timeline(host);
       const recorded = new Map<number, number>();
       const last = { errorMs: 0, start: "continue", seconds: 5 };
+
       for (const [index, { errorMs, start, seconds }] of [last, ...phases, last].entries()) {
         const manifest = manifestOf(timeline);
         host.errorMs = errorMs;
@@ -65,11 +67,13 @@ test("whatever the wall clock does, ages never exceed the true ones, and a corre
           recorded.set(host.trueMs, timeline.nowMs());
         }
       }
+
       const times = [...recorded.values()];
       assert.deepEqual(
         times,
         times.toSorted((a, b) => a - b),
       );
+
       const clock = new WallClock(manifestOf(timeline));
       for (const [trueMs, timeMs] of recorded) {
         assert.ok(timeline.measuredAgeMs(timeMs) <= host.trueMs - trueMs);
@@ -86,14 +90,17 @@ test("whatever the wall clock does, ages never exceed the true ones, and a corre
 test("after a wrong clock was corrected, only the times at which it was wrong are doubted", () => {
   const host = new Host();
   const timeline = new Timeline(host);
+
   const formats = [0, hourMs, 0].map((errorMs) => {
     host.errorMs = errorMs;
     timeline.nowMs();
     host.trueMs += 10_000;
     return formatOf(manifestOf(timeline));
   });
+
   assert.deepEqual(formats, [1, 2, 1], "release 0.4.1 must not continue with another offset");
   assert.deepEqual(timeline.takeSteps(), [hourMs, -hourMs]);
+
   const clock = new WallClock(manifestOf(timeline));
   const doubts = [5_000, 15_000, 25_000].map((ms) => clock.doubtAbout(startMs + ms, startMs + ms));
   assert.deepEqual(doubts.map(Boolean), [false, true, false]);
@@ -105,22 +112,22 @@ test("after a lasting step, all times are doubted until the new clock has run fo
   host.trueMs += 60_000;
   host.errorMs = -10_000;
   timeline.nowMs();
-  const resolved = (ms: number): [number, boolean] => {
+
+  const resolve = (wallMs: number): { ms: number; isDoubted: boolean } => {
     const clock = new WallClock(manifestOf(timeline));
-    const [timeMs = 0] = clock.fromWall(startMs + ms);
-    return [timeMs - startMs, clock.doubtAbout(startMs + ms, timeMs) !== undefined];
+    const [timeMs = 0] = clock.fromWall(startMs + wallMs);
+    const isDoubted = clock.doubtAbout(startMs + wallMs, timeMs) !== undefined;
+    return { ms: timeMs - startMs, isDoubted };
   };
+
   host.trueMs += 60_000;
-  assert.deepEqual([20_000, 55_000, 90_000].flatMap(resolved), [
-    20_000,
-    true,
-    65_000,
-    true,
-    100_000,
-    true,
-  ]);
+  assert.deepEqual(resolve(20_000), { ms: 20_000, isDoubted: true });
+  assert.deepEqual(resolve(55_000), { ms: 65_000, isDoubted: true });
+  assert.deepEqual(resolve(90_000), { ms: 100_000, isDoubted: true });
+
   host.trueMs += 24 * hourMs;
-  assert.deepEqual([20_000, 90_000].flatMap(resolved), [20_000, true, 100_000, false]);
+  assert.deepEqual(resolve(20_000), { ms: 20_000, isDoubted: true });
+  assert.deepEqual(resolve(90_000), { ms: 100_000, isDoubted: false });
 });
 
 test("the clock of another host is a step if it is behind, or ahead of a manifest just written", () => {
@@ -133,6 +140,7 @@ test("the clock of another host is a step if it is behind, or ahead of a manifes
     assert.equal(timeline.measuredAgeMs(startMs), 0);
     return timeline.takeSteps();
   };
+
   assert.deepEqual(stepsWith(-hourMs), [-hourMs]);
   assert.deepEqual(stepsWith(hourMs, 10_000), [hourMs]);
   assert.deepEqual(stepsWith(hourMs), []);
@@ -150,11 +158,13 @@ test("a future time that release 0.4.1 recorded does not age the backup", () => 
 test("the number of spans is limited, and merging them makes nothing older", () => {
   const host = new Host();
   const timeline = new Timeline(host);
+
   for (let step = 0; step < 2 * spansMax; step++) {
     host.trueMs += 1_000;
     host.errorMs += 2_000;
     timeline.nowMs();
   }
+
   assert.equal(timeline.spans.length, spansMax);
   assert.ok(timeline.measuredAgeMs(startMs) <= host.trueMs - startMs);
 });
@@ -166,6 +176,7 @@ test("a backup that began with a clock that was ahead finds the true times, also
   host.errorMs = -hourMs;
   timeline.nowMs();
   host.trueMs += 10_000;
+
   const clock = new WallClock(manifestOf(timeline));
   for (const ms of [5_000, 15_000, 25_000]) {
     assert.equal(clock.fromWall(startMs - hourMs + ms)[0], startMs + ms);

@@ -26,7 +26,9 @@ test("a write removes abandoned partial files and keeps those of another writer"
   const foreign = "of-another-program";
   for (const name of [old, recent, foreign]) fs.writeFileSync(path.join(partials, name), "x");
   for (const name of [old, foreign]) fs.utimesSync(path.join(partials, name), 0, 0);
+
   await destination.create("a", []);
+
   assert.deepEqual(fs.readdirSync(partials).sort(), [recent, foreign]);
   assert.deepEqual(await namesIn(destination), ["a"]);
 });

@@ -24,10 +24,12 @@ test("an object is unreadable without its key, which may be any key of the file"
   const directory = tempDir();
   await (await open(directory, `# created: today\n${key}\n`)).create("a", [Buffer.from("secret")]);
   assert.ok(!readFileSync(join(directory, "a")).includes("secret"));
+
   const read = async (keyText?: string | Buffer) => readAll(await open(directory, keyText), "a");
   const kind = "configuration";
   await assert.rejects(read(), { kind, message: /is encrypted; pass its key with --key-file/ });
   await assert.rejects(read(otherKey), { kind, message: /not encrypted with a key in .*key\.txt/ });
+
   for (const encoding of ["utf8", "utf16le"] as const) {
     const text = Buffer.from(`\uFEFF${otherKey}\r\n${key}\r\n`, encoding);
     assert.equal(String(await read(text)), "secret");
@@ -51,6 +53,7 @@ test("an unusable key file is reported without its contents", async () => {
   ] as const) {
     await assert.rejects(open(tempDir(), text), message);
   }
+
   await assert.rejects(openDestination(tempDir(), { keyFile: "" }), /cannot read the key file/);
 });
 
@@ -59,6 +62,7 @@ test("a changed byte or a truncation is reported as damage", async () => {
   const content = randomBytes(200_000);
   await destination.create("a", [content]);
   assert.ok(content.equals(await readAll(destination, "a")));
+
   const file = join(destination.location, "a");
   const stored = readFileSync(file);
   for (const at of [0, 40, 100, 150, 70_000, stored.length - 1]) {

@@ -19,11 +19,13 @@ describe("SeaweedFS", { skip }, () => {
   let server: Seaweed;
   let certificates: CertificateFolder;
   let folders = 0;
+
   before(async () => {
     certificates = new CertificateFolder();
     server = await startSeaweed(certificates.issue("s3"));
   });
   after(() => server.stop());
+
   const open = (location = `s3://backups/${++folders}/`, variables = {}) =>
     openDestination(location, {
       write: true,
@@ -45,6 +47,7 @@ describe("SeaweedFS", { skip }, () => {
     const destination = await open(path);
     await destination.create("own", [Buffer.from("x")]);
     for (const other of [`${path}/inner`, `${path}2`]) await (await open(other)).create("b", []);
+
     assert.deepEqual(await namesIn(destination), ["own"]);
     assert.equal(String(await readAll(destination, "own")), "x");
   });
@@ -62,7 +65,9 @@ describe("SeaweedFS", { skip }, () => {
       const message = new RegExp(`check ${name}$`);
       await assert.rejects(open(undefined, { [name]: "wrong" }), { kind, message });
     }
+
     await assert.rejects(open("s3://absent"), { kind, message: /s3:\/\/absent: .*NoSuchBucket/ });
+
     const AWS_ENDPOINT_URL = `http://127.0.0.1:${await freePorts(1)}`;
     await assert.rejects(open(undefined, { AWS_ENDPOINT_URL }), {
       kind: "unavailable",

@@ -27,6 +27,7 @@ const documents: Readonly<Record<string, string>> = {
 let signedWith = "";
 /** The next responses of the bucket. */
 const script: RequestListener[] = [];
+
 const server = createServer(async (request, response) => {
   const { url = "", headers } = request;
   if (url.startsWith("/backups")) {
@@ -43,6 +44,7 @@ const server = createServer(async (request, response) => {
 const url = `http://127.0.0.1:${await listen(server)}`;
 
 const home = tempDir();
+
 function fileWith(name: string, content: string): string {
   writeFileSync(join(home, name), content);
   return join(home, name);
@@ -73,26 +75,37 @@ const profile = {
     "[p]\naws_access_key_id = profile\naws_secret_access_key = s\n",
   ),
 };
+
 const roleWithToken = (token: string): Record<string, string> => ({
   AWS_ROLE_ARN: "arn:aws:iam::1:role/backup",
   AWS_WEB_IDENTITY_TOKEN_FILE: fileWith(token, token),
 });
 
-for (const [source, expected, variables] of [
-  ["a profile", "profile,eu-west-1", profile],
-  [
-    "variables, which override a profile",
-    "id,us-east-1",
-    { ...profile, AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "s" },
-  ],
-  ["a web identity", "web,us-east-1", roleWithToken("valid")],
-  [
-    "a container's role",
-    "container,us-east-1",
-    { AWS_CONTAINER_CREDENTIALS_FULL_URI: `${url}/container` },
-  ],
-  ["an instance's role", "instance,us-east-1", { AWS_EC2_METADATA_DISABLED: "false" }],
-] as const) {
+const sources: readonly {
+  source: string;
+  expected: string;
+  variables: Readonly<Record<string, string>>;
+}[] = [
+  { source: "a profile", expected: "profile,eu-west-1", variables: profile },
+  {
+    source: "variables, which override a profile",
+    expected: "id,us-east-1",
+    variables: { ...profile, AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "s" },
+  },
+  { source: "a web identity", expected: "web,us-east-1", variables: roleWithToken("valid") },
+  {
+    source: "a container's role",
+    expected: "container,us-east-1",
+    variables: { AWS_CONTAINER_CREDENTIALS_FULL_URI: `${url}/container` },
+  },
+  {
+    source: "an instance's role",
+    expected: "instance,us-east-1",
+    variables: { AWS_EC2_METADATA_DISABLED: "false" },
+  },
+];
+
+for (const { source, expected, variables } of sources) {
   test(`credentials come from ${source}`, async () => {
     assert.equal(await list(variables), "Error: s3://backups contains no backup\n");
     assert.equal(signedWith, expected);
@@ -111,8 +124,10 @@ test("after the bucket rejects the keys of a profile, their file is read again",
     };
     script.push(renew, listing());
   }
+
   assert.equal(await list(variables), "Error: s3://backups contains no backup\n");
   assert.equal(signedWith, "key2,eu-west-1");
+
   script.push(failure(400, "ExpiredToken"), failure(400, "ExpiredToken"));
   assert.match(await list(variables), /responded with ExpiredToken/);
 });
@@ -133,6 +148,7 @@ test("a source that fails is reported, and not replaced by the instance's role",
     [{ AWS_WEB_IDENTITY_TOKEN_FILE: fileWith("valid", "valid") }, /requires AWS_ROLE_ARN/],
     [{ AWS_CONTAINER_CREDENTIALS_FULL_URI: `${url}/denied` }, /credential endpoint: .*403/],
   ] as const;
+
   await Promise.all(
     failures.map(async ([variables, message]) =>
       assert.match(await list({ ...variables, AWS_EC2_METADATA_DISABLED: "false" }), message),

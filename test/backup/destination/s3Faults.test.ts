@@ -40,14 +40,17 @@ const cutAfter =
 test("settings come from the URL and the variables", () => {
   const of = (location: string, variables = {}) =>
     parseS3Settings(location, { ...keys, ...variables });
+
   const settings = of("s3://b//x/y/", { AWS_DEFAULT_REGION: "eu-west-1" });
-  assert.deepEqual(
-    [settings.bucket, settings.folder, settings.region, settings.keys?.secretAccessKey],
-    ["b", "x/y/", "eu-west-1", "secret"],
-  );
+  assert.equal(settings.bucket, "b");
+  assert.equal(settings.folder, "x/y/");
+  assert.equal(settings.region, "eu-west-1");
+  assert.equal(settings.keys?.secretAccessKey, "secret");
+
   for (const location of ["s3://", "s3:/b", "s3://id:secret@b", "s3://b/../c"]) {
     assert.throws(() => of(location), /must have the form/);
   }
+
   for (const [name, value, message] of [
     ["AWS_ACCESS_KEY_ID", "", /must be set together/],
     ["AWS_ENDPOINT_URL", "host:9000", /must be a URL/],
@@ -66,7 +69,9 @@ test("an endpoint may have a path and any region, and the session token is signe
     AWS_REGION: "my_zone",
     AWS_SESSION_TOKEN: "token",
   };
+
   await s3.open([listing()], { variables });
+
   const [request] = s3.requests;
   assert.match(`${request?.url}`, /^\/base\/backups\/?\?/);
   assert.match(`${request?.headers.authorization}`, /\/my_zone\/s3\/.*x-amz-security-token/);
@@ -77,14 +82,17 @@ test("uploads are plain bodies with Content-MD5, and request the configured encr
   const variables = { QUORLET_S3_SSE: "aws:kms", QUORLET_S3_SSE_KMS_KEY_ID: "k" };
   const script = [listing(), reply(200), uploadStarted, partStored, completed];
   const destination = await s3.open(script, { variables });
+
   assert.ok(await destination.create("small", [Buffer.from("x")]));
   assert.ok(await destination.create("large", [fullPart]));
+
   const writes = s3.requests.slice(1);
   for (const { method, headers, body } of writes) {
     assert.doesNotMatch(`${Object.keys(headers)}`, /checksum|trailer|-encoding|expect/);
     if (method !== "PUT") continue;
     assert.equal(headers["content-md5"], createHash("md5").update(body).digest("base64"));
   }
+
   const sent = (name: string) => writes.map(({ headers }) => headers[name] ?? "-").join(" ");
   assert.equal(sent("x-amz-server-side-encryption"), "aws:kms aws:kms - -");
   assert.equal(sent("x-amz-server-side-encryption-aws-kms-key-id"), "k k - -");
@@ -96,6 +104,7 @@ test("a reader retries for longer than a writer, and a lasting error is reported
   const lasting = { kind: "unavailable", message: /responded with 502 \(Bad Gateway\)$/ };
   await assert.rejects(s3.open([busy, busy, busy, reply(502, "no XML")]), lasting);
   await assert.rejects(s3.open([busy, busy, reply(502)], { write: true }), lasting);
+
   await assert.rejects(s3.open([silent, silent, silent], { idleTimeoutMs: 20 }), {
     kind: "unavailable",
     message: /no response for/,
@@ -106,6 +115,7 @@ test("settings that the SDK rejects are not treated as a temporary failure", asy
   const kind = "configuration";
   const fips = { AWS_REGION: "fips-us-east-1" };
   await assert.rejects(s3.open([], { variables: fips }), { kind, message: /FIPS/ });
+
   // Creating the bucket's client sends no request.
   const settings = parseS3Settings("s3://b", { ...keys, AWS_REGION: "us_east_1" });
   const message = /but is "us_east_1"/;
@@ -129,6 +139,7 @@ test("a web page, another region and a server without conditional writes are rej
   await assert.rejects(s3.open([reply(200, "<html></html>")]), /is not an S3 server/);
   const moved = reply(301, "", { "x-amz-bucket-region": "eu-west-1" });
   await assert.rejects(s3.open([moved]), /set AWS_REGION to eu-west-1/);
+
   for (const put of [reply(200), failure(501, "NotImplemented")]) {
     await assert.rejects(s3.open([listing(), put, put], { write: true }), /conditional writes/);
   }
@@ -150,6 +161,7 @@ test("a listing continues over several pages, and is never silently incomplete",
   const more = `${truncated}<NextContinuationToken>t</NextContinuationToken>`;
   const pages = [listing(listed("a") + more), listing(listed("b")), listing(truncated)];
   const destination = await s3.open([listing(), ...pages]);
+
   assert.deepEqual(await namesIn(destination), ["a", "b"]);
   await assert.rejects(destination.list(), /incomplete listing/);
 });
@@ -160,6 +172,7 @@ test("a download resumes after broken connections, as long as it makes progress"
   // The later responses of cutAfter ignore the range.
   const faults = [cutAfter(""), busy, cutAfter("h"), disconnect, cutAfter("h"), cutAfter("he")];
   const destination = await s3.open([listing(), ...faults, rest, ...Array(4).fill(cutAfter(""))]);
+
   assert.equal(String(await readAll(destination, "a")), 'hebytes=2- "e"');
   await assert.rejects(readAll(destination, "a"), { kind: "unavailable", message: /aborted/ });
 });
@@ -176,6 +189,7 @@ test("a denied read means a missing object only if the listing omits it", async 
   const found = listing(listed("a"));
   const script = [denied, listing(listed("ab")), denied, found, reply(200, "new")];
   const destination = await s3.open([listing(), ...script, denied, found, denied, found]);
+
   await assert.rejects(readAll(destination, "a"), { kind: "missing" });
   assert.equal(String(await readAll(destination, "a")), "new");
   await assert.rejects(readAll(destination, "a"), { kind: "configuration", message: /GetObject/ });
@@ -186,6 +200,7 @@ test("a write whose response was lost is distinguished from that of another writ
     const destination = await s3.open([listing(), disconnect, exists, reply(200, stored)]);
     assert.equal(await destination.create("a", [Buffer.from("own")]), stored === "own");
   }
+
   const completion = [disconnect, failure(404, "NoSuchUpload"), reply(204)];
   const stored: RequestListener = (_, response) => response.end(fullPart);
   const destination = await s3.open([listing(), uploadStarted, partStored, ...completion, stored]);
@@ -201,6 +216,7 @@ test("an upload whose completion fails after status 200 is reported and aborted"
     ...failures,
     reply(204),
   ]);
+
   await assert.rejects(destination.create("a", [fullPart]), /InternalError/);
   assert.equal(s3.requests.at(-1)?.method, "DELETE");
 });
@@ -214,6 +230,7 @@ test("a slow upload continues while it makes progress, and a stalled one is repe
   );
   const variables = { AWS_ENDPOINT_URL: `http://127.0.0.1:${await listen(server)}` };
   const destination = await s3.open([], { variables, idleTimeoutMs: 30_000 });
+
   const setRealTimeout = setTimeout;
   const clock = { nowMs: 0, due: new Map<NodeJS.Timeout, [number, () => void]>() };
   t.mock.method(globalThis, "setTimeout", (run: () => void, ms: number) => {
@@ -228,13 +245,16 @@ test("a slow upload continues while it makes progress, and a stalled one is repe
       if (dueMs <= clock.nowMs) run();
     }
   };
+
   const creation = destination.create("a", [fullPart.subarray(1)]);
   await once(uploads, "put");
   advance(121_000);
   const [request, response] = await once(uploads, "put");
+
   // At 110 kB/s, the upload takes longer than the longest timeout.
   for await (const chunk of request) advance(chunk.length / 110);
   response.end();
+
   assert.ok(await creation);
 });
 

@@ -16,18 +16,26 @@ const proxyAddress = `127.0.0.1:${await listen(proxy)}`;
 test("NO_PROXY matches domains, addresses, networks and ports, and loopback is direct", () => {
   const isDirect = (url: string, exceptions: string): boolean =>
     proxyFor(new URL(url), { http: "proxy:1", https: "proxy:2", exceptions }) === undefined;
-  for (const [url, direct, proxied] of [
-    ["https://b.s3.test", "other, S3.test", "3.test,,"],
-    ["https://b.s3.test", "*.s3.test", ".b.s3.test"],
-    ["https://s3.test", "s3.test:443", "s3.test:80"],
-    ["http://10.1.2.3:9000", "10.0.0.0/8", "10.0.0.0/16,10.0.0.0/99,2.3,::/0"],
-    ["http://[fd00::1]", "fd00::/8", "[fd00::1]:81"],
-    ["http://[fd00::1]", "[fd00::1]:80", "fd00::2"],
-    ["http://s3.test", "*", ""],
-  ] as const) {
-    assert.deepEqual([isDirect(url, direct), isDirect(url, proxied)], [true, false], direct);
+
+  for (const { url, direct, proxied } of [
+    { url: "https://b.s3.test", direct: "other, S3.test", proxied: "3.test,," },
+    { url: "https://b.s3.test", direct: "*.s3.test", proxied: ".b.s3.test" },
+    { url: "https://s3.test", direct: "s3.test:443", proxied: "s3.test:80" },
+    {
+      url: "http://10.1.2.3:9000",
+      direct: "10.0.0.0/8",
+      proxied: "10.0.0.0/16,10.0.0.0/99,2.3,::/0",
+    },
+    { url: "http://[fd00::1]", direct: "fd00::/8", proxied: "[fd00::1]:81" },
+    { url: "http://[fd00::1]", direct: "[fd00::1]:80", proxied: "fd00::2" },
+    { url: "http://s3.test", direct: "*", proxied: "" },
+  ]) {
+    assert.equal(isDirect(url, direct), true, direct);
+    assert.equal(isDirect(url, proxied), false, direct);
   }
+
   for (const host of ["localhost", "127.0.0.2", "[::1]"]) assert.ok(isDirect(`http://${host}`, ""));
+
   const socks = { http: "socks5://user:secret@proxy", https: undefined, exceptions: "" };
   assert.throws(() => proxyFor(new URL("http://s3.test"), socks), /: HTTP_PROXY must be a URL/);
 });
@@ -45,6 +53,7 @@ test("HTTP requests go to the proxy, with its password and in either addressing 
     const closing = reply(200, "<ListBucketResult></ListBucketResult>", { connection: "close" });
     const destination = await s3.open([closing, reply(200), reply(200)], { variables });
     const bytes = Buffer.alloc(100_000, "é");
+
     // On a new connection, and on a reused one.
     for (const _ of [1, 2]) {
       assert.ok(await destination.create("a", [bytes]));
@@ -53,6 +62,7 @@ test("HTTP requests go to the proxy, with its password and in either addressing 
       assert.equal(request?.headers["proxy-authorization"], `Basic ${btoa("user:p@ss")}`);
       assert.ok(request?.body.equals(bytes));
     }
+
     const rejected = s3.open([reply(407)], { variables });
     await assert.rejects(rejected, /through the proxy http:\/\/127[.\d:]+ responded with 407/);
   }
@@ -68,6 +78,7 @@ test("HTTPS is tunnelled, and the certificate is checked with AWS_CA_BUNDLE", {
   const { cert, key } = certificates.issue("s3", { extensions });
   const server = https.createServer({ cert: readFileSync(cert), key: readFileSync(key) }, s3.serve);
   const port = await listen(server);
+
   const tunnels: unknown[] = [];
   proxy.on("connect", ({ url }, socket) => {
     tunnels.push(url);
@@ -80,10 +91,12 @@ test("HTTPS is tunnelled, and the certificate is checked with AWS_CA_BUNDLE", {
     s3.open([listing(), reply(200)], {
       variables: { AWS_ENDPOINT_URL: `https://${host}`, https_proxy: proxyAddress, AWS_CA_BUNDLE },
     });
+
   for (const host of ["s3.test", "192.0.2.1:9000"]) {
     assert.ok(await (await open(host)).create("a", [Buffer.from("x")]));
   }
   assert.deepEqual([...new Set(tunnels)], ["s3.test:443", "192.0.2.1:9000"]);
+
   await assert.rejects(open("s3.test", ""), { kind: "configuration", message: /AWS_CA_BUNDLE/ });
   await assert.rejects(open("192.0.2.2"), /does not match certificate/);
 });
