@@ -22,6 +22,7 @@ test("the search finds the capacity within 5% from either side", async () => {
       if (rate <= 7_777) best = rate;
       return rate <= 7_777;
     });
+
     assert.ok(best > 7_777 / 1.05, `${best}`);
   }
 });
@@ -29,11 +30,13 @@ test("the search finds the capacity within 5% from either side", async () => {
 test("one pause at a low rate does not limit the search", async () => {
   let best = 0;
   let runs = 0;
+
   await searchRate(900, 10, async (rate) => {
     const passes = ++runs > 1 && rate <= 7_777;
     if (passes) best = rate;
     return passes;
   });
+
   assert.ok(best > 7_777 / 1.05, `${best}`);
 });
 
@@ -48,6 +51,7 @@ test("the threshold of an operation applies only to the rates at which it occurr
     "w",
   );
   const operations = [{ name: "o", done: 1, latencyMs: resultOf().latencyMs }];
+
   assert.equal(classifyStep(resultOf(), 50_000, { p99: 10, workload }), "met");
   assert.equal(classifyStep(resultOf({ operations }), 50_000, { p99: 10, workload }), "too slow");
 });
@@ -60,9 +64,11 @@ test("a rate that the server missed is not met, however generous the latency tar
 test("a capacity search warns about a busy machine also in the steps that failed", () => {
   const step = { rate: 10, targetMs: 1, outcome: "too slow" } as const;
   const warnings = ["the rate of 10 per second was not reached"];
+
   const tables = summaryTables([
     resultOf({ section: "capacity", step, warnings, foreignCores: 1 }),
   ]);
+
   assert.deepEqual(tables.at(-1)?.rows, [["a: put × 1 at 10/s", "1.00 cores were busy elsewhere"]]);
 });
 
@@ -76,6 +82,7 @@ test("a capacity is only a lower bound if the generator was the limit or the ste
   };
   const title = (rate: number, busy: number) =>
     summaryTables([step(52_000, 0.4), step(rate, busy)])[0]?.title ?? "";
+
   assert.match(title(54_000, 0.4), /ms: 52000 operations/);
   assert.match(title(54_000, 0.95), /ms: at least 52000 operations/);
   assert.match(title(90_000, 0.4), /ms: at least 52000 operations/);
@@ -105,33 +112,29 @@ test("settings that only one server would get are rejected", () => {
 });
 
 test("availability distinguishes an outage, slow service, a hang and prompt errors", () => {
-  const observe = (responseAt: (ms: number) => number, succeeds = true, more = {}) => {
+  const observe = (responseAt: (ms: number) => number, { succeeds = true, options = {} } = {}) => {
     const probes = Array.from({ length: 300 }, (_, i) => {
       const respondedMs = responseAt(10 * i) <= 3_000 ? responseAt(10 * i) : undefined;
       return { sentMs: 10 * i, respondedMs, succeeded: succeeds && respondedMs !== undefined };
     });
-    return Object.values(computeAvailability(probes, 3_000, { stableMs: 500, ...more }));
+    return computeAvailability(probes, 3_000, { stableMs: 500, ...options });
   };
-  assert.deepEqual(
-    observe((ms) => Math.max(1_200, ms + 5)),
-    [1_200, 1_200, 5],
-  );
-  assert.deepEqual(
-    observe((ms) => ms + 400),
-    [400, null, 400],
-  );
-  assert.deepEqual(
-    observe(() => Infinity),
-    [null, null, null],
-  );
-  assert.deepEqual(
-    observe((ms) => ms + 5, false),
-    [null, null, null],
-  );
-  assert.deepEqual(
-    observe((ms) => ms + 5, false, { expectsErrors: true }),
-    [null, 5, null],
-  );
+
+  const outage = observe((ms) => Math.max(1_200, ms + 5));
+  assert.deepEqual(outage, { outageMs: 1_200, recoveryMs: 1_200, finalLatencyMs: 5 });
+
+  const slowService = observe((ms) => ms + 400);
+  assert.deepEqual(slowService, { outageMs: 400, recoveryMs: null, finalLatencyMs: 400 });
+
+  const hang = observe(() => Infinity);
+  assert.deepEqual(hang, { outageMs: null, recoveryMs: null, finalLatencyMs: null });
+
+  const errors = observe((ms) => ms + 5, { succeeds: false });
+  assert.deepEqual(errors, { outageMs: null, recoveryMs: null, finalLatencyMs: null });
+
+  const options = { expectsErrors: true };
+  const expectedErrors = observe((ms) => ms + 5, { succeeds: false, options });
+  assert.deepEqual(expectedErrors, { outageMs: null, recoveryMs: 5, finalLatencyMs: null });
 });
 
 test("a run that hangs is reported with the time at which progress stopped, before its figures", () => {
@@ -140,6 +143,7 @@ test("a run that hangs is reported with the time at which progress stopped, befo
     detailLines(resultOf(hung)).slice(1).join(" ").replace(/ +/g, " "),
     /^ FAILED: 100 operations failed; progress stopped at 2.0 s \(10:00:02 UTC\) and did not resume .* per second/,
   );
+
   const timeline = { everyMs: 1_000, counts: [1, 0, 0, 1] };
   assert.deepEqual(describeFailures(resultOf({ elapsedSec: 4, timeline })), [
     "progress stopped at 1.0 s and resumed at 3.0 s",
@@ -165,23 +169,27 @@ test("merged percentiles come from the histograms, and the timelines are aligned
     });
     return { file: second, result };
   };
+
   const fast = part(9_800, 1, "00");
   const { row, done, perSec, latencyMs, timeline, warnings } = mergeResults([
     fast,
     part(200, 50, "05"),
   ]);
-  assert.deepEqual([row, done, perSec], ["put × 2", 10_000, 400]);
+
+  assert.deepEqual({ row, done, perSec }, { row: "put × 2", done: 10_000, perSec: 400 });
   assert.ok(Math.abs(latencyMs.p90 - 1) < 0.01 && Math.abs(latencyMs.p99 - 50) < 0.5);
   assert.deepEqual(
     [0, 50, 249].map((at) => timeline.counts[at]),
     [49, 50, 1],
   );
+
   const drawn = timeline.latency?.histograms.flatMap(({ counts }) => counts);
   assert.equal(
     drawn?.reduce((sum, n) => sum + n),
     10_000,
   );
   assert.deepEqual(warnings, ["the generators ran together for only 60% of the time"]);
+
   for (const [other, message] of [
     [fast, /occurs twice/],
     [part(9, 1, "30"), /must overlap/],
@@ -199,6 +207,7 @@ test("tables fit 80 columns, and labels are not Markdown", () => {
     resultOf({ name: "a|<b>", errors: { ["x".repeat(200)]: 1 } }),
     resultOf({ section: "capacity", step: { rate: 1e6, targetMs: 1, outcome: "generator limit" } }),
   ]);
+
   assert.deepEqual(
     tables.flatMap(textTable).filter((line) => line.length > 80),
     [],

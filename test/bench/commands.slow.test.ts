@@ -96,12 +96,15 @@ test("each command measures an existing cluster and leaves its keys, leases and 
   await using _ = await userData(server.endpoint);
   const few = ["--count", "30", "--warmup", "3", "--clients", "2", "--ms", "50", ...where];
   const scales = ["scale-leases", "scale-range", "scale-watchers", "scale-emptied"];
+
   await assert.rejects(bench("scale-compaction", ...few), { stderr: /add --compact/ });
+
   const heavy = "--keys 50 --leased 20 --large 1 --times 1 --settle 0 --after 0".split(" ");
   const results = await experiments(
     ["beside", ...heavy, ...where],
     ...scales.map((subcommand) => [subcommand, ...few]),
   );
+
   assert.ok(!results.some(({ row }) => row === "compact"));
   assertFigures(results, "30 leases", "grants per second");
   assertFigures(
@@ -112,12 +115,14 @@ test("each command measures an existing cluster and leaves its keys, leases and 
   );
   assertFigures(results, "30 watchers", "created per second");
   assertFigures(results, "deleted, without --compact", "duration, s");
+
   const rounds = results.filter(({ row }) => row === "puts with 30 watchers");
   assert.deepEqual(
     rounds.map(({ round }) => round),
     [0, 1, 2],
   );
   if (!noProc) assertFigures(results, "30 leases", "memory before, MiB");
+
   const rows = [
     { args: ["put"], done: 40 },
     { args: ["put", "--val-size", "200000", "--generators", "2"], done: 40 },
@@ -155,8 +160,10 @@ test("--compact allows compaction of an existing cluster", async () => {
   const few = ["--count", "30", "--clients", "2", "--ms", "50", "--compact"];
   const out = tempDir();
   const args = ["--endpoints", server.endpoint, ...few, "--rounds=2", "--out", out];
+
   const text = await bench("scale-compaction", ...args);
   assert.match(text, /medians of 2 runs.*\n +duration, s +- +\d/s);
+
   const results = readResults(join(out, "scale-compaction.jsonl"));
   assert.deepEqual(
     results.map(({ round }) => round),
@@ -186,7 +193,9 @@ test("--data-dir selects the disk, and the directory's contents stay unchanged",
     ["pipeline", "--members=1", "--total=40", "--warmup=0"],
     ["apply", "--store=lmdb", "--total=100", "--key-space=20"],
   ];
+
   const output = await benchAll(commands.map((args) => [...args, "--json", "--data-dir", folder]));
+
   assert.equal(lines(output).length, commands.length);
   assert.deepEqual(readdirSync(folder), ["quorlet.json"]);
 });
@@ -200,11 +209,13 @@ test("a restarted member catches up by snapshot", async () => {
 test("interference reports put latency for each expensive request", async () => {
   const few = ["--keys", "250", "--leased", "120", "--large", "2", "--times", "1", "--settle", "0"];
   const results = await experiments(["beside", "--members", "1", "--after", "40", ...few]);
+
   assert.ok(results.length >= 40, `${results.length} requests`);
   for (const { row, figures } of results) {
     assertFigures(results, row, "request, ms", "slowest put, ms", "data, MB");
     assert.equal(figures?.["new terms"], 0);
   }
+
   const megabytes = (name: string) =>
     results.find(({ row }) => row === name)?.figures?.["data, MB"];
   for (const row of ["plain", "json", "ws", "delete-prev", "watched-prev"]) {
@@ -220,7 +231,9 @@ test("interference reports how many requests of a flood were served", async () =
 
 test("the scale benchmarks compare small and large key counts and histories", async () => {
   const few = "--memory --members 1 --base 20 --total 40 --rounds 1 --count 150 --clients 3";
+
   const results = await experiments(["scale-history", ...few.split(" ")]);
+
   const rows = ["baseline of 20 keys", "150 revisions"];
   assert.deepEqual(
     results.map(({ row, done }) => `${row}: ${done}`),
@@ -236,6 +249,7 @@ test("the restart benchmark measures restarts and each step of maintenance", asy
     "scale-restart --keys 150 --rounds 1 --settle 50".split(" "),
     "scale-restart --maintenance --keys 300 --value-bytes 1024 --settle 1".split(" "),
   );
+
   assertFigures(results, "150 keys", "restart time, s");
   for (const step of ["restart a follower", "defragment", "save a snapshot", "replace a member"]) {
     assertFigures(results, step, "duration, s", "p99 of puts, ms", "disk space, MiB");
@@ -246,6 +260,7 @@ test("the backup benchmark measures puts with and without a backup", async () =>
   const results = await experiments(
     "backup --only cost --ms 100 --rounds 1 --clients 2".split(" "),
   );
+
   for (const row of ["without a backup", "with a backup"]) {
     assertFigures(results, row, "puts per second");
   }
@@ -257,6 +272,7 @@ test("the tunnel benchmark measures each route and the gateway's memory", {
   const results = await experiments(
     "tunnel --members 1 --ms 100 --rounds 1 --clients 2 --idle-conns 3".split(" "),
   );
+
   for (const row of ["direct TLS", "gateway", "tunnels", "gateway and tunnels"]) {
     assertFigures(results, row, "requests per second");
   }
@@ -279,6 +295,7 @@ test("the apply benchmark runs on each store engine", async () => {
 
 test("lists compare their values, and each result records the settings that it used", async () => {
   const few = ["--clients=4", "--total=40", "--warmup=0", "--json"];
+
   const output = await benchAll([
     ["put", "--members=1,2", "--memory", "--rounds=2", ...few],
     ["pipeline", "--members=2", "--transport=port,ws", "--rounds=1", ...few],
@@ -287,6 +304,7 @@ test("lists compare their values, and each result records the settings that it u
     .trim()
     .split("\n")
     .map((line): BenchResult => JSON.parse(line));
+
   const summaryOf = ({ name, options, setup, done }: BenchResult): string => {
     const { members, transport }: Partial<BenchOptions> = options;
     return `${name}; ${members} ${transport}; ${setup?.topology.split(",")[0]}; ${done}`;
@@ -303,10 +321,12 @@ test("lists compare their values, and each result records the settings that it u
 test("each load of a list has a new cluster, and a row in the CSV file", async () => {
   const out = tempDir();
   const few = ["--total=40", "--rounds=1", "--key-space=20", "--out", out];
+
   const text = await benchAll([
     ["put", "--clients=1,4", "--members=1", "--memory", "--warmup=0", ...few],
     ["apply", "--batch=1,20", ...few],
   ]);
+
   assert.match(text, /^ +1 client .*\n +4 clients .*×$[\s\S]*^ +batch 1 .*\n +batch 20 .*×$/m);
   assert.match(
     readFileSync(join(out, "put.csv"), "utf8"),
@@ -319,6 +339,7 @@ test("on an existing cluster, the loads of a list take turns, and their sum must
   const quota = ["config", "set", "storage-quota", "16MiB", "--endpoints", server.endpoint];
   await run(process.execPath, [serverEntry, ...quota]);
   const few = ["put", "--endpoints", server.endpoint, "--warmup=0", "--key-space=20", "--json"];
+
   const output = await bench(...few, "--clients=1,4", "--total=20", "--rounds=2");
   assert.deepEqual(output.match(/(?<="row":")[^"]+/g), [
     "put × 1",
@@ -326,6 +347,7 @@ test("on an existing cluster, the loads of a list take turns, and their sum must
     "put × 4",
     "put × 1",
   ]);
+
   const large = [...few, "--val-size=100000", "--total=40", "--rounds=1"];
   await assert.rejects(bench(...large, "--clients=1,2,3,4"), {
     stdout: "",
@@ -336,10 +358,12 @@ test("on an existing cluster, the loads of a list take turns, and their sum must
 
 test("apply and pipeline run their rounds, and alternate with another build", async () => {
   const few = ["--total=40", "--key-space=20", "--rounds=2", "--label=own", "--json"];
+
   const output = await benchAll([
     ["pipeline", "--members=1", "--memory", "--warmup=0", ...few],
     ["apply", `--peer=build=${projectRoot}`, ...few],
   ]);
+
   assert.deepEqual(
     lines(output).map(({ name }) => name.split(" ")[0]),
     ["own", "own", "own", "build", "build", "own"],
@@ -350,7 +374,9 @@ test("--loss-max runs two builds at once, for at least three rounds", async () =
   // The CPU time of fewer puts can be 0, since the kernel reports it in steps of 10 ms.
   const load = ["--members=1", "--warmup=0", "--total=3000", "--key-space=20"];
   const limits = ["--loss-max=9999", "--time-limit=1ms"];
+
   const text = await bench("put", ...load, `--peer=build=${projectRoot}`, ...limits, "--json");
+
   const runs = text.match(/.+/g)?.map((line): BenchResult => JSON.parse(line)) ?? [];
   assert.deepEqual(runs.map(ranAtOnce), Array(6).fill(true));
 });
@@ -361,7 +387,9 @@ test("a build that fails does not leave the other one running", { skip: noProc }
   writeFileSync(join(directory, ".build/bundle/main.js"), "process.exit(3)");
   const flags = ["--duration=90s", `--data-dir=${directory}`, `--peer=build=${directory}`];
   const args = [serverEntry, "bench", "apply", "--store=lmdb", "--loss-max=5", ...flags];
+
   assert.equal(spawnSync(process.execPath, args, { timeout: 60_000 }).status, 1);
+
   const commandOf = (pid: string) => readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "");
   await retryTransient(async () => {
     const commands = await Promise.all(readdirSync("/proc").map(commandOf));
@@ -380,6 +408,7 @@ test("each build of a comparison records the options of the command", async () =
     pipeline: { ...shared, ...cluster },
     put: { ...shared, ...cluster, conns: 2 },
   };
+
   for (const [command, given] of Object.entries(commands)) {
     const flags = Object.entries(given).map(([name, value]) =>
       value === true ? toFlagName(name) : `${toFlagName(name)}=${value}`,
@@ -396,7 +425,9 @@ test("each build of a comparison records the options of the command", async () =
 test("layers measures five layers, and writes a table and a chart", async () => {
   const out = tempDir();
   const few = ["--duration=100ms", "--rounds=1", "--members=1", "--key-space=20", "--clients=4"];
+
   const text = await bench("layers", ...few, "--out", out);
+
   const table = text.slice(text.indexOf("Layers of put 256 B × 4")).split("\n").slice(2, 7);
   assert.equal(
     table.filter((line) => / [1-9]\d* +- +[\d.]+ +[\d.]+ +[\d.]+$/.test(line)).length,
@@ -415,10 +446,13 @@ test("a comparison benchmarks two clusters alternately and writes a table and an
   const first = ["--endpoints", one.endpoints.join(","), "--pids", one.pids.join(",")];
   const second = ["--against", two.endpoints.join(","), "--against-pids", two.pids.join(",")];
   const both = [...first, ...second, "--rounds", "2", "--label", "one", ...tiny];
+
   const text = await bench("put", ...both, "--report", page);
+
   assert.match(text, /put × 6 on 3 connections\n {2}\d+ per second \(40 /);
   assert.match(text, /put × 6 +\d+ +\d+ +[\d.]+×/);
   assert.match(readFileSync(page, "utf8"), /one compared with the other/);
+
   // The order alternates with each round.
   const order = [...text.matchAll(/^(one|the other): put/gm)].map(([, name]) => name);
   assert.deepEqual(order, ["one", "the other", "the other", "one"]);
@@ -435,6 +469,7 @@ test("a refused connection is reported in one line", async () => {
 test("the package provides `quorlet bench` and `quorlet check perf`", async () => {
   const usage = await run(process.execPath, [serverEntry, "bench", "put", "--help"]);
   assert.match(usage.stdout, /--key-space/);
+
   await using server = await Server.start({ members: 1 });
   const check = [serverEntry, "check", "perf", "--endpoints", server.endpoints.join(",")];
   const short = [...check, "--seconds", "1"];

@@ -42,6 +42,7 @@ function compare(...sides: (readonly Partial<BenchResult>[])[]): string {
 
 test("a comparison of files begins with failures, keeps warnings and names both sides", () => {
   const text = compare([{ warnings: ["it was busy"] }], [{ errors: { gone: 7 } }]);
+
   assert.match(
     text,
     /^\nFailed.*\n.*\n +1.jsonl: put × 1 +FAILED: 7 operations failed\n +7 × gone/,
@@ -58,6 +59,7 @@ test("a comparison lists the settings that differ", () => {
     [{ options: { members: 3, conns: 1 } }],
     [{ options: { members: 5, conns: 2 } }],
   );
+
   assert.match(text, /--members +5 +3\n +--conns +2 +1\n/);
   assert.match(text, /1.00×\n +settings differ/);
   assert.throws(() => compare([{}], [{ row: "put × 2" }]), /no row in common/);
@@ -90,8 +92,10 @@ test("a ratio is that of the medians, and unknown where a figure is missing", ()
   const second = [10, 5, 20].map((perSec, i) =>
     resultOf({ name: "b", perSec, ...(i === 1 && { server: undefined }) }),
   );
+
   const [row] = comparisons(first, second);
-  assert.deepEqual([row?.perSec?.estimate, row?.perSec?.isNoise], [3, true]);
+  assert.equal(row?.perSec?.estimate, 3);
+  assert.equal(row?.perSec?.isNoise, true);
   assert.equal(row?.cpu, undefined, "one run does not know its servers");
   assert.equal(row?.first.perSec, 30);
   assert.deepEqual(
@@ -106,8 +110,10 @@ test("latency histograms of several generators merge into percentiles in millise
     for (let ms = 1; ms <= 500; ms++) recordMs(latencies, ms + part * 500);
     return latencies;
   });
+
   const sum = sumLatencies(parts);
   const { p50, p99, max, mean, stddev } = latencyMs(sum);
+
   const rows = [
     { got: p50, want: 500 },
     { got: p99, want: 990 },
@@ -118,6 +124,7 @@ test("latency histograms of several generators merge into percentiles in millise
   for (const { got, want } of rows) {
     assert.ok(Math.abs(got - want) <= want / 500, `${got} is close to ${want}`);
   }
+
   const drawn = coarseBuckets(sum).reduce((count, [, n]) => count + n, 0);
   assert.equal(drawn, 1000, "nothing is lost to the drawing");
   assert.deepEqual(latencyMs(newLatencies()).p99, 0);
@@ -135,6 +142,7 @@ test("an unreliable result carries warnings that give the reason", () => {
     { change: { perSec: 10 }, rate: 20, reason: /rate of 20 per second/ },
     { change: { server: { cpuUs: 1, systemUs: 0, rssMiB: 1 } }, reason: /only 100 ms of server/ },
   ];
+
   for (const { change, rate = 0, reason } of rows) {
     const warnings = findWarnings(resultOf(change), { total: 1, rate });
     if (reason === undefined) assert.deepEqual(warnings, []);
@@ -150,10 +158,12 @@ test("result files are compared row by row, and invalid input is rejected with i
   };
   const one = file("a", `${JSON.stringify(resultOf({ perSec: 30 }))}\n`);
   const two = file("b", `${JSON.stringify(resultOf({ name: "b", perSec: 10 }))}\n`);
+
   assert.match(
     compareFiles(one, two).join("\n"),
     /put × 1 +10 +30 +0\.33×\nEach ratio is b divided by a\./,
   );
+
   assert.throws(
     () => compareFiles(one, folder),
     (error: Error) => error.message.includes(folder),
@@ -178,6 +188,7 @@ test("check perf applies the same pass criteria as etcdctl", () => {
       want: "FAIL: too many errors|FAIL: ERROR(gone) -> 2|FAIL: Throughput too low: 100 writes/s|Slowest request took too long: 0.600000s|Stddev too high: 0.150000s|FAIL",
     },
   ];
+
   for (const { want, ...result } of rows) assert.equal(perfLines(result, 150).join("|"), want);
 });
 
@@ -200,6 +211,7 @@ test("the ratio chart shows each row that both sides share, and requires two sid
   const ours = resultOf({ name: "<b>", perSec: 300 });
   const sides = [ours, resultOf({ name: "etcd", perSec: 100 })];
   const picture = ratioPicture([...sides, ...sides.map((run) => ({ ...run, row: "range" }))]);
+
   assert.match(picture, />3\.\d*×<\/text>/);
   assert.equal(picture.match(/<rect x=/g)?.length, 2);
   assert.doesNotMatch(picture, /<b>|NaN|Infinity|undefined|var\(--(?!ink)/);

@@ -15,6 +15,7 @@ const runs = (row: string, a: readonly number[], b: readonly number[]): readonly
   Object.entries({ a, b }).flatMap(([name, rates]) =>
     rates.map((perSec, round) => resultOf({ name, row, round, perSec })),
   );
+
 const server = { cpuUs: 10, systemUs: 2, rssMiB: 2_000, anonMiB: 300, writtenBytes: 2_048 };
 
 test("the verdict names the losses, ignores noise, and begins the HTML report", () => {
@@ -23,6 +24,7 @@ test("the verdict names the losses, ignores noise, and begins the HTML report", 
     ...runs("one", [80, 80], [100, 100]),
     ...runs("noisy", [40, 120], [100, 100]),
   ];
+
   assert.deepEqual(concludeFromRuns(results), [
     "Against b, a won in throughput (2.00×: 200 ops/s against 100 ops/s for many). It lost in throughput (0.80×: 80.0 ops/s against 100 ops/s for one).",
   ]);
@@ -46,6 +48,7 @@ test("the verdict names a condition that could not be applied", () => {
     unavailable: "no root",
   }));
   const cell = { condition: "disk-40mbps", load: "burst", isFixedRate: false, sides };
+
   assert.match(concludeFromCells([cell], false).join(), /disk-40mbps could not be applied/);
 });
 
@@ -66,10 +69,12 @@ test("the remaining time follows the pace of the completed steps", async (t) => 
     nowMs += 100_000;
     return Promise.resolve();
   };
+
   await runSteps(
     ["x", "y"].map((title) => ({ title, plannedMs: 20_000, run })),
     () => nowMs,
   );
+
   assert.deepEqual(
     mock.calls.flatMap((call) => call.arguments),
     ["Step 1 of 2, about 40 s left: x", "Step 2 of 2, about 60 s left: y"],

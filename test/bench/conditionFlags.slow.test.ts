@@ -35,11 +35,13 @@ test("--sync-delay delays every write, and the setup states it", async (t) => {
   await using target = await start(t, { syncDelay: 60 });
   if (target === undefined) return;
   using connection = await GrpcConnection.open(target.endpoints[0] ?? "", {});
+
   for (let i = 0; i < 3; i++) {
     const startMs = performance.now();
     await callMethod(connection, paths.put, { key: "k", value: "v" });
     assert.ok(performance.now() - startMs >= 60);
   }
+
   assert.match(target.setup.settings, /60 ms added to each sync/);
 });
 
@@ -49,13 +51,16 @@ test("--uncached makes a member read its values from the disk", { skip: noProc }
   using connection = await GrpcConnection.open(target.endpoints[0] ?? "", {});
   const bytesRead = (): number =>
     Number(/^read_bytes: (\d+)/m.exec(readFileSync(`/proc/${target.pids[0]}/io`, "utf8"))?.[1]);
+
   const value = "v".repeat(1 << 20);
   for (let i = 0; i < 24; i++) await callMethod(connection, paths.put, { key: `k${i}`, value });
   // Defragmentation commits the store, after which only the newest 12 MiB stay in the heap.
   await callMethod(connection, "/etcdserverpb.Maintenance/Defragment");
   await using _ = await target.evict?.();
+
   const before = bytesRead();
   for (let i = 0; i < 8; i++) await range(connection, { key: Buffer.from(`k${i}`) });
+
   assert.ok(bytesRead() - before >= 3 * value.length, `${bytesRead() - before} bytes were read`);
 });
 
@@ -67,15 +72,18 @@ test("--cpu-limit puts each member in a control group, which an interrupt remove
     spawnSync("find", ["/sys/fs/cgroup", "-name", `quorlet-bench-${bench.pid}-*`], {
       encoding: "utf8",
     }).stdout.match(/.+/g) ?? [];
+
   const groups = await retryTransient(async () => {
     const found = findGroups().filter((path) => readFileSync(`${path}/cgroup.procs`).length > 0);
     assert.ok(found.length > 0 || !bench.running);
     return found;
   }, "a member is in a control group");
+
   // In version 2, the benchmark would have to be the only process of a delegated group.
   if (/cgroup v2/.test(bench.output)) return t.skip("needs the cpu controller of cgroup v1");
   if (/control group/.test(bench.output)) return t.skip(bench.output.trim().split("\n").at(-1));
   assert.equal(groups.length, 1, bench.output);
+
   process.kill(bench.pid, "SIGINT");
   assert.equal(await bench.ended({ timeoutMs: 60_000 }), "ended with 130");
   assert.deepEqual(groups.filter(existsSync), []);
@@ -92,6 +100,7 @@ test("conditions compares with another build, and reports a missing tool as not 
     ],
     { encoding: "utf8", env: { ...process.env, PATH: tempDir() } },
   );
+
   assert.equal(status, 0, stderr);
   assert.ok(stdout.includes(`build ${basename(projectRoot)}`), stdout);
   assert.match(stdout, /local +one-writer +[\d.]+\/s +[\d.]+\/s +\d/);

@@ -52,6 +52,7 @@ test("a cell is marked if its rounds disagree or its runs were disturbed", () =>
   assert.deepEqual(findMarks(against([100], { stealCores: 0.2 }), old), ["!"]);
   assert.deepEqual(findMarks(against([100, 100], { foreignCores: 0.3 }), old), ["!"]);
   assert.deepEqual(findMarks(against([100, 100], { load: { cpuUs: 5, busy: 1 } }), old), ["g"]);
+
   assert.equal(isInDoubt(against([100, 130]), {}), true);
   assert.equal(isInDoubt(against([70, 70]), {}), false);
   assert.equal(isInDoubt(against([70, 70]), { lossMax: 20 }), true);
@@ -68,7 +69,9 @@ test("a ratio is that of the two figures beside it", () => {
 test("a terminal shows the eight worst ratios of speed, and says how many there are", () => {
   const cells = Array.from({ length: 64 }, (_, at) => against([100 - at]));
   const [speed, ...others] = briefTables(cells, false);
-  assert.deepEqual([speed?.rows.length, speed?.rows[0]?.[2], others], [8, "37.0/s", []]);
+  assert.equal(speed?.rows.length, 8);
+  assert.equal(speed?.rows[0]?.[2], "37.0/s");
+  assert.deepEqual(others, []);
   assert.match(speed?.title ?? "", /8 of 64; --verbose/);
 });
 
@@ -84,6 +87,7 @@ async function keptRates(
     own.runs[round] = resultOf({ perSec: 100, ...results[now++] });
     peer.runs[round] = resultOf({ perSec: 100 });
   };
+
   const plan = { rounds: 2, tolerances: {}, deadlineMs, nowMs: () => now, measure };
   await measureRounds(cell("gets", own, peer), plan);
   return own.runs.map(({ perSec }) => perSec);
@@ -95,6 +99,7 @@ test("only a disturbed round is replaced, and only within the time limit", async
   assert.deepEqual(await keptRates([disturbed], 2.5), [110, 100]);
   assert.deepEqual(await keptRates([{ ...disturbed, errors: { lost: 1 } }]), [110, 100]);
   assert.deepEqual(await keptRates([{ perSec: 75 }]), [75, 100, 100]);
+
   const schedule = new Schedule(0, 21_000, loads, conditions);
   const deadlines = conditions.flatMap((one) => loads.map((load) => schedule.next(one, load)));
   assert.equal(deadlines.at(-1)?.toFixed(), "21000");
@@ -103,6 +108,7 @@ test("only a disturbed round is replaced, and only within the time limit", async
 test("the heat maps mark a loss of speed or memory with a symbol as well as a colour", () => {
   const burst = cell("burst", withPeaks("quorlet", [150]), withPeaks("old", [100]));
   const maps = heatMaps([against([50, 50]), { ...against([200, 200]), condition: "local" }, burst]);
+
   assert.deepEqual(
     maps.map(({ rows }) => rows.join(";")),
     ["gets,▼ 0.50,2.00;burst,1.00,-", "gets,-,-;burst,▼ 1.50,-"],
@@ -116,6 +122,7 @@ test("--loss-max fails a loss in every round against another build, but not agai
   ]);
   assert.deepEqual(findCellViolations([against([60, 90])], { lossMax: 20 }), []);
   assert.deepEqual(findCellViolations([against([60, 70])], {}), []);
+
   const both = cell("gets", side("quorlet", [100, 100]), old, side("etcd", [900, 900]));
   assert.deepEqual(findCellViolations([both], { lossMax: 20 }), []);
 });
@@ -130,6 +137,7 @@ test("more memory in every round fails against another build, but not against et
     const sides = [withPeaks("quorlet", peaks), withPeaks(peer, [100, 100]), old];
     return findCellViolations([cell("burst", ...sides)], { memoryGrowthMax: 15 });
   };
+
   assert.deepEqual(violations([116, 124], "old"), [
     "burst, quarter-core: 20% more memory than old",
   ]);
@@ -144,6 +152,7 @@ test("a second table has the peak memory of every cell, also of a failed one", (
     cell("gets", withPeaks("quorlet", [80, 80]), peer),
     cell("burst", withPeaks("quorlet", [140, 160]), peer),
   ]);
+
   assert.deepEqual(
     memory?.rows.map((row) => row.slice(1)),
     [
@@ -159,6 +168,7 @@ test("Quorlet's failed requests and an empty comparison fail the command, and a 
   assert.deepEqual(findCellViolations([against([500, 500], rejected)], {}), [
     "gets, quarter-core: too many requests",
   ]);
+
   const fixed = cell("lock", side("quorlet", [1, 1]), side("old", [1], rejected));
   assert.deepEqual(findCellViolations([fixed, against([100, 100])], { lossMax: 20 }), []);
   assert.deepEqual(findCellViolations([fixed], { lossMax: 20 }), ["no cell could be compared"]);
@@ -168,6 +178,7 @@ test("the table starts with the worst cells, explains the missing ones and fits 
   const own = side("quorlet", [100, 100]);
   const etcd = side("etcd 3.5.30", [50, 50]);
   const none = (name: string): Side => side(name, []);
+
   const tables = conditionTables([
     cell(
       "gets",
@@ -179,6 +190,7 @@ test("the table starts with the worst cells, explains the missing ones and fits 
     cell("steady-first", own, old, side("etcd 3.5.30", [400, 200])),
     cell("burst", { ...none("quorlet"), error: "no leader" }, old, etcd),
   ]);
+
   assert.deepEqual(
     tables[0]?.rows.map((row) => row.slice(1)),
     [
@@ -188,6 +200,7 @@ test("the table starts with the worst cells, explains the missing ones and fits 
       ["gets", "-", "-", "-", "not measured", "not measured"],
     ],
   );
+
   const lines = tables.flatMap(textTable);
   assert.match(lines.join("\n"), /\(~\).*not measured: root is required.*no leader/s);
   assert.ok(lines.every(({ length }) => length <= 80));
@@ -202,6 +215,7 @@ test("a condition is rejected where it would have no effect on one side", () => 
     readIops: 9,
     readMbps: 1,
   };
+
   for (const [name, value] of Object.entries(conditions)) {
     for (const other of [
       { endpoints: ["127.0.0.1:1"] },
@@ -247,7 +261,7 @@ test("a difference is clear only after new clusters have confirmed it", () => {
 });
 
 test("an open difference and the loads before it run again, and a failing one even without time", () => {
-  const select = (suspect: Cell, hasTime: boolean): string => {
+  const select = (suspect: Cell, { hasTime }: { hasTime: boolean }): string => {
     const measured = loads.map((load, at) => ({
       load,
       cell: at === 2 ? suspect : onClusters(100),
@@ -256,9 +270,9 @@ test("an open difference and the loads before it run again, and a failing one ev
     return selected.map(({ load }) => load.name).join();
   };
 
-  assert.equal(select(onClusters(112), true), "gets,small-puts");
-  assert.equal(select(onClusters(112), false), "");
-  assert.equal(select(onClusters(200, 200), false), "gets,small-puts");
-  assert.equal(select(onClusters(120, 100), true), "");
-  assert.equal(select(onClusters(120, 120, 120), true), "");
+  assert.equal(select(onClusters(112), { hasTime: true }), "gets,small-puts");
+  assert.equal(select(onClusters(112), { hasTime: false }), "");
+  assert.equal(select(onClusters(200, 200), { hasTime: false }), "gets,small-puts");
+  assert.equal(select(onClusters(120, 100), { hasTime: true }), "");
+  assert.equal(select(onClusters(120, 120, 120), { hasTime: true }), "");
 });

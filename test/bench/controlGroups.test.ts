@@ -82,6 +82,7 @@ const version2 = () =>
 
 test("version 1: the groups are created under those of this process, and removed", () => {
   const kernel = version1();
+
   const group = new ControlGroups(kernel).create(limits);
   assert.deepEqual(Object.fromEntries(kernel.settings), {
     [`/sys/fs/cgroup/cpu/app/${name}-1/cpu.cfs_period_us`]: "100000",
@@ -90,6 +91,7 @@ test("version 1: the groups are created under those of this process, and removed
     [`/sys/fs/cgroup/blkio/${name}-1/blkio.throttle.read_bps_device`]: "8:0 0",
     [`/sys/fs/cgroup/blkio/${name}-1/blkio.throttle.write_bps_device`]: "8:0 40000000",
   });
+
   group[Symbol.dispose]();
   assert.deepEqual([...kernel.directories], []);
 });
@@ -97,6 +99,7 @@ test("version 1: the groups are created under those of this process, and removed
 test("version 2: this process moves to a child group, and its own group is restored", () => {
   const kernel = version2();
   const groups = new ControlGroups(kernel);
+
   groups.create(limits).add(0);
   groups.create({ cores: 2 });
   assert.deepEqual(Object.fromEntries(kernel.settings), {
@@ -106,9 +109,11 @@ test("version 2: this process moves to a child group, and its own group is resto
   });
   assert.deepEqual([...kernel.enabled], ["cpu", "io"]);
   assert.equal(kernel.processes.get("0"), `${scope}/${name}-1`);
+
   kernel.processes.delete("0");
   groups[Symbol.dispose]();
-  assert.deepEqual([...kernel.directories, ...kernel.enabled], []);
+  assert.deepEqual([...kernel.directories], []);
+  assert.deepEqual([...kernel.enabled], []);
   assert.deepEqual([...kernel.processes.values()], [scope]);
 });
 
@@ -117,6 +122,7 @@ test("a memory limit also disables swap, in both versions", () => {
     new ControlGroups(kernel).create({ memoryBytes: 1_000 });
     return [...kernel.settings];
   });
+
   assert.deepEqual(Object.fromEntries(settings), {
     [`/sys/fs/cgroup/memory/${name}-1/memory.limit_in_bytes`]: "1000",
     [`/sys/fs/cgroup/memory/${name}-1/memory.swappiness`]: "0",
@@ -130,6 +136,7 @@ test("a shared, read-only or missing group makes the limit unavailable, and noth
   const readOnly = version1();
   shared.processes.set("0", scope);
   readOnly.isWritable = false;
+
   for (const [kernel, reason] of [
     [shared, /systemd-run --scope/],
     [readOnly, /root and a writable/],
@@ -139,6 +146,7 @@ test("a shared, read-only or missing group makes the limit unavailable, and noth
       () => new ControlGroups(kernel).create(limits),
       (error) => error instanceof Unavailable && reason.test(error.message),
     );
-    assert.deepEqual([...kernel.directories, ...kernel.enabled], []);
+    assert.deepEqual([...kernel.directories], []);
+    assert.deepEqual([...kernel.enabled], []);
   }
 });

@@ -44,11 +44,12 @@ test("lists are divided into the variants of the cluster and those of the load",
     takeLists(command.parse(line.split(" "), { from: "user" }));
     return command.opts();
   };
+
   const { variants, loadVariants, members } = parse("--rtt 0,5ms --clients 1,10 --members 5");
-  assert.deepEqual(
-    [variants, loadVariants, members],
-    [[{ rtt: 0 }, { rtt: 5 }], [{ clients: 1 }, { clients: 10 }], 5],
-  );
+  assert.deepEqual(variants, [{ rtt: 0 }, { rtt: 5 }]);
+  assert.deepEqual(loadVariants, [{ clients: 1 }, { clients: 10 }]);
+  assert.equal(members, 5);
+
   assert.throws(() => parse("--rate 10,000"), /A comma separates values/);
   assert.throws(() => parse("--clients 1,,2"), /must be an integer/);
   assert.throws(() => parse("--clients 2,2"), /only once/);
@@ -60,6 +61,7 @@ test("the answer names the highest rate, the saturation and the ratios, in any o
     textOf(results),
     / 100 clients, 256 B 20000 4.00 10000 4.00 2.00× \(1.94-2.06\) .* With 256 B, the rate stayed level from 20000 ops\/s for 100 clients to 21000 ops\/s for 1000 clients. With 4096 B, the rate fell by 23% from 5200 ops\/s for 100 clients to 4000 ops\/s for 1000 clients. With 1000 clients, the rate went from 21000 ops\/s for 256 B to 4000 ops\/s for 4096 B \(0.19×\). Against b, a won in throughput \(8 of 8 cases, closest 2.00×: [^)]*\).$/,
   );
+
   const small = curve("a", 1).slice(0, 9);
   assert.equal(textOf(small.toReversed()), textOf(small));
   assert.match(
@@ -86,6 +88,7 @@ test("a cluster that achieves each of several similar rates is not called satura
         rounds(achieved[at] ?? 0, { row: `put ${rate}/s × 200`, clients: 200, options: { rate } }),
       ),
     );
+
   assert.match(
     answerFor(500, 1_000, 1_100),
     /The rate still rose from 1000 ops\/s .* to 1100 ops\/s/,
@@ -100,6 +103,7 @@ test("compare names the loads that only one file has", () => {
     writeFileSync(file, JSON.stringify(runs));
     return file;
   });
+
   const warnings: string[] = [];
   readSides(before, after, (text) => warnings.push(text));
   assert.deepEqual(warnings, [`Left out of ${before}: put × 10`, `Left out of ${after}: put × 20`]);
@@ -134,6 +138,7 @@ test("the files of a loop give the chart of a list", () => {
     [{ batch: 1 }, { batch: 10 }],
     [{ members: 1 }, { members: 3 }],
   ];
+
   for (const variants of settings) {
     const loop = variants.flatMap((options) => rounds(100, { options }));
     const list = variants.flatMap((options) =>
@@ -150,11 +155,10 @@ test("the report begins with the answer and its charts, and shows one round over
     page,
     /<\/h1>\n<p class="verdict">a was fastest[^<]*<\/p>\s*<div class="charts"><svg/,
   );
+
   const [, summary = "", , , overTime = ""] = page.split("<svg ");
-  assert.deepEqual(
-    [summary, overTime].map((svg) => svg.match(/<polyline/g)?.length),
-    [4, 2],
-  );
+  assert.equal(summary.match(/<polyline/g)?.length, 4);
+  assert.equal(overTime.match(/<polyline/g)?.length, 2);
   assert.doesNotMatch(page, /NaN|Infinity|undefined/);
 });
 
@@ -165,6 +169,7 @@ test("the CSV file has a row for each point, and labels stay text", () => {
     lines[1] ?? "",
     /^"a",,"put x 1",,1,,256,0,,,3,1000,990,1010,2,4,10,80,0,2,1.94\d*,2.05\d*,$/,
   );
+
   const labels = {
     '=A1&"x"': `"'=A1&""x"""`,
     "1.10": `"'1.10"`,
@@ -174,6 +179,7 @@ test("the CSV file has a row for each point, and labels stay text", () => {
   for (const [name, cell] of Object.entries(labels)) {
     assert.ok(formatCsv([resultOf({ name })]).includes(`\r\n${cell},`), name);
   }
+
   assert.match(formatCsv([resultOf({ name: "größer" })]), /^\uFEFFcluster,/);
 });
 
@@ -196,6 +202,7 @@ test("compare pairs the values of two lists, and names what it leaves out", () =
     const warnings: string[] = [];
     return { results: readSides(before, after, (text) => warnings.push(text)), warnings };
   };
+
   const { results, warnings } = compare({ 1: 800, 3: 400, 5: 300 }, { 1: 800, 3: 100 });
   assert.match(
     textOf(results),
@@ -203,6 +210,7 @@ test("compare pairs the values of two lists, and names what it leaves out", () =
   );
   assert.match(warnings.join(), /^Left out of .*before: a \(5 members\)$/);
   assert.match(violations(results, { minRate: 500 }).join(), /^after \(3 members\): [^;]*$/);
+
   assert.match(
     textOf(compare({ 1: 800, 3: 400 }, { 3: 200 }).results),
     /lost in throughput \(0.50×: 200 ops\/s against 400 ops\/s\)/,

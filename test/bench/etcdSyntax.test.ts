@@ -16,6 +16,7 @@ function optionsOf(line: string): Readonly<Record<string, unknown>> {
     for (const flag of [...loadFlags("put"), ...requestFlags()]) command.addOption(flag);
     addEtcdSyntax(command);
   }
+
   program.parse(normalizeArguments(line.split(" "), program, names), { from: "user" });
   return options;
 }
@@ -33,6 +34,7 @@ test("etcd's flags and arguments set the equivalent options", () => {
     "watch-latency --watchers-per-stream=2 --streams=3": { totalStreams: 3, watchers: 6 },
     "stm --keys=9 --keys-per-txn=2 --isolation=r": { keySpace: 9, txnOps: 2, isolation: undefined },
   };
+
   for (const [line, expected] of Object.entries(lines)) {
     const options = optionsOf(line);
     assert.deepEqual(options, { ...options, ...expected }, line);
@@ -49,6 +51,7 @@ test("an unsupported command or flag of etcd fails with the closest equivalent",
     "watch --watched-key-total=10": /count and watchers/,
     "watch-latency --prevkv": /prevKv/,
   };
+
   for (const [line, message] of Object.entries(lines)) {
     assert.throws(() => optionsOf(line), message, line);
   }

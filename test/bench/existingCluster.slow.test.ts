@@ -20,6 +20,7 @@ const file = (name: string, text: string): string => {
   writeFileSync(join(folder, name), text);
   return join(folder, name);
 };
+
 const { cert, key } = makeCertificate(["127.0.0.1"], Date.now());
 const certFile = file("cert", cert);
 const server = await serveMember(
@@ -27,11 +28,13 @@ const server = await serveMember(
   "https",
 );
 after(() => server.kill9());
+
 const endpoint = `https://${server.endpoint}`;
 const tls = { ca: cert };
 const { user, password } = await enableAuth(endpoint, { tls });
 const access = await logIn(endpoint, { tls }, { user: "root", password });
 const unchanged = await userData(endpoint, access);
+
 const timeoutMs = 120_000;
 const workload = file(
   "mix.yaml",
@@ -99,6 +102,7 @@ test("the benchmark removes its keys and leases", async (t) => {
     while (child.running && (await range(connection, keysUnder(prefix))).count < 50) {
       await delay(20);
     }
+
     process.kill(child.pid, "SIGINT");
     assert.equal(await child.ended({ timeoutMs }), "ended with 130", child.output);
     assert.match(child.output, /PARTIAL: the run was interrupted after/);
@@ -111,9 +115,11 @@ test("the benchmark removes its keys and leases", async (t) => {
       args: [serverEntry, "bench", "check", "perf", "--prefix=perf/", `--user=root:${password}`],
       env: { ETCDCTL_ENDPOINTS: endpoint, ETCDCTL_CACERT: certFile },
     });
+
     using connection = await GrpcConnection.open(endpoint, access);
     const count = async () => (await range(connection, keysUnder("perf/"))).count;
     while (child.running && (await count()) === 0) await delay(20);
+
     process.kill(child.pid, "SIGINT");
     assert.equal(await child.ended({ timeoutMs }), "ended with 5", child.output);
     assert.equal(await count(), 0);

@@ -43,25 +43,31 @@ test("a run lasts as long as its event, and each put can have another value", as
     ...{ gate, hasEvent: true, pids: [], scope: newScope(), progress: new Float64Array(1) },
     scenario: { keySize: 8, valSize: 256, keySpace: 10, txnOps: 1, randomValues: true },
   };
+
   openGate(gate);
   const { latencies, errors } = await runLoad(task as unknown as LoadTask, [caller]);
-  assert.deepEqual([latencies.count, errors.size], [200, 0]);
+
+  assert.equal(latencies.count, 200);
+  assert.equal(errors.size, 0);
   assert.ok(gzipSync(Buffer.concat(sent)).length > 0.7 * 200 * 256);
 });
 
 test("a table has the median and the range of each figure, or a line for each of many cases", () => {
   const [table] = experimentTables([1, 2, 6].map((time) => runOf("a", time)));
   assert.deepEqual(table?.rows[0], ["time, s", "2\n(1 to 6)"]);
+
   const many = [1, 2, 3, 4, 6].map((time) => runOf("a", time, { row: `step ${time}` }));
   const [lines, other] = experimentTables([...many, runOf("a", 1, { figures: { loss: -12.34 } })]);
   assert.deepEqual(lines?.head, ["", "time, s", "memory, MiB", "elections"]);
   assert.deepEqual(lines?.rows.at(-1), ["step 6", "6", "1", "6"]);
   assert.deepEqual(other?.rows, [["loss", "-12.3"]]);
+
   const sides = experimentTables([...many, ...many.map((run) => ({ ...run, name: "b" }))]);
   assert.deepEqual(
     sides.map(({ title }) => title),
     ["a", "b"],
   );
+
   assert.match(
     formatCsv(many.slice(1, 2)),
     /,"time, s","memory, MiB","elections"\r\n.*,2,3,2\r\n$/,
@@ -73,6 +79,7 @@ test("a verdict compares only the costs, and no row in which requests failed", (
   assert.match(verdict, /won in time \(0.50×: [\d.]+ \S+ against [\d.]+ \S+\)/);
   assert.match(verdict, /lost in memory \(2.00×: [\d.]+ MiB against [\d.]+ MiB\)/);
   assert.doesNotMatch(verdict, /elections/);
+
   const failed = experimentConclusions([runOf("a", 1, { errors: { gone: 1 } }), runOf("b", 2)]);
   assert.match(failed.join(), /No figure.*a failed in restart/);
 });
@@ -91,6 +98,7 @@ test("a pause during an event is no stall, and another size is another setting",
     classifyFailure(runOf("a", 1, { timeline: { everyMs: 100, counts: [1] } })),
     undefined,
   );
+
   const [few = [], many = []] = [10, 20].map((keys) => [runOf("a", 1, { options: { keys } })]);
   assert.deepEqual(findDifferences(few, many), [{ name: "--keys", first: "10", second: "20" }]);
 });

@@ -68,6 +68,7 @@ const local: Evidence = {
   members: membersOf(),
   stages: stagesOf({ "client and network": 0.3, "log sync": 0.4, quorum: 0.3 }),
 };
+
 const slowSync = stagesOf({ batching: 9, "log sync": 10, quorum: 1 });
 const distant = stagesOf({ batching: 10, "log sync": 0.4, quorum: 81 }, 80.5);
 const busyLoop = {
@@ -158,7 +159,11 @@ test("a cause on one member is named for the leader and a follower, also on a bu
           const all = { stages: fast, clientRoundTripMs: 0.2, runQueueShare: isBusy ? 0.6 : 0 };
           const machine = isBusy ? fullMachine : local.machine;
           const limit = findLimit({ ...local, ...load, machine, members: membersOf(all, ...each) });
-          assert.deepEqual([limit.cause, limit.member], [cause, `m${each.length}`], limit.sentence);
+          assert.deepEqual(
+            { cause: limit.cause, member: limit.member },
+            { cause, member: `m${each.length}` },
+            limit.sentence,
+          );
           assert.match(limit.sentence, pattern);
         }
       }
@@ -201,6 +206,7 @@ test("above the capacity, the limit of the rate is named, and not the wait for a
   const started = { startMs: 1_000, latencyMs: 10, delayMs: 0, requests: [] };
   assert.deepEqual(withoutBacklog([waiting, waiting, started]), [started, started, started]);
   assert.equal(withoutBacklog([waiting, started]), undefined);
+
   const above = { ...missedTarget, rate: 5_000, medianMs: 1_000, isAboveCapacity: true };
   const slowDisk = { members: membersOf({ syncMs: 10, logShare: 1 }), stages: slowSync };
   assertLimits([
@@ -232,7 +238,9 @@ test("the stages add up to the latency, and activities are attributed to the ope
     { ...collection, kind: "store commit", member: "m3" } as const,
   ];
   const surroundings = { startMs: 1_000, leader: "m1", activities };
+
   const { median, slowest } = breakDown(joinSamples(operations, samples), surroundings) ?? {};
+
   assert.deepEqual(slowest, {
     operations: 1,
     latencyMs: 40,
@@ -240,7 +248,8 @@ test("the stages add up to the latency, and activities are attributed to the ope
     activitiesMs: { collection: 30 },
     mainActivity: { ...collection, startMs: 9_895 },
   });
-  assert.deepEqual([median?.latencyMs.toFixed(6), median?.activitiesMs], ["4.000000", {}]);
+  assert.equal(median?.latencyMs.toFixed(6), "4.000000");
+  assert.deepEqual(median?.activitiesMs, {});
   assert.equal(breakDown(joinSamples(operations, []), surroundings), undefined);
 });
 
@@ -254,10 +263,12 @@ test("the sample of operations is limited, and covers the whole run", () => {
     assert.equal(mark, `r.${1 + 2 * marked++}`);
     onReply(message, "");
   };
+
   for (; done < total; done++) {
     const sampled = sampler.begin({ call } as Caller, () => {}, done);
     sampled?.caller.call("/put", Buffer.of(), sampled.onReply);
   }
+
   const { operations } = sampler;
   assert.ok(operations.length <= sampledOperationsMax && marked < 2 * sampledOperationsMax);
   // A uniform sample of at least a thousand spans nearly all of the run.
@@ -265,18 +276,21 @@ test("the sample of operations is limited, and covers the whole run", () => {
   assert.ok((operations.at(-1)?.startMs ?? 0) - (operations[0]?.startMs ?? 0) > 0.95 * total);
 });
 
-/** @param stacks "name@url" of each frame, with a number of samples of 1 ms each. */
 test("a warm-up marks a limited number of operations, and keeps none", () => {
   const options = { recording: "r", generator: 0, generators: 10, progress: () => 0 };
   const sampler = new OperationSampler({ ...options, isWarmUp: true });
   let marked = 0;
+
   for (let i = 0; i < warmUpMarks.operationsMax; i++) {
     const sampled = sampler.begin({} as Caller, () => marked++, 0);
     sampled?.onReply(Buffer.of(), "");
   }
-  assert.deepEqual([marked, sampler.operations], [warmUpMarks.operationsMax / 10, []]);
+
+  assert.equal(marked, warmUpMarks.operationsMax / 10);
+  assert.deepEqual(sampler.operations, []);
 });
 
+/** @param stacks "name@url" of each frame, with a number of samples of 1 ms each. */
 function profileOf(stacks: Readonly<Record<string, number>>): Profiler.Profile {
   const frameOf = (text: string) => {
     const [functionName = "", url = ""] = text.split("@");
@@ -302,6 +316,7 @@ const profile = profileOf({
   "turn@member/member.ts,put@state/mvcc/store.ts": 120,
   "turn@member/member.ts,sync@storage/wal/file.ts,fdatasyncSync@node:fs,fdatasync": 360,
 });
+
 const thread = { name: "m1", profile, kernel: { cpuMs: 100, systemMs: 30, runQueueMs: 100 } };
 const cpu = cpuBreakdown([thread], 1_000, { fileAt: (url) => url }) ?? assert.fail();
 
@@ -312,8 +327,11 @@ test("a profile is scaled to the thread's CPU time, without idle and blocked tim
     ["garbage collection", 10],
   ]);
   assert.deepEqual(cpu.functions[1], ["sync > fdatasyncSync", "storage/wal/file.ts", 30]);
+
   const [turn] = cpu.flameGraph.children[0]?.children.filter(({ name }) => name === "turn") ?? [];
-  assert.deepEqual([cpu.flameGraph.us, turn?.us, turn?.children.length], [100, 90, 2]);
+  assert.equal(cpu.flameGraph.us, 100);
+  assert.equal(turn?.us, 90);
+  assert.equal(turn?.children.length, 2);
 });
 
 test("the waiting in any blocking call is separated from the CPU time that the kernel counted", () => {
@@ -327,8 +345,13 @@ test("the waiting in any blocking call is separated from the CPU time that the k
         waits = [],
         flameGraph,
       } = cpuBreakdown(threads, 1_000, { fileAt: (url) => url }) ?? assert.fail();
+
       const costs = [...functions, ...waits].map(([, file, us]) => `${file} ${us}`);
-      assert.deepEqual([costs, flameGraph.us], [["a.ts 70", "b.ts 30", "b.ts 400"], 100], call);
+      assert.deepEqual(
+        { costs, totalUs: flameGraph.us },
+        { costs: ["a.ts 70", "b.ts 30", "b.ts 400"], totalUs: 100 },
+        call,
+      );
     }
   }
 });
@@ -345,6 +368,7 @@ test("a position in a bundle has the file that its source map names", () => {
   const sources = ["../../src/raft/node.ts", "../../../node_modules/ws/lib/sender.js"];
   const mappings = encode([[[0, 0, 0, 0]], [[40, 1, 0, 0]]]);
   writeFileSync(`${script}.map`, JSON.stringify({ sources, mappings }));
+
   const files = new SourceFiles();
   assert.equal(files.fileAt(script, 1, 39), "raft/node.ts");
   assert.equal(files.fileAt(script, 1, 40), "node_modules/ws/lib/sender.js");
@@ -361,10 +385,12 @@ test("a dependency's own source map is ignored", () => {
 test("functions are compared across moves and the bundler's numbers, and noise is marked", () => {
   const run = (...functions: FunctionCost[]) => ({ sampleUs: 0.001, modules: [], functions });
   const recorder: FunctionCost = ["begin", "server/tracing/stageRecorder.ts", 9];
+
   const changes = functionChanges(
     [5, 7].map((us) => run(["put2", "b/store.ts", 8], ["send", "link.ts", us], recorder)),
     [5, 5].map((us) => run(["put", "a/store.ts", 4], ["send", "link.ts", us])),
   );
+
   assert.deepEqual(changes, [
     { name: "put2", file: "b/store.ts", firstUs: 8, secondUs: 4, isNoise: false },
     { name: "send", file: "link.ts", firstUs: 6, secondUs: 5, isNoise: true },
@@ -383,6 +409,7 @@ test("an explanation fits into 80 columns, and a member's name stays text", () =
     cpu: { ...cpu, flameGraph, functions: [[name, "x".repeat(90), 1] as const], files: [name] },
   };
   const results = [resultOf({ explanation }), resultOf({ explanation, name: "b" })];
+
   for (const some of [results.slice(1), results]) {
     const lines = [...some.flatMap(detailLines), ...explanationTables(some).flatMap(textTable)];
     for (const line of lines) assert.match(line, /^\P{Cc}{0,80}$/u);

@@ -40,6 +40,7 @@ function assertStages({ stages }: Explanation): void {
 
 test("members that the benchmark starts report their stages and are profiled", async () => {
   const explanation = await explain(`${load} --members 2`);
+
   assertStages(explanation);
   const { members, cpu, notes } = explanation;
   assert.equal(members.map(({ name }) => name).join(), "m1,m2");
@@ -58,6 +59,7 @@ async function assertNoSyncs(target: string): Promise<void> {
     ...flags,
     tempDir(),
   ]);
+
   assert.match(stdout, /log write/);
   assert.match(stdout, /operations per log entry/);
   assert.doesNotMatch(stdout, /per\s+fsync|log sync {2}|sync ms/);
@@ -73,6 +75,7 @@ test("an existing cluster in memory has syncs only with a slow disk", {
   await using cluster = await Cluster.start({ members: 1 });
   const target = `--endpoints ${cluster.endpoints.join()} --pids ${process.pid}`;
   await assertNoSyncs(target);
+
   cluster.faults.slowDisk("m1", 2);
   const { members } = await explain(`${load} ${target}`);
   assert.notEqual(members[0]?.syncMs, undefined);
@@ -86,11 +89,14 @@ test("the apply benchmark names modules of the source", async () => {
 test("an existing cluster reports stages only to an administrator, and is not profiled", async () => {
   const { cluster, variablesOf } = await startMutualTls({ members: 1 });
   await using _ = cluster;
+
   const ofRoot = await explain(load, variablesOf("root"));
   assertStages(ofRoot);
   assert.equal(ofRoot.cpu, undefined);
+
   const ofUser = await explain(`${load} --key-prefix app/`, variablesOf("alice"));
-  assert.deepEqual([ofUser.stages, ofUser.members], [undefined, []]);
+  assert.equal(ofUser.stages, undefined);
+  assert.deepEqual(ofUser.members, []);
   assert.ok(ofUser.notes.includes("No stages: they require a user with the role root."));
 });
 

@@ -18,6 +18,7 @@ import { projectRoot } from "../support/paths.ts";
 const output = "report/output thresholds rounds";
 const session = `${output} session run targets/ conditions/hardware load/goClient`;
 const scale = "report/output scale/scale targets/";
+
 /** The files and folders whose code runs for each command. */
 const sources: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
@@ -98,6 +99,7 @@ function parser(t: TestContext): { program: Command; parse(line: string): Promis
       options = { ...command.opts<BenchOptions>() };
     });
   }
+
   const parse = async (line: string): Promise<Parsed> => {
     mock.resetCalls();
     options = undefined;
@@ -108,6 +110,7 @@ function parser(t: TestContext): { program: Command; parse(line: string): Promis
     const warned = texts.flatMap((text) => /^Warning: (\S+) has no effect/.exec(text)?.[1] ?? []);
     return { warned, options };
   };
+
   return { program, parse };
 }
 
@@ -130,6 +133,7 @@ async function requestsOf(verb: LoadTask["verb"], options: BenchOptions): Promis
     flush() {},
     close() {},
   };
+
   const { keySpace, sequential, seed } = options;
   const task = { verb, scenario: options, scope: { ...newScope(), firstLease: 1n }, generator: 0 };
   const scenario = createScenario({
@@ -137,6 +141,7 @@ async function requestsOf(verb: LoadTask["verb"], options: BenchOptions): Promis
     keys: new KeyPicker({ keySpace, ...(!sequential && { random: new Prng(seed) }) }),
     recorder: { record() {}, recordAs() {}, fail() {} },
   });
+
   void scenario.prepare?.([caller]);
   for (let i = 0; i < 10; i++) scenario.run(0, caller, () => {}, 0);
   await nextTurn();
@@ -153,6 +158,7 @@ test("every flag of every command acts, is rejected, or causes a warning", async
     merge: " a",
     conditions: " --peer=etcd",
   };
+
   const wrong: string[] = [];
   for (const command of program.commands.filter(({ options }) => options.length > 0)) {
     const name = command.name();
@@ -164,6 +170,7 @@ test("every flag of every command acts, is rejected, or causes a warning", async
       const argument = argumentFor(flag);
       const { warned, options } = await parse(`${base} ${argument}`);
       if (options === undefined || defaults === undefined) continue;
+
       const key = flag.attributeName();
       const isWarned = warned.includes(`${flag.long}`);
       let acts = isWarned ? false : new RegExp(`\\b${key}\\b`).test(code);
@@ -175,6 +182,7 @@ test("every flag of every command acts, is rejected, or causes a warning", async
       if (acts === isWarned) wrong.push(`${name} ${argument}: acts ${acts}, warns ${isWarned}`);
     }
   }
+
   assert.deepEqual(wrong, []);
 });
 
@@ -200,6 +208,7 @@ test("a flag that another flag makes useless causes a warning", async (t) => {
     "backup --only scale --keys 10 --rounds 2 --ms 1": "--ms",
     "scale-leases --warmup 1 --clients 2 --ms 1": "--clients --ms",
   };
+
   for (const [line, flags] of Object.entries(rows)) {
     const { warned, options } = await parse(line);
     assert.ok(options, line);
@@ -209,5 +218,8 @@ test("a flag that another flag makes useless causes a warning", async (t) => {
 
 test("the value of a flag without effect does not reach the results", async (t) => {
   const { options } = await parser(t).parse("pipeline --rate 5 --sequential --clients 7");
-  assert.deepEqual([options?.rate, options?.sequential, options?.clients], [0, false, [7]]);
+  assert.deepEqual(
+    { rate: options?.rate, sequential: options?.sequential, clients: options?.clients },
+    { rate: 0, sequential: false, clients: [7] },
+  );
 });

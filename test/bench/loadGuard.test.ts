@@ -13,22 +13,27 @@ import { metricValues } from "../../src/cli/metrics/metricValues.ts";
 import { diskReserveBytes } from "../../src/member/store/spaceShortage.ts";
 
 const scope = { prefix: Buffer.from("/app/run/"), mayCompact: false };
+
 const messageOf = (name: string, fields: Fields): Message =>
   Message.decode(name, encode(name, fields));
+
 const quorlet = "quorlet_build_info 1\n";
 const store = (used: number, quota = 1_000): string =>
   `etcd_server_quota_backend_bytes ${quota}\netcd_mvcc_db_total_size_in_use_in_bytes ${used}\n`;
-const headroom = (page: string, mayCompact = false) =>
+
+const headroom = (page: string, { mayCompact = false } = {}) =>
   Object.fromEntries(computeHeadroom({ metrics: metricValues(page) }, { ...scope, mayCompact }));
 
 test("the headroom ends a tenth below the size at which a server acts", () => {
   assert.deepEqual(headroom(quorlet + store(100)), { storage: 575 });
-  assert.deepEqual(headroom(quorlet + store(100), true), { storage: 800 });
+  assert.deepEqual(headroom(quorlet + store(100), { mayCompact: true }), { storage: 800 });
   assert.deepEqual(headroom(store(100)), { storage: 800 });
   assert.equal(headroom(`${store(100)}etcd_mvcc_db_total_size_in_bytes 950`).file, -50);
+
   const disk = `${quorlet}quorlet_disk_available_bytes{directory="store"}`;
   assert.deepEqual(headroom(`${disk} ${diskReserveBytes + 2_000}`), { capacity: 675 });
   assert.ok((headroom(`${disk} 0`).capacity ?? 1) < 1);
+
   const inMemory = 'quorlet_in_memory_info 1\nquorlet_memory_limit_bytes{share="index"} 1000';
   assert.deepEqual(headroom(quorlet + inMemory), { index: 675, capacity: 675 });
 });
@@ -45,11 +50,14 @@ test("a ceiling follows other clients and compactions, but not a stalled or sile
     await member.update(nowMs, false);
     return member.ceilings.get("storage");
   };
+
   assert.equal(await ceilingAt(store(100)), 800);
+
   record(allowance, { ...noFootprint, storeBytes: 300, deletionBytes: 50 });
   for (const text of [store(100), store(100), "", store(350)]) {
     assert.equal(await ceilingAt(text), 800);
   }
+
   assert.equal(await ceilingAt(store(550)), 600);
   assert.equal(await ceilingAt(store(50)), 1_100);
 });
@@ -79,9 +87,10 @@ test("without an endpoint's metrics, the limits come from its API and from the o
     scope,
     "--compact",
   );
+
   assert.match((await guard.start()).join(), /cannot read \/metrics of m1, m3,/);
   const { keys, storeBytes } = await guard.free();
-  assert.deepEqual([keys, storeBytes], [70, 675]);
+  assert.deepEqual({ keys, storeBytes }, { keys: 70, storeBytes: 675 });
 });
 
 test("a plan does not wait for an endpoint that has never responded", async () => {
@@ -97,24 +106,38 @@ test("a plan does not wait for an endpoint that has never responded", async () =
     scope,
     "--compact",
   );
+
   assert.match((await guard.start()).join(), /cannot read \/metrics of down,/);
+
   hasStarted = true;
   assert.equal((await guard.free()).storeBytes, 800);
 });
 
 test("the meter counts existing keys, and one revision for each transaction", () => {
   const meter = newWriteMeter(newAllowance());
-  const send = (path: string, type: string, fields: Fields): readonly number[] => {
+  const send = (path: string, type: string, fields: Fields) => {
     assert.equal(chargeRequest(meter, path, encode(type, fields)), undefined);
     const { keys, revisions } = readSpent(meter.allowance);
-    return [keys, revisions];
+    return { keys, revisions };
   };
+
   const success = ["a", "b"].map((key) => ({ request_put: { key } }));
-  assert.deepEqual(send(paths.txn, "etcdserverpb.TxnRequest", { success }), [2, 1]);
-  assert.deepEqual(send(paths.put, "etcdserverpb.PutRequest", { key: "a" }), [2, 2]);
-  assert.deepEqual(send(paths.lock, "v3lockpb.LockRequest", { name: "l", lease: 255 }), [3, 3]);
+  const afterTxn = send(paths.txn, "etcdserverpb.TxnRequest", { success });
+  assert.deepEqual(afterTxn, { keys: 2, revisions: 1 });
+
+  const afterPut = send(paths.put, "etcdserverpb.PutRequest", { key: "a" });
+  assert.deepEqual(afterPut, { keys: 2, revisions: 2 });
+
+  const afterLock = send(paths.lock, "v3lockpb.LockRequest", { name: "l", lease: 255 });
+  assert.deepEqual(afterLock, { keys: 3, revisions: 3 });
+
   meter.allowance.ceilings.fill(0);
-  assert.deepEqual(send(paths.unlock, "v3lockpb.UnlockRequest", { key: "l/ff" }), [2, 4]);
-  assert.deepEqual(send(paths.delete, "etcdserverpb.DeleteRangeRequest", { key: "a" }), [1, 5]);
-  assert.deepEqual(send(paths.txn, "etcdserverpb.TxnRequest", {}), [1, 5]);
+  const afterUnlock = send(paths.unlock, "v3lockpb.UnlockRequest", { key: "l/ff" });
+  assert.deepEqual(afterUnlock, { keys: 2, revisions: 4 });
+
+  const afterDelete = send(paths.delete, "etcdserverpb.DeleteRangeRequest", { key: "a" });
+  assert.deepEqual(afterDelete, { keys: 1, revisions: 5 });
+
+  const afterEmptyTxn = send(paths.txn, "etcdserverpb.TxnRequest", {});
+  assert.deepEqual(afterEmptyTxn, { keys: 1, revisions: 5 });
 });

@@ -25,8 +25,10 @@ const bench = (line: string, dataDir: string) =>
 test("the directory of a member from init selects its cluster", () => {
   const { status, stdout, stderr } = bench("put --total=20 --warmup=0 --json", host.dataDir);
   assert.equal(status, 0, stderr);
+
   const { setup, done }: BenchResult = JSON.parse(stdout);
-  assert.deepEqual([setup?.topology, done], ["existing cluster of 1 member, 1 endpoint", 20]);
+  assert.equal(setup?.topology, "existing cluster of 1 member, 1 endpoint");
+  assert.equal(done, 20);
   assert.match(setup?.settings ?? "", /^TLS, .*certificate$/);
   assert.doesNotMatch(stdout, /PRIVATE KEY/);
 });
@@ -36,6 +38,7 @@ test("the directory of a server without keys is rejected, unless a flag asks for
   const etcd = tempDir();
   writeFileSync(join(served, "quorlet.json"), "{}");
   mkdirSync(join(etcd, "member", "snap"), { recursive: true });
+
   for (const [line, dataDir, reason] of [
     ["put", served, /connect with --endpoints/],
     ["run", etcd, /connect with --endpoints/],

@@ -11,6 +11,7 @@ test("the metrics of a slow member are read, and those of a frozen member time o
   t.after(() => server.close());
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
+
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const pageAfter = async (delayMs: number): Promise<string | undefined> => {
     const page = metricsPage(`127.0.0.1:${port}`, {});
@@ -19,6 +20,7 @@ test("the metrics of a slow member are read, and those of a frozen member time o
     response.end("up 1\n");
     return await page;
   };
+
   assert.equal(await pageAfter(pageMsMax - 1), "up 1\n");
   assert.equal(await pageAfter(pageMsMax), undefined);
 });

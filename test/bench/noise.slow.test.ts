@@ -38,6 +38,7 @@ test("an interval includes the true ratio about 19 times in 20", () => {
     "24 pairs": () => pairedRatio(sample(24, 2).map((ratio) => [ratio])),
     "4 sets": () => pairedRatio(sample(4, 2).map((ofSet) => sample(4, ofSet))),
   };
+
   for (const [name, method] of Object.entries(methods)) {
     const intervals = Array.from({ length: 2_000 }, () => method()?.interval ?? [0, 0]);
     const share =
@@ -65,6 +66,7 @@ async function simulate(random: Prng, machine: Machine, slowdown: number) {
   const results: BenchResult[] = [];
   let nowMs = 0;
   let speed = 1;
+
   await measureUntilDecided(
     { rounds: machine.rounds, lossMax: 5, timeLimit: 180_000 },
     (result) => results.push(result),
@@ -83,6 +85,7 @@ async function simulate(random: Prng, machine: Machine, slowdown: number) {
     },
     () => nowMs,
   );
+
   assert.ok(nowMs <= 180_000);
   return { failure: violations(results, { lossMax: 5 }).join(), rounds: results.length / 2 };
 }
@@ -102,10 +105,12 @@ test("with repeated looks, an equal build rarely fails and a loss of 12% rarely 
       }
       return failures.filter(Boolean);
     };
+
     const equal = await failuresOf(1);
     const slower = await failuresOf(1.12);
     const atLimit = await failuresOf(1.05);
     const claimed = atLimit.filter((text) => !text.includes("inconclusive"));
+
     const counts = `${name}: ${equal.length}, ${slower.length} and ${claimed.length} of 200, seed ${seed}`;
     assert.ok(equal.length <= 10 && slower.length >= 180 && claimed.length <= 14, counts);
   }
@@ -122,26 +127,25 @@ test("rounds end early if the interval decides, and otherwise at a limit", async
 test("a set has three rounds if six would exceed the time limit", () => {
   const timeLimit = 180_000;
   const loadVariants = [{ clients: 1 }, { clients: 2 }];
-  const cases = [
-    {},
-    { duration: 15_000 },
-    { duration: 30_000 },
-    { duration: 15_000, loadVariants },
-  ];
-  assert.deepEqual(
-    cases.map((options) => roundsPerSet({ ...options, timeLimit })),
-    [6, 6, 3, 3],
-  );
+  const roundsWith = (options: { duration?: number; loadVariants?: typeof loadVariants }): number =>
+    roundsPerSet({ ...options, timeLimit });
+
+  assert.equal(roundsWith({}), 6);
+  assert.equal(roundsWith({ duration: 15_000 }), 6);
+  assert.equal(roundsWith({ duration: 30_000 }), 3);
+  assert.equal(roundsWith({ duration: 15_000, loadVariants }), 3);
 });
 
 test("only two builds run at once, and only if no limit or profile needs the whole machine", () => {
   const allows = (options: object) => canRunAtOnce({ peer: "commit", ...options } as BenchOptions);
   assert.ok(allows({}) && allows({ peer: "build=old", tls: true, loadVariants: [{}, {}] }));
+
   const others = [{ peer: "etcd" }, { minRate: 1 }, { p99: 1 }, { explain: true }, { cpuLimit: 1 }];
   assert.deepEqual([...others, { variants: [{}, {}] }, { client: "go" }].filter(allows), []);
   const rates = [{ rate: 100 }, { rate: 0, loadVariants: [{ rate: 0 }, { rate: 100 }] }];
   assert.deepEqual(rates.filter(allows), []);
   assert.ok(allows({ rate: 0, client: "node", goClient: "from the environment" }));
+
   const order = (options: Pick<BenchOptions, "isSimultaneous">): readonly string[] =>
     planTurns(["a", "b"], { rounds: 2, ...options }).map((turn) => turn.flat().join(""));
   assert.deepEqual(order({}), ["0a", "0b", "1b", "1a"]);
@@ -154,9 +158,11 @@ test("builds that ran at once are compared in pairs, and not with a build that r
     markSimultaneous([{ ...runOf("a", 1.1 * cost, round), ...disturbed }, runOf("b", cost, round)]),
   );
   const [own = [], peer = []] = [0, 1].map((at) => turns.flatMap((turn) => turn[at] ?? []));
+
   assert.deepEqual(own[0]?.warnings, ["another"]);
   assert.match(violations(turns.flat(), { lossMax: 5 }).join(), /^put × 1: 10.0 % more CPU/);
   assert.match(answerLines(buildAnswer(turns.flat())).join(), /Both builds ran at once/);
+
   const [{ differences = [] } = {}] = comparisons(peer, [runOf("c", 100, 0)]);
   assert.deepEqual(differences, [{ name: "both builds at once", first: "true", second: "false" }]);
 });
@@ -175,6 +181,7 @@ test("a failover is faster only beyond its interval, or the probes' resolution f
     );
     return concludeFromTrials(trials, ["a", "b"], []).join().includes("won in outage");
   };
+
   assert.ok(wins([40], [400]) && wins([100, 105, 110], [200, 210, 220]));
   assert.ok(!wins([45], [65]) && !wins([100, 200], [210, 400]));
 });
@@ -188,6 +195,7 @@ test("an outage that has not ended can lose, but not win", () => {
     ];
     return concludeFromTrials(trials, order, []).join();
   };
+
   assert.match(conclusion(2_000, ["a", "b"]), /won in outage/);
   assert.match(conclusion(2_000, ["b", "a"]), /lost in outage/);
   assert.doesNotMatch(conclusion(null, ["a", "b"]), /(won|lost) in/);
@@ -212,6 +220,7 @@ test("the table, the verdict and the exit code follow from one interval", () => 
     ];
     return lines.join(" ").replace(/ +/g, " ");
   };
+
   assert.match(
     outcomeOf(102.9, 103, 103.1),
     /1.03× \(1.03-1.03\) memory.*lost in CPU time \(1.03×: 103 µs against 100 µs\).*FAIL: put × 1: 3.0 % more CPU than b \(2.8 to 3.2 %\): 103 µs for a against 100 µs$/,
@@ -234,6 +243,7 @@ test("rounds that took turns are compared in pairs, unlike those of two commands
       const run = runOf(name, cost * factor, round);
       return { ...run, machine: { ...run.machine, date } };
     });
+
   assert.equal(comparisons(side("a", 1.1, "1"), side("b", 1, "1"))[0]?.cpu?.isNoise, false);
   assert.equal(comparisons(side("a", 1.1, "1"), side("b", 1, "2"))[0]?.cpu?.isNoise, true);
 });

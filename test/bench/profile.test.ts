@@ -13,6 +13,7 @@ test("each profile sample is attributed to exactly one category", () => {
       4  node-lmdb.node     [.] mdb_node_search
      26  libc.so.6          [.] _int_malloc
 `;
+
   assert.deepEqual(parseShares(report), {
     JavaScript: 40,
     kernel: 25,

@@ -49,21 +49,25 @@ const endless = "bench put --duration 1h --warmup 0";
 
 test("a short run writes only what it needs, and announces the amount", async () => {
   const put = await bench("put --total 20 --val-size 20000");
-  assert.deepEqual([put.status, put.writes], [0, 41], put.stderr);
+  assert.equal(put.status, 0, put.stderr);
+  assert.equal(put.writes, 41, put.stderr);
   assert.match(
     put.stderr,
     /The run writes about 40\d KiB; .* can safely be used.*warm-up .* 40\d KiB more/s,
   );
+
   const range = await bench("range --total 20 --warmup 0 --val-size 20000");
-  assert.deepEqual([range.status, range.writes], [0, 21], range.stderr);
+  assert.equal(range.status, 0, range.stderr);
+  assert.equal(range.writes, 21, range.stderr);
 });
 
 test("a run that would exceed the quota is rejected before it writes", async () => {
   for (const line of ["put --val-size 20000", "run", "scale-range", "interference"]) {
     const { status, stderr, writes } = await bench(line);
-    assert.deepEqual([status, writes], [1, 0], line);
+    assert.deepEqual({ status, writes }, { status: 1, writes: 0 }, line);
     assert.match(stderr, /would write about .* [MG]iB, but only/, line);
   }
+
   for (const name of ["perf", "datascale"]) {
     const { code, stderr } = await ownCtl({ args: ["check", name, "--load=m", where] });
     assert.equal(code, 1);
@@ -102,6 +106,7 @@ test("the quota of a prefix is respected, also by a user who cannot list it", as
   ]) {
     await run(member, line);
   }
+
   const load = `${endless} --user u:x --key-prefix /ä"/b/`;
   assert.match(await run(member, 'check perf --user u:x --prefix /ä"/b/', 1), /only 90 keys/);
   assert.match(await run(member, load, 1), /safely within the quota of keys/);
@@ -109,6 +114,7 @@ test("the quota of a prefix is respected, also by a user who cannot list it", as
     await run(member, `${load} --key-space 50 --val-size 4000`, 1),
     /safely within the quota of its prefix/,
   );
+
   const share = (await metric(member, "quorlet_prefix_quota_used_bytes")) / 2e6;
   assert.ok(share > 0.5 && share < shortShare, `${share}`);
 });
@@ -121,18 +127,21 @@ test("a run does not displace the history that is retained by count", async () =
   assert.match(await run(member, "check datascale", 1), /only 4\d\d revisions .* --auto-compact/);
   assert.match(await run(member, `${endless} --client ws`, 1), /safely within the retention/);
   assert.ok((await metric(member, "etcd_debugging_mvcc_current_revision")) < 500);
+
   await run(member, "bench put --total 600 --warmup 0 --compact");
 });
 
 test("a run stops before the memory for the index is short", async () => {
   await using member = await serveMember([`--memory-budget-bytes=${256 << 20}`]);
   assert.match(await run(member, "check datascale --load=m", 1), /memory for the index/);
+
   const stderr = await run(
     member,
     `${endless} --key-size 4000 --key-space 1000000 --clients 20`,
     1,
   );
   assert.match(stderr, /safely within the memory for the index/);
+
   const index = (kind: string) => metric(member, `quorlet_memory_${kind}_bytes{share="index"}`);
   assert.ok((await index("used")) < shortShare * (await index("limit")));
 });

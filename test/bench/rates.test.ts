@@ -23,6 +23,7 @@ function steady(everyMs: number, elapsedMs: number): LoadResult {
   for (let atMs = 0; atMs < elapsedMs; atMs += everyMs) {
     timeline.record(atMs, recordMs(latencies, 1));
   }
+
   const sample = sampleUsage([]);
   const server = (userMs: number) => ({ userMs, systemMs: 0, rssMiB: 1 });
   return {
@@ -46,11 +47,13 @@ function steady(everyMs: number, elapsedMs: number): LoadResult {
 test("the rates of generators that run at the same time add up", () => {
   const target = { name: "a", pids: [], setup: {} } as unknown as Target;
   const options = { clients: 2, conns: 2, rate: 0 } as BenchOptions;
+
   const { perSec, elapsedSec, done, server, load } = summarize(
     { verb: "put", options, target, round: 0 },
     [steady(1, 2_000), steady(2, 2_000)],
     { before: undefined, after: undefined },
   );
+
   assert.deepEqual(
     { perSec, elapsedSec, done, serverUs: server?.cpuUs, loadUs: load.cpuUs },
     { perSec: 1_500, elapsedSec: 2, done: 3_000, serverUs: 100, loadUs: 20 },
@@ -73,16 +76,19 @@ const small: ApplyOptions = {
 test("apply writes each new key once, also in a last entry that is shorter", () => {
   const entries = putEntries({ ...small, newKeys: true });
   const puts = new Set<string>();
+
   for (const count of [100, 100, 50]) {
     const data = Buffer.from(entries.next(count));
     forEachCommand(data, (_, from, to) => puts.add(data.toString("hex", from, to)));
   }
+
   assert.equal(puts.size, 250);
 });
 
 test("the Kubernetes workload gives apply transactions, deletions and leases", () => {
   const entries = new WorkloadEntries(loadWorkload("kubernetes"), 1);
   entries.next(entries.initialKeys);
+
   const kinds = new Set<number>();
   forEachCommand(entries.next(500), (kind) => kinds.add(kind));
   for (const kind of ["txn", "deleteRange", "leaseGrant"] as const) {
@@ -98,6 +104,7 @@ test("every command of a workload succeeds in apply, and reaches its watchers", 
     locks: undefined,
     "ycsb-d": undefined,
   };
+
   for (const [name, want] of Object.entries(events)) {
     const [{ done, errors, server }] = await runApply(
       { ...small, workload: loadWorkload(name) },

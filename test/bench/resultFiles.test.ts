@@ -21,10 +21,12 @@ test("an output directory keeps the files of every earlier measurement", (t) => 
   const messages = t.mock.method(console, "error", () => {});
   const out = tempDir();
   writeFileSync(join(out, "range.jsonl"), "another command");
+
   for (const [text, types] of Object.entries({ a: ["jsonl", "svg"], b: ["jsonl"], c: ["jsonl"] })) {
     keepEarlierOutput(out, "put");
     for (const type of types) writeFileSync(join(out, `put.${type}`), text);
   }
+
   const read = (name: string): string => readFileSync(join(out, name), "utf8");
   assert.deepEqual(readdirSync(out).sort(), ["earlier", "put.jsonl", "range.jsonl"]);
   const names = ["earlier/put-1.jsonl", "earlier/put-1.svg", "earlier/put-2.jsonl", "put.jsonl"];
@@ -41,6 +43,7 @@ test("result files are read as people save them, but a damaged result is an erro
     writeFileSync(file, content);
     return readResults(file);
   };
+
   const forms = {
     npm: `\n> quorlet@1.0.0 bench\n> node main.js put --json\n\n${first}\n${second}\n`,
     "yarn and stderr": `$ node main.js\n${first}\nWrote out/put.{jsonl,md}\n${second}\nDone in 3s.`,
@@ -52,9 +55,11 @@ test("result files are read as people save them, but a damaged result is an erro
     "UTF-16": Buffer.from(`\uFEFF${first}\r\n${second}`, "utf16le"),
     "UTF-16 without a mark": Buffer.from(`${first}\n${second}`, "utf16le"),
   };
+
   for (const [form, content] of Object.entries(forms)) {
     assert.deepEqual(read(content), results, form);
   }
+
   for (const damaged of [second.slice(0, 50), second.slice(50), indented.slice(0, 50)]) {
     assert.throws(() => read(`> npm\n${first}\n${damaged}`), /saved.jsonl:3 is not a result/);
   }
@@ -70,8 +75,10 @@ test("the order of fields is not a difference between workloads", () => {
       [resultOf({ options: { workload } })],
       [resultOf({ options: { workload: { ...workload, ...changes } } })],
     ).map(({ name }) => name);
+
   const { keys, operations } = workload;
   assert.deepEqual(differences({ keys: reversed(keys), operations: reversed(operations) }), []);
+
   const larger = keys.map((set) => ({ ...set, valueSize: [9, 99_999] }));
   assert.deepEqual(differences({ keys: larger }), ["workload definition"]);
 });
@@ -86,9 +93,12 @@ test("a generator that waits for a processor causes a warning for an existing cl
     });
     return { ...result, warnings: findWarnings(result, { total: 1, rate: 0 }) };
   };
+
   const idle = runOf(0.1, { clusterId: "1" });
   const starved = runOf(0.7, { clusterId: "1" }, 1);
-  assert.deepEqual([idle.warnings, runOf(0.7, {}).warnings], [[], []]);
+  assert.deepEqual(idle.warnings, []);
+  assert.deepEqual(runOf(0.7, {}).warnings, []);
+
   const merged = mergeResults([
     { file: "a", result: idle },
     { file: "b", result: starved },
@@ -102,8 +112,10 @@ test("--peer commit does not build another project", () => {
   for (const args of ["init", "add .", "-c user.name=a -c user.email=a@example.com commit -m a"]) {
     execFileSync("git", args.split(" "), { cwd, stdio: "pipe" });
   }
+
   const args = [serverEntry, "bench", "apply", "--peer=commit=HEAD"];
   const { status, stderr } = spawnSync(process.execPath, args, { cwd, encoding: "utf8" });
+
   assert.equal(status, 1);
   assert.match(stderr, /must run in a clone of Quorlet/);
   assert.deepEqual(readdirSync(cwd).sort(), [".git", "package.json"]);

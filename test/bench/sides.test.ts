@@ -52,6 +52,7 @@ test("only runs with the same settings are rounds of one side", () => {
       "a",
     ],
   ];
+
   for (const [results, names] of rows) {
     const sides = groupBySide(separateBySettings(results));
     assert.equal(sides.map(([run]) => run?.name).join("; "), names);
@@ -60,6 +61,7 @@ test("only runs with the same settings are rounds of one side", () => {
 
 test("three cluster sizes have a line, a point and a verdict each", () => {
   const results = separateBySettings([1, 3, 5, 5, 3, 1].map((members) => cluster(members)));
+
   const text = textOf(results);
   assert.match(text, /\(1 member\) +6000 .*\n.*\(3 members\) +2000 .*\n.*\(5 members\) +1200 /);
   assert.doesNotMatch(text, /settings differ|.{81}/);
@@ -75,6 +77,7 @@ test("with a list and a peer, each value is compared with its peer and meets the
   const results = [1, 3].flatMap((members) =>
     ["a", "b"].map((name) => cluster(members, buildLabel(name, { members }))),
   );
+
   assert.deepEqual(
     concludeFromRuns(results).map((text) => text.split(/ had| lost| measured/)[0]),
     ["Against b (1 member), a (1 member)", "Against b (3 members), a (3 members)"],
@@ -95,10 +98,12 @@ test("each of two releases is compared with the peer that ran beside it", () => 
       (text) => text.split(/ had| lost| measured/)[0],
     );
   };
+
   assert.deepEqual(comparisonsOf(["x", "y"]), [
     "Against b (commit x), a (version 0, commit x)",
     "Against b (commit y), a (version 1, commit y)",
   ]);
+
   // An installed package records no commit.
   assert.deepEqual(comparisonsOf(["", ""]), [
     "Against b, a (version 0)",
@@ -114,6 +119,7 @@ test("two peers of several releases are not compared with each other", () => {
     cluster(3, { setup: { ...setupOf(3), version } }),
     ...["b", "c"].map((name) => cluster(3, { name })),
   ]);
+
   assert.deepEqual(pairNamesOf(results), [
     "a (version 0) / b",
     "a (version 0) / c",
@@ -126,6 +132,7 @@ test("a peer is compared only with the variant that ran beside it", () => {
   const run = (name: string, conns: number) => cluster(3, { name, options: { conns } });
   const together = [run("a", 1), run("b", 1)];
   assert.deepEqual(pairNamesOf(ofCommands(together, [run("a", 50)])), ["a (--conns 1) / b"]);
+
   const list = [1, 3].map((members) => cluster(members, buildLabel("c", { members })));
   assert.deepEqual(pairNamesOf(ofCommands(list, together)), ["a / b"]);
 });
@@ -135,6 +142,7 @@ test("further results do not change the pairs of a list and its peer", () => {
     ["a", "b"].map((name) => cluster(members, buildLabel(name, { members }))),
   );
   const plain = ["a", "b"].map((name) => cluster(3, { name }));
+
   assert.deepEqual(pairNamesOf(ofCommands(plain, list)), ["a / b", ...pairNamesOf(list)]);
   assert.deepEqual(pairNamesOf(ofCommands([cluster(3, { name: "c" })], list)), pairNamesOf(list));
 });
@@ -158,7 +166,9 @@ test("a verdict claims no ratio that the report marks", () => {
     { timeline: { everyMs: 100, counts: [1] } },
   ];
   const peer = resultOf({ name: "b", perSec: 100, options: { conns: 1 } });
+
   assert.match(concludeFromRuns([resultOf({ perSec: 200 }), peer]).join(), /won in throughput/);
+
   for (const doubt of doubts) {
     const [text = ""] = concludeFromRuns([resultOf({ perSec: 200, ...doubt }), peer]);
     assert.match(
@@ -179,6 +189,7 @@ test("a comparison says if the builds have different harnesses for apply", () =>
   const old = resultOf({ name: "old", verb: "apply" });
   const timeline = { ...old.timeline, latency: { everyMs: 100, histograms: [] } };
   const own = resultOf({ verb: "apply", timeline, perSec: 1e5 });
+
   assert.match(
     textOf([own, old]),
     /harness +a member's setup +before 0.10[\s\S]*Latency per entry/,

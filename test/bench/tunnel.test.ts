@@ -23,9 +23,11 @@ test("gRPC and HTTP requests ask the proxy for a tunnel to the client port", asy
   t.after(() => proxy.close().closeAllConnections());
   await once(proxy, "listening");
   const endpoint = `tunnel+http://127.0.0.1:${(proxy.address() as AddressInfo).port}/q`;
+
   await assert.rejects(GrpcConnection.open(endpoint), /HTTP status 502/);
   const [error] = await once(httpRequest(endpoint, {}, { path: "/metrics" }).end(), "error");
   assert.match(`${error}`, /HTTP status 502/);
+
   assert.deepEqual(requests, ["/q quorlet-client", "/q quorlet-client"]);
 });
 
@@ -40,15 +42,18 @@ test("connections use --http-proxy, and results omit its password", async (t) =>
   await once(proxy, "listening");
   const endpoint = `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
   const url = `http://user:secret@${endpoint}`;
+
   const command = new Command();
   for (const flag of existingClusterFlags()) command.addOption(flag);
   command.parse(["--endpoints", endpoint, "--http-proxy", url], { from: "user" });
   await resolveConnection(command);
   const { access }: ConnectionSettings = command.getOptionValue("connection");
+
   await assert.rejects(GrpcConnection.open(endpoint, access), /through the proxy/);
   const [error] = await once(httpRequest(endpoint, access, { path: "/metrics" }).end(), "error");
   assert.match(`${error}`, /through the proxy/);
   assert.deepEqual([...targets], [endpoint]);
+
   assert.equal(
     redactedCommand(["--http-proxy", url, `--http-proxy=${url}`, "--http-proxy=env"]),
     `quorlet bench --http-proxy http://***@${endpoint} --http-proxy=http://***@${endpoint} --http-proxy=env`,

@@ -24,6 +24,7 @@ const server =
     const latencyMs = { ...resultOf().latencyMs, p50: 1 / (length + 1) };
     return resultOf({ perSec, latencyMs, done: Math.min(left, perSec), elapsedSec: 1 });
   };
+
 const constant = server(() => 100);
 const rising = server((second) => 100 * second);
 
@@ -42,6 +43,7 @@ async function outcomes(
 
 test("all targets warm up until the last one is steady, or until a limit", async () => {
   const compiling = server((second) => 100 * Math.min(second, 5));
+
   assert.deepEqual(await outcomes([constant]), ["steady 6"]);
   assert.deepEqual(await outcomes([constant, compiling]), ["steady 9", "steady 9"]);
   assert.deepEqual(await outcomes([constant, rising]), ["steady 12", "time limit 12"]);
@@ -58,6 +60,7 @@ test("a constant rate is not steady while the CPU per operation falls", async ()
     const cpuUs = 600 / Math.min(earlier.length + 1, 5);
     return { ...result, server: { ...(result.server ?? assert.fail()), cpuUs } };
   };
+
   assert.deepEqual(await outcomes([compiling]), ["steady 9"]);
 });
 
@@ -78,6 +81,7 @@ test("the warm-up writes a tenth of the quota that all rounds leave free", () =>
   const { storeBytes } = putFootprint(options.keySize, options.valSize, false);
   const free = buildFootprint((name) => (name === "storeBytes" ? 1_005 * storeBytes : Infinity));
   const cluster = { prefix: "", free: [free] };
+
   assert.deepEqual(warmUpWrites("put", options, cluster), {
     operations: 70,
     bytes: 70 * storeBytes,

@@ -75,9 +75,13 @@ for (const name of builtInWorkloads.keys()) {
     const keys = full.keys.map((set) => ({ ...set, count: 10 }));
     const operations = full.operations.map((one) => ({ ...one, weight: 1, limit: 4 }));
     const scope = newScope();
+
     for (const seed of [1, 2]) {
       const result = await run({ ...full, keys, operations }, { scope, seed });
-      assert.deepEqual([[...result.errors], result.latencies.count], [[], 120]);
+      assert.deepEqual(
+        { errors: [...result.errors], done: result.latencies.count },
+        { errors: [], done: 120 },
+      );
       for (const one of operations) assert.ok(result.operations.has(one.name), one.name);
     }
   });
@@ -86,15 +90,17 @@ for (const name of builtInWorkloads.keys()) {
 test("a load continues after its duration until it reaches its minimum", async () => {
   const limits = { total: Infinity, durationMs: 0, totalMin: 30 };
   const { errors, latencies } = await run(workloadOf("count: 5", "type: put"), limits);
-  assert.deepEqual([[...errors], latencies.count], [[], 30]);
+  assert.deepEqual([...errors], []);
+  assert.equal(latencies.count, 30);
 });
 
-for (const [copies, error] of [
-  [0, /missing watch event/],
-  [2, /duplicate or reordered/],
-] as const) {
+for (const { copies, error } of [
+  { copies: 0, error: /missing watch event/ },
+  { copies: 2, error: /duplicate or reordered/ },
+]) {
   test(`a server that sends a watch event ${copies} times fails verification`, async () => {
     let seen = 0;
+
     const { errors } = await run(
       workloadOf("count: 5, watchers: 2", "type: put"),
       { timeoutMs: 200 },
@@ -108,6 +114,7 @@ for (const [copies, error] of [
           }),
       }),
     );
+
     assert.match([...errors.keys()].join(), error);
   });
 }
@@ -119,6 +126,7 @@ for (const [type, cachedPath, error] of [
 ] as const) {
   test(`a server that repeats old responses to ${cachedPath} fails verification`, async () => {
     const cache = new Map<string, Buffer>();
+
     const { errors } = await run(workloadOf("count: 1", `type: ${type}`), {}, (real) => ({
       call(path, message, onReply) {
         const key = path + Buffer.from(message).toString("hex");
@@ -132,6 +140,7 @@ for (const [type, cachedPath, error] of [
         }
       },
     }));
+
     assert.match([...errors.keys()].join(), error);
   });
 }
@@ -150,6 +159,7 @@ test("an open loop charges a stall to every operation that was due during it", a
       },
     }),
   );
+
   assert.ok(latencyMs(latencies).p50 >= 250);
 });
 
@@ -163,6 +173,7 @@ test("every operation type continues and passes verification after its connectio
     return opened[0] as GrpcConnection;
   });
   t.after(() => caller.close());
+
   const progress = new Float64Array(1);
   const { errors, latencies, timeline } = await run(
     parseWorkload(text, "w"),
@@ -177,6 +188,7 @@ test("every operation type continues and passes verification after its connectio
       },
     }),
   );
+
   const failed = timeline.errors?.reduce((sum, n) => sum + n) ?? 0;
   assert.equal(opened.length, losses + 1);
   assert.ok(failed >= losses);
@@ -201,13 +213,18 @@ test("a connection uses another member while its own is down, and then returns",
     };
   });
   const member = async () => `${await callOnce(caller, "", Buffer.of())}`;
+
   assert.equal(await member(), "own");
+
   down.add("own");
   assert.equal(await member(), "other");
+
   down.delete("own");
   while ((await member()) !== "own") await delay(20);
+
   down.add("own").add("other");
   await assert.rejects(member(), /refused/);
+
   caller.close();
 });
 
@@ -217,6 +234,7 @@ test("the first connection goes to the leader, whichever member that is", async 
     threads: true,
     flags: ["--memory"],
   });
+
   for (const endpoints of [cluster.endpoints, cluster.endpoints.toReversed()]) {
     const ordered = await leaderFirst(endpoints, {});
     assert.deepEqual(ordered.toSorted(), endpoints.toSorted());
@@ -246,6 +264,7 @@ test("an invalid workload is reported with its line and field", () => {
     [`${source("", "type: get")}---\nkeys:`, /^w:5: a workload must be one YAML document/],
     ["", /^w:1: the workload must be a mapping/],
   ] as const;
+
   for (const [text, message] of rows) assert.throws(() => parseWorkload(text, "w"), { message });
 });
 
@@ -261,6 +280,7 @@ test("the latest distribution is Zipfian over a growing number of keys", () => {
   const weight = (length: number) =>
     Array.from({ length }, (_, i) => (i + 1) ** -0.99).reduce((a, b) => a + b);
   const select = latest();
+
   for (const count of [1, 2, 10_000]) {
     const ranks = Array.from({ length: 1_000 }, (_, i) => count - 1 - select(i / 1_000, count));
     for (const top of [1, Math.ceil(count / 100), count]) {
@@ -281,6 +301,7 @@ test("the most popular Zipfian key gets 3.8% of the requests for any number of k
       const key = scrambledZipfian(i / samples, count);
       hits[key] = (hits[key] ?? 0) + 1;
     }
+
     const [first = 0, second = 0] = hits.sort().reverse();
     assert.ok(Math.abs(first / samples - 0.038) < 0.002, `${first}`);
     assert.ok(Math.abs(second / samples - 0.019) < 0.002, `${second}`);
@@ -292,16 +313,18 @@ test("a YCSB properties file is a workload, and an unsupported value is an error
     "# Workload E\r\nrecordcount = 500\r\noperationcount=9\r\nreadproportion=0\r\nupdateproportion=0\r\n" +
     "scanproportion=0.95\r\ninsertproportion:0.05\r\nrequestdistribution=zipfian \r\nmaxscanlength=7\r\n";
   assert.ok(isYcsbProperties(text));
+
   const { workload, ignored } = parseYcsbProperties(text, "e");
   assert.deepEqual(workload.keys, [{ ...loadWorkload("ycsb-e").keys[0], count: 500 }]);
   assert.deepEqual(
-    workload.operations.map(({ type, weight, limit }) => [type, weight, limit]),
+    workload.operations.map(({ type, weight, limit }) => ({ type, weight, limit })),
     [
-      ["insert", 0.05, 7],
-      ["scan", 0.95, 7],
+      { type: "insert", weight: 0.05, limit: 7 },
+      { type: "scan", weight: 0.95, limit: 7 },
     ],
   );
   assert.deepEqual(ignored, ["operationcount"]);
+
   for (const name of ["site.ycsb.workloads.CoreWorkload", "core"]) {
     assert.deepEqual(parseYcsbProperties(`${text}workload=${name}`, "e").workload, workload);
   }

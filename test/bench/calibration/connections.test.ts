@@ -23,7 +23,8 @@ for (const [name, limit] of Object.entries(limits)) {
 
     const result = await runLoad(buildTask({ clients: 40, total: 120 }), callers);
     assert.deepEqual([...result.errors], []);
-    assert.deepEqual([result.latencies.count, server.model.arrivalsMs.length], [120, 120]);
+    assert.equal(result.latencies.count, 120);
+    assert.equal(server.model.arrivalsMs.length, 120);
     assert.equal(result.reachedStreamLimit, "streamsMax" in limit);
   });
 }

@@ -24,7 +24,11 @@ test("each rate of a list gets the clients that the server's latency requires", 
     `--endpoints ${server.endpoint} --rate 500,1000 --total 5 --rounds 1 --warmup 0`,
   );
 
-  assert.deepEqual([code, ...results.map(({ row }) => row)], [0, "put 500/s", "put 1000/s"]);
+  assert.equal(code, 0);
+  assert.deepEqual(
+    results.map(({ row }) => row),
+    ["put 500/s", "put 1000/s"],
+  );
   assert.ok(results.every(({ clients }, at) => clients >= 290 * (at + 1)));
 });
 
@@ -33,7 +37,11 @@ test("a list continues after a point that fails in its warm-up", async () => {
     "--members 1 --memory --val-size 4000000,8 --clients 1 --total 5 --warmup 1 --rounds 2",
   );
 
-  assert.deepEqual([code, ...results.map(({ done }) => done)], [1, 0, 5, 5]);
+  assert.equal(code, 1);
+  assert.deepEqual(
+    results.map(({ done }) => done),
+    [0, 5, 5],
+  );
   assert.match(results[0]?.stopped ?? "", /warming up: .*large/);
   assert.ok(results.every(({ isPartial }) => !isPartial));
 });

@@ -37,8 +37,10 @@ async function sweep(behaviour: Behaviour, loads: readonly Load[], noise?: numbe
 
 const change = (runs: Side, changes: Partial<BenchResult>): Side =>
   runs.map((run) => ({ ...run, ...changes }));
+
 const byClients = (...all: readonly number[]): readonly Load[] =>
   all.map((clients) => ({ clients }));
+
 const byRate = (clients: number): readonly Load[] =>
   [50, 200, 400].map((rate) => ({ rate, clients, total: 3 * rate }));
 
@@ -50,6 +52,7 @@ const failing = await sweep({ delayMs: 500, errorShare: 1 }, byClients(40));
 
 const claims =
   /still rose|only added latency|stayed level|rate fell|is unclear|Requests failed|increase --/g;
+
 const trends: Readonly<Record<string, readonly [Side, RegExp]>> = {
   "a server without a limit": [
     await sweep({ delayMs: 200 }, byClients(2, 10, 20)),
@@ -133,24 +136,24 @@ test("only the points that lack rounds are partial", () => {
 });
 
 test("the verdict of a curve names every clear loss", () => {
-  const side = (name: string, p99: number, cpuUs: number, rssMiB: number): Side =>
+  const side = (name: string, costs: { p99: number; cpuUs: number; rssMiB: number }): Side =>
     change(saturated, {
       name,
-      latencyMs: { ...resultOf().latencyMs, p99 },
-      server: { cpuUs, rssMiB, systemUs: 0 },
+      latencyMs: { ...resultOf().latencyMs, p99: costs.p99 },
+      server: { cpuUs: costs.cpuUs, rssMiB: costs.rssMiB, systemUs: 0 },
     });
-  const peer = side("b", 5, 10, 50);
+  const peer = side("b", { p99: 5, cpuUs: 10, rssMiB: 50 });
 
   assert.match(
-    answer([...side("a", 50, 30, 200), ...peer]),
+    answer([...side("a", { p99: 50, cpuUs: 30, rssMiB: 200 }), ...peer]),
     /a lost in p99 latency .*10.0×.* CPU time .*3.00×.* memory .*4.00×/,
   );
   assert.match(
-    answer([...side("a", 5, 10, 50), ...peer]),
+    answer([...side("a", { p99: 5, cpuUs: 10, rssMiB: 50 }), ...peer]),
     /no clear difference in throughput .* memory/,
   );
   assert.match(
-    answer([...side("a", 5, 5, 50), ...peer]),
+    answer([...side("a", { p99: 5, cpuUs: 5, rssMiB: 50 }), ...peer]),
     /a won in CPU time \(3 of 3 cases, [^)]*\)\. (?!It lost)/,
   );
 });
