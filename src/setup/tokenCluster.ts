@@ -39,19 +39,24 @@ export async function checkTokenCluster(local: LocalMember, token: JoinToken): P
   if (owner === undefined) return;
 
   const { cluster } = token;
-  const isOther = cluster !== undefined && !mayBelongTo(owner, cluster);
-  const isKnown = new TokenStore(local.pki.file("tokens.json")).find(token.secret) !== undefined;
-  const isIdentified = cluster?.historyId !== undefined && owner.historyIds.length > 0;
-  if (!isOther && (isKnown || isIdentified)) return;
+  const idsDiffer = cluster !== undefined && !mayBelongTo(owner, cluster);
+  const localTokens = new TokenStore(local.pki.file("tokens.json"));
+  const hasTokenRecord = localTokens.find(token.secret) !== undefined;
+  const bothHaveHistoryId = cluster?.historyId !== undefined && owner.historyIds.length > 0;
+
+  // IDs that do not differ are no proof if one side lacks the history ID, which a force changes.
+  const isSameCluster = !idsDiffer && (hasTokenRecord || bothHaveHistoryId);
+  if (isSameCluster) return;
 
   const asked = token.urls.map((url) => fetchReport(url, { local, token, owner }).catch(() => []));
   const reports = (await Promise.all(asked)).flat();
   if (reports.some(({ listsOwner }) => listsOwner)) return;
 
-  const other = isOther ? cluster : reports.find(({ hasToken }) => hasToken)?.ids;
-  if (other === undefined) return;
+  const otherCluster = idsDiffer ? cluster : reports.find(({ hasToken }) => hasToken)?.ids;
+  if (otherCluster === undefined) return;
   const own = idsText({ clusterId: owner.clusterId, historyId: owner.historyIds.at(-1) });
-  throw mismatch(local, `it has a member of ${own}, and the token is for ${idsText(other)}`);
+  const other = idsText(otherCluster);
+  throw mismatch(local, `it has a member of ${own}, and the token is for ${other}`);
 }
 
 const mismatch = ({ dataDir }: LocalMember, reason: string): StartError =>

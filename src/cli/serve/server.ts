@@ -130,28 +130,40 @@ async function runServe({ finishSetup, beforeStop, ...command }: ServerCommand):
 
   const server = setUpServerProcess();
   const { signal } = server.shutdown;
-  const enrollment = await secured?.prepare(config, signal).catch((error) => {
+  const prepared = await secured?.prepare(config, signal).catch((error): undefined => {
     if (!signal.aborted) throw error;
   });
   if (signal.aborted) return;
 
   const planned = secured?.planned ?? (await bootstrap(config, server));
   if (planned === undefined) return;
-  await runSolo(
-    { ...server, secured, finishSetup, beforeStop },
-    {
-      ...config,
-      ...planned,
-      ...logFeeds(config, server),
-      isForceConfigured:
-        server.manager !== undefined || !settings.sourceOf("force-new-cluster").startsWith("--"),
-      clientUrls: config.advertiseClientUrls,
-      listenPeers: config.listenPeers.map(({ address, isTls }) => ({ ...address, isTls })),
-      listenClient: config.clients.listen,
-      ...(await withStoredCertificates(config)),
-      ...enrollment,
-    },
-  );
+
+  const { newLogFeed } = logFeeds(config, server);
+  const isForceConfigured =
+    server.manager !== undefined || !settings.sourceOf("force-new-cluster").startsWith("--");
+  const { listeners, peerTls } = await withStoredCertificates(config);
+
+  const options: SoloOptions = {
+    seed: planned.seed,
+    self: planned.self,
+    dataDir: config.dataDir,
+    ...(config.walDir !== undefined && { walDir: config.walDir }),
+    storeEngine: config.storeEngine,
+
+    listenPeers: config.listenPeers.map(({ address, isTls }) => ({ ...address, isTls })),
+    peerTls,
+    enrollment: prepared?.enrollment,
+    listenClient: config.clients.listen,
+    ...(listeners && { listeners }),
+    clientUrls: config.advertiseClientUrls,
+
+    // A member of `init` or `join` adds its own rules for membership changes to the settings.
+    settings: prepared?.settings ?? config.settings,
+    forceAlone: config.forceAlone === true,
+    isForceConfigured,
+    ...(newLogFeed && { newLogFeed }),
+  };
+  await runSolo({ ...server, secured, finishSetup, beforeStop }, options);
 }
 
 /** Completes the settings if the data directory belongs to `init` or `join`. */

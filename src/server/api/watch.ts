@@ -145,7 +145,7 @@ class WatchCall implements StreamHandler, WatchSink {
   onMessage(message: Uint8Array): void {
     const held = this.#held;
     if (held === undefined) {
-      this.#serve(message, false);
+      this.#serve(message, { isFinal: false });
       return;
     }
 
@@ -156,7 +156,7 @@ class WatchCall implements StreamHandler, WatchSink {
   }
 
   /** @param isFinal whether a denial is sent without a quorum round. */
-  #serve(message: Uint8Array, isFinal: boolean): void {
+  #serve(message: Uint8Array, { isFinal }: { isFinal: boolean }): void {
     if (this.#isEnded) return;
     const request = decodeWatchRequest(message);
     if (request instanceof Malformed) {
@@ -292,7 +292,7 @@ class WatchCall implements StreamHandler, WatchSink {
   #release(): void {
     const messages = this.#held?.messages ?? [];
     this.#held = undefined;
-    for (const message of messages) this.#serve(message, true);
+    for (const message of messages) this.#serve(message, { isFinal: true });
   }
 
   /** @param message the encoded request, if it may be held. */

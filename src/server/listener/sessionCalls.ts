@@ -130,6 +130,15 @@ export class SessionCall implements UnaryCall {
 /**
  * A stream needs credit: each message uses some, and the client grants more as it reads. Without
  * credit the method is asked to stop; further messages are still sent, up to a limit.
+ *
+ * Two counters limit a client that does not read. A message is charged to `#creditBytes` when it is
+ * complete, and `write` aborts the stream unless this still holds:
+ *
+ *     -creditBytes <= overdraftBytesMax + exemptBytes
+ *
+ * The other two pace the one message that is being written in parts. Both are 0 between messages:
+ *
+ *     0 <= unsentBytes <= incompleteBytes
  */
 export class SessionStream implements StreamCall {
   readonly id: number;
@@ -140,12 +149,13 @@ export class SessionStream implements StreamCall {
   readonly #creditBytesMax: number;
 
   #handler: StreamHandler | undefined;
+  /** The granted bytes minus the cost of all complete messages. An overdraft is negative. */
   #creditBytes: number;
   /**
    * The bytes sent as messages in parts since the credit ran out. They count against the limit of
    * responses, not against the overdraft.
    */
-  #partialMessageBytes = 0;
+  #exemptBytes = 0;
   /** The size of all parts of the incomplete message so far. */
   #incompleteBytes = 0;
   /** The size of those parts that the session has not sent yet. */
@@ -206,7 +216,7 @@ export class SessionStream implements StreamCall {
     if (this.#ended) return false;
 
     this.#creditBytes -= messageCostBytes(message);
-    if (-this.#creditBytes > this.#overdraftBytesMax + this.#partialMessageBytes) {
+    if (-this.#creditBytes > this.#overdraftBytesMax + this.#exemptBytes) {
       this.abort(errResponseBacklog);
       return false;
     }
@@ -231,7 +241,7 @@ export class SessionStream implements StreamCall {
     if (laterBytes > 0) return this.#unsentBytes < singlePartBytesMax;
 
     this.#creditBytes -= messageCostBytes({ length });
-    if (this.#creditBytes <= 0) this.#partialMessageBytes += length;
+    if (this.#creditBytes <= 0) this.#exemptBytes += length;
     return this.#hasCredit();
   }
 
@@ -289,7 +299,7 @@ export class SessionStream implements StreamCall {
 
     if (this.#stalled && this.#creditBytes > 0) {
       this.#stalled = false;
-      this.#partialMessageBytes = 0;
+      this.#exemptBytes = 0;
       this.#run((handler) => handler.onDrain());
     }
     return true;

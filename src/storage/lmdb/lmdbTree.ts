@@ -76,14 +76,14 @@ export class LmdbTrees {
 
   /** Where a table's tree starts. @throws {EngineFault} damaged. */
   layout(table: Table): TreeLayout {
-    const { layout, pageBytes, fileBytes } = this.#parts(table, false);
+    const { layout, pageBytes, fileBytes } = this.#parts(table);
     const { root, depth } = this.#findRecord(tableNames[table], table);
     return { layout, pageBytes, fileBytes, root, depth };
   }
 
   /** Rows of the owner's table (lmdbOwner.ts). */
   ownerRows(): TreeRows {
-    return this.#openRows(ownerTableName, Table.meta, false);
+    return this.#openRows(ownerTableName, Table.meta);
   }
 
   /**
@@ -101,7 +101,7 @@ export class LmdbTrees {
   }
 
   /** @param table the table that a fault names. */
-  #openRows(name: string, table: Table, isChecked: boolean): TreeRows {
+  #openRows(name: string, table: Table, isChecked = false): TreeRows {
     return new TreeRows({
       ...this.#parts(table, isChecked),
       record: this.#findRecord(name, table),
@@ -109,7 +109,7 @@ export class LmdbTrees {
   }
 
   #findTree(table: Table): TreeParts {
-    return { ...this.#parts(table, false), record: this.#findRecord(tableNames[table], table) };
+    return { ...this.#parts(table), record: this.#findRecord(tableNames[table], table) };
   }
 
   #findRecord(name: string, table: Table): Database {
@@ -124,7 +124,7 @@ export class LmdbTrees {
   /** Visits the tables' records until `visit` returns false. */
   #eachTable(table: Table, visit: (name: string, record: Database) => boolean): void {
     const { layout, names, pageBytes } = this.#meta ?? fail(table);
-    const nodes = new TreeNodes({ ...this.#parts(table, false), record: names });
+    const nodes = new TreeNodes({ ...this.#parts(table), record: names });
     nodes.next((page, at) => {
       const dataOffset = at + nodeHeadBytes + readU16(page, at + 6);
       const isRecord = readU16(page, at + 4) === NodeFlag.database;
@@ -134,7 +134,7 @@ export class LmdbTrees {
     });
   }
 
-  #parts(table: Table, isChecked: boolean): Omit<TreeParts, "record"> {
+  #parts(table: Table, isChecked = false): Omit<TreeParts, "record"> {
     const { layout, pageBytes } = this.#meta ?? fail(table);
     return {
       reader: this.#reader,

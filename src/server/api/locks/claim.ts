@@ -14,6 +14,16 @@
 // 3. The deletion compares the mod revision, so that it has no effect after a later claim. If the
 //    key is written too often for that, it checks instead that another key is still ahead.
 //
+// For example, a call waits on member A. Its client cancels it, and repeats it on member B:
+//
+//   applied command                 A may acquire, delete    B may acquire, delete
+//   A's claim creates the key       yes, yes                 no, no
+//   B's claim, with a key ahead     no, no                   yes, yes
+//   A's deletion, sent before that  has no effect, because B's claim changed the mod revision
+//
+// If no key is ahead of B's claim, the call on A may already hold the lock. Both members may then
+// acquire it, since they share the key, and neither may delete it.
+//
 // Release 0.7.0 counts every write as a claim. The typed client (client/concurrency/queueKey.ts)
 // writes claims too, but cannot tell those of others from other writes.
 
@@ -34,6 +44,7 @@ export class Claim {
   calls = 0;
   /** Whether a command that writes the key has failed, but may still be applied. */
   isUncertain = false;
+  /** Whether the cleanup that deletes the key is running. */
   isWithdrawing = false;
   /** The revision at which the cleanup of a failed call last deleted the key. */
   withdrawnRevision = 0;
@@ -41,7 +52,9 @@ export class Claim {
   readonly #reader: QueueReader;
   /** The revision of this member's last claim. */
   #revision = 0;
+  /** The state of rule 1. A call must still wait until no other key is ahead. */
   #allowsAcquisition = false;
+  /** The state of rule 2: this member's claim is the last one, and no call can hold the lock. */
   #allowsDeletion = false;
 
   /** @param reader must not depend on the permissions of a caller. */

@@ -3,16 +3,6 @@
 
 import type { LeaseId } from "../../../base/brand.ts";
 import { equalBytes, toLatin1 } from "../../../base/bytes.ts";
-import {
-  EtcdError,
-  errLeaderChanged,
-  errLeaseNotFound,
-  errNoLeader,
-  errStopped,
-  errTimeout,
-  errTimeoutConnectionLost,
-  errTimeoutLeaderFail,
-} from "../../../base/errors.ts";
 import { type Log, silentLog } from "../../../base/ports.ts";
 import { callTagMin, exactAttemptsMax } from "../../../base/queueKeys.ts";
 import { RateLimitedLog } from "../../../base/rateLimitedLog.ts";
@@ -23,26 +13,14 @@ import { rowCreateRevision, rowModRevision } from "../../../protocol/proto/row.t
 import { Writer } from "../../../protocol/proto/writer.ts";
 import { internalCaller } from "../../../state/auth/access.ts";
 import { Claim } from "./claim.ts";
+import { type Attempt, Cleanup, type CleanupParts, type CleanupStep } from "./cleanup.ts";
 import { isCreated, isUnchanged, QueueCommands } from "./queueCommands.ts";
 import { QueueReader } from "./queueReader.ts";
-
-/** Delay after a cleanup was rejected at once, for example because the disk is full. */
-const retryMs = 250;
-/** A cleanup that needs more attempts is logged. */
-const quietAttemptsMax = 5;
 
 export interface ClaimsOptions {
   readonly log?: Log | undefined;
   readonly setTimer?: (run: () => void, ms: number) => void;
 }
-
-interface Attempt {
-  onDone(): void;
-  onRejected(error: EtcdError): void;
-}
-
-/** Proposes the next command of a cleanup. @returns false if nothing is left to do. */
-type CleanupStep = (attempt: Attempt, attempts: number) => boolean;
 
 export class Claims implements TxnObserver {
   /** The calls that have not ended, or whose cleanup has not. */
@@ -51,8 +29,7 @@ export class Claims implements TxnObserver {
   readonly #member: MemberService;
   readonly #commands: QueueCommands;
   readonly #reader: QueueReader;
-  readonly #log: RateLimitedLog;
-  readonly #setTimer: (run: () => void, ms: number) => void;
+  readonly #cleanupParts: CleanupParts;
   readonly #byKey = new Map<string, Claim>();
   #isStopping = false;
 
@@ -62,8 +39,11 @@ export class Claims implements TxnObserver {
     this.#member = member.as(internalCaller);
     this.#commands = new QueueCommands(this.#member, new Writer(), limits);
     this.#reader = new QueueReader(this.#member);
-    this.#log = new RateLimitedLog(log, member.times);
-    this.#setTimer = setTimer;
+    this.#cleanupParts = {
+      member: this.#member,
+      log: new RateLimitedLog(log, member.times),
+      setTimer,
+    };
   }
 
   get isStopping(): boolean {
@@ -175,68 +155,7 @@ export class Claims implements TxnObserver {
     return true;
   }
 
-  /**
-   * Gives up only if the member stops: a key must not block the queue, and its lease may last long.
-   */
   #repeat(step: CleanupStep, done: () => void): void {
-    let applied = 0;
-    let attempts = 0;
-
-    const report = (reason: string): void => {
-      attempts++;
-      if (attempts < quietAttemptsMax) return;
-      const message = "cannot remove the key of a failed lock or campaign call; retrying";
-      this.#log.warn(reason, message, { error: reason, attempts });
-    };
-
-    const onDone = (): void => {
-      applied++;
-      if (runStep()) report("the key is written continuously");
-    };
-
-    const onRejected = (error: EtcdError, hasRead = false): void => {
-      if (error === errStopped || error === errLeaseNotFound) {
-        done();
-        return;
-      }
-
-      report(error.message);
-      if (isTransient(error)) runStep();
-      else if (error === errNoLeader && !hasRead) retryAfterRead();
-      else this.#setTimer(retryAfterRead, retryMs);
-    };
-
-    const retryAfterRead = (): void => {
-      const onReadRejected = (error: EtcdError): void => onRejected(error, true);
-      this.#member.readIndex({
-        waitsForLeader: true,
-        onReady: runStep,
-        onRejected: onReadRejected,
-      });
-    };
-
-    const runStep = (): boolean => {
-      try {
-        if (step({ onDone, onRejected }, applied)) return true;
-      } catch (error) {
-        if (!(error instanceof EtcdError)) throw error;
-        onRejected(error, true);
-        return false;
-      }
-      done();
-      return false;
-    };
-
-    runStep();
+    new Cleanup(this.#cleanupParts, step, done).start();
   }
 }
-
-const transientErrors: ReadonlySet<EtcdError> = new Set([
-  errLeaderChanged,
-  errTimeout,
-  errTimeoutConnectionLost,
-  errTimeoutLeaderFail,
-]);
-
-/** These errors come only after a delay, so repeating the request cannot cause a busy loop. */
-export const isTransient = (error: EtcdError): boolean => transientErrors.has(error);

@@ -29,7 +29,8 @@ import {
 } from "../../../protocol/proto/row.ts";
 import type { TxnOutcome } from "../../../state/apply/outcome.ts";
 import type { Claim } from "./claim.ts";
-import { type Claims, isTransient } from "./claims.ts";
+import type { Claims } from "./claims.ts";
+import { isTransient } from "./cleanup.ts";
 import {
   type ClaimFields,
   isCreated,

@@ -1,7 +1,13 @@
-// Evaluates a range at one revision in etcd's order: filter, sort, limit, drop values. It does so
-// at once, or in steps with writes in between. In the order of keys, each step returns rows; with
-// another order, rows follow after all keys were visited. The caller must hold the revision
-// (revisionHolds.ts).
+// Evaluates a range at one revision in etcd's order: filter, sort, limit, drop values. The caller
+// must hold the revision (revisionHolds.ts), and uses an instance in one of three modes:
+//
+// - At once. `readAtOnce` returns all rows, in any requested order, and does not use `#nextKey`.
+// - In steps, in the order of keys. Each `step` visits keys from `#nextKey` on, and returns their
+//   rows. With `endWithRow`, it keeps the latest match back in `#unread`.
+// - In steps, in another order. The first steps visit all keys and collect the matches in
+//   `#topResults`. When `#nextKey` is undefined, the remaining steps return them in order.
+//
+// Writes may happen between two steps. All modes count, filter and limit the keys in `#select`.
 
 import { copySpan } from "../../../base/bytes.ts";
 import { rowValue, withoutValue } from "../../../protocol/proto/row.ts";
@@ -29,7 +35,7 @@ export class RangeSteps {
   readonly #range: KeyBounds;
   readonly #rowsMax: number;
   readonly #hasFilter: boolean;
-  /** The sorter is undefined if the response is in the order of keys. */
+  /** Sorts the matches. It is undefined if the response is in the order of keys. */
   readonly #topResults: TopResults | undefined;
   /** Number of matching keys after which only counting is left. */
   readonly #matchingKeysMax: number;
@@ -115,16 +121,17 @@ export class RangeSteps {
    * @returns false if everything was read.
    */
   step(bounds: StepBounds, rows: Uint8Array[]): boolean {
-    const best = this.#topResults;
-    if (best?.needsPruning === true) {
-      best.pick(bounds.rows);
-    } else {
-      if (!this.#cursor.beginStep(bounds)) return true;
-      if (this.#nextKey !== undefined) this.#scan(this.#nextKey, rows);
-      else if (best !== undefined) return this.#returnResults(best, rows);
+    const topResults = this.#topResults;
+    if (topResults?.needsPruning === true) {
+      topResults.pick(bounds.rows);
+      return true;
     }
 
-    if (this.#nextKey !== undefined || best !== undefined) return true;
+    if (!this.#cursor.beginStep(bounds)) return true;
+    if (this.#nextKey !== undefined) this.#scan(this.#nextKey, rows);
+    else if (topResults !== undefined) return this.#returnResults(topResults, rows);
+
+    if (this.#nextKey !== undefined || topResults !== undefined) return true;
     if (this.#unread !== undefined && this.#cursor.isStepOver) return true;
     this.#returnUnread(rows);
     return false;
@@ -214,7 +221,7 @@ export class RangeSteps {
 
       this.#cursor.advance();
       const version = this.#select(slot);
-      if (version !== undefined) this.#take(version, rows, matches);
+      if (version !== undefined) this.#addMatch(version, rows, matches);
       return true;
     });
 
@@ -238,7 +245,7 @@ export class RangeSteps {
     return this.#topResults !== undefined || this.#matched <= this.#rowsMax ? version : undefined;
   }
 
-  #take(version: KeyVersion, rows: Uint8Array[], matches: Match[]): void {
+  #addMatch(version: KeyVersion, rows: Uint8Array[], matches: Match[]): void {
     if (this.#topResults !== undefined) {
       matches.push(this.#createMatch(version));
     } else if (this.#endsWithRow) {
@@ -275,11 +282,11 @@ export class RangeSteps {
   }
 
   /** @returns false if all rows were returned. */
-  #returnResults(best: TopResults, rows: Uint8Array[]): boolean {
+  #returnResults(topResults: TopResults, rows: Uint8Array[]): boolean {
     const cursor = this.#cursor;
     for (; this.#returnedCount < this.#rowsMax; this.#returnedCount++) {
       if (cursor.isStepOver) return true;
-      const match = this.#wantedResults.pop() ?? best.take();
+      const match = this.#wantedResults.pop() ?? topResults.take();
       if (match === undefined) break;
 
       cursor.advance();
