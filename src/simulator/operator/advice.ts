@@ -92,7 +92,7 @@ function* recoverMajority(operator: Operator): Steps {
   }
 
   const restored = operator.hosts.kind === "init" || operator.hosts.isGrown ? [0] : allHosts;
-  for (const host of restored) yield* operator.restore(host, "right");
+  for (const host of restored) yield* operator.restore(host, "latest");
   for (const host of restored) yield* operator.start(host);
   yield* operator.expectSoon(restored, "the restored members serve", (all) => all.every(isServing));
 }

@@ -9,8 +9,8 @@ export type Result<T> = T | Promise<T>;
  */
 export type ClusterKind = "flags" | "import" | "init" | "conversion";
 
-/** The wrong file is an older snapshot. */
-export type SnapshotFile = "right" | "wrong";
+/** The operator has saved two snapshots. Restoring the outdated one is a mistake. */
+export type SnapshotFile = "latest" | "outdated";
 
 /** The reason that a member printed when it exited. Each names its own remedy. */
 export type Exit = "removed" | "lostLog" | "otherCluster" | "otherFile" | "refused";
@@ -56,7 +56,7 @@ export interface Hosts {
   /** Takes an image of the disk. */
   copy(host: number): Result<void>;
   /** Discards the disk, and mounts the one that was last wiped or copied. */
-  putBack(host: number): Result<void>;
+  rollBackDisk(host: number): Result<void>;
   /** From the next start on, the host runs Quorlet, with --from-etcd if it has etcd's data. */
   convert(host: number): Result<void>;
   /** If the member has yielded to another cluster, follows its advice for starting it again. */

@@ -123,13 +123,13 @@ export class Operator {
     this.disks[host] = { origin: "empty" };
   }
 
-  *putBack(host: number): Steps {
+  *rollBackDisk(host: number): Steps {
     const disk = this.#wipedDisks.get(host);
     if (disk === undefined) return;
 
     yield* this.stop(host);
     this.note(`put back the previous disk of h${host}`);
-    yield* awaitResult(this.hosts.putBack(host));
+    yield* awaitResult(this.hosts.rollBackDisk(host));
     this.#wipedDisks.delete(host);
     this.disks[host] = disk;
   }
@@ -183,7 +183,7 @@ export class Operator {
       this.#checkStopIsJustified(host);
     }
 
-    const hasData = disk.hasServed || disk.origin === "right" || disk.origin === "wrong";
+    const hasData = disk.hasServed || disk.origin === "latest" || disk.origin === "outdated";
     const isWrong = observation.state === "removed" && hasData && !this.removedHosts.has(host);
     this.expect(!isWrong, `h${host} has left for good, although nobody removed it`);
     return observation;
@@ -194,7 +194,7 @@ export class Operator {
     if (this.wipedHosts.size > 1 || this.removedHosts.size > 1 || this.#hasForced) return;
 
     // With `init`, or in a grown cluster, a restore creates a cluster of one member.
-    const isRestored = ({ origin }: Disk): boolean => origin === "right" || origin === "wrong";
+    const isRestored = ({ origin }: Disk): boolean => origin === "latest" || origin === "outdated";
     const disks = this.startedDisks.flatMap((started) => [...started]);
     if ((this.hosts.kind === "init" || this.hosts.isGrown) && disks.some(isRestored)) return;
 

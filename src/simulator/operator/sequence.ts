@@ -1,6 +1,19 @@
 // A seeded sequence of an operator's actions and mistakes. After it, all hosts are started, the
 // rules of src/docs/internals/consensus.md are checked, and the printed advice must lead to a
 // healthy cluster.
+//
+// `#perform` defines the actions. These are the ones whose names are not commands:
+//
+//   wipe            replaces a host's disk with an empty one
+//   import          wipes a host, and starts it with the flags of the cluster's first start
+//   rollBackDisk    returns a host to the disk that was last wiped or copied
+//   force           starts a host with --force-new-cluster
+//   clone           forces a copy of a host's disk at another address
+//   convert         replaces etcd by Quorlet on a host
+//   correctRestore  restores the latest snapshot on each host whose disk has another origin
+//   repeat          performs the previous action again
+//
+// A name with "Unused" is a variant in which the cluster or the restored host has no new writes.
 
 import type { Prng } from "../../base/prng.ts";
 import { followAdvice } from "./advice.ts";
@@ -26,24 +39,24 @@ const actionsMax = 8;
  * of that list. Most rules do not apply after too many kinds of action.
  */
 const themes = [
-  ["importTwo", "import", "wipe", "putBack"],
-  ["import", "import", "wipe", "putBack"],
+  ["importTwo", "import", "wipe", "rollBackDisk"],
+  ["import", "import", "wipe", "rollBackDisk"],
   ["force", "force", "clone"],
   ["forceSurvivor", "force"],
   ["clone", "clone", "force"],
-  ["importUnused", "putBack"],
-  ["restoreAndForce", "force", "correct"],
-  ["rollBackMembers", "putBack"],
-  ["restoreBesideFrozen", "correct"],
-  ["restoreAll", "correct"],
-  ["restoreAll", "restore", "correct", "correct"],
+  ["importUnused", "rollBackDisk"],
+  ["restoreAndForce", "force", "correctRestore"],
+  ["rollBackMembers", "rollBackDisk"],
+  ["restoreBesideFrozen", "correctRestore"],
+  ["restoreAll", "correctRestore"],
+  ["restoreAll", "restore", "correctRestore", "correctRestore"],
   [
     "join",
     "join",
     "remove",
     "wipe",
     "import",
-    "putBack",
+    "rollBackDisk",
     "force",
     "clone",
     "restoreAll",
@@ -52,16 +65,16 @@ const themes = [
 ] as const;
 /** These take the place of `themes` for a cluster that etcd has created. */
 const conversionThemes = [
-  ["convertAndLoseDisk", "convert", "putBack"],
-  ["convert", "convert", "import", "restore", "putBack"],
+  ["convertAndLoseDisk", "convert", "rollBackDisk"],
+  ["convert", "convert", "import", "restore", "rollBackDisk"],
   ["convertAndForce", "convert", "force"],
 ] as const;
 /** These take the place of `themes` for a cluster that began with one member. */
 const grownThemes = [
   ["restoreFirst", "put"],
   ["restoreUnused", "put"],
-  ["restoreFirst", "force", "putBack"],
-  ["rollBackMembers", "putBack"],
+  ["restoreFirst", "force", "rollBackDisk"],
+  ["rollBackMembers", "rollBackDisk"],
 ] as const;
 type Theme = (typeof themes | typeof conversionThemes | typeof grownThemes)[number];
 const ordinaryActions = ["stop", "start", "restart", "put", "repeat"] as const;
@@ -103,7 +116,7 @@ class Sequence {
     yield* operator.expectSoon(allHosts, "the cluster forms", (all) => all.every(isServing));
     for (const host of allHosts) operator.startedDisks[host]?.add(operator.diskOf(host));
 
-    for (const file of ["wrong", "right", undefined] as const) {
+    for (const file of ["outdated", "latest", undefined] as const) {
       if (!this.#beginsUnused) yield* operator.retry("a put", () => operator.put(0));
       if (file !== undefined) yield* awaitResult(this.#hosts.save(0, file));
     }
@@ -161,7 +174,7 @@ class Sequence {
       case "stop":
       case "start":
       case "wipe":
-      case "putBack":
+      case "rollBackDisk":
       case "put":
         yield* operator[action](host);
         return;
@@ -197,7 +210,7 @@ class Sequence {
       case "convertAndForce":
         for (const one of allHosts) {
           if (action === "convertAndForce") yield* operator.convert(one);
-          else yield* operator.restore(one, "right");
+          else yield* operator.restore(one, "latest");
         }
         yield* operator.force(host);
         yield* operator.put(host);
@@ -208,7 +221,7 @@ class Sequence {
         yield* operator.freeze(host);
         return yield* this.#restoreWithout([host], "frozenHost");
       case "restoreUnused":
-        yield* operator.restore(0, "right");
+        yield* operator.restore(0, "latest");
         return yield* this.#startUnused(0, "unusedRestore");
       case "restoreFirst":
         for (const one of [1, 2]) {
@@ -226,14 +239,14 @@ class Sequence {
       case "clone":
         return yield* this.#clone(host);
       case "restore":
-        yield* operator.restore(host, this.#random.oneIn(2) ? "right" : "wrong");
+        yield* operator.restore(host, this.#random.oneIn(2) ? "latest" : "outdated");
         return yield* operator.start(host);
       case "restoreAll":
         return yield* this.#restoreAll(this.#hosts.unreachableHost ?? host);
-      case "correct":
+      case "correctRestore":
         for (const one of allHosts) {
-          if (operator.diskOf(one).origin === "right") continue;
-          yield* operator.restore(one, "right");
+          if (operator.diskOf(one).origin === "latest") continue;
+          yield* operator.restore(one, "latest");
           yield* operator.start(one);
         }
         return;
@@ -252,7 +265,7 @@ class Sequence {
     const restored = this.#hosts.kind === "init" ? present.slice(0, 1) : present;
 
     for (const host of present) yield* operator.stop(host);
-    for (const host of restored) yield* operator.restore(host, "right");
+    for (const host of restored) yield* operator.restore(host, "latest");
     yield* this.#writeBeforeReturn(restored, absent, rule);
   }
 
@@ -294,7 +307,7 @@ class Sequence {
       if (!(yield* operator.join(one, host))) return;
       yield* operator.until([one], ([joined]) => isServing(joined));
     }
-    yield* operator.putBack(host);
+    yield* operator.rollBackDisk(host);
 
     if (this.#random.oneIn(2)) {
       for (const one of others) yield* operator.stop(one);
@@ -329,13 +342,14 @@ class Sequence {
     this.#onChecked("converted");
   }
 
-  /** One host may be missed, or get the wrong file. */
-  *#restoreAll(odd: number): Steps {
+  /** All hosts get the latest file, except that one may be missed or get the outdated file. */
+  *#restoreAll(exceptionHost: number): Steps {
     const { operator } = this;
-    const oddFile = this.#pick(["right", "wrong", "wrong", "missed", "missed"] as const);
+    const choices = ["latest", "outdated", "outdated", "missed", "missed"] as const;
+    const exceptionFile = this.#pick(choices);
     for (const host of allHosts) yield* operator.stop(host);
     for (const host of allHosts) {
-      const file = host === odd ? oddFile : "right";
+      const file = host === exceptionHost ? exceptionFile : "latest";
       if (file !== "missed") yield* operator.restore(host, file);
     }
     for (const host of allHosts) yield* operator.start(host);
@@ -425,15 +439,15 @@ class Sequence {
     if (left.length > 0) this.#onChecked("forced");
   }
 
-  /** Two hosts with the right file serve, and the third joins them unless its data differs. */
+  /** Two hosts with the latest file serve, and the third joins them unless its data differs. */
   *#checkRestoredCluster(): Steps {
     const { operator } = this;
-    const restored = allHosts.filter((host) => operator.diskOf(host).origin === "right");
+    const restored = allHosts.filter((host) => operator.diskOf(host).origin === "latest");
     // Another disk that could join this history may have voted in it, or have begun a second one.
     const disturbs = (disk: Disk): boolean =>
       disk.isForced ||
       disk.origin === "empty" ||
-      (disk.origin === "right" && !operator.disks.includes(disk));
+      (disk.origin === "latest" && !operator.disks.includes(disk));
     const isDisturbed = operator.startedDisks.some((disks) => [...disks].some(disturbs));
     if (this.#hosts.kind === "init" || restored.length < 2 || isDisturbed) return;
 
@@ -441,13 +455,13 @@ class Sequence {
     // those.
     for (const host of restored) yield* operator.stop(host);
     for (const host of restored) yield* operator.start(host);
-    yield* operator.expectSoon(restored, "the members with the right file serve", (all) =>
+    yield* operator.expectSoon(restored, "the members with the latest file serve", (all) =>
       all.every(isServing),
     );
 
-    const wasWrong = (host: number): boolean =>
-      [...(operator.startedDisks[host] ?? [])].some(({ origin }) => origin === "wrong");
-    if (restored.some(wasWrong)) this.#onChecked("corrected");
+    const wasOutdated = (host: number): boolean =>
+      [...(operator.startedDisks[host] ?? [])].some(({ origin }) => origin === "outdated");
+    if (restored.some(wasOutdated)) this.#onChecked("corrected");
 
     const missed = allHosts.filter((host) => operator.diskOf(host).origin === "first");
     // An imported cluster has another cluster ID than the restored one.

@@ -138,7 +138,7 @@ export class SimulatedHosts implements Hosts {
     this.#host(index).directory = undefined;
   }
 
-  putBack(index: number): void {
+  rollBackDisk(index: number): void {
     this.#host(index).directory = this.#wiped.get(index);
   }
 

@@ -152,7 +152,7 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
     if (file !== undefined) rmSync(file, { force: true });
   }
 
-  putBack(host: number): void {
+  rollBackDisk(host: number): void {
     rmSync(this.#path(host), { recursive: true, force: true });
     renameSync(`${this.#path(host)}.wiped`, this.#path(host));
     if (this.kind === "init") this.#joinArguments.delete(host);
