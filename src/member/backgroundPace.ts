@@ -10,14 +10,14 @@
 //   the load leaves too few such gaps. Then nothing pauses, and the steps grow.
 
 /** The time for all tasks in one turn. A step always makes some progress, even after it. */
-export const shortStepMs = 0.75;
+export const shortStepMs = 0.5;
 export const longStepMs = 5;
 
 /** A request that takes longer waits for a disk or a peer, or for the background work itself. */
 export const pauseMsMax = 8;
 
 /** The share of the time that tasks get while they are ready. */
-export const backgroundShare = 0.5;
+export const backgroundShare = 0.4;
 /** The credit that may wait for a gap between requests. */
 export const deferredMsMax = 30;
 

@@ -60,9 +60,6 @@ export class Scheduler {
   /** Reports whether requests need the member. It is called once in each turn that has tasks. */
   demand = (): Demand => "none";
 
-  /** Whether several tasks take a step in this turn. */
-  isShared = false;
-
   readonly pace: BackgroundPace;
   readonly #ports: Ports;
   readonly #fetches: RowFetches | undefined;
@@ -90,8 +87,8 @@ export class Scheduler {
    * @param work returns whether it can continue at once.
    * @returns its last result.
    */
-  repeat(work: (rows: number) => boolean, rowsMax = repeatedRowsMax): boolean {
-    const stepRows = Math.min(this.#stepRowsMax, rowsMax);
+  repeat(work: (rows: number) => boolean): boolean {
+    const stepRows = Math.min(this.#stepRowsMax, repeatedRowsMax);
     const rows = Math.min(this.pace.isShort ? partRows.short : partRows.long, stepRows);
 
     for (let done = rows; work(rows); done += rows) {
@@ -102,12 +99,12 @@ export class Scheduler {
   }
 
   /** Like `repeat`, for work that returns undefined until it has a result. */
-  untilResult<T>(work: (rows: number) => T | undefined, rowsMax?: number): T | undefined {
+  untilResult<T>(work: (rows: number) => T | undefined): T | undefined {
     let result: T | undefined;
     this.repeat((rows) => {
       result = work(rows);
       return result === undefined;
-    }, rowsMax);
+    });
     return result;
   }
 
@@ -179,7 +176,6 @@ export class Scheduler {
     const isPaused = this.pace.isPaused && requestTurnIn !== undefined;
 
     const ready = [...this.#running].filter((each) => mayStep(each, isPaused) && isReady(each));
-    this.isShared = ready.length > 1;
 
     let nowMs = startMs;
     for (const [position, running] of ready.entries()) {

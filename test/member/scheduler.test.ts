@@ -213,8 +213,8 @@ test("a paused task does not miss the event that it was waiting for", () => {
 });
 
 for (const { otherWorkMs, shareMin } of [
-  { otherWorkMs: 0.1, shareMin: 0.49 },
-  { otherWorkMs: 2, shareMin: 0.49 },
+  { otherWorkMs: 0.1, shareMin: 0.39 },
+  { otherWorkMs: 2, shareMin: 0.39 },
   { otherWorkMs: 60, shareMin: 0.19 },
 ]) {
   test(`background work keeps its share if requests never end and take ${otherWorkMs} ms per turn`, () => {
@@ -261,7 +261,7 @@ test("work with a fixed number of rows is repeated until the step's time has pas
   world.demand = "served";
   scheduler.turn();
 
-  assert.deepEqual(rowsPerStep, [1_280, 192]);
+  assert.deepEqual(rowsPerStep, [1_280, 128]);
 });
 
 test("a filled task takes several steps per turn, and is cancelled with its job", () => {

@@ -2,13 +2,12 @@
 // interrupts a scan, so that it never delays them.
 import type { Task } from "../../base/task.ts";
 import type { Store } from "../../state/mvcc/store.ts";
-import { longStepMs, shortStepMs } from "../backgroundPace.ts";
 import type { MemberContext } from "../context.ts";
 import type { PeerMessage } from "../peer/messages.ts";
 import type { Job } from "../scheduler.ts";
 
-/** No client waits for a scan, so even an idle member does little of it in one step. */
-const stepRowsMax = 256;
+/** These take about one short step. With fewer, a compaction would more often interrupt a scan. */
+const stepRowsDefault = 256;
 /**
  * A scan pauses after each step, since all members scan at once, perhaps on the same processors.
  */
@@ -86,24 +85,11 @@ export class StateScanner {
 
   *#complete(store: Store, step: (rowsMax: number) => number | undefined): Task<number> {
     while (this.#isReadable(store)) {
-      const digest = this.#context.scheduler.untilResult(step, stepRowsMax);
+      const digest = step(this.#context.settings.thresholds.stepRows ?? stepRowsDefault);
       if (digest !== undefined) return digest;
-      yield* this.#pause();
+      yield pauseMs;
     }
     return NoDigest.interrupted;
-  }
-
-  /**
-   * A short step does less, so its pause is shorter too. Any turn ends a pause, and the short steps
-   * of other tasks cause many. Beside those, a scan therefore waits for several turns.
-   */
-  *#pause(): Task {
-    const { scheduler } = this.#context;
-    let turnsLeft = longStepMs / shortStepMs;
-    do {
-      yield scheduler.isShort ? pauseMs / 2 : pauseMs;
-      turnsLeft--;
-    } while (scheduler.isShort && scheduler.isShared && turnsLeft > 0);
   }
 
   #isReadable(store: Store): boolean {
