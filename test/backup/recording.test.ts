@@ -433,13 +433,14 @@ test("a compaction of unrecorded revisions starts a period without a hold", asyn
 });
 
 test("another cluster continues a backup only if it was recovered from it, or is named", async () => {
-  const rows: readonly { origin?: "recovery" | "drill"; newClusterId?: string; error?: RegExp }[] = [
-    { error: /backup of another cluster/ },
-    { newClusterId: "3", error: /backup of another cluster/ },
-    { newClusterId: "2" },
-    { origin: "recovery" },
-    { origin: "drill", error: /with --drill/ },
-  ];
+  const rows: readonly { origin?: "recovery" | "drill"; newClusterId?: string; error?: RegExp }[] =
+    [
+      { error: /backup of another cluster/ },
+      { newClusterId: "3", error: /backup of another cluster/ },
+      { newClusterId: "2" },
+      { origin: "recovery" },
+      { origin: "drill", error: /with --drill/ },
+    ];
 
   for (const { origin, newClusterId, error } of rows) {
     const backup = await start();

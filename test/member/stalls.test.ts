@@ -145,7 +145,11 @@ test("a hung store causes rejections once its backlog is high", () => {
   });
   const stateAfter = (ticks: number) => {
     for (let i = 0; i < ticks; i++) stalls.tick();
-    return { isStalled: stalls.isDiskStalled, rejects: stalls.rejectsRequests, reason: stalls.reason };
+    return {
+      isStalled: stalls.isDiskStalled,
+      rejects: stalls.rejectsRequests,
+      reason: stalls.reason,
+    };
   };
 
   assert.deepEqual(stateAfter(100), { isStalled: true, rejects: false, reason: undefined });

@@ -256,9 +256,19 @@ test("paper 5.3: committing an entry commits all earlier entries, including thos
 test("paper 5.3: a follower rejects an append whose previous entry does not match its log", () => {
   const rows = [
     { prev: [3, 2] as const, want: true, hint: { index: 2, term: 2 }, reason: "beyond the end" },
-    { prev: [2, 1] as const, want: true, hint: { index: 1, term: 1 }, reason: "another term there" },
+    {
+      prev: [2, 1] as const,
+      want: true,
+      hint: { index: 1, term: 1 },
+      reason: "another term there",
+    },
     { prev: [2, 2] as const, want: false, hint: { index: 0, term: 0 }, reason: "it matches" },
-    { prev: [0, 0] as const, want: false, hint: { index: 0, term: 0 }, reason: "from the very start" },
+    {
+      prev: [0, 0] as const,
+      want: false,
+      hint: { index: 0, term: 0 },
+      reason: "from the very start",
+    },
   ];
 
   for (const { prev, want, hint, reason } of rows) {

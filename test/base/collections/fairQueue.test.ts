@@ -78,7 +78,11 @@ test("a full queue evicts from the heaviest connection of the heaviest user", ()
   });
 
   assert.deepEqual(push("ay"), { isQueued: false, rejected: ["ay"] }, "the sender is the heaviest");
-  assert.deepEqual(push("ax"), { isQueued: true, rejected: ["ay1"] }, "the user's other connection");
+  assert.deepEqual(
+    push("ax"),
+    { isQueued: true, rejected: ["ay1"] },
+    "the user's other connection",
+  );
   assert.deepEqual(push("c"), { isQueued: true, rejected: ["b0"] }, "another user is heavier now");
   assert.equal(queue.length, 4);
   assert.equal(queue.cost, 5);

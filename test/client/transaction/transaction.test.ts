@@ -77,7 +77,11 @@ withEachServer(({ server, client: root }) => {
       { read: all, change: (c) => c.delete("k3"), runs: 2 },
       { read: all, change: (c) => c.delete({ prefix: "k" }), runs: 2 },
       { read: all, change: (c) => c.put("l", ""), runs: 1 },
-      { read: (tx) => tx.getAll({ prefix: "empty/" }), change: (c) => c.put("empty/1", ""), runs: 2 },
+      {
+        read: (tx) => tx.getAll({ prefix: "empty/" }),
+        change: (c) => c.put("empty/1", ""),
+        runs: 2,
+      },
       { read: firstTwo, change: (c) => c.put("k2", ""), runs: 2 },
       { read: firstTwo, change: (c) => c.delete("k3"), runs: 2 },
       { read: firstTwo, change: (c) => c.put("k4", ""), runs: 1 },

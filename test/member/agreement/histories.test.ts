@@ -314,7 +314,7 @@ test("a restored member does not follow a cluster that its peers began with empt
   hosts.pause(5);
   assert.ok(hosts.put(0, "before"));
 
-  hosts.restore(2, "right");
+  hosts.restore(2, "latest");
   hosts.start(2, { force: false });
   hosts.pause(8);
 

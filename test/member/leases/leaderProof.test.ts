@@ -22,7 +22,11 @@ test("a proof counts from the start of its round, only in its term, and is renew
     { ms: 201, holds: false, isDue: true },
   ]) {
     nowMs = ms;
-    assert.deepEqual({ holds: proof.holds(Term(2)), isDue: proof.isDue }, { holds, isDue }, `${ms}`);
+    assert.deepEqual(
+      { holds: proof.holds(Term(2)), isDue: proof.isDue },
+      { holds, isDue },
+      `${ms}`,
+    );
   }
 
   proof.onRoundStarted();

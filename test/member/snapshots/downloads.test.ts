@@ -67,7 +67,10 @@ function started(): Fixture {
 }
 
 /** One entry each. */
-function putMany({ cluster }: Fixture, { count, valueBytes }: { count: number; valueBytes: number }): void {
+function putMany(
+  { cluster }: Fixture,
+  { count, valueBytes }: { count: number; valueBytes: number },
+): void {
   for (let i = 0; i < count; i++) put(cluster.leader(), `k${i}`, Buffer.alloc(valueBytes, i));
   cluster.settle();
 }

@@ -49,7 +49,11 @@ test("rows of all sizes are reassembled incrementally from chunks split at any o
   assert.deepEqual(rows.map(plain), expected.map(plain));
 });
 
-function rowHead({ table, keyBytes, valueBytes }: Record<"table" | "keyBytes" | "valueBytes", number>): Buffer {
+function rowHead({
+  table,
+  keyBytes,
+  valueBytes,
+}: Record<"table" | "keyBytes" | "valueBytes", number>): Buffer {
   const head = Buffer.alloc(7);
   head[0] = table;
   head.writeUInt16LE(keyBytes, 1);

@@ -360,7 +360,10 @@ test("compacted rows are removed before the copy starts, and while it waits for 
   cluster.tick(1);
   const dropping = compact(leader, leader.service.status().revision);
   cluster.tick(30);
-  assert.deepEqual({ dropping: kindOf(dropping), done: before.done }, { dropping: "compact", done: 0 });
+  assert.deepEqual(
+    { dropping: kindOf(dropping), done: before.done },
+    { dropping: "compact", done: 0 },
+  );
   assert.ok(rows() < 100, `${rows()} rows`);
 
   const after = ask(leader);

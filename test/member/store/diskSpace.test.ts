@@ -32,7 +32,12 @@ test("a member with a full disk rejects writes, except those that still fit into
   for (const { state, isFull, acceptsMore, reason } of [
     { state: {}, isFull: false, acceptsMore: true, reason: "there is room" },
     { state: { log: true }, isFull: true, acceptsMore: false, reason: "the rest of a segment" },
-    { state: { log: false, store: true }, isFull: true, acceptsMore: true, reason: "memory holds it" },
+    {
+      state: { log: false, store: true },
+      isFull: true,
+      acceptsMore: true,
+      reason: "memory holds it",
+    },
     { state: { store: false }, isFull: false, acceptsMore: true, reason: "there is room again" },
   ]) {
     Object.assign(full, state);
@@ -44,5 +49,8 @@ test("a member with a full disk rejects writes, except those that still fit into
     assert.equal(accepts(5, 6), acceptsMore, reason);
   }
 
-  assert.deepEqual({ checks, handedOver, warnings: lines.length }, { checks: 4, handedOver: 1, warnings: 2 });
+  assert.deepEqual(
+    { checks, handedOver, warnings: lines.length },
+    { checks: 4, handedOver: 1, warnings: 2 },
+  );
 });

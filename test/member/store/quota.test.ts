@@ -99,11 +99,17 @@ test("a store that exceeds its quota raises NOSPACE without a request", () => {
 test("a write larger than the quota raises NOSPACE only in manual mode, as in etcd", () => {
   const fixture = new Fixture(1_000);
   assert.equal(fixture.request(1_000), false);
-  assert.deepEqual({ rejected: fixture.rejected, raised: fixture.raised }, { rejected: [full], raised: [] });
+  assert.deepEqual(
+    { rejected: fixture.rejected, raised: fixture.raised },
+    { rejected: [full], raised: [] },
+  );
 
   const manual = new Fixture(1_000, { isManual: true });
   manual.request(1_000);
-  assert.deepEqual({ rejected: manual.rejected, raised: manual.raised }, { rejected: [full], raised: [self] });
+  assert.deepEqual(
+    { rejected: manual.rejected, raised: manual.raised },
+    { rejected: [full], raised: [self] },
+  );
   assert.deepEqual(manual.holds(0).raised, [self], "an operator ends it");
 });
 
@@ -112,11 +118,17 @@ test("a write is rejected even if raising NOSPACE fails, and the next write retr
 
   fixture.error = errTimeout;
   fixture.request(100);
-  assert.deepEqual({ rejected: fixture.rejected, raised: fixture.raised }, { rejected: [full], raised: [] });
+  assert.deepEqual(
+    { rejected: fixture.rejected, raised: fixture.raised },
+    { rejected: [full], raised: [] },
+  );
 
   fixture.error = undefined;
   fixture.request(100);
-  assert.deepEqual({ rejected: fixture.rejected, raised: fixture.raised }, { rejected: [full, full], raised: [self] });
+  assert.deepEqual(
+    { rejected: fixture.rejected, raised: fixture.raised },
+    { rejected: [full, full], raised: [self] },
+  );
 });
 
 test("calls waiting for NOSPACE are limited, and all complete when the member stops", () => {

@@ -346,7 +346,10 @@ test("a command of an overtaken batch keeps its own timeout", () => {
   pending.proposeTurn();
   pending.tick();
 
-  assert.deepEqual({ early: early.error, late: late.error }, { early: errTimeout, late: undefined });
+  assert.deepEqual(
+    { early: early.error, late: late.error },
+    { early: errTimeout, late: undefined },
+  );
 });
 
 test("a member that was resumed from an old image continues after its last applied batch", () => {

@@ -101,8 +101,17 @@ test("a user is reported only if its newest certificate has a long lifetime and 
     { certificates: [record({ family: 1, days: 29 })], expected: true },
     { certificates: [{ ...record({ family: 1, days: 29 }), terms: undefined }], expected: true },
     { certificates: [record({ family: 1, days: 31 })], expected: false },
-    { certificates: [record({ family: 1, days: 2 }), record({ family: 2, days: 300 })], expected: false },
-    { certificates: [record({ family: 1, days: 2 }), { ...record({ family: 2, days: 300 }), revoked: true }], expected: true },
+    {
+      certificates: [record({ family: 1, days: 2 }), record({ family: 2, days: 300 })],
+      expected: false,
+    },
+    {
+      certificates: [
+        record({ family: 1, days: 2 }),
+        { ...record({ family: 2, days: 300 }), revoked: true },
+      ],
+      expected: true,
+    },
     { certificates: [{ ...record({ family: 1, days: 2 }), revoked: true }], expected: false },
     { certificates: [record({ family: 1, days: 1, lifetimeDays: 7 })], expected: false },
     { certificates: [record({ family: 1, days: 10, lifetimeDays: 30 })], expected: false },
@@ -111,7 +120,11 @@ test("a user is reported only if its newest certificate has a long lifetime and 
     assert.equal(isReported(certificates), expected, JSON.stringify(certificates));
   }
 
-  assert.equal(isReported([record({ family: 1, days: 2 })], { isEnabled: true }), false, "its user was deleted");
+  assert.equal(
+    isReported([record({ family: 1, days: 2 })], { isEnabled: true }),
+    false,
+    "its user was deleted",
+  );
 });
 
 test("a user is reported with the end of an overlap that would lock one of its holders out", () => {
@@ -129,7 +142,14 @@ test("a user is reported with the end of an overlap that would lock one of its h
     { certificates: [record({ family: 1, days: 1, lifetimeDays: 7 })], days: undefined },
     { certificates: [{ ...record({ family: 1, days: 300 }), revoked: true }], days: undefined },
     { certificates: [record({ family: 1, days: 300 }), fromNewCa(1)], days: undefined },
-    { certificates: [record({ family: 1, days: 300 }), fromNewCa(1), record({ family: 2, days: 300 })], days: 2 },
+    {
+      certificates: [
+        record({ family: 1, days: 300 }),
+        fromNewCa(1),
+        record({ family: 2, days: 300 }),
+      ],
+      days: 2,
+    },
     { certificates: [record({ family: 1, days: 300 }), fromNewCa(2)], days: undefined },
   ] as const) {
     const [client] = expiringClients({ rotation, certificates, names: [] }, auth, 0);

@@ -29,7 +29,11 @@ test("a peer's address must be named in its certificate", async () => {
     },
     { reason: "its host", hosts: ["m1.example"], from: "10.0.0.1" },
     { reason: "its host by IPv6", hosts: ["m1.example"], from: "fd00::1" },
-    { reason: "a host beside another address", hosts: ["10.0.0.9", "m1.example"], from: "10.0.0.1" },
+    {
+      reason: "a host beside another address",
+      hosts: ["10.0.0.9", "m1.example"],
+      from: "10.0.0.1",
+    },
     { reason: "the name of its address", hosts: ["other.example"], from: "10.0.0.2" },
     { reason: "a wildcard", hosts: ["*.example"], from: "10.0.0.2" },
     {

@@ -193,7 +193,10 @@ test("a fetch reads all pages of a row in the newest state, into the same buffer
 
   const fetcher = new PageFetcher(path.join(directory, "data.mdb"));
   const readSync = t.mock.method(fs, "readSync");
-  const fetch = (i: number, { version }: { version: number }): { bytes: number; buffer: Buffer } => {
+  const fetch = (
+    i: number,
+    { version }: { version: number },
+  ): { bytes: number; buffer: Buffer } => {
     readSync.mock.resetCalls();
     fetcher.fetch({ keys: keyOf(i), keyBytes: 12, version });
     const buffer = readSync.mock.calls.at(-1)?.arguments[1];
