@@ -38,6 +38,7 @@ const rows = [
   { version: "0.9.1", commit: "e78f615c", isRestored: true },
   { version: "0.10.0", commit: "0a17e514", isRestored: false },
   { version: "0.11.0", commit: "f62fbd5d", isRestored: false },
+  { version: "0.12.0", commit: "e5a11a82", isRestored: false },
 ];
 
 const releases = new Map<string, string | undefined>();
