@@ -17,8 +17,8 @@
 //   x-quorlet-unused     "1" if the sender was not forced, and has had no client's write since
 //   x-quorlet-knows-etcd "1" if the sender needs the receiver's converted etcd log
 //   x-quorlet-side       since 0.12.0: the sender's members, origin and revision, as a query string
-//   x-quorlet-running    after 0.12.0: the names and URLs of the members that run on that side
-//   x-quorlet-drill      after 0.12.0, from members of `init` and `join`: "1" in a drill, else "0"
+//   x-quorlet-running    since 0.13.0: the names and URLs of the members that run on that side
+//   x-quorlet-drill      since 0.13.0, from members of `init` and `join`: "1" in a drill, else "0"
 //
 // The response carries the same headers, and the dialling member validates them. A rejection gives
 // its reason in x-quorlet-refused, with one of these statuses:
