@@ -17,9 +17,9 @@ export const longStepMs = 5;
 export const pauseMsMax = 8;
 
 /** The share of the time that tasks get while they are ready. */
-export const backgroundShare = 0.4;
+const backgroundShare = 0.4;
 /** The credit that may wait for a gap between requests. */
-export const deferredMsMax = 30;
+const deferredMsMax = 30;
 
 /** If other work makes the turns very long, a step may take this share of the wait before it. */
 const overloadShare = 0.25;

@@ -3,7 +3,7 @@ import { activeMs, type Demand } from "../backgroundPace.ts";
 import type { Components } from "../components.ts";
 
 /** With this many requests in progress, or commands applied at once, the load counts as heavy. */
-export const heavyRequestsMin = 16;
+const heavyRequestsMin = 16;
 
 type Parts = Pick<Components, "pending" | "ports" | "raft" | "reads" | "state">;
 
