@@ -13,7 +13,7 @@
 export const shortStepMs = 0.5;
 export const longStepMs = 5;
 
-/** A request that takes longer waits for a disk or a peer, or for the background work itself. */
+/** A longer pause gains nothing: the request then waits for a disk, a peer or a paused task. */
 export const pauseMsMax = 8;
 
 /** The share of the time that tasks get while they are ready. */

@@ -108,7 +108,7 @@ export class Scheduler {
     return result;
   }
 
-  /** Runs as many steps of a task as fit into each step. Its steps must be short. */
+  /** Wraps a task with very short steps, so that it takes several per turn while there is time. */
   *fill<T>(task: Task<T>): Task<T> {
     try {
       for (;;) {
@@ -258,6 +258,6 @@ export class Scheduler {
 const isReady = ({ wait, isFetching }: Running): boolean =>
   !isFetching && (typeof wait !== "function" || wait());
 
-/** A condition may hold only for this turn, so a pause does not delay the end of a wait. */
+/** A task whose condition has just become true does not pause, since that may last only a turn. */
 const mayStep = ({ servesClients, wasBlocked }: Running, isPaused: boolean): boolean =>
   !isPaused || servesClients || wasBlocked;

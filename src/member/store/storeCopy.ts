@@ -24,7 +24,7 @@ import type { StoreLocks } from "./storeLocks.ts";
 /** Limits of one batch for the new store, and thus of the rows read per turn. */
 export const copyRowsMax = 1_024;
 const copyBytesMax = 1 << 20;
-/** Several short steps read one batch, since each commit is costly. It is this much smaller. */
+/** Each commit is costly, so short steps collect the limits above divided by this for a batch. */
 const shortBatchDivisor = 2;
 /**
  * The limit on changed keys that await a second look-up. At it, the copy restarts or writes pause.
