@@ -192,6 +192,7 @@ function createPending(context: MemberContext): Pending {
     memberCount: () => raft.membership.voters.length + raft.membership.learners.length,
     times,
     propose: (batches) => raft.propose(batches) === "accepted",
+    isLeader: () => raft.role === "leader",
     onBatch: (commands) => counters.batchCommands.observe(commands),
     onOutcome: (commands, ticks) =>
       counters.onOutcome(commands, ticks * timing.tickMs, rateLimitedLog),

@@ -87,6 +87,8 @@ export type ProposeBatches = (datas: readonly Uint8Array[]) => boolean;
 
 export interface PendingOptions {
   readonly propose: ProposeBatches;
+  /** Whether this member leads. Default: never. */
+  readonly isLeader?: () => boolean;
   readonly self: MemberId;
   readonly incarnation: number;
   readonly tickMs: number;
@@ -312,11 +314,15 @@ export class Pending {
     this.failedCount += late.length;
     for (const { completion, error } of late) rejectAll([completion], error);
 
-    if (isResendDue) {
-      const lost = [...this.#waiting.values()].filter(({ isInLeaderLog }) => !isInLeaderLog);
+    // A leader knows that it has refused a batch, and repeating it there costs no traffic.
+    const isLeader = this.#options.isLeader?.() === true;
+    if (!isResendDue && !isLeader) return;
+
+    const lost = [...this.#waiting.values()].filter(({ isInLeaderLog }) => !isInLeaderLog);
+    if (!isLeader) {
       for (const batch of lost) batch.resendTicks *= 2;
-      this.#propose(lost);
     }
+    this.#propose(lost);
   }
 
   /** Rejects all commands, including those not proposed yet. */

@@ -52,12 +52,15 @@ const into =
     return false;
   };
 
+const waitTicksMax = 70;
+const resendTicksMin = 20;
+
 const options = {
   self,
   incarnation: 3,
   tickMs: 100,
-  waitTicksMax: 70,
-  resendTicksMin: 20,
+  waitTicksMax,
+  resendTicksMin,
   propose: () => false,
 };
 
@@ -88,7 +91,7 @@ test("the commands of one turn form one batch and receive their outcomes by posi
   forEachCommand(data, (kind, from, to) =>
     seen.push(`${kind}:${Buffer.from(data.subarray(from, to))}`),
   );
-  assert.deepEqual(seen, ["1:a", "3:bc"]);
+  assert.deepEqual(seen, [`${CommandKind.put}:a`, `${CommandKind.txn}:bc`]);
 
   assert.equal(pending.onCommitted(data, 1), true);
   completeAll(pending.take(data) ?? [], [put(2), put(3)]);
@@ -129,7 +132,11 @@ test("a large turn is cut into several entries, in order", () => {
 
 test("pending batches are proposed in order, in groups that fit into a message", () => {
   const pieces: (readonly Uint8Array[])[] = [];
-  const pending = new Pending({ ...options, propose: (datas) => pieces.push(datas) === 0 });
+  const propose: ProposeBatches = (datas) => {
+    pieces.push(datas);
+    return false;
+  };
+  const pending = new Pending({ ...options, propose });
   const big = new Uint8Array(batchBytesMax - 64);
   const count = (3 * proposalBytesMax) / batchBytesMax;
   for (let i = 0; i < count; i++) pending.add(CommandKind.put, big, new Caller());
@@ -166,7 +173,7 @@ test("other commands in flight do not extend the timeout of a command", () => {
 
   assert.deepEqual(
     callers.map((caller) => endedAt.get(caller)),
-    [70, 71, 72, 73, 74],
+    callers.map((_, addedAt) => addedAt + waitTicksMax),
   );
   assert.equal(pending.commands, 0);
 });
@@ -190,13 +197,13 @@ test("an unacknowledged batch is resent with backoff until it times out", () => 
   pending.proposeTurn();
 
   const sentAt: number[] = [];
-  for (let tick = 1; tick <= 70; tick++) {
+  for (let tick = 1; tick <= waitTicksMax; tick++) {
     const before = proposed.length;
     pending.tick();
     if (proposed.length > before) sentAt.push(tick);
   }
 
-  assert.deepEqual(sentAt, [20, 60]);
+  assert.deepEqual(sentAt, [resendTicksMin, 3 * resendTicksMin]);
   assert.equal(caller.error, errTimeout);
   assert.equal(pending.commands, 0);
 });
@@ -205,22 +212,42 @@ test("a batch that is sent to a new leader does not wait longer for its next att
   const { pending, proposed } = setUp();
   pending.add(CommandKind.put, body("a"), new Caller());
   pending.proposeTurn();
+
   pending.onLeader();
-  for (let tick = 1; tick <= 20; tick++) pending.tick();
+  for (let tick = 1; tick <= resendTicksMin; tick++) pending.tick();
+
   assert.equal(proposed.length, 3);
 });
 
 test("a batch in the leader's own log is resent only after a leader change", () => {
   const proposed: Uint8Array[] = [];
-  const pending = new Pending({ ...options, propose: (datas) => proposed.push(...datas) > 0 });
+  const appendToOwnLog: ProposeBatches = (datas) => {
+    proposed.push(...datas);
+    return true;
+  };
+  const pending = new Pending({ ...options, propose: appendToOwnLog });
   pending.add(CommandKind.put, body("a"), new Caller());
   pending.proposeTurn();
 
-  for (let tick = 1; tick < 70; tick++) pending.tick();
+  for (let tick = 1; tick < waitTicksMax; tick++) pending.tick();
   assert.equal(proposed.length, 1);
 
   pending.onLeader();
   assert.equal(proposed.length, 2);
+});
+
+test("a leader repeats a batch that it has refused in each tick, until it accepts it", () => {
+  let attempts = 0;
+  const pending = new Pending({ ...options, isLeader: () => true, propose: () => ++attempts > 2 });
+  pending.add(CommandKind.put, body("a"), new Caller());
+  pending.proposeTurn();
+
+  pending.tick();
+  pending.tick();
+  assert.equal(attempts, 3);
+
+  for (let tick = 3; tick < 70; tick++) pending.tick();
+  assert.equal(attempts, 3);
 });
 
 test("a large batch is resent only after the time that a slow link needs for it", () => {
@@ -229,7 +256,7 @@ test("a large batch is resent only after the time that a slow link needs for it"
   pending.add(CommandKind.put, new Uint8Array(slowTicks * forwardBytesPerTick), new Caller());
   pending.proposeTurn();
 
-  for (let tick = 1; tick < 20 + slowTicks; tick++) pending.tick();
+  for (let tick = 1; tick < resendTicksMin + slowTicks; tick++) pending.tick();
   assert.equal(proposed.length, 1);
 
   pending.tick();
@@ -241,8 +268,10 @@ test("the timeout error reports an election that occurred during the wait", () =
   const caller = new Caller();
   pending.add(CommandKind.put, body("a"), caller);
   pending.proposeTurn();
+
   pending.onLeader();
-  for (let tick = 1; tick <= 70; tick++) pending.tick();
+  for (let tick = 1; tick <= waitTicksMax; tick++) pending.tick();
+
   assert.equal(caller.error, errTimeoutLeaderFail);
 });
 
@@ -324,11 +353,14 @@ test("a snapshot fails only the batches that it may contain, and reports their p
 
 test("a former leader repeats a batch that was lost on its way to the new one", () => {
   let attempts = 0;
+  // Only the first attempt reaches a leader's log: the member's own.
   const pending = new Pending({ ...options, propose: () => ++attempts === 1 });
   pending.add(CommandKind.put, body("a"), new Caller());
   pending.proposeTurn();
+
   pending.onLeader();
-  for (let tick = 1; tick <= 20; tick++) pending.tick();
+  for (let tick = 1; tick <= resendTicksMin; tick++) pending.tick();
+
   assert.equal(attempts, 3);
 });
 
@@ -336,8 +368,10 @@ test("a command of an overtaken batch keeps its own timeout", () => {
   const { pending, proposed } = setUp();
   const early = new Caller();
   const late = new Caller();
-  for (let tick = 1; tick < 70; tick++) pending.tick();
-  pending.add(CommandKind.put, body("a"), early, 0, 0);
+  for (let tick = 1; tick < waitTicksMax; tick++) pending.tick();
+  const windowCost = 0;
+  const earlyArrivalTick = 0;
+  pending.add(CommandKind.put, body("a"), early, windowCost, earlyArrivalTick);
   pending.add(CommandKind.put, body("b"), late);
   pending.proposeTurn();
 
@@ -356,7 +390,9 @@ test("a member that was resumed from an old image continues after its last appli
   const { pending, proposed } = setUp();
   pending.add(CommandKind.put, body("a"), new Caller());
   pending.proposeTurn();
+
   pending.renew(at(proposed, 0), { incarnation: 5, sequence: 8 });
   pending.proposeTurn();
+
   assert.deepEqual(batchOrigin(at(proposed, 1)), { member: self, incarnation: 5, sequence: 9 });
 });
