@@ -8,6 +8,7 @@
 // - Background work keeps `backgroundShare` of the time. The time that it is owed is its credit,
 //   and it normally receives that time between two requests. If the credit exceeds `deferredMsMax`,
 //   the load leaves too few such gaps. Then nothing pauses, and the steps grow.
+// - Beside maintenance, the steps of tasks that serve clients do not count towards that share.
 
 /** The time for all tasks in one turn. A step always makes some progress, even after it. */
 export const shortStepMs = 0.5;
@@ -37,8 +38,14 @@ const chargedMsMin = 1 / 32;
  */
 export type Demand = "none" | "served" | "waiting" | "heavy";
 
-/** Whether a task could continue after a turn, and whether only a pause prevents that. */
-export type Readiness = "none" | "ready" | "paused";
+interface StepsReport {
+  /** The time of the steps that count towards the share; undefined if there were none. */
+  readonly tookMs: number | undefined;
+  /** The time of the other steps. */
+  readonly waitedMs: number;
+  /** Whether a task could continue after the turn. */
+  readonly hasReady: boolean;
+}
 
 export class BackgroundPace {
   /** Whether the steps of this turn are shorter than those of an idle member. */
@@ -76,17 +83,10 @@ export class BackgroundPace {
     return budgetMs;
   }
 
-  /**
-   * @param tookMs is undefined if no task took a step.
-   * @param next "paused" if a task was left out, for which the steps of the others were a wait.
-   */
-  endSteps(nowMs: number, tookMs: number | undefined, next: Readiness): void {
-    if (next === "paused") {
-      this.#addCredit(backgroundShare * (tookMs ?? 0));
-    } else if (tookMs !== undefined) {
-      this.#addCredit((backgroundShare - 1) * Math.max(tookMs, chargedMsMin));
-    }
-    this.#readySinceMs = next === "none" ? undefined : nowMs;
+  endSteps(nowMs: number, { tookMs, waitedMs, hasReady }: StepsReport): void {
+    const chargedMs = tookMs === undefined ? 0 : Math.max(tookMs, chargedMsMin);
+    this.#addCredit(backgroundShare * waitedMs - (1 - backgroundShare) * chargedMs);
+    this.#readySinceMs = hasReady ? nowMs : undefined;
   }
 
   /** The time until a pause ends, if the request does not end first. */

@@ -6,7 +6,7 @@
 
 import type { Clock } from "../base/ports.ts";
 import type { Task, Wait } from "../base/task.ts";
-import { BackgroundPace, type Demand, type Readiness } from "./backgroundPace.ts";
+import { BackgroundPace, type Demand } from "./backgroundPace.ts";
 import type { RowFetches } from "./reads/rowFetches.ts";
 
 /** The rows of one call by `repeat`. They take a small part of the step. */
@@ -52,6 +52,9 @@ export interface SchedulerOptions {
   readonly fetches?: RowFetches;
   readonly pace?: BackgroundPace;
 }
+
+/** Whether a task could continue after a turn, and whether only a pause prevents that. */
+type Readiness = "none" | "ready" | "paused";
 
 /** Tasks belong to no client. */
 const ownRequester = {};
@@ -178,15 +181,23 @@ export class Scheduler {
     const ready = [...this.#running].filter((each) => mayStep(each, isPaused) && isReady(each));
 
     let nowMs = startMs;
+    let clientsMs = 0;
     for (const [position, running] of ready.entries()) {
       this.#deadlineMs = nowMs + (startMs + budgetMs - nowMs) / (ready.length - position);
       // An earlier step may have taken what this task needs.
       if (isReady(running)) this.#step(running);
-      nowMs = clock.nowMs();
+
+      const endMs = clock.nowMs();
+      if (running.servesClients) clientsMs += endMs - nowMs;
+      nowMs = endMs;
     }
 
     const next = this.#requestNextTurn(isPaused, nowMs);
-    this.pace.endSteps(nowMs, ready.length > 0 ? nowMs - startMs : undefined, next);
+    const hasMaintenance = next === "paused" || ready.some((each) => !each.servesClients);
+    // Large reads must not use up the share of maintenance, which waits for their steps.
+    const waitedMs = hasMaintenance ? clientsMs : 0;
+    const tookMs = ready.length > 0 && next !== "paused" ? nowMs - startMs - waitedMs : undefined;
+    this.pace.endSteps(nowMs, { tookMs, waitedMs, hasReady: next !== "none" });
     return true;
   }
 

@@ -160,7 +160,7 @@ test("a task that serves clients does not pause during a request", () => {
   assert.ok(isShortStep(takeTurn("waiting")));
 });
 
-test("large reads cannot keep maintenance paused", () => {
+test("maintenance keeps its share beside large reads and other requests", () => {
   const { world, scheduler } = setUp();
   const usedMs = { reads: 0, maintenance: 0 };
   function* endless(name: keyof typeof usedMs): Task {
@@ -176,8 +176,12 @@ test("large reads cannot keep maintenance paused", () => {
   scheduler.job(() => endless("maintenance")).start();
 
   world.demand = "waiting";
-  while (world.nowMs < 1_000) scheduler.turn();
+  while (world.nowMs < 10_000) {
+    world.nowMs += 1;
+    scheduler.turn();
+  }
 
+  assert.ok(usedMs.maintenance > 0.39 * world.nowMs, JSON.stringify(usedMs));
   assert.ok(usedMs.maintenance > 0.9 * usedMs.reads, JSON.stringify(usedMs));
 });
 
