@@ -281,7 +281,7 @@ export class StoreCopy {
   }
 
   *#readBatch(buffer: RowBuffer): Task<EngineBatch> {
-    const { scheduler } = this.#parts;
+    const { locks, scheduler } = this.#parts;
     const rows: TableRow[] = [];
     let bytes = 0;
     buffer.clear();
@@ -291,7 +291,9 @@ export class StoreCopy {
       bytes = this.#readRows(buffer, rows, bytes);
 
       const filled = Math.max(rows.length / copyRowsMax, bytes / copyBytesMax);
-      const isEnough = !scheduler.isShort || filled >= 1 / shortBatchDivisor;
+      // While writes wait for the copy, it needs as few commits as possible.
+      const filledMin = locks.canWrite() ? 1 / shortBatchDivisor : 1;
+      const isEnough = !scheduler.isShort || filled >= filledMin;
       if (isEnough || this.#tableIndex >= tables.length) return { puts: rows, deletes: [] };
       yield;
     }
@@ -331,6 +333,7 @@ export class StoreCopy {
     return bytes;
   }
 
+  /** It ignores the step's time, since more commits would lengthen the pause of writes. */
   #takeChanged(): EngineBatch {
     const puts: TableRow[] = [];
     const deletes: { table: Table; key: Uint8Array }[] = [];
@@ -343,10 +346,7 @@ export class StoreCopy {
       else puts.push({ table, key, value });
 
       bytes += key.length + (value?.length ?? 0);
-      const rowCount = puts.length + deletes.length;
-      const filled = Math.max(rowCount / copyRowsMax, bytes / copyBytesMax);
-      const isLate = filled >= 1 / shortBatchDivisor && !this.#parts.scheduler.hasTime();
-      if (filled >= 1 || isLate) break;
+      if (puts.length + deletes.length >= copyRowsMax || bytes >= copyBytesMax) break;
     }
     return { puts, deletes };
   }
