@@ -16,6 +16,7 @@ import { SoloMember, type SoloOptions } from "../../cluster/solo.ts";
 import { setDefaultProxy } from "../../protocol/net/proxyRules.ts";
 import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
 import { majorityOf } from "../../raft/quorum.ts";
+import { reportsPortInUse } from "../../server/host/listeners/bindError.ts";
 import { RotatedFile } from "../../server/logging/logFile.ts";
 import { LogWriter } from "../../server/logging/logWriter.ts";
 import { requestLogReopen } from "../../server/logging/reopen.ts";
@@ -392,6 +393,8 @@ export async function runServer(line: readonly string[]): Promise<void> {
       error instanceof DataDirError ||
       error instanceof FileError
     ) {
+      // etcd has another text for this error, so none of its scripts reads this one.
+      if (reportsPortInUse(error.message)) fitErrorsToTerminal();
       printError(error.message);
       // Only the server imitates the exit codes of etcd.
       process.exit(error instanceof ConfigError && !isDev ? error.exitCode : 1);

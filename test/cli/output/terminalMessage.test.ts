@@ -1,6 +1,9 @@
 // Errors fit a terminal, and stay unchanged where programs read them.
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { fitToTerminal } from "../../../src/cli/output/terminalMessage.ts";
 import { serverEntry } from "../../support/paths.ts";
 import { hasTmux, noTmuxReason, Terminal } from "../../support/terminal.ts";
@@ -57,3 +60,21 @@ for (const { line, isFitted } of [
     assert.equal(fits, isFitted, terminal.output);
   });
 }
+
+test("at a terminal, a server's error for a port in use fits 80 columns", { skip }, async (t) => {
+  const other = createServer().listen(0, "127.0.0.1");
+  t.after(() => other.close());
+  await once(other, "listening");
+  const url = `http://127.0.0.1:${(other.address() as AddressInfo).port}`;
+  const flags = [
+    `--data-dir=${tempDir()}`,
+    `--listen-client-urls=${url}`,
+    `--advertise-client-urls=${url}`,
+    "--listen-peer-urls=http://127.0.0.1:0",
+  ];
+
+  using terminal = new Terminal([process.execPath, serverEntry, ...flags], { columns: 80 });
+  await terminal.shows("ended: ");
+
+  assert.match(terminal.output, /is in use by another process:\r\nstop that process/);
+});

@@ -22,6 +22,11 @@ export async function binding<T>(address: Address, bound: Promise<T>, name?: str
   }
 }
 
+const inUseReason = "is in use by another process: stop that process or choose another port";
+
+/** An error from a member's thread keeps only its message, so this does not test the class. */
+export const reportsPortInUse = (message: string): boolean => message.endsWith(inUseReason);
+
 /** Lower ports need root, unless the system is configured differently. */
 const unprivilegedPortMin = 1_024;
 
@@ -33,7 +38,7 @@ function describe(text: string, error: unknown, { port, path }: Address): string
 
   switch (errorCode(error)) {
     case "EADDRINUSE":
-      return `${text} is in use by another process: stop that process or choose another port`;
+      return `${text} ${inUseReason}`;
     case "EACCES":
       return path === undefined && port < unprivilegedPortMin
         ? `${text} cannot be used: ports below ${unprivilegedPortMin} need root or CAP_NET_BIND_SERVICE`
