@@ -59,7 +59,10 @@ export interface TestCluster extends AsyncDisposable {
   readonly clock: ClusterClock;
   /** Plain data for `keySpace(t, { cluster: handle })` in another process. */
   readonly handle: TestClusterHandle;
-  /** Creates a client that closes with the cluster. With `users`, `user` defaults to `root`. */
+  /**
+   * Creates a client that closes with the cluster. With `users`, `user` defaults to `root`, but
+   * `client({})` does not log in.
+   */
   client(options?: ClientOptions): Client;
   /**
    * Opens dedicated endpoints for one client, to inject faults between it and the cluster. The
@@ -212,10 +215,8 @@ async function startCluster({ users, ...given }: TestClusterOptions): Promise<Te
     }
   }
 
-  const client = (wanted: ClientOptions = {}): Client => {
-    const namesUser = wanted.user !== undefined || wanted.password !== undefined;
-    return cluster.client(namesUser ? wanted : { ...wanted, ...credentials });
-  };
+  const client = (wanted?: ClientOptions): Client =>
+    cluster.client(wanted && choosesLogin(wanted) ? wanted : { ...wanted, ...credentials });
 
   const started: TestCluster = {
     cluster,
@@ -232,6 +233,11 @@ async function startCluster({ users, ...given }: TestClusterOptions): Promise<Te
 
   localClusters.set(endpoints.join(), started);
   return started;
+}
+
+/** Options choose the login if they name a user, or if they are empty credentials, such as `{}`. */
+function choosesLogin({ user, password, ...others }: ClientOptions): boolean {
+  return user !== undefined || password !== undefined || Object.keys(others).length === 0;
 }
 
 /** Prints a warning at the end of the process if the cluster was not closed. */

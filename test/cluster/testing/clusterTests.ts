@@ -71,6 +71,14 @@ kitTest("a test client takes options, and keeps the default user", async (start)
   assert.equal(stored?.text(), "1");
 });
 
+kitTest("a test client with empty credentials does not log in", async (start) => {
+  const run = await start({ users: {} });
+
+  const client = run.client({});
+
+  await assert.rejects(client.put("a", "1"), /user name is empty/);
+});
+
 kitTest(
   "test clients get certificates and users if the cluster requires them",
   async (start, t) => {
