@@ -9,6 +9,12 @@ import { enableTestUsers } from "../../src/cluster/testing/users.ts";
 import { Server } from "../support/servers/server.ts";
 import { launch, skip, Tab } from "./browser.ts";
 
+/** Advances the page's clock by two seconds just before it handles the next click. */
+const interruptNextClick = `addEventListener("click", () => {
+  const now = performance.now.bind(performance);
+  performance.now = () => now() + 2_000;
+}, { capture: true, once: true })`;
+
 describe("the dashboard shows a live cluster", { skip }, () => {
   let browser: Browser;
   before(async () => {
@@ -123,7 +129,8 @@ describe("the dashboard shows a live cluster", { skip }, () => {
       await tab.button("Go live").click();
     });
 
-    await t.test("the dashboard restarts the killed member", async () => {
+    await t.test("the killed member is restarted, even if the page was interrupted", async () => {
+      await tab.page.evaluate(interruptNextClick);
       await tab.button("Restart").click();
       await tab.waitForText(`${name} recovered`, "Events");
     });

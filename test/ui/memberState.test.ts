@@ -59,6 +59,33 @@ test("a member is unreachable from the time of its last sample", () => {
   assert.equal(event?.atMs, 1_000);
 });
 
+/** The events of a member whose health changes in each scene. */
+function healthEvents(...healths: SceneMember["health"][]): string[] {
+  const scenes = healths.map((health, at) => sceneOf(at, { id: "1", name: "m1", health, raft }));
+  return deriveClusterEvents(scenes).map(({ text }) => text);
+}
+
+test("a member that was down or paused recovers, even if it is unreachable at first", () => {
+  assert.deepEqual(healthEvents("up", "down", "silent", "up"), [
+    "m1 is down",
+    "m1 is unreachable",
+    "m1 recovered",
+  ]);
+  assert.deepEqual(healthEvents("up", "paused", "silent", "up"), [
+    "m1 is paused",
+    "m1 is unreachable",
+    "m1 recovered",
+  ]);
+});
+
+test("a member that was only unreachable since it was last up is reachable again", () => {
+  assert.deepEqual(healthEvents("down", "up", "silent", "up"), [
+    "m1 recovered",
+    "m1 is unreachable",
+    "m1 is reachable again",
+  ]);
+});
+
 test("an election before the page opened has the leader's time, or is marked as earlier", () => {
   const members = seenByFollower("direct");
   const first = sceneOf(9_000, ...members);

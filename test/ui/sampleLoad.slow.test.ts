@@ -44,6 +44,9 @@ test("the dashboard runs a sample load", { skip }, async (t) => {
   });
 
   await t.test("the load and the simulator outlive the leader that served the page", async () => {
+    // The page loads the simulator's worker in advance.
+    if (tab.page.workers().length === 0) await tab.page.waitForEvent("worker");
+
     await tab.button(new RegExp(`^${leader.name}`)).click();
     await tab.button("Kill").click();
     await tab.button(new RegExp(`^${leader.name} down`)).waitFor();
@@ -72,7 +75,7 @@ test("the dashboard runs a sample load", { skip }, async (t) => {
     await tab.waitForText(/cannot write and is retrying: .*quota/);
 
     await client.quotas.remove(prefix);
-    await tab.page.getByRole("alert").waitFor({ state: "detached" });
+    await tab.page.getByText("cannot write and is retrying").waitFor({ state: "detached" });
     await waitForPut();
   });
 

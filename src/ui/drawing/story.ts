@@ -108,15 +108,17 @@ export function deriveClusterEvents(scenes: readonly Scene[]): readonly ClusterE
   }
 
   const reportedTerms = new Set<number>();
+  const stopped = new Set<Id>();
   let latestMs = 0;
   const events = scenes.flatMap((scene, position) => {
     const before = scenes[position - 1];
     const added =
       cachedEvents.get(scene) ??
-      eventsBetween(before ?? withoutRaftState(scene), scene).map((one) =>
+      eventsBetween(before ?? withoutRaftState(scene), scene, stopped).map((one) =>
         before ? one : { ...one, isTimeUpperBound: true },
       );
     cachedEvents.set(scene, added);
+    trackStoppedMembers(stopped, scene);
 
     return added.flatMap(({ term, ...one }) => {
       if (term === undefined) {
@@ -141,11 +143,20 @@ const withoutRaftState = (scene: Scene): Scene => ({
   members: scene.members.map(({ id, name, health }) => ({ id, name, health, raft: undefined })),
 });
 
-function eventsBetween(before: Scene, now: Scene): EventSummary[] {
+/** A member that was down or paused counts as stopped until it is up, even if it is silent. */
+function trackStoppedMembers(stopped: Set<Id>, { members }: Scene): void {
+  for (const { id, health } of members) {
+    if (health === "up") stopped.delete(id);
+    else if (health !== "silent") stopped.add(id);
+  }
+}
+
+function eventsBetween(before: Scene, now: Scene, stopped: ReadonlySet<Id>): EventSummary[] {
   const added = now.members.flatMap((member) =>
     memberEvents(
       before.members.find(({ id }) => id === member.id),
       member,
+      stopped.has(member.id),
     ),
   );
   for (const { id, name } of before.members) {
@@ -172,7 +183,11 @@ function eventsBetween(before: Scene, now: Scene): EventSummary[] {
   return added.sort((a, b) => stageOf(a) - stageOf(b));
 }
 
-function memberEvents(before: SceneMember | undefined, member: SceneMember): EventSummary[] {
+function memberEvents(
+  before: SceneMember | undefined,
+  member: SceneMember,
+  wasStopped: boolean,
+): EventSummary[] {
   const { name, health, raft } = member;
   if (before === undefined) return [{ text: "A member was added", tone: "good" }];
 
@@ -181,7 +196,7 @@ function memberEvents(before: SceneMember | undefined, member: SceneMember): Eve
   const silentSinceMs =
     before.health === "up" && !before.indirect ? member.lastSeenAtMs : undefined;
   if (health !== before.health && (was ?? before.indirect) !== undefined) {
-    const change = health === "up" && before.health === "silent" ? "reachable" : health;
+    const change = health === "up" && !wasStopped ? "reachable" : health;
     added.push({ ...healthTexts[change], ...(silentSinceMs && { atMs: silentSinceMs }) });
   }
 

@@ -10,6 +10,7 @@ import type {
 import { memberOrigin } from "../../server/inspect/memberOrigin.ts";
 import type { ActivitySample, MemberDirectoryEntry } from "../../server/inspect/protocol.ts";
 import type { Id } from "../../server/inspect/scene.ts";
+import { chooseLink } from "./chooseLink.ts";
 import { type LinkEvents, MemberLink } from "./memberLink.ts";
 
 export class Links implements Channel {
@@ -56,14 +57,9 @@ export class Links implements Channel {
     return this.currentSamples().sort((a, b) => b.raft.applied - a.raft.applied)[0];
   }
 
-  /** Returns the link to the newest leader, or else to any responsive member. */
+  /** The link for a request. */
   best(avoided: readonly Id[] = []): MemberLink {
-    const rankOf = ({ id = "", sample }: MemberLink): number => {
-      if (avoided.includes(id) || sample?.raft.role === "learner") return -1;
-      return sample?.raft.role === "leader" ? sample.raft.term : 0;
-    };
-    const responsiveLinks = this.#all().filter(({ isResponsive }) => isResponsive);
-    return responsiveLinks.sort((a, b) => rankOf(b) - rankOf(a))[0] ?? this.home;
+    return chooseLink(this.#all(), avoided) ?? this.home;
   }
 
   /** Connects to new members, and leaves those that are gone. */

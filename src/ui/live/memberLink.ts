@@ -13,12 +13,13 @@ import {
 } from "../../server/inspect/protocol.ts";
 import { nowMs } from "./history.ts";
 import { inspect } from "./inspect.ts";
+import { runningTimeMs } from "./runningTime.ts";
 
 const silentAfterMs = 6 * sampleMs;
 const retryMs = 300;
 
 export interface LinkEvents {
-  /** @returns whether this is a member of the cluster. Only members are sent a token. */
+  /** @returns whether this is a member of the cluster. Only members are asked for samples. */
   onHello(hello: Hello): boolean;
   onSample(sample: ActivitySample, link: MemberLink): void;
   onError(error: unknown, link: MemberLink): void;
@@ -68,8 +69,13 @@ export class MemberLink {
     void this.#run();
   }
 
+  /** Whether a member of this cluster has sent a sample on the current connection. */
+  get isConnected(): boolean {
+    return Number.isFinite(this.#lastMessageMs);
+  }
+
   get isResponsive(): boolean {
-    return performance.now() - this.#lastMessageMs < silentAfterMs;
+    return runningTimeMs() - this.#lastMessageMs < silentAfterMs;
   }
 
   close(): void {
@@ -102,7 +108,7 @@ export class MemberLink {
   }
 
   #onSample(sample: ActivitySample): void {
-    this.#lastMessageMs = performance.now();
+    this.#lastMessageMs = runningTimeMs();
     const isSameTerm = sample.raft.term === this.sample?.raft.term;
     if (sample.leaderForMs === undefined) this.electedAtMs = undefined;
     else if (!isSameTerm || !this.electedAtMs) this.electedAtMs = nowMs() - sample.leaderForMs;
