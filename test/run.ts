@@ -8,6 +8,7 @@ import type { TestEvent } from "node:test/reporters";
 import { parseArgs } from "node:util";
 import { tempDir } from "../bench/harness/tempDir.ts";
 import { projectRoot, runnable, testFileOf } from "./support/paths.ts";
+import { networkUseOf, runWithoutConflicts } from "./support/runner/conflicts.ts";
 import { recordCoverage } from "./support/runner/coverage.ts";
 import { failureSummary } from "./support/runner/failureSummary.ts";
 import { costsVariable, type FileCost } from "./support/runner/fileCost.ts";
@@ -229,7 +230,10 @@ async function runFiles(
   const settings = { execArgv, timeoutMs: timeoutMs * scale };
 
   const outcome: Outcome = { failures: [], failedFiles: new Set(), skips: [], totals: new Map() };
-  const waiting = [...planProcesses(files, isolate)];
+  const processes = planProcesses(files, isolate).map((each) => ({
+    ...each,
+    ...networkUseOf(each.paths),
+  }));
   // The lines of several processes would be mixed, so they are printed when a file ends.
   const isLive = verbose && files.length === 1;
   const listener = {
@@ -245,12 +249,7 @@ async function runFiles(
   };
 
   const startMs = performance.now();
-  const runWaiting = async (): Promise<void> => {
-    for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
-      await runTestProcess(next, settings, listener);
-    }
-  };
-  await Promise.all(Array.from({ length: jobs }, runWaiting));
+  await runWithoutConflicts(processes, jobs, (each) => runTestProcess(each, settings, listener));
   outcome.totals.set("duration_ms", Math.round(performance.now() - startMs));
   return outcome;
 }

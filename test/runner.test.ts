@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
-import { join, win32 } from "node:path";
+import { dirname, join, win32 } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../bench/harness/tempDir.ts";
 import { loaderFlags, runnable, testFileOf } from "./support/paths.ts";
@@ -51,7 +51,11 @@ test("a file that waits for ever before its first test fails with its name", () 
   assert.match(report, /No progress in file for 0.05 s; its setup or cleanup has not finished/);
 });
 
-/** @returns the lines of the files that a process with these statements runs, without the times. */
+/**
+ * When a file has been reported, `<its path>.ended` is created next to the program.
+ *
+ * @returns the lines of the files that a process with these statements runs, without the times.
+ */
 function reportOfProcess(paths: readonly string[], statements: string, timeoutMs = 60_000): string {
   const program = join(tempDir(), "program.mjs");
   writeFileSync(program, `import { describe, test } from "node:test";\n${statements}`);
@@ -59,11 +63,16 @@ function reportOfProcess(paths: readonly string[], statements: string, timeoutMs
   const runner = join(tempDir(), "runner.mjs");
   writeFileSync(
     runner,
-    `import { formatFileLine } from ${JSON.stringify(urlOf("fileReport.ts"))};
+    `import { writeFileSync } from "node:fs";
+    import { join } from "node:path";
+    import { formatFileLine } from ${JSON.stringify(urlOf("fileReport.ts"))};
     import { runTestProcess } from ${JSON.stringify(urlOf("testProcess.ts"))};
     await runTestProcess(${JSON.stringify({ program, paths })}, { execArgv: [], timeoutMs: ${timeoutMs} }, {
       onEvent() {},
-      onFileEnd: (result) => process.stdout.write(formatFileLine(result)),
+      onFileEnd(result) {
+        process.stdout.write(formatFileLine(result));
+        writeFileSync(join(${JSON.stringify(dirname(program))}, result.path + ".ended"), "");
+      },
     });`,
   );
 
@@ -76,11 +85,17 @@ function reportOfProcess(paths: readonly string[], statements: string, timeoutMs
 }
 
 test("each file of a shared process has its own result, also if the process ends early", () => {
+  // An exit discards the results that the process has not sent yet, so it waits for their report.
   const statements = `
-    const later = () => new Promise((resolve) => setTimeout(resolve, 50));
+    import { existsSync, watch } from "node:fs";
+    const untilReported = (path) => new Promise((resolve) => {
+      const check = () => existsSync(new URL(path + ".ended", import.meta.url)) && resolve();
+      watch(import.meta.dirname, check);
+      check();
+    });
     describe("passes", () => { test("a", () => {}); });
     describe("fails", () => { test("b", () => { throw new Error(); }); });
-    describe("exits", () => { test("c", () => later().then(() => process.exit(0))); });`;
+    describe("exits", () => { test("c", () => untilReported("fails").then(() => process.exit(0))); });`;
 
   const report = reportOfProcess(["passes", "fails", "exits", "waits"], statements);
 
