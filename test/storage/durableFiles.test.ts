@@ -136,19 +136,19 @@ onEachEngine(
     const unsynced = trackUnsynced(t, root);
     const backend = openLmdbBackend(backendOptions(join(root, "store"), { engine }));
     t.after(() => backend.close());
-    await submit(backend.engine, { puts: numbered(0, 10, 100) });
+    await submit(backend.engine, { puts: numbered({ from: 0, to: 10, valueBytes: 100 }) });
     assert.deepEqual(unsynced(), []);
 
     for (const swap of ["commit", "replace"] as const) {
       const incoming = backend.begin();
-      await finished((done) => incoming.add(numbered(0, 20, 100), done));
+      await finished((done) => incoming.add(numbered({ from: 0, to: 20, valueBytes: 100 }), done));
       await finished((done) => incoming.finish({ index: LogIndex(9), term: Term(2) }, done));
       assert.deepEqual(unsynced(), []);
 
       await finished((done) => incoming[swap](done));
       assert.deepEqual(unsynced(), []);
 
-      await submit(backend.engine, { puts: numbered(20, 30, 100) });
+      await submit(backend.engine, { puts: numbered({ from: 20, to: 30, valueBytes: 100 }) });
       assert.deepEqual(unsynced(), []);
     }
   },

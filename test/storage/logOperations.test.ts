@@ -17,8 +17,11 @@ const afterPowerCut = (disk: FaultyDisk) => stateOf(openRaftLog(options(disk.cra
 function start(): { disk: FaultyDisk; log: DiskRaftLog } {
   const disk = new FaultyDisk();
   const log = openRaftLog(options(disk));
-  for (const index of [1, 2, 3]) log.save({ entries: [entry(index, 1, 40_000)] }, true, never);
-  log.save({ entries: [], hardState: hardState(5, 0xa2n, 2), repair: at(9, 1) }, true, never);
+  for (const index of [1, 2, 3]) {
+    log.save({ entries: [entry(index, { term: 1, bytes: 40_000 })] }, true, never);
+  }
+  const voted = hardState({ term: 5, vote: 0xa2n, commit: 2 });
+  log.save({ entries: [], hardState: voted, repair: at(9, 1) }, true, never);
   return { disk, log };
 }
 
@@ -26,12 +29,12 @@ const saving = (write: Partial<Parameters<DiskRaftLog["save"]>[0]>) => (log: Dis
   log.save({ entries: [], ...write }, true, ignore);
 
 const operations: Record<string, (log: DiskRaftLog) => unknown> = {
-  "a vote": saving({ hardState: hardState(6, 0xa3n, 2) }),
-  "a replaced entry": saving({ entries: [entry(3, 2)] }),
-  "an entry in a new segment": saving({ entries: [entry(4, 1, 40_000)] }),
+  "a vote": saving({ hardState: hardState({ term: 6, vote: 0xa3n, commit: 2 }) }),
+  "a replaced entry": saving({ entries: [entry(3, { term: 2 })] }),
+  "an entry in a new segment": saving({ entries: [entry(4, { term: 1, bytes: 40_000 })] }),
   "a snapshot": saving({
     snapshot: { ...at(7, 2), membership },
-    hardState: hardState(5, 0xa2n, 7),
+    hardState: hardState({ term: 5, vote: 0xa2n, commit: 7 }),
   }),
   "a higher repair floor": saving({ repair: at(12, 2) }),
   "the end of a repair": saving({ repaired: true }),
@@ -79,7 +82,7 @@ test("a restarted log keeps its vote, and the repair floor that is reached last"
     log.restart({ ...at(0, 0), membership }, floor);
 
     const { state, entries, repair } = afterPowerCut(disk);
-    assert.deepEqual(state, hardState(5, 0xa2n, 0));
+    assert.deepEqual(state, hardState({ term: 5, vote: 0xa2n, commit: 0 }));
     assert.deepEqual(entries, []);
     assert.deepEqual(repair, expected);
   }
@@ -98,13 +101,13 @@ for (const [term, votes] of Object.entries({ "the current": [0n, 0xa3n], "a new"
     for (const copy of [-1, -2]) {
       const { disk, log } = start();
       for (const vote of votes) {
-        log.save({ entries: [], hardState: hardState(6, vote, 2) }, true, never);
+        log.save({ entries: [], hardState: hardState({ term: 6, vote, commit: 2 }) }, true, never);
       }
 
       const { name, offset, bytes } = disk.writes.at(copy) ?? assert.fail();
       disk.patch(name, offset, new Uint8Array(bytes));
 
-      assert.deepEqual(afterPowerCut(disk).state, hardState(6, 0xa3n, 2));
+      assert.deepEqual(afterPowerCut(disk).state, hardState({ term: 6, vote: 0xa3n, commit: 2 }));
     }
   });
 }
@@ -142,9 +145,9 @@ test("a write with every kind of record is durable wherever it ends near the end
     const log = openRaftLog(options(disk, { segmentBytesMax: 8_192 }));
     const write = {
       snapshot: { ...at(7, 2), membership },
-      hardState: hardState(2, 0n, 7),
+      hardState: hardState({ term: 2, vote: 0n, commit: 7 }),
       repair: at(9, 2),
-      entries: [entry(8, 2, bytes)],
+      entries: [entry(8, { term: 2, bytes })],
     };
 
     assert.equal(log.save(write, true, never), true);

@@ -15,12 +15,13 @@ function delayedLog(): { log: MemoryLog; waiting: (() => void)[] } {
 
 test("a crash of the memory log discards all incomplete saves, or keeps a prefix of them", () => {
   const { log, waiting } = delayedLog();
-  log.save({ entries: entries(1, 4) }, true, () => {});
+  log.save({ entries: entries({ from: 1, to: 4 }) }, true, () => {});
   waiting.shift()?.();
   const states = [contentsOf(log)];
-  log.save({ hardState: hardState(2, 1n, 0), entries: [entry(2, 2)] }, true, () => {});
+  const voted = hardState({ term: 2, vote: 1n, commit: 0 });
+  log.save({ hardState: voted, entries: [entry(2, { term: 2 })] }, true, () => {});
   states.push(contentsOf(log));
-  log.save({ entries: entries(3, 6, 2) }, true, () => {});
+  log.save({ entries: entries({ from: 3, to: 6, term: 2 }) }, true, () => {});
   states.push(contentsOf(log));
 
   assert.equal(log.pendingCount, 2);
@@ -44,18 +45,20 @@ test("a crash loses a commit-only save, and the commit index is clamped to the l
   const { log, waiting } = delayedLog();
   log.save({ entries: [entry(1)] }, true, () => {});
   waiting.shift()?.();
-  assert.ok(log.save({ hardState: hardState(0, 0n, 1), entries: [] }, false, never));
+  const committed = hardState({ term: 0, vote: 0n, commit: 1 });
+  assert.ok(log.save({ hardState: committed, entries: [] }, false, never));
   assert.equal(log.afterCrash().initialState().hardState.commit, 0);
 
   const ahead = delayedLog();
-  ahead.log.save({ hardState: hardState(1, 0n, 5), entries: entries(1, 3) }, true, () => {});
+  const aheadState = hardState({ term: 1, vote: 0n, commit: 5 });
+  ahead.log.save({ hardState: aheadState, entries: entries({ from: 1, to: 3 }) }, true, () => {});
   assert.equal(ahead.log.afterCrash(1).initialState().hardState.commit, 2);
 });
 
 test("a compaction is durable immediately, and completions are still delivered in order", () => {
   const { log, waiting } = delayedLog();
   const done: number[] = [];
-  log.save({ entries: entries(1, 4) }, true, () => done.push(1));
+  log.save({ entries: entries({ from: 1, to: 4 }) }, true, () => done.push(1));
   log.save({ entries: [entry(4)] }, true, () => done.push(2));
 
   log.compact(LogIndex(2), membership);

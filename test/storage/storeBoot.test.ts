@@ -122,7 +122,7 @@ test("a failed sync fails the opening, the completion or the installation of a s
       const backend = openLmdbBackend(memberWith({}).options);
       t.after(() => backend.close());
       const incoming = backend.begin();
-      await finished((done) => incoming.add(numbered(0, 1, 1), done));
+      await finished((done) => incoming.add(numbered({ from: 0, to: 1, valueBytes: 1 }), done));
       begin("finish");
       await finished((done) => incoming.finish(logBase, done));
       begin("commit");

@@ -39,7 +39,8 @@ function logOfNine(): FaultyDisk {
   const disk = new FaultyDisk();
   const log = openRaftLog(options(disk));
   for (const from of [1, 4, 7]) {
-    assert.ok(log.save({ entries: entries(from, from + 3, 1, 400) }, true, never));
+    const batch = entries({ from, to: from + 3, term: 1, bytes: 400 });
+    assert.ok(log.save({ entries: batch }, true, never));
   }
   log.close();
   return disk;
@@ -48,7 +49,7 @@ function logOfNine(): FaultyDisk {
 /** Offset of the data of entry `index`. */
 function dataOf(disk: FaultyDisk, index: number): number {
   const image = Buffer.from(disk.files.get(first)?.current ?? []);
-  const at = image.indexOf(entry(index, 1, 400).data);
+  const at = image.indexOf(entry(index, { term: 1, bytes: 400 }).data);
   return at >= 0 ? at : assert.fail(`entry ${index} is there`);
 }
 
@@ -69,11 +70,11 @@ test("trap: bit flip in an acknowledged record: repaired by peers, or rejected w
 test("trap: only a torn write at the end is truncated", () => {
   const disk = new FaultyDisk();
   const log = openRaftLog(options(disk, { sync: "pooled" }));
-  log.save({ entries: entries(1, 4, 1, 400) }, true, () => {});
+  log.save({ entries: entries({ from: 1, to: 4, term: 1, bytes: 400 }) }, true, () => {});
   disk.completeSync();
   const acknowledged = contentsOf(log);
 
-  log.save({ entries: entries(4, 9, 1, 400) }, true, () => {});
+  log.save({ entries: entries({ from: 4, to: 9, term: 1, bytes: 400 }) }, true, () => {});
   const after = open(disk.crash((_, sectorNumber) => sectorNumber % 2 === 0));
 
   assert.deepEqual(contentsOf(after), acknowledged);
@@ -100,7 +101,11 @@ function logOfSectors(): { disk: FaultyDisk; places: Map<number, number> } {
   const log = openRaftLog(options(disk));
   const places = new Map<number, number>();
   for (const from of [1, 4, 7]) {
-    const batch = [entry(from, 1, 416), entry(from + 1, 1, 480), entry(from + 2, 1, 480)];
+    const batch = [
+      entry(from, { term: 1, bytes: 416 }),
+      entry(from + 1, { term: 1, bytes: 480 }),
+      entry(from + 2, { term: 1, bytes: 480 }),
+    ];
     assert.ok(log.save({ entries: batch }, true, never));
     const { offset } = disk.writes.at(-1) ?? assert.fail();
     for (let i = 0; i < 3; i++) places.set(from + i, offset + i * sector);
@@ -141,7 +146,7 @@ test("trap: misdirected write: a one-entry batch that overwrites another is dete
   const places: number[] = [0];
   // The head in a sector of its own: a large hard state record, as it were, is what it takes.
   for (let index = 1; index <= 6; index++) {
-    log.save({ entries: [entry(index, 1, 100)] }, true, never);
+    log.save({ entries: [entry(index, { term: 1, bytes: 100 })] }, true, never);
     places.push(disk.writes.at(-1)?.offset ?? 0);
   }
   log.close();
@@ -169,7 +174,7 @@ test("trap: misdirected write: a batch from another segment fails its checksum",
   const small = { segmentBytesMax: 4096 + 6 * sector };
   const log = openRaftLog(options(disk, small));
   for (let index = 1; index <= 12; index++) {
-    log.save({ entries: [entry(index, 1, 100)] }, true, never);
+    log.save({ entries: [entry(index, { term: 1, bytes: 100 })] }, true, never);
   }
   log.close();
 
@@ -183,9 +188,13 @@ test("trap: misdirected write: a batch from another segment fails its checksum",
 test("trap: misdirected write: a stale entry with the same index is detected on read", () => {
   const disk = new FaultyDisk();
   const log = openRaftLog(options(disk, { recentBytesMax: 0 }));
-  log.save({ entries: entries(1, 4, 1, 100) }, true, never);
+  log.save({ entries: entries({ from: 1, to: 4, term: 1, bytes: 100 }) }, true, never);
   const old = disk.writes.at(-1)?.offset ?? 0;
-  log.save({ hardState: hardState(2, 0n, 0), entries: entries(1, 4, 2, 100) }, true, never);
+  const replacement = {
+    hardState: hardState({ term: 2, vote: 0n, commit: 0 }),
+    entries: entries({ from: 1, to: 4, term: 2, bytes: 100 }),
+  };
+  log.save(replacement, true, never);
   // The vote comes twice: the batch, and one for the vote alone.
   const place = (disk.writes.at(-2)?.offset ?? 0) + recordHeadBytes + 8;
 
@@ -205,14 +214,16 @@ for (const code of ["EIO", "ENOSPC"]) {
     disk.faults.write = code;
 
     const error = await new Promise<Error | undefined>((done) => {
-      assert.equal(log.save({ entries: entries(1, 2) }, true, done), false);
+      assert.equal(log.save({ entries: entries({ from: 1, to: 2 }) }, true, done), false);
     });
     assert.ok(error instanceof LogFault);
     assert.equal(isPermanent(error, "run"), code === "EIO");
 
     disk.faults.write = undefined;
     const written = disk.writes.length;
-    const later = await new Promise((done) => log.save({ entries: entries(2, 3) }, true, done));
+    const later = await new Promise((done) =>
+      log.save({ entries: entries({ from: 2, to: 3 }) }, true, done),
+    );
     assert.equal(later, error, "nothing is written behind a gap");
     assert.equal(disk.writes.length, written);
   });
@@ -225,7 +236,7 @@ test("trap: failed fsync stops the member permanently: the page cache cannot be 
     disk.faults.sync = "EIO";
 
     const saved = new Promise<Error | undefined>((done) => {
-      assert.equal(log.save({ entries: entries(1, 2) }, true, done), false);
+      assert.equal(log.save({ entries: entries({ from: 1, to: 2 }) }, true, done), false);
     });
     disk.completeSync();
     const error = await saved;
@@ -234,7 +245,9 @@ test("trap: failed fsync stops the member permanently: the page cache cannot be 
 
     // The next sync would succeed, and prove nothing.
     disk.faults.sync = undefined;
-    const later = await new Promise((done) => log.save({ entries: entries(2, 3) }, true, done));
+    const later = await new Promise((done) =>
+      log.save({ entries: entries({ from: 2, to: 3 }) }, true, done),
+    );
     assert.equal(later, error, sync);
   }
 });
@@ -253,7 +266,7 @@ function limitFiles(bytes: number | "unlimited"): boolean {
 onEachEngine("trap: a failed batch of the store stops the member permanently", async (name, t) => {
   const directory = path.join(folder, name);
   const engine = new LmdbEngine({ engine: name, directory, mapBytes: 1 << 20 });
-  await submit(engine, { puts: numbered(0, 9, 100) });
+  await submit(engine, { puts: numbered({ from: 0, to: 9, valueBytes: 100 }) });
 
   // Without a listener the signal ends the process; with one the write fails.
   const nop = (): void => {};
@@ -261,9 +274,8 @@ onEachEngine("trap: a failed batch of the store stops the member permanently", a
   if (!limitFiles(engine.size().allocatedBytes)) return t.skip("needs prlimit");
 
   try {
-    const error: unknown = await submit(engine, { puts: numbered(9, 200, 1000) }).catch(
-      (reason) => reason,
-    );
+    const puts = numbered({ from: 9, to: 200, valueBytes: 1000 });
+    const error: unknown = await submit(engine, { puts }).catch((reason) => reason);
     assert.ok(error instanceof EngineFault, String(error));
     assert.equal(error.failure.kind, "io");
     assert.equal(isPermanent(error, "run"), true);
@@ -299,9 +311,9 @@ test("trap: damage found by a read at run time is repaired at the next start", (
 test("trap: a vote in the damaged part of the log is preserved", () => {
   const disk = new FaultyDisk();
   const log = openRaftLog(options(disk));
-  log.save({ entries: entries(1, 4, 1, 400) }, true, never);
+  log.save({ entries: entries({ from: 1, to: 4, term: 1, bytes: 400 }) }, true, never);
   const { offset } = disk.writes.at(-1) ?? assert.fail();
-  log.save({ hardState: hardState(7, 0xa3n, 0), entries: [] }, true, never);
+  log.save({ hardState: hardState({ term: 7, vote: 0xa3n, commit: 0 }), entries: [] }, true, never);
   log.close();
 
   disk.flip(first, offset + batchHeadBytes + 40, 1);

@@ -82,14 +82,25 @@ onEach("a new log is empty and knows its members", ({ log }) => {
   assert.equal(log.term(LogIndex(1)), undefined);
 
   const repair = undefined;
-  assert.deepEqual(log.initialState(), { hardState: hardState(0, 0n, 0), membership, repair });
+  assert.deepEqual(log.initialState(), {
+    hardState: hardState({ term: 0, vote: 0n, commit: 0 }),
+    membership,
+    repair,
+  });
   log.close();
 });
 
 onEach("a saved repair floor survives a restart", async ({ log, reopen }) => {
   const repair = { index: LogIndex(9), term: Term(2) };
-  await save(log, { hardState: hardState(1, 0n, 0), entries: entries(1, 4) });
-  await save(log, { hardState: hardState(2, 0n, 3), entries: [entry(4, 2, 0)], repair });
+  await save(log, {
+    hardState: hardState({ term: 1, vote: 0n, commit: 0 }),
+    entries: entries({ from: 1, to: 4 }),
+  });
+  await save(log, {
+    hardState: hardState({ term: 2, vote: 0n, commit: 3 }),
+    entries: [entry(4, { term: 2, bytes: 0 })],
+    repair,
+  });
 
   log.close();
   const again = reopen();
@@ -100,9 +111,17 @@ onEach("a saved repair floor survives a restart", async ({ log, reopen }) => {
 });
 
 onEach("saved entries are readable immediately and after a restart", async ({ log, reopen }) => {
-  await save(log, { hardState: hardState(2, 0xa2n, 0), entries: entries(1, 4) });
-  await save(log, { entries: [entry(4, 2, 0), entry(5, 2, 3000)] });
-  await save(log, { hardState: hardState(3, 0xffffffffffffffffn, 4), entries: [] });
+  await save(log, {
+    hardState: hardState({ term: 2, vote: 0xa2n, commit: 0 }),
+    entries: entries({ from: 1, to: 4 }),
+  });
+  await save(log, {
+    entries: [entry(4, { term: 2, bytes: 0 }), entry(5, { term: 2, bytes: 3000 })],
+  });
+  await save(log, {
+    hardState: hardState({ term: 3, vote: 0xffffffffffffffffn, commit: 4 }),
+    entries: [],
+  });
 
   const picture = contentsOf(log);
   assert.equal(log.term(LogIndex(3)), 1);
@@ -119,13 +138,13 @@ onEach("saved entries are readable immediately and after a restart", async ({ lo
 onEach(
   "saved entries replace existing entries from their first index on",
   async ({ log, reopen }) => {
-    await save(log, { entries: entries(1, 10) });
+    await save(log, { entries: entries({ from: 1, to: 10 }) });
 
-    await save(log, { entries: [entry(4, 2), entry(5, 2)] });
+    await save(log, { entries: [entry(4, { term: 2 }), entry(5, { term: 2 })] });
     assert.equal(log.lastIndex(), 5);
     assert.equal(log.term(LogIndex(4)), 2);
 
-    await save(log, { entries: [entry(6, 3)] });
+    await save(log, { entries: [entry(6, { term: 3 })] });
     const picture = contentsOf(log);
 
     log.close();
@@ -136,18 +155,20 @@ onEach(
 );
 
 onEach("reads stop at the byte limit, but give one entry at least", async ({ log }) => {
-  await save(log, { entries: entries(1, 11, 1, 100) });
-  const count = (from: number, to: number, bytesMax: number): number =>
-    log.entries({ from: LogIndex(from), to: LogIndex(to), bytesMax }).length;
+  const entryBytes = 100;
+  await save(log, { entries: entries({ from: 1, to: 11, term: 1, bytes: entryBytes }) });
   const rows = [
-    { got: count(1, 11, 250), want: 2, reason: "the third would pass the limit" },
-    { got: count(1, 11, 300), want: 3, reason: "the limit is inclusive" },
-    { got: count(5, 11, 0), want: 1, reason: "never below one" },
-    { got: count(3, 3, 100), want: 0, reason: "an empty range" },
-    { got: count(11, 11, 100), want: 0, reason: "empty at the end" },
+    { from: 1, to: 11, bytesMax: 250, want: 2, reason: "the third would pass the limit" },
+    { from: 1, to: 11, bytesMax: 300, want: 3, reason: "the limit is inclusive" },
+    { from: 5, to: 11, bytesMax: 0, want: 1, reason: "never below one" },
+    { from: 3, to: 3, bytesMax: 100, want: 0, reason: "an empty range" },
+    { from: 11, to: 11, bytesMax: 100, want: 0, reason: "empty at the end" },
   ];
 
-  for (const { got, want, reason } of rows) assert.equal(got, want, reason);
+  for (const { from, to, bytesMax, want, reason } of rows) {
+    const got = log.entries({ from: LogIndex(from), to: LogIndex(to), bytesMax });
+    assert.equal(got.length, want, reason);
+  }
 
   for (const [from, to] of [
     [0, 1],
@@ -161,13 +182,13 @@ onEach("reads stop at the byte limit, but give one entry at least", async ({ log
 });
 
 onEach("non-contiguous entries fail an assertion", async ({ log }) => {
-  await save(log, { entries: entries(1, 4, 2) });
+  await save(log, { entries: entries({ from: 1, to: 4, term: 2 }) });
   const rows = [
-    { add: [entry(5, 2)], reason: "a gap" },
-    { add: [entry(4, 1)], reason: "an older term" },
-    { add: [entry(4, 2), entry(6, 2)], reason: "a gap within" },
-    { add: [entry(4, 3), entry(5, 2)], reason: "terms go back within" },
-    { add: [entry(0, 2)], reason: "before the first index" },
+    { add: [entry(5, { term: 2 })], reason: "a gap" },
+    { add: [entry(4, { term: 1 })], reason: "an older term" },
+    { add: [entry(4, { term: 2 }), entry(6, { term: 2 })], reason: "a gap within" },
+    { add: [entry(4, { term: 3 }), entry(5, { term: 2 })], reason: "terms go back within" },
+    { add: [entry(0, { term: 2 })], reason: "before the first index" },
   ];
 
   for (const { add, reason } of rows) {
@@ -178,11 +199,18 @@ onEach("non-contiguous entries fail an assertion", async ({ log }) => {
 });
 
 onEach("a snapshot replaces the log", async ({ log, reopen }) => {
-  await save(log, { hardState: hardState(1, 0n, 3), entries: entries(1, 6) });
+  await save(log, {
+    hardState: hardState({ term: 1, vote: 0n, commit: 3 }),
+    entries: entries({ from: 1, to: 6 }),
+  });
   const members = { ...membership, outgoing: [MemberId(9n)] };
   const snapshot = { index: LogIndex(100), term: Term(4), membership: members };
 
-  await save(log, { snapshot, hardState: hardState(5, 0n, 100), entries: [entry(101, 5)] });
+  await save(log, {
+    snapshot,
+    hardState: hardState({ term: 5, vote: 0n, commit: 100 }),
+    entries: [entry(101, { term: 5 })],
+  });
 
   assert.equal(log.firstIndex(), 101);
   assert.equal(log.lastIndex(), 101);
@@ -198,8 +226,8 @@ onEach("a snapshot replaces the log", async ({ log, reopen }) => {
 });
 
 onEach("compaction removes the oldest entries and keeps the rest", async ({ log, reopen }) => {
-  for (let i = 1; i < 60; i++) await save(log, { entries: [entry(i, 1, 400)] });
-  await save(log, { hardState: hardState(1, 0n, 59), entries: [] });
+  for (let i = 1; i < 60; i++) await save(log, { entries: [entry(i, { term: 1, bytes: 400 })] });
+  await save(log, { hardState: hardState({ term: 1, vote: 0n, commit: 59 }), entries: [] });
 
   log.compact(LogIndex(40), { voters: [MemberId(7n)], outgoing: [], learners: [] });
   assert.equal(log.firstIndex(), 41);
@@ -229,7 +257,7 @@ onEach("saves complete in the order in which they were issued", async ({ log }) 
     // The fourth only moves the commit: it may be lost, but it must not overtake.
     const commitOnly = i === 4;
     const write = commitOnly
-      ? { hardState: hardState(0, 0n, 2), entries: [] }
+      ? { hardState: hardState({ term: 0, vote: 0n, commit: 2 }), entries: [] }
       : { entries: [entry(i < 4 ? i : i - 1)] };
     return save(log, write, !commitOnly).then(() => finished.push(i));
   });
@@ -240,8 +268,11 @@ onEach("saves complete in the order in which they were issued", async ({ log }) 
 });
 
 onEach("a commit-only save survives a clean close", async ({ log, reopen }) => {
-  await save(log, { hardState: hardState(1, 0n, 0), entries: entries(1, 4) });
-  await save(log, { hardState: hardState(1, 0n, 3), entries: [] }, false);
+  await save(log, {
+    hardState: hardState({ term: 1, vote: 0n, commit: 0 }),
+    entries: entries({ from: 1, to: 4 }),
+  });
+  await save(log, { hardState: hardState({ term: 1, vote: 0n, commit: 3 }), entries: [] }, false);
   assert.equal(log.initialState().hardState.commit, 3);
 
   log.close();
@@ -253,10 +284,14 @@ onEach("a commit-only save survives a clean close", async ({ log, reopen }) => {
 onEach(
   "a term or a vote is stored even if the caller says that no sync is needed",
   async ({ log, reopen }) => {
-    await save(log, { hardState: hardState(7, 0xa2n, 0), entries: [] }, false);
+    const voted = hardState({ term: 7, vote: 0xa2n, commit: 0 });
+    await save(log, { hardState: voted, entries: [] }, false);
     log.close();
     const again = reopen();
-    assert.deepEqual(again.initialState().hardState, hardState(7, 0xa2n, 0));
+    assert.deepEqual(
+      again.initialState().hardState,
+      hardState({ term: 7, vote: 0xa2n, commit: 0 }),
+    );
     again.close();
   },
 );
@@ -265,7 +300,7 @@ for (const { name, make } of subjects) {
   test(`${name}: entry sizes are visited in order, also after compaction and restart`, async () => {
     const { log, reopen } = make();
     for (let index = 1; index <= 40; index++) {
-      const one = entry(index, 1, index % 2 ? 100 : 2000);
+      const one = entry(index, { term: 1, bytes: index % 2 ? 100 : 2000 });
       await new Promise<void>((resolve) => {
         if (log.save({ entries: [one] }, true, () => resolve())) resolve();
       });

@@ -78,7 +78,10 @@ async function incomingOf(backend: StoreBackend, ...rows: TableRow[]): Promise<I
 function rowsOf(engine: Engine): string[] {
   const rows: string[] = [];
   const pin = engine.pin();
-  pin.next(({ table, key, value }) => rows.push(`${table}/${text(key)}=${text(value)}`) > 0);
+  pin.next(({ table, key, value }) => {
+    rows.push(`${table}/${text(key)}=${text(value)}`);
+    return true;
+  });
   pin.close();
   return rows;
 }
@@ -199,6 +202,7 @@ onEach("an abandoned store leaves nothing, and another one may begin", async ({ 
   await finished((done) => third.commit(done));
   assert.deepEqual(rowsOf(backend.engine), ["1/d=third"]);
 
+  // The backend is closed while a store is incoming.
   await incomingOf(backend);
 });
 
@@ -282,8 +286,10 @@ onEach("holders of the current store see its replacement", async ({ backend }) =
   other.abandon();
 });
 
+type Step = "begun" | "adding" | "added" | "finishing" | "finished" | "committing" | "committed";
+
 /** How far an incoming store progresses before the member crashes. */
-const crashCases: readonly { at: string; base: StorePosition; want: "old" | "new" }[] = [
+const crashCases: readonly { at: Step; base: StorePosition; want: "old" | "new" }[] = [
   { at: "begun", base: nothing, want: "old" },
   { at: "begun", base: positionAt(9), want: "old" },
   { at: "adding", base: positionAt(9), want: "old" },
@@ -298,21 +304,23 @@ const crashCases: readonly { at: string; base: StorePosition; want: "old" | "new
   { at: "committed", base: positionAt(12), want: "new" },
 ];
 
-async function advance(backend: StoreBackend, at: string): Promise<void> {
-  const steps = ["begun", "adding", "added", "finishing", "finished", "committing", "committed"];
-  const reach = steps.indexOf(at);
+async function advance(backend: StoreBackend, until: Step): Promise<void> {
   const incoming = backend.begin();
-  if (reach < 1) return;
+  if (until === "begun") return;
+
   const added = finished((done) => incoming.add([row("a", "new")], done));
-  if (reach < 2) return;
+  if (until === "adding") return;
   await added;
-  if (reach < 3) return;
+  if (until === "added") return;
+
   const isFinished = finished((done) => incoming.finish(positionAt(9), done));
-  if (reach < 4) return;
+  if (until === "finishing") return;
   await isFinished;
-  if (reach < 5) return;
+  if (until === "finished") return;
+
   const isCommitted = finished((done) => incoming.commit(done));
-  if (reach === 6) await isCommitted;
+  if (until === "committing") return;
+  await isCommitted;
 }
 
 for (const { at, base, want } of crashCases) {
@@ -325,7 +333,7 @@ for (const { at, base, want } of crashCases) {
       const next = await made.restart(base);
       assert.deepEqual(rowsOf(next.engine), [`1/a=${want}`]);
 
-      // A second restart gives the same result.
+      // The recovered backend accepts another incoming store.
       const incoming = await incomingOf(next, row("a", "newer"));
       incoming.abandon();
       await next.close();

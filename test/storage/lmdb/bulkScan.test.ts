@@ -22,12 +22,15 @@ onEachEngine(`a bulk scan starts at any key and sees every batch, seed ${seed}`,
     return rows;
   };
   const keyOf = (number: number): Uint8Array =>
-    numbered(number, number + 1, 0)[0]?.key ?? Buffer.of(0);
+    numbered({ from: number, to: number + 1, valueBytes: 0 })[0]?.key ?? Buffer.of(0);
 
   for (let end = 1_500; end <= 4_500; end += 1_500) {
     const gap = random.integer(end - 200);
-    const puts = [...numbered(end - 1_500, end, 900), ...numbered(gap + 100, gap + 103, 40_000)];
-    await submit(store, { puts, deletes: numbered(gap, gap + 90, 0) });
+    const puts = [
+      ...numbered({ from: end - 1_500, to: end, valueBytes: 900 }),
+      ...numbered({ from: gap + 100, to: gap + 103, valueBytes: 40_000 }),
+    ];
+    await submit(store, { puts, deletes: numbered({ from: gap, to: gap + 90, valueBytes: 0 }) });
 
     const starts = Array.from({ length: 60 }, () => random.integer(end));
     for (const from of [0, gap, gap + 98, end - 1, end, ...starts]) {

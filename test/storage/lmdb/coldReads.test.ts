@@ -160,9 +160,11 @@ test("preloads run one at a time, pause nine times their duration, and can be st
   let nowMs = 0;
   const preload = new Preload(storeFile(), 2 * storeBytes, () => nowMs);
 
-  const runs = [preload.run(), preload.run()];
+  const first = preload.run();
+  const concurrent = preload.run();
   nowMs = 1_000;
-  assert.deepEqual(await Promise.all(runs), [true, false]);
+  assert.equal(await first, true);
+  assert.equal(await concurrent, false);
 
   nowMs = 9_999;
   assert.equal(await preload.run(), false);

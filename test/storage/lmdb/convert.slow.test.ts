@@ -30,13 +30,18 @@ const dataOf = (directory: string): string => path.join(directory, "data.mdb");
 async function makeStore(
   directory: string,
   engine: EngineName,
-  many = numbered(0, 21_000, 20),
+  many = numbered({ from: 0, to: 21_000, valueBytes: 20 }),
 ): Promise<readonly string[]> {
   const backend = openLmdbBackend(backendOptions(directory, { engine }));
   for (const table of Object.values(Table)) {
-    if (table !== Table.auth) await submit(backend.engine, { puts: numbered(0, 40, 100, table) });
+    if (table !== Table.auth) {
+      await submit(backend.engine, { puts: numbered({ from: 0, to: 40, valueBytes: 100, table }) });
+    }
   }
-  await submit(backend.engine, { puts: many, deletes: numbered(50, 500, 0) });
+  await submit(backend.engine, {
+    puts: many,
+    deletes: numbered({ from: 50, to: 500, valueBytes: 0 }),
+  });
   const rows = rowsOf(backend.engine);
   await backend.close();
   return rows;
@@ -58,7 +63,8 @@ for (const [from, to] of ways) {
   test(`a store written by ${from} is converted by ${to} and remains writable`, both, async () => {
     const directory = path.join(folder, `${from}-${to}`, "store");
     const file = dataOf(directory);
-    const rows = await makeStore(directory, from, numbered(0, 6, 3_000_000));
+    const largeRows = numbered({ from: 0, to: 6, valueBytes: 3_000_000 });
+    const rows = await makeStore(directory, from, largeRows);
     assert.equal(readDataVersion(file), versions[from]);
 
     const foreign = backendOptions(directory, {
@@ -71,7 +77,7 @@ for (const [from, to] of ways) {
     const backend = openLmdbBackend(backendOptions(directory, { engine: to, mayRebuild: false }));
     assert.equal(readDataVersion(file), versions[to]);
     assert.deepEqual(rowsOf(backend.engine), rows);
-    await submit(backend.engine, { puts: numbered(90_000, 90_001, 5) });
+    await submit(backend.engine, { puts: numbered({ from: 90_000, to: 90_001, valueBytes: 5 }) });
     await backend.close();
     assert.deepEqual(fs.readdirSync(path.dirname(directory)), ["store"]);
 
@@ -126,7 +132,7 @@ for (const [from, to] of ways) {
 
 test("converting a large store reports progress", both, async () => {
   const directory = path.join(folder, "large", "store");
-  await makeStore(directory, "node-lmdb", numbered(0, 6, 3_000_000));
+  await makeStore(directory, "node-lmdb", numbered({ from: 0, to: 6, valueBytes: 3_000_000 }));
   const reported: unknown[] = [];
   const log: Log = { ...silentLog, info: (_, fields) => void reported.push(fields) };
   const done: number[] = [];
@@ -162,7 +168,8 @@ for (const [from, to] of ways) {
       onSmallDisk(t, async (mount) => {
         const directory = path.join(mount, "store");
         const isFullLater = when === "in the middle of it";
-        const rows = await makeStore(directory, from, numbered(0, isFullLater ? 25 : 45, 100_000));
+        const largeRows = numbered({ from: 0, to: isFullLater ? 25 : 45, valueBytes: 100_000 });
+        const rows = await makeStore(directory, from, largeRows);
         const filler = path.join(mount, "filler");
         const fill = (): void => {
           const { bavail, bsize } = fs.statfsSync(mount);

@@ -38,14 +38,14 @@ for (const { valueBytes, batchRows, hasSavedState } of [
     `rows of ${valueBytes} bytes fill their pages in batches of ${batchRows}, ${others}`,
     async (engine) => {
       const { store, file } = open(engine);
-      const meta = numbered(0, 2, 40, Table.meta);
-      await submit(store, { puts: [...numbered(0, 300, valueBytes), ...meta] });
+      const meta = numbered({ from: 0, to: 2, valueBytes: 40, table: Table.meta });
+      await submit(store, { puts: [...numbered({ from: 0, to: 300, valueBytes }), ...meta] });
       const before = store.size().inUseBytes;
 
       const rows = Math.min(40 * batchRows, 600);
       for (let from = 300; from < 300 + rows; from += batchRows) {
         const overwritten = hasSavedState ? meta.slice(0, 1) : [];
-        const puts = [...numbered(from, from + batchRows, valueBytes), ...overwritten];
+        const puts = [...numbered({ from, to: from + batchRows, valueBytes }), ...overwritten];
         await submit(store, { puts });
       }
 
@@ -64,7 +64,7 @@ onEachEngine(
   `rows of mixed sizes take as few pages as if each were appended, seed ${seed}`,
   async (engine) => {
     const random = new Prng(seed);
-    const rows = numbered(0, 3_000, 0).map((row) => {
+    const rows = numbered({ from: 0, to: 3_000, valueBytes: 0 }).map((row) => {
       // Some rows are near the size from which they get pages of their own.
       const bytes = random.integer(10) === 0 ? 1_980 + random.integer(50) : random.integer(400);
       return { ...row, value: Buffer.alloc(bytes) };

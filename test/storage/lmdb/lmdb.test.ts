@@ -42,8 +42,14 @@ function submit(engine: Engine, puts: EngineBatch["puts"]): Promise<void> {
   });
 }
 
+interface RowRange {
+  readonly from: number;
+  readonly to: number;
+  readonly valueBytes: number;
+}
+
 /** Rows with 8-byte keys in [from, to) and distinct values. */
-const rows = (from: number, to: number, valueBytes: number): EngineBatch["puts"] =>
+const rows = ({ from, to, valueBytes }: RowRange): EngineBatch["puts"] =>
   Array.from({ length: to - from }, (_, i) => {
     const key = Buffer.alloc(8);
     key.writeUInt32BE(from + i, 4);
@@ -58,13 +64,13 @@ const countOf = (engine: Engine): number => {
 
 onEach("rows survive a restart with a map that is too small for them", async (open) => {
   const engine = open("restart");
-  await submit(engine, rows(0, 5000, 300));
+  await submit(engine, rows({ from: 0, to: 5000, valueBytes: 300 }));
   await engine.close();
 
   const again = open("restart", { mapBytes: 4096 });
   assert.equal(countOf(again), 5000);
 
-  await submit(again, rows(5000, 5001, 300));
+  await submit(again, rows({ from: 5000, to: 5001, valueBytes: 300 }));
   assert.equal(countOf(again), 5001);
   await again.close();
 });
@@ -75,7 +81,8 @@ onEach(
     const engine = open("growth", { mapBytes: 1 << 19 });
     // Overflow pages: a value of 4100 bytes takes two whole pages.
     for (let round = 0; round < 12; round++) {
-      await submit(engine, rows(round * 500, (round + 1) * 500, round % 2 ? 4100 : 300));
+      const valueBytes = round % 2 ? 4100 : 300;
+      await submit(engine, rows({ from: round * 500, to: (round + 1) * 500, valueBytes }));
     }
     assert.equal(countOf(engine), 6000);
     await engine.close();
@@ -100,15 +107,15 @@ onEach("a page scan returns the same rows as a cursor, at any row size", async (
   const sizes = [1, 300, 1990, 2100, 4067, 4068, 9000, 300_000];
   for (const [i, size] of sizes.entries()) {
     const count = size > 100_000 ? 3 : 400;
-    await submit(engine, rows(i * 1000, i * 1000 + count, size));
+    await submit(engine, rows({ from: i * 1000, to: i * 1000 + count, valueBytes: size }));
     const byCursor = textsOf(engine, last);
     assert.equal(byCursor.length, i * 400 + count);
     assert.deepEqual(textsOf(engine), byCursor, `rows of ${size} bytes`);
   }
 
-  const deletes = rows(0, 3000, 0).filter((_, i) => i % 3 > 0);
+  const deletes = rows({ from: 0, to: 3000, valueBytes: 0 }).filter((_, i) => i % 3 > 0);
   await new Promise<void>((resolve, reject) => {
-    engine.submit({ puts: rows(1, 2, 77), deletes }, (error) =>
+    engine.submit({ puts: rows({ from: 1, to: 2, valueBytes: 77 }), deletes }, (error) =>
       error ? reject(error) : resolve(),
     );
   });
@@ -122,9 +129,10 @@ onEach("a page scan returns the same rows as a cursor, at any row size", async (
 
 onEach("a table scan sees the last completed batch while another is in progress", async (open) => {
   const engine = open("busy");
-  await submit(engine, rows(0, pagedRowsMin, 100));
+  await submit(engine, rows({ from: 0, to: pagedRowsMin, valueBytes: 100 }));
 
-  const writing = submit(engine, rows(pagedRowsMin, 3 * pagedRowsMin, 100));
+  const more = rows({ from: pagedRowsMin, to: 3 * pagedRowsMin, valueBytes: 100 });
+  const writing = submit(engine, more);
   // Blocks the thread for long enough for the pool to get ahead of it.
   for (let i = 0; i < 50; i++) assert.equal(countOf(engine), pagedRowsMin);
 
@@ -137,7 +145,7 @@ onEach(
   "a row that is damaged while the store is open is named by a scan of pages",
   async (open, folder) => {
     const engine = open("pagesDamage");
-    await submit(engine, rows(0, pagedRowsMin, 100));
+    await submit(engine, rows({ from: 0, to: pagedRowsMin, valueBytes: 100 }));
 
     const file = path.join(folder, "pagesDamage", "data.mdb");
     const at = fs.readFileSync(file).lastIndexOf("row 7.row 7.");
@@ -160,7 +168,7 @@ onEach(
   "rows that were just checked are trusted for one scan, not for a second, nor after a batch",
   async (open, folder) => {
     const engine = open("checked");
-    await submit(engine, rows(0, pagedRowsMin, 100));
+    await submit(engine, rows({ from: 0, to: pagedRowsMin, valueBytes: 100 }));
     await engine.close();
 
     const file = path.join(folder, "checked", "data.mdb");
@@ -175,7 +183,7 @@ onEach(
     await once.close();
 
     const written = reopened();
-    await submit(written, rows(pagedRowsMin, pagedRowsMin + 1, 100));
+    await submit(written, rows({ from: pagedRowsMin, to: pagedRowsMin + 1, valueBytes: 100 }));
     assert.throws(() => countOf(written), EngineFault);
     await written.close();
     fs.closeSync(fd);
@@ -184,7 +192,7 @@ onEach(
 
 onEach("get and scan throw an EngineFault that names a damaged row", async (open, folder) => {
   const engine = open("damage");
-  await submit(engine, rows(0, 10, 100));
+  await submit(engine, rows({ from: 0, to: 10, valueBytes: 100 }));
   await engine.close();
 
   const file = path.join(folder, "damage", "data.mdb");
@@ -195,7 +203,7 @@ onEach("get and scan throw an EngineFault that names a damaged row", async (open
   fs.writeFileSync(file, image);
 
   const again = open("damage");
-  const [six, seven] = rows(6, 8, 0);
+  const [six, seven] = rows({ from: 6, to: 8, valueBytes: 0 });
   assert.ok(again.get(Table.key, six?.key ?? assert.fail()));
 
   const damaged = (error: unknown): boolean =>
@@ -218,9 +226,10 @@ onEach("a full disk causes an EngineFault", async (open, folder, t) => {
   }
   try {
     const engine = open("full/store", { mapBytes: 1 << 26 });
-    await submit(engine, rows(0, 1000, 300));
+    await submit(engine, rows({ from: 0, to: 1000, valueBytes: 300 }));
 
-    const failed = await submit(engine, rows(1000, 20_000, 300)).catch((error) => error);
+    const tooMany = rows({ from: 1000, to: 20_000, valueBytes: 300 });
+    const failed = await submit(engine, tooMany).catch((error) => error);
 
     assert.ok(failed instanceof EngineFault);
     assert.equal(failed.failure.kind, "noSpace");
@@ -235,7 +244,7 @@ onEach("thread termination waits for the batch in progress", async (open) => {
   const gate = new ThreadGate();
   const engine = open("gate", { mapBytes: 1 << 26, gate });
 
-  const written = submit(engine, rows(0, 200, 1000));
+  const written = submit(engine, rows({ from: 0, to: 200, valueBytes: 1000 }));
   assert.equal(gate.close(), false);
 
   await written;
@@ -260,7 +269,9 @@ onEach("a thread that ended without closing leaves nothing behind", async (open,
   const written = engine.get(Table.key, Buffer.from("key")) ?? assert.fail();
   assert.equal(Buffer.from(written).toString(), "from a thread");
 
-  for (let round = 0; round < 60; round++) await submit(engine, rows(0, 200, 1000));
+  for (let round = 0; round < 60; round++) {
+    await submit(engine, rows({ from: 0, to: 200, valueBytes: 1000 }));
+  }
   const { allocatedBytes } = engine.size();
   assert.ok(allocatedBytes < 4 * 1024 * 1024, `${allocatedBytes} bytes for 200 rows of 1 kB`);
   await engine.close();
@@ -291,7 +302,7 @@ test(
     for (const method of ["resize", "batchWrite"] as const) {
       failOnce(method, reject);
       // Large enough that the map has to grow.
-      const writing = submit(engine, rows(0, 300, 4000));
+      const writing = submit(engine, rows({ from: 0, to: 300, valueBytes: 4000 }));
       await assert.rejects(writing, (error) => error instanceof EngineFault, method);
       await new Promise<void>((resolve) => engine.whenIdle(resolve));
     }

@@ -22,10 +22,13 @@ onEachEngine("a page lookup returns the stored value or nothing", async (name) =
 
   const file = path.join(directory, "data.mdb");
   const pageBytes = readMeta(fs.readFileSync(file))?.pageBytes ?? assert.fail("no meta page");
-  const small = numbered(0, 10_000, (100 * pageBytes) / 4096);
-  const large = numbered(10_000, 10_003, 70_000);
+  const small = numbered({ from: 0, to: 10_000, valueBytes: (100 * pageBytes) / 4096 });
+  const large = numbered({ from: 10_000, to: 10_003, valueBytes: 70_000 });
   const marker = Buffer.from("this row will be damaged");
-  const damaged = numbered(10_003, 10_004, 1).map((row) => ({ ...row, value: marker }));
+  const damaged = numbered({ from: 10_003, to: 10_004, valueBytes: 1 }).map((row) => ({
+    ...row,
+    value: marker,
+  }));
 
   assert.equal(found(small), 0);
 

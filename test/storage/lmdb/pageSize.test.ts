@@ -21,21 +21,31 @@ import { backendOptions, engines, numbered, submit } from "./storeFixture.ts";
 
 const folder = tempDir();
 
-/** Both meta pages of a file without rows, as LMDB writes them (lmdbPages.ts has the drawing). */
+/** Offsets within the meta data, and within a database record. lmdbPages.ts has the drawing. */
+const metaOffset = { version: 4, mapBytes: 16, freePages: 24, names: 72, lastPage: 120 };
+const recordOffset = { pageBytes: 0, flags: 4, root: 40, end: 48 };
+
+/** Both meta pages of a file without rows, as LMDB writes them. */
 function emptyStore(pageBytes: number, form: PageLayout): Buffer {
   const file = Buffer.alloc(2 * pageBytes);
   for (const number of [0, 1]) {
     const page = number * pageBytes;
     file.writeUInt32LE(number, page);
     file.writeUInt16LE(PageFlag.meta, page + form.flagsOffset);
+
     const meta = page + form.headBytes;
     file.writeUInt32LE(metaMagic, meta);
-    file.writeUInt32LE(form.version, meta + 4);
-    file.writeUInt32LE(1 << 20, meta + 16);
-    file.writeUInt32LE(pageBytes, meta + 24);
-    file.writeUInt16LE(integerKeys, meta + 28);
-    for (const record of [24, 72]) file.fill(0xff, meta + record + 40, meta + record + 48);
-    file.writeUInt32LE(1, meta + 120);
+    file.writeUInt32LE(form.version, meta + metaOffset.version);
+    file.writeUInt32LE(1 << 20, meta + metaOffset.mapBytes);
+    file.writeUInt32LE(1, meta + metaOffset.lastPage);
+
+    const freePages = meta + metaOffset.freePages;
+    file.writeUInt32LE(pageBytes, freePages + recordOffset.pageBytes);
+    file.writeUInt16LE(integerKeys, freePages + recordOffset.flags);
+    // An empty database has a root with all bits set.
+    for (const record of [freePages, meta + metaOffset.names]) {
+      file.fill(0xff, record + recordOffset.root, record + recordOffset.end);
+    }
   }
   return file;
 }
@@ -54,24 +64,28 @@ for (const { engine, pageBytes } of cases) {
 
     const backend = openLmdbBackend(backendOptions(directory, { engine }));
     for (let from = 0; from < 6_000; from += 1_500) {
-      // Within a page, and in pages of their own.
-      await submit(backend.engine, { puts: numbered(from, from + 1_499, 300) });
-      await submit(backend.engine, { puts: numbered(from + 1_499, from + 1_500, 100_000) });
+      // Many values that fit within a page, and one that needs pages of its own.
+      await submit(backend.engine, { puts: numbered({ from, to: from + 1_499, valueBytes: 300 }) });
+      await submit(backend.engine, {
+        puts: numbered({ from: from + 1_499, to: from + 1_500, valueBytes: 100_000 }),
+      });
     }
 
     const { allocatedBytes, inUseBytes } = backend.engine.size();
     assert.equal(allocatedBytes, fs.statSync(file).size);
-    assert.ok(inUseBytes > 6_000 * 300 + 400_000 && inUseBytes <= allocatedBytes, `${inUseBytes}`);
+    const valueBytes = 6_000 * 300 + 4 * 100_000;
+    assert.ok(inUseBytes > valueBytes && inUseBytes <= allocatedBytes, `${inUseBytes}`);
+
     let count = 0;
-    backend.engine.scan({ table: Table.key, from: Buffer.alloc(0) }, () => ++count > 0);
+    backend.engine.scan({ table: Table.key, from: Buffer.alloc(0) }, () => {
+      count++;
+      return true;
+    });
     assert.equal(count, 6_000);
     await backend.close();
 
-    assert.equal(
-      fs.readFileSync(file).readUInt32LE(formOf(engine).headBytes + 24),
-      pageBytes,
-      "LMDB kept the pages",
-    );
+    const pageBytesAt = formOf(engine).headBytes + metaOffset.freePages + recordOffset.pageBytes;
+    assert.equal(fs.readFileSync(file).readUInt32LE(pageBytesAt), pageBytes, "LMDB kept the pages");
     assert.equal(checkLmdbFile(file), undefined);
 
     const again = openLmdbBackend(backendOptions(directory, { engine }));

@@ -25,9 +25,9 @@ onEachEngine(
     const directory = path.join(folder, engineName);
     const engine = new LmdbEngine({ engine: engineName, directory, mapBytes: 1 << 20 });
     const puts = [
-      ...numbered(0, 600, 120),
-      ...numbered(600, 640, 9_000),
-      ...numbered(640, 642, 40_000),
+      ...numbered({ from: 0, to: 600, valueBytes: 120 }),
+      ...numbered({ from: 600, to: 640, valueBytes: 9_000 }),
+      ...numbered({ from: 640, to: 642, valueBytes: 40_000 }),
     ];
     await submit(engine, { puts });
     await engine.close();

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
+import type { Clock } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { Scheduler } from "../../../src/member/scheduler.ts";
 import { copyRowsMax, StoreCopy } from "../../../src/member/store/storeCopy.ts";
@@ -28,7 +29,7 @@ function rowsOf(engine: Engine): string[] {
   return rows;
 }
 
-/** A store that is told of only when what it was given is done. */
+/** Wraps a store, so that a test can wait until its last operation has ended. */
 function watched(incoming: IncomingStore): { incoming: IncomingStore; settled(): Promise<void> } {
   let pending: Promise<void> = Promise.resolve();
   const begin = (start: (done: Done) => void, done: Done): void => {
@@ -52,9 +53,21 @@ function watched(incoming: IncomingStore): { incoming: IncomingStore; settled():
   };
 }
 
+/** Prepares the copy of a store that has no other readers, on a scheduler that the test turns. */
+function prepareCopy(engine: Engine, incoming: IncomingStore, clock: Clock) {
+  const scheduler = new Scheduler({ clock, requestTurn() {} });
+  const locks = new StoreLocks({
+    isWriterIdle: () => true,
+    isPinned: () => false,
+    isReceiving: () => false,
+  });
+  const copy = new StoreCopy({ engine, incoming, clock, scheduler, locks, fail: assert.fail });
+  return { scheduler, locks, copy };
+}
+
 /**
- * Turns as a member makes them: a batch that `next` gives, unless the store rests, and beside it
- * the copy's.
+ * Defragments a store. As in a member, each turn takes a step of the copy, and also writes the
+ * batch that `next` returns unless the copy has paused the writes.
  */
 async function copied(
   backend: LmdbBackend,
@@ -62,24 +75,10 @@ async function copied(
   onRejected: (error: Error) => void = (error) => assert.fail(error),
 ): Promise<void> {
   let isOver = false;
-  let hasRested = false;
+  let hasPausedWrites = false;
   const { incoming, settled } = watched(backend.begin());
-  // So that a step ends by rows and bytes alone.
-  const clock = { nowMs: () => 0 };
-  const scheduler = new Scheduler({ clock, requestTurn() {} });
-  const locks = new StoreLocks({
-    isWriterIdle: () => true,
-    isPinned: () => false,
-    isReceiving: () => false,
-  });
-  const copy = new StoreCopy({
-    engine: backend.engine,
-    incoming,
-    clock,
-    scheduler,
-    locks,
-    fail: assert.fail,
-  });
+  // The clock stands still, so only rows and bytes end a step.
+  const { scheduler, locks, copy } = prepareCopy(backend.engine, incoming, { nowMs: () => 0 });
 
   const job = scheduler.job(function* () {
     const error = yield* copy.run();
@@ -95,10 +94,10 @@ async function copied(
     await written;
     if (batch !== undefined) copy.onBatch(batch);
     await settled();
-    hasRested ||= !locks.canWrite();
+    hasPausedWrites ||= !locks.canWrite();
   }
 
-  assert.ok(hasRested);
+  assert.ok(hasPausedWrites);
 }
 
 onEachEngine(
@@ -107,12 +106,12 @@ onEachEngine(
     const directory = path.join(folder, engine, "1", "store");
     const file = path.join(directory, "data.mdb");
     const backend = openLmdbBackend(backendOptions(directory, { engine }));
-    const rows = numbered(0, 20_000, 200);
+    const rows = numbered({ from: 0, to: 20_000, valueBytes: 200 });
     for (let i = 0; i < rows.length; i += 4_000) {
       await submit(backend.engine, { puts: rows.slice(i, i + 4_000) });
     }
     await submit(backend.engine, {
-      puts: numbered(0, 3, 5_000, Table.lease),
+      puts: numbered({ from: 0, to: 3, valueBytes: 5_000, table: Table.lease }),
       deletes: rows.filter((_, i) => i % 4 > 0),
     });
     const before = { bytes: fs.statSync(file).size, rows: rowsOf(backend.engine) };
@@ -126,7 +125,7 @@ onEachEngine(
     assert.ok(allocatedBytes < 1.3 * inUseBytes, `${inUseBytes} of ${allocatedBytes} bytes in use`);
     assert.deepEqual(rowsOf(backend.engine), before.rows);
 
-    await submit(backend.engine, { puts: numbered(30_000, 30_001, 10) });
+    await submit(backend.engine, { puts: numbered({ from: 30_000, to: 30_001, valueBytes: 10 }) });
     await backend.close();
     const again = openLmdbBackend(backendOptions(directory, { engine }));
     assert.equal(rowsOf(again.engine).length, 5_004);
@@ -151,9 +150,10 @@ for (const seed of [1, 2, 3]) {
         for (const row of deletes) model.delete(nameOf(row));
         return { puts, deletes };
       };
-      const first = numbered(0, 6_000, 20);
+      const first = numbered({ from: 0, to: 6_000, valueBytes: 20 });
       await submit(backend.engine, notify({ puts: first, deletes: [] }));
-      await submit(backend.engine, notify({ puts: numbered(0, 50, 9, Table.lease), deletes: [] }));
+      const leaseRows = numbered({ from: 0, to: 50, valueBytes: 9, table: Table.lease });
+      await submit(backend.engine, notify({ puts: leaseRows, deletes: [] }));
 
       let appended = 6_000;
       let batches = 0;
@@ -162,17 +162,27 @@ for (const seed of [1, 2, 3]) {
         // anywhere.
         const grown = random.integer(3 * copyRowsMax);
         const puts = [
-          ...numbered(appended, appended + grown, random.integer(90)),
-          ...numbered(random.integer(50), 60, 1 + random.integer(90), Table.lease),
-          ...numbered(0, 1, batches, Table.meta),
+          ...numbered({ from: appended, to: appended + grown, valueBytes: random.integer(90) }),
+          ...numbered({
+            from: random.integer(50),
+            to: 60,
+            valueBytes: 1 + random.integer(90),
+            table: Table.lease,
+          }),
+          ...numbered({ from: 0, to: 1, valueBytes: batches, table: Table.meta }),
         ];
         appended += grown;
         batches++;
         const deletes = [
           ...Array.from({ length: random.integer(400) }, () => random.integer(appended)).flatMap(
-            (at) => numbered(at, at + 1, 0),
+            (at) => numbered({ from: at, to: at + 1, valueBytes: 0 }),
           ),
-          ...numbered(random.integer(60), 60, 0, Table.lease).slice(0, 3),
+          ...numbered({
+            from: random.integer(60),
+            to: 60,
+            valueBytes: 0,
+            table: Table.lease,
+          }).slice(0, 3),
         ];
         return notify({ puts, deletes });
       });
@@ -191,7 +201,7 @@ onEachEngine(
     const directory = path.join(folder, engine, "faults", "store");
     const file = path.join(directory, "data.mdb");
     const backend = openLmdbBackend(backendOptions(directory, { engine }));
-    await submit(backend.engine, { puts: numbered(0, 100, 10) });
+    await submit(backend.engine, { puts: numbered({ from: 0, to: 100, valueBytes: 10 }) });
     const before = rowsOf(backend.engine);
 
     const openSync = fs.openSync;
@@ -243,5 +253,45 @@ onEachEngine("an empty store can be defragmented", async (engine) => {
   );
   await copied(backend, () => undefined);
   assert.deepEqual(rowsOf(backend.engine), []);
+  await backend.close();
+});
+
+onEachEngine("short steps do not reduce the batches of changed rows", async (engine) => {
+  const directory = path.join(folder, engine, "shortSteps", "store");
+  const backend = openLmdbBackend(backendOptions(directory, { engine }));
+  await submit(backend.engine, { puts: numbered({ from: 0, to: 6_000, valueBytes: 10 }) });
+  const changed = numbered({ from: 0, to: 2 * copyRowsMax, valueBytes: 20 });
+
+  const { incoming, settled } = watched(backend.begin());
+  const batches: EngineBatch[] = [];
+  const change: IncomingStore["change"] = (batch, done) => {
+    batches.push(batch);
+    incoming.change(batch, done);
+  };
+  // The member has a light load, and each step uses up its time with the first row.
+  let nowMs = 0;
+  const clock = { nowMs: () => nowMs++ };
+  const { scheduler, copy } = prepareCopy(backend.engine, { ...incoming, change }, clock);
+  scheduler.demand = () => "served";
+  const runUntil = async (isDone: () => boolean): Promise<void> => {
+    while (!isDone()) {
+      scheduler.turn();
+      await settled();
+    }
+  };
+
+  scheduler
+    .job(function* () {
+      assert.equal(yield* copy.run(), undefined);
+    })
+    .start();
+  await runUntil(() => copy.operation.done > changed.length);
+  await submit(backend.engine, { puts: changed });
+  copy.onBatch({ puts: changed, deletes: [] });
+  await runUntil(() => !scheduler.hasTasks);
+
+  const rowCounts = batches.map(({ puts }) => puts.length);
+  assert.equal(rowCounts[0], copyRowsMax / 2, "the first pass takes short steps");
+  assert.deepEqual(rowCounts.slice(-2), [copyRowsMax, copyRowsMax]);
   await backend.close();
 });

@@ -46,13 +46,17 @@ async function makeStore(
   for (let batch = 0; batch < batches; batch++) {
     const from = random.integer(900);
     const puts = [
-      ...numbered(from, from + 150, 1 + random.integer(400)),
-      ...numbered(from, from + random.integer(4), 3000 + random.integer(20_000)),
-      ...numbered(0, random.integer(9), 60, Table.lease),
-      ...numbered(0, 1, 49, Table.meta),
+      ...numbered({ from, to: from + 150, valueBytes: 1 + random.integer(400) }),
+      ...numbered({
+        from,
+        to: from + random.integer(4),
+        valueBytes: 3000 + random.integer(20_000),
+      }),
+      ...numbered({ from: 0, to: random.integer(9), valueBytes: 60, table: Table.lease }),
+      ...numbered({ from: 0, to: 1, valueBytes: 49, table: Table.meta }),
     ];
     const low = random.integer(900);
-    const deletes = numbered(low, low + random.integer(200), 0);
+    const deletes = numbered({ from: low, to: low + random.integer(200), valueBytes: 0 });
     await submit(backend.engine, { puts, deletes });
   }
   const rows = rowsOf(backend.engine);
@@ -130,7 +134,7 @@ for (const [name, fault] of Object.entries(faults)) {
 
       const backend = openLmdbBackend(backendOptions(directory, { engine, mayRebuild: false }));
       assert.equal(rowsOf(backend.engine), origin.rows, reason);
-      await submit(backend.engine, { puts: numbered(5000, 5400, 300) });
+      await submit(backend.engine, { puts: numbered({ from: 5000, to: 5400, valueBytes: 300 }) });
       await backend.close();
       assert.equal(checkLmdbFile(dataOf(directory)), undefined, `${reason}, written to`);
     }
@@ -164,7 +168,7 @@ const image = { index: LogIndex(9), term: Term(2) };
 async function lostStore(engine: EngineName, lose: (directory: string) => void): Promise<string> {
   const directory = freshDirectory();
   const backend = openLmdbBackend(backendOptions(directory, { engine }));
-  await submit(backend.engine, { puts: numbered(0, 40, 100) });
+  await submit(backend.engine, { puts: numbered({ from: 0, to: 40, valueBytes: 100 }) });
   await backend.close();
   lose(directory);
   return directory;
@@ -200,7 +204,7 @@ describe("starting with a missing or damaged store", () => {
 
         const backend = openLmdbBackend(backendOptions(directory, { engine, logBase: image, log }));
         assert.equal(rowsOf(backend.engine), "none");
-        await submit(backend.engine, { puts: numbered(0, 3, 10) });
+        await submit(backend.engine, { puts: numbered({ from: 0, to: 3, valueBytes: 10 }) });
         await backend.close();
 
         const asides = fs.readdirSync(path.dirname(directory)).filter((each) => each !== "store");
@@ -257,7 +261,7 @@ describe("starting with a missing or damaged store", () => {
     const directory = await lostStore(engine, () => {});
     const backend = openLmdbBackend(backendOptions(directory, { engine }));
     const incoming = backend.begin();
-    await new Promise((done) => incoming.add(numbered(0, 9, 9), done));
+    await new Promise((done) => incoming.add(numbered({ from: 0, to: 9, valueBytes: 9 }), done));
     await new Promise((done) => incoming.finish(image, done));
     await backend.close();
     losses.garbage?.(directory);
@@ -301,7 +305,7 @@ describe("starting with the store of another member or cluster", () => {
     const directory = freshDirectory();
     const backend = openLmdbBackend(backendOptions(directory, { engine }));
     const incoming = backend.begin();
-    await new Promise((done) => incoming.add(numbered(0, 9, 9), done));
+    await new Promise((done) => incoming.add(numbered({ from: 0, to: 9, valueBytes: 9 }), done));
     await new Promise((done) => incoming.finish(image, done));
     await new Promise((done) => incoming.commit(done));
     await backend.close();

@@ -60,13 +60,20 @@ export function finished(start: (done: (error: Error | undefined) => void) => vo
 export const submit = (engine: Engine, batch: Partial<EngineBatch>): Promise<void> =>
   finished((done) => engine.submit({ puts: [], deletes: [], ...batch }, done));
 
+interface NumberedRows {
+  readonly from: number;
+  readonly to: number;
+  readonly valueBytes: number;
+  readonly table?: Table;
+}
+
 /** Rows with 8-byte keys in [from, to) and distinct values. */
-export const numbered = (
-  from: number,
-  to: number,
-  valueBytes: number,
-  table: Table = Table.key,
-): EngineBatch["puts"] =>
+export const numbered = ({
+  from,
+  to,
+  valueBytes,
+  table = Table.key,
+}: NumberedRows): EngineBatch["puts"] =>
   Array.from({ length: to - from }, (_, i) => {
     const key = Buffer.alloc(8);
     key.writeUInt32BE(from + i, 4);

@@ -28,11 +28,18 @@ async function testBits(engine: EngineName): Promise<void> {
   const backend = openLmdbBackend(backendOptions(directory, { engine }));
   // The rows must need a branch page and an overflow page with any page size.
   const scale = (readMeta(fs.readFileSync(file))?.pageBytes ?? 0) / 4096;
-  const lease = numbered(0, 2, 9, Table.lease);
+  const lease = numbered({ from: 0, to: 2, valueBytes: 9, table: Table.lease });
   await submit(backend.engine, {
-    puts: [...numbered(0, 30, 200 * scale), ...numbered(50, 51, 9_000 * scale), ...lease],
+    puts: [
+      ...numbered({ from: 0, to: 30, valueBytes: 200 * scale }),
+      ...numbered({ from: 50, to: 51, valueBytes: 9_000 * scale }),
+      ...lease,
+    ],
   });
-  await submit(backend.engine, { puts: numbered(0, 1, 8, Table.meta), deletes: numbered(3, 4, 0) });
+  await submit(backend.engine, {
+    puts: numbered({ from: 0, to: 1, valueBytes: 8, table: Table.meta }),
+    deletes: numbered({ from: 3, to: 4, valueBytes: 0 }),
+  });
   await backend.close();
 
   const whole = fs.readFileSync(file);
@@ -198,7 +205,7 @@ async function testBits(engine: EngineName): Promise<void> {
     for (let count = 0; count <= all.length; count++) {
       const store = makeTables(all.slice(0, count));
       const opened = openLmdbBackend(backendOptions(store, { engine, mayRebuild: false }));
-      await submit(opened.engine, { puts: numbered(0, 3, 10) });
+      await submit(opened.engine, { puts: numbered({ from: 0, to: 3, valueBytes: 10 }) });
       await opened.close();
     }
   });

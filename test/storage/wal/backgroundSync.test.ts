@@ -26,7 +26,7 @@ async function syncingStore(engine: EngineName, t: TestContext) {
     if (syncs.push(done) > 1) setImmediate(done, null);
   });
   const add = (row: number, bytes: number): Promise<void> =>
-    finished((done) => incoming.add(numbered(row, row + 1, bytes), done));
+    finished((done) => incoming.add(numbered({ from: row, to: row + 1, valueBytes: bytes }), done));
 
   await add(0, bytesPerSync);
   await turnsUntil(() => syncs.length === 1, "the sync starts");

@@ -42,7 +42,7 @@ function makeHistory(random: Prng): LogHistory {
   const kept = new Map<number, Entry>();
   let term = 1;
   let vote = 0n;
-  log.save({ hardState: hardState(term, vote, 0), entries: [] }, true, () => {});
+  log.save({ hardState: hardState({ term, vote, commit: 0 }), entries: [] }, true, () => {});
 
   const never = (): never => assert.fail("durable at once");
   for (let step = 3 + random.integer(30); step > 0; step--) {
@@ -58,7 +58,8 @@ function makeHistory(random: Prng): LogHistory {
     if (dice === 1) {
       vote = BigInt(0xa1 + random.integer(3));
       term++;
-      log.save({ hardState: hardState(term, vote, log.base().index), entries: [] }, true, never);
+      const voted = hardState({ term, vote, commit: log.base().index });
+      log.save({ hardState: voted, entries: [] }, true, never);
       continue;
     }
 
@@ -71,8 +72,8 @@ function makeHistory(random: Prng): LogHistory {
       vote = 0n;
     }
     const bytes = random.oneIn(3) ? 480 : random.integer(600);
-    const added = entries(from, from + 1 + random.integer(4), term, bytes);
-    const state = isNewer ? hardState(term, vote, log.base().index) : undefined;
+    const added = entries({ from, to: from + 1 + random.integer(4), term, bytes });
+    const state = isNewer ? hardState({ term, vote, commit: log.base().index }) : undefined;
     log.save({ hardState: state, entries: added }, true, never);
     for (const index of kept.keys()) {
       if (index >= from) kept.delete(index);

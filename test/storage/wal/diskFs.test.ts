@@ -22,7 +22,7 @@ const mebibyte = 1024 * 1024;
 function save(log: DiskRaftLog, from: number, to: number, bytes: number): Promise<void> {
   return new Promise((resolve, reject) => {
     const done = (error?: Error): void => (error ? reject(error) : resolve());
-    if (log.save({ entries: entries(from, to, 1, bytes) }, true, done)) resolve();
+    if (log.save({ entries: entries({ from, to, term: 1, bytes }) }, true, done)) resolve();
   });
 }
 
@@ -187,7 +187,7 @@ test("a full disk stops the log and loses nothing that was acknowledged", async 
   assert.ok(spares(path.join(mount, "log")).length <= 1, "only the one being made now");
   assert.deepEqual(disk.list(), ["0000000001.log"], "nothing half made has a name");
   assert.equal(again.lastIndex(), last);
-  assert.ok(again.save({ entries: [entry(last + 1, 1, 10)] }, true, () => {}));
+  assert.ok(again.save({ entries: [entry(last + 1, { term: 1, bytes: 10 })] }, true, () => {}));
   again.close();
 });
 

@@ -16,7 +16,7 @@ import { contentsOf, entries, hardState, options } from "./logFixture.ts";
 const folder = tempDir();
 /** Large and small entries in turn, with every length of padding. */
 const mixed = Array.from({ length: 24 }, (_, i) =>
-  entries(i + 1, i + 2, 1, i % 3 === 0 ? i : 40_000 + i),
+  entries({ from: i + 1, to: i + 2, term: 1, bytes: i % 3 === 0 ? i : 40_000 + i }),
 ).flat();
 
 test("the records of a batch are the same with and without copies", () => {
@@ -80,7 +80,7 @@ for (const isQueued of [false, true]) {
 test("uncommitted entries stay in memory beyond the limit, up to a multiple of it", () => {
   const recent = new RecentEntries(25_000);
   const push = ({ from, to, commit }: { from: number; to: number; commit: number }): void => {
-    for (const entry of entries(from, to, 1, 10_000)) recent.push(entry, commit);
+    for (const entry of entries({ from, to, term: 1, bytes: 10_000 })) recent.push(entry, commit);
   };
 
   push({ from: 1, to: 11, commit: 0 });
@@ -100,8 +100,12 @@ test("committed entries that are about to be applied are not read from the disk 
   const log = openRaftLog(
     options(new FsLogDisk(path.join(folder, "cached")), { recentBytesMax: 25_000 }),
   );
-  const written = entries(1, 11, 1, 10_000);
-  const write = { entries: written, hardState: hardState(1, 1n, 10), cacheAfter: LogIndex(4) };
+  const written = entries({ from: 1, to: 11, term: 1, bytes: 10_000 });
+  const write = {
+    entries: written,
+    hardState: hardState({ term: 1, vote: 1n, commit: 10 }),
+    cacheAfter: LogIndex(4),
+  };
 
   log.save(write, true, assert.ifError);
   const read = log.entries({ from: LogIndex(1), to: LogIndex(11), bytesMax: 1 << 20 });

@@ -15,18 +15,34 @@ export const membership: Membership = {
   learners: [MemberId(0xa4n)],
 };
 
+interface EntryOptions {
+  readonly term?: number;
+  readonly bytes?: number;
+}
+
 /** An entry with unique data. */
-export function entry(index: number, term = 1, bytes = 20): Entry {
+export function entry(index: number, { term = 1, bytes = 20 }: EntryOptions = {}): Entry {
   const data = new Uint8Array(bytes);
   for (let i = 0; i < bytes; i++) data[i] = (index * 31 + term * 7 + i) & 255;
   return { term: Term(term), index: LogIndex(index), kind: 0, data };
 }
 
-/** Entries of one term in [from, to). */
-export const entries = (from: number, to: number, term = 1, bytes = 20): Entry[] =>
-  Array.from({ length: to - from }, (_, i) => entry(from + i, term, bytes));
+interface EntryRange extends EntryOptions {
+  readonly from: number;
+  readonly to: number;
+}
 
-export const hardState = (term: number, vote: bigint, commit: number): HardState => ({
+/** Entries of one term in [from, to). */
+export const entries = ({ from, to, term = 1, bytes = 20 }: EntryRange): Entry[] =>
+  Array.from({ length: to - from }, (_, i) => entry(from + i, { term, bytes }));
+
+interface HardStateFields {
+  readonly term: number;
+  readonly vote: bigint;
+  readonly commit: number;
+}
+
+export const hardState = ({ term, vote, commit }: HardStateFields): HardState => ({
   term: Term(term),
   vote: MemberId(vote),
   commit: LogIndex(commit),

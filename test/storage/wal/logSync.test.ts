@@ -61,7 +61,7 @@ describe("log syncs that run on the thread pool", () => {
     log.save({ entries: [entry(1)] }, true, () => done.push("entry"));
     const writes = disk.writes.length;
 
-    const write = { hardState: hardState(0, 0n, 1), entries: [] };
+    const write = { hardState: hardState({ term: 0, vote: 0n, commit: 1 }), entries: [] };
     assert.equal(
       log.save(write, false, () => done.push("commit")),
       false,

@@ -162,12 +162,12 @@ test("EntryIndex agrees with a plain list", () => {
 
 test("RecentEntries keeps the newest entries within its size limit", () => {
   const recent = new RecentEntries(10 * (128 + 100));
-  for (let i = 1; i <= 1000; i++) recent.push(entry(i, 1, 100));
+  for (let i = 1; i <= 1000; i++) recent.push(entry(i, { term: 1, bytes: 100 }));
   assert.equal(recent.get(990), undefined);
   for (let i = 991; i <= 1000; i++) assert.equal(recent.get(i)?.index, i);
   assert.equal(recent.get(1001), undefined);
 
-  recent.push(entry(995, 2, 100));
+  recent.push(entry(995, { term: 2, bytes: 100 }));
   assert.equal(recent.get(995)?.term, 2);
   assert.equal(recent.get(996), undefined);
 
@@ -175,7 +175,7 @@ test("RecentEntries keeps the newest entries within its size limit", () => {
   assert.equal(recent.get(994), undefined);
   assert.equal(recent.get(995)?.term, 2);
 
-  recent.push(entry(996, 2, 100_000));
+  recent.push(entry(996, { term: 2, bytes: 100_000 }));
   assert.equal(recent.get(995), undefined, "one large entry drives out the others");
   assert.equal(recent.get(996)?.index, 996, "but stays itself");
 

@@ -38,7 +38,7 @@ function failureOf(run: () => unknown): LogFailure {
 function logOf(disk: FaultyDisk, runs: readonly (readonly [from: number, to: number])[]) {
   const log = openRaftLog(options(disk));
   for (const [from, to] of runs) {
-    assert.ok(log.save({ entries: entries(from, to, 1, 24) }, true, never));
+    assert.ok(log.save({ entries: entries({ from, to, term: 1, bytes: 24 }) }, true, never));
   }
   return log;
 }
@@ -52,7 +52,11 @@ describe("recovery of a log with a torn tail", () => {
   const before = disk.clone();
   const pictureBefore = contentsOf(log);
 
-  log.save({ hardState: hardState(2, 0xa2n, 3), entries: entries(6, 26, 2, 40) }, true, never);
+  const lastSave = {
+    hardState: hardState({ term: 2, vote: 0xa2n, commit: 3 }),
+    entries: entries({ from: 6, to: 26, term: 2, bytes: 40 }),
+  };
+  log.save(lastSave, true, never);
   const pictureAfter = contentsOf(log);
   // The vote is written once more, behind the batch.
   const last = disk.writes.at(-2) ?? assert.fail();
@@ -120,7 +124,7 @@ describe("recovery of a log with several unsynced batches", () => {
   function inFlight(): { disk: FaultyDisk; acknowledged: unknown } {
     const disk = new FaultyDisk();
     const log = openRaftLog(options(disk, { sync: "pooled" }));
-    log.save({ entries: entries(1, 3) }, true, () => {});
+    log.save({ entries: entries({ from: 1, to: 3 }) }, true, () => {});
     disk.completeSync();
     const acknowledged = contentsOf(log);
     for (let i = 3; i < 8; i++) log.save({ entries: [entry(i)] }, true, () => {});
@@ -145,7 +149,7 @@ describe("recovery of a log with several unsynced batches", () => {
     const log = open(after);
 
     // The seal takes a sector, and the new batch the next: both where batches had been.
-    assert.ok(log.save({ entries: [entry(3, 9)] }, true, never));
+    assert.ok(log.save({ entries: [entry(3, { term: 9 })] }, true, never));
 
     const again = open(after.clone());
     assert.equal(again.lastIndex(), 3);
@@ -241,7 +245,9 @@ describe("recovery of a log with several segments", () => {
   function several(): FaultyDisk {
     const disk = new FaultyDisk();
     const log = openRaftLog(options(disk, { segmentBytesMax: segmentHeadBytes + 8 * sector }));
-    for (let i = 1; i <= 20; i++) log.save({ entries: [entry(i, 1, 300)] }, true, never);
+    for (let i = 1; i <= 20; i++) {
+      log.save({ entries: [entry(i, { term: 1, bytes: 300 })] }, true, never);
+    }
     return disk;
   }
   const names = several().list();
@@ -297,7 +303,7 @@ describe("recovery of a log with several segments", () => {
     const disk = several();
     const log = open(disk);
 
-    assert.ok(log.save({ entries: [entry(21, 1, 100_000)] }, true, never));
+    assert.ok(log.save({ entries: [entry(21, { term: 1, bytes: 100_000 })] }, true, never));
     assert.ok(log.save({ entries: [entry(22)] }, true, never));
 
     assert.deepEqual(contentsOf(open(disk.clone())), contentsOf(log));
@@ -385,8 +391,8 @@ describe("recovery rejects a log that it cannot use", () => {
 
   // Whole batches that no correct log writes.
   const rows = [
-    { add: entry(6, 1), want: "gap", reason: "4 is missing" },
-    { add: entry(4, 0), want: "termBackwards", reason: "3 was of term 1" },
+    { add: entry(6, { term: 1 }), want: "gap", reason: "4 is missing" },
+    { add: entry(4, { term: 0 }), want: "termBackwards", reason: "3 was of term 1" },
   ] as const;
   for (const { add, want, reason } of rows) {
     test(`a log is rejected if its entries are inconsistent: ${reason}`, () => {

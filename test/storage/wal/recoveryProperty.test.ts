@@ -88,18 +88,23 @@ class Run {
         if (step.newTerm) this.#term++;
         const from = Math.max(this.#log.firstIndex(), this.#log.lastIndex() + 1 - step.back);
         const write = {
-          hardState: step.newTerm ? hardState(this.#term, 0n, 0) : undefined,
-          entries: entries(from, from + step.count, this.#term, step.bytes),
+          hardState: step.newTerm
+            ? hardState({ term: this.#term, vote: 0n, commit: 0 })
+            : undefined,
+          entries: entries({ from, to: from + step.count, term: this.#term, bytes: step.bytes }),
         };
         this.#save(write);
         break;
       }
       case "vote":
-        this.#save({ hardState: hardState(this.#term, BigInt(step.vote), 0), entries: [] });
+        this.#save({
+          hardState: hardState({ term: this.#term, vote: BigInt(step.vote), commit: 0 }),
+          entries: [],
+        });
         break;
       case "snapshot": {
         const index = LogIndex(this.#log.lastIndex() + step.ahead);
-        const { term } = hardState(this.#term, 0n, 0);
+        const { term } = hardState({ term: this.#term, vote: 0n, commit: 0 });
         this.#save({ snapshot: { index, term, membership }, entries: [] });
         this.#acknowledgeAll();
         break;

@@ -24,8 +24,12 @@ function damaged(): FaultyDisk {
   const disk = new FaultyDisk();
   const log = open(disk, { mayCreate: true });
   for (let index = 1; index <= lastIndex; index += 3) {
-    log.save({ entries: entries(index, index + 3, 1, 300) }, true, never);
-    if (index === 13) log.save({ hardState: hardState(5, 0xa3n, 2), entries: [] }, true, never);
+    const batch = entries({ from: index, to: index + 3, term: 1, bytes: 300 });
+    log.save({ entries: batch }, true, never);
+    if (index === 13) {
+      const voted = hardState({ term: 5, vote: 0xa3n, commit: 2 });
+      log.save({ hardState: voted, entries: [] }, true, never);
+    }
   }
   log.close();
   assert.ok(disk.list().length > 3);
@@ -94,7 +98,7 @@ test("a repair that starts at run time logs its start once, and its end", () => 
   for (const index of [3, 5]) {
     log.save({ entries: [], repair: { index: LogIndex(index), term: Term(1) } }, true, never);
   }
-  log.save({ entries: entries(1, 6), repaired: true }, true, never);
+  log.save({ entries: entries({ from: 1, to: 6 }), repaired: true }, true, never);
 
   assert.match(lines.join("\n"), /^the log has lost acknowledged entries.*\nthe log is repaired$/);
 });
@@ -111,12 +115,14 @@ test("the log of a member that began alone is repaired only if it has another vo
     const disk = new FaultyDisk();
     const chosen = options(disk, { membership: alone, mayRepair: "ifOtherVoter" });
     const log = openRaftLog(chosen);
-    log.save({ hardState: hardState(1, self, 3), entries: entries(1, 4) }, true, never);
+    const threeCommitted = hardState({ term: 1, vote: self, commit: 3 });
+    log.save({ hardState: threeCommitted, entries: entries({ from: 1, to: 4 }) }, true, never);
     log.compact(LogIndex(3), { ...alone, voters, learners });
     const data = change && encodeChange(change, new Uint8Array());
     const fourth = { ...entry(4), ...(data && { kind: EntryKind.membership, data }) };
-    log.save({ hardState: hardState(1, self, 4), entries: [fourth] }, true, never);
-    log.save({ entries: entries(5, 7, 1, 300) }, true, never);
+    const fourCommitted = hardState({ term: 1, vote: self, commit: 4 });
+    log.save({ hardState: fourCommitted, entries: [fourth] }, true, never);
+    log.save({ entries: entries({ from: 5, to: 7, term: 1, bytes: 300 }) }, true, never);
 
     const offset = disk.writes.at(-1)?.offset ?? 0;
     log.close();

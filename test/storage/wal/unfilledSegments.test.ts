@@ -22,7 +22,7 @@ const repeated = (count: number, bytes: number): number[] => Array(count).fill(b
 
 function append(log: DiskRaftLog, bytes: number): Promise<Error | undefined> {
   return new Promise((resolve) => {
-    if (log.save({ entries: [entry(log.lastIndex() + 1, 1, bytes)] }, true, resolve)) {
+    if (log.save({ entries: [entry(log.lastIndex() + 1, { term: 1, bytes })] }, true, resolve)) {
       resolve(undefined);
     }
   });
