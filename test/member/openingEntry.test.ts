@@ -21,15 +21,23 @@ const nowMs = Date.UTC(2027, 0);
 const statuses = (cluster: LocalCluster) =>
   cluster.ids.map((id) => cluster.member(id).service.status());
 
-/**
- * Three members whose clocks differ by a minute, each restored from a file with the given revision.
- */
-function restored(
-  fileRevisions: readonly number[],
-  timeMs: number,
-  warnings: string[] = [],
-  configDigests: (number | undefined)[] = [],
-): LocalCluster {
+interface Restore {
+  /** The revision of each member's file, or one revision for all members. */
+  readonly fileRevisions?: readonly number[];
+  readonly timeMs?: number;
+  /** Receives the warnings of all members. */
+  readonly warnings?: string[];
+  /** The digest of the settings and quotas in each member's file. */
+  readonly configDigests?: (number | undefined)[];
+}
+
+/** Three restored members whose clocks differ by a minute. */
+function restored({
+  fileRevisions = [5],
+  timeMs = nowMs,
+  warnings = [],
+  configDigests = [],
+}: Restore = {}): LocalCluster {
   const revisions = fileRevisions.map(provisionalRevision);
   return new LocalCluster(3, 1, {
     wallStartMs: (id) => timeMs + 60_000 * Number(id),
@@ -74,20 +82,21 @@ test("all members share a history ID that survives restarts, and another cluster
 });
 
 test("each restore continues above all earlier ones, from whichever file", () => {
-  const first = revisionOf(restored([5], nowMs));
+  const first = revisionOf(restored());
   const revisions = [5, first, first, 5].map((fileRevision, i) =>
-    revisionOf(restored([fileRevision], nowMs + 1_000 * (i + 1))),
+    revisionOf(restored({ fileRevisions: [fileRevision], timeMs: nowMs + 1_000 * (i + 1) })),
   );
 
-  assert.deepEqual(
-    [first, ...revisions],
-    [...new Set([first, ...revisions])].sort((a, b) => a - b),
-  );
+  let previous = first;
+  for (const revision of revisions) {
+    assert.ok(revision > previous, `${revision} after ${previous}`);
+    previous = revision;
+  }
   assert.ok(revisions.every(Number.isSafeInteger));
 });
 
 test("the same command from a later leader does not raise the revision again", () => {
-  const cluster = restored([5], nowMs);
+  const cluster = restored({ fileRevisions: [5] });
   const revision = revisionOf(cluster);
   const body = encodeRestoreCompletion({ from: provisionalRevision(5), to: revision + 1_000 });
   const { applied } = cluster.leader().service.status();
@@ -102,34 +111,41 @@ test("the same command from a later leader does not raise the revision again", (
 });
 
 test("a watcher that resumes before the first election is cancelled as compacted", () => {
-  const cluster = restored([5], nowMs);
-  const earlier = revisionOf(restored([5], nowMs - 1_000));
+  const cluster = restored();
+  const earlier = revisionOf(restored({ timeMs: nowMs - 1_000 }));
   const seen = cluster.ids.map((id) => watchAll(cluster.member(id), earlier + 1));
+
   const revision = revisionOf(cluster);
+
   for (const each of seen) assert.deepEqual(each, { revisions: [], compacted: revision - 1 });
 });
 
 test("with a wrong clock, a restore warns and continues above its file, with room for later ones", () => {
-  const next = revisionOf(restored([5], nowMs));
+  const withRightClock = revisionOf(restored());
   for (const timeMs of [0, Date.UTC(2200, 0)]) {
     const warnings: string[] = [];
-    const revision = revisionOf(restored([5], timeMs, warnings));
-    assert.ok(revision > 1e9 && revision < next);
-    assert.ok(revisionOf(restored([next], timeMs)) > next + 1e9);
+    const revision = revisionOf(restored({ timeMs, warnings }));
+    assert.ok(revision > 1e9 && revision < withRightClock);
     assert.match(warnings.join(), /revisions may repeat/);
+
+    const fromLaterFile = revisionOf(restored({ fileRevisions: [withRightClock], timeMs }));
+    assert.ok(fromLaterFile > withRightClock + 1e9);
   }
 
-  const ahead = revisionOf(restored([5], Date.UTC(2090, 0)));
-  const [once = 0, twice = 0] = [0, 1_000].map((ms) => revisionOf(restored([ahead], nowMs + ms)));
+  // A file from a cluster whose clock was ahead is restored twice with the right clock.
+  const ahead = revisionOf(restored({ timeMs: Date.UTC(2090, 0) }));
+  const once = revisionOf(restored({ fileRevisions: [ahead] }));
+  const twice = revisionOf(restored({ fileRevisions: [ahead], timeMs: nowMs + 1_000 }));
   assert.ok(ahead < once && once < twice);
 });
 
 test("a member that was restored from another file than the leader stops", () => {
-  assert.throws(() => restored([5, 6, 7], nowMs).tick(30), RestoreMismatchError);
+  assert.throws(() => restored({ fileRevisions: [5, 6, 7] }).tick(30), RestoreMismatchError);
 });
 
 test("a member that was restored with other settings or quotas than the leader stops", () => {
-  const start = (...digests: (number | undefined)[]) => restored([5], nowMs, [], digests).tick(30);
+  const start = (...configDigests: (number | undefined)[]) => restored({ configDigests }).tick(30);
+
   assert.doesNotThrow(() => start(7, 7, 7));
   assert.throws(() => start(7, 7, 8), /other settings or quotas/);
   assert.throws(() => start(7, 7, undefined), /other settings or quotas/);

@@ -40,6 +40,12 @@ function start({ isOutdated = false } = {}) {
 const revisionOf = (result: Result): number =>
   result.outcome?.kind === "put" ? result.outcome.revision : assert.fail(kindOf(result));
 
+function putAndSettle(cluster: LocalCluster, member: Member): Result {
+  const result = put(member, "b", "");
+  cluster.tick(1);
+  return result;
+}
+
 for (const isOutdated of [false, true]) {
   const leaderName = isOutdated ? "a leader of an earlier release" : "the leader";
   test(`lost requests are repeated without a tick when the link to ${leaderName} returns`, () => {
@@ -67,12 +73,6 @@ for (const isOutdated of [false, true]) {
     assert.deepEqual(done.sort(), ["read", "renewal"]);
     assert.equal(revisionOf(putAndSettle(cluster, follower)), 5, "each was applied once");
   });
-}
-
-function putAndSettle(cluster: LocalCluster, member: Member): Result {
-  const result = put(member, "b", "");
-  cluster.tick(1);
-  return result;
 }
 
 test("a write whose response was lost is applied once", () => {
@@ -121,7 +121,11 @@ test("a connection to another peer repeats requests only while the leader is rea
 test("a write that makes a proxy close each connection stops being repeated, and others pass", () => {
   const { cluster, follower, signal } = start();
   let closes = 0;
-  cluster.isLost = ({ bytes }) => bytes.length > 100_000 && ++closes > 0;
+  cluster.isLost = ({ bytes }) => {
+    const isTooLarge = bytes.length > 100_000;
+    if (isTooLarge) closes++;
+    return isTooLarge;
+  };
 
   const large = put(follower, "a", Buffer.alloc(100_000));
   for (let i = 0; i < 2 * linkRepeatsMax; i++) {
@@ -137,7 +141,11 @@ test("a write that makes a proxy close each connection stops being repeated, and
 test("a read is repeated a limited number of times, since each time discards the earlier response", () => {
   const { cluster, follower, signal } = start();
   let requests = 0;
-  cluster.isLost = ({ bytes }) => firstMessageKind(bytes) === Kind.readIndex && ++requests > 0;
+  cluster.isLost = ({ bytes }) => {
+    const isRead = firstMessageKind(bytes) === Kind.readIndex;
+    if (isRead) requests++;
+    return isRead;
+  };
 
   follower.service.readIndex({ onReady: assert.fail, onRejected: assert.fail });
   for (let i = 0; i < 2 * linkRepeatsMax; i++) {

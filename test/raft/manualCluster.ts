@@ -4,20 +4,31 @@ import { LogIndex, type MemberId, noMember, Term } from "../../src/base/brand.ts
 import type { RaftConfig } from "../../src/raft/config.ts";
 import { describeEntries, describeMessage, describeSnapshot } from "../../src/raft/describe.ts";
 import type { Message } from "../../src/raft/message.ts";
-import type { ProposeResult, Ready } from "../../src/raft/ready.ts";
+import type { ProposeResult, ReadState, Ready } from "../../src/raft/ready.ts";
 import type { Entry, Membership } from "../../src/raft/types.ts";
 import { MemoryLog } from "./memoryLog.ts";
 import { TestMember } from "./testMember.ts";
 
 /** How a member starts: terms of its entries, then its hard state. */
 export interface StartState {
+  /** The term of each entry, from index 1 on. */
   readonly terms?: readonly number[];
+  /** The current term. Default: that of the last entry. */
   readonly term?: number;
   readonly vote?: MemberId;
   readonly commit?: number;
   /** Entries up to here are in a snapshot. */
   readonly snapshot?: number;
 }
+
+/** The text of each entry that a `StartState` puts into a log. */
+export const preloadedText = "..";
+
+/** The event of a read that a member has confirmed. */
+export const describeRead = (
+  id: MemberId,
+  { requestId, index }: { requestId: number; index: number },
+): string => `${id} read ${requestId} at ${index}`;
 
 export class ManualCluster {
   readonly #members = new Map<MemberId, TestMember>();
@@ -27,6 +38,8 @@ export class ManualCluster {
   readonly #isolated = new Set<MemberId>();
   readonly #states = new Map<MemberId, string>();
   readonly #applied = new Map<MemberId, string[]>();
+  readonly #confirmedReads = new Map<MemberId, readonly ReadState[]>();
+  readonly #lostReads = new Map<MemberId, readonly number[]>();
   #network: Message[] = [];
   #events: string[] = [];
 
@@ -70,6 +83,16 @@ export class ManualCluster {
     return this.#applied.get(id) ?? [];
   }
 
+  /** All reads that a member has confirmed so far. */
+  confirmedReads(id: MemberId): readonly ReadState[] {
+    return this.#confirmedReads.get(id) ?? [];
+  }
+
+  /** The request IDs of all reads that a member has reported as lost so far. */
+  lostReads(id: MemberId): readonly number[] {
+    return this.#lostReads.get(id) ?? [];
+  }
+
   terms(id: MemberId): readonly number[] {
     return this.member(id)
       .log.all()
@@ -110,11 +133,16 @@ export class ManualCluster {
     this.#isolated.clear();
   }
 
-  /** Removes the matching messages from the network. */
-  take(filter: (message: Message) => boolean): readonly Message[] {
+  /** Removes the matching messages from the network. Default: all. */
+  take(filter: (message: Message) => boolean = () => true): readonly Message[] {
     const taken = this.#network.filter(filter);
     this.#network = this.#network.filter((message) => !filter(message));
     return taken;
+  }
+
+  /** Loses all messages that are in the network. */
+  dropMessages(): void {
+    this.#network = [];
   }
 
   /** Delivers messages, in order, all of one member in one turn; @returns how many. */
@@ -201,10 +229,12 @@ export class ManualCluster {
   #onReady(id: MemberId, { committed, snapshot, readStates, readsLost }: Ready): void {
     if (snapshot) this.#events.push(`${id} installs ${describeSnapshot(snapshot)}`);
     if (committed.length > 0) this.#events.push(`${id} applies ${describeEntries(committed)}`);
-    for (const { requestId, index } of readStates) {
-      this.#events.push(`${id} read ${requestId} at ${index}`);
-    }
+    for (const read of readStates) this.#events.push(describeRead(id, read));
     for (const requestId of readsLost) this.#events.push(`${id} read ${requestId} lost`);
+
+    this.#confirmedReads.set(id, [...this.confirmedReads(id), ...readStates]);
+    this.#lostReads.set(id, [...this.lostReads(id), ...readsLost]);
+
     const texts = this.#applied.get(id) ?? [];
     for (const { data, kind } of committed) {
       if (kind === 0) texts.push(Buffer.from(data).toString());
@@ -221,7 +251,7 @@ export class ManualCluster {
   }
 }
 
-const preloadedData = Buffer.from("..");
+const preloadedData = Buffer.from(preloadedText);
 
 function preload(log: MemoryLog, start: StartState, membership: Membership): void {
   const { terms = [], commit = 0, vote = noMember, snapshot = 0 } = start;

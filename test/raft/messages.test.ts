@@ -18,7 +18,7 @@ const self = MemberId(1n);
 const votersOf = (length: number): MemberId[] =>
   Array.from({ length }, (_, i) => MemberId(BigInt(i + 1)));
 const membership = { voters: votersOf(3), outgoing: [], learners: [] };
-const entry = (index: number, term: number, kind = 0) => ({ index, term, kind, data: Buffer.of() });
+const entry = (index: number, term: number) => ({ index, term, kind: 0, data: Buffer.of() });
 
 const append = { kind: "append", prevIndex: 3, prevTerm: 2, commit: 0, entries: [] };
 const appendReply = { kind: "appendReply", rejected: false, index: 4, hintIndex: 0, hintTerm: 0 };
@@ -56,11 +56,7 @@ function start(config: Partial<RaftConfig> = {}, size = 3) {
         node.step({ from: 2n, to: self, term: 3, ...fields } as Message);
       }
     });
-    return cluster
-      .take(() => true)
-      .map(textOf)
-      .filter(Boolean)
-      .join(", ");
+    return cluster.take().map(textOf).filter(Boolean).join(", ");
   };
 
   const state = (): string =>
@@ -137,8 +133,8 @@ test("entries that no leader can have sent are not stored", () => {
     [entry(4, 1)],
     [entry(4, 4)],
     [entry(4, 3), entry(5, 2)],
-    [entry(4, 3, 9)],
-    [entry(4, 3, -1)],
+    [{ ...entry(4, 3), kind: 9 }],
+    [{ ...entry(4, 3), kind: -1 }],
   ]) {
     assert.equal(receive({ ...append, entries }), "");
     assert.equal(state(), inNextTerm);

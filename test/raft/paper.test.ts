@@ -6,7 +6,7 @@ import { LogIndex, MemberId, noMember, Term } from "../../src/base/brand.ts";
 import type { RaftConfig } from "../../src/raft/config.ts";
 import type { Message } from "../../src/raft/message.ts";
 import type { Entry } from "../../src/raft/types.ts";
-import { ManualCluster, type StartState } from "./manualCluster.ts";
+import { describeRead, ManualCluster, type StartState } from "./manualCluster.ts";
 
 const one = MemberId(1n);
 const two = MemberId(2n);
@@ -408,14 +408,14 @@ test("thesis 6.4.1: a lease serves reads without a quorum round, and expires wit
   cluster.takeEvents();
 
   cluster.act(one, ({ node }) => node.readIndex(1));
-  assert.deepEqual(cluster.takeEvents(), ["1 read 1 at 1"]);
+  assert.deepEqual(cluster.takeEvents(), [describeRead(one, { requestId: 1, index: 1 })]);
 
   cluster.isolate([one]);
   // Sent at tick 1, trusted for min - 2 = 8 more.
   cluster.tick([one], 8);
   cluster.takeEvents();
   cluster.act(one, ({ node }) => node.readIndex(2));
-  assert.deepEqual(cluster.takeEvents(), ["1 read 2 at 1"]);
+  assert.deepEqual(cluster.takeEvents(), [describeRead(one, { requestId: 2, index: 1 })]);
 
   cluster.tick([one], 1);
   cluster.takeEvents();
@@ -436,7 +436,11 @@ test("thesis 6.4.1: a lease expires by the clock, even if a blocked thread count
     node.setTime(108);
     node.readIndex(1);
   });
-  assert.deepEqual(cluster.takeEvents(), ["1 read 1 at 1"], "eight of ten ticks are over");
+  assert.deepEqual(
+    cluster.takeEvents(),
+    [describeRead(one, { requestId: 1, index: 1 })],
+    "eight of ten ticks are over",
+  );
 
   cluster.act(one, ({ node }) => {
     node.setTime(108.5);

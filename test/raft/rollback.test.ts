@@ -1,21 +1,30 @@
 // A member whose disk returns to an earlier state, and the promises that reads rely on.
+//
+// The repair floor is the last entry that a member may have acknowledged before it lost a part of
+// its log. While a member has one, it neither votes nor campaigns.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId, Term } from "../../src/base/brand.ts";
 import type { RaftConfig } from "../../src/raft/config.ts";
-import { ManualCluster, type StartState } from "./manualCluster.ts";
+import { ManualCluster, preloadedText, type StartState } from "./manualCluster.ts";
 
 const a = MemberId(1n);
 const b = MemberId(2n);
 const c = MemberId(3n);
+const requestId = 7;
 
-function newCluster(
-  config: Partial<RaftConfig> = {},
-  startOfC: StartState = {},
-  start: StartState = {},
-): ManualCluster {
+interface ClusterOptions {
+  readonly config?: Partial<RaftConfig>;
+  readonly startOfAAndB?: StartState;
+  readonly startOfC?: StartState;
+}
+
+function newCluster({ config, startOfAAndB, startOfC }: ClusterOptions = {}): ManualCluster {
   const cluster = new ManualCluster(config);
-  for (const id of [a, b, c]) cluster.add(id, { voters: [a, b, c] }, id === c ? startOfC : start);
+  const voters = [a, b, c];
+  cluster.add(a, { voters }, startOfAAndB);
+  cluster.add(b, { voters }, startOfAAndB);
+  cluster.add(c, { voters }, startOfC);
   return cluster;
 }
 
@@ -39,14 +48,14 @@ function afterRollback(): ManualCluster {
   return cluster;
 }
 
-function heartbeat(cluster: ManualCluster, from: MemberId): void {
+function deliverHeartbeatToC(cluster: ManualCluster, from: MemberId): void {
   cluster.tick([from], 1);
   cluster.deliver(({ to }) => to === c);
 }
 
 test("a rolled-back follower stores a repair floor at the first heartbeat, and catches up without a write", () => {
   const cluster = afterRollback();
-  heartbeat(cluster, a);
+  deliverHeartbeatToC(cluster, a);
   assert.deepEqual(cluster.member(c).log.durableRepair, { index: 3, term: 1 });
 
   cluster.settle();
@@ -56,8 +65,8 @@ test("a rolled-back follower stores a repair floor at the first heartbeat, and c
 
 test("a rolled-back follower elects no leader that lacks its lost entries, even after a restart", () => {
   const cluster = afterRollback();
-  heartbeat(cluster, a);
-  cluster.take(() => true);
+  deliverHeartbeatToC(cluster, a);
+  cluster.dropMessages();
   cluster.isolate([a]);
 
   cluster.restart(c);
@@ -86,33 +95,39 @@ test("a follower that is rolled back after a change of leader catches up as a la
   cluster.elect(a);
   cluster.heal();
 
-  heartbeat(cluster, a);
+  deliverHeartbeatToC(cluster, a);
   cluster.settle();
   assert.deepEqual(cluster.applied(c), ["x", "y"]);
 });
 
 for (const term of [1, 2]) {
   test(`a follower that is rolled back to a longer, replaced log in term ${term} commits none of it`, () => {
-    const cluster = newCluster({}, { terms: [1, 1, 1, 1, 1], term }, { terms: [1] });
+    const cluster = newCluster({
+      startOfAAndB: { terms: [1] },
+      startOfC: { terms: [1, 1, 1, 1, 1], term },
+    });
     const restore = cluster.member(c).log.saveImage();
     cluster.elect(a);
     commit(cluster, a, "x");
 
     restore();
     cluster.restart(c);
-    heartbeat(cluster, a);
+    deliverHeartbeatToC(cluster, a);
 
     assert.equal(cluster.member(c).node.status().commit, 0);
     // Only a forgotten term proves the rollback of a log that is long enough.
     assert.equal(cluster.member(c).node.isRepairing, term === 1);
 
     cluster.settle();
-    assert.deepEqual(cluster.applied(c), ["..", "x"]);
+    assert.deepEqual(cluster.applied(c), [preloadedText, "x"]);
   });
 }
 
 test("a follower that is rolled back to a repair of an earlier term finishes it without a write", () => {
-  const cluster = newCluster({}, { terms: [1, 1, 1, 1, 1] }, { terms: [1] });
+  const cluster = newCluster({
+    startOfAAndB: { terms: [1] },
+    startOfC: { terms: [1, 1, 1, 1, 1] },
+  });
   const { log } = cluster.member(c);
   log.damage([1]);
   const restore = log.saveImage();
@@ -122,7 +137,7 @@ test("a follower that is rolled back to a repair of an earlier term finishes it 
 
   restore();
   cluster.restart(c);
-  heartbeat(cluster, a);
+  deliverHeartbeatToC(cluster, a);
   assert.equal(cluster.member(c).node.isRepairing, true);
 
   cluster.settle();
@@ -130,7 +145,10 @@ test("a follower that is rolled back to a repair of an earlier term finishes it 
 });
 
 test("the floor of an earlier term does not hide a rollback", () => {
-  const cluster = newCluster({}, { terms: [1, 1, 1, 1, 1], term: 2 }, { terms: [1] });
+  const cluster = newCluster({
+    startOfAAndB: { terms: [1] },
+    startOfC: { terms: [1, 1, 1, 1, 1], term: 2 },
+  });
   const { log } = cluster.member(c);
   log.damage([1]);
   const restore = log.saveImage();
@@ -140,17 +158,17 @@ test("the floor of an earlier term does not hide a rollback", () => {
 
   restore();
   cluster.restart(c);
-  heartbeat(cluster, a);
+  deliverHeartbeatToC(cluster, a);
 
   // With the old floor, entry 2 would end the repair, and c could elect a leader without x and y.
   assert.deepEqual(log.durableRepair, { index: 4, term: 2 });
 });
 
 test("a repaired follower does not vote again in the term whose vote it forgot", () => {
-  const cluster = newCluster({}, { terms: [1] }, { terms: [1], commit: 1 });
+  const cluster = newCluster({ startOfAAndB: { terms: [1], commit: 1 }, startOfC: { terms: [1] } });
   const restore = cluster.member(c).log.saveImage();
   cluster.act(b, ({ node }) => node.campaign());
-  const request = cluster.take(() => true).find(({ to }) => to === c);
+  const request = cluster.take().find(({ to }) => to === c);
   assert.ok(request);
 
   cluster.isolate([b]);
@@ -162,8 +180,8 @@ test("a repaired follower does not vote again in the term whose vote it forgot",
 
   restore();
   cluster.restart(c);
-  heartbeat(cluster, a);
-  cluster.take(() => true);
+  deliverHeartbeatToC(cluster, a);
+  cluster.dropMessages();
   cluster.restart(c);
 
   cluster.act(c, ({ node }) => node.step(request));
@@ -185,12 +203,12 @@ test("a member under log repair does not confirm reads for a deposed leader", ()
   cluster.heal();
   cluster.isolate([b]);
 
-  cluster.act(a, ({ node }) => node.readIndex(7));
+  cluster.act(a, ({ node }) => node.readIndex(requestId));
   cluster.deliver();
   cluster.deliver();
 
   assert.equal(cluster.member(c).node.isRepairing, true);
-  assert.ok(!cluster.takeEvents().some((line) => line.startsWith("1 read 7 at")));
+  assert.deepEqual(cluster.confirmedReads(a), []);
 });
 
 for (const reply of [
@@ -198,7 +216,7 @@ for (const reply of [
   { kind: "heartbeatReply", readId: 0 },
 ] as const) {
   test(`with lease reads, a delayed ${reply.kind} of a higher term does not let a follower vote early`, () => {
-    const cluster = newCluster({ readMode: "lease", checkQuorum: true });
+    const cluster = newCluster({ config: { readMode: "lease", checkQuorum: true } });
     cluster.elect(a);
     cluster.tick([a], 1);
     cluster.settle();
@@ -208,8 +226,8 @@ for (const reply of [
     cluster.act(b, ({ node }) => node.step({ ...reply, from: c, to: b, term: Term(2) }));
     cluster.settle();
 
-    cluster.act(a, ({ node }) => node.readIndex(7));
-    assert.ok(cluster.takeEvents().includes("1 read 7 at 1"), "the lease still holds");
+    cluster.act(a, ({ node }) => node.readIndex(requestId));
+    assert.deepEqual(cluster.confirmedReads(a), [{ requestId, index: 1 }], "the lease still holds");
     assert.notEqual(cluster.member(c).node.role, "leader");
   });
 }

@@ -4,7 +4,16 @@ import { test } from "node:test";
 import { isCoveredBy } from "../../src/raft/timestamp.ts";
 
 test("a timestamp covers the rest of its second, and no earlier time", () => {
-  const covered = [26_999, 27_353, 27_875, 27_999, 28_000].map((ms) => isCoveredBy(27_875, ms));
-  assert.deepEqual(covered, [false, false, true, true, false]);
+  const timestampMs = 27_875;
+  for (const { timeMs, expected } of [
+    { timeMs: 26_999, expected: false },
+    { timeMs: 27_353, expected: false },
+    { timeMs: 27_875, expected: true },
+    { timeMs: 27_999, expected: true },
+    { timeMs: 28_000, expected: false },
+  ]) {
+    assert.equal(isCoveredBy(timestampMs, timeMs), expected, `${timeMs}`);
+  }
+
   assert.equal(isCoveredBy(Number.NEGATIVE_INFINITY, 0), false);
 });

@@ -102,16 +102,19 @@ test("trap: etcd #11483, #20418: a read is confirmed, reported lost or dropped, 
   cluster.elect(one);
 
   cluster.act(two, ({ node }) => node.readIndex(1));
-  cluster.take(() => true);
+  cluster.dropMessages();
   cluster.act(two, ({ node }) => node.readIndex(2));
   cluster.settle();
 
-  const events = cluster.takeEvents();
-  assert.ok(events.includes("2 read 2 at 1"), "the retry with a new ID succeeds");
-  assert.ok(!events.some((line) => line.startsWith("2 read 1 ")), "its message was lost");
+  assert.deepEqual(
+    cluster.confirmedReads(two),
+    [{ requestId: 2, index: 1 }],
+    "only the retry with a new ID succeeds",
+  );
+  assert.deepEqual(cluster.lostReads(two), [], "the loss of the first message is not yet known");
 
   cluster.tick([two], 20);
-  assert.ok(cluster.takeEvents().includes("2 read 1 lost"), "the read is lost with the leader");
+  assert.ok(cluster.lostReads(two).includes(1), "the read is lost with the leader");
 });
 
 test("reads beyond the limit are reported as lost, on the leader and on a follower", () => {
@@ -121,14 +124,11 @@ test("reads beyond the limit are reported as lost, on the leader and on a follow
 
   for (let i = 0; i <= readsPendingMax; i++) cluster.member(one).node.readIndex(i);
   cluster.act(one, () => {});
-  assert.ok(
-    cluster.takeEvents().includes(`1 read ${readsPendingMax} lost`),
-    "the read beyond the limit is lost",
-  );
+  assert.ok(cluster.lostReads(one).includes(readsPendingMax), "the read beyond the limit is lost");
 
   for (let i = 0; i <= readsForwardedMax; i++) cluster.member(two).node.readIndex(i);
   cluster.act(two, () => {});
-  assert.ok(cluster.takeEvents().includes("2 read 0 lost"), "the oldest read is evicted");
+  assert.ok(cluster.lostReads(two).includes(0), "the oldest read is evicted");
 });
 
 test("a large probe that may still be in transit is retried without its entries", () => {
@@ -391,7 +391,7 @@ test("trap: etcd #7280, #11284, #12359, #7625: a membership change takes effect 
   change(cluster, one, { kind: "addVoter", id: four });
   // Two holds the change, and does not know that it is committed: it is not applied there.
   cluster.deliver(({ kind, to }) => kind === "append" && to === two);
-  cluster.take(() => true);
+  cluster.dropMessages();
   assert.deepEqual(cluster.member(two).node.membership.voters, ids, "applied");
   assert.deepEqual(membersOf(cluster, two).voters, [...ids, four], "in force");
 
@@ -420,7 +420,7 @@ test("trap: etcd #10998: a learner votes before it learns of its promotion", () 
 
   cluster.heal();
   cluster.isolate([one]);
-  cluster.take(() => true);
+  cluster.dropMessages();
   assert.deepEqual(
     membersOf(cluster, three).learners,
     [three],

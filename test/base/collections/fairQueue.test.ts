@@ -15,11 +15,15 @@ interface Item {
 /** The first letter names the user, and the whole name the connection. */
 const clientNamed = (name: string): Client => ({ group: name.charAt(0), connection: name });
 
+/** The cost that each client may use per round. */
+const quantum = 2;
+
+/** A queue with items of these costs. An item is named by its client and its position: a0, a1. */
 function queueOf(
   costs: Readonly<Record<string, readonly number[]>>,
   limit?: QueueLimit<Item>,
 ): FairQueue<Item> {
-  const queue = new FairQueue<Item>(2, ({ cost }) => cost, limit);
+  const queue = new FairQueue<Item>(quantum, ({ cost }) => cost, limit);
   for (const [client, list] of Object.entries(costs)) {
     for (const [i, cost] of list.entries()) {
       queue.push(clientNamed(client), { name: `${client}${i}`, cost });

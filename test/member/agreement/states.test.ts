@@ -66,37 +66,48 @@ function restartWith(cluster: LocalCluster, engine: Engine, row: TableRow): void
 const lease = { id: LeaseId(7n), ttlSec: 600, remainingSec: 0, changedIndex: LogIndex(1) };
 const user = { name: "former", passwordHash: "", roles: [], hasNoPassword: true };
 
-const rows: readonly (readonly [string, (engine: Engine) => TableRow, readonly string[]])[] = [
-  ["key", (engine) => changedRow(engine, "name", "nome"), ["keys", "values"]],
-  ["value", (engine) => changedRow(engine, "text", "test"), ["values"]],
-  [
-    "lease",
-    () => ({ table: Table.lease, key: leaseRowKey(lease.id), value: leaseRow(lease) }),
-    ["leases"],
-  ],
-  ["user", () => ({ table: Table.auth, key: userKey(user.name), value: userRow(user) }), ["users"]],
-  [
-    "role",
-    () => ({
+interface Difference {
+  readonly name: string;
+  readonly rowOf: (engine: Engine) => TableRow;
+  /** The parts of the state that are reported as different. */
+  readonly parts: readonly string[];
+}
+
+const rows: readonly Difference[] = [
+  { name: "key", rowOf: (engine) => changedRow(engine, "name", "nome"), parts: ["keys", "values"] },
+  { name: "value", rowOf: (engine) => changedRow(engine, "text", "test"), parts: ["values"] },
+  {
+    name: "lease",
+    rowOf: () => ({ table: Table.lease, key: leaseRowKey(lease.id), value: leaseRow(lease) }),
+    parts: ["leases"],
+  },
+  {
+    name: "user",
+    rowOf: () => ({ table: Table.auth, key: userKey(user.name), value: userRow(user) }),
+    parts: ["users"],
+  },
+  {
+    name: "role",
+    rowOf: () => ({
       table: Table.auth,
       key: roleKey("r"),
       value: roleRow({ name: "r", permissions: [] }),
     }),
-    ["users"],
-  ],
-  [
-    "setting",
-    () => ({ table: Table.meta, key: settingKey("retention"), value: Buffer.from("72h") }),
-    ["settings"],
-  ],
-  [
-    "quota",
-    () => ({ table: Table.meta, key: quotaKey("/q/"), value: encodeNumbers([1e6, 10]) }),
-    ["settings"],
-  ],
+    parts: ["users"],
+  },
+  {
+    name: "setting",
+    rowOf: () => ({ table: Table.meta, key: settingKey("retention"), value: Buffer.from("72h") }),
+    parts: ["settings"],
+  },
+  {
+    name: "quota",
+    rowOf: () => ({ table: Table.meta, key: quotaKey("/q/"), value: encodeNumbers([1e6, 10]) }),
+    parts: ["settings"],
+  },
 ];
 
-for (const [name, rowOf, parts] of rows) {
+for (const { name, rowOf, parts } of rows) {
   test(`a different ${name} is reported after a start, and raises no alarm`, () => {
     const errors: string[] = [];
     const log = { ...silentLog, error: (message: string) => void errors.push(message) };

@@ -153,31 +153,113 @@ const emptied = { listing: "unseen", standing: "provisional", historyIds: [] } a
 const otherLog = { listing: "otherLog" } as const;
 const removed = { listing: "removed" } as const;
 
-const rows: readonly (readonly [string, Partial<Self>, Partial<Self>, Verdict])[] = [
-  ["an ordinary removal", {}, removed, "leave"],
-  ["the removal of a member without data", { ...emptied, hasWrites: false }, forced, "leave"],
-  ["a removed peer", removed, {}, "rejectRemoved"],
-  ["a removed peer of a member without a leader", { ...removed, hasLeader: false }, {}, "wait"],
-  ["a peer that was forced", {}, forced, "stopForOtherCluster"],
-  ["an unrelated removal", { hasLeader: false }, { ...removed, ...unrelated }, "separate"],
-  ["an unrelated removal of a second cluster", {}, { ...removed, ...unrelated }, "separate"],
-  ["a removal by an unused cluster", {}, { ...removed, ...unused }, "separate"],
-  ["an unrelated removal of an import", emptied, removed, "stopForOtherCluster"],
-  ["a removal that a restore has undone", restored, forced, "standBy"],
-  ["an unused cluster that a force has removed", unused, forced, "standBy"],
-  ["a restored sole member", { ...unused, listing: "unknown" }, otherLog, "standBy"],
-  ["a second import beside a used one", reimported, otherLog, "stopForLostLog"],
-  ["a second import beside an unused one", reimported, { ...otherLog, ...unused }, "separate"],
-  ["an emptied member beside an unused one", emptied, { ...otherLog, ...unused }, "stopForLostLog"],
-  ["an emptied member", emptied, otherLog, "stopForLostLog"],
-  ["an emptied peer", otherLog, emptied, "rejectLog"],
-  ["a restored member", restored, { ...otherLog, hasLeader: false }, "separate"],
-  ["a member that a restore has missed", otherLog, restored, "separate"],
-  ["two clusters that have used all hosts", otherLog, otherLog, "separate"],
-  ["a peer that is not listed", { listing: "unknown" }, otherLog, "wait"],
+interface VerdictCase {
+  readonly name: string;
+  readonly self: Partial<Self>;
+  readonly peer: Partial<Self>;
+  readonly verdict: Verdict;
+}
+
+const rows: readonly VerdictCase[] = [
+  { name: "an ordinary removal", self: {}, peer: removed, verdict: "leave" },
+  {
+    name: "the removal of a member without data",
+    self: { ...emptied, hasWrites: false },
+    peer: forced,
+    verdict: "leave",
+  },
+  { name: "a removed peer", self: removed, peer: {}, verdict: "rejectRemoved" },
+  {
+    name: "a removed peer of a member without a leader",
+    self: { ...removed, hasLeader: false },
+    peer: {},
+    verdict: "wait",
+  },
+  { name: "a peer that was forced", self: {}, peer: forced, verdict: "stopForOtherCluster" },
+  {
+    name: "an unrelated removal",
+    self: { hasLeader: false },
+    peer: { ...removed, ...unrelated },
+    verdict: "separate",
+  },
+  {
+    name: "an unrelated removal of a second cluster",
+    self: {},
+    peer: { ...removed, ...unrelated },
+    verdict: "separate",
+  },
+  {
+    name: "a removal by an unused cluster",
+    self: {},
+    peer: { ...removed, ...unused },
+    verdict: "separate",
+  },
+  {
+    name: "an unrelated removal of an import",
+    self: emptied,
+    peer: removed,
+    verdict: "stopForOtherCluster",
+  },
+  { name: "a removal that a restore has undone", self: restored, peer: forced, verdict: "standBy" },
+  {
+    name: "an unused cluster that a force has removed",
+    self: unused,
+    peer: forced,
+    verdict: "standBy",
+  },
+  {
+    name: "a restored sole member",
+    self: { ...unused, listing: "unknown" },
+    peer: otherLog,
+    verdict: "standBy",
+  },
+  {
+    name: "a second import beside a used one",
+    self: reimported,
+    peer: otherLog,
+    verdict: "stopForLostLog",
+  },
+  {
+    name: "a second import beside an unused one",
+    self: reimported,
+    peer: { ...otherLog, ...unused },
+    verdict: "separate",
+  },
+  {
+    name: "an emptied member beside an unused one",
+    self: emptied,
+    peer: { ...otherLog, ...unused },
+    verdict: "stopForLostLog",
+  },
+  { name: "an emptied member", self: emptied, peer: otherLog, verdict: "stopForLostLog" },
+  { name: "an emptied peer", self: otherLog, peer: emptied, verdict: "rejectLog" },
+  {
+    name: "a restored member",
+    self: restored,
+    peer: { ...otherLog, hasLeader: false },
+    verdict: "separate",
+  },
+  {
+    name: "a member that a restore has missed",
+    self: otherLog,
+    peer: restored,
+    verdict: "separate",
+  },
+  {
+    name: "two clusters that have used all hosts",
+    self: otherLog,
+    peer: otherLog,
+    verdict: "separate",
+  },
+  {
+    name: "a peer that is not listed",
+    self: { listing: "unknown" },
+    peer: otherLog,
+    verdict: "wait",
+  },
 ];
 
-for (const [name, self, peer, verdict] of rows) {
+for (const { name, self, peer, verdict } of rows) {
   test(`the verdict for ${name} is ${verdict}`, () => {
     const own = {
       ...healthy,

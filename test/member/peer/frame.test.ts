@@ -144,6 +144,12 @@ function rawFrame(header: Uint8Array, options: { claimedBytes?: number; payload?
 const packed = (...numbers: readonly unknown[]): Uint8Array => Buffer.from(pack(numbers));
 const bytes = (...values: readonly number[]): Uint8Array => Buffer.from(values);
 
+/** The first counter of a message. The second is its term. */
+const wireKind = { append: 1, heartbeat: 3, voteReply: 6, timeoutNow: 10, snapshot: 11 } as const;
+
+/** The header of a message that has no counters after its term. */
+const timeoutNowHeader = (term: number): Uint8Array => packed(wireKind.timeoutNow, term);
+
 /**
  * An array of 10,000 records whose field has a name of 20 kB, and one more byte. msgpackr would
  * convert all of it to JSON, for its error message.
@@ -165,7 +171,7 @@ test("a header with a value of any other msgpack type is rejected before it is d
   }
   assert.equal(unpack.mock.callCount(), 0);
 
-  assert.equal(decodeFrame({ from, to, bytes: rawFrame(packed(10, 1)) }).kind, "messages");
+  assert.equal(decodeFrame({ from, to, bytes: rawFrame(timeoutNowHeader(1)) }).kind, "messages");
   assert.equal(unpack.mock.callCount(), 1, "msgpackr decodes a valid header");
 });
 
@@ -240,12 +246,16 @@ test("each malformed frame header is rejected with its own reason", () => {
       reason: /too many numbers/,
       what: "8 million numbers",
     },
-    { frame: rawFrame(packed(10, -1)), reason: /type 0xff/, what: "a negative term" },
-    { frame: rawFrame(packed(10, -70_000)), reason: /type 0xd2/, what: "a very negative term" },
-    { frame: rawFrame(packed(10, 2 ** 53)), reason: /not a counter/, what: "term 2^53" },
+    { frame: rawFrame(timeoutNowHeader(-1)), reason: /type 0xff/, what: "a negative term" },
+    {
+      frame: rawFrame(timeoutNowHeader(-70_000)),
+      reason: /type 0xd2/,
+      what: "a very negative term",
+    },
+    { frame: rawFrame(timeoutNowHeader(2 ** 53)), reason: /not a counter/, what: "term 2^53" },
     { frame: rawFrame(float64(Number.NaN)), reason: /not a counter/, what: "not a number" },
     { frame: rawFrame(float64(-0)), reason: /not a counter/, what: "minus zero" },
-    { frame: rawFrame(packed(10, 1.5)), reason: /not a counter/, what: "a fraction" },
+    { frame: rawFrame(timeoutNowHeader(1.5)), reason: /not a counter/, what: "a fraction" },
     {
       frame: rawFrame(bytes(0x92, 10, 1, 0)),
       reason: /after its end/,
@@ -255,48 +265,103 @@ test("each malformed frame header is rejected with its own reason", () => {
   rejectAll(rows);
 });
 
+/** A header with these counters, in the order of the properties. */
+const packedFields = (counters: Readonly<Record<string, number>>): Uint8Array =>
+  packed(...Object.values(counters));
+
+/** The counters of an append, which need not agree with each other. */
+interface AppendCounters {
+  readonly prevIndex?: number;
+  readonly commit?: number;
+  readonly count: number;
+  readonly totalBytes: number;
+  readonly run?: { readonly kind?: number; readonly count: number; readonly lengths: number[] };
+}
+
+function appendHeader(counters: AppendCounters): Uint8Array {
+  const { prevIndex = 10, commit = 10, count, totalBytes, run } = counters;
+  const term = 5;
+  const prevTerm = 5;
+  const head = [wireKind.append, term, prevIndex, prevTerm, commit, count, totalBytes];
+  if (run === undefined) return packed(...head);
+  return packed(...head, term, run.kind ?? EntryKind.normal, run.count, ...run.lengths);
+}
+
 test("each malformed message is rejected with its own reason", () => {
-  const append = (...rest: readonly number[]): Uint8Array => packed(1, 5, 10, 5, 10, ...rest);
+  const oneByte = { count: 1, lengths: [1] };
+  const oneEmpty = { count: 1, lengths: [0] };
+  const snapshotHead = { kind: wireKind.snapshot, term: 5, lastIndex: 1, lastTerm: 1 };
+  const idCounts = { voters: 60_000, outgoing: 60_000, learners: 0 };
   const rows = [
-    { frame: rawFrame(packed(10, 1), { payload: [7] }), reason: /after its end/, what: "a tail" },
+    {
+      frame: rawFrame(timeoutNowHeader(1), { payload: [7] }),
+      reason: /after its end/,
+      what: "a tail",
+    },
     { frame: rawFrame(packed(0, 1)), reason: /unknown message kind 0/, what: "kind 0" },
     {
       frame: rawFrame(packed(12, 1)),
       reason: /unknown message kind 12/,
       what: "a future message kind",
     },
-    { frame: rawFrame(packed(3, 1, 5)), reason: /truncated/, what: "half a heartbeat" },
-    { frame: rawFrame(packed(6, 1, 2, 0)), reason: /flag/, what: "a flag of 2" },
     {
-      frame: rawFrame(append(1, 1, 5, 3, 1, 1), { payload: [0] }),
+      frame: rawFrame(packedFields({ kind: wireKind.heartbeat, term: 1, commit: 5 })),
+      reason: /truncated/,
+      what: "half a heartbeat",
+    },
+    {
+      frame: rawFrame(packedFields({ kind: wireKind.voteReply, term: 1, pre: 2, granted: 0 })),
+      reason: /flag/,
+      what: "a flag of 2",
+    },
+    {
+      frame: rawFrame(appendHeader({ count: 1, totalBytes: 1, run: { ...oneByte, kind: 3 } }), {
+        payload: [0],
+      }),
       reason: /kind 3/,
       what: "entry kind",
     },
     {
-      frame: rawFrame(append(2, 1, 5, 0, 3, 1)),
+      frame: rawFrame(appendHeader({ count: 2, totalBytes: 1, run: { count: 3, lengths: [1] } })),
       reason: /payload is truncated/,
       what: "no payload",
     },
-    { frame: rawFrame(append(1, 0, 5, 0, 0)), reason: /run/, what: "an empty run" },
-    { frame: rawFrame(append(1, 0, 5, 0, 2, 0, 0)), reason: /run/, what: "a run too long" },
-    { frame: rawFrame(append(large, 0)), reason: /too many entries/, what: "2^53 entries" },
     {
-      frame: rawFrame(append(1, large, 5, 0, 1, 1)),
+      frame: rawFrame(appendHeader({ count: 1, totalBytes: 0, run: { count: 0, lengths: [] } })),
+      reason: /run/,
+      what: "an empty run",
+    },
+    {
+      frame: rawFrame(
+        appendHeader({ count: 1, totalBytes: 0, run: { count: 2, lengths: [0, 0] } }),
+      ),
+      reason: /run/,
+      what: "a run too long",
+    },
+    {
+      frame: rawFrame(appendHeader({ count: large, totalBytes: 0 })),
+      reason: /too many entries/,
+      what: "2^53 entries",
+    },
+    {
+      frame: rawFrame(appendHeader({ count: 1, totalBytes: large, run: oneByte })),
       reason: /payload is truncated/,
       what: "2^53 bytes",
     },
     {
-      frame: rawFrame(append(1, 2, 5, 0, 1, 1), { payload: [1, 2] }),
+      frame: rawFrame(appendHeader({ count: 1, totalBytes: 2, run: oneByte }), { payload: [1, 2] }),
       reason: /differ/,
       what: "an entry shorter than the payload",
     },
     {
-      frame: rawFrame(packed(1, 5, large, 5, 1, 1, 0, 5, 0, 1, 0)),
+      frame: rawFrame(
+        appendHeader({ prevIndex: large, commit: 1, count: 1, totalBytes: 0, run: oneEmpty }),
+      ),
       reason: /index/,
       what: "index 2^53",
     },
     {
-      frame: rawFrame(packed(11, 5, 1, 1, 60_000, 60_000, 0)),
+      frame: rawFrame(packedFields({ ...snapshotHead, ...idCounts })),
       reason: /too many/,
       what: "120,000 ids",
     },

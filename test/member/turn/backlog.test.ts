@@ -21,6 +21,7 @@ const small = { thresholds: { memoryLimits: { storeBacklogBytes: limit } } };
 const value = "v".repeat(100_000);
 const lease = LeaseId(7n);
 
+/** A small request that writes the key's current value again. */
 const copyOf = (key: string): PutRequest => ({ ...putRequest(key, "", false), ignoreValue: true });
 
 const valueAt = (member: Member, key: string): string => {
@@ -45,7 +46,12 @@ class Cluster extends LocalCluster {
       log: { ...silentLog, warn: (message) => void warnings.push(message) },
       engineOf: ({ defer }) => {
         const id = ++count;
-        return new MemoryEngine({ defer: (run) => void (held.get(id)?.push(run) ?? defer?.(run)) });
+        const deferUnlessHeld = (run: () => void): void => {
+          const waiting = held.get(id);
+          if (waiting === undefined) defer?.(run);
+          else waiting.push(run);
+        };
+        return new MemoryEngine({ defer: deferUnlessHeld });
       },
     });
     this.#held = held;
@@ -94,14 +100,18 @@ class Cluster extends LocalCluster {
     );
   }
 
-  grant(ttlSec: number): void {
+  grantLease({ ttlSec }: { ttlSec: number }): void {
     const body = encodeLeaseGrantRequest(new Writer(), { id: lease, ttlSec });
     this.send(this.leader(), CommandKind.leaseGrant, body);
     this.settle();
   }
 
-  /** Restarts a follower with a small limit. @returns the largest backlog since then, and batch. */
-  watchSmall(id: MemberId, t: test.TestContext): { backlog: number; batch: number } {
+  /**
+   * Restarts a follower with a small limit.
+   *
+   * @returns the largest backlog and the largest batch since then, in bytes.
+   */
+  restartSmall(id: MemberId, t: test.TestContext): { backlog: number; batch: number } {
     const peak = { backlog: 0, batch: 0 };
     this.crash(id);
     this.#held.delete(Number(id));
@@ -119,19 +129,23 @@ class Cluster extends LocalCluster {
   }
 }
 
-for (const form of ["commands of one entry", "puts of one transaction"]) {
+for (const { form, isTransaction } of [
+  { form: "commands of one entry", isTransaction: false },
+  { form: "puts of one transaction", isTransaction: true },
+]) {
   test(`a small member applies the copies in the ${form} in bounded memory`, (t) => {
     const cluster = new Cluster();
     const leader = cluster.leader();
-    const keys = Array.from({ length: 100 }, (_, i) => (form.startsWith("puts") ? `k${i}` : "k0"));
+    // A transaction cannot put a key twice.
+    const keys = Array.from({ length: 100 }, (_, i) => (isTransaction ? `k${i}` : "k0"));
     for (const key of new Set(keys)) cluster.put(leader, putRequest(key, key + value, false));
     cluster.tick(15);
     const { id } = cluster.followers[0] ?? assert.fail();
-    const peak = cluster.watchSmall(id, t);
+    const peak = cluster.restartSmall(id, t);
 
-    const success = keys.map((key) => ({ kind: "put", request: copyOf(key) }) as const);
-    const txn = encodeTxnRequest(new Writer(), { compare: [], success, failure: [] });
-    if (form.startsWith("puts")) {
+    if (isTransaction) {
+      const success = keys.map((key) => ({ kind: "put", request: copyOf(key) }) as const);
+      const txn = encodeTxnRequest(new Writer(), { compare: [], success, failure: [] });
       cluster.send(leader, CommandKind.txn, txn);
     } else {
       for (const key of keys) cluster.put(leader, copyOf(key));
@@ -153,7 +167,7 @@ test("a member replays a log that is much larger than its limit in bounded memor
   for (let i = 0; i < 100; i++) cluster.put(cluster.leader(), putRequest(`k${i}`, value, false));
   cluster.tick(2);
 
-  const peak = cluster.watchSmall(id, t);
+  const peak = cluster.restartSmall(id, t);
   cluster.member(id).turn();
   assert.ok(cluster.member(id).internals.isPaused);
 
@@ -163,10 +177,10 @@ test("a member replays a log that is much larger than its limit in bounded memor
   assert.ok(peak.backlog > 0 && peak.backlog <= limit + (1 << 20), `${peak.backlog}`);
 });
 
-for (const [name, request] of [
-  ["large", putRequest("k", value, false)],
-  ["copying", copyOf("k")],
-] as const) {
+for (const { name, request } of [
+  { name: "large", request: putRequest("k", value, false) },
+  { name: "copying", request: copyOf("k") },
+]) {
   test(`${name} writes at all members wait for the leader's slow store, and delay nothing else`, () => {
     const limits = { storeBacklogBytes: limit, writeWindowBytes: limit / 8 };
     const cluster = new Cluster({ thresholds: { memoryLimits: limits } });
@@ -174,7 +188,7 @@ for (const [name, request] of [
     const members = [...cluster.members.values()];
     cluster.put(leader, putRequest("k", value, false));
     cluster.tick(15);
-    cluster.grant(2);
+    cluster.grantLease({ ttlSec: 2 });
 
     cluster.hold(leader.id);
     const flood = members.flatMap((member) =>
@@ -182,7 +196,7 @@ for (const [name, request] of [
     );
     cluster.tick(30);
     assert.ok(leader.internals.applier.unflushedBytes < limit);
-    assert.equal(leader.service.leases.exists(lease), false);
+    assert.equal(leader.service.leases.exists(lease), false, "the lease expired on time");
 
     const others = members.map((member) => cluster.put(member, putRequest("a", "b", false), "a"));
     cluster.settle();
@@ -223,7 +237,7 @@ test("a long pause is reported, and a lease whose renewal waits for it does not 
   const cluster = new Cluster();
   const leader = cluster.leader();
   Object.defineProperty(leader.service.limits, "storeBacklogBytes", { value: limit });
-  cluster.grant(2);
+  cluster.grantLease({ ttlSec: 2 });
   cluster.hold(leader.id);
   for (let i = 0; i < 30; i++) cluster.put(leader, putRequest("k", value, false));
   cluster.tick(10);

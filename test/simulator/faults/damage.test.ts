@@ -34,10 +34,11 @@ test("a disk counts as damaged until the write that ends its repair is durable",
 
   const { log } = disk.open();
   const repair = { index: LogIndex(3), term: Term(1) };
-  log.save({ hardState: hardState(1, 0n, 0), entries: [], repair }, true, ignore);
+  const state = hardState({ term: 1, vote: 0n, commit: 0 });
+  log.save({ hardState: state, entries: [], repair }, true, ignore);
   queue.runUntil(1_000_000);
 
-  log.save({ entries: entries(1, 4), repaired: true }, true, ignore);
+  log.save({ entries: entries({ from: 1, to: 4 }), repaired: true }, true, ignore);
   assert.equal(log.initialState().repair, undefined);
   assert.equal(disk.isDamaged, true, "a crash could still bring the repair floor back");
 

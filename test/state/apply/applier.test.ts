@@ -51,44 +51,52 @@ test("each successful command that changes keys creates one revision", () => {
 
 test("a put returns the previous key-value and can keep the existing value or lease", () => {
   const machine = new Machine({ leases: leasesOf(7n, -8n) });
-  const rows: readonly (readonly [Command, string, string])[] = [
-    [command.put("a", "1", { prevKv: true }), "@2 put", "no pair before"],
-    [command.put("a", "2", { prevKv: true }), "@3 put was a=1 2/2/1", "the pair before"],
-    [command.put("a", "3", { lease: 7n }), "@4 put", "a known lease"],
-    [
-      command.put("a", "4", { lease: 9n }),
-      "rejected 5 etcdserver: requested lease not found",
-      "an unknown lease, and nothing is written",
-    ],
-    [
-      command.put("a", "", { ignoreValue: true, lease: -8n, prevKv: true }),
-      "@5 put was a=3 2/4/3 lease 7",
-      "keeps the value and moves the key to another lease",
-    ],
-    [
-      command.put("a", "5", { ignoreLease: true, prevKv: true }),
-      "@6 put was a=3 2/5/4 lease -8",
-      "keeps the lease",
-    ],
-    [
-      command.put("a", "", { ignoreValue: true, ignoreLease: true, prevKv: true }),
-      "@7 put was a=5 2/6/5 lease -8",
-      "keeps both: a touch",
-    ],
-    [command.put("a", "6", { prevKv: true }), "@8 put was a=5 2/7/6 lease -8", "detaches"],
-    [
-      command.put("x", "", { ignoreValue: true }),
-      "rejected 3 etcdserver: key not found",
-      "nothing to keep",
-    ],
-    [
-      command.put("x", "", { ignoreValue: true, lease: 9n }),
-      "rejected 5 etcdserver: requested lease not found",
-      "the lease is looked at before the key",
-    ],
+  const rows: readonly { put: Command; want: string; reason: string }[] = [
+    { put: command.put("a", "1", { prevKv: true }), want: "@2 put", reason: "no pair before" },
+    {
+      put: command.put("a", "2", { prevKv: true }),
+      want: "@3 put was a=1 2/2/1",
+      reason: "the pair before",
+    },
+    { put: command.put("a", "3", { lease: 7n }), want: "@4 put", reason: "a known lease" },
+    {
+      put: command.put("a", "4", { lease: 9n }),
+      want: "rejected 5 etcdserver: requested lease not found",
+      reason: "an unknown lease, and nothing is written",
+    },
+    {
+      put: command.put("a", "", { ignoreValue: true, lease: -8n, prevKv: true }),
+      want: "@5 put was a=3 2/4/3 lease 7",
+      reason: "keeps the value and moves the key to another lease",
+    },
+    {
+      put: command.put("a", "5", { ignoreLease: true, prevKv: true }),
+      want: "@6 put was a=3 2/5/4 lease -8",
+      reason: "keeps the lease",
+    },
+    {
+      put: command.put("a", "", { ignoreValue: true, ignoreLease: true, prevKv: true }),
+      want: "@7 put was a=5 2/6/5 lease -8",
+      reason: "keeps both: a touch",
+    },
+    {
+      put: command.put("a", "6", { prevKv: true }),
+      want: "@8 put was a=5 2/7/6 lease -8",
+      reason: "detaches",
+    },
+    {
+      put: command.put("x", "", { ignoreValue: true }),
+      want: "rejected 3 etcdserver: key not found",
+      reason: "nothing to keep",
+    },
+    {
+      put: command.put("x", "", { ignoreValue: true, lease: 9n }),
+      want: "rejected 5 etcdserver: requested lease not found",
+      reason: "the lease is looked at before the key",
+    },
   ];
 
-  for (const [one, want, reason] of rows) assert.equal(show(machine.do(one)), want, reason);
+  for (const { put, want, reason } of rows) assert.equal(show(machine.do(put)), want, reason);
   assert.equal(all(machine), "a=6 2/8/7");
 });
 

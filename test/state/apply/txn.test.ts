@@ -44,80 +44,164 @@ const number = (kind: "version" | "create" | "mod", n: number) => ({ kind, value
 const text = (t: string) => ({ kind: "value", value: bytes(t) }) as const;
 const id = (n: bigint) => ({ kind: "lease", value: LeaseId(n) }) as const;
 
-const guards: readonly (readonly [Compare, boolean, string])[] = [
-  [
-    compareOf("a", { target: version, result: equal, operand: number("version", 2) }),
-    true,
-    "version",
-  ],
-  [compareOf("a", { target: create, result: equal, operand: number("create", 2) }), true, "create"],
-  [compareOf("a", { target: mod, result: equal, operand: number("mod", 4) }), true, "mod"],
-  [compareOf("a", { target: mod, result: less, operand: number("mod", 4) }), false, "4 < 4"],
-  [compareOf("a", { target: mod, result: less, operand: number("mod", 5) }), true, "4 < 5"],
-  [compareOf("a", { target: mod, result: greater, operand: number("mod", 3) }), true, "4 > 3"],
-  [compareOf("a", { target: mod, result: notEqual, operand: number("mod", 3) }), true, "4 ≠ 3"],
-  [compareOf("a", { target: mod, result: notEqual, operand: number("mod", 4) }), false, "4 ≠ 4"],
-  [compareOf("a", { target: value, result: equal, operand: text("3") }), true, "value"],
-  [compareOf("a", { target: value, result: less, operand: text("30") }), true, "prefix is less"],
-  [compareOf("a", { target: value, result: greater, operand: text("3") }), false, "not greater"],
-  [compareOf("b", { target: lease, result: equal, operand: id(7n) }), true, "lease"],
-  [compareOf("b", { target: lease, result: greater, operand: id(-1n) }), true, "leases are signed"],
-  [compareOf("a", { target: lease, result: equal, operand: id(0n) }), true, "no lease is 0"],
-  [
-    compareOf("a", { target: mod, result: equal, operand: number("version", 4) }),
-    false,
-    "operand of another target is 0",
-  ],
-  [compareOf("a", { target: mod, result: greater }), true, "no operand is 0"],
-  [compareOf("a", { target: value, result: greater }), true, "no operand is empty"],
-  [
-    compareOf("a", { target: mod, result: 9, operand: number("mod", 99) }),
-    true,
-    "unknown results hold",
-  ],
-  [
-    compareOf("a", { target: 9, result: equal, operand: number("mod", 99) }),
-    true,
-    "unknown targets are equal",
-  ],
-  [compareOf("a", { target: 9, result: less }), false, "and not less"],
-  [
-    compareOf("x", { target: version, result: equal, operand: number("version", 0) }),
-    true,
-    "missing: 0",
-  ],
-  [
-    compareOf("x", { target: mod, result: less, operand: number("mod", 5) }),
-    true,
-    "missing: 0 < 5",
-  ],
-  [compareOf("x", { target: lease, result: equal }), true, "missing: no lease"],
-  [compareOf("c", { target: version, result: equal }), true, "deleted is missing"],
-  [compareOf("x", { target: value, result: equal }), false, "missing has no value"],
-  [
-    compareOf("x", { target: value, result: notEqual, operand: text("1") }),
-    false,
-    "not even another",
-  ],
-  [compareOf("x", { target: value, result: 9 }), false, "whatever is asked"],
-  [compareOf("a", { end: "c", target: version, result: greater }), true, "all of a range"],
-  [
-    compareOf("a", { end: "c", target: value, result: equal, operand: text("2") }),
-    false,
-    "not all",
-  ],
-  [
-    compareOf("b", { end: "\0", target: value, result: equal, operand: text("2") }),
-    true,
-    "open end",
-  ],
-  [compareOf("x", { end: "z", target: version, result: equal }), true, "empty range: attributes 0"],
-  [compareOf("x", { end: "z", target: value, result: notEqual }), false, "empty range: no value"],
+const guards: readonly { guard: Compare; want: boolean; reason: string }[] = [
+  {
+    guard: compareOf("a", { target: version, result: equal, operand: number("version", 2) }),
+    want: true,
+    reason: "version",
+  },
+  {
+    guard: compareOf("a", { target: create, result: equal, operand: number("create", 2) }),
+    want: true,
+    reason: "create",
+  },
+  {
+    guard: compareOf("a", { target: mod, result: equal, operand: number("mod", 4) }),
+    want: true,
+    reason: "mod",
+  },
+  {
+    guard: compareOf("a", { target: mod, result: less, operand: number("mod", 4) }),
+    want: false,
+    reason: "4 < 4",
+  },
+  {
+    guard: compareOf("a", { target: mod, result: less, operand: number("mod", 5) }),
+    want: true,
+    reason: "4 < 5",
+  },
+  {
+    guard: compareOf("a", { target: mod, result: greater, operand: number("mod", 3) }),
+    want: true,
+    reason: "4 > 3",
+  },
+  {
+    guard: compareOf("a", { target: mod, result: notEqual, operand: number("mod", 3) }),
+    want: true,
+    reason: "4 ≠ 3",
+  },
+  {
+    guard: compareOf("a", { target: mod, result: notEqual, operand: number("mod", 4) }),
+    want: false,
+    reason: "4 ≠ 4",
+  },
+  {
+    guard: compareOf("a", { target: value, result: equal, operand: text("3") }),
+    want: true,
+    reason: "value",
+  },
+  {
+    guard: compareOf("a", { target: value, result: less, operand: text("30") }),
+    want: true,
+    reason: "prefix is less",
+  },
+  {
+    guard: compareOf("a", { target: value, result: greater, operand: text("3") }),
+    want: false,
+    reason: "not greater",
+  },
+  {
+    guard: compareOf("b", { target: lease, result: equal, operand: id(7n) }),
+    want: true,
+    reason: "lease",
+  },
+  {
+    guard: compareOf("b", { target: lease, result: greater, operand: id(-1n) }),
+    want: true,
+    reason: "leases are signed",
+  },
+  {
+    guard: compareOf("a", { target: lease, result: equal, operand: id(0n) }),
+    want: true,
+    reason: "no lease is 0",
+  },
+  {
+    guard: compareOf("a", { target: mod, result: equal, operand: number("version", 4) }),
+    want: false,
+    reason: "operand of another target is 0",
+  },
+  {
+    guard: compareOf("a", { target: mod, result: greater }),
+    want: true,
+    reason: "no operand is 0",
+  },
+  {
+    guard: compareOf("a", { target: value, result: greater }),
+    want: true,
+    reason: "no operand is empty",
+  },
+  {
+    guard: compareOf("a", { target: mod, result: 9, operand: number("mod", 99) }),
+    want: true,
+    reason: "unknown results hold",
+  },
+  {
+    guard: compareOf("a", { target: 9, result: equal, operand: number("mod", 99) }),
+    want: true,
+    reason: "unknown targets are equal",
+  },
+  { guard: compareOf("a", { target: 9, result: less }), want: false, reason: "and not less" },
+  {
+    guard: compareOf("x", { target: version, result: equal, operand: number("version", 0) }),
+    want: true,
+    reason: "missing: 0",
+  },
+  {
+    guard: compareOf("x", { target: mod, result: less, operand: number("mod", 5) }),
+    want: true,
+    reason: "missing: 0 < 5",
+  },
+  {
+    guard: compareOf("x", { target: lease, result: equal }),
+    want: true,
+    reason: "missing: no lease",
+  },
+  {
+    guard: compareOf("c", { target: version, result: equal }),
+    want: true,
+    reason: "deleted is missing",
+  },
+  {
+    guard: compareOf("x", { target: value, result: equal }),
+    want: false,
+    reason: "missing has no value",
+  },
+  {
+    guard: compareOf("x", { target: value, result: notEqual, operand: text("1") }),
+    want: false,
+    reason: "not even another",
+  },
+  { guard: compareOf("x", { target: value, result: 9 }), want: false, reason: "whatever is asked" },
+  {
+    guard: compareOf("a", { end: "c", target: version, result: greater }),
+    want: true,
+    reason: "all of a range",
+  },
+  {
+    guard: compareOf("a", { end: "c", target: value, result: equal, operand: text("2") }),
+    want: false,
+    reason: "not all",
+  },
+  {
+    guard: compareOf("b", { end: "\0", target: value, result: equal, operand: text("2") }),
+    want: true,
+    reason: "open end",
+  },
+  {
+    guard: compareOf("x", { end: "z", target: version, result: equal }),
+    want: true,
+    reason: "empty range: attributes 0",
+  },
+  {
+    guard: compareOf("x", { end: "z", target: value, result: notEqual }),
+    want: false,
+    reason: "empty range: no value",
+  },
 ];
 
 test("txn compares evaluate the attributes of a key", () => {
   const machine = filled();
-  for (const [guard, want, reason] of guards) assert.equal(holds(machine, [guard]), want, reason);
+  for (const { guard, want, reason } of guards) assert.equal(holds(machine, [guard]), want, reason);
 });
 
 test("a txn succeeds only if all compares hold, or if it has none", () => {

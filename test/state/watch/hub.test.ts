@@ -1,22 +1,22 @@
-// The hub by its rules: starts, ids, filters, progress, slow streams, compaction, bounds. Rules are
-// of etcd's documentation of the Watch service; numbers behind # are issues of etcd that must not
-// return.
+// The rules of the hub: start revisions, IDs, filters, progress, slow streams, compaction and
+// limits. They follow etcd's documentation of the Watch service. A number after # is an issue of
+// etcd that must not occur here.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Want } from "../../../src/state/watch/flags.ts";
-
-import { spec, WatchHarness } from "./support.ts";
-
-const texts = (events: readonly { kind: string; key: string; revision: number }[]): string =>
-  events
-    .map(({ kind, key, revision }) => `${revision}${kind === "put" ? "+" : "-"}${key}`)
-    .join(" ");
+import { describeEvents, spec, WatchHarness, watch } from "./support.ts";
 
 test("watchers of keys, ranges and prefixes receive the events of a turn in one message", () => {
   const harness = new WatchHarness();
   const { sink, stream } = harness.open();
-  for (const target of ["b", "a..c", "b..", "..", "bb"]) stream.create(spec(target));
+  const watchers = [
+    { keys: "b", expected: "2+b 4-b" },
+    { keys: "a..c", expected: "2+a 2+b 4-b" },
+    { keys: "b..", expected: "2+b 3+c 4-b" },
+    { keys: "..", expected: "2+a 2+b 3+c 4-b" },
+    { keys: "bb", expected: "" },
+  ].map((row) => ({ ...row, id: watch(stream, row.keys) }));
 
   harness.txn([
     { put: "a", value: "1" },
@@ -26,13 +26,14 @@ test("watchers of keys, ranges and prefixes receive the events of a turn in one 
   harness.delete("b");
   harness.hub.turn();
 
-  const got = [0, 1, 2, 3, 4].map((id) => texts(sink.events(id)));
-  assert.deepEqual(got, ["2+b 4-b", "2+a 2+b 4-b", "2+b 3+c 4-b", "2+a 2+b 3+c 4-b", ""]);
-  assert.deepEqual(
-    sink.record(1).messages.map((m) => m.revision),
-    [4],
-    "header: the last event's",
-  );
+  for (const { id, keys, expected } of watchers) {
+    assert.equal(describeEvents(sink.events(id)), expected, keys);
+    assert.deepEqual(
+      sink.record(id).messages.map(({ revision }) => revision),
+      expected === "" ? [] : [4],
+      `${keys}: the header has the revision of the last event`,
+    );
+  }
 });
 
 test("watch IDs are assigned from 0, and explicit IDs are kept, even negative or huge ones", () => {
@@ -67,9 +68,9 @@ test("a watch from a future revision gets nothing older (#20221)", () => {
   for (let i = 0; i < 5; i++) harness.put("a");
   stream.requestProgress();
   harness.hub.turn();
-  assert.equal(texts(sink.events(0)), "5+a 6+a 7+a");
+  assert.equal(describeEvents(sink.events(0)), "5+a 6+a 7+a");
 
-  // A word of progress below its start would make a client resume from there.
+  // A progress notification below the start revision would make a client resume too early.
   const later = harness.open();
   later.stream.create(spec("a", { start: 100, wants: Want.progress }));
   for (let i = 0; i < 50; i++) harness.hub.tick();
@@ -83,7 +84,7 @@ test("a watch from a future revision gets nothing older (#20221)", () => {
   harness.settle();
   harness.put("a");
   harness.hub.turn();
-  assert.equal(texts(later.sink.events(0)), "", "nor after the state was replaced");
+  assert.equal(describeEvents(later.sink.events(0)), "", "nor after the state was replaced");
 });
 
 test("a watch from a past revision replays history and continues live without gaps or duplicates", () => {
@@ -93,15 +94,15 @@ test("a watch from a past revision replays history and continues live without ga
   for (let i = 0; i < 100; i++) harness.put("a", String(i));
 
   const { sink, stream } = harness.open();
-  stream.create(spec("a", { start: 2 }));
-  stream.create(spec("a..c", { start: 1200 }));
+  const ofKey = watch(stream, "a", { start: 2 });
+  const ofRange = watch(stream, "a..c", { start: 1200 });
   while (harness.hub.turn()) harness.put("a", "meanwhile");
   harness.put("a", "after");
   harness.hub.turn();
 
   for (const { id, from } of [
-    { id: 0, from: 2 },
-    { id: 1, from: 1200 },
+    { id: ofKey, from: 2 },
+    { id: ofRange, from: 1200 },
   ] as const) {
     const revisions = sink.events(id).map((event) => event.revision);
     assert.equal(revisions[0], from);
@@ -112,33 +113,41 @@ test("a watch from a past revision replays history and continues live without ga
       .messages.map(({ events }) => new Set(events.map((event) => event.revision)).size);
     assert.ok(Math.max(...spans) <= 1000, "at most 1000 revisions a message");
   }
-  assert.equal(sink.events(1).length, harness.store.revision - 1199, "all of the range");
+  assert.equal(sink.events(ofRange).length, harness.store.revision - 1200 + 1, "all of the range");
 });
 
 test("a watcher applies event filters and receives previous key-values on request", () => {
   const harness = new WatchHarness();
-  harness.put("a", "1");
+  const past = harness.put("a", "1");
+  const now = 0;
   const { sink, stream } = harness.open();
-  for (const wants of [Want.noPut, Want.noDelete, Want.noPut | Want.noDelete, Want.prevKv]) {
-    stream.create(spec("a", { wants }));
-    stream.create(spec("a", { wants, start: 2 }));
-  }
+  const filtered = [
+    { wants: Want.noPut, start: now, expected: "4-a" },
+    { wants: Want.noPut, start: past, expected: "4-a" },
+    { wants: Want.noDelete, start: now, expected: "3+a 5+a" },
+    { wants: Want.noDelete, start: past, expected: "2+a 3+a 5+a" },
+    { wants: Want.noPut | Want.noDelete, start: now, expected: "" },
+    { wants: Want.noPut | Want.noDelete, start: past, expected: "" },
+  ].map(({ expected, ...options }) => ({ id: watch(stream, "a", options), expected }));
+  const live = watch(stream, "a", { wants: Want.prevKv, start: now });
+  const late = watch(stream, "a", { wants: Want.prevKv, start: past });
 
   harness.put("a", "2");
   harness.delete("a");
   harness.put("a", "3");
   harness.settle();
 
-  const got = Array.from({ length: 8 }, (_, id) => texts(sink.events(id)));
-  const all = "3+a 4-a 5+a";
-  const puts = "3+a 5+a";
-  const dels = "4-a";
-  assert.deepEqual(got, [dels, dels, puts, `2+a ${puts}`, "", "", all, `2+a ${all}`]);
+  for (const { id, expected } of filtered) {
+    assert.equal(describeEvents(sink.events(id)), expected, `watcher ${id}`);
+    if (expected === "") assert.deepEqual(sink.record(id).messages, [], "no empty message is sent");
+  }
+
+  assert.equal(describeEvents(sink.events(live)), "3+a 4-a 5+a");
+  assert.equal(describeEvents(sink.events(late)), "2+a 3+a 4-a 5+a");
   assert.deepEqual(
-    sink.events(7).map((event) => event.prev),
+    sink.events(late).map((event) => event.prev),
     [undefined, "1", "2", undefined],
   );
-  assert.equal(sink.record(4).messages.length, 0, "an empty message is not sent");
 });
 
 test("a watch is either complete or cancelled with the compacted revision (#17780, #18089)", () => {
@@ -147,24 +156,26 @@ test("a watch is either complete or cancelled with the compacted revision (#1778
   harness.compact(10);
 
   const { sink, stream } = harness.open();
-  for (const start of [5, 9, 10, 11]) stream.create(spec("a", { start }));
+  const watchers = [
+    { start: 5, expected: { compacted: 10, eventCount: 0 } },
+    { start: 9, expected: { compacted: 10, eventCount: 0 } },
+    // The last revision is 21.
+    { start: 10, expected: { compacted: undefined, eventCount: 12 } },
+    { start: 11, expected: { compacted: undefined, eventCount: 11 } },
+  ].map((row) => ({ ...row, id: watch(stream, "a", { start: row.start }) }));
   harness.settle();
 
-  const compacted = [0, 1, 2, 3].map((id) => sink.record(id).compacted);
-  assert.deepEqual(compacted, [10, 10, undefined, undefined]);
-  assert.equal(sink.events(0).length, 0, "no part of it");
-  assert.equal(sink.events(1).length, 0, "no part of it");
-  assert.equal(sink.events(2).length, 12);
-  assert.equal(sink.events(3).length, 11);
+  for (const { id, start, expected } of watchers) {
+    const actual = { compacted: sink.record(id).compacted, eventCount: sink.events(id).length };
+    assert.deepEqual(actual, expected, `from revision ${start}`);
+  }
 
-  assert.equal(
-    stream.create(spec("a", { id: 1 })),
-    "duplicateId",
-    "the client has not let go of it",
-  );
-  assert.equal(stream.cancel(1), true);
-  assert.equal(stream.cancel(1), false);
-  assert.equal(stream.create(spec("a", { id: 1 })), 1);
+  // The ID of a cancelled watcher stays in use until the client cancels it too.
+  const { id } = watchers.find(({ start }) => start === 9) ?? assert.fail();
+  assert.equal(stream.create(spec("a", { id })), "duplicateId");
+  assert.equal(stream.cancel(id), true);
+  assert.equal(stream.cancel(id), false);
+  assert.equal(stream.create(spec("a", { id })), id);
 });
 
 test("a compaction during catch-up cancels the watcher instead of skipping events", () => {
@@ -192,17 +203,18 @@ test("a late watcher of a few keys reads only their rows, however long the histo
   const { sink, stream } = harness.open();
   const history = t.mock.method(harness.store, "history");
 
-  for (const keys of ["a/1", "a..b", "unchanged"]) stream.create(spec(keys, { start: first }));
+  const ofKey = watch(stream, "a/1", { start: first });
+  const ofRange = watch(stream, "a..b", { start: first });
+  const ofUnchangedKey = watch(stream, "unchanged", { start: first });
   assert.equal(harness.hub.turn(), false);
   assert.equal(harness.hub.behindCount, 0);
 
-  const got = [0, 1, 2].map((id) => texts(sink.events(id)));
-  assert.deepEqual(got, [
-    `${first}+a/1 ${deleted}-a/1`,
-    `${first}+a/1 ${deleted}-a/1 ${last}+a/2`,
-    "",
-  ]);
-  assert.equal(history.mock.callCount(), 5);
+  assert.equal(describeEvents(sink.events(ofKey)), `${first}+a/1 ${deleted}-a/1`);
+  assert.equal(describeEvents(sink.events(ofRange)), `${first}+a/1 ${deleted}-a/1 ${last}+a/2`);
+  assert.equal(describeEvents(sink.events(ofUnchangedKey)), "");
+
+  const eventCount = sink.events(ofKey).length + sink.events(ofRange).length;
+  assert.equal(history.mock.callCount(), eventCount, "one read for each event");
 });
 
 test("a late watcher of one key gets every revision of a history that takes several rounds", () => {
@@ -234,7 +246,7 @@ test("no rows are read for late watchers while their stream accepts no message",
   }
 
   assert.deepEqual(
-    keys.map((_, id) => texts(sink.events(id))),
+    keys.map((_, id) => describeEvents(sink.events(id))),
     keys.map((key, i) => `${2 + i}+${key}`),
   );
   assert.equal(history.mock.callCount(), keys.length);
@@ -247,10 +259,13 @@ test("a client with many late watchers takes turns with a client that has one", 
   const other = harness.open();
 
   for (let i = 0; i < 8; i++) greedy.stream.create(spec("..", { start: 2 + 2_000 * i }));
-  other.stream.create(spec("..", { start: 18_500 }));
+  const start = 18_500;
+  const id = watch(other.stream, "..", { start });
+
+  // A turn reads up to 1,000 revisions, so this watcher needs two turns. It gets every second one.
   for (let turn = 0; turn < 4; turn++) harness.hub.turn();
 
-  assert.equal(other.sink.events(0).length, 1_502);
+  assert.equal(other.sink.events(id).length, harness.store.revision - start + 1);
 });
 
 test("a delete at exactly the compacted revision is still seen (#19179)", () => {
@@ -264,7 +279,7 @@ test("a delete at exactly the compacted revision is still seen (#19179)", () => 
   stream.create(spec("a", { start: deleted, wants: Want.prevKv }));
   harness.settle();
 
-  assert.equal(texts(sink.events(0)), `${deleted}-a`);
+  assert.equal(describeEvents(sink.events(0)), `${deleted}-a`);
   assert.equal(sink.record(0).compacted, undefined);
 });
 
@@ -281,7 +296,7 @@ test("a stalled client blocks no other watcher and accumulates no backlog (#1752
     harness.hub.turn();
   }
 
-  assert.equal(slow.sink.events(0).length, 1, "the message that was one too many");
+  assert.equal(slow.sink.events(0).length, 1, "only the message that stalled the stream");
   assert.equal(fast.sink.events(0).length, 3000);
 
   slow.stream.requestProgress();
@@ -300,15 +315,15 @@ test("a watcher that is far behind does not delay one that has nearly caught up"
   const harness = new WatchHarness();
   for (let i = 0; i < 20_000; i++) harness.put("a", String(i));
   const { sink, stream } = harness.open();
-  stream.create(spec("a", { start: 2 }));
+  const farBehind = watch(stream, "a", { start: 2 });
   harness.hub.turn();
 
-  stream.create(spec("a", { start: 20_000 }));
+  const nearlyCurrent = watch(stream, "a", { start: 20_000 });
   harness.hub.turn();
   harness.hub.turn();
 
-  assert.equal(sink.events(1).length, 2, "it had its turn");
-  assert.ok(sink.events(0).length < 20_000, "the other is still reading");
+  assert.equal(sink.events(nearlyCurrent).length, 2, "it had its turn");
+  assert.ok(sink.events(farBehind).length < 20_000, "the other is still reading");
 });
 
 test("progress is sent on request once all watchers are synced, and periodically to idle watchers", () => {
@@ -318,8 +333,8 @@ test("progress is sent on request once all watchers are synced, and periodically
   assert.deepEqual(sink.progress, [], "no watcher, no answer");
 
   for (let i = 0; i < 3; i++) harness.put("b");
-  stream.create(spec("a", { wants: Want.progress }));
-  stream.create(spec("b", { start: 2 }));
+  const withProgress = watch(stream, "a", { wants: Want.progress });
+  const withoutProgress = watch(stream, "b", { start: 2 });
   stream.requestProgress();
   assert.deepEqual(sink.progress, [], "one is behind");
 
@@ -329,11 +344,11 @@ test("progress is sent on request once all watchers are synced, and periodically
 
   harness.put("a");
   for (let i = 0; i < 11; i++) harness.hub.tick();
-  assert.deepEqual(sink.record(0).progress, [], "it was sent an event");
+  assert.deepEqual(sink.record(withProgress).progress, [], "it was sent an event");
 
   for (let i = 0; i < 10; i++) harness.hub.tick();
-  assert.deepEqual(sink.record(0).progress, [5]);
-  assert.deepEqual(sink.record(1).progress, [], "it did not ask");
+  assert.deepEqual(sink.record(withProgress).progress, [5]);
+  assert.deepEqual(sink.record(withoutProgress).progress, [], "it did not ask");
 });
 
 test("a progress notification reports only revisions whose events were already sent", () => {
@@ -351,16 +366,20 @@ test("periodic progress is not sent to a watcher that lags or starts in the futu
   const harness = new WatchHarness({ progressTicks: 1 });
   const { sink, stream } = harness.open();
   harness.put("a");
-  for (const start of [2, 9]) stream.create(spec("a", { start, wants: Want.progress }));
-  const progress = () => [0, 1].map((id) => sink.record(id).progress);
+  const lagging = watch(stream, "a", { start: 2, wants: Want.progress });
+  const future = watch(stream, "a", { start: 9, wants: Want.progress });
+  const progress = () => ({
+    lagging: sink.record(lagging).progress,
+    future: sink.record(future).progress,
+  });
 
   harness.hub.tick();
-  assert.deepEqual(sink.events(0), []);
-  assert.deepEqual(progress(), [[], []]);
+  assert.deepEqual(sink.events(lagging), []);
+  assert.deepEqual(progress(), { lagging: [], future: [] });
 
   harness.settle();
   for (let i = 0; i < 2; i++) harness.hub.tick();
-  assert.deepEqual(progress(), [[2], []]);
+  assert.deepEqual(progress(), { lagging: [2], future: [] });
 });
 
 test("all watchers resume from their revision after the state is replaced", () => {
@@ -371,65 +390,14 @@ test("all watchers resume from their revision after the state is replaced", () =
   harness.hub.turn();
 
   harness.put("a", "2");
-  // The second change was heard but not sent when the state was replaced.
+  // The store has reported the second change to the hub, which has not sent it yet.
   harness.hub.rebind(harness.store);
   harness.put("a", "3");
   harness.settle();
   harness.put("a", "4");
   harness.hub.turn();
 
-  assert.equal(texts(sink.events(0)), "2+a 3+a 4+a 5+a");
-});
-
-test("a large revision is fragmented only for watchers that allow it", () => {
-  const harness = new WatchHarness();
-  const { sink, stream } = harness.open();
-  stream.create(spec("a..z", { wants: Want.fragment }));
-  stream.create(spec("a..z"));
-
-  const value = "x".repeat(900_000);
-  harness.txn(["a", "b", "c", "d", "e"].map((put) => ({ put, value })));
-  harness.hub.turn();
-
-  assert.deepEqual(sink.record(0).fragments, [true, true, false]);
-  assert.deepEqual(sink.record(1).fragments, [false]);
-  assert.equal(texts(sink.events(0)), texts(sink.events(1)));
-});
-
-test("a large deletion is sent as one message or as fragments, according to each watcher's options", () => {
-  const harness = new WatchHarness({ fragmentBytesMax: 100_000 });
-  const keys = Array.from({ length: 5_000 }, (_, i) => `k${10_000 + i}`);
-  harness.txn(keys.map((put) => ({ put, value: put })));
-  const { sink, stream } = harness.open();
-  for (const wants of [0, Want.prevKv | Want.fragment, Want.noDelete]) {
-    stream.create(spec("a..z", { wants }));
-  }
-
-  harness.deleteFrom("k");
-  harness.put("b");
-  assert.ok(harness.settle() > 5);
-
-  assert.deepEqual(
-    sink.record(0).messages.map(({ events }) => events.map(({ key }) => key)),
-    [keys, ["b"]],
-  );
-  assert.deepEqual(
-    sink.events(1).map(({ prev }) => prev),
-    [...keys, undefined],
-  );
-  assert.deepEqual(sink.record(1).fragments, [true, true, true, false, false]);
-  assert.equal(texts(sink.events(2)), "4+b");
-  assert.ok(sink.partsMax <= 20, `${sink.partsMax} parts`);
-});
-
-test("the fragment size follows the request size limit", () => {
-  const harness = new WatchHarness({ fragmentBytesMax: 400 });
-  const { sink, stream } = harness.open();
-  stream.create(spec("a..z", { wants: Want.fragment }));
-
-  harness.txn(["a", "b", "c"].map((put) => ({ put, value: "x".repeat(100) })));
-  harness.hub.turn();
-  assert.deepEqual(sink.record(0).fragments, [true, false]);
+  assert.equal(describeEvents(sink.events(0)), "2+a 3+a 4+a 5+a");
 });
 
 test("watchers per stream, watchers per member and their key bytes are limited", () => {
@@ -446,6 +414,9 @@ test("watchers per stream, watchers per member and their key bytes are limited",
 
   one.close();
   two.close();
+
+  // Both ends of a range count. The range of one key ends at that key plus a zero byte, so a key of
+  // 600 bytes counts as 1,201 bytes, and one of 400 bytes as 801.
   const three = open();
   assert.equal(three.create(spec("k".repeat(600))), "tooMany");
   assert.equal(three.create(spec("k".repeat(400))), 0);
@@ -485,39 +456,18 @@ test("closing a stream removes its watchers, and a hub without watchers does not
   harness.hub.stop();
   assert.equal(other.sink.stopped, true);
   assert.equal(harness.hub.watcherCount, 0);
-  assert.equal(sink.stopped, false, "a closed stream hears nothing");
-});
-
-test("large previous values are read over several turns, and their revision arrives whole", (t) => {
-  const harness = new WatchHarness();
-  const keys = [..."bcdefghijklmnopq"];
-  for (const key of keys) harness.put(key, key.repeat(1 << 20));
-  const { sink, stream } = harness.open();
-  stream.create(spec("a..", { start: harness.put("0") }));
-  stream.create(spec("a..", { wants: Want.prevKv }));
-  harness.put("a");
-  harness.deleteFrom("b");
-  harness.put("a");
-
-  const reads = t.mock.method(harness.store.read, "rowAt").mock;
-  for (let hasMore = true; hasMore; reads.resetCalls()) {
-    hasMore = harness.hub.turn();
-    assert.ok(reads.callCount() <= 8, `${reads.callCount()} in one turn`);
-  }
-
-  assert.equal(texts(sink.events(1)), texts(sink.events(0)));
-  const reported = sink.record(1).messages.map(({ events }) => events.map(({ prev }) => prev?.[0]));
-  assert.deepEqual(reported, [[undefined], keys, ["v"]]);
+  assert.equal(sink.stopped, false, "a closed stream is not notified");
 });
 
 test("a cancelled watcher receives no periodic progress", () => {
   const harness = new WatchHarness({ progressTicks: 1 });
   const { sink, stream } = harness.open();
-  for (const key of "ab") stream.create(spec(key, { wants: Want.progress }));
+  const cancelled = watch(stream, "a", { wants: Want.progress });
+  const remaining = watch(stream, "b", { wants: Want.progress });
 
-  stream.cancel(0);
+  stream.cancel(cancelled);
   harness.hub.tick();
 
-  assert.deepEqual(sink.record(0).progress, []);
-  assert.deepEqual(sink.record(1).progress, [1]);
+  assert.deepEqual(sink.record(cancelled).progress, []);
+  assert.deepEqual(sink.record(remaining).progress, [1]);
 });

@@ -272,7 +272,7 @@ class Model {
     }
 
     for (const [i, event] of sent.entries()) this.#checkPrevious(event, expected[i], wants);
-    this.#checkMessages(record.messages, record.fragments);
+    this.#checkMessages(record.messages, record.isContinued);
   }
 
   #checkPrevious(event: SentEvent, expected: SentEvent | undefined, wants: number): void {
@@ -285,12 +285,12 @@ class Model {
 
   #checkMessages(
     messages: readonly { revision: number; events: readonly SentEvent[] }[],
-    fragments: readonly boolean[],
+    isContinued: readonly boolean[],
   ): void {
     let last = 0;
     for (const [i, { revision, events }] of messages.entries()) {
       const own = events.map((event) => event.revision);
-      assert.ok((own[0] ?? 0) > last || fragments[i - 1] === true, "no revision in two messages");
+      assert.ok((own[0] ?? 0) > last || isContinued[i - 1] === true, "no revision in two messages");
       last = own.at(-1) ?? last;
       assert.ok(new Set(own).size <= 1000, "at most 1000 revisions");
       assert.ok(revision >= last, `header ${revision} of events up to ${last}`);

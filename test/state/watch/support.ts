@@ -30,6 +30,12 @@ export interface SentEvent {
   readonly prev: string | undefined;
 }
 
+/** For example, "2+a 3-b" is a put of "a" in revision 2 and a deletion of "b" in revision 3. */
+export const describeEvents = (events: readonly SentEvent[]): string =>
+  events
+    .map(({ kind, key, revision }) => `${revision}${kind === "put" ? "+" : "-"}${key}`)
+    .join(" ");
+
 /** Events as text: tests read them back. */
 function encodeAsText(
   kind: "put" | "delete",
@@ -52,7 +58,8 @@ const eventOf = (bytes: Uint8Array): SentEvent => JSON.parse(textOf(bytes));
 /** What one watcher was sent, in order. */
 export interface Record {
   readonly messages: { readonly revision: number; readonly events: readonly SentEvent[] }[];
-  readonly fragments: boolean[];
+  /** For each message, whether it is a fragment that the next message continues. */
+  readonly isContinued: boolean[];
   readonly progress: number[];
   compacted: number | undefined;
 }
@@ -73,7 +80,7 @@ export class TestSink implements WatchSink {
   record(id: WatcherId): Record {
     let record = this.records.get(id);
     if (record === undefined) {
-      record = { messages: [], fragments: [], progress: [], compacted: undefined };
+      record = { messages: [], isContinued: [], progress: [], compacted: undefined };
       this.records.set(id, record);
     }
     return record;
@@ -94,7 +101,7 @@ export class TestSink implements WatchSink {
     this.partsMax = Math.max(this.partsMax, message.parts.length);
     if (message.laterBytes > 0) return this.open;
     record.messages.push({ revision: message.revision, events: this.#incomplete.splice(0) });
-    record.fragments.push(message.fragment);
+    record.isContinued.push(message.fragment);
     return this.open;
   }
 
@@ -246,4 +253,11 @@ export function spec(
     wants: wantsOf(more.wants ?? 0),
     id: more.id ?? 0,
   };
+}
+
+/** Creates a watcher, which must succeed, and returns its ID. */
+export function watch(stream: WatchStream, ...what: Parameters<typeof spec>): WatcherId {
+  const result = stream.create(spec(...what));
+  assert.ok(typeof result !== "string", `the watcher was rejected: ${result}`);
+  return result;
 }

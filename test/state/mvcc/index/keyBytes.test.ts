@@ -9,6 +9,7 @@ import { bytes } from "../support.ts";
 test("batches of ever longer keys, of which a few remain, need little more than their size", () => {
   const store = new KeyBytes();
   const kept = new Map<number, { address: number; readonly text: string }>();
+  /** Stores a key again, as its owner does when the store releases the key's slab. */
   const move = (owner: number, address: number): number => {
     const key = kept.get(owner) ?? assert.fail(`${owner} was freed`);
     assert.equal(address, key.address);
@@ -19,18 +20,22 @@ test("batches of ever longer keys, of which a few remain, need little more than 
   let owner = 0;
   for (const length of [0, 1, 7, 100, 104, 108, 1_000, 1_008, 20_000, 70_000]) {
     const first = owner + 1;
-    for (let i = 0; i < Math.min(20_000, 2_000_000 / length); i++) {
+    const batchKeys = Math.min(20_000, 2_000_000 / length);
+    for (let i = 0; i < batchKeys; i++) {
       const text = `${++owner}`.padEnd(length, "x").slice(0, length);
       kept.set(owner, { address: store.add(spanOf(bytes(text)), owner), text });
     }
 
+    // One key in 50 remains.
     for (let each = first; each <= owner; each++) {
       const { address, text } = kept.get(each) ?? assert.fail();
       if (each % 50 === 0) continue;
       kept.delete(each);
       store.free(address, text.length);
     }
-    while (store.emptyNext(move));
+
+    let hasMore = true;
+    while (hasMore) hasMore = store.emptyNext(move);
   }
 
   let usedBytes = 0;
@@ -39,7 +44,9 @@ test("batches of ever longer keys, of which a few remain, need little more than 
     assert.equal(sliceToLatin1(span.bytes, span.from, span.to), text);
     usedBytes += text.length;
   }
-  assert.ok(store.allocatedBytes < 2 * usedBytes + (256 << 10), `${store.allocatedBytes} bytes`);
+
+  const slackBytes = 256 << 10;
+  assert.ok(store.allocatedBytes < 2 * usedBytes + slackBytes, `${store.allocatedBytes} bytes`);
 });
 
 test("the first keys of chunks are found after they have moved", () => {
@@ -48,11 +55,14 @@ test("the first keys of chunks are found after they have moved", () => {
     spanOf(bytes(`${1_000 + at}`.padEnd(4 + round, "x")));
   for (let at = 0; at < 500; at++) keys.insert(at, keyOf(at, 0));
 
-  for (let round = 1; round <= 100; round++) {
+  // Each round replaces the keys at even positions with longer ones.
+  const rounds = 100;
+  for (let round = 1; round <= rounds; round++) {
     for (let at = 0; at < 500; at += 2) keys.replace(at, keyOf(at, round));
   }
 
   for (let at = 0; at < 500; at++) {
-    assert.equal(keys.compare(at, keyOf(at, at % 2 ? 0 : 100), 0), 0);
+    const expected = keyOf(at, at % 2 === 0 ? rounds : 0);
+    assert.equal(keys.compare(at, expected, 0), 0);
   }
 });

@@ -212,6 +212,16 @@ test("a random history compacted at any revision matches a list of all states", 
 });
 
 test("deleting a key needs no memory if its history is long, and little otherwise", () => {
+  // A key with one put has no stored history yet, and gets the smallest: four numbers of 8 bytes.
+  const firstHistoryBytes = 32;
+  // A short history may have to grow. A longer one always has space for a deletion.
+  const shortHistoryPutsMax = 8;
+  const shortHistoryGrowthBytesMax = 192;
+  const addedBytesMax = (putCount: number): number => {
+    if (putCount === 1) return firstHistoryBytes;
+    return putCount <= shortHistoryPutsMax ? shortHistoryGrowthBytesMax : 0;
+  };
+
   for (const lastSub of [0, 1]) {
     for (let count = 1; count < 300; count++) {
       const index = new KeyIndex();
@@ -219,8 +229,10 @@ test("deleting a key needs no memory if its history is long, and little otherwis
 
       const before = index.bytes;
       index.tombstone(count + 1, 5);
-      const addedMax = count === 1 ? 32 : count <= 8 ? 192 : 0;
-      assert.ok(index.bytes - before <= addedMax, `${count} puts: ${before}, then ${index.bytes}`);
+      assert.ok(
+        index.bytes - before <= addedBytesMax(count),
+        `${count} puts: ${before}, then ${index.bytes}`,
+      );
     }
   }
 });
@@ -256,6 +268,9 @@ test("a long history keeps its versions through sub revisions, deletion and comp
 });
 
 test("the space for a deletion adds at most 16 bytes to a history", () => {
+  const headBytes = 16;
+  const deletionBytesMax = 16;
+
   for (const { sub, lastSub } of [
     { sub: 0, lastSub: 0 },
     { sub: 0, lastSub: 1 },
@@ -266,11 +281,12 @@ test("the space for a deletion adds at most 16 bytes to a history", () => {
       const keyBytes = index.bytes;
 
       for (let main = 2; main <= count; main++) index.put(main, main === count ? lastSub : sub);
-      const neededBytes = 16 + 8 * (1 + sub) * (count - 1);
-      assert.ok(
-        index.bytes - keyBytes <= 2 ** Math.ceil(Math.log2(neededBytes)) + 16,
-        `${count} puts`,
-      );
+
+      // The history has each change but the last: its main revision and, if needed, its sub.
+      const changeBytes = (sub === 0 ? 1 : 2) * Float64Array.BYTES_PER_ELEMENT;
+      const neededBytes = headBytes + changeBytes * (count - 1);
+      const roundedBytes = 2 ** Math.ceil(Math.log2(neededBytes));
+      assert.ok(index.bytes - keyBytes <= roundedBytes + deletionBytesMax, `${count} puts`);
 
       index.tombstone(count + 1, 0);
       index.put(count + 2, 0);
