@@ -206,10 +206,13 @@ test("a stream is replaced when it is behind and silent for a minute, but not wh
 
   cluster.disconnect();
   await pass(1);
-  assert.deepEqual(
-    cluster.watchRequests.map(({ fragment }) => fragment),
-    [false, true, false],
-  );
+
+  // Fragments are requested after a stall, and only until the watch has caught up.
+  const [initial, afterStall, afterDisconnect] = cluster.watchRequests;
+  assert.equal(cluster.watchRequests.length, 3);
+  assert.equal(initial?.fragment, false);
+  assert.equal(afterStall?.fragment, true);
+  assert.equal(afterDisconnect?.fragment, false);
 });
 
 test("a revision that is too large even in fragments is a gap", async (t) => {

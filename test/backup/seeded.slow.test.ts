@@ -1,5 +1,8 @@
 // Random writes, compactions and crashes of members and of the backup, followed by random restores.
 // Then the same with clusters that are emptied, copied and restored, and a clock that steps.
+//
+// A period is the part of a backup that covers one history without a gap. A new one begins after a
+// reset of the cluster, or if a compaction removes revisions that the backup has not yet stored.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { randomInt } from "node:crypto";
@@ -24,6 +27,7 @@ const rounds = scaled(4);
 const writesPerRound = 30;
 const restores = scaled(10);
 const etcd = findEtcd();
+const flags = ["--heartbeat-interval=30", "--election-timeout=300"];
 
 class Workload {
   readonly #client: Client;
@@ -92,16 +96,23 @@ class Workload {
   }
 }
 
-async function backUpAndRestore(t: TestContext, program: Program): Promise<void> {
-  t.diagnostic(`QUORLET_SEED=${seed}`);
-  const random = new Prng(seed);
-  const flags = ["--heartbeat-interval=30", "--election-timeout=300"];
-  await using cluster = await ProcessCluster.start({ program, flags });
-  const client = connect(cluster.endpoints, { limits: { timeoutMsDefault: 1_000 } });
-  t.after(() => client.close());
-  const workload = new Workload(client, random);
+interface Fixture {
+  readonly program: Program;
+  readonly cluster: ProcessCluster;
+  readonly client: Client;
+  readonly backup: TestBackup;
+  readonly random: Prng;
+}
 
-  const backup = new TestBackup();
+/**
+ * Writes and compacts while members and the backup are killed.
+ * @returns the last revision of the backup.
+ */
+async function backUpThroughCrashes(
+  t: TestContext,
+  { cluster, client, backup, random }: Fixture,
+  workload: Workload,
+): Promise<number> {
   const args = [quorletProgram.path, ...backup.runArguments(cluster.endpoints)];
   const startBackup = (): Child =>
     new Child({ command: process.execPath, args: [...args, "--snapshot-interval=700ms"] });
@@ -147,7 +158,13 @@ async function backUpAndRestore(t: TestContext, program: Program): Promise<void>
   await child.stop();
   assert.equal(child.ending, "ended with 0", child.output);
   await workload.readHistory();
+  return end.revision;
+}
 
+async function checkRandomRevisions(
+  { backup, random }: Fixture,
+  workload: Workload,
+): Promise<void> {
   const periods = recoverablePeriods(await backup.periods());
   const reasons = periods.slice(1).map(({ period }) => period.gapReason);
   assert.ok(reasons.length <= 1, `only one compaction overtook the backup: ${reasons}`);
@@ -163,12 +180,16 @@ async function backUpAndRestore(t: TestContext, program: Program): Promise<void>
     assert.deepEqual(keys, workload.served.get(revision), `revision ${revision}`);
     assert.deepEqual(readRestored(backup.out).missingLeases, []);
   }
+}
 
-  const verified = await backup.command("verify");
-  assert.equal(verified.code, 0, verified.stderr);
-
-  // The other program must serve a restored file in the same way.
-  await backup.restoredKeys(`--to-revision=${end.revision}`);
+/** The other program, or Quorlet if etcd is missing, must serve a restored file the same way. */
+async function checkRestoredCluster(
+  t: TestContext,
+  { program, backup }: Fixture,
+  workload: Workload,
+  revision: number,
+): Promise<void> {
+  await backup.restoredKeys(`--to-revision=${revision}`);
   await using restored = await (program.kind === "quorlet" && etcd
     ? Etcd.start({ binary: etcd, snapshot: backup.out, flags })
     : ProcessCluster.start({
@@ -178,129 +199,213 @@ async function backUpAndRestore(t: TestContext, program: Program): Promise<void>
       }));
   const restoredClient = connect(restored.endpoints);
   t.after(() => restoredClient.close());
-  assert.deepEqual(
-    await servedKeys(restoredClient, end.revision),
-    workload.served.get(end.revision),
-  );
+  assert.deepEqual(await servedKeys(restoredClient, revision), workload.served.get(revision));
 }
+
+async function backUpAndRestore(t: TestContext, program: Program): Promise<void> {
+  t.diagnostic(`QUORLET_SEED=${seed}`);
+  const random = new Prng(seed);
+  await using cluster = await ProcessCluster.start({ program, flags });
+  const client = connect(cluster.endpoints, { limits: { timeoutMsDefault: 1_000 } });
+  t.after(() => client.close());
+  const workload = new Workload(client, random);
+  const backup = new TestBackup();
+  const fixture = { program, cluster, client, backup, random };
+
+  const lastRevision = await backUpThroughCrashes(t, fixture, workload);
+
+  await checkRandomRevisions(fixture, workload);
+  const verified = await backup.command("verify");
+  assert.equal(verified.code, 0, verified.stderr);
+  await checkRestoredCluster(t, fixture, workload, lastRevision);
+}
+
+/** Nothing is written for this long before and after the time of a recorded state. */
+const quietMarginMs = 20;
 
 /** A state of the cluster that the backup has recorded. */
 interface Recorded {
-  /** By the true clock. Nothing was written shortly before or after it. */
+  /** By the true clock. */
   readonly timeMs: number;
   readonly period: number;
   readonly revision: number;
   readonly keys: readonly string[];
 }
 
-async function resetAndRestore(t: TestContext, program: Program): Promise<void> {
-  t.diagnostic(`QUORLET_SEED=${seed}`);
-  const random = new Prng(seed);
-  const flags = ["--heartbeat-interval=30", "--election-timeout=300"];
-  await using cluster = await ProcessCluster.start({ program, flags, members: 1 });
-  const client = connect(cluster.endpoints, { retryForMs: 30_000 });
-  t.after(() => client.close());
+/** A backup of one member, whose data can be replaced while the backup's clock can step. */
+class ResetScenario {
+  readonly recorded: Recorded[] = [];
+  readonly #fixture: Fixture;
+  readonly #dataDir: string;
+  #runner: Awaited<ReturnType<typeof startRunner>> | undefined;
+  #clockShiftMs = 0;
+  #periodCount = 1;
 
-  const backup = new TestBackup();
-  const dataDir = cluster.dataDir(0);
-  const clone = `${cluster.dataDir(0)}.clone`;
-  let shiftMs = 0;
-  const start = () =>
-    startRunner(backup, cluster.endpoints, {
-      runtime: { ...systemRuntime(), wallMs: () => Date.now() + shiftMs },
+  constructor(fixture: Fixture) {
+    this.#fixture = fixture;
+    this.#dataDir = fixture.cluster.dataDir(0);
+  }
+
+  async startBackup(): Promise<void> {
+    const { backup, cluster } = this.#fixture;
+    this.#runner = await startRunner(backup, cluster.endpoints, {
+      runtime: { ...systemRuntime(), wallMs: () => Date.now() + this.#clockShiftMs },
       settings: { snapshotIntervalMs: 300, keepMs: 3_600_000 },
     });
+  }
 
-  let run = await start();
-  t.after(() => run[Symbol.asyncDispose]());
-  const recorded: Recorded[] = [];
-  let periodCount = 1;
+  async stopBackup(): Promise<void> {
+    await this.#runner?.stop();
+  }
 
-  const writeAndRecord = async (): Promise<void> => {
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#runner?.[Symbol.asyncDispose]();
+  }
+
+  async writeAndRecord(): Promise<void> {
+    const { backup, client, random } = this.#fixture;
     for (let count = 1 + random.integer(5); count > 0; count--) {
       const key = `k${random.integer(4)}`;
-      await retryTransient(() => client.put(key, `${recorded.length}/${count}`), "a write");
+      await retryTransient(() => client.put(key, `${this.recorded.length}/${count}`), "a write");
     }
 
     const { revision } = (await client.getAll("k")).header;
     const { number } = await backup.until(
       "the writes are stored",
-      ({ number, end }) => number >= periodCount && end.revision === revision,
+      ({ number, end }) => number >= this.#periodCount && end.revision === revision,
     );
-    periodCount = number;
+    this.#periodCount = number;
 
-    const timeMs = Date.now() + 20;
-    await backup.until("the time is confirmed", ({ end }) => end.confirmedMs > timeMs + 20);
-    recorded.push({ timeMs, period: number, revision, keys: await servedKeys(client) });
-  };
+    const timeMs = Date.now() + quietMarginMs;
+    await backup.until(
+      "the time is confirmed",
+      ({ end }) => end.confirmedMs > timeMs + quietMarginMs,
+    );
+    this.recorded.push({ timeMs, period: number, revision, keys: await servedKeys(client) });
+  }
 
-  /** Half of the changes happen while the backup is stopped. */
-  const change = async (step: () => unknown): Promise<void> => {
-    const restarts = random.integer(2) === 0;
-    if (restarts) await run.stop();
-    await step();
-    if (restarts) run = await start();
-  };
+  emptyCluster(): Promise<void> {
+    return this.#replaceData(() => {});
+  }
 
-  const replaceData = (fill: () => unknown): Promise<void> =>
-    change(async () => {
+  restoreFirstState(): Promise<void> {
+    const { program, cluster, backup } = this.#fixture;
+    const { period, revision } = this.recorded[0] ?? assert.fail("nothing was recorded");
+
+    return this.#replaceData(async () => {
+      await backup.restoredKeys(`--period=${period}`, `--to-revision=${revision}`);
+      const { name, peerUrl } = cluster.member(0);
+      const args = [
+        "snapshot",
+        "restore",
+        backup.out,
+        `--data-dir=${this.#dataDir}`,
+        `--name=${name}`,
+        `--initial-cluster=${name}=${peerUrl}`,
+        `--initial-advertise-peer-urls=${peerUrl}`,
+      ];
+      if (program.kind === "etcd") execFileSync(`${program.path}utl`, args, { stdio: "pipe" });
+      else assert.equal((await quorlet(...args)).code, 0);
+    });
+  }
+
+  /** Copies the data directory, writes more, and then returns to the copy. */
+  async rollBackToCopy(): Promise<void> {
+    const { cluster } = this.#fixture;
+    const copy = `${this.#dataDir}.clone`;
+    await cluster.kill9();
+    cpSync(this.#dataDir, copy, { recursive: true });
+    await cluster.run(0);
+
+    await this.writeAndRecord();
+    await this.#replaceData(() => cpSync(copy, this.#dataDir, { recursive: true }));
+  }
+
+  /** Sets the backup's clock 2 seconds or 30 days away from the true time. */
+  stepClock(direction: "ahead" | "behind"): Promise<void> {
+    return this.#change(() => {
+      const distanceMs = this.#fixture.random.integer(2) === 0 ? 2_000 : 30 * 86_400_000;
+      this.#clockShiftMs = direction === "ahead" ? distanceMs : -distanceMs;
+    });
+  }
+
+  correctClock(): void {
+    this.#clockShiftMs = 0;
+  }
+
+  #replaceData(fill: () => unknown): Promise<void> {
+    const { cluster } = this.#fixture;
+    return this.#change(async () => {
       await cluster.kill9();
-      rmSync(dataDir, { recursive: true });
+      rmSync(this.#dataDir, { recursive: true });
       await fill();
       await cluster.run(0);
-      periodCount++;
+      this.#periodCount++;
     });
+  }
 
-  const restoreData = async (): Promise<void> => {
-    await backup.restoredKeys(
-      `--period=${recorded[0]?.period}`,
-      `--to-revision=${recorded[0]?.revision}`,
-    );
-    const { name, peerUrl } = cluster.member(0);
-    const args = [
-      ...["snapshot", "restore", backup.out, `--data-dir=${dataDir}`, `--name=${name}`],
-      ...[`--initial-cluster=${name}=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`],
-    ];
-    if (program.kind === "etcd") execFileSync(`${program.path}utl`, args, { stdio: "pipe" });
-    else assert.equal((await quorlet(...args)).code, 0);
-  };
+  /** Half of the changes happen while the backup is stopped. */
+  async #change(step: () => unknown): Promise<void> {
+    const restarts = this.#fixture.random.integer(2) === 0;
+    if (restarts) await this.stopBackup();
+    await step();
+    if (restarts) await this.startBackup();
+  }
+}
 
-  const stepClock = (direction: number) => (): Promise<void> =>
-    change(() => {
-      shiftMs = direction * (random.integer(2) === 0 ? 2_000 : 30 * 86_400_000);
-    });
+interface ResetOutcome {
+  readonly recorded: readonly Recorded[];
+  readonly resetCount: number;
+  /** Whether the backup's clock showed the true time again in the end. */
+  readonly isClockCorrected: boolean;
+}
 
-  const events = [
-    () => replaceData(() => {}),
-    () => replaceData(restoreData),
-    async () => {
-      await cluster.kill9();
-      cpSync(dataDir, clone, { recursive: true });
-      await cluster.run(0);
-      await writeAndRecord();
-      await replaceData(() => cpSync(clone, dataDir, { recursive: true }));
-    },
-    stepClock(1),
-    stepClock(-1),
+/** Resets the cluster and steps the clock in a random order, and records a state after each. */
+async function backUpThroughResets(fixture: Fixture): Promise<ResetOutcome> {
+  const { random } = fixture;
+  await using scenario = new ResetScenario(fixture);
+  await scenario.startBackup();
+
+  const resets = [
+    () => scenario.emptyCluster(),
+    () => scenario.restoreFirstState(),
+    () => scenario.rollBackToCopy(),
   ];
+  const events = [...resets, () => scenario.stepClock("ahead"), () => scenario.stepClock("behind")];
 
   // Twice, because a restore of etcd to its latest state would simply continue the history.
-  await writeAndRecord();
-  await writeAndRecord();
+  await scenario.writeAndRecord();
+  await scenario.writeAndRecord();
   while (events.length > 0) {
     const [event] = events.splice(random.integer(events.length), 1);
     await event?.();
-    await writeAndRecord();
+    await scenario.writeAndRecord();
   }
 
-  const isCorrected = random.integer(2) === 0;
-  if (isCorrected) shiftMs = 0;
-  await writeAndRecord();
-  await run.stop();
+  const isClockCorrected = random.integer(2) === 0;
+  if (isClockCorrected) scenario.correctClock();
+  await scenario.writeAndRecord();
+  await scenario.stopBackup();
 
-  const held = (await backup.periods()).map(({ heldRevision = 0 }) => heldRevision > 0);
-  assert.deepEqual(held, [true, true, true, false]);
+  return { recorded: scenario.recorded, resetCount: resets.length, isClockCorrected };
+}
 
+/** Each reset ends a period, and the backup holds that period's last state. */
+async function checkHolds(backup: TestBackup, { resetCount }: ResetOutcome): Promise<void> {
+  const periods = await backup.periods();
+  assert.equal(periods.length, resetCount + 1);
+
+  for (const { number, heldRevision = 0 } of periods.slice(0, -1)) {
+    assert.ok(heldRevision > 0, `period ${number} is held`);
+  }
+  assert.equal(periods.at(-1)?.heldRevision ?? 0, 0, "the current period is not held");
+}
+
+/** Restores each recorded state by its revision and by its time. */
+async function checkRecordedStates(
+  backup: TestBackup,
+  { recorded, isClockCorrected }: ResetOutcome,
+): Promise<void> {
   for (const { timeMs, period, revision, keys } of recorded) {
     assert.deepEqual(
       await backup.restoredKeys(`--period=${period}`, `--to-revision=${revision}`),
@@ -309,11 +414,24 @@ async function resetAndRestore(t: TestContext, program: Program): Promise<void> 
 
     const time = new Date(timeMs).toISOString();
     const { code, stderr } = await backup.command("restore", `--to-time=${time}`);
-    if (!isCorrected && /^Warning: the backup's clock stepped/m.test(stderr)) continue;
+    if (!isClockCorrected && /^Warning: the backup's clock stepped/m.test(stderr)) continue;
     assert.equal(code, 0, stderr);
     assert.deepEqual(readRestored(backup.out).keys, keys, `${time}: ${stderr}`);
   }
+}
 
+async function resetAndRestore(t: TestContext, program: Program): Promise<void> {
+  t.diagnostic(`QUORLET_SEED=${seed}`);
+  const random = new Prng(seed);
+  await using cluster = await ProcessCluster.start({ program, flags, members: 1 });
+  const client = connect(cluster.endpoints, { retryForMs: 30_000 });
+  t.after(() => client.close());
+  const backup = new TestBackup();
+
+  const outcome = await backUpThroughResets({ program, cluster, client, backup, random });
+
+  await checkHolds(backup, outcome);
+  await checkRecordedStates(backup, outcome);
   assert.equal((await backup.command("verify")).code, 0);
 }
 

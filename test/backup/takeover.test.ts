@@ -325,11 +325,11 @@ for (const [subject, table] of [
 
 test("a process that follows an idle backup reads it once per idle interval", () => {
   const waiting = new Waiting();
-  const reads = [0, 1, 59, 60].map((sec) => {
+  const secondsWithRead = [0, 1, 59, 60].filter((sec) => {
     waiting.round(sec);
     return waiting.actions.some(({ kind }) => kind === "readBackup");
   });
-  assert.deepEqual(reads, [true, false, false, true]);
+  assert.deepEqual(secondsWithRead, [0, 60]);
 });
 
 test("only a backup of the same history confirms the cluster's writes", () => {

@@ -102,8 +102,10 @@ test("after a wrong clock was corrected, only the times at which it was wrong ar
   assert.deepEqual(timeline.takeSteps(), [hourMs, -hourMs]);
 
   const clock = new WallClock(manifestOf(timeline));
-  const doubts = [5_000, 15_000, 25_000].map((ms) => clock.doubtAbout(startMs + ms, startMs + ms));
-  assert.deepEqual(doubts.map(Boolean), [false, true, false]);
+  const isInDoubt = (ms: number): boolean => Boolean(clock.doubtAbout(startMs + ms, startMs + ms));
+  assert.equal(isInDoubt(5_000), false, "before the clock stepped");
+  assert.equal(isInDoubt(15_000), true, "while the clock was an hour ahead");
+  assert.equal(isInDoubt(25_000), false, "after the clock stepped back");
 });
 
 test("after a lasting step, all times are doubted until the new clock has run for a day", () => {

@@ -85,8 +85,8 @@ test("a lease that may not be renewed does not end the other leases", async (t) 
   }
 
   assert.deepEqual(
-    leases.map(({ lost }) => lost.aborted),
-    [false, true, false, false],
+    leases.filter(({ lost }) => lost.aborted).map(({ id }) => id),
+    [2n],
   );
   assert.equal(streams.size, 1, "the remaining leases share a stream again");
   keeper.close();

@@ -1,11 +1,9 @@
 // Transactions as functions and the typed results of `txn`, with Quorlet and with etcd.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { z } from "zod";
 import {
   type Client,
   compare,
-  json,
   type KeyValue,
   op,
   StatusCode,
@@ -15,24 +13,11 @@ import {
 } from "../../../src/quorlet.ts";
 import { Bank } from "../../support/bank.ts";
 import { withEachServer } from "../../support/servers/clientServers.ts";
-
-const textOf = (pairs: readonly KeyValue[]): string =>
-  pairs.map((pair) => `${pair.keyText()}=${pair.text()}`).join(" ");
-
-let fieldCount = 0;
+import { contentsOf, namespacesOf, textOf } from "./support.ts";
 
 withEachServer(({ server, client: root }) => {
-  let spaces = 0;
-
-  /** A namespace with the keys, whose values are "0". */
-  async function spaceWith(...keys: string[]): Promise<Client> {
-    const client = root().namespace(`space${++spaces}/`);
-    await Promise.all(keys.map((key) => client.put(key, "0")));
-    return client;
-  }
-
-  const contentsOf = async (client: Client): Promise<string> =>
-    textOf((await client.getAll({ all: true })).pairs);
+  /** Creates a namespace in which each of the given keys has the value "0". */
+  const spaceWith = namespacesOf(root);
 
   test("a transaction sees its own writes, and commits them together", async () => {
     const client = await spaceWith("a", "b/1", "b/2", "b/3", "c", "d");
@@ -266,28 +251,49 @@ withEachServer(({ server, client: root }) => {
     const revisions: number[] = [];
     const options = { onCommit: (revision: number) => revisions.push(revision) };
 
+    const revisionOf = async (key: string): Promise<number> =>
+      (await client.get(key))?.modRevision ?? assert.fail(`${key} is missing`);
+
+    // The first run causes a conflict. Only the run that commits is reported.
     let runs = 0;
-    const change = async () => (++runs === 1 ? `${await client.put("a", "")}` : "1");
+    const change = async (): Promise<string> => {
+      if (++runs > 1) return "1";
+      await client.put("a", "");
+      return "never committed";
+    };
     await client.modify("a", change, options);
+    assert.deepEqual(revisions.splice(0), [await revisionOf("a")]);
+
     await client.transaction((tx) => tx.put("b", "2", { ttl: 60 }), options);
+    const lastRevision = await revisionOf("b");
+    assert.deepEqual(revisions.splice(0), [lastRevision]);
+
+    // A transaction without writes reports the revision of the store at which it read.
     await client.transaction((tx) => tx.get("a"), options);
+    assert.deepEqual(revisions.splice(0), [lastRevision]);
+
+    // A transaction that fails reports nothing.
     await assert.rejects(client.transaction(() => assert.fail(), options));
+    assert.equal(await revisionOf("b"), lastRevision);
+    assert.deepEqual(revisions, []);
 
-    const [a, b] = (await client.getAll({ all: true })).pairs.map((pair) => pair.modRevision);
-    assert.deepEqual(revisions, [a, b, b]);
-
-    await view.waitFor(b ?? 0);
+    await view.waitFor(lastRevision);
     assert.deepEqual([...view.values()], ["1", "2"]);
   });
 
   test("the error after conflicts has the number of runs and a key that changed", async () => {
-    const changes: [string, (client: Client, run: number) => Promise<unknown>][] = [
-      ["k2", (client) => client.put("k2", "")],
-      ["k2", (client, run) => client.delete(`k${run}`)],
-      ["k2/new", (client, run) => client.put(`k${run}/new`, "")],
+    interface Case {
+      /** Causes a conflict in runs 1 and 2. The error names the key of the last conflict. */
+      readonly change: (client: Client, run: number) => Promise<unknown>;
+      readonly reportedKey: string;
+    }
+    const cases: Case[] = [
+      { change: (client) => client.put("k2", ""), reportedKey: "k2" },
+      { change: (client, run) => client.delete(`k${run}`), reportedKey: "k2" },
+      { change: (client, run) => client.put(`k${run}/new`, ""), reportedKey: "k2/new" },
     ];
 
-    for (const [key, change] of changes) {
+    for (const { change, reportedKey } of cases) {
       const client = await spaceWith("k0", "k1", "k2");
       const stop = new AbortController();
       let runs = 0;
@@ -299,172 +305,13 @@ withEachServer(({ server, client: root }) => {
       };
 
       await assert.rejects(client.transaction(run, { signal: stop.signal }), {
-        message: new RegExp(`after 3 runs of the transaction, 2 with a conflict: key "${key}" had`),
+        message: new RegExp(
+          `after 3 runs of the transaction, 2 with a conflict: key "${reportedKey}" had`,
+        ),
         reason: "aborted",
         maybeApplied: false,
       });
     }
-  });
-
-  test("a field that is written as it was read causes one warning, unless the codec has the inverse", async (t) => {
-    const { mock } = t.mock.method(process, "emitWarning", () => {});
-    const client = await spaceWith();
-    const toFraction = { decode: (n: number) => n / 100, encode: (n: number) => n * 100 };
-    const schema = z.record(z.string(), z.codec(z.number(), z.number(), toFraction));
-    const first = json(schema);
-    const second = json(schema);
-    const custom = {
-      encode: (value: unknown) => JSON.stringify(value),
-      decode: (bytes: Uint8Array) => schema.parse(JSON.parse(new TextDecoder().decode(bytes))),
-    };
-    const copy = async (from: Client | Transaction, codec: typeof first) =>
-      from.put("a", codec.encode({ ...(await from.get("a"))?.as(codec) }));
-    const withInverse = { codec: json(schema, schema.encode) };
-
-    const writes: {
-      write: (field: string) => Promise<unknown>;
-      stored: number;
-      warnings: number;
-    }[] = [
-      {
-        write: () => client.modify("a", (old) => old, { codec: json(schema) }),
-        stored: 1,
-        warnings: 1,
-      },
-      {
-        write: () => client.modify("a", (old) => ({ ...old }), { codec: custom }),
-        stored: 1,
-        warnings: 1,
-      },
-      { write: () => client.transaction((tx) => copy(tx, first)), stored: 1, warnings: 1 },
-      { write: () => copy(client, second), stored: 1, warnings: 1 },
-      { write: () => client.modify("a", (old) => old, withInverse), stored: 100, warnings: 0 },
-      {
-        write: (field) => client.modify("a", () => ({ [field]: 0.01 }), withInverse),
-        stored: 1,
-        warnings: 0,
-      },
-    ];
-
-    for (const { write, stored, warnings } of writes) {
-      // A process reports each field once.
-      const field = `rollout${++fieldCount}`;
-      mock.resetCalls();
-      for (let i = 0; i < 2; i++) {
-        await client.put("a", `{"${field}":100}`);
-        await write(field);
-        assert.deepEqual((await client.get("a"))?.json(), { [field]: stored });
-        const named = mock.calls.filter((call) => `${call.arguments[0]}`.includes(field));
-        assert.equal(named.length, warnings, `${write}`);
-      }
-    }
-  });
-
-  test("modify accepts a value that was converted back and resembles the output", async (t) => {
-    t.mock.method(process, "emitWarning", () => {});
-    const client = await spaceWith();
-    await client.put("holds", "[1,60]");
-    await client.modify("holds", (holds) => holds?.slice(1).map((seconds) => seconds / 60), {
-      codec: json(z.array(z.number().transform((minutes) => minutes * 60))),
-    });
-
-    const long = "x".repeat(100);
-    await client.put("path", `"${long}"`);
-    await client.modify("path", (path) => path?.replace("/", "y"), {
-      codec: json(z.string().transform((path) => `${path}/`)),
-    });
-
-    assert.equal(await contentsOf(client), `holds=[60] path="${long}y"`);
-  });
-
-  test("modify accepts codecs that normalize, derive or convert in both directions", async () => {
-    const client = await spaceWith();
-    const order = z
-      .object({ name: z.string().trim(), at: z.coerce.date(), n: z.number().default(1) })
-      .transform((fields) => ({ ...fields, total: fields.n * 10 }));
-    await client.put("order", '{"name":" a ","at":0,"total":3,"unknown":1}');
-
-    for (let i = 0; i < 2; i++) {
-      await client.modify("order", (old) => old && { ...old, n: old.n + 1 }, {
-        codec: json(order),
-      });
-    }
-
-    const expected = { name: "a", at: new Date(0), n: 3, total: 30 };
-    assert.deepEqual((await client.get("order"))?.as(json(order)), expected);
-
-    type Timer = { ms: number; version: number };
-    const plain = json<Timer>();
-    const codec = {
-      encode: ({ ms, version }: Timer) => plain.encode({ ms: ms / 1000, version: version + 1 }),
-      decode: (bytes: Uint8Array) => ({
-        ...plain.decode(bytes),
-        ms: plain.decode(bytes).ms * 1000,
-      }),
-    };
-
-    for (let i = 0; i < 3; i++) {
-      await client.modify("timer", (timer = { ms: 5000, version: 0 }) => timer, { codec });
-    }
-
-    assert.equal((await client.get("timer"))?.text(), '{"ms":5,"version":3}');
-  });
-
-  test("modify accepts a field that the schema sets to the current time", async () => {
-    const client = await spaceWith();
-    await client.put("a", '{"at":0}');
-    // The clock advances just after the value has been read.
-    const times = [1];
-    const codec = json(z.object({ at: z.number().transform(() => times.shift() ?? 2) }));
-    await client.modify("a", (old) => old && { ...old }, { codec });
-    assert.equal(await contentsOf(client), 'a={"at":2}');
-  });
-
-  test("modify does not round an integer that it did not touch", async () => {
-    const client = await spaceWith();
-    const options = { codec: json<object>() };
-    const stored = '{"id":-9007199254740993,"text":"9007199254740995","exact":9007199254740996}';
-    await client.put("a", stored);
-
-    await assert.rejects(
-      client.modify("a", (old) => ({ ...old, n: 1 }), options),
-      /^TypeError: .*9007199254740993 would be rounded to 9007199254740992/,
-    );
-    assert.equal(await contentsOf(client), `a=${stored}`);
-
-    await client.modify("a", (old) => ({ ...old, id: 1 }), options);
-    assert.equal(await contentsOf(client), `a=${stored.replace(/-\d+/, "1")}`);
-  });
-
-  test("modify does not write a binary value back as text", async () => {
-    const client = await spaceWith();
-    await client.put("a", Uint8Array.of(0xff));
-    await assert.rejects(
-      client.modify("a", (text) => `${text}.`),
-      /^TypeError: .*is not UTF-8/,
-    );
-
-    await client.modify("a", () => "\u00ff");
-    assert.equal(await client.modify("a", (text) => `${text}\ufffd`), "\u00ff\ufffd");
-  });
-
-  test("the function of modify may return literal types", async () => {
-    const client = await spaceWith();
-    type Seat = { state: "free"; isPaid: boolean } | { state: "sold"; isPaid: boolean; row: 1 | 2 };
-    const options = { codec: json<Seat>() };
-
-    await client.modify("a", (seat) => seat ?? { state: "free", isPaid: false }, options);
-    await client.modify("a", async (seat) => seat && { ...seat, state: "sold", row: 1 }, options);
-
-    type Tree = string | Tree[];
-    await client.modify("missing", (tree) => tree && [tree], { codec: json<Tree>() });
-    // @ts-expect-error There is no such state.
-    await client.modify("missing", (seat) => seat && { ...seat, state: "gone" }, options);
-
-    const paid = await client.modify("a", (seat) => seat && { ...seat, isPaid: true }, options);
-    // This compiles only if the field has the type `boolean`.
-    assert.ok(paid?.isPaid !== false);
-    assert.equal(await contentsOf(client), 'a={"state":"sold","isPaid":true,"row":1}');
   });
 
   test("a compaction repeats the function, even if it catches the error", async () => {
@@ -544,38 +391,6 @@ withEachServer(({ server, client: root }) => {
     assert.equal(await contentsOf(client), "a=other");
   });
 
-  test("modify uses a codec, keeps the lease, and leaves no lease after a conflict", async () => {
-    const client = await spaceWith();
-    const leases = new Set(await client.leases());
-    const options = { codec: json(z.number()), ttl: 3_600 };
-
-    // Asynchronous functions run concurrently, and so have conflicts.
-    const admit = () =>
-      client.modify("hits", async (n = 0) => (n < 3 ? n + 1 : undefined), options);
-    const admitted = await Promise.all([admit(), admit(), admit(), admit()]);
-
-    assert.deepEqual(admitted.toSorted(), [1, 2, 3, undefined]);
-    const added = (await client.leases()).filter((id) => !leases.has(id));
-    assert.deepEqual(added, [(await client.get("hits"))?.lease]);
-
-    // @ts-expect-error The codec requires a number.
-    const invalid = client.modify("hits", () => "text", options);
-    await assert.rejects(invalid, /does not match the schema/);
-  });
-
-  test("concurrent calls of modify take turns, unless a function is asynchronous", async () => {
-    const client = await spaceWith();
-    let runs = 0;
-    const count = (n = 0): number => (++runs === 2 ? assert.fail("once") : n + 1);
-    const add = () => client.modify("n", count, { codec: json<number>() });
-
-    await Promise.allSettled(Array.from({ length: 10 }, add));
-    assert.deepEqual({ contents: await contentsOf(client), runs }, { contents: "n=9", runs: 10 });
-
-    await client.modify("n", async () => void (await add()));
-    assert.equal(await contentsOf(client), "n=10");
-  });
-
   test("the results of txn have the types of its operations", async () => {
     const client = await spaceWith("a", "b");
     const { results } = await client.txn().then(op.get("a"), op.delete("b")).commit();
@@ -591,11 +406,14 @@ withEachServer(({ server, client: root }) => {
         .commit();
 
     const taken = await create("a");
+    assert.ok(!taken.succeeded);
+    assert.equal(textOf(taken.results[0].pairs), "a=0");
+
     const free = await create("b");
-    assert.equal(taken.succeeded || textOf(taken.results[0].pairs), "a=0");
-    assert.equal(free.succeeded && free.results[0].previous, undefined);
+    assert.ok(free.succeeded);
+    assert.equal(free.results[0].previous, undefined);
     // @ts-expect-error The result of a put has no pairs.
-    assert.equal(free.succeeded && free.results[0].pairs, undefined);
+    assert.equal(free.results[0].pairs, undefined);
 
     // Programs for earlier releases still compile.
     const [first] = results;

@@ -40,63 +40,87 @@ const examples = [
   {
     section: "C.2.1",
     blocks: [
-      ["400a637573746f6d2d6b65790d637573746f6d2d686561646572", "custom-key: custom-header", 55],
+      {
+        block: "400a637573746f6d2d6b65790d637573746f6d2d686561646572",
+        want: "custom-key: custom-header",
+        tableBytes: 55,
+      },
     ],
   },
-  { section: "C.2.2", blocks: [["040c2f73616d706c652f70617468", ":path: /sample/path", 0]] },
-  { section: "C.2.3", blocks: [["100870617373776f726406736563726574", "password: secret", 0]] },
-  { section: "C.2.4", blocks: [["82", ":method: GET", 0]] },
+  {
+    section: "C.2.2",
+    blocks: [{ block: "040c2f73616d706c652f70617468", want: ":path: /sample/path", tableBytes: 0 }],
+  },
+  {
+    section: "C.2.3",
+    blocks: [
+      { block: "100870617373776f726406736563726574", want: "password: secret", tableBytes: 0 },
+    ],
+  },
+  { section: "C.2.4", blocks: [{ block: "82", want: ":method: GET", tableBytes: 0 }] },
   {
     section: "C.3",
     blocks: [
-      ["828684410f7777772e6578616d706c652e636f6d", firstRequest, 57],
-      ["828684be58086e6f2d6361636865", secondRequest, 110],
-      ["828785bf400a637573746f6d2d6b65790c637573746f6d2d76616c7565", thirdRequest, 164],
+      { block: "828684410f7777772e6578616d706c652e636f6d", want: firstRequest, tableBytes: 57 },
+      { block: "828684be58086e6f2d6361636865", want: secondRequest, tableBytes: 110 },
+      {
+        block: "828785bf400a637573746f6d2d6b65790c637573746f6d2d76616c7565",
+        want: thirdRequest,
+        tableBytes: 164,
+      },
     ],
   },
   {
     section: "C.4",
     blocks: [
-      ["828684418cf1e3c2e5f23a6ba0ab90f4ff", firstRequest, 57],
-      ["828684be5886a8eb10649cbf", secondRequest, 110],
-      ["828785bf408825a849e95ba97d7f8925a849e95bb8e8b4bf", thirdRequest, 164],
+      { block: "828684418cf1e3c2e5f23a6ba0ab90f4ff", want: firstRequest, tableBytes: 57 },
+      { block: "828684be5886a8eb10649cbf", want: secondRequest, tableBytes: 110 },
+      {
+        block: "828785bf408825a849e95ba97d7f8925a849e95bb8e8b4bf",
+        want: thirdRequest,
+        tableBytes: 164,
+      },
     ],
   },
   {
     section: "C.5",
     blocks: [
-      [
-        `${table256}4803333032580770726976617465611d4d6f6e2c203231204f637420323031332032303a31333a32` +
-          "3120474d546e1768747470733a2f2f7777772e6578616d706c652e636f6d",
-        firstResponse,
-        222,
-      ],
-      ["4803333037c1c0bf", secondResponse, 222],
-      [
-        "88c1611d4d6f6e2c203231204f637420323031332032303a31333a323220474d54c05a04677a69707738" +
+      {
+        block:
+          `${table256}4803333032580770726976617465611d4d6f6e2c203231204f637420323031332032303a` +
+          "31333a323120474d546e1768747470733a2f2f7777772e6578616d706c652e636f6d",
+        want: firstResponse,
+        tableBytes: 222,
+      },
+      { block: "4803333037c1c0bf", want: secondResponse, tableBytes: 222 },
+      {
+        block:
+          "88c1611d4d6f6e2c203231204f637420323031332032303a31333a323220474d54c05a04677a69707738" +
           "666f6f3d4153444a4b48514b425a584f5157454f50495541585157454f49553b206d61782d6167653d33" +
           "3630303b2076657273696f6e3d31",
-        thirdResponse,
-        215,
-      ],
+        want: thirdResponse,
+        tableBytes: 215,
+      },
     ],
   },
   {
     section: "C.6",
     blocks: [
-      [
-        `${table256}488264025885aec3771a4b6196d07abe941054d444a8200595040b8166e082a62d1bff6e919d29` +
-          "ad171863c78f0b97c8e9ae82ae43d3",
-        firstResponse,
-        222,
-      ],
-      ["4883640effc1c0bf", secondResponse, 222],
-      [
-        "88c16196d07abe941054d444a8200595040b8166e084a62d1bffc05a839bd9ab77ad94e7821dd7f2e6c7" +
+      {
+        block:
+          `${table256}488264025885aec3771a4b6196d07abe941054d444a8200595040b8166e082a62d1bff` +
+          "6e919d29ad171863c78f0b97c8e9ae82ae43d3",
+        want: firstResponse,
+        tableBytes: 222,
+      },
+      { block: "4883640effc1c0bf", want: secondResponse, tableBytes: 222 },
+      {
+        block:
+          "88c16196d07abe941054d444a8200595040b8166e084a62d1bffc05a839bd9ab77ad94e7821dd7f2e6c7" +
           "b335dfdfcd5b3960d5af27087f3672c1ab270fb5291f9587316065c003ed4ee5b1063d5007",
-        thirdResponse,
-        215,
-      ],
+        want: thirdResponse,
+        tableBytes: 215,
+      },
     ],
   },
 ] as const;
@@ -104,7 +128,7 @@ const examples = [
 for (const { section, blocks } of examples) {
   test(`HPACK decodes the examples of RFC 7541, ${section}`, () => {
     const decoder = new HpackDecoder({ listBytesMax });
-    for (const [block, want, tableBytes] of blocks) {
+    for (const { block, want, tableBytes } of blocks) {
       assert.deepEqual(decode(decoder, hex(block)), pairs(want));
       assert.equal(decoder.tableBytes, tableBytes);
     }

@@ -12,11 +12,12 @@ import {
   ErrorCode,
   Flag,
   FrameType,
+  Setting,
 } from "../../../src/protocol/http2/frames.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
 import { ManualTimers } from "./manualTimers.ts";
 import { connectionHost } from "./memoryHost.ts";
-import { grpcHeaders, grpcMessage, RawPeer, u32 } from "./rawPeer.ts";
+import { frameBytes, grpcHeaders, grpcMessage, RawPeer, u32 } from "./rawPeer.ts";
 import { openListener, pattern } from "./testListener.ts";
 
 const isAck = ({ type, flags }: { type: number; flags: number }): boolean =>
@@ -109,16 +110,20 @@ test("an idle peer is pinged, and disconnected if it does not respond", async (t
 
 test("the concurrent stream limit is advertised only if configured", async (t) => {
   const isSettings = ({ type }: { type: number }): boolean => type === FrameType.settings;
-  const settingsOf = async (http2: object): Promise<readonly number[]> => {
+  const settingIdsOf = async (http2: object): Promise<readonly number[]> => {
     const server = await openListener(t, { http2 });
     const peer = await RawPeer.start(server.port);
     const { payload } = await peer.next(isSettings, "SETTINGS");
     peer.destroy();
+    // Each setting has an ID of two bytes and a value of four.
     return Array.from({ length: payload.length / 6 }, (_, i) => payload.readUInt16BE(6 * i));
   };
 
-  assert.deepEqual(await settingsOf({}), [6]);
-  assert.deepEqual(await settingsOf({ advertisedStreamsMax: 100 }), [6, 3]);
+  assert.deepEqual(await settingIdsOf({}), [Setting.maxHeaderListSize]);
+  assert.deepEqual(await settingIdsOf({ advertisedStreamsMax: 100 }), [
+    Setting.maxHeaderListSize,
+    Setting.maxConcurrentStreams,
+  ]);
 });
 
 test("a faulty peer that does not close its connection is disconnected after a timeout", async (t) => {
@@ -128,6 +133,7 @@ test("a faulty peer that does not close its connection is disconnected after a t
   await peer.next(isAck, "our acknowledgement");
   peer.socket.removeAllListeners("end");
 
+  // A PING on a stream is a protocol error.
   peer.frame(FrameType.ping, 0, 1, Buffer.alloc(8));
   assert.equal((await peer.goaway()).code, ErrorCode.protocolError);
 
@@ -259,8 +265,9 @@ test("output buffers are not reused when the socket may retain them", async () =
   connection.flush();
   const before = Buffer.concat(kept);
 
-  socket.emit("data", Buffer.from("000000040000000000", "hex"));
-  socket.emit("data", Buffer.from("0000080600000000000102030405060708", "hex"));
+  // The connection acknowledges both frames.
+  socket.emit("data", frameBytes(FrameType.settings, 0, 0, Buffer.alloc(0)));
+  socket.emit("data", frameBytes(FrameType.ping, 0, 0, Buffer.of(1, 2, 3, 4, 5, 6, 7, 8)));
   connection.flush();
 
   assert.deepEqual(Buffer.concat(kept).subarray(0, before.length), before);

@@ -80,21 +80,25 @@ test("the hosts file and DNS suffice while the system resolver is busy", async (
   assert.deepEqual(await inDns, at("127.0.0.3", "127.0.0.4"));
 });
 
-for (const [state, dns, delayMs] of [
-  ["has another address", async () => ["127.0.0.9"], responseMsMax - 1],
-  ["does not know the name", notFound, 30_000],
-  ["does not respond", hang, 30_000],
+for (const { state, dns, systemDelayMs } of [
+  {
+    state: "has another address",
+    dns: async () => ["127.0.0.9"],
+    systemDelayMs: responseMsMax - 1,
+  },
+  { state: "does not know the name", dns: notFound, systemDelayMs: 30_000 },
+  { state: "does not respond", dns: hang, systemDelayMs: 30_000 },
 ] as const) {
   test(`a slow name service of the system is used if DNS ${state}`, async (t) => {
     const { names, advance } = createResolver(t, {
       hasOtherServices: () => true,
       dns,
-      system: () => new Promise((resolve) => setTimeout(resolve, delayMs, at("127.0.0.2"))),
+      system: () => new Promise((resolve) => setTimeout(resolve, systemDelayMs, at("127.0.0.2"))),
     });
 
     const found = names.resolve("elsewhere");
     await advance(dnsHeadStartMs);
-    await advance(dns === hang ? delayMs : delayMs - dnsHeadStartMs);
+    await advance(dns === hang ? systemDelayMs : systemDelayMs - dnsHeadStartMs);
 
     assert.deepEqual(await found, at("127.0.0.2"));
   });
