@@ -77,8 +77,10 @@ const busyLoop = {
   functions: [["spin", "state/apply/applier.ts", 90] as const],
 };
 
+type Case = readonly [name: string, changes: Partial<Evidence>, cause: Cause, pattern: RegExp];
+
 // biome-ignore format: one row per case
-const cases: readonly (readonly [string, Partial<Evidence>, Cause, RegExp])[] = [
+const cases: readonly Case[] = [
   ["one client", {}, "number of clients", /1 client waited 1.00 ms.*--clients 20/],
   ["a slow sync", { members: membersOf({ syncMs: 10 }), stages: slowSync }, "disk", /takes 10.0 ms/],
   ["a slow sync at a given rate", { rate: 1_000, members: membersOf({ syncMs: 10 }), stages: slowSync }, "disk", /faster syncs/],
@@ -110,7 +112,7 @@ const cases: readonly (readonly [string, Partial<Evidence>, Cause, RegExp])[] = 
   ["failed operations", { failedShare: 0.5, generator: { cpuShare: 1 } }, "unclear", /50% of the operations failed/],
 ];
 
-function assertLimits(some: typeof cases): void {
+function assertLimits(some: readonly Case[]): void {
   for (const [name, changes, cause, pattern] of some) {
     const limit = findLimit({ ...local, ...changes });
     assert.equal(limit.cause, cause, `${name}: ${limit.sentence}`);
@@ -135,7 +137,7 @@ const slowIn = (stage: Stage): Figures => ({
 const slowOutside = { stages: stagesOf({ "client and network": 100 }) };
 
 // biome-ignore format: one row per case
-const causesOnOneMember: readonly (readonly [Figures, Cause, RegExp])[] = [
+const causesOnOneMember: readonly (readonly [figures: Figures, cause: Cause, pattern: RegExp])[] = [
   [{ ...slowIn("log sync"), syncMs: 100 }, "disk", /disk of m\d: a sync of the log takes 100 ms/],
   [{ ...slowIn("quorum"), roundTripMs: 95 }, "round trip", /between m\d and the other/],
   [{ ...slowOutside, clientRoundTripMs: 95 }, "round trip", /round trip to m\d/],
@@ -172,7 +174,7 @@ test("a cause on one member is named for the leader and a follower, also on a bu
 });
 
 // biome-ignore format: one row per case
-const misleadingCases: typeof cases = [
+const misleadingCases: readonly Case[] = [
   ["a missed p99 at a rate that is reached", { ...missedTarget, stages: { ...fast, slowest: stagesOf({ apply: 100 }).slowest } }, "unclear", /p99 is 100 ms, above the target of 50 ms.*slowest 1% took 100 ms.*"apply"/],
   ["a disk that explains the median, but not the p99", { ...missedTarget, members: membersOf({ syncMs: 10, logShare: 1 }), stages: { ...slowSync, slowest: stagesOf({ "log sync": 10, apply: 90 }).slowest } }, "unclear", /"apply"/],
   ["a throttled follower without clients", { members: membersOf({}, { stages: fast }, { throttledShare: 1 }) }, "number of clients", /./],

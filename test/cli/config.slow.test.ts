@@ -17,6 +17,8 @@ const overQuota = {
   maybeApplied: false,
 };
 
+// The tests share this cluster and depend on their order. The first needs a cluster without
+// settings, and the snapshot contains the storage quota and the quota of /k/ that earlier tests set.
 const cluster = await Cluster.start({
   members: 1,
   autoCompaction: { mode: "revision", revisions: 1e6 },
@@ -45,6 +47,8 @@ async function fails(line: string, message: RegExp): Promise<void> {
 
 const metrics = async (): Promise<string> =>
   (await fetch(`http://${cluster.endpoints[0]}/metrics`)).text();
+
+const currentRevision = async (): Promise<number> => (await client.getAll("x")).header.revision;
 
 test("requests that change nothing keep the way back to an earlier release open", async () => {
   assert.equal(await succeeds("config get retention"), "off\n");
@@ -94,7 +98,7 @@ test("a full prefix rejects writes without an effect, until its history is compa
   await assert.rejects(fill(value), /prefix "\/a\/": its limit is 10kB.*compact/);
   await assert.rejects(fill(""), (error) => !isPermanent(error));
 
-  const { revision } = (await client.getAll("x")).header;
+  const revision = await currentRevision();
   await assert.rejects(client.put("/a/hot", "", { ignoreValue: true }), overQuota);
   await assert.rejects(
     client.txn().then(op.put("/b", value), op.put("/a/new", value)).commit(),
@@ -108,7 +112,7 @@ test("a full prefix rejects writes without an effect, until its history is compa
     assert.match(await response.text(), /quota exceeded for prefix.*"code":8/);
   }
 
-  assert.equal((await client.getAll("x")).header.revision, revision);
+  assert.equal(await currentRevision(), revision);
   assert.deepEqual(await client.maintenance.alarms(), []);
 
   assert.match(await succeeds("du /a/"), /QUOTA\n +9\d% .* of 10kB +3 +\/a\//);
@@ -117,7 +121,7 @@ test("a full prefix rejects writes without an effect, until its history is compa
 
   await held.unlock();
   await lease.revoke();
-  await client.compact((await client.getAll("x")).header.revision);
+  await client.compact(await currentRevision());
   await retryTransient(() => client.put("/a/new", value), "the prefix has space");
 
   const [quota] = await client.quotas.list();
@@ -143,6 +147,7 @@ test("a limit of keys allows overwrites and moves, and counts large deletions", 
   await team.put("0", "again");
   await team.txn().then(op.delete("0"), op.put("moved", "")).commit();
 
+  // Deleting a key twice makes room for only one.
   const twice = [op.delete("1"), op.delete("1"), op.put("x", ""), op.put("y", "")];
   await assert.rejects(
     team

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
+import { constants } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
@@ -185,9 +186,18 @@ test("faults are injected, listed and healed", async () => {
 });
 
 test("dev forwards signals and keeps the cluster running while the command exits", () => {
-  const script = `trap 'kill -HUP $PPID' INT; trap 'kill -TERM $PPID' HUP
-    trap '"$0" "$1" put a 1; trap - TERM; kill $$' TERM
-    kill -INT $PPID; while kill -0 $PPID; do sleep 0.1; done`;
+  // $PPID is dev, and "$0" "$1" runs Quorlet. Each signal that dev forwards causes the next step.
+  const script = [
+    // On SIGINT, send SIGHUP to dev.
+    "trap 'kill -HUP $PPID' INT",
+    // On SIGHUP, send SIGTERM to dev.
+    "trap 'kill -TERM $PPID' HUP",
+    // On SIGTERM, write to the cluster, which must still run, and then die of that signal.
+    `trap '"$0" "$1" put a 1; trap - TERM; kill $$' TERM`,
+    // Send the first signal, and wait for as long as dev runs.
+    "kill -INT $PPID",
+    "while kill -0 $PPID; do sleep 0.1; done",
+  ].join("\n");
   const args = [
     "dev",
     "--members=1",
@@ -202,7 +212,8 @@ test("dev forwards signals and keeps the cluster running while the command exits
 
   const { status, stdout } = spawnSync(process.execPath, [main, ...args], { encoding: "utf8" });
 
-  assert.deepEqual({ status, stdout }, { status: 143, stdout: "OK\n" });
+  const killedBySigterm = 128 + constants.signals.SIGTERM;
+  assert.deepEqual({ status, stdout }, { status: killedBySigterm, stdout: "OK\n" });
 });
 
 test("the command of dev ignores the TLS variables of another cluster", () => {
@@ -241,8 +252,13 @@ test("--rtt with one member is an error, unless --ui write is given for adding m
 
 test("dev runs a command on a seeded, read-only dashboard and returns its exit code", () => {
   writeFileSync(file, "a: 007");
-  const script =
-    '"$0" "$1" get a; ETCDCTL_ENDPOINTS=$QUORLET_PROXY_MY_APP "$0" "$1" get a; "$0" "$1" fault fill-disk m1; exit 7';
+  // "$0" "$1" runs Quorlet.
+  const script = [
+    '"$0" "$1" get a',
+    'ETCDCTL_ENDPOINTS=$QUORLET_PROXY_MY_APP "$0" "$1" get a',
+    '"$0" "$1" fault fill-disk m1',
+    "exit 7",
+  ].join("\n");
   const args = [
     "dev",
     "--members=1",
@@ -257,6 +273,7 @@ test("dev runs a command on a seeded, read-only dashboard and returns its exit c
     script,
     process.execPath,
     main,
+    // The script ignores this argument. It follows "--", so dev must not print its own help.
     "--help",
   ];
 

@@ -78,12 +78,15 @@ test("a log that does not continue from the database's index is rejected", () =>
 
 test("a torn last record ends the log, and other corruption is rejected", () => {
   const long = (): Buffer => fileOf(entry(1), entry(2, 1, "x".repeat(2000)));
-  assert.equal(requestsAfter(0, { 0: long().fill(0, 1024, 1536) }), "1@1");
-  assert.equal(requestsAfter(0, { 0: long().subarray(0, 1024) }), "1@1");
+  // A disk sector inside the text of the second entry.
+  const sector = { from: 1024, to: 1536 };
+  assert.equal(requestsAfter(0, { 0: long().fill(0, sector.from, sector.to) }), "1@1");
+  assert.equal(requestsAfter(0, { 0: long().subarray(0, sector.from) }), "1@1");
 
   const damaged = /its log is damaged: byte \d+ of/;
-  assert.throws(() => requestsAfter(0, { 0: long().fill(1, 1024, 1025) }), damaged);
-  assert.throws(() => requestsAfter(0, { 0: long().fill(0, 1024), 3: fileOf() }), damaged);
+  const withWrongByte = long().fill(1, sector.from, sector.from + 1);
+  assert.throws(() => requestsAfter(0, { 0: withWrongByte }), damaged);
+  assert.throws(() => requestsAfter(0, { 0: long().fill(0, sector.from), 3: fileOf() }), damaged);
   // Byte 17 belongs to the length of the first entry.
   assert.throws(() => requestsAfter(0, { 0: long().fill(16, 17, 18) }), damaged);
 });

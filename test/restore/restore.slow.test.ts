@@ -63,7 +63,13 @@ const keys: readonly Row[] = [
   [revisionOf(6), put("a", { created: 6, modified: 6, version: 1 })],
 ];
 
-const lease = (ID: number, TTL: number, RemainingTTL = 0): Row => {
+interface LeaseFields {
+  readonly ID: number;
+  readonly TTL: number;
+  readonly RemainingTTL?: number;
+}
+
+const lease = ({ ID, TTL, RemainingTTL = 0 }: LeaseFields): Row => {
   const key = Buffer.alloc(8);
   key.writeBigInt64BE(BigInt(ID));
   const writer = new Writer();
@@ -75,7 +81,7 @@ const lease = (ID: number, TTL: number, RemainingTTL = 0): Row => {
 
 const state = {
   key: keys,
-  lease: [lease(77, 100, 40), lease(79, 5)],
+  lease: [lease({ ID: 77, TTL: 100, RemainingTTL: 40 }), lease({ ID: 79, TTL: 5 })],
   alarm: [[Buffer.of(0x08, 9, 0x10, 1), ""]],
   members: [["9", "{}"]],
 } satisfies Record<string, readonly Row[]>;

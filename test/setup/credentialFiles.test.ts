@@ -14,12 +14,21 @@ import fs from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { CredentialFiles, type Credentials } from "../../src/setup/credentialFiles.ts";
 
 const needsLinks = { skip: process.platform === "win32" && "needs symbolic links" };
 
 const version = (n: number): Credentials => ({ ca: `ca ${n}`, cert: `cert ${n}`, key: `key ${n}` });
+
+/** Asserts that all three files are of the same version, and that it is one of these. */
+function assertIsOneOf(actual: Credentials, allowed: readonly Credentials[]): void {
+  assert.ok(
+    allowed.some((credentials) => isDeepStrictEqual(actual, credentials)),
+    `${JSON.stringify(actual)} is not one of ${JSON.stringify(allowed)}`,
+  );
+}
 
 async function written(): Promise<CredentialFiles> {
   const files = new CredentialFiles(tempDir());
@@ -48,7 +57,9 @@ test(
       );
       left = Infinity;
 
-      assert.deepEqual(files.read(), version(isComplete || files.read().ca === "ca 2" ? 2 : 1));
+      if (isComplete) assert.deepEqual(files.read(), version(2));
+      else assertIsOneOf(files.read(), [version(1), version(2)]);
+
       await files.replace(version(3));
       assert.deepEqual(files.read(), version(3));
     }
@@ -95,7 +106,7 @@ test(
     await files.replace(version(2));
     await Promise.all([3, 4].map((n) => files.replace(version(n))));
 
-    assert.deepEqual(files.read(), version(files.read().ca === "ca 3" ? 3 : 4));
+    assertIsOneOf(files.read(), [version(3), version(4)]);
     for (const part of ["ca", "key", "cert"] as const) {
       const stats = lstatSync(files.file(part));
       assert.deepEqual({ isFile: stats.isFile(), links: stats.nlink }, { isFile: true, links: 1 });
@@ -114,13 +125,22 @@ function replacePrograms(t: TestContext, scripts: Readonly<Record<string, string
   process.env.PATH = `${directory}:${PATH}`;
 }
 
+const failingProgram = "exit 1";
+/** Writes to descriptor 3, which is the new file, and so moves its offset. */
+const cpThatWritesContents = "echo contents >&3";
+/** Reports success without copying an ACL. */
+const cpOfUutils = 'echo "cp (uutils coreutils)"';
+/** Omits the "+" after the mode, which marks a file with an ACL. */
+const lsThatHidesAcls = 'echo "drwx------ 2 root root"';
+
+/** Replaces cp with a script that identifies itself as GNU's cp. */
 const replaceCp = (t: TestContext, script: string): void =>
   replacePrograms(t, { cp: `[ "$1" != --version ] || exec echo "cp (GNU coreutils)"\n${script}` });
 
 test("the files are intact where cp shares the descriptor, as on macOS", needsLinks, async (t) => {
   const files = await written();
   for (const part of ["ca", "key"] as const) chmodSync(files.file(part), 0o640);
-  replaceCp(t, "echo contents >&3");
+  replaceCp(t, cpThatWritesContents);
 
   await files.replace(version(2));
   await files.saveEndpoints("https://a:1");
@@ -132,11 +152,11 @@ test("the files are intact where cp shares the descriptor, as on macOS", needsLi
 test("files that are overwritten match whenever the daemon can exit", needsLinks, async (t) => {
   const files = await written();
   chmodSync(files.file("key"), 0o640);
-  replaceCp(t, "exit 1");
+  replaceCp(t, failingProgram);
 
   const replaced = files.replace(version(2)).then(() => true);
   while (!(await Promise.race([replaced, nextTurn(false)]))) {
-    assert.deepEqual(files.read(), version(files.read().ca === "ca 2" ? 2 : 1));
+    assertIsOneOf(files.read(), [version(1), version(2)]);
   }
 
   assert.deepEqual(files.read(), version(2));
@@ -176,7 +196,7 @@ test("a renewal keeps an ACL, also where cp cannot copy it", needsAcls, async (t
   setfacl("-m", `u:${app}:r`, files.file("key"));
 
   for (const n of [2, 3, 4]) {
-    if (n === 4) replaceCp(t, "exit 1");
+    if (n === 4) replaceCp(t, failingProgram);
     await files.replace(version(n));
 
     assert.deepEqual(files.read(), version(n));
@@ -192,8 +212,11 @@ for (const hasGetfacl of [true, false]) {
       const files = await shared();
       const key = files.file("key");
       setfacl("-m", `u:${app}:r`, key);
-      const cp = 'echo "cp (uutils coreutils)"';
-      replacePrograms(t, { cp, gnucp: "exit 1", ...(!hasGetfacl && { getfacl: "exit 1" }) });
+      replacePrograms(t, {
+        cp: cpOfUutils,
+        gnucp: failingProgram,
+        ...(!hasGetfacl && { getfacl: failingProgram }),
+      });
 
       await files.replace(version(2));
 
@@ -220,7 +243,7 @@ test("a default ACL that ls does not show keeps no reader out", needsAcls, async
   const files = await shared();
   setfacl("-m", `u:${app}:r`, files.file("key"));
   setfacl("-d", "-m", `u:${app}:r`, files.path);
-  replacePrograms(t, { ls: 'echo "drwx------ 2 root root"' });
+  replacePrograms(t, { ls: lsThatHidesAcls });
 
   await files.replace(version(2));
 
@@ -232,9 +255,10 @@ test(
   "another user's renewal keeps the group, or fails if a reader would change",
   needsRoot,
   async () => {
-    const replaceAs = async (gid: number, files: CredentialFiles): Promise<void> => {
+    /** Renews as the user `other`, who is then a member of `renewerGroup`. */
+    const replaceAs = async (renewerGroup: number, files: CredentialFiles): Promise<void> => {
       const groups = process.getgroups?.() ?? [];
-      process.setgroups?.([gid]);
+      process.setgroups?.([renewerGroup]);
       process.seteuid?.(other);
       await files.replace(version(2)).finally(() => {
         process.seteuid?.(0);
@@ -242,10 +266,13 @@ test(
       });
     };
 
-    for (const { owner, gid, isKept } of [
-      { owner: 0, gid: group, isKept: true },
-      { owner: app, gid: group, isKept: false },
-      { owner: other, gid: other, isKept: false },
+    for (const { owner, renewerGroup, succeeds } of [
+      // The owner changes, but root can read the files anyway.
+      { owner: 0, renewerGroup: group, succeeds: true },
+      // Only root can give the new files to `app`, which would lose its access.
+      { owner: app, renewerGroup: group, succeeds: false },
+      // The renewer is not in the files' group, whose members would lose their access.
+      { owner: other, renewerGroup: other, succeeds: false },
     ]) {
       const files = await shared();
       chmodSync(files.path, 0o777);
@@ -254,12 +281,12 @@ test(
         chmodSync(files.file(part), 0o640);
       }
 
-      if (isKept) await replaceAs(gid, files);
-      else await assert.rejects(replaceAs(gid, files), /must keep its owner and group/);
+      if (succeeds) await replaceAs(renewerGroup, files);
+      else await assert.rejects(replaceAs(renewerGroup, files), /must keep its owner and group/);
 
-      assert.deepEqual(files.read(), version(isKept ? 2 : 1));
+      assert.deepEqual(files.read(), version(succeeds ? 2 : 1));
       assert.equal(statSync(files.file("key")).gid, group);
-      if (!isKept) assert.equal(readdirSync(files.path).length, 3);
+      if (!succeeds) assert.equal(readdirSync(files.path).length, 3);
     }
   },
 );

@@ -129,10 +129,10 @@ test("a full store is reported for each member, with the compaction command only
     status: { ...(member.status as Status), ...full },
   }));
 
-  assert.deepEqual(
-    diagnose(members).problems.map(({ remedy }) => remedy.includes("quorlet compaction 9")),
-    [true, false, false, false],
-  );
+  const [first, ...others] = diagnose(members).problems.map(({ remedy }) => remedy);
+  assert.match(first ?? "", /quorlet compaction 9/);
+  assert.equal(others.length, 3);
+  for (const remedy of others) assert.doesNotMatch(remedy, /quorlet compaction 9/);
 });
 
 test("a setting that differs is reported with the value of each member that has it", () => {

@@ -122,7 +122,9 @@ test("two clusters are both shown, even with equal cluster and member IDs", asyn
   const args = ["doctor", "--command-timeout=60s", `--endpoints=${a.endpoints},${b.endpoints}`];
   const { stdout, code } = await ownCtl({ tool: "quorlet", args });
   assert.match(stdout, /^(At .*?\nm1 +leader.*?){2}Problem: The endpoints lead to 2 different/s);
-  assert.doesNotMatch(stdout, /remove|replace|copies|^.{81}/im);
+  assert.doesNotMatch(stdout, /remove|replace|copies/i);
+  const lineOver80Columns = /^.{81}/m;
+  assert.doesNotMatch(stdout, lineOver80Columns);
   assert.equal(code, 1);
 
   const json = await ownCtl({ tool: "quorlet", args: [...args, "-w", "json"] });

@@ -20,6 +20,7 @@ function wholeConfig({ args = [], environment = {}, file }: SettingsInput): Serv
   });
 }
 
+/** The configuration, without the record of which settings of the cluster a 0 overrides. */
 function config(input: SettingsInput): ServeConfig {
   const { settings, ...rest } = wholeConfig(input);
   return { ...rest, settings: { ...settings, turnedOff: { quota: false, autoCompaction: false } } };
@@ -64,7 +65,7 @@ test("every setting accepts its default value from a flag, variable or file", ()
   }
 });
 
-/** What the help of etcd writes otherwise than one would write the flag. */
+/** Defaults that etcd's help describes, with the value that a user would pass for each. */
 const describedDefaults: Readonly<Record<string, string>> = {
   "${name}.etcd": "",
   "math.MaxUint32": "4294967295",

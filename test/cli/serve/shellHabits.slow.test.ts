@@ -110,16 +110,33 @@ test("quorlet version adds the release to the lines that scripts read", async ()
 
 test("each difference from Bitnami's image is reported only if it applies", () => {
   const listening = { ETCD_LISTEN_CLIENT_URLS: "http://0.0.0.0:2379" };
-  for (const [environment, path, expected] of [
-    [{}, "", /^$/],
-    [{ ALLOW_NONE_AUTHENTICATION: "yes" }, "", /^the member listens only on localhost.*$/],
-    [{ ...listening, ETCD_ROOT_PASSWORD: "secret" }, "", /^ETCD_ROOT_PASSWORD does not enable.*$/],
-    [{ ...listening, ETCD_ROOT_PASSWORD_FILE: "/f" }, "", /^ETCD_ROOT_PASSWORD_FILE does not.*$/],
-    [listening, "/bitnami", /^the data is in .*$/],
-    [{ ...listening, ETCD_DATA_DIR: "/bitnami/etcd/quorlet" }, "/bitnami", /^$/],
+  for (const { environment, existingPath, expected } of [
+    { environment: {}, existingPath: "", expected: /^$/ },
+    {
+      environment: { ALLOW_NONE_AUTHENTICATION: "yes" },
+      existingPath: "",
+      expected: /^the member listens only on localhost.*$/,
+    },
+    {
+      environment: { ...listening, ETCD_ROOT_PASSWORD: "secret" },
+      existingPath: "",
+      expected: /^ETCD_ROOT_PASSWORD does not enable.*$/,
+    },
+    {
+      environment: { ...listening, ETCD_ROOT_PASSWORD_FILE: "/f" },
+      existingPath: "",
+      expected: /^ETCD_ROOT_PASSWORD_FILE does not.*$/,
+    },
+    { environment: listening, existingPath: "/bitnami", expected: /^the data is in .*$/ },
+    {
+      environment: { ...listening, ETCD_DATA_DIR: "/bitnami/etcd/quorlet" },
+      existingPath: "/bitnami",
+      expected: /^$/,
+    },
   ] as const) {
     const settings = gatherSettings({ args: [], environment, readFile: readFileSync });
-    const text = [...bitnamiWarnings(settings, environment, (one) => one === path)].join("\n");
+    const exists = (path: string): boolean => path === existingPath;
+    const text = [...bitnamiWarnings(settings, environment, exists)].join("\n");
     assert.match(text, expected);
     assert.doesNotMatch(text, /secret/);
   }

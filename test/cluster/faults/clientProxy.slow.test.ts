@@ -121,14 +121,13 @@ test("a proxy's faults affect its client and no other", async (t) => {
   await t.test("the clock notifies a client unless it is isolated", async () => {
     await using proxy = await run.proxy();
     await using isolated = await run.proxy();
-    const leases = await Promise.all([proxy, isolated].map((p) => p.client().lease({ ttl: 600 })));
+    const reachableLease = await proxy.client().lease({ ttl: 600 });
+    const isolatedLease = await isolated.client().lease({ ttl: 600 });
 
     await isolated.isolate();
     await run.clock.advance("1h");
-    assert.deepEqual(
-      leases.map(({ lost }) => lost.aborted),
-      [true, false],
-    );
+    assert.equal(reachableLease.lost.aborted, true);
+    assert.equal(isolatedLease.lost.aborted, false);
   });
 
   await t.test(

@@ -14,14 +14,18 @@ const shortTiming: MemberTiming = { tickMs: 20, electionTicks: 10, heartbeatTick
 /** Longer than any test: only healing ends it. */
 const foreverMs = 60_000;
 
-interface Cast {
+interface Fixture {
   readonly cluster: Cluster;
   readonly leader: string;
   readonly followers: readonly [string, string];
+  /** The client that is connected to this member. */
   readonly at: (name: string) => KvClient;
 }
 
-async function play(scene: (cast: Cast) => Promise<void>, timing = shortTiming): Promise<void> {
+async function withCluster(
+  run: (fixture: Fixture) => Promise<void>,
+  timing = shortTiming,
+): Promise<void> {
   await using cluster = await startCluster({ members: 3, timing });
   const clients = new Map(cluster.members.map((m) => [m.name, new KvClient(m.endpoint)]));
   const leader = (await cluster.leader()).name;
@@ -30,7 +34,7 @@ async function play(scene: (cast: Cast) => Promise<void>, timing = shortTiming):
   const at = (name: string) => clients.get(name) ?? assert.fail(`${name} is a member`);
 
   try {
-    await scene({ cluster, leader, followers: [first, second], at });
+    await run({ cluster, leader, followers: [first, second], at });
   } finally {
     for (const client of clients.values()) client.close();
   }
@@ -46,7 +50,7 @@ const handleOf = (cluster: Cluster, wanted: string) =>
 const soon = <T>(send: () => Promise<T> | T): Promise<T> => retryTransient(send, "it is answered");
 
 test("a paused leader is replaced, does not respond, and becomes a follower when it resumes", () =>
-  play(async ({ cluster, leader, followers, at }) => {
+  withCluster(async ({ cluster, leader, followers, at }) => {
     await soon(() => at(leader).put("k", "before"));
 
     cluster.faults.pause(leader, foreverMs);
@@ -66,7 +70,7 @@ test("a paused leader is replaced, does not respond, and becomes a follower when
   }));
 
 test("a timed pause ends automatically", () =>
-  play(async ({ cluster, leader, at }) => {
+  withCluster(async ({ cluster, leader, at }) => {
     cluster.faults.pause(leader, 1);
 
     // The leader is replaced only if it was really paused; with slow elections this may take
@@ -102,7 +106,7 @@ test("applied() waits for a pause to begin, but not to end", async () => {
 });
 
 test("a paused member can be killed and restarted", () =>
-  play(async ({ cluster, followers: [victim], at }) => {
+  withCluster(async ({ cluster, followers: [victim], at }) => {
     cluster.faults.pause(victim, foreverMs);
     await cluster.faults.applied();
 
@@ -114,7 +118,7 @@ test("a paused member can be killed and restarted", () =>
   }));
 
 test("a partitioned leader is replaced and catches up after the partition heals", () =>
-  play(async ({ cluster, leader, followers, at }) => {
+  withCluster(async ({ cluster, leader, followers, at }) => {
     await soon(() => at(leader).put("k", "before"));
 
     for (const peer of followers) cluster.faults.partition(leader, peer);
@@ -127,9 +131,10 @@ test("a partitioned leader is replaced and catches up after the partition heals"
     assert.equal((await soon(() => at(leader).get("k")))?.value, "19");
   }));
 
-// A new leader would send no further entries until the member had responded to its first append.
+// The timing prevents elections: a new leader would send no further entries to the member until it
+// had responded to the first append.
 test("a one-way partition leaves the other direction open", () =>
-  play(async ({ cluster, leader, followers: [mute, other], at }) => {
+  withCluster(async ({ cluster, leader, followers: [mute, other], at }) => {
     await soon(() => at(mute).put("k", "t"));
 
     cluster.faults.partition(mute, leader, "oneWay");
@@ -138,14 +143,15 @@ test("a one-way partition leaves the other direction open", () =>
     // It still receives the leader's entries.
     await soon(() => at(leader).put("k", "u"));
     await soon(async () => {
-      const request = { method: "POST", body: '{"key":"aw==","serializable":true}' };
+      const body = JSON.stringify({ key: btoa("k"), serializable: true });
       const url = `http://${handleOf(cluster, mute).endpoint}/v3/kv/range`;
-      assert.match(await (await fetch(url, request)).text(), /"value":"dQ=="/);
+      const response = await fetch(url, { method: "POST", body });
+      assert.match(await response.text(), new RegExp(`"value":"${btoa("u")}"`));
     });
   }, stableTiming));
 
 test("a one-way partition survives restarts", () =>
-  play(async ({ cluster, leader, followers: [mute, other], at }) => {
+  withCluster(async ({ cluster, leader, followers: [mute, other], at }) => {
     await soon(() => at(mute).put("k", "t"));
     cluster.faults.partition(mute, leader, "oneWay");
     cluster.faults.partition(mute, other, "oneWay");
@@ -163,7 +169,7 @@ test("a one-way partition survives restarts", () =>
   }));
 
 test("faults with invalid member names or durations are rejected", () =>
-  play(async ({ cluster: { faults }, leader, followers: [peer], at }) => {
+  withCluster(async ({ cluster: { faults }, leader, followers: [peer], at }) => {
     assert.throws(
       () => faults.pause("m9", 10),
       /^RangeError: unknown member "m9"; expected one of m1, m2, m3$/,

@@ -62,14 +62,18 @@ test("a cluster leaves its thread in the pool", async (t) => {
 
 const guideExamples = guide.match(/(?<=```js\n).*?(?=```)/gs) ?? [];
 const examples = [...guideExamples, sandboxExample, reuseExample].map(asTest);
+
 /** These have all that depends on the sandbox, so the runs with jsdom need no others. */
 const isForSandbox = (example: string): boolean => /dataDir|keySpace/.test(example);
 
-/** @returns a part of the selected files' names, and the number of their tests. */
-function selectionOf(environment: string): readonly [string, number | undefined] {
+/** The files to run in this environment: a prefix for the name filter, and their number of tests. */
+function selectionOf(environment: string): { prefix: string; testsTotal: number | undefined } {
   const isAll = environment === "node";
   const selected = isAll ? examples : examples.filter(isForSandbox);
-  return [isAll ? "" : "sandbox.", selected.join("").match(/^test\(/gm)?.length];
+  return {
+    prefix: isAll ? "" : "sandbox.",
+    testsTotal: selected.join("").match(/^test\(/gm)?.length,
+  };
 }
 
 /** Turns a program into a test that compares each printed value with the comment on its line. */
@@ -135,8 +139,14 @@ suite("the packed package", { skip }, () => {
         ...(environment === "node" && hooks),
       });
 
-      const [part, testsTotal] = selectionOf(environment);
-      const output = await runTool("jest", [`${part}jest.test`, "--runInBand", "--config", config]);
+      const { prefix, testsTotal } = selectionOf(environment);
+      const output = await runTool("jest", [
+        `${prefix}jest.test`,
+        "--runInBand",
+        "--config",
+        config,
+      ]);
+
       assert.match(output, new RegExp(`Tests: +${testsTotal} passed, ${testsTotal} total`));
       assert.doesNotMatch(output, /did not exit|was not closed/);
     });
@@ -152,18 +162,19 @@ suite("the packed package", { skip }, () => {
     assert.match(await runTool("jest", args), /Test Suites: +2 passed, 2 total/);
   });
 
-  for (const [pool, environment] of [
-    ["forks", "node"],
-    ["vmThreads", "jsdom"],
-  ] as const) {
+  for (const { pool, environment } of [
+    { pool: "forks", environment: "node" },
+    { pool: "vmThreads", environment: "jsdom" },
+  ]) {
     test(`runs the guide's examples in Vitest with ${pool} and the ${environment} environment`, async () => {
       const globalSetup = pool === "forks" ? "quorlet/testing/setup" : [];
       const settings = { pool, environment, globalSetup, testTimeout: 60_000, maxWorkers: 1 };
       const config = `export default ${JSON.stringify({ test: settings })};`;
       writeFileSync(join(project, "vitest.config.mjs"), config);
 
-      const [part, testsTotal] = selectionOf(environment);
-      const output = await runTool("vitest", ["run", `${part}vitest.test`]);
+      const { prefix, testsTotal } = selectionOf(environment);
+      const output = await runTool("vitest", ["run", `${prefix}vitest.test`]);
+
       assert.match(output, new RegExp(`Tests +${testsTotal} passed \\(${testsTotal}\\)`));
     });
   }

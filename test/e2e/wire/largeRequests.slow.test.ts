@@ -14,8 +14,8 @@ import { WireClient } from "../../support/clients/wireClient.ts";
 
 const valueBytes = 50 << 20;
 const value = Buffer.alloc(valueBytes, "large ");
-/** A member that copies such a value on a busy machine is silent for seconds. */
-const limits = { idleTimeoutMs: 60_000 };
+/** On a busy machine, a member that copies such values is silent for seconds, and responds late. */
+const limits = { idleTimeoutMs: 60_000, timeoutMsDefault: 120_000 };
 const folder = tempDir();
 let cluster: Cluster;
 

@@ -89,7 +89,8 @@ const constantReasons: Readonly<Record<string, string>> = {
   quorlet_unflushed_bytes: "may be written whenever somebody looks",
   quorlet_memory_budget_bytes: "constant: test/e2e/wire/memoryBudget.slow.test.ts",
   quorlet_memory_limit_bytes: "follows the use: test/base/memory/memoryLimits.test.ts",
-  quorlet_memory_response_wait_seconds: "needs slow clients: test/protocol/http2/flow.test.ts",
+  quorlet_memory_response_wait_seconds:
+    "needs slow clients: test/protocol/http2/slowClients.test.ts",
 };
 
 /** What each member said, scrape by scrape. */

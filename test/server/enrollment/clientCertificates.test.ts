@@ -189,8 +189,10 @@ for (const isSerial of [false, true]) {
     const unlisted = signed("ann");
     const bob = signed("bob");
     const derived = [await renew(ann), await issue(ann)];
-    const sockets = [socketWith([ann]), socketWith([bob])];
-    for (const socket of sockets) assert.equal(store.clients.admit(socket), undefined);
+    const sockets = { ann: socketWith([ann]), bob: socketWith([bob]) };
+    for (const socket of Object.values(sockets)) {
+      assert.equal(store.clients.admit(socket), undefined);
+    }
 
     const result = await controller.revoke(
       isSerial ? `serial=${ann.serialNumber.match(/../g)?.join(":")}` : "ann",
@@ -207,10 +209,8 @@ for (const isSerial of [false, true]) {
     assert.deepEqual(accepts(ann, ...derived), [false, false, false]);
     assert.deepEqual(accepts(unlisted), [isSerial]);
     assert.deepEqual(accepts(bob), [true]);
-    assert.deepEqual(
-      sockets.map(({ destroyed }) => destroyed),
-      [true, false],
-    );
+    assert.equal(sockets.ann.destroyed, true);
+    assert.equal(sockets.bob.destroyed, false);
     assert.match(
       `${new TrustStore(pki, subject, silentLog).clients.admit(socketWith([ann]))}`,
       /is revoked/,
@@ -315,7 +315,8 @@ test("a rotation waits for every member, then rejects old peers, and finally old
   clock.nowMs += hourMs / 2;
   await restarted().advance();
   assert.deepEqual(state(), { phase: Phase.complete, peerClosed: true, clientClosed: true });
-  assert.deepEqual(accepts(ann, early, late), [false, false, true]);
+  assert.deepEqual(accepts(ann, early), [false, false]);
+  assert.deepEqual(accepts(late), [true]);
   assert.equal((await controller.status()).isExposed, false);
 
   peers.removed = ["a", "b"];
@@ -368,7 +369,9 @@ test("trust states merge to the later rotation and revocation, and incomplete on
     }
   }
 
-  const merged = mergeTrust(state, { names: [{ name: "ann", untilMs: 1, generation: 2 }] }, 0);
+  const mergeTimeMs = 0;
+  const names = [{ name: "ann", untilMs: 1, generation: 2 }];
+  const merged = mergeTrust(state, { names }, mergeTimeMs);
   assert.deepEqual(merged.names, [{ name: "ann", untilMs: Date.now(), generation: 2 }]);
 
   assert.ok(isTrustState(state));
@@ -386,6 +389,7 @@ test("trust states merge to the later rotation and revocation, and incomplete on
 test("the revocation of a name is extended to a later generation of CAs", () => {
   const revocation = { name: "ann", untilMs: 1, generation: 1 };
   const index = new TrustIndex({ certificates: [], names: [revocation] });
-  index.merge({ names: [{ ...revocation, generation: 2 }] }, 0);
+  const mergeTimeMs = 0;
+  index.merge({ names: [{ ...revocation, generation: 2 }] }, mergeTimeMs);
   assert.equal(index.revocationOf("ann")?.generation, 2);
 });

@@ -1,4 +1,8 @@
 // The records of renewed certificates, and the warning before a certificate expires.
+//
+// A family is a certificate and its renewals. Their serial numbers start with the family's ID.
+// The terms are what a certificate says about itself, such as its lifetime and its origins.
+// The origins name the families of the certificates with which it was obtained.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../../src/base/prng.ts";
@@ -15,19 +19,19 @@ import {
 } from "../../../src/server/enrollment/trustState.ts";
 
 const dayMs = 86_400_000;
+const nowMs = 0;
 const familyId = (family: number): string => `${family}`.padStart(20, "0");
 
 interface RecordFields {
   readonly family: number;
-  /** Days until the certificate expires. */
-  readonly days: number;
+  readonly daysLeft: number;
   readonly lifetimeDays?: number;
   readonly origins?: readonly string[];
 }
 
 function record(fields: RecordFields): CertificateRecord {
-  const { family, days, lifetimeDays = 365, origins = [] } = fields;
-  const serial = `${familyId(family)}${days}`;
+  const { family, daysLeft, lifetimeDays = 365, origins = [] } = fields;
+  const serial = `${familyId(family)}${daysLeft}`;
   const terms = {
     lifetimeMs: lifetimeDays * dayMs,
     isRenewable: true,
@@ -35,53 +39,56 @@ function record(fields: RecordFields): CertificateRecord {
     fingerprint: serial,
     isRemote: false,
   };
-  return { serial, name: "app", expiresMs: days * dayMs, generation: 1, revoked: false, terms };
+  return { serial, name: "app", expiresMs: daysLeft * dayMs, generation: 1, revoked: false, terms };
 }
 
 test("a revocation reaches renewals and issued certificates in any merge order", () => {
-  const forgotten = {
+  const revokedBySerial = {
     serial: `${familyId(1)}0`,
     name: "",
     expiresMs: 0,
     generation: 1,
     revoked: true,
   };
-  const records = [
-    forgotten,
-    record({ family: 1, days: 5 }),
-    record({ family: 2, days: 5, origins: [familyId(1)] }),
-    record({ family: 3, days: 5 }),
-  ];
+  const renewal = record({ family: 1, daysLeft: 5 });
+  const issued = record({ family: 2, daysLeft: 5, origins: [familyId(1)] });
+  const unrelated = record({ family: 3, daysLeft: 5 });
+  const records = [revokedBySerial, renewal, issued, unrelated];
 
   for (const order of [records, records.toReversed()]) {
     const merged = order.reduce(
-      (state, one) => mergeTrust(state, { certificates: [one] }, 0),
+      (state, one) => mergeTrust(state, { certificates: [one] }, nowMs),
       emptyTrust,
     );
     assert.deepEqual(
-      merged.certificates.map(({ revoked }) => revoked),
-      [true, true, true, false],
+      merged.certificates.map(({ serial, revoked }) => ({ serial, revoked })),
+      [
+        { serial: revokedBySerial.serial, revoked: true },
+        { serial: renewal.serial, revoked: true },
+        { serial: issued.serial, revoked: true },
+        { serial: unrelated.serial, revoked: false },
+      ],
     );
   }
 });
 
 test("the record of an earlier release gains its terms, with equal JSON in any order", () => {
-  const { terms, ...released } = record({ family: 1, days: 5 });
+  const { terms, ...released } = record({ family: 1, daysLeft: 5 });
   const records = [
     released,
-    record({ family: 1, days: 5 }),
+    record({ family: 1, daysLeft: 5 }),
     { ...released, terms: terms && { ...terms, isRemote: true } },
   ];
 
   for (const certificates of [records, records.toReversed()]) {
-    const merged = mergeTrust(emptyTrust, { certificates }, 0);
+    const merged = mergeTrust(emptyTrust, { certificates }, nowMs);
     assert.equal(JSON.stringify(merged.certificates), JSON.stringify(records.slice(2)));
   }
 });
 
 test("the renewals of one certificate are limited, and are removed when they expire", () => {
   const certificates = Array.from({ length: 2 * familyRecordsMax }, (_, at) =>
-    record({ family: 1, days: at + 1 }),
+    record({ family: 1, daysLeft: at + 1 }),
   );
   const countAt = (days: number): number =>
     mergeTrust(emptyTrust, { certificates }, days * dayMs).certificates.length;
@@ -95,65 +102,125 @@ test("a user is reported only if its newest certificate has a long lifetime and 
     certificates: readonly CertificateRecord[],
     { isEnabled = false } = {},
   ): boolean =>
-    expiringClients({ certificates, names: [] }, { isEnabled, users: new Map() }, 0).length > 0;
+    expiringClients({ certificates, names: [] }, { isEnabled, users: new Map() }, nowMs).length > 0;
 
-  for (const { certificates, expected } of [
-    { certificates: [record({ family: 1, days: 29 })], expected: true },
-    { certificates: [{ ...record({ family: 1, days: 29 }), terms: undefined }], expected: true },
-    { certificates: [record({ family: 1, days: 31 })], expected: false },
+  for (const { reason, certificates, expected } of [
     {
-      certificates: [record({ family: 1, days: 2 }), record({ family: 2, days: 300 })],
+      reason: "less than 30 days are left",
+      certificates: [record({ family: 1, daysLeft: 29 })],
+      expected: true,
+    },
+    {
+      reason: "a record without terms counts as one with a long lifetime",
+      certificates: [{ ...record({ family: 1, daysLeft: 29 }), terms: undefined }],
+      expected: true,
+    },
+    {
+      reason: "more than 30 days are left",
+      certificates: [record({ family: 1, daysLeft: 31 })],
       expected: false,
     },
     {
+      reason: "a newer certificate replaces the one that expires",
+      certificates: [record({ family: 1, daysLeft: 2 }), record({ family: 2, daysLeft: 300 })],
+      expected: false,
+    },
+    {
+      reason: "the newer certificate is revoked",
       certificates: [
-        record({ family: 1, days: 2 }),
-        { ...record({ family: 2, days: 300 }), revoked: true },
+        record({ family: 1, daysLeft: 2 }),
+        { ...record({ family: 2, daysLeft: 300 }), revoked: true },
       ],
       expected: true,
     },
-    { certificates: [{ ...record({ family: 1, days: 2 }), revoked: true }], expected: false },
-    { certificates: [record({ family: 1, days: 1, lifetimeDays: 7 })], expected: false },
-    { certificates: [record({ family: 1, days: 10, lifetimeDays: 30 })], expected: false },
-    { certificates: [record({ family: 1, days: 7, lifetimeDays: 30 })], expected: true },
+    {
+      reason: "the only certificate is revoked",
+      certificates: [{ ...record({ family: 1, daysLeft: 2 }), revoked: true }],
+      expected: false,
+    },
+    {
+      reason: "a lifetime below 30 days is deliberate",
+      certificates: [record({ family: 1, daysLeft: 1, lifetimeDays: 7 })],
+      expected: false,
+    },
+    {
+      reason: "more than a quarter of the lifetime is left",
+      certificates: [record({ family: 1, daysLeft: 10, lifetimeDays: 30 })],
+      expected: false,
+    },
+    {
+      reason: "less than a quarter of the lifetime is left",
+      certificates: [record({ family: 1, daysLeft: 7, lifetimeDays: 30 })],
+      expected: true,
+    },
   ] as const) {
-    assert.equal(isReported(certificates), expected, JSON.stringify(certificates));
+    assert.equal(isReported(certificates), expected, reason);
   }
 
   assert.equal(
-    isReported([record({ family: 1, days: 2 })], { isEnabled: true }),
+    isReported([record({ family: 1, daysLeft: 2 })], { isEnabled: true }),
     false,
     "its user was deleted",
   );
 });
 
 test("a user is reported with the end of an overlap that would lock one of its holders out", () => {
-  const rotation = { generation: 2, phase: Phase.overlap, overlapEndsMs: 2 * dayMs } as Rotation;
+  const overlapEndsMs = 2 * dayMs;
+  const rotation = { generation: 2, phase: Phase.overlap, overlapEndsMs } as Rotation;
   const auth = { isEnabled: false, users: new Map() };
   const fromNewCa = (family: number): CertificateRecord => ({
-    ...record({ family, days: 365 }),
+    ...record({ family, daysLeft: 365 }),
     generation: 2,
   });
 
-  for (const { certificates, days } of [
-    { certificates: [record({ family: 1, days: 300 })], days: 2 },
-    { certificates: [record({ family: 1, days: 5, lifetimeDays: 7 })], days: 2 },
-    { certificates: [record({ family: 1, days: 1 })], days: 1 },
-    { certificates: [record({ family: 1, days: 1, lifetimeDays: 7 })], days: undefined },
-    { certificates: [{ ...record({ family: 1, days: 300 }), revoked: true }], days: undefined },
-    { certificates: [record({ family: 1, days: 300 }), fromNewCa(1)], days: undefined },
+  for (const { reason, certificates, expectedEndMs } of [
     {
-      certificates: [
-        record({ family: 1, days: 300 }),
-        fromNewCa(1),
-        record({ family: 2, days: 300 }),
-      ],
-      days: 2,
+      reason: "the overlap ends before the certificate expires",
+      certificates: [record({ family: 1, daysLeft: 300 })],
+      expectedEndMs: overlapEndsMs,
     },
-    { certificates: [record({ family: 1, days: 300 }), fromNewCa(2)], days: undefined },
+    {
+      reason: "the end of the overlap also counts for a short lifetime",
+      certificates: [record({ family: 1, daysLeft: 5, lifetimeDays: 7 })],
+      expectedEndMs: overlapEndsMs,
+    },
+    {
+      reason: "the certificate expires before the overlap ends",
+      certificates: [record({ family: 1, daysLeft: 1 })],
+      expectedEndMs: dayMs,
+    },
+    {
+      reason: "a short lifetime ends before the overlap does",
+      certificates: [record({ family: 1, daysLeft: 1, lifetimeDays: 7 })],
+      expectedEndMs: undefined,
+    },
+    {
+      reason: "the only certificate is revoked",
+      certificates: [{ ...record({ family: 1, daysLeft: 300 }), revoked: true }],
+      expectedEndMs: undefined,
+    },
+    {
+      reason: "the holder has renewed with the new CA",
+      certificates: [record({ family: 1, daysLeft: 300 }), fromNewCa(1)],
+      expectedEndMs: undefined,
+    },
+    {
+      reason: "one of two holders has not renewed",
+      certificates: [
+        record({ family: 1, daysLeft: 300 }),
+        fromNewCa(1),
+        record({ family: 2, daysLeft: 300 }),
+      ],
+      expectedEndMs: overlapEndsMs,
+    },
+    {
+      reason: "a family that began with the new CA replaces the others",
+      certificates: [record({ family: 1, daysLeft: 300 }), fromNewCa(2)],
+      expectedEndMs: undefined,
+    },
   ] as const) {
-    const [client] = expiringClients({ rotation, certificates, names: [] }, auth, 0);
-    assert.equal(client?.expiresMs, days && days * dayMs, JSON.stringify(certificates));
+    const [client] = expiringClients({ rotation, certificates, names: [] }, auth, nowMs);
+    assert.equal(client?.expiresMs, expectedEndMs, reason);
   }
 });
 
@@ -171,7 +238,7 @@ test("the index, and a copy made from its pages, equal the merge of the whole st
     const family = random.integer(60);
     const one = record({
       family,
-      days: 1 + random.integer(9),
+      daysLeft: 1 + random.integer(9),
       origins: family < 50 ? [] : [familyId(family - 50)],
     });
     const change = {
@@ -182,13 +249,13 @@ test("the index, and a copy made from its pages, equal the merge of the whole st
           : [],
     };
 
-    expected = mergeTrust(expected, change, 0);
-    index.merge(change, 0);
+    expected = mergeTrust(expected, change, nowMs);
+    index.merge(change, nowMs);
     assert.deepEqual(index.whole.state, expected);
 
     if (random.integer(5) > 0) continue;
     const page = index.pageAfter(cursor);
-    copy.merge(page.trust, 0);
+    copy.merge(page.trust, nowMs);
     cursor = page.to;
     assert.equal(copy.whole.digest, index.whole.digest);
   }

@@ -91,6 +91,10 @@ async function clusterOf(size: number, { listed = size } = {}) {
   return Promise.all(ids.map(open));
 }
 
+/** The times at which states are merged. */
+const mergeTimeMs = 0;
+const farFutureMs = 1e15;
+
 test("a revocation survives any merge order and a clock that is far ahead", () => {
   const changes = [
     { certificates: [record] },
@@ -98,11 +102,19 @@ test("a revocation survives any merge order and a clock that is far ahead", () =
   ];
 
   for (const order of [changes, changes.toReversed()]) {
-    const merged = order.reduce((state, change) => mergeTrust(state, change, 0), emptyTrust);
-    assert.deepEqual(mergeTrust(merged, {}, 1e15).certificates, [{ ...record, revoked: true }]);
+    const merged = order.reduce(
+      (state, change) => mergeTrust(state, change, mergeTimeMs),
+      emptyTrust,
+    );
+    assert.deepEqual(mergeTrust(merged, {}, farFutureMs).certificates, [
+      { ...record, revoked: true },
+    ]);
   }
 
-  assert.deepEqual(mergeTrust(emptyTrust, { certificates: [record] }, 1e15).certificates, []);
+  assert.deepEqual(
+    mergeTrust(emptyTrust, { certificates: [record] }, farFutureMs).certificates,
+    [],
+  );
 });
 
 test("rotations are ordered by generation, phase, ID and the earlier end of the overlap", () => {
@@ -116,7 +128,7 @@ test("rotations are ordered by generation, phase, ID and the earlier end of the 
 
   for (const [i, own] of ascending.entries()) {
     for (const [j, rotation] of ascending.entries()) {
-      const merged = mergeTrust({ ...emptyTrust, rotation: own }, { rotation }, 0);
+      const merged = mergeTrust({ ...emptyTrust, rotation: own }, { rotation }, mergeTimeMs);
       assert.equal(merged.rotation, ascending[Math.max(i, j)]);
     }
   }
@@ -125,7 +137,7 @@ test("rotations are ordered by generation, phase, ID and the earlier end of the 
 test("members that receive the same revocations in different orders have the same digest", () => {
   const names = ["ann", "bob"].map((name) => ({ name, untilMs: 1, generation: 1 }));
   const [first, second] = [names, names.toReversed()].map(
-    (order) => new TrustIndex(mergeTrust(emptyTrust, { names: order }, 0)).whole.digest,
+    (order) => new TrustIndex(mergeTrust(emptyTrust, { names: order }, mergeTimeMs)).whole.digest,
   );
   assert.equal(first, second);
 });
@@ -139,7 +151,7 @@ test("a revocation is kept exactly until the rotation of its CA is complete", ()
   for (const phase of Object.values(Phase)) {
     const rotation = { generation: 2, phase } as Rotation;
     const kept = phase === Phase.complete ? emptyTrust : revoked;
-    assert.deepEqual(mergeTrust(revoked, { rotation }, 0), { ...kept, rotation });
+    assert.deepEqual(mergeTrust(revoked, { rotation }, mergeTimeMs), { ...kept, rotation });
   }
 });
 

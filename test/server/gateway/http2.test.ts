@@ -85,48 +85,52 @@ async function ask(
 test("the content type decides between JSON and gRPC", async (t) => {
   const session = await openSession(t);
   const put = { ":path": "/v3/kv/put" };
-  const rows: readonly (readonly [OutgoingHttpHeaders, string | Buffer, Response])[] = [
-    [
-      { ...put, "content-type": "application/json" },
-      '{"key":"YQ=="}',
-      { status: 200, type: "application/json", body: '{"header":{"revision":"3"}}' },
-    ],
-    [
-      put,
-      '{"key":"YWI="}',
-      { status: 200, type: "application/json", body: '{"header":{"revision":"4"}}' },
-    ],
-    [
-      { ...put, ":method": "GET" },
-      "",
-      {
+  const rows: readonly { headers: OutgoingHttpHeaders; body: string | Buffer; want: Response }[] = [
+    {
+      headers: { ...put, "content-type": "application/json" },
+      body: '{"key":"YQ=="}',
+      want: { status: 200, type: "application/json", body: '{"header":{"revision":"3"}}' },
+    },
+    {
+      headers: put,
+      body: '{"key":"YWI="}',
+      want: { status: 200, type: "application/json", body: '{"header":{"revision":"4"}}' },
+    },
+    {
+      headers: { ...put, ":method": "GET" },
+      body: "",
+      want: {
         status: 501,
         type: "application/json",
         body: '{"error":"Method Not Allowed","message":"Method Not Allowed","code":12}',
       },
-    ],
-    [
-      { ":path": "/version", ":method": "GET" },
-      "",
-      {
+    },
+    {
+      headers: { ":path": "/version", ":method": "GET" },
+      body: "",
+      want: {
         status: 200,
         type: "application/json",
         body: '{"etcdserver":"3.5.30","etcdcluster":"3.5.0","storage":"3.5.0"}',
       },
-    ],
-    [
-      { ":path": "/etcdserverpb.KV/Put", "content-type": "application/grpc" },
-      Buffer.alloc(5),
-      {
+    },
+    {
+      headers: { ":path": "/etcdserverpb.KV/Put", "content-type": "application/grpc" },
+      body: Buffer.alloc(5),
+      want: {
         status: 200,
         type: "application/grpc",
         body: "\0\0\0\0\x02\n\0",
       },
-    ],
-    [{ ":path": "/nothing" }, "", { status: 415, type: "application/grpc", body: "" }],
+    },
+    {
+      headers: { ":path": "/nothing" },
+      body: "",
+      want: { status: 415, type: "application/grpc", body: "" },
+    },
   ];
 
-  for (const [headers, body, want] of rows) {
+  for (const { headers, body, want } of rows) {
     assert.deepEqual(await ask(session, headers, body), want, JSON.stringify(headers));
   }
 });

@@ -6,6 +6,11 @@ import { MetricsText } from "../../../src/server/metrics/text.ts";
 
 test("sampling starts with a scrape and stops when scrapes stop", (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
+  // A sample includes the sampling interval of 20 ms, which the reported delay excludes.
+  const intervalMs = 20;
+  const delayMs = 5;
+  const sampleNs = (intervalMs + delayMs) * 1e6;
+
   let isEnabled = false;
   const setEnabled = (value: boolean) => (): boolean => {
     isEnabled = value;
@@ -14,7 +19,7 @@ test("sampling starts with a scrape and stops when scrapes stop", (t) => {
   const delay = new LoopDelay(() => ({
     enable: setEnabled(true),
     disable: setEnabled(false),
-    percentile: () => 25e6,
+    percentile: () => sampleNs,
     reset: () => {},
   }));
   const text = new MetricsText();
@@ -29,5 +34,6 @@ test("sampling starts with a scrape and stops when scrapes stop", (t) => {
     t.mock.timers.tick(1);
   }
 
-  assert.match(text.take(), /^quorlet_event_loop_delay_seconds\{quantile="1"\} 0\.005$/m);
+  const reported = /^quorlet_event_loop_delay_seconds\{quantile="1"\} (.*)$/m.exec(text.take());
+  assert.equal(reported?.[1], `${delayMs / 1000}`);
 });

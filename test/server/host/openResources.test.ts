@@ -39,14 +39,14 @@ const program = `
   };
   parentPort.on("message", () => {});
   (async () => {
-    if (workerData.endsWith(".ts")) require("tsx/esm/api").register();
+    if (workerData.endsWith(".ts")) (await import("tsx/esm/api")).register();
     const resources = new (await import(workerData)).OpenResources();
     const results = {};
     for (const [name, open] of Object.entries(openers)) {
       const close = await open();
-      const before = await resources.whenClosed();
+      const whileOpen = await resources.whenClosed();
       await close();
-      results[name] = [before, await resources.whenClosed()];
+      results[name] = { whileOpen, afterClose: await resources.whenClosed() };
     }
     parentPort.postMessage(results);
   })();`;
@@ -60,5 +60,6 @@ test("timers, sockets, ports and threads count until they are closed", async (t)
   );
 
   const names = ["timeout", "interval", "listener", "socket", "port", "thread"];
-  assert.deepEqual(results, Object.fromEntries(names.map((name) => [name, [false, true]])));
+  const expected = { whileOpen: false, afterClose: true };
+  assert.deepEqual(results, Object.fromEntries(names.map((name) => [name, expected])));
 });

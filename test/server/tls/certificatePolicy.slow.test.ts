@@ -289,19 +289,19 @@ test("TLS version and cipher suite limits apply to both client and peer listener
   using folder = new CertificateFolder();
   const callers = { one: folder.issue("one") };
   const suite = "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256";
-  const rows: readonly [Rules, ConnectionOptions, wanted: readonly string[]][] = [
-    [{ minVersion: "TLSv1.3" }, { maxVersion: "TLSv1.2" }, []],
-    [{ maxVersion: "TLSv1.2" }, { minVersion: "TLSv1.3" }, []],
-    [{ maxVersion: "TLSv1.2" }, {}, atBoth("one")],
-    [{ cipherSuites: [suite] }, { maxVersion: "TLSv1.2" }, atBoth("one")],
-    [
-      { cipherSuites: [suite] },
-      { maxVersion: "TLSv1.2", ciphers: "ECDHE-ECDSA-AES128-GCM-SHA256" },
-      [],
-    ],
+  const rows: readonly { rules: Rules; offer: ConnectionOptions; wanted: readonly string[] }[] = [
+    { rules: { minVersion: "TLSv1.3" }, offer: { maxVersion: "TLSv1.2" }, wanted: [] },
+    { rules: { maxVersion: "TLSv1.2" }, offer: { minVersion: "TLSv1.3" }, wanted: [] },
+    { rules: { maxVersion: "TLSv1.2" }, offer: {}, wanted: atBoth("one") },
+    { rules: { cipherSuites: [suite] }, offer: { maxVersion: "TLSv1.2" }, wanted: atBoth("one") },
+    {
+      rules: { cipherSuites: [suite] },
+      offer: { maxVersion: "TLSv1.2", ciphers: "ECDHE-ECDSA-AES128-GCM-SHA256" },
+      wanted: [],
+    },
   ];
 
-  for (const [rules, offer, wanted] of rows) {
+  for (const { rules, offer, wanted } of rows) {
     const acceptedOf = await openListeners(t, callers.one, {
       trustedCaFile: folder.ca.cert,
       ...rules,

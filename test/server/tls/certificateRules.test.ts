@@ -90,33 +90,69 @@ test("a certificate that OpenSSL rejects is accepted only where Go accepts it", 
   const purpose = "INVALID_PURPOSE";
   const unknown = "UNABLE_TO_VERIFY_LEAF_SIGNATURE";
 
-  for (const [what, certificate, issuer, error, expected] of [
-    ["listed itself", bob, bob, unknown, true],
-    ["only the key usage", ann, ca, purpose, true],
-    ["another error", ann, ca, unknown, false],
-    ["no direct issuer", bob, ca, purpose, false],
-    ["an issuer with another key", ann, issue("ca", { isCa: true }), purpose, false],
-    ["an issuer with another name", ann, issue("x", { isCa: true, key: ca.key }), purpose, false],
-    [
-      "an expired issuer",
-      ann,
-      issue("ca", { isCa: true, key: ca.key, ...expired }),
-      purpose,
-      false,
-    ],
-    ["an issuer that is no CA", issue("x", { issuer: ann }), ann, purpose, false],
-    [
-      "a wrong signature",
-      issue("x", { issuer: { cert: ca.cert, key: ann.key } }),
-      ca,
-      purpose,
-      false,
-    ],
-    ["for servers", issue("x", { issuer: ca, purposes: ["serverAuth"] }), ca, purpose, false],
-    ["expired", issue("x", { issuer: ca, ...expired }), ca, purpose, false],
-    ["not yet valid", issue("x", { issuer: ca, nowMs: Date.now() + yearMs }), ca, purpose, false],
+  for (const { what, certificate, issuer, error, isAccepted } of [
+    { what: "listed itself", certificate: bob, issuer: bob, error: unknown, isAccepted: true },
+    { what: "only the key usage", certificate: ann, issuer: ca, error: purpose, isAccepted: true },
+    { what: "another error", certificate: ann, issuer: ca, error: unknown, isAccepted: false },
+    { what: "no direct issuer", certificate: bob, issuer: ca, error: purpose, isAccepted: false },
+    {
+      what: "an issuer with another key",
+      certificate: ann,
+      issuer: issue("ca", { isCa: true }),
+      error: purpose,
+      isAccepted: false,
+    },
+    {
+      what: "an issuer with another name",
+      certificate: ann,
+      issuer: issue("x", { isCa: true, key: ca.key }),
+      error: purpose,
+      isAccepted: false,
+    },
+    {
+      what: "an expired issuer",
+      certificate: ann,
+      issuer: issue("ca", { isCa: true, key: ca.key, ...expired }),
+      error: purpose,
+      isAccepted: false,
+    },
+    {
+      what: "an issuer that is no CA",
+      certificate: issue("x", { issuer: ann }),
+      issuer: ann,
+      error: purpose,
+      isAccepted: false,
+    },
+    {
+      what: "a wrong signature",
+      certificate: issue("x", { issuer: { cert: ca.cert, key: ann.key } }),
+      issuer: ca,
+      error: purpose,
+      isAccepted: false,
+    },
+    {
+      what: "for servers",
+      certificate: issue("x", { issuer: ca, purposes: ["serverAuth"] }),
+      issuer: ca,
+      error: purpose,
+      isAccepted: false,
+    },
+    {
+      what: "expired",
+      certificate: issue("x", { issuer: ca, ...expired }),
+      issuer: ca,
+      error: purpose,
+      isAccepted: false,
+    },
+    {
+      what: "not yet valid",
+      certificate: issue("x", { issuer: ca, nowMs: Date.now() + yearMs }),
+      issuer: ca,
+      error: purpose,
+      isAccepted: false,
+    },
   ] as const) {
-    assert.equal(accepts([certificate], [unrelated, issuer], {}, error), expected, what);
+    assert.equal(accepts([certificate], [unrelated, issuer], {}, error), isAccepted, what);
   }
 });
 

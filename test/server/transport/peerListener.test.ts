@@ -106,10 +106,10 @@ test("at the connection limit, the oldest idle connection of the busiest address
   limit.mark(busy, "busy");
   const idle = Array.from({ length: 4 }, () => add("b"));
 
-  assert.deepEqual(
-    [distant, busy, ...idle].map(({ destroyed }) => destroyed),
-    [false, false, true, true, false, false],
-  );
+  for (const socket of idle.slice(0, 2)) assert.equal(socket.destroyed, true, "older and idle");
+  for (const socket of idle.slice(2)) assert.equal(socket.destroyed, false, "newer and idle");
+  assert.equal(distant.destroyed, false);
+  assert.equal(busy.destroyed, false);
 
   for (const socket of [distant, busy, ...idle]) limit.mark(socket, "trusted");
   assert.ok(add("c").destroyed, "all others are trusted");

@@ -48,25 +48,29 @@ export class User {
 export const textOf = (response: WireResponse): string =>
   response.kind === "ok" ? "ok" : `${response.code} ${response.text}`;
 
+type AuthCall = readonly [method: string, requestType: string, fields: object];
+
+const PermissionType = { write: 1, readWrite: 2 } as const;
+
 /** Root; "ann", who may read and write "a" alone, and write "w". */
 export async function makeUsers(client: WireClient): Promise<void> {
   const anonymous = new User(client);
-  const permit = (permType: number, key: string): readonly [string, string, object] => [
+  const permit = (permType: number, key: string): AuthCall => [
     "RoleGrantPermission",
     "AuthRoleGrantPermissionRequest",
     { name: "r", perm: { permType, key: Buffer.from(key) } },
   ];
-  const calls: readonly (readonly [string, string, object])[] = [
+  const calls: readonly AuthCall[] = [
     ["UserAdd", "AuthUserAddRequest", { name: "root", password: "root" }],
     ["UserAdd", "AuthUserAddRequest", { name: "ann", password: "ann" }],
     ["UserGrantRole", "AuthUserGrantRoleRequest", { user: "root", role: "root" }],
     ["RoleAdd", "AuthRoleAddRequest", { name: "r" }],
-    permit(2, "a"),
-    permit(1, "w"),
+    permit(PermissionType.readWrite, "a"),
+    permit(PermissionType.write, "w"),
     ["UserGrantRole", "AuthUserGrantRoleRequest", { user: "ann", role: "r" }],
     ["AuthEnable", "AuthEnableRequest", {}],
   ];
-  for (const [method, name, fields] of calls) {
-    await anonymous.requestOk(`Auth/${method}`, name, fields);
+  for (const [method, requestType, fields] of calls) {
+    await anonymous.requestOk(`Auth/${method}`, requestType, fields);
   }
 }

@@ -1,4 +1,4 @@
-// `etcdctl lease …` prints the same beside Quorlet and beside a real etcd, in every format.
+// `etcdctl lease …` prints the same output with Quorlet and with etcd, in every format.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import {
@@ -18,8 +18,10 @@ if (clients.length === 0) {
   test("etcdctl lease prints the same output as with etcd", { skip: noEtcdctlReason });
 }
 
-/** LEASE stands for the id of the one lease with keys, as etcdctl takes it. */
-const steps: readonly (readonly string[])[] = [
+/** The arguments of etcdctl. LEASE stands for the hexadecimal ID of the last granted lease. */
+type Step = readonly string[];
+
+const stepsWithLiveLease: readonly Step[] = [
   ["put", "k2", "v", "--lease=LEASE"],
   ["put", "k1", "v", "--lease=LEASE"],
   ["put", "k1", "w", "--ignore-lease"],
@@ -28,6 +30,10 @@ const steps: readonly (readonly string[])[] = [
   ["lease", "timetolive", "LEASE"],
   ["lease", "timetolive", "LEASE", "--keys"],
   ["lease", "keep-alive", "--once", "LEASE"],
+];
+
+/** Unknown leases, invalid arguments, and the lease after these steps have revoked it. */
+const stepsWithErrors: readonly Step[] = [
   ["lease", "keep-alive", "--once", "1234"],
   ["lease", "timetolive", "1234"],
   ["lease", "timetolive", "1234", "--keys"],
@@ -43,58 +49,90 @@ const steps: readonly (readonly string[])[] = [
   ["lease", "grant"],
 ];
 
-/** The first steps, which all succeed. */
-const successfulStepCount = 8;
+const revoke: Step = ["lease", "revoke", "LEASE"];
+const grantedTtls = ["500", "1", "0", "-3", "9000000000"];
 
-/** With their own TTL, and revoked at once: a list shows no lease of another format. */
-const grants = ["500", "1", "0", "-3", "9000000000"];
+/** Runs etcdctl against one member in one output format, and records the output. */
+class Recorder {
+  readonly transcript: string[] = [];
+  readonly #target: { readonly binary: EtcdctlBinary; readonly endpoints: string[] };
+  readonly #format: string;
+  #lease = "none";
 
-async function run(client: EtcdctlBinary, cluster: RunningCluster): Promise<string> {
-  const transcript: string[] = [];
-  for (const [i, format] of ["simple", "json", "fields"].entries()) {
-    const endpoints = [cluster.endpoints[i % cluster.endpoints.length] ?? ""];
-    let lease = "";
-    const send = async (args: readonly string[]): Promise<string> => {
-      const filled = args.map((arg) => arg.replace("LEASE", lease));
-      const all = args[0] === "lease" ? [...filled, "-w", format] : filled;
-      const response = await etcdctl({ binary: client, endpoints, args: all });
-      const text = `$ ${args.join(" ")} -w ${format}\n${response.stdout}${plainError(response.stderr)}`;
-      transcript.push(`${hide(text, lease)}exit ${response.code}`);
-      return response.stdout;
-    };
-
-    for (const ttl of i === 0 ? grants : []) {
-      lease = "none";
-      const printed = await etcdctl({
-        binary: client,
-        endpoints,
-        args: ["lease", "grant", "--", ttl],
-      });
-      lease = /lease (\w+)/.exec(printed.stdout)?.[1] ?? "none";
-      transcript.push(hide(printed.stdout, lease));
-      await send(["lease", "revoke", "LEASE"]);
-    }
-
-    const granted = await etcdctl({ binary: client, endpoints, args: ["lease", "grant", "500"] });
-    lease = /lease (\w+)/.exec(granted.stdout)?.[1] ?? "none";
-    // Errors look the same in every format.
-    for (const step of i === 0 ? steps : steps.slice(0, successfulStepCount)) await send(step);
-    if (i > 0) await send(["lease", "revoke", "LEASE"]);
+  constructor(options: { client: EtcdctlBinary; endpoint: string; format: string }) {
+    this.#target = { binary: options.client, endpoints: [options.endpoint] };
+    this.#format = options.format;
   }
-  return transcript.join("\n");
+
+  /** Grants the lease of the next steps. @returns the output, which is not recorded. */
+  async grant(...args: readonly string[]): Promise<string> {
+    const { stdout } = await etcdctl({ ...this.#target, args: ["lease", "grant", ...args] });
+    this.#lease = /lease (\w+)/.exec(stdout)?.[1] ?? "none";
+    return hide(stdout, this.#lease);
+  }
+
+  async run(...steps: readonly Step[]): Promise<void> {
+    for (const step of steps) {
+      const filled = step.map((arg) => arg.replace("LEASE", this.#lease));
+      const args = step[0] === "lease" ? [...filled, "-w", this.#format] : filled;
+      const { stdout, stderr, code } = await etcdctl({ ...this.#target, args });
+
+      const text = `$ ${step.join(" ")} -w ${this.#format}\n${stdout}${plainError(stderr)}`;
+      this.transcript.push(`${hide(text, this.#lease)}exit ${code}`);
+    }
+  }
 }
 
-/** Retries are the client's own affair; the last line says what it came to. */
+async function recordSimpleFormat(client: EtcdctlBinary, endpoint: string): Promise<string[]> {
+  const recorder = new Recorder({ client, endpoint, format: "simple" });
+  for (const ttl of grantedTtls) {
+    recorder.transcript.push(await recorder.grant("--", ttl));
+    // The lease is revoked at once, so that it does not appear in a later `lease list`.
+    await recorder.run(revoke);
+  }
+
+  await recorder.grant("500");
+  await recorder.run(...stepsWithLiveLease, ...stepsWithErrors);
+  return recorder.transcript;
+}
+
+/** Errors look the same in every format, so these formats omit them. */
+async function recordOtherFormat(
+  client: EtcdctlBinary,
+  endpoint: string,
+  format: "json" | "fields",
+): Promise<string[]> {
+  const recorder = new Recorder({ client, endpoint, format });
+  await recorder.grant("500");
+  await recorder.run(...stepsWithLiveLease, revoke);
+  return recorder.transcript;
+}
+
+/** Each format uses another member, so that both the leader and the followers respond. */
+async function run(client: EtcdctlBinary, cluster: RunningCluster): Promise<string> {
+  const [first, second, third] = cluster.endpoints;
+  assert.ok(first && second && third);
+
+  return [
+    ...(await recordSimpleFormat(client, first)),
+    ...(await recordOtherFormat(client, second, "json")),
+    ...(await recordOtherFormat(client, third, "fields")),
+  ].join("\n");
+}
+
+/** Removes the JSON log lines about the client's retries. The final error message remains. */
 function plainError(stderr: string): string {
   return stderr.replaceAll(/^\{"level".*\n/gm, "");
 }
 
+/** Replaces what differs between two runs. */
 function hide(text: string, lease: string): string {
   const decimal = lease === "none" ? "none" : `${BigInt(`0x${lease}`)}`;
   return (
     text
       .replaceAll(lease, "LEASE")
       .replaceAll(decimal, "LEASE")
+      // The time that is left of a TTL of 500 seconds, from 490 to 499, depends on the timing.
       .replaceAll(/\b49\d(?=s?\b)/g, "LEFT")
       // etcd lists keys in no order.
       .replaceAll("[k2 k1]", "[k1 k2]")
@@ -108,7 +146,7 @@ function hide(text: string, lease: string): string {
 
 const skip = binary === undefined ? noEtcdReason : false;
 
-/** Each client leaves both as it found them, and as alike. */
+/** All tests share the clusters. Each leaves no keys or leases, and writes the same to both. */
 const kept: { oracle?: Etcd; subject?: Server } = {};
 
 before(async () => {

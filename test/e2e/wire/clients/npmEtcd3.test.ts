@@ -1,5 +1,5 @@
 // npm's etcd3 against three members: transactions, watches, leases, locks, and an election in which
-// it stands in one line with our own client.
+// the typed client also takes part.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { Etcd3, EtcdLockFailedError } from "etcd3";
@@ -87,10 +87,13 @@ test("npm's etcd3 and the typed client take part in the same election", async ()
   campaign.on("elected", () => {
     elected = true;
   });
-  const line = async () => (await ours.getAll({ prefix: "election/shared/" })).count;
-  while ((await line()) < 2);
+  const untilCandidates = async (count: number): Promise<void> => {
+    let found = 0;
+    while (found < count) found = (await ours.getAll({ prefix: "election/shared/" })).count;
+  };
+  await untilCandidates(2);
   const third = election.campaign("ours again", { ttl: 30 });
-  while ((await line()) < 3);
+  await untilCandidates(3);
   assert.equal(elected, false);
 
   await first.resign();

@@ -20,14 +20,27 @@ test("python3-etcd3 can use keys, prefixes and compare-and-swap", options, async
   const lines = await run(`
 client.put("py/a", "1")
 client.put("py/b", "2")
-print(client.get("py/a")[0].decode())
-print([m.key.decode() + "=" + v.decode() for v, m in client.get_prefix("py/", sort_order="descend")])
-print(client.replace("py/a", "1", "3"), client.replace("py/a", "1", "4"))
-print(client.put_if_not_exists("py/a", "5"), client.delete("py/b"), client.get("py/b")[0])
-print(client.delete_prefix("py/").deleted)
+print("get", client.get("py/a")[0].decode())
+descending = client.get_prefix("py/", sort_order="descend")
+print("prefix", [meta.key.decode() + "=" + value.decode() for value, meta in descending])
+print("replace", client.replace("py/a", "1", "3"))
+print("replace again", client.replace("py/a", "1", "4"))
+print("create existing", client.put_if_not_exists("py/a", "5"))
+print("delete", client.delete("py/b"))
+print("get deleted", client.get("py/b")[0])
+print("delete prefix", client.delete_prefix("py/").deleted)
 `);
 
-  assert.deepEqual(lines, ["1", "['py/b=2', 'py/a=1']", "True False", "False True None", "1"]);
+  assert.deepEqual(lines, [
+    "get 1",
+    "prefix ['py/b=2', 'py/a=1']",
+    "replace True",
+    "replace again False",
+    "create existing False",
+    "delete True",
+    "get deleted None",
+    "delete prefix 1",
+  ]);
 });
 
 test("python3-etcd3 transactions take the success or the failure branch", options, async () => {
@@ -38,11 +51,14 @@ def swap():
         compare=[t.value("txn") == "old", t.version("txn") > 0],
         success=[t.put("txn", "new"), t.get("txn")],
         failure=[t.put("txn", "old")])
-first, second = swap(), swap()
-print(first[0], second[0], second[1][1][0][0].decode())
+succeeded, _ = swap()
+print("first", succeeded)
+succeeded, (_, pairs) = swap()
+value, _ = pairs[0]
+print("second", succeeded, value.decode())
 `);
 
-  assert.deepEqual(lines, ["False True new"]);
+  assert.deepEqual(lines, ["first False", "second True new"]);
 });
 
 test(
@@ -56,13 +72,19 @@ def heard(response):
         seen.append(type(event).__name__ + " " + event.key.decode())
     if len(seen) >= 3: done.set()
 id = client.add_watch_prefix_callback("w/", heard)
-client.put("w/a", "1"); client.put("other", ""); client.put("w/b", "2"); client.delete("w/a")
+client.put("w/a", "1")
+client.put("other", "")
+client.put("w/b", "2")
+client.delete("w/a")
 assert done.wait(30)
 client.cancel_watch(id)
 print(seen)
+
 revision = client.get("w/b")[1].mod_revision
 events, cancel = client.watch("w/b", start_revision=revision)
-print(next(events).value.decode()); cancel()
+print(next(events).value.decode())
+cancel()
+
 client.compact(revision)
 events, cancel = client.watch("w/b", start_revision=1)
 try: next(events)
@@ -84,13 +106,23 @@ test(
     const lines = await run(`
 lease = client.lease(30)
 client.put("leased", "v", lease=lease)
-print(lease.granted_ttl, 0 < lease.remaining_ttl <= 30, lease.keys)
-print([r.TTL for r in lease.refresh()], client.get("leased")[1].lease_id == lease.id)
+print("granted", lease.granted_ttl)
+print("remaining in range", 0 < lease.remaining_ttl <= 30)
+print("keys", lease.keys)
+print("refreshed", [response.TTL for response in lease.refresh()])
+print("attached", client.get("leased")[1].lease_id == lease.id)
 lease.revoke()
-print(client.get("leased")[0])
+print("after revoke", client.get("leased")[0])
 `);
 
-    assert.deepEqual(lines, ["30 True [b'leased']", "[30] True", "None"]);
+    assert.deepEqual(lines, [
+      "granted 30",
+      "remaining in range True",
+      "keys [b'leased']",
+      "refreshed [30]",
+      "attached True",
+      "after revoke None",
+    ]);
   },
 );
 
@@ -102,13 +134,22 @@ test(
     // TypeError.
     const lines = await run(`
 first, second = client.lock("door", ttl=30), client.lock("door", ttl=30)
-print(first.acquire(timeout=10), first.is_acquired())
+print("first acquires", first.acquire(timeout=10), "holds", first.is_acquired())
 try: print(second.acquire(timeout=1))
-except TypeError: print("would wait")
-print(second.is_acquired(), first.release(), first.is_acquired())
-print(second.acquire(timeout=10), second.is_acquired(), second.release())
+except TypeError: print("second would wait")
+print("second holds", second.is_acquired())
+print("first releases", first.release(), "holds", first.is_acquired())
+print("second acquires", second.acquire(timeout=10), "holds", second.is_acquired())
+print("second releases", second.release())
 `);
 
-    assert.deepEqual(lines, ["True True", "would wait", "False True False", "True True True"]);
+    assert.deepEqual(lines, [
+      "first acquires True holds True",
+      "second would wait",
+      "second holds False",
+      "first releases True holds False",
+      "second acquires True holds True",
+      "second releases True",
+    ]);
   },
 );

@@ -124,10 +124,15 @@ const requests: readonly Request[] = [
   ["Auth/UserList", {}],
 ];
 
-for (const [change, user, applied, missed] of [
-  ["auth enable", "root", addRoot("root"), [["Auth/AuthEnable", {}]]],
-  ["a new user", "ann", enable, addRoot("ann")],
-  ["auth disable", undefined, enable, [["Auth/AuthDisable", {}]]],
+for (const { change, user, applied, missed } of [
+  {
+    change: "auth enable",
+    user: "root",
+    applied: addRoot("root"),
+    missed: [["Auth/AuthEnable", {}]],
+  },
+  { change: "a new user", user: "ann", applied: enable, missed: addRoot("ann") },
+  { change: "auth disable", user: undefined, applied: enable, missed: [["Auth/AuthDisable", {}]] },
 ] as const) {
   test(`a member that has missed ${change} serves the callers that it allows`, () => {
     const { cluster, methods } = laggingFollower(applied, missed);
@@ -141,9 +146,14 @@ for (const [change, user, applied, missed] of [
   });
 }
 
-for (const [change, user, applied, missed] of [
-  ["auth enable", "root", addRoot("root"), [["Auth/AuthEnable", {}]]],
-  ["a new user", "ann", enable, addRoot("ann")],
+for (const { change, user, applied, missed } of [
+  {
+    change: "auth enable",
+    user: "root",
+    applied: addRoot("root"),
+    missed: [["Auth/AuthEnable", {}]],
+  },
+  { change: "a new user", user: "ann", applied: enable, missed: addRoot("ann") },
 ] as const) {
   test(`a member that has missed ${change} serves locks and elections`, async () => {
     const lease = ["Lease/LeaseGrant", { ID: 7, TTL: 600 }] as const;

@@ -161,19 +161,27 @@ test("only the current password of a user is accepted", () => {
     ["", "ann", "a", "b"].filter((password) => logIn(name, password).result === "ok");
   const hashedPassword = btoa(hashOf("b"));
 
-  for (const [method, fields, expected] of [
-    ["UserAdd", { name: "1", password: "a", hashedPassword }, ["a"]],
-    ["UserAdd", { name: "2", hashedPassword }, ["b"]],
-    ["UserAdd", { name: "3" }, [""]],
-    ["UserAdd", { name: "4", password: "a", options: { no_password: true } }, []],
-    ["UserChangePassword", { name: "4", password: "a" }, []],
-    ["UserChangePassword", { name: "ann", password: "a", hashedPassword }, ["a"]],
-    ["UserChangePassword", { name: "ann", hashedPassword }, ["b"]],
-    ["UserChangePassword", { name: "ann" }, []],
-    ["UserDelete", { name: "1" }, []],
+  for (const { method, fields, passwords } of [
+    { method: "UserAdd", fields: { name: "1", password: "a", hashedPassword }, passwords: ["a"] },
+    { method: "UserAdd", fields: { name: "2", hashedPassword }, passwords: ["b"] },
+    { method: "UserAdd", fields: { name: "3" }, passwords: [""] },
+    {
+      method: "UserAdd",
+      fields: { name: "4", password: "a", options: { no_password: true } },
+      passwords: [],
+    },
+    { method: "UserChangePassword", fields: { name: "4", password: "a" }, passwords: [] },
+    {
+      method: "UserChangePassword",
+      fields: { name: "ann", password: "a", hashedPassword },
+      passwords: ["a"],
+    },
+    { method: "UserChangePassword", fields: { name: "ann", hashedPassword }, passwords: ["b"] },
+    { method: "UserChangePassword", fields: { name: "ann" }, passwords: [] },
+    { method: "UserDelete", fields: { name: "1" }, passwords: [] },
   ] as const) {
     change(method, fields);
-    assert.deepEqual(accepted(fields.name), expected, JSON.stringify(fields));
+    assert.deepEqual(accepted(fields.name), passwords, JSON.stringify(fields));
   }
 
   assert.match(logIn("4").result, /no password/);

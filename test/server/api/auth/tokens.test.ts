@@ -163,12 +163,13 @@ test("a simple token stays valid for a full TTL after each use", () => {
   const tokens = new SimpleTokens(applyingMember(), { ttlSec: 100, nowMs: () => nowMs });
   const token = issue(tokens);
 
-  const results = [45, 99, 5, 99, 111].map((idleSec) => {
+  const isValidAfter = (idleSec: number): boolean => {
     nowMs += idleSec * 1000;
     return tokens.lookUpCaller(token) !== undefined;
-  });
+  };
 
-  assert.deepEqual(results, [true, true, true, true, false]);
+  for (const idleSec of [45, 99, 5, 99]) assert.equal(isValidAfter(idleSec), true, `${idleSec} s`);
+  assert.equal(isValidAfter(111), false);
 });
 
 test("a simple token has one renewal at a time, and none while a full TTL remains", () => {

@@ -91,8 +91,9 @@ test("an applied write whose long response is rejected does not promise that it 
 });
 
 test("a write whose response cannot be sent may have been applied", () => {
-  assert.deepEqual(
-    [errResponseTooLarge(2, 1), errResponseBacklog, errNoLeader, errNoSpace].map(isOutcomeUnknown),
-    [true, true, false, false],
-  );
+  assert.equal(isOutcomeUnknown(errResponseTooLarge(2, 1)), true);
+  assert.equal(isOutcomeUnknown(errResponseBacklog), true);
+
+  assert.equal(isOutcomeUnknown(errNoLeader), false);
+  assert.equal(isOutcomeUnknown(errNoSpace), false);
 });

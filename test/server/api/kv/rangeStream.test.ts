@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EtcdError, StatusCode } from "../../../../src/base/errors.ts";
-import { SortTarget } from "../../../../src/protocol/proto/kv.ts";
+import { SortOrder, SortTarget } from "../../../../src/protocol/proto/kv.ts";
 import { Writer } from "../../../../src/protocol/proto/writer.ts";
 import type { StreamCall } from "../../../../src/server/api/call.ts";
 import { Headers } from "../../../../src/server/api/header.ts";
@@ -250,12 +250,18 @@ test("a range stream fails when its revision is compacted", () => {
 
 test("invalid range streams are rejected with the codes and precedence of etcd 3.7", () => {
   const { invalidArgument, unimplemented, outOfRange, failedPrecondition } = StatusCode;
+  const { ascend, descend } = SortOrder;
+  const unknownOption = 7;
   const rows: readonly [request: object, code: StatusCode, text: RegExp][] = [
-    [{ sort_order: 7 }, invalidArgument, /key is not provided/],
-    [{ ...all, sort_order: 7 }, invalidArgument, /invalid sort option/],
-    [{ ...all, sort_target: 7 }, invalidArgument, /invalid sort option/],
-    [{ ...all, sort_order: 2, min_mod_revision: 1 }, unimplemented, /custom sort orders$/],
-    [{ ...all, sort_order: 1, sort_target: 4 }, unimplemented, /custom sort orders$/],
+    [{ sort_order: unknownOption }, invalidArgument, /key is not provided/],
+    [{ ...all, sort_order: unknownOption }, invalidArgument, /invalid sort option/],
+    [{ ...all, sort_target: unknownOption }, invalidArgument, /invalid sort option/],
+    [{ ...all, sort_order: descend, min_mod_revision: 1 }, unimplemented, /custom sort orders$/],
+    [
+      { ...all, sort_order: ascend, sort_target: SortTarget.value },
+      unimplemented,
+      /custom sort orders$/,
+    ],
     [{ ...all, max_create_revision: -1 }, unimplemented, /revision filters$/],
     [{ ...all, revision: 1_000 }, outOfRange, /future revision/],
   ];

@@ -1,6 +1,12 @@
 // Requests for rows that are not in memory: they wait for a fetch, and get the same responses.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import {
+  CompareResult,
+  CompareTarget,
+  SortOrder,
+  SortTarget,
+} from "../../../../src/protocol/proto/kv.ts";
 import { message } from "../localServer.ts";
 import { Disk, filledServer } from "./coldDisk.ts";
 
@@ -17,7 +23,7 @@ const valueCompare = (key: string, rangeEnd = ""): Buffer =>
   field(
     0x0a,
     Buffer.concat([
-      message(1, 3, key),
+      message(CompareResult.greater, CompareTarget.value, key),
       Buffer.of(0x82, 0x04, rangeEnd.length),
       Buffer.from(rangeEnd),
     ]),
@@ -25,20 +31,35 @@ const valueCompare = (key: string, rangeEnd = ""): Buffer =>
 
 const putOp = field(0x12, field(0x12, message("other", "new")));
 
-const requests: readonly (readonly [string, string, Buffer])[] = [
+// The values of numeric fields. `message` takes the fields in the order of their numbers.
+const limit = 100;
+const latestRevision = 0;
+const noLease = 0;
+const serializable = 1;
+const withPrevKv = 1;
+
+const requests: readonly (readonly [name: string, method: string, request: Buffer])[] = [
   ["a get", "Range", message("key/7")],
-  ["a list with a limit", "Range", message("key/", "key0", 100)],
-  ["a serializable list", "Range", message("key/", "key0", 100, 0, 0, 0, 1)],
+  ["a list with a limit", "Range", message("key/", "key0", limit)],
+  [
+    "a serializable list",
+    "Range",
+    message("key/", "key0", limit, latestRevision, SortOrder.none, SortTarget.key, serializable),
+  ],
   ["a read-only transaction", "Txn", txnOf(message("key/7"))],
-  ["a sorted list", "Range", message("key/", "key0", 100, 0, 2, 3)],
+  [
+    "a sorted list",
+    "Range",
+    message("key/", "key0", limit, latestRevision, SortOrder.descend, SortTarget.mod),
+  ],
   ["a compare in a read-only transaction", "Txn", valueCompare("key/7")],
   ["a long compare in a read-only transaction", "Txn", valueCompare("key/", "key0")],
   ["a compare before a put", "Txn", Buffer.concat([valueCompare("key/7"), putOp])],
   ["a long compare before a put", "Txn", Buffer.concat([valueCompare("key/", "key0"), putOp])],
   ["a get beside a put", "Txn", Buffer.concat([txnOf(message("key/7")), putOp])],
-  ["a put with prev_kv", "Put", message("key/7", "new", 0, 1)],
-  ["a small deletion with prev_kv", "DeleteRange", message("key/70", "key/71", 1)],
-  ["a large deletion with prev_kv", "DeleteRange", message("key/", "key0", 1)],
+  ["a put with prev_kv", "Put", message("key/7", "new", noLease, withPrevKv)],
+  ["a small deletion with prev_kv", "DeleteRange", message("key/70", "key/71", withPrevKv)],
+  ["a large deletion with prev_kv", "DeleteRange", message("key/", "key0", withPrevKv)],
 ];
 
 for (const [name, method, request] of requests) {

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encode } from "../../../../src/cli/message.ts";
+import { SortOrder, SortTarget } from "../../../../src/protocol/proto/kv.ts";
 import { type CallState, LocalServer, message } from "../localServer.ts";
 
 const kv = "/etcdserverpb.KV";
@@ -13,7 +14,11 @@ const put = { request_put: { key: "k0" } };
 
 const requests = [
   ["a range", "Range", all],
-  ["a sorted range", "Range", { ...all, sort_order: 2, sort_target: 3 }],
+  [
+    "a sorted range",
+    "Range",
+    { ...all, sort_order: SortOrder.descend, sort_target: SortTarget.mod },
+  ],
   ["a range in the past", "Range", { ...all, revision: 10 }],
   ["a read-only txn", "Txn", { compare: [all], failure: [list, list] }],
   ["a deletion with prev_kv", "DeleteRange", { ...all, prev_kv: true }],
