@@ -121,7 +121,7 @@ function setUpEndlessTask(options?: JobOptions) {
     scheduler.turn();
     return world.nowMs - startMs;
   }
-  return { world, takeTurn };
+  return { world, scheduler, takeTurn };
 }
 
 const isShortStep = (ms: number): boolean => ms >= shortStepMs && ms < shortStepMs + rowMs;
@@ -160,29 +160,48 @@ test("a task that serves clients does not pause during a request", () => {
   assert.ok(isShortStep(takeTurn("waiting")));
 });
 
-test("maintenance keeps its share beside large reads and other requests", () => {
-  const { world, scheduler } = setUp();
-  const usedMs = { reads: 0, maintenance: 0 };
-  function* endless(name: keyof typeof usedMs): Task {
-    for (;;) {
-      while (scheduler.hasTime()) {
-        world.nowMs += rowMs;
-        usedMs[name] += rowMs;
+for (const { kind, wait } of [
+  { kind: "maintenance", wait: undefined },
+  // A snapshot transfer does this while writes are pending.
+  { kind: "maintenance that requests no turns of its own", wait: nextEvent },
+]) {
+  test(`${kind} keeps its share beside large reads and other requests`, () => {
+    const { world, scheduler } = setUp();
+    const usedMs = { reads: 0, maintenance: 0 };
+    function* endless(name: keyof typeof usedMs): Task {
+      for (;;) {
+        while (scheduler.hasTime()) {
+          world.nowMs += rowMs;
+          usedMs[name] += rowMs;
+        }
+        yield name === "maintenance" ? wait : undefined;
       }
-      yield;
     }
-  }
-  scheduler.job(() => endless("reads"), { servesClients: true }).start();
-  scheduler.job(() => endless("maintenance")).start();
+    scheduler.job(() => endless("reads"), { servesClients: true }).start();
+    scheduler.job(() => endless("maintenance")).start();
 
-  world.demand = "waiting";
-  while (world.nowMs < 10_000) {
-    world.nowMs += 1;
-    scheduler.turn();
-  }
+    world.demand = "waiting";
+    while (world.nowMs < 10_000) {
+      world.nowMs += 1;
+      scheduler.turn();
+    }
 
-  assert.ok(usedMs.maintenance > 0.39 * world.nowMs, JSON.stringify(usedMs));
-  assert.ok(usedMs.maintenance > 0.9 * usedMs.reads, JSON.stringify(usedMs));
+    assert.ok(usedMs.maintenance > 0.39 * world.nowMs, JSON.stringify(usedMs));
+    assert.ok(usedMs.maintenance > 0.9 * usedMs.reads, JSON.stringify(usedMs));
+  });
+}
+
+test("a large read keeps its short steps while maintenance waits for a condition", () => {
+  const { world, scheduler, takeTurn } = setUpEndlessTask({ servesClients: true });
+  function* waitingCompaction(): Task {
+    yield () => false;
+  }
+  scheduler.job(waitingCompaction).start();
+
+  let longestStepMs = 0;
+  while (world.nowMs < 1_000) longestStepMs = Math.max(longestStepMs, takeTurn("waiting"));
+
+  assert.ok(longestStepMs <= shortStepMs, `a step took ${longestStepMs} ms`);
 });
 
 test("a pause does not make a task miss a condition that holds for only one turn", () => {

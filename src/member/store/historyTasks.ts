@@ -163,7 +163,10 @@ export class HistoryTasks {
         counters.compactionPauseMs.observe(pauseMs);
         counters.compactionIndexPauseMs.observe(pauseMs);
       }
-      yield hasMore ? undefined : nextEvent;
+
+      // A task that polls is owed a share of the time, which would lengthen the steps of the reads.
+      if (this.#store.sweepWaitsForReads) yield () => !this.#store.sweepWaitsForReads;
+      else yield hasMore ? undefined : nextEvent;
     }
 
     counters.lastCompactionMs = clock.nowMs();

@@ -56,6 +56,12 @@ export class Compaction {
     return this.#state.swept >= this.#state.compacted;
   }
 
+  /** Whether the next pass cannot begin, because all rows that it could remove are being read. */
+  get waitsForReads(): boolean {
+    const { holds, swept } = this.#state;
+    return !this.done && this.#passRevision === undefined && holds.lowest <= swept;
+  }
+
   /** The progress of the current pass. The total grows as the pass finds rows to delete. */
   get progress(): Progress | undefined {
     if (this.#passRevision === undefined) return undefined;

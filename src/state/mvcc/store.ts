@@ -320,6 +320,11 @@ export class Store {
     return this.#compaction.step(unitsMax);
   }
 
+  /** Whether `sweep` can do nothing until a read ends. */
+  get sweepWaitsForReads(): boolean {
+    return this.#compaction.waitsForReads;
+  }
+
   get sweepProgress(): Compaction["progress"] {
     return this.#compaction.progress;
   }

@@ -103,3 +103,20 @@ for (const [name, method, fields] of requests) {
     }
   });
 }
+
+// Each step would earn maintenance a share of the time, and thereby lengthen the read's steps.
+test("a compaction takes no steps while it waits for a read", (t) => {
+  const server = filledServer({ isStreamed: true });
+  const request = Buffer.from(encode("etcdserverpb.RangeRequest", all));
+  const read = server.call("a", `${kv}/Range`, request);
+  server.cluster.settle();
+  const compaction = compact(server, { overwrites: true });
+  const sweep = t.mock.method(server.cluster.leader().internals.applier.store, "sweep");
+
+  server.cluster.tick(5);
+  assert.equal(compaction.result, "waiting");
+  assert.equal(sweep.mock.callCount(), 0);
+
+  receive(server, read);
+  assert.equal(compaction.result, "ok");
+});
