@@ -204,7 +204,10 @@ export interface MemberHandle {
 
   /** Crashes its thread, which writes nothing more. The member stays down until `restart`. */
   kill(): Promise<void>;
-  /** Starts the member again; resolves when it serves. */
+  /**
+   * Starts the member again; resolves when it serves. If it was killed just after its first start,
+   * requests to it may wait until it has reached a leader.
+   */
   restart(): Promise<void>;
 }
 

@@ -1,5 +1,6 @@
 // Decides when a member that has started holds the cluster's data, so that it may serve clients.
-// The decision follows from the stored state and log, and therefore holds across a restart.
+// The decision follows from the stored state and log, so a restart cannot end the wait early. A
+// member that crashes before they record the end of its wait has to wait again.
 
 import { isConverted } from "../state/apply/restoredState.ts";
 import type { MemberContext } from "./context.ts";

@@ -13,6 +13,21 @@ import { retryTransient, turnsUntil } from "../support/turns.ts";
 const retried = { retryForMs: 60_000, repeatable: true };
 const shortTiming = { tickMs: 20, electionTicks: 10, heartbeatTicks: 1 };
 
+/** Reads only the member's own state, which needs no leader. */
+async function hasKey(endpoint: string, key: string): Promise<boolean> {
+  const body = JSON.stringify({ key: btoa(key), serializable: true });
+  const response = await fetch(`http://${endpoint}/v3/kv/range`, { method: "POST", body });
+  const text = await response.text();
+
+  assert.equal(response.status, 200, text);
+  return text.includes("kvs");
+}
+
+function untilHasKey(endpoint: string, key: string): Promise<void> {
+  const check = async (): Promise<void> => assert.ok(await hasKey(endpoint, key));
+  return retryTransient(check, `the member has ${key}`);
+}
+
 test("the named faults work with WebSockets, TLS and users", async (t) => {
   const run = await testCluster(t, {
     members: 3,
@@ -57,27 +72,26 @@ test("a restarted member has a new port, keeps its partition, and gets a snapsho
   const [late, other] = cluster.members.filter(({ name }) => name !== leader.name);
   assert.ok(late && other);
 
+  // The next entry records that the member has joined. Without that record, it would serve no
+  // clients after its restart until it reaches a leader.
+  const client = cluster.client();
+  await client.put("before", "crash", retried);
+  await untilHasKey(late.endpoint, "before");
+
   await late.kill();
   assert.equal(cluster.member(late.name).peerUrl, undefined);
 
-  const client = cluster.client();
   for (let i = 0; i < 50; i++) await client.put(`k${i}`, "v".repeat(20_000), retried);
   for (const { name } of [leader, other]) cluster.faults.partition(name, late.name);
   await late.restart();
   assert.match(cluster.member(late.name).peerUrl ?? "", /^ws:\/\/127\.0\.0\.1:\d+$/);
 
-  const hasLastKey = async (): Promise<boolean> => {
-    const request = { method: "POST", body: '{"key":"azQ5","serializable":true}' };
-    return (await (await fetch(`http://${late.endpoint}/v3/kv/range`, request)).text()).includes(
-      "kvs",
-    );
-  };
   await client.put("during", "partition", retried);
-  assert.equal(await hasLastKey(), false);
+  assert.equal(await hasKey(late.endpoint, "k49"), false);
 
   cluster.faults.heal();
   cluster.faults.slowLink(leader.name, late.name, { latencyMs: 20, bytesPerSecond: 5e6 });
-  await retryTransient(async () => assert.ok(await hasLastKey()), "the member catches up");
+  await untilHasKey(late.endpoint, "k49");
 });
 
 test("a data directory changes its transport, and a running copy stays a separate cluster", async () => {
