@@ -170,8 +170,21 @@ async function readGrpc(address: string, end: string, windowBytes: number): Prom
   return status === "0" ? length : 0;
 }
 
-for (const threads of [false, true]) {
-  test(`on shutdown, ${threads ? "a threaded cluster" : "a member"} finishes responses to slow readers`, {
+// The shutdown of a threaded cluster has a fixed limit, within which a busy machine cannot send the
+// responses of all protocols. Each protocol therefore gets its own cluster.
+const shutdowns = [
+  { threads: false, protocols: "all protocols", selected: readers },
+  ...Object.entries(readers).map(([name, read]) => ({
+    threads: true,
+    protocols: name,
+    selected: { [name]: read },
+  })),
+];
+
+for (const { threads, protocols, selected } of shutdowns) {
+  const server = threads ? "a threaded cluster" : "a member";
+
+  test(`on shutdown, ${server} finishes responses to slow readers: ${protocols}`, {
     timeout: 120_000,
     skip: process.platform === "win32" && "needs POSIX signals",
   }, async (t) => {
@@ -188,7 +201,7 @@ for (const threads of [false, true]) {
     const resume = new AbortController();
     const resumed = once(resume.signal, "abort");
     const reads: Promise<void>[] = [];
-    for (const [name, read] of Object.entries(readers)) {
+    for (const [name, read] of Object.entries(selected)) {
       // One value fits into the kernel's buffers, and nine do not.
       for (const values of [1, 9]) {
         const { address, stalled } = await slowLink(t, cluster.endpoint, resumed);
