@@ -10,7 +10,7 @@ import { ClientMemory } from "../../protocol/http2/clientMemory.ts";
 import { defaultHttp2Limits } from "../../protocol/http2/limits.ts";
 import { PkiDirectory } from "../enrollment/pkiDirectory.ts";
 import { TrustStore } from "../enrollment/trustStore.ts";
-import { SocketMemories } from "../gateway/socketMemory.ts";
+import { SocketMemories } from "../json/socketMemory.ts";
 import { BatchServer } from "../listener/batchServer.ts";
 import { ClientSocketServer } from "../listener/clientSocketServer.ts";
 import { type ServerLimits, serverLimitsFor } from "../listener/limits.ts";

@@ -1,7 +1,7 @@
 // The dashboard on a member's client port. The host loads this module on first use.
 import type { IncomingMessage } from "node:http";
 import type { MethodTable } from "../api/call.ts";
-import { type HttpReply, type HttpRequest, plainType } from "../gateway/exchange.ts";
+import { type HttpReply, type HttpRequest, plainType } from "../json/exchange.ts";
 import { sendFile } from "./files.ts";
 import { type InspectParts, pageMethods } from "./methods.ts";
 import { SiteRules } from "./siteRules.ts";

@@ -1,7 +1,7 @@
 // Protects the dashboard from other sites. It checks the Host header against DNS rebinding, checks
 // the origin of WebSockets, and sets a content policy. --cors relaxes none of this.
 import { isIP } from "node:net";
-import type { Fields } from "../gateway/exchange.ts";
+import type { Fields } from "../json/exchange.ts";
 import { memberOrigin } from "./memberOrigin.ts";
 
 export interface SiteConfig {

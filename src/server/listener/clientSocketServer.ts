@@ -11,9 +11,9 @@ import type { Duplex } from "node:stream";
 import type { WebSocket } from "ws";
 import { addressOf } from "../../base/addressOf.ts";
 import { heartbeatMs } from "../../protocol/batch/callBatch.ts";
-import { webSocketUser } from "../gateway/clientCertificate.ts";
-import { SocketMemories, type SocketMemory } from "../gateway/socketMemory.ts";
-import { WebSockets } from "../gateway/webSockets.ts";
+import { webSocketUser } from "../json/clientCertificate.ts";
+import { SocketMemories, type SocketMemory } from "../json/socketMemory.ts";
+import { WebSockets } from "../json/webSockets.ts";
 import { defaultSessionLimits, type SessionLimits } from "./session.ts";
 import { postedBytesMax, type SessionPort } from "./sessionPort.ts";
 

@@ -2,13 +2,13 @@
 
 import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
 import type { MethodTable } from "../api/call.ts";
-import { type AccessRules, openAccess } from "../gateway/access.ts";
-import { defaultGatewayLimits, type GatewayLimits } from "../gateway/exchange.ts";
-import { Http1Server, type UpgradeHandler } from "../gateway/http1.ts";
-import { versionPage } from "../gateway/pages.ts";
-import { Gateway, type Page } from "../gateway/server.ts";
-import { SocketMemories } from "../gateway/socketMemory.ts";
 import { GrpcStats } from "../grpc/stats.ts";
+import { type AccessRules, openAccess } from "../json/access.ts";
+import { defaultGatewayLimits, type GatewayLimits } from "../json/exchange.ts";
+import { Http1Server, type UpgradeHandler } from "../json/http1.ts";
+import { versionPage } from "../json/pages.ts";
+import { JsonGateway, type Page } from "../json/server.ts";
+import { SocketMemories } from "../json/socketMemory.ts";
 
 export interface HttpFrontendOptions {
   readonly methods: MethodTable;
@@ -29,12 +29,12 @@ export interface HttpFrontendOptions {
 }
 
 export interface HttpFrontend {
-  readonly gateway: Gateway;
+  readonly gateway: JsonGateway;
   readonly http1: Http1Server;
 }
 
 export function openHttpFrontend(options: HttpFrontendOptions): HttpFrontend {
-  const gateway = new Gateway({
+  const gateway = new JsonGateway({
     methods: options.json === false ? undefined : options.methods,
     pages: new Map([["/version", versionPage], ...(options.pages ?? [])]),
     access: options.access ?? openAccess,

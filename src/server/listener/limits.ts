@@ -6,8 +6,8 @@ import {
   type RequestLimits,
 } from "../../base/requestLimits.ts";
 import { defaultHttp2Limits, type Http2Limits } from "../../protocol/http2/limits.ts";
-import { defaultGatewayLimits, type GatewayLimits } from "../gateway/exchange.ts";
 import type { GrpcLimits } from "../grpc/exchange.ts";
+import { defaultGatewayLimits, type GatewayLimits } from "../json/exchange.ts";
 import { type ClientSocketLimits, defaultClientSocketLimits } from "./clientSocketServer.ts";
 import { defaultSessionLimits, type SessionLimits } from "./session.ts";
 

@@ -19,14 +19,14 @@ import { listenOn } from "../../protocol/net/listen.ts";
 import { type TunnelStream, tunnelBelow } from "../../protocol/net/tunnelStream.ts";
 import { kernelUnsentBytesMax, limitUnsentBytes } from "../../protocol/net/unsentBytes.ts";
 import type { MethodTable } from "../api/call.ts";
-import { certificateUsers, hasRemoteCertificate } from "../gateway/clientCertificate.ts";
-import type { Http1Server } from "../gateway/http1.ts";
-import { gatewayRoute } from "../gateway/http2.ts";
-import type { Gateway } from "../gateway/server.ts";
 import { defaultGrpcLimits, type GrpcLimits } from "../grpc/exchange.ts";
 import { GrpcServer } from "../grpc/server.ts";
 import { GrpcStats } from "../grpc/stats.ts";
 import { usualFields } from "../grpc/status.ts";
+import { certificateUsers, hasRemoteCertificate } from "../json/clientCertificate.ts";
+import type { Http1Server } from "../json/http1.ts";
+import { gatewayRoute } from "../json/http2.ts";
+import type { JsonGateway } from "../json/server.ts";
 import { ClientTlsServer } from "../tls/clientTls.ts";
 import type { OpenConnections } from "../tls/openConnections.ts";
 import type { AutoTls, ServerTlsSettings } from "../tls/tlsAcceptor.ts";
@@ -497,7 +497,7 @@ function detectProtocol(first: Buffer): "http2" | "http1" | "garbage" | "unknown
 }
 
 // gRPC and JSON requests share a port and HTTP/2, so their content type tells them apart.
-function grpcOrGateway(grpc: GrpcServer, gateway: Gateway): RequestHandler {
+function grpcOrGateway(grpc: GrpcServer, gateway: JsonGateway): RequestHandler {
   const isGrpc = (head: RequestHead): boolean =>
     head.get("content-type")?.startsWith("application/grpc") === true;
 

@@ -4,7 +4,7 @@
 import { isIPv4 } from "node:net";
 import { defaultHttp2Limits, type Http2Limits } from "../../../protocol/http2/limits.ts";
 import { ipv6First } from "../../../protocol/net/listen.ts";
-import type { AccessRules } from "../../gateway/access.ts";
+import type { AccessRules } from "../../json/access.ts";
 import type { Listener, ListenerRules } from "../../listener/listener.ts";
 import { withOwnCertificate } from "../../tls/selfSigned.ts";
 import type { ClientListeners, ListenerMode } from "../control.ts";

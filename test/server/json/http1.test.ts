@@ -9,11 +9,11 @@ import type {
   StreamHandler,
   UnaryCall,
 } from "../../../src/server/api/call.ts";
-import type { AccessRules } from "../../../src/server/gateway/access.ts";
-import { defaultGatewayLimits, type GatewayLimits } from "../../../src/server/gateway/exchange.ts";
-import type { UpgradeHandler } from "../../../src/server/gateway/http1.ts";
-import { textPage } from "../../../src/server/gateway/pages.ts";
-import { SocketMemories } from "../../../src/server/gateway/socketMemory.ts";
+import type { AccessRules } from "../../../src/server/json/access.ts";
+import { defaultGatewayLimits, type GatewayLimits } from "../../../src/server/json/exchange.ts";
+import type { UpgradeHandler } from "../../../src/server/json/http1.ts";
+import { textPage } from "../../../src/server/json/pages.ts";
+import { SocketMemories } from "../../../src/server/json/socketMemory.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
 import { clientMemory } from "../../protocol/http2/memoryHost.ts";

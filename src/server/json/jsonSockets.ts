@@ -5,7 +5,7 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { WebSocket } from "ws";
 import type { Fields, HttpReply, HttpRequest, ReplyEvents } from "./exchange.ts";
-import type { Gateway } from "./server.ts";
+import type { JsonGateway } from "./server.ts";
 import type { SocketMemories, SocketMemory } from "./socketMemory.ts";
 import { forSocket, SocketReply } from "./socketReply.ts";
 import { WebSockets } from "./webSockets.ts";
@@ -16,13 +16,13 @@ const bearer = "Bearer";
 const normalClosure = 1000;
 
 export class JsonSockets {
-  readonly #gateway: Gateway;
+  readonly #gateway: JsonGateway;
   readonly #sockets: WebSockets;
   readonly #memory: SocketMemories;
   /** Sockets with a request for a finite method. They close after its response. */
   readonly #closeAfterResponse = new WeakSet<WebSocket>();
 
-  constructor(gateway: Gateway, memory: SocketMemories) {
+  constructor(gateway: JsonGateway, memory: SocketMemories) {
     this.#memory = memory;
     const { bodyBytesMax } = gateway.limits;
     this.#gateway = gateway;
@@ -91,7 +91,7 @@ class SocketExchange extends SocketReply implements HttpReply {
     this.#backlogBytesMax = backlogBytesMax;
   }
 
-  start(gateway: Gateway, request: HttpRequest): void {
+  start(gateway: JsonGateway, request: HttpRequest): void {
     const consumer = gateway.handle(request, this);
 
     this.#socket.on("message", (message: Buffer) => {

@@ -9,10 +9,10 @@ import { encodeHeaderIds } from "../../../src/protocol/proto/encodeResponses.ts"
 import { encodeTxnParts } from "../../../src/protocol/proto/rangeParts.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import type { UnaryCall } from "../../../src/server/api/call.ts";
-import { ChunkedResponse } from "../../../src/server/gateway/chunkedResponse.ts";
-import { defaultGatewayLimits, type HttpReply } from "../../../src/server/gateway/exchange.ts";
-import { JsonParts, writeJson } from "../../../src/server/gateway/jsonWriter.ts";
 import { DeadlineWheel } from "../../../src/server/grpc/deadlines.ts";
+import { ChunkedResponse } from "../../../src/server/json/chunkedResponse.ts";
+import { defaultGatewayLimits, type HttpReply } from "../../../src/server/json/exchange.ts";
+import { JsonParts, writeJson } from "../../../src/server/json/jsonWriter.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
 import { ManualTimers } from "../../protocol/http2/manualTimers.ts";

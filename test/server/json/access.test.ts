@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
-import { SiteAccess } from "../../../src/server/gateway/access.ts";
-import { certificateUsers, webSocketUser } from "../../../src/server/gateway/clientCertificate.ts";
-import type { HttpRequest } from "../../../src/server/gateway/exchange.ts";
 import { SiteRules } from "../../../src/server/inspect/siteRules.ts";
+import { SiteAccess } from "../../../src/server/json/access.ts";
+import { certificateUsers, webSocketUser } from "../../../src/server/json/clientCertificate.ts";
+import type { HttpRequest } from "../../../src/server/json/exchange.ts";
 
 const requestOf = (headers: Record<string, string>, more: Partial<HttpRequest> = {}): HttpRequest =>
   ({ header: (name: string) => headers[name], ...more }) as HttpRequest;

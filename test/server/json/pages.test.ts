@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { connect } from "node:http2";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
-import { textPage } from "../../../src/server/gateway/pages.ts";
+import { textPage } from "../../../src/server/json/pages.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
 

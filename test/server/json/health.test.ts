@@ -5,13 +5,13 @@ import { LogIndex, MemberId, noMember, Revision, Term } from "../../../src/base/
 import { type EtcdError, errNoLeader, errTimeout } from "../../../src/base/errors.ts";
 import type { MemberService, MemberStatus, StateReader } from "../../../src/member/service.ts";
 import { AlarmKind } from "../../../src/protocol/proto/maintenanceCodec.ts";
-import type { HttpReply } from "../../../src/server/gateway/exchange.ts";
 import {
   HealthCounters,
   type HealthSource,
   healthPages,
   healthReadMsMax,
 } from "../../../src/server/host/health.ts";
+import type { HttpReply } from "../../../src/server/json/exchange.ts";
 
 const kinds = { NOSPACE: AlarmKind.noSpace, CORRUPT: AlarmKind.corrupt } as const;
 

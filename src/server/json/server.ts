@@ -61,7 +61,7 @@ const toDashboard: Fields = [
   ["Vary", "Accept"],
 ];
 
-export class Gateway {
+export class JsonGateway {
   readonly limits: GatewayLimits;
   /** The origins whose pages may call. `*` allows all. */
   readonly origins: readonly string[];

@@ -17,14 +17,14 @@ import {
 import { JsonSockets } from "./jsonSockets.ts";
 import { RequestBodies } from "./requestBodies.ts";
 import { readTarget } from "./requestTarget.ts";
-import type { Gateway } from "./server.ts";
+import type { JsonGateway } from "./server.ts";
 import type { SocketMemories, SocketMemory } from "./socketMemory.ts";
 import { forSocket, SocketReply } from "./socketReply.ts";
 
 export type UpgradeHandler = (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
 
 export interface Http1Options {
-  readonly gateway: Gateway;
+  readonly gateway: JsonGateway;
   /**
    * Handlers of WebSocket upgrades by path, besides the calls. Other upgrade requests are ignored
    * (RFC 9110, 7.8).
@@ -54,7 +54,7 @@ const tunnelRejection =
   "content-type: text/plain; charset=utf-8\r\ncontent-length: 19\r\n\r\n404 page not found\n";
 
 export class Http1Server {
-  readonly #gateway: Gateway;
+  readonly #gateway: JsonGateway;
   readonly #upgrades: ReadonlyMap<string, UpgradeHandler>;
   readonly #jsonSockets: JsonSockets;
   readonly #server: Server;

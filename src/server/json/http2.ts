@@ -20,7 +20,7 @@ import {
   type ReplyEvents,
 } from "./exchange.ts";
 import { readTarget } from "./requestTarget.ts";
-import type { BodyConsumer, Gateway } from "./server.ts";
+import type { BodyConsumer, JsonGateway } from "./server.ts";
 
 type ConnectionFacts = Pick<HttpRequest, "isSecure" | "address" | "hasCertificate">;
 
@@ -30,7 +30,7 @@ type ConnectionFacts = Pick<HttpRequest, "isSecure" | "address" | "hasCertificat
  * @returns undefined for a request that the gateway does not serve.
  */
 export function gatewayRoute(
-  gateway: Gateway,
+  gateway: JsonGateway,
   head: RequestHead,
   connection: ConnectionFacts,
 ): Route | undefined {
@@ -76,7 +76,7 @@ class Http2Request implements HttpRequest {
 
 /** One request and its response on one stream. */
 class Http2Exchange implements StreamReceiver, HttpReply {
-  readonly #gateway: Gateway;
+  readonly #gateway: JsonGateway;
   readonly #request: HttpRequest;
   readonly #stream: Http2Stream;
   readonly #bodyParts: Buffer[] = [];
@@ -86,7 +86,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
   #isFull = false;
   #events: ReplyEvents | undefined;
 
-  constructor(gateway: Gateway, request: HttpRequest, stream: Http2Stream) {
+  constructor(gateway: JsonGateway, request: HttpRequest, stream: Http2Stream) {
     this.#gateway = gateway;
     this.#request = request;
     this.#stream = stream;
