@@ -1,6 +1,6 @@
 // Follows the certificate files of an existing cluster, which may be renewed during a benchmark.
 import { Certificates } from "../../src/cli/connection/certificates.ts";
-import { readTlsFiles, type TlsFlags } from "../../src/cli/connection/endpoints.ts";
+import { readTlsFiles, type TlsFlags } from "../../src/cli/connection/tlsFiles.ts";
 import type { TlsOptions } from "../../src/client/connection/tlsOptions.ts";
 
 export interface FollowedTls {

@@ -2,7 +2,6 @@
 // it caches request headers, decodes response headers only after an error, and never retries.
 import type { Socket } from "node:net";
 import { unescape as percentDecode } from "node:querystring";
-import { parseEndpoint } from "../../src/cli/connection/endpoints.ts";
 import type { Credentials } from "../../src/client/connection/channel.ts";
 import { MessageCollector } from "../../src/client/connection/grpcMessages.ts";
 import {
@@ -20,6 +19,7 @@ import {
 import { stripPadding } from "../../src/protocol/http2/headerAssembly.ts";
 import { HpackDecoder } from "../../src/protocol/http2/hpack.ts";
 import { type DialOptions, dial } from "../../src/protocol/net/dial.ts";
+import { parseEndpoint } from "../../src/protocol/net/endpoint.ts";
 import {
   type Caller,
   gracefulCloseReason,

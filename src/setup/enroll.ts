@@ -34,10 +34,10 @@ import {
   textField,
 } from "../server/enrollment/protocol.ts";
 import { authorityNames, isTrustState } from "../server/enrollment/trustState.ts";
+import { RepeatedWarning } from "../server/logging/repeatedWarning.ts";
 import { joinHint } from "../server/transport/setupHints.ts";
 import type { JoinToken } from "./joinToken.ts";
 import type { LocalMember } from "./localMember.ts";
-import { RepeatedWarning } from "./repeatedWarning.ts";
 import type { Reporter } from "./reporter.ts";
 import { isFinal, send, type Target } from "./request.ts";
 import { tunnelsNeedUpgrade } from "./tunnelSupport.ts";

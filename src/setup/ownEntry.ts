@@ -4,9 +4,9 @@ import { StartError } from "../base/startError.ts";
 import type { MemberSeed } from "../cluster/identity.ts";
 import { parseMembers } from "../cluster/joining.ts";
 import { errorReason, type Json } from "../server/enrollment/protocol.ts";
+import { RepeatedWarning } from "../server/logging/repeatedWarning.ts";
 import { inspectDataDir } from "../storage/directory/dataDir.ts";
 import type { LocalMember } from "./localMember.ts";
-import { RepeatedWarning } from "./repeatedWarning.ts";
 import type { Reporter } from "./reporter.ts";
 import { send } from "./request.ts";
 

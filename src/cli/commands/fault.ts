@@ -5,11 +5,11 @@ import { asUser } from "../../client/connection/authChannel.ts";
 import { dialNode } from "../../client/connection/nodeSocket.ts";
 import { SocketChannel } from "../../client/connection/socketChannel.ts";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
+import { parseEndpoint } from "../../protocol/net/endpoint.ts";
 import { type ActiveFaults, inspectPath } from "../../server/inspect/protocol.ts";
 import { type Call, type Command, command } from "../command.ts";
 import { ClusterConnection, type ClusterSettings } from "../connection/clusterConnection.ts";
 import { loadClusterSettings } from "../connection/clusterSettings.ts";
-import { parseEndpoint } from "../connection/endpoints.ts";
 import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 

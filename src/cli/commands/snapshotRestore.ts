@@ -2,6 +2,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { isError } from "../../base/builtins.ts";
+import { ConfigError } from "../../base/configError.ts";
 import { StartError } from "../../base/startError.ts";
 import { type ClusterSeed, type MemberSeed, seedMembers } from "../../cluster/identity.ts";
 import { restoreSnapshot } from "../../restore/restore.ts";
@@ -18,7 +19,6 @@ import { outsideVolume } from "../image/warnings.ts";
 import { quoted } from "../output/goText.ts";
 import { ProgressLine } from "../output/progressLine.ts";
 import { systemText } from "../output/snapshotOutput.ts";
-import { ConfigError } from "../serve/configError.ts";
 import { initialMembers } from "../serve/initialMembers.ts";
 import { parseServerUrl, urlTexts } from "../serve/urls.ts";
 import { withStoredMember } from "../setup/restoreFlags.ts";

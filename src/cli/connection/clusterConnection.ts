@@ -16,6 +16,7 @@ import type { Dial, TransportListener } from "../../client/connection/transport.
 import { readServerStream } from "../../client/messages.ts";
 import { clampTimeoutMs, timerMsMax } from "../../client/numbers.ts";
 import { repeatablePaths } from "../../protocol/methods.ts";
+import { type Endpoint, parseEndpoint } from "../../protocol/net/endpoint.ts";
 import {
   hasIgnoredProxyNote,
   isLoginRejection,
@@ -24,7 +25,6 @@ import {
 import { ExitCode, Failure } from "../failure.ts";
 import { Certificates } from "./certificates.ts";
 import type { ClusterIdentity } from "./clusterIdentity.ts";
-import { type Endpoint, parseEndpoint } from "./endpoints.ts";
 import type { Page, PageLimits } from "./page.ts";
 
 /** Delay before each further endpoint is dialled, so that most commands need one connection. */

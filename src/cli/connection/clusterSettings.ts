@@ -1,6 +1,7 @@
 // Creates the cluster from flags and variables: endpoints, certificates and user.
 
 import type { Credentials } from "../../client/connection/channel.ts";
+import { parseEndpoint } from "../../protocol/net/endpoint.ts";
 import { withoutLogin } from "../../protocol/net/proxyRules.ts";
 import type { Tool } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
@@ -8,7 +9,7 @@ import { badArguments } from "../failure.ts";
 import { type Globals, globalFlags, parseProxyFlag, toEtcdctlVariable } from "../globals.ts";
 import { requireUtf8 } from "../input/words.ts";
 import type { ClusterSettings } from "./clusterConnection.ts";
-import { parseEndpoint, readTlsFiles, withIssuers } from "./endpoints.ts";
+import { readTlsFiles, withIssuers } from "./tlsFiles.ts";
 
 /** The value of --data-dir, and the other flags on the command line. */
 export interface LocalFlags {

@@ -6,12 +6,12 @@ import { EtcdError } from "../../base/errors.ts";
 import { within } from "../../client/connection/retry.ts";
 import type { ServerIds } from "../../client/connection/serverIdentity.ts";
 import { differ } from "../../protocol/clusterIds.ts";
+import { parseEndpoint } from "../../protocol/net/endpoint.ts";
 import { Failure } from "../failure.ts";
 import type { Message } from "../message.ts";
 import { callMethod, headerOf } from "./callMethod.ts";
 import type { ClusterConnection } from "./clusterConnection.ts";
 import { identify } from "./clusterIdentity.ts";
-import { parseEndpoint } from "./endpoints.ts";
 
 /** Time for an address to identify its member, if another address can be used instead. */
 const identifyMsMax = 2_000;

@@ -1,5 +1,5 @@
 // Parses a command line by the rules of Go's package flag.
-import { ConfigError } from "../serve/configError.ts";
+import { ConfigError } from "../../base/configError.ts";
 import { nearestFlag } from "./flag.ts";
 import { repeatedFlagWarning } from "./repeated.ts";
 import { resolveFlag, type ServerFlagTable } from "./serverFlag.ts";

@@ -6,9 +6,9 @@
 import { accessSync, constants, existsSync, readdirSync } from "node:fs";
 import { dirname, isAbsolute, join, resolve } from "node:path";
 import { errorCode } from "../../base/builtins.ts";
+import { ConfigError } from "../../base/configError.ts";
 import { inspectDataDir, isInUse, pkiName } from "../../storage/directory/dataDir.ts";
 import { serviceDataDir } from "../connection/target.ts";
-import { ConfigError } from "../serve/configError.ts";
 import type { Settings } from "../serve/settings.ts";
 import { type Container, findMount, isImage } from "./container.ts";
 

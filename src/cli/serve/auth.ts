@@ -1,10 +1,10 @@
 // Settings for logging in: the cost of hashing a password, and the kind of tokens.
 
 import { selectBcryptCost } from "../../base/bcryptCost.ts";
+import { ConfigError } from "../../base/configError.ts";
 import { type JwtMethod, jwtMethods } from "../../base/jwtMethods.ts";
 import { parseDuration } from "../../base/time/duration.ts";
 import type { AuthSettings, JwtSettings } from "../../server/host/settings.ts";
-import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
 
 const jwtTtlDefault = "5m";

@@ -2,9 +2,9 @@
 // did and this server does not, and rejects an import whose data would be lost with the container.
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
+import { ConfigError } from "../../base/configError.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
 import { type Container, findMount, isImage } from "../image/container.ts";
-import { ConfigError } from "./configError.ts";
 import { resolveDataDir, type ServeConfig } from "./serve.ts";
 import type { Settings } from "./settings.ts";
 

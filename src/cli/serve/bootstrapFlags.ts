@@ -2,9 +2,9 @@
 
 import { existsSync, statSync } from "node:fs";
 import { resolve } from "node:path";
+import { ConfigError } from "../../base/configError.ts";
 import { isStaged } from "../../restore/inPlace.ts";
 import { etcdDatabaseIn } from "../../storage/directory/dataDir.ts";
-import { ConfigError } from "./configError.ts";
 import { type Discovery, readDiscovery } from "./discovery.ts";
 import { type InitialMember, initialMembers } from "./initialMembers.ts";
 import type { SettingSources, Settings } from "./settings.ts";

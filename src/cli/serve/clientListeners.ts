@@ -1,8 +1,9 @@
 // etcd's flags for clients: addresses, TLS, origins and host names.
+
+import { ConfigError } from "../../base/configError.ts";
 import { canReusePort } from "../../base/system.ts";
 import type { ClientListeners } from "../../server/host/control.ts";
 import type { Address } from "../../server/host/listeners/address.ts";
-import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
 import { readCors, readHostWhitelist } from "./sharedOptions.ts";
 import { ownValidity, tlsLimits } from "./tlsLimits.ts";

@@ -1,12 +1,12 @@
 // etcd's configuration file: YAML whose keys are the names of the flags, some of them in groups.
 import type { YAMLError } from "yaml";
+import { ConfigError } from "../../base/configError.ts";
 import { fileErrorReason } from "../../base/fileError.ts";
 import { decodeText } from "../../base/text/text.ts";
 import { loadYaml } from "../../server/libraries.ts";
 import { nearestFlag } from "../flags/flag.ts";
 import { resolveFlag } from "../flags/serverFlag.ts";
 import { parseInteger } from "../flags/values.ts";
-import { ConfigError } from "./configError.ts";
 import { serverFlags } from "./flags.ts";
 
 /** The settings in a file. */

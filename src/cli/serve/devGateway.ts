@@ -1,10 +1,10 @@
 // The gateway of `quorlet dev --gateway`. It listens before the members start, because they must
 // know its port to admit the dashboard's page from there.
 import { openFilesMax } from "../../base/system.ts";
+import { ClusterTracker } from "../../gateway/follow/clusterTracker.ts";
+import { Gateway } from "../../gateway/gateway.ts";
+import { isWildcard, parseUpstream } from "../../gateway/upstreams.ts";
 import { type Address, addressText } from "../../server/host/listeners/address.ts";
-import { Follower } from "../tcpGateway/follow/follower.ts";
-import { Gateway } from "../tcpGateway/gateway.ts";
-import { isWildcard, parseUpstream } from "../tcpGateway/upstreams.ts";
 
 const retryDelayMs = 60_000;
 
@@ -32,19 +32,19 @@ export async function bindDevGateway(
   const options = { upstreams: [], retryDelayMs, proxy: undefined, filesMax, log };
   const gateway = new Gateway({ ...options, awaitsRanks: true });
   const { port, addresses: listeners, close } = await gateway.listen(address);
-  let follower: Follower | undefined;
+  let tracker: ClusterTracker | undefined;
 
   return {
     endpoint: addressText({ host: isWildcard(address.host) ? "127.0.0.1" : address.host, port }),
     follow: async (endpoints) => {
       const upstreams = endpoints.map((endpoint) => parseUpstream(endpoint));
-      follower = new Follower(gateway, { upstreams, access: {}, listeners, log });
-      await follower.started;
+      tracker = new ClusterTracker(gateway, { upstreams, access: {}, listeners, log });
+      await tracker.started;
       isFollowing = true;
     },
     close: () => {
       close();
-      follower?.close();
+      tracker?.close();
       gateway.closeAll();
     },
   };

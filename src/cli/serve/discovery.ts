@@ -1,8 +1,9 @@
 // Settings for finding the other members of a new cluster without --initial-cluster: through DNS,
 // or a registry in another cluster.
+
+import { ConfigError } from "../../base/configError.ts";
 import type { RegistryAddress } from "../../cluster/registry.ts";
 import type { SrvQuery } from "../../cluster/srvDiscovery.ts";
-import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
 
 export interface Discovery {

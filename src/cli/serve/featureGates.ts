@@ -1,7 +1,7 @@
 // --feature-gates, which replaces some flags in etcd 3.6.
 
+import { ConfigError } from "../../base/configError.ts";
 import { parseBool } from "../flags/values.ts";
-import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
 
 /** Gates without effect here have the reason as their value. */

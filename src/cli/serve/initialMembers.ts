@@ -1,5 +1,5 @@
 // The members with which a cluster begins, as --initial-cluster names them.
-import { ConfigError } from "./configError.ts";
+import { ConfigError } from "../../base/configError.ts";
 import { parseServerUrl, type ServerUrl, urlTexts } from "./urls.ts";
 
 export interface InitialMember {

@@ -1,6 +1,7 @@
 // etcd's flags for logging: the outputs, and when a log file is replaced.
+
+import { ConfigError } from "../../base/configError.ts";
 import type { LogOutputs, LogRotation, LogTarget } from "../../server/logging/outputs.ts";
-import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
 
 /** systemd writes stderr to its journal. */

@@ -1,8 +1,8 @@
 // etcd's --peer-… flags for TLS between members.
 
+import { ConfigError } from "../../base/configError.ts";
 import type { MeshEndpoint } from "../../server/host/control.ts";
 import { addressText } from "../../server/host/listeners/address.ts";
-import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
 import { ownValidity, tlsLimits } from "./tlsLimits.ts";
 import type { ServerUrl } from "./urls.ts";

@@ -1,5 +1,6 @@
 // Converts etcd's flags to the settings of one member.
 
+import { ConfigError } from "../../base/configError.ts";
 import type { SoloOptions } from "../../cluster/solo.ts";
 import type { MemberTiming } from "../../member/events.ts";
 import type { DataCheckSettings, QuotaSettings } from "../../member/settings.ts";
@@ -10,7 +11,6 @@ import type { StoreEngine } from "../../storage/engineNames.ts";
 import { authSettings } from "./auth.ts";
 import { type BootstrapFlags, bootstrapFlags } from "./bootstrapFlags.ts";
 import { type ClientSettings, clientListeners } from "./clientListeners.ts";
-import { ConfigError } from "./configError.ts";
 import { featureGates } from "./featureGates.ts";
 import { electionMsMax } from "./flags.ts";
 import { readHttpProxy } from "./httpProxy.ts";

@@ -3,6 +3,7 @@
 
 import { readFileSync } from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
+import { ConfigError } from "../../base/configError.ts";
 import { etcdVersion } from "../../base/etcdVersion.ts";
 import { FileError } from "../../base/fileError.ts";
 import { StartError } from "../../base/startError.ts";
@@ -43,7 +44,6 @@ import {
   serverCommand,
   withHelpAsFlag,
 } from "./command.ts";
-import { ConfigError } from "./configError.ts";
 import { type DevConfig, devConfig } from "./dev.ts";
 import { manageFreedMemory } from "./freedMemory.ts";
 import { firstSteps, formatServerHelp } from "./help.ts";
@@ -410,7 +410,7 @@ type Handler = (args: readonly string[]) => Promise<void>;
 const handlers: Readonly<Record<string, Handler>> = {
   dev: (args) => runDev(devConfig(args, process.env)),
   bench: runBench,
-  gateway: async (args) => (await import("../tcpGateway/command.ts")).runGateway(args),
+  gateway: async (args) => (await import("../gateway/command.ts")).runGateway(args),
 } satisfies Record<FirstWord<Exclude<keyof typeof serverCommands, SetupName | "serve">>, Handler>;
 
 async function dispatch(args: readonly string[]): Promise<void> {

@@ -2,13 +2,13 @@
 // defaults. As in etcd, a configuration file replaces all other sources. An empty value counts as
 // missing.
 
+import { ConfigError } from "../../base/configError.ts";
 import { parseDuration } from "../../base/time/duration.ts";
 import type { Overrides } from "../../base/withDefaults.ts";
 import type { ServerSettings } from "../../server/host/settings.ts";
 import { resolveFlag, type ServerFlag, type ServerFlagTable } from "../flags/serverFlag.ts";
 import { parseLine, usageError } from "../flags/serverSyntax.ts";
 import { meansDefault, parseBool, parseInteger, splitCommaList } from "../flags/values.ts";
-import { ConfigError } from "./configError.ts";
 import { readConfigFile } from "./configFile.ts";
 import { type FlagChoices, serverFlags } from "./flags.ts";
 

@@ -1,12 +1,12 @@
 // Reads the flags that the server and `quorlet dev` share, so that they mean the same in both.
 
+import { ConfigError } from "../../base/configError.ts";
 import { configuredBytesMin } from "../../base/memory/memoryBudget.ts";
 import { type RequestLimits, requestBytesCeiling } from "../../base/requestLimits.ts";
 import type { LogLevel } from "../../base/system.ts";
 import { parseDuration } from "../../base/time/duration.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
 import type { AutoCompaction } from "../../member/settings.ts";
-import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
 
 type AlwaysSet =

@@ -1,8 +1,8 @@
 // TLS versions and cipher suites, which apply to clients and peers.
 
 import { isRangeError } from "../../base/builtins.ts";
+import { ConfigError } from "../../base/configError.ts";
 import { opensslCiphers, type TlsLimits, type TlsVersion } from "../../server/tls/cipherSuites.ts";
-import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
 
 const versions: ReadonlyMap<string, TlsVersion> = new Map([

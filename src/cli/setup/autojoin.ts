@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { exitOnSignal } from "../../cluster/shutdownSignals.ts";
 import { errorReason } from "../../server/enrollment/protocol.ts";
+import { RepeatedWarning } from "../../server/logging/repeatedWarning.ts";
 import { exportBundle } from "../../setup/authorityBundle.ts";
 import { recordCluster } from "../../setup/autojoin/clusterRecord.ts";
 import { type Container, nextStep, readContainerState } from "../../setup/autojoin/nextStep.ts";
@@ -11,7 +12,6 @@ import { Resizer } from "../../setup/autojoin/resizer.ts";
 import { tokenSource } from "../../setup/autojoin/tokenSource.ts";
 import { checkNotMoved, discardRemoved } from "../../setup/autojoin/volume.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
-import { RepeatedWarning } from "../../setup/repeatedWarning.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { printInfo, printWarning } from "../serve/print.ts";

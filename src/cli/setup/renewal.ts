@@ -12,10 +12,10 @@ import {
   serialOf,
 } from "../../server/enrollment/clientCertificate.ts";
 import { errorReason, textField } from "../../server/enrollment/protocol.ts";
+import { RepeatedWarning } from "../../server/logging/repeatedWarning.ts";
 import { readCertificates } from "../../server/tls/certificateFiles.ts";
 import { commonNameIn } from "../../server/tls/remoteCertificate.ts";
 import { CredentialFiles, endpointsIn } from "../../setup/credentialFiles.ts";
-import { RepeatedWarning } from "../../setup/repeatedWarning.ts";
 import { withoutHostMember } from "../connection/target.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import { parseProxyFlag } from "../globals.ts";

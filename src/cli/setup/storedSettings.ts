@@ -2,11 +2,11 @@
 // rejects any that would weaken mutual TLS or change the member's identity.
 import { existsSync, realpathSync } from "node:fs";
 import path from "node:path";
+import { ConfigError } from "../../base/configError.ts";
 import { StartError } from "../../base/startError.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
 import type { Flags } from "../../setup/setupRecord.ts";
 import { parseBool, splitCommaList } from "../flags/values.ts";
-import { ConfigError } from "../serve/configError.ts";
 import { serverFlagGroups, serverFlags } from "../serve/flags.ts";
 import type { Settings } from "../serve/settings.ts";
 import { parseServerUrl } from "../serve/urls.ts";

@@ -3,9 +3,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { differ, idsIn } from "../../protocol/clusterIds.ts";
 import { errorReason, type Json } from "../../server/enrollment/protocol.ts";
+import { RepeatedWarning } from "../../server/logging/repeatedWarning.ts";
 import { inspectDataDir } from "../../storage/directory/dataDir.ts";
 import type { LocalMember } from "../localMember.ts";
-import { RepeatedWarning } from "../repeatedWarning.ts";
 import type { Reporter } from "../reporter.ts";
 import { OtherClusterError, recordCluster, recordedCluster } from "./clusterRecord.ts";
 import type { Group } from "./group.ts";

@@ -1,6 +1,6 @@
 // Reads server settings from given flags, variables and a configuration file.
 import assert from "node:assert/strict";
-import { ConfigError } from "../../../src/cli/serve/configError.ts";
+import { ConfigError } from "../../../src/base/configError.ts";
 import { type ServeConfig, serveConfig } from "../../../src/cli/serve/serve.ts";
 
 export interface Given {

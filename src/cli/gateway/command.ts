@@ -1,0 +1,101 @@
+// The command `gateway start`.
+import { keepYoungGenerationSmall } from "../../base/v8Flags.ts";
+import { findServiceManager } from "../../cluster/serviceManager.ts";
+import { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
+import { startGateway } from "../../gateway/start.ts";
+import { isWildcard } from "../../gateway/upstreams.ts";
+import { setDefaultProxy } from "../../protocol/net/proxyRules.ts";
+import { type Address, addressText, parseAddress } from "../../server/host/listeners/address.ts";
+import { parseLine, splitOperands, usageError } from "../flags/serverSyntax.ts";
+import { serveHealthSocket } from "../image/healthSocket.ts";
+import { readHttpProxy } from "../serve/httpProxy.ts";
+import { printWarning } from "../serve/print.ts";
+import { nameProcess } from "../serve/processName.ts";
+import { readLine, Settings } from "../serve/settings.ts";
+import { parseServerUrl } from "../serve/urls.ts";
+import { printVariables } from "../setup/loginVariables.ts";
+import { readAccess } from "./access.ts";
+import { findUpstreams } from "./findUpstreams.ts";
+import { gatewayFlags, observerFlags } from "./flags.ts";
+
+/** @param args the arguments after "gateway". */
+export async function runGateway(args: readonly string[]): Promise<void> {
+  const settings = parseGatewayLine(args);
+  const address = parseListenAddress(settings);
+  const retryDelayMs = settings.durationMs("retry-delay");
+  const proxy = readHttpProxy(settings, process.env);
+  const follow = settings.bool("follow") ? readAccess(settings, process.env) : undefined;
+  const metricsAddresses = parseMetricsAddresses(settings);
+
+  nameProcess();
+  keepYoungGenerationSmall();
+  setDefaultProxy(proxy);
+  const manager = findServiceManager(process.env, { onWarning: printWarning });
+  const shutdown = new GracefulShutdown(manager);
+
+  const upstreams = await findUpstreams(settings);
+  const options = { address, upstreams, retryDelayMs, proxy, follow, metricsAddresses };
+  const gateway = await startGateway({ ...options, log: printWarning });
+  const { port } = gateway;
+  shutdown.closes(async () => gateway.close());
+  serveHealthSocket();
+
+  if (settings.isSet("credentials")) {
+    const host = isWildcard(address.host) ? "127.0.0.1" : address.host;
+    printVariables(settings.text("credentials"), `https://${addressText({ host, port })}`);
+  }
+
+  // Scripts for etcd wait for these words on standard error.
+  const status = `ready to proxy client requests on ${addressText({ ...address, port })}`;
+  printWarning([`${status} to:`, ...upstreams.map(({ name }) => `  ${name}`)].join("\n"));
+  manager?.ready(status);
+}
+
+/**
+ * As in etcd, no flag has a variable. ETCDCTL_ENDPOINTS often names the gateway itself.
+ * @throws {ConfigError}
+ */
+export function parseGatewayLine(args: readonly string[]): Settings {
+  const { operands, flags } = splitOperands(args, gatewayFlags);
+  const given = parseLine(flags, gatewayFlags, printWarning);
+  if (operands.join(" ") !== "start") {
+    const received = ["gateway", ...operands].join(" ");
+    throw usageError(`the command must be "gateway start"; received "${received}"`);
+  }
+
+  // After an unset variable in a script, the default endpoint could lead to another cluster.
+  const sources = ["endpoints", "credentials", "discovery-srv"].filter((name) => given.has(name));
+  if (sources.length > 0 && sources.every((name) => given.get(name) === "")) {
+    throw usageError(`--${sources[0]} must not be empty`);
+  }
+  if (given.get("credentials") && given.get("discovery-srv")) {
+    throw usageError("--discovery-srv cannot be used with --credentials");
+  }
+
+  const settings = new Settings(gatewayFlags);
+  readLine(settings, given);
+  settings.validate();
+
+  const unused = Object.keys(observerFlags).find((name) => settings.isSet(name));
+  if (unused !== undefined && !settings.bool("follow")) {
+    throw usageError(`--${unused} requires --follow, since clients bring their own credentials`);
+  }
+
+  for (const warning of settings.warnings) printWarning(warning);
+  return settings;
+}
+
+function parseListenAddress(settings: Settings): Address {
+  const address = parseAddress(settings.text("listen-addr").replace(/^:/, "0.0.0.0:"));
+  if (address === undefined) throw settings.invalid("listen-addr", "HOST:PORT");
+  return address;
+}
+
+function parseMetricsAddresses(settings: Settings): readonly Address[] {
+  const name = "listen-metrics-urls";
+  return settings.list(name).map((text) => {
+    const { address, isTls } = parseServerUrl(name, text);
+    if (isTls) throw settings.invalid(name, "a list of http or unix URLs");
+    return address;
+  });
+}

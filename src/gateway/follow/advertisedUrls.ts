@@ -1,0 +1,47 @@
+// Selects the URLs of a member list at which the gateway may look for members.
+
+import { ConfigError } from "../../base/configError.ts";
+import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
+import { parseUpstream, type Upstream } from "../upstreams.ts";
+import type { ListedMember } from "./observations.ts";
+
+export interface AdvertisedUrl {
+  readonly memberId: string;
+  readonly upstream: Upstream;
+}
+
+/** An arbiter advertises no URL. Each member's direct URLs precede its tunnels. */
+export function selectAdvertisedUrls(
+  members: readonly ListedMember[],
+  given: readonly Upstream[],
+): readonly AdvertisedUrl[] {
+  // A member that SRV records do not list must not be preferred to those that they do.
+  const priority = Math.max(...given.map((upstream) => upstream.priority));
+  const all = members.flatMap(({ id, clientUrls, isLearner }) => {
+    const ordered = clientUrls.toSorted((a, b) => Number(isTunnelUrl(a)) - Number(isTunnelUrl(b)));
+    return ordered
+      .flatMap(parseIfValid)
+      .map((upstream) => ({ memberId: id, isLearner, upstream: { ...upstream, priority } }));
+  });
+
+  return all.filter(({ memberId, isLearner, upstream }) => {
+    const key = routeKey(upstream);
+    if (isLearner || given.some((one) => routeKey(one) === key)) return false;
+    // Clients speak TLS or they do not, whichever member they get.
+    if (!given.some(({ url }) => url.protocol === upstream.url.protocol)) return false;
+    // A URL of several members is a balancer, which may lead back to this gateway.
+    return all.every((other) => other.memberId === memberId || routeKey(other.upstream) !== key);
+  });
+}
+
+const routeKey = ({ url, route }: Upstream): string =>
+  [url.origin, route.socketPath, route.tunnel?.url].join();
+
+function parseIfValid(text: string): readonly Upstream[] {
+  try {
+    return [parseUpstream(text)];
+  } catch (error) {
+    if (error instanceof ConfigError) return [];
+    throw error;
+  }
+}
