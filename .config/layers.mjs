@@ -27,11 +27,12 @@ const allowedImports = {
   backup: [...serverLayers, "client", "restore"],
   setup: [...clusterLayers, "restore", "backup"],
   gateway: ["base", "protocol", "server", "client"],
-  cli: [...setupLayers, "gateway", "bench"],
+  admin: setupLayers,
+  cli: [...setupLayers, "gateway", "admin", "bench"],
   simulator: serverLayers,
   ui: ["base", "protocol", "member", "server", "client"],
   src: [...clusterLayers, "cli"],
-  bench: [...clusterLayers, "restore", "backup", "cli", "src"],
+  bench: [...clusterLayers, "restore", "backup", "admin", "cli", "src"],
   workers: [...serverLayers, "simulator", "bench"],
 };
 

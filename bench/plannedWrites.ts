@@ -1,7 +1,6 @@
 // What a run has to write before it starts, and how much it writes in all.
 
-import { maxOf, minOf } from "../src/base/collections/extremes.ts";
-import { readSpent } from "../src/cli/commands/check/allowance.ts";
+import { readSpent } from "../src/admin/check/allowance.ts";
 import {
   type Footprint,
   leaseFootprint,
@@ -10,7 +9,8 @@ import {
   putFootprint,
   resources,
   times,
-} from "../src/cli/commands/check/footprint.ts";
+} from "../src/admin/check/footprint.ts";
+import { maxOf, minOf } from "../src/base/collections/extremes.ts";
 import type { Scope } from "./load/scope.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
 import { warmUpMsMax } from "./warmUp.ts";

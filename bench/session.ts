@@ -1,7 +1,7 @@
 // The targets and generator threads of one command. Several targets are measured alternately, so
 // that changes in the machine's speed affect all.
 import { setTimeout as delay } from "node:timers/promises";
-import { plus, times } from "../src/cli/commands/check/footprint.ts";
+import { plus, times } from "../src/admin/check/footprint.ts";
 import { loadedLatencyMsMin, sizeClients } from "./clients.ts";
 import { Observation } from "./explain/observation.ts";
 import { attributeTo, buildFailedResult, PreparationError } from "./failedPoints.ts";

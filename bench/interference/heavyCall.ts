@@ -3,7 +3,7 @@ import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import { setTimeout as delay } from "node:timers/promises";
 import { isUint8Array } from "../../src/base/builtins.ts";
-import type { Fields } from "../../src/cli/message.ts";
+import type { Fields } from "../../src/protocol/proto/message.ts";
 import { WatchFilter } from "../../src/protocol/proto/watch.ts";
 import type { Caller } from "../load/caller.ts";
 import { openSockets } from "../load/connections.ts";

@@ -1,6 +1,5 @@
 // The expensive requests of `bench interference`.
 import type { LeaseId } from "../../src/base/brand.ts";
-import type { Fields } from "../../src/cli/message.ts";
 import { encodeUsage, usageRequest } from "../../src/client/kv/usage.ts";
 import {
   CompareResult,
@@ -8,6 +7,7 @@ import {
   SortOrder,
   SortTarget,
 } from "../../src/protocol/proto/kv.ts";
+import type { Fields } from "../../src/protocol/proto/message.ts";
 import { usagePath } from "../../src/protocol/usage/report.ts";
 import { buildNumberedPut } from "../load/manyKeys.ts";
 import { keysUnder, paths } from "../load/requests.ts";

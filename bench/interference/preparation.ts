@@ -1,6 +1,5 @@
 // Writes the keys and leases that the expensive requests need.
 
-import { noLease } from "../../src/base/brand.ts";
 import {
   type Footprint,
   leaseFootprint,
@@ -8,7 +7,8 @@ import {
   plus,
   putFootprint,
   times,
-} from "../../src/cli/commands/check/footprint.ts";
+} from "../../src/admin/check/footprint.ts";
+import { noLease } from "../../src/base/brand.ts";
 import type { Caller } from "../load/caller.ts";
 import { grantLease } from "../load/lease.ts";
 import { footprintOfPuts } from "../load/manyKeys.ts";

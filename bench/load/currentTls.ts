@@ -1,5 +1,5 @@
 // Follows the certificate files of an existing cluster, which may be renewed during a benchmark.
-import { Certificates } from "../../src/cli/connection/certificates.ts";
+import { Certificates } from "../../src/admin/connection/certificates.ts";
 import { readTlsFiles, type TlsFlags } from "../../src/cli/connection/tlsFiles.ts";
 import type { TlsOptions } from "../../src/client/connection/tlsOptions.ts";
 

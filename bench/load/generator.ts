@@ -6,8 +6,8 @@ import {
   PerformanceObserver,
 } from "node:perf_hooks";
 import { setTimeout as delay } from "node:timers/promises";
+import { failingMsMax, isPersistent } from "../../src/admin/check/loadErrors.ts";
 import { Prng } from "../../src/base/prng.ts";
-import { failingMsMax, isPersistent } from "../../src/cli/commands/check/loadErrors.ts";
 import { threadTotals } from "../../src/server/tracing/threadTotals.ts";
 import { interruptedReason, unsentReason } from "../failures.ts";
 import { sampleUsage } from "../measure/usage.ts";

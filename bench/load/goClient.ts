@@ -2,7 +2,7 @@
 
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { spend } from "../../src/cli/commands/check/allowance.ts";
+import { spend } from "../../src/admin/check/allowance.ts";
 import { interrupted } from "../interrupt.ts";
 import { machineFacts } from "../measure/machine.ts";
 import { readUsage } from "../measure/usage.ts";

@@ -1,12 +1,7 @@
 // The keys that the scale benchmarks write, and requests that read them.
 
+import { type Footprint, plus, putFootprint, times } from "../../src/admin/check/footprint.ts";
 import { type LeaseId, noLease } from "../../src/base/brand.ts";
-import {
-  type Footprint,
-  plus,
-  putFootprint,
-  times,
-} from "../../src/cli/commands/check/footprint.ts";
 import type { PutRequest, RangeRequest } from "../../src/protocol/proto/kv.ts";
 import { keysUnder, putRequest, rangeRequest } from "./requests.ts";
 

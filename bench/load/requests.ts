@@ -3,7 +3,6 @@
 import { unreachable } from "../../src/base/assert.ts";
 import { type LeaseId, noLease } from "../../src/base/brand.ts";
 import { emptyBytes } from "../../src/base/bytes.ts";
-import { encode, type Fields, Message } from "../../src/cli/message.ts";
 import { decodeRangeResponse } from "../../src/protocol/proto/decodeResponses.ts";
 import { findMethod } from "../../src/protocol/proto/descriptors.ts";
 import { encodeRangeRequest } from "../../src/protocol/proto/encodeRequests.ts";
@@ -16,6 +15,7 @@ import {
   SortOrder,
   SortTarget,
 } from "../../src/protocol/proto/kv.ts";
+import { encode, type Fields, Message } from "../../src/protocol/proto/message.ts";
 import { Malformed } from "../../src/protocol/proto/reader.ts";
 import type { RangeResponse } from "../../src/protocol/proto/responses.ts";
 import type { WatchCreateRequest } from "../../src/protocol/proto/watch.ts";

@@ -1,19 +1,19 @@
 // Charges each request to the allowance of an existing cluster before it is sent.
-import { type Allowance, record, spend } from "../../src/cli/commands/check/allowance.ts";
+import { type Allowance, record, spend } from "../../src/admin/check/allowance.ts";
 import {
   deletionFootprint,
   type Footprint,
   leaseFootprint,
   plus,
   putFootprint,
-} from "../../src/cli/commands/check/footprint.ts";
-import { Message } from "../../src/cli/message.ts";
+} from "../../src/admin/check/footprint.ts";
 import {
   decodeDeleteRangeRequest,
   decodePutRequest,
   decodeTxnRequest,
 } from "../../src/protocol/proto/decodeRequests.ts";
 import type { PutRequest } from "../../src/protocol/proto/kv.ts";
+import { Message } from "../../src/protocol/proto/message.ts";
 import { paths, wellFormed } from "./requests.ts";
 
 /** Plain data that all threads share. */

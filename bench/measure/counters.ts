@@ -1,5 +1,5 @@
+import { metricValues } from "../../src/admin/metrics/metricValues.ts";
 import { maxOf } from "../../src/base/collections/extremes.ts";
-import { metricValues } from "../../src/cli/metrics/metricValues.ts";
 import type { Access } from "../load/grpcConnection.ts";
 import { httpRequest } from "../load/httpRequest.ts";
 

@@ -1,6 +1,7 @@
 // scale-leases, scale-expiry: memory per lease, and the speed of mass expiry.
+
+import { leaseFootprint, times } from "../../src/admin/check/footprint.ts";
 import type { LeaseId } from "../../src/base/brand.ts";
-import { leaseFootprint, times } from "../../src/cli/commands/check/footprint.ts";
 import { encodeLeaseIdRequest } from "../../src/protocol/proto/leaseCodec.ts";
 import { WatchFilter } from "../../src/protocol/proto/watch.ts";
 import { timed } from "../experiment/experiment.ts";

@@ -4,7 +4,7 @@ import { readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { emptyBytes } from "../../src/base/bytes.ts";
-import { type Fields, Message } from "../../src/cli/message.ts";
+import { type Fields, Message } from "../../src/protocol/proto/message.ts";
 import { type Experiment, periodicPuts } from "../experiment/experiment.ts";
 import { retry } from "../experiment/waiting.ts";
 import type { ProcessCluster } from "../harness/processCluster.ts";

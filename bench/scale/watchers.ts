@@ -1,6 +1,6 @@
 // scale-watchers: the memory of idle watchers, and their effect on puts to other keys.
 
-import { noFootprint } from "../../src/cli/commands/check/footprint.ts";
+import { noFootprint } from "../../src/admin/check/footprint.ts";
 import type { WatchCreateRequest } from "../../src/protocol/proto/watch.ts";
 import { decodeWatchResponse } from "../../src/protocol/proto/watchCodec.ts";
 import { loadFigures, timed } from "../experiment/experiment.ts";

@@ -1,5 +1,5 @@
 // The command line's connection to a target, through which the benchmark reaches advertised URLs.
-import { ClusterConnection } from "../../src/cli/connection/clusterConnection.ts";
+import { ClusterConnection } from "../../src/admin/connection/clusterConnection.ts";
 import { currentTls } from "../load/currentTls.ts";
 import type { Access } from "../load/grpcConnection.ts";
 

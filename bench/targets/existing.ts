@@ -1,12 +1,12 @@
 // A cluster that holds the user's data. The benchmark stays within its scope and then removes it.
 
 import { setTimeout as delay } from "node:timers/promises";
+import { LoadGuard } from "../../src/admin/check/loadGuard.ts";
 import { unreachable } from "../../src/base/assert.ts";
 import { LeaseId } from "../../src/base/brand.ts";
 import { errorMessage } from "../../src/base/builtins.ts";
 import { shellWord } from "../../src/base/text/shellWord.ts";
 import { sizeText } from "../../src/base/text/sizeText.ts";
-import { LoadGuard } from "../../src/cli/commands/check/loadGuard.ts";
 import { exitTasks, interrupted } from "../interrupt.ts";
 import { currentTls } from "../load/currentTls.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";

@@ -1,9 +1,9 @@
 // The cluster that a benchmark measures.
 
+import type { Footprint } from "../../src/admin/check/footprint.ts";
+import { callMethod as callMember, headerOf } from "../../src/admin/connection/callMethod.ts";
+import type { ClusterConnection } from "../../src/admin/connection/clusterConnection.ts";
 import { errorMessage } from "../../src/base/builtins.ts";
-import type { Footprint } from "../../src/cli/commands/check/footprint.ts";
-import { callMethod as callMember, headerOf } from "../../src/cli/connection/callMethod.ts";
-import type { ClusterConnection } from "../../src/cli/connection/clusterConnection.ts";
 import type { Profiler } from "../explain/threadProfiler.ts";
 import type { Caller } from "../load/caller.ts";
 import { type Access, GrpcConnection } from "../load/grpcConnection.ts";

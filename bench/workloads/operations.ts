@@ -1,9 +1,9 @@
 // The operation types of a workload. Each verifies its responses and throws if one is incorrect.
 
 import { setTimeout as delay } from "node:timers/promises";
+import { failingMsMax, isPersistent } from "../../src/admin/check/loadErrors.ts";
 import type { LeaseId } from "../../src/base/brand.ts";
 import type { Prng } from "../../src/base/prng.ts";
-import { failingMsMax, isPersistent } from "../../src/cli/commands/check/loadErrors.ts";
 import { decodeTxnResponse } from "../../src/protocol/proto/decodeResponses.ts";
 import { encodeTxnRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import type { PutRequest } from "../../src/protocol/proto/kv.ts";

@@ -1,7 +1,8 @@
 // The definition of a command, and what it receives.
 
+import type { ClusterConnection } from "../admin/connection/clusterConnection.ts";
+import type { CommandText } from "../admin/text/commandText.ts";
 import type { Client } from "../client/client.ts";
-import type { ClusterConnection } from "./connection/clusterConnection.ts";
 import type { CommandIo } from "./environment.ts";
 import {
   type FlagTable,
@@ -11,7 +12,6 @@ import {
 } from "./flags/clientSyntax.ts";
 import type { ServerFlagTable } from "./flags/serverFlag.ts";
 import type { Globals } from "./globals.ts";
-import type { CommandText } from "./output/printedCommand.ts";
 import type { Report } from "./output/report.ts";
 
 /** "quorlet" is the short form, with more detailed messages than etcd's. */

@@ -1,9 +1,9 @@
 // Runs a program for the user. Its output goes to the output of this command.
 
 import spawn from "cross-spawn";
-import { Failure } from "./failure.ts";
-import { isUtf8, stringToBytes } from "./input/byteStrings.ts";
-import { quoted } from "./output/goText.ts";
+import { Failure } from "../admin/failure.ts";
+import { isUtf8, stringToBytes } from "../admin/text/byteStrings.ts";
+import { quoted } from "../admin/text/goText.ts";
 
 const signalTexts: Readonly<Record<string, string>> = {
   SIGABRT: "aborted",

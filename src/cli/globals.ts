@@ -1,14 +1,15 @@
 // Flags of all commands, and the environment variables for them.
+
+import { badArguments, Failure } from "../admin/failure.ts";
+import { quoted } from "../admin/text/goText.ts";
 import { errorMessage } from "../base/builtins.ts";
 import { type ProxyRules, parseProxyOption } from "../protocol/net/proxyRules.ts";
-import { badArguments, Failure } from "./failure.ts";
 import {
   type FlagTable,
   type FlagValues,
   findValueError,
   parseFlagValues,
 } from "./flags/clientSyntax.ts";
-import { quoted } from "./output/goText.ts";
 import { formats } from "./output/report.ts";
 
 export const globalFlags = {

@@ -1,7 +1,7 @@
 // Runs the command in its own process, with real streams, signals and an exit code.
 
+import { Failure } from "../admin/failure.ts";
 import { type ClientLine, isKeyValueLine } from "./clientLine.ts";
-import { Failure } from "./failure.ts";
 import { explainHangup } from "./hangup.ts";
 import { exactArguments } from "./input/processInput.ts";
 import { isLongRunning } from "./longRunning.ts";

@@ -1,12 +1,13 @@
 // Runs a command line: finds the command, parses its flags, runs it and returns the exit code.
 
+import { ClusterConnection } from "../admin/connection/clusterConnection.ts";
+import { badFeature, ExitCode, Failure } from "../admin/failure.ts";
 import { EtcdError } from "../base/errors.ts";
 import { FileError, isSystemError } from "../base/fileError.ts";
 import { commandsOf } from "./catalog/commandTree.ts";
 import { resolveCommand } from "./catalog/findCommand.ts";
 import type { ClientLine } from "./clientLine.ts";
 import type { Call, Tool } from "./command.ts";
-import { ClusterConnection } from "./connection/clusterConnection.ts";
 import { type LocalFlags, loadClusterSettings } from "./connection/clusterSettings.ts";
 import {
   findHostMember,
@@ -16,7 +17,6 @@ import {
   withoutHostMember,
 } from "./connection/target.ts";
 import type { CommandIo } from "./environment.ts";
-import { badFeature, ExitCode, Failure } from "./failure.ts";
 import { type ParsedLine, parseLine, UsageError, warnOfRepeated } from "./flags/clientSyntax.ts";
 import {
   addClientFlags,

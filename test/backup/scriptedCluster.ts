@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { EtcdError, errCanceled, StatusCode } from "../../src/base/errors.ts";
-import { encode } from "../../src/cli/message.ts";
 import type {
   Channel,
   ClientStream,
@@ -13,6 +12,7 @@ import { parsed } from "../../src/client/kv/results.ts";
 import { encodeHeaderIds } from "../../src/protocol/proto/encodeResponses.ts";
 import { historyIdPath, historyIdResponse } from "../../src/protocol/proto/historyCodec.ts";
 import { decodeLeaseTimeToLiveRequest } from "../../src/protocol/proto/leaseCodec.ts";
+import { encode } from "../../src/protocol/proto/message.ts";
 import { decodeWatchRequest } from "../../src/protocol/proto/watchCodec.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import { configBucket, encodeNumbers, versionKey } from "../../src/state/config/configRows.ts";

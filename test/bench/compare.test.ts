@@ -22,8 +22,8 @@ import { textTable } from "../../bench/report/table.ts";
 import type { BenchResult } from "../../bench/result.ts";
 import { groupBySide } from "../../bench/sides.ts";
 import { findWarnings } from "../../bench/warnings.ts";
-import { perfLines } from "../../src/cli/commands/check/perfVerdict.ts";
-import { metricValues } from "../../src/cli/metrics/metricValues.ts";
+import { perfLines } from "../../src/admin/check/perfVerdict.ts";
+import { metricValues } from "../../src/admin/metrics/metricValues.ts";
 import { projectRoot } from "../support/paths.ts";
 import { resultOf } from "./support.ts";
 

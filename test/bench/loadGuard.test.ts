@@ -3,14 +3,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { paths } from "../../bench/load/requests.ts";
 import { chargeRequest, newWriteMeter } from "../../bench/load/writeMeter.ts";
-import { newAllowance, readSpent, record } from "../../src/cli/commands/check/allowance.ts";
-import { noFootprint } from "../../src/cli/commands/check/footprint.ts";
-import { LoadGuard } from "../../src/cli/commands/check/loadGuard.ts";
-import { MemberCeilings } from "../../src/cli/commands/check/memberCeilings.ts";
-import { computeHeadroom } from "../../src/cli/commands/check/thresholds.ts";
-import { encode, type Fields, Message } from "../../src/cli/message.ts";
-import { metricValues } from "../../src/cli/metrics/metricValues.ts";
+import { newAllowance, readSpent, record } from "../../src/admin/check/allowance.ts";
+import { noFootprint } from "../../src/admin/check/footprint.ts";
+import { LoadGuard } from "../../src/admin/check/loadGuard.ts";
+import { MemberCeilings } from "../../src/admin/check/memberCeilings.ts";
+import { computeHeadroom } from "../../src/admin/check/thresholds.ts";
+import { metricValues } from "../../src/admin/metrics/metricValues.ts";
 import { diskReserveBytes } from "../../src/member/store/spaceShortage.ts";
+import { encode, type Fields, Message } from "../../src/protocol/proto/message.ts";
 
 const scope = { prefix: Buffer.from("/app/run/"), mayCompact: false };
 

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { after, test } from "node:test";
 import { metricsPage } from "../../bench/measure/counters.ts";
-import { metricValues } from "../../src/cli/metrics/metricValues.ts";
+import { metricValues } from "../../src/admin/metrics/metricValues.ts";
 import { connect } from "../../src/client/connect.ts";
 import { shortShare } from "../../src/member/store/spaceShortage.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";

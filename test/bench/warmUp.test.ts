@@ -7,7 +7,7 @@ import { warmUpWrites } from "../../bench/plannedWrites.ts";
 import { htmlReport } from "../../bench/report/html.ts";
 import { detailLines } from "../../bench/report/runText.ts";
 import { type RunInterval, type WarmUpLimits, warmUpEqually } from "../../bench/warmUp.ts";
-import { buildFootprint, putFootprint } from "../../src/cli/commands/check/footprint.ts";
+import { buildFootprint, putFootprint } from "../../src/admin/check/footprint.ts";
 import { resultOf } from "./support.ts";
 
 const unlimited: WarmUpLimits = {

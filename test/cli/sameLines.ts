@@ -2,7 +2,7 @@
 // history.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { ExitCode } from "../../src/cli/failure.ts";
+import { ExitCode } from "../../src/admin/failure.ts";
 import {
   type EtcdctlBinary,
   type EtcdctlResponse,

@@ -1,9 +1,9 @@
 // Runs a command in the test's own process and captures its output.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { stringToBytes } from "../../src/admin/text/byteStrings.ts";
 import type { CommandIo } from "../../src/cli/environment.ts";
 import { execute } from "../../src/cli/execute.ts";
-import { stringToBytes } from "../../src/cli/input/byteStrings.ts";
 import { LineReader } from "../../src/cli/input/lineReader.ts";
 import { run } from "../../src/cli/run.ts";
 import type { EtcdctlResponse } from "../support/clients/etcdctl.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import type { Problem } from "../../src/cli/doctor/comparison.ts";
+import type { Problem } from "../../src/admin/doctor/comparison.ts";
 import type { StoppedDirectory } from "../../src/setup/stoppedDirectory.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
 

@@ -1,8 +1,9 @@
 // The first words that several commands share, and the listing of such a group.
+
+import { quoted } from "../../admin/text/goText.ts";
 import { editDistance } from "../../base/text/editDistance.ts";
 import type { CommandDescription, CommandTable } from "../command.ts";
 import { twoColumns } from "../flags/helpLayout.ts";
-import { quoted } from "../output/goText.ts";
 import { nextWords } from "./findCommand.ts";
 
 export const groups: CommandTable<Pick<CommandDescription, "summary" | "topic">> = {

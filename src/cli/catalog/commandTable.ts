@@ -7,7 +7,7 @@ import { del, get, put } from "../commands/keys/kv.ts";
 
 const auth = () => import("../commands/auth/auth.ts");
 const browse = () => import("../commands/keys/browse.ts");
-const check = () => import("../commands/check/check.ts");
+const check = () => import("../commands/check.ts");
 const downgrade = () => import("../commands/downgrade.ts");
 const endpoint = () => import("../commands/endpoint.ts");
 const fault = () => import("../commands/fault.ts");

@@ -1,8 +1,9 @@
 // Help texts: the list of commands, the flags of each one, and suggestions for misspelled words.
+
+import { ExitCode } from "../../admin/failure.ts";
 import { toolAliases } from "../clientLine.ts";
 import type { Tool, Topic } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
-import { ExitCode } from "../failure.ts";
 import { parseLine, UsageError } from "../flags/clientSyntax.ts";
 import { type FlagTable, nearestFlag } from "../flags/flag.ts";
 import { flagSection, twoColumns, wrap } from "../flags/helpLayout.ts";

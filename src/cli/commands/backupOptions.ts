@@ -1,4 +1,6 @@
 // What the backup commands share: opening a destination, progress and error reporting.
+
+import { badArguments, ExitCode, Failure } from "../../admin/failure.ts";
 import { type Destination, DestinationError } from "../../backup/destination/destination.ts";
 import { openDestination } from "../../backup/destination/open.ts";
 import { BackupError } from "../../backup/format.ts";
@@ -11,7 +13,6 @@ import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import type { Call } from "../command.ts";
 import { command } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
-import { badArguments, ExitCode, Failure } from "../failure.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
 import { parseProxyFlag } from "../globals.ts";
 import { ProgressLine } from "../output/progressLine.ts";

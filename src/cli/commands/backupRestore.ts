@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import fs from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
+import { badArguments, Failure } from "../../admin/failure.ts";
 import {
   type Archive,
   listArchiveDamage,
@@ -38,7 +39,6 @@ import { markerName } from "../../storage/directory/markerFile.ts";
 import { syncHandle, syncParent } from "../../storage/syncDirectory.ts";
 import type { Call } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
-import { badArguments, Failure } from "../failure.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
 import { parseTimeFlag } from "../input/timeFlag.ts";
 import { systemText } from "../output/snapshotOutput.ts";

@@ -1,5 +1,6 @@
 // The command backup run, which backs up a cluster continuously.
 import { tmpdir } from "node:os";
+import { badArguments } from "../../admin/failure.ts";
 import type { BundleSource } from "../../backup/bundles.ts";
 import { listenForMetrics, type MetricsListener } from "../../backup/metrics.ts";
 import type { BackupSettings } from "../../backup/recording.ts";
@@ -7,7 +8,6 @@ import { BackupRunner } from "../../backup/runner.ts";
 import { systemLog } from "../../base/system.ts";
 import { parseDuration } from "../../base/time/duration.ts";
 import type { Call } from "../command.ts";
-import { badArguments } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { backupCommand, keyFileFlag, openLocation, TransferProgress } from "./backupOptions.ts";
 

@@ -1,8 +1,8 @@
 // The command completion prints a script for a shell. The script gets the suggestions from
 // `__complete`, so they always fit the installed version.
 
+import { badArguments } from "../../admin/failure.ts";
 import { command } from "../command.ts";
-import { badArguments } from "../failure.ts";
 
 const scripts: Readonly<Record<string, (tool: string) => string>> = {
   bash: (tool) => `# ${tool} completion bash > /etc/bash_completion.d/${tool}

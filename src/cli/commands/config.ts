@@ -1,4 +1,15 @@
 // The commands config list, get, set and unset: the settings that a cluster replicates.
+
+import {
+  callConfig,
+  findOverrides,
+  listConfig,
+  type MemberConfig,
+  overridesText,
+  surveyConfig,
+} from "../../admin/clusterConfig.ts";
+import { badArguments, onlyArgument } from "../../admin/failure.ts";
+import { alignedLines } from "../../admin/text/columns.ts";
 import { isRangeError } from "../../base/builtins.ts";
 import { escapeControls } from "../../base/text/controlCharacters.ts";
 import { toSetting } from "../../client/config.ts";
@@ -11,17 +22,7 @@ import {
   settingResponse,
 } from "../../protocol/proto/configCodec.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
-import {
-  callConfig,
-  findOverrides,
-  listConfig,
-  type MemberConfig,
-  overridesText,
-  surveyConfig,
-} from "../clusterConfig.ts";
 import { type Call, command } from "../command.ts";
-import { badArguments, onlyArgument } from "../failure.ts";
-import { alignedLines } from "../output/columns.ts";
 
 /** Runs `check`, and reports a RangeError from it as invalid arguments. */
 export function checked<T>(check: () => T, reword = (message: string) => message): T {

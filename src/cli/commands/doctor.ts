@@ -1,29 +1,17 @@
 // The command doctor: checks a cluster or a stopped member, and prints each problem with its
 // remedy.
 
-import { setTimeout as delay } from "node:timers/promises";
+import { ClientWait, waitProblems } from "../../admin/doctor/clientWait.ts";
+import type { Problem } from "../../admin/doctor/comparison.ts";
+import { examineMembers, surveyAfterComparison } from "../../admin/doctor/examination.ts";
+import { Inquiry } from "../../admin/doctor/inquiry.ts";
+import { assessTolerance } from "../../admin/doctor/quorum.ts";
+import { badArguments, Failure } from "../../admin/failure.ts";
 import { type Call, command } from "../command.ts";
-import { agreementNotes, isComparing } from "../doctor/agreement.ts";
-import { authenticationNotes } from "../doctor/authentication.ts";
-import { backupNotes } from "../doctor/backup.ts";
-import { ClientWait, waitProblems } from "../doctor/clientWait.ts";
-import type { Problem } from "../doctor/comparison.ts";
-import { diagnose } from "../doctor/diagnosis.ts";
-import { Inquiry } from "../doctor/inquiry.ts";
-import { memoryNotes } from "../doctor/memory.ts";
-import { arbiterNotes, drillNotes, settingNotes, slowedClientNotes } from "../doctor/notes.ts";
-import { policyProblems } from "../doctor/policies.ts";
-import { assessTolerance } from "../doctor/quorum.ts";
 import { problemLines, reportLines } from "../doctor/report.ts";
-import { diagnoseSeveral } from "../doctor/severalClusters.ts";
-import { surveySpace } from "../doctor/space.ts";
-import { type SurveyedCluster, survey } from "../doctor/survey.ts";
-import { badArguments, Failure } from "../failure.ts";
+import { diagnoseSeveral } from "../doctor/severalClustersReport.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { isInitAuthority } from "../setup/rotationAdvice.ts";
-
-const comparisonWaitMsMax = 3_000;
-const comparisonPollMs = 250;
 
 const flags = {
   "wal-dir": {
@@ -42,10 +30,11 @@ export const doctor = command(flags, async (call) => {
   if (walDir && !dataDir) throw badArguments("--wal-dir requires --data-dir, without --endpoints");
 
   if (dataDir) {
-    const { diagnoseStopped } = await import("../doctor/stopped.ts");
+    const { diagnoseStopped } = await import("../../admin/doctor/stopped.ts");
     const stopped = await diagnoseStopped(dataDir, walDir);
     if (stopped) {
-      await call.print(stopped.report);
+      const { stoppedReport } = await import("../doctor/stoppedReport.ts");
+      await call.print(stoppedReport(stopped));
       return failOn(stopped.problems);
     }
   }
@@ -81,45 +70,16 @@ async function checkCluster(call: Call, inquiry: Inquiry): Promise<void> {
   }
 
   const members = clusters.flatMap((one) => one.members);
-  const [access, backup, space, policies] = await Promise.all([
-    authenticationNotes(inquiry, members),
-    backupNotes(inquiry, members),
-    surveySpace(inquiry, members),
-    policyProblems(inquiry, members, call.commandText),
-  ]);
-  const isOfInit = await isFromInit(call);
-
-  const found = diagnose(members, call.commandText, { space, isOfInit });
-  const waits = waitProblems(inquiry.waitingEndpoints);
-  const diagnosis = { ...found, problems: [...waits, ...found.problems, ...policies] };
-
-  const notes = [
-    ...drillNotes(members),
-    ...agreementNotes(members, call.commandText),
-    ...arbiterNotes(members),
-    ...slowedClientNotes(members),
-  ];
-  if (isOfInit) {
-    for (const note of settingNotes(members, call.commandText)) notes.push(note);
-  }
-  for (const note of [...backup, ...memoryNotes(members)]) notes.push(note);
+  const { diagnosis, access, notes } = await examineMembers(inquiry, members, {
+    commandText: call.commandText,
+    isFromInit: () => isFromInit(call),
+  });
 
   await call.print({
     simple: () => reportLines(diagnosis, [access, notes], skipped),
     json: () => ({ ...diagnosis, notes: [...access, ...notes], skipped }),
   });
   failOn(diagnosis.problems);
-}
-
-/** Members compare their states within moments of a start, unless their stores are large. */
-async function surveyAfterComparison(inquiry: Inquiry): Promise<readonly SurveyedCluster[]> {
-  const endMs = performance.now() + Math.min(comparisonWaitMsMax, inquiry.pageTimeoutMs / 2);
-  for (;;) {
-    const clusters = await survey(inquiry);
-    const isPending = clusters.some(({ members }) => isComparing(members));
-    if (!isPending || inquiry.skipped.length > 0 || performance.now() >= endMs) return clusters;
-    await delay(comparisonPollMs);
-  }
 }
 
 function failOn({ length }: readonly Problem[]): void {

@@ -1,8 +1,8 @@
 // The commands downgrade validate, enable and cancel, as in etcdctl 3.6.
 
+import { callMethod } from "../../admin/connection/callMethod.ts";
+import { badArguments } from "../../admin/failure.ts";
 import { type Command, command } from "../command.ts";
-import { callMethod } from "../connection/callMethod.ts";
-import { badArguments } from "../failure.ts";
 
 const actions = { validate: 0, enable: 1, cancel: 2 } as const;
 

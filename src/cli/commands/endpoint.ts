@@ -1,20 +1,25 @@
 // The commands endpoint health, status and hashkv, which call each member separately.
 
+import {
+  alarmName,
+  callMethod,
+  headerOf,
+  type MethodResult,
+} from "../../admin/connection/callMethod.ts";
+import type { ClusterConnection } from "../../admin/connection/clusterConnection.ts";
+import { ExitCode, Failure } from "../../admin/failure.ts";
+import { hexId } from "../../admin/text/goText.ts";
 import { EtcdError, errPermissionDenied, errUserEmpty } from "../../base/errors.ts";
 import { sizeText } from "../../base/text/sizeText.ts";
 import { durationText } from "../../base/time/duration.ts";
 import { command, type Tool } from "../command.ts";
-import { alarmName, callMethod, headerOf, type MethodResult } from "../connection/callMethod.ts";
-import type { ClusterConnection } from "../connection/clusterConnection.ts";
 import {
   clusterFlag,
   listCheckedEndpoints,
   listMemberEndpoints,
 } from "../connection/eachEndpoint.ts";
-import { ExitCode, Failure } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
-import { hexId } from "../output/goText.ts";
 
 interface Health {
   readonly endpoint: string;

@@ -1,4 +1,10 @@
 // The fault commands. They use the dashboard's connection, so its access rules apply.
+
+import {
+  ClusterConnection,
+  type ClusterSettings,
+} from "../../admin/connection/clusterConnection.ts";
+import { badArguments, ExitCode, Failure, onlyArgument } from "../../admin/failure.ts";
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import { CallError } from "../../client/callError.ts";
 import { asUser } from "../../client/connection/authChannel.ts";
@@ -8,9 +14,7 @@ import type { DashboardAction } from "../../protocol/faultActions.ts";
 import { parseEndpoint } from "../../protocol/net/endpoint.ts";
 import { type ActiveFaults, inspectPath } from "../../server/inspect/protocol.ts";
 import { type Call, type Command, command } from "../command.ts";
-import { ClusterConnection, type ClusterSettings } from "../connection/clusterConnection.ts";
 import { loadClusterSettings } from "../connection/clusterSettings.ts";
-import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 
 const parseMember = (words: readonly string[]): string =>

@@ -1,11 +1,12 @@
 // The command hashkv: etcd's hash of the keys in a file, to compare it with other files and with
 // the responses of an etcd. It leaves out what a compaction removes, whether that has happened yet
 // or not.
+
+import { Failure, onlyArgument } from "../../admin/failure.ts";
 import { crc32c } from "../../base/crc.ts";
 import { rowKeyText } from "../../protocol/proto/row.ts";
 import type { EtcdChange, EtcdDatabase } from "../../state/etcdFormat/etcdDatabase.ts";
 import { command } from "../command.ts";
-import { Failure, onlyArgument } from "../failure.ts";
 import { fieldLine } from "../output/fieldLines.ts";
 import { withDatabase } from "./snapshot.ts";
 

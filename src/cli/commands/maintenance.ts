@@ -1,15 +1,15 @@
 // The commands alarm list and disarm, defrag and move-leader.
 
+import { callMethod, headerOf } from "../../admin/connection/callMethod.ts";
+import { badArguments, ExitCode, Failure, onlyArgument } from "../../admin/failure.ts";
+import { hexId } from "../../admin/text/goText.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { type Command, command } from "../command.ts";
-import { callMethod, headerOf } from "../connection/callMethod.ts";
+import { callWithProgress } from "../connection/callWithProgress.ts";
 import { clusterFlag, listMemberEndpoints } from "../connection/eachEndpoint.ts";
-import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { resolveMember } from "../input/memberArgument.ts";
-import { callWithProgress } from "../metrics/operations.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
-import { hexId } from "../output/goText.ts";
 
 const alarmTypes = ["NONE", "NOSPACE", "CORRUPT"];
 const AlarmAction = { get: 0, deactivate: 2 } as const;

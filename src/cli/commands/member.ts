@@ -1,13 +1,13 @@
 // The commands member add, remove, update, promote and list.
 
+import { callMethod, headerOf } from "../../admin/connection/callMethod.ts";
+import { badArguments, onlyArgument } from "../../admin/failure.ts";
+import { hexId, quoted } from "../../admin/text/goText.ts";
+import type { Fields, Message } from "../../protocol/proto/message.ts";
 import { type Call, command } from "../command.ts";
-import { callMethod, headerOf } from "../connection/callMethod.ts";
-import { badArguments, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { resolveMember } from "../input/memberArgument.ts";
-import type { Fields, Message } from "../message.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
-import { hexId, quoted } from "../output/goText.ts";
 import type { Json } from "../output/json.ts";
 import type { Report } from "../output/report.ts";
 

@@ -1,5 +1,6 @@
 // The command defrag --data-dir: returns the free pages of a stopped member to the disk.
 
+import { Failure } from "../../admin/failure.ts";
 import { isError } from "../../base/builtins.ts";
 import { sizeText } from "../../base/text/sizeText.ts";
 import { defragmentDataDir } from "../../restore/defragment.ts";
@@ -7,7 +8,6 @@ import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
 import { command } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
-import { Failure } from "../failure.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
 import { ProgressLine } from "../output/progressLine.ts";
 

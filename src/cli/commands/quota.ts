@@ -1,4 +1,9 @@
 // The commands quota list, set and remove: the limits of prefixes.
+
+import { callConfig, listQuotas, type QuotaList } from "../../admin/clusterConfig.ts";
+import { badArguments, onlyArgument } from "../../admin/failure.ts";
+import { stringToBytes } from "../../admin/text/byteStrings.ts";
+import { nameText } from "../../admin/usage/nameText.ts";
 import { toLatin1 } from "../../base/bytes.ts";
 import { parseQuotaLimits, toQuota } from "../../client/config.ts";
 import { parsed } from "../../client/kv/results.ts";
@@ -9,12 +14,9 @@ import {
   quotaResponse,
 } from "../../protocol/proto/configCodec.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
-import { callConfig, listQuotas, type QuotaList } from "../clusterConfig.ts";
 import { type Call, command } from "../command.ts";
-import { badArguments, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
-import { stringToBytes } from "../input/byteStrings.ts";
-import { nameText, quotaLines, quotaTable } from "../usage/usageText.ts";
+import { quotaLines, quotaTable } from "../usage/usageText.ts";
 import { checked, warn } from "./config.ts";
 
 type QuotaCall = Omit<Call, "flags">;

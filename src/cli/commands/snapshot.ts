@@ -2,19 +2,19 @@
 
 import { createHash } from "node:crypto";
 import type { FileHandle } from "node:fs/promises";
+import { callMethod } from "../../admin/connection/callMethod.ts";
+import type { ClusterConnection } from "../../admin/connection/clusterConnection.ts";
+import { badArguments, Failure, onlyArgument } from "../../admin/failure.ts";
 import { emptyBytes, equalBytes } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc.ts";
 import { sizeText } from "../../base/text/sizeText.ts";
+import { Message } from "../../protocol/proto/message.ts";
 import { SnapshotFile, SnapshotFileError } from "../../restore/snapshotFile.ts";
 import { EtcdDatabase } from "../../state/etcdFormat/etcdDatabase.ts";
 import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import { command } from "../command.ts";
-import { callMethod } from "../connection/callMethod.ts";
-import type { ClusterConnection } from "../connection/clusterConnection.ts";
 import type { CommandIo } from "../environment.ts";
-import { badArguments, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
-import { Message } from "../message.ts";
 import { fieldLine } from "../output/fieldLines.ts";
 import type { ProgressLine } from "../output/progressLine.ts";
 import { interrupted, systemText, writeSnapshotFile } from "../output/snapshotOutput.ts";

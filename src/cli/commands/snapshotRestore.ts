@@ -1,6 +1,8 @@
 // The command snapshot restore: creates the data directory of a new cluster's member from a file.
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import { badArguments, Failure, onlyArgument } from "../../admin/failure.ts";
+import { quoted } from "../../admin/text/goText.ts";
 import { isError } from "../../base/builtins.ts";
 import { ConfigError } from "../../base/configError.ts";
 import { StartError } from "../../base/startError.ts";
@@ -12,11 +14,9 @@ import { pkiName } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
 import { type Call, command } from "../command.ts";
-import { badArguments, Failure, onlyArgument } from "../failure.ts";
 import { type FlagTable, type FlagValues, UsageError } from "../flags/clientSyntax.ts";
 import { isImage, thisContainer } from "../image/container.ts";
 import { outsideVolume } from "../image/warnings.ts";
-import { quoted } from "../output/goText.ts";
 import { ProgressLine } from "../output/progressLine.ts";
 import { systemText } from "../output/snapshotOutput.ts";
 import { initialMembers } from "../serve/initialMembers.ts";

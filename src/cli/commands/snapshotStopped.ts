@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { type FileHandle, mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { ExitCode, Failure } from "../../admin/failure.ts";
 import { escapeControls } from "../../base/text/controlCharacters.ts";
 import { IncompleteError } from "../../setup/stoppedDirectory.ts";
 import {
@@ -17,7 +18,6 @@ import { isLocked } from "../../storage/directory/dataDirLock.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
 import { LogFault } from "../../storage/wal/log.ts";
 import type { CommandIo } from "../environment.ts";
-import { ExitCode, Failure } from "../failure.ts";
 import { wrap } from "../flags/helpLayout.ts";
 import { type WriteSnapshot, writeSnapshotFile } from "../output/snapshotOutput.ts";
 

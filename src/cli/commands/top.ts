@@ -1,5 +1,13 @@
 // The command top: shows the state of the members and who uses them, and updates it regularly.
 
+import { alarmName, callMethod } from "../../admin/connection/callMethod.ts";
+import type { ClusterConnection } from "../../admin/connection/clusterConnection.ts";
+import { MemberEndpoints } from "../../admin/connection/memberEndpoints.ts";
+import { badArguments, Failure } from "../../admin/failure.ts";
+import { hexId } from "../../admin/text/goText.ts";
+import { HotPrefixes } from "../../admin/top/hotPrefixes.ts";
+import { readStatus } from "../../admin/top/member.ts";
+import { Trend } from "../../admin/top/samples.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { Client } from "../../client/client.ts";
 import { pause } from "../../client/connection/retry.ts";
@@ -11,17 +19,9 @@ import {
   mergeLoad,
 } from "../../server/inspect/loadReport.ts";
 import { command } from "../command.ts";
-import { alarmName, callMethod } from "../connection/callMethod.ts";
-import type { ClusterConnection } from "../connection/clusterConnection.ts";
-import { MemberEndpoints } from "../connection/memberEndpoints.ts";
-import { badArguments, Failure } from "../failure.ts";
 import type { FlagTable, FlagValues } from "../flags/clientSyntax.ts";
-import { hexId } from "../output/goText.ts";
-import { HotPrefixes } from "../top/hotPrefixes.ts";
 import { jsonLine } from "../top/json.ts";
 import { loadLines, type Size, sortedLoad } from "../top/loadScreen.ts";
-import { readStatus } from "../top/member.ts";
-import { Trend } from "../top/samples.ts";
 import { type Row, screenLines, sortNames, type View } from "../top/screen.ts";
 
 const topFlags = {

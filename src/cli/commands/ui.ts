@@ -1,5 +1,6 @@
 // The command ui: serves the dashboard on loopback, with this command's endpoints and credentials.
 import { once } from "node:events";
+import { badArguments, Failure } from "../../admin/failure.ts";
 import { utf8Bytes } from "../../base/bytes.ts";
 import { EtcdError, errNoLeader } from "../../base/errors.ts";
 import { inspectPath } from "../../server/inspect/protocol.ts";
@@ -7,7 +8,6 @@ import { command } from "../command.ts";
 import { DashboardServer } from "../dashboard/dashboardServer.ts";
 import { forwardedMethods } from "../dashboard/forwardedMethods.ts";
 import { MemberLocator } from "../dashboard/memberLocator.ts";
-import { badArguments, Failure } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 
 const uiFlags = {

@@ -1,14 +1,14 @@
 // Creates the cluster from flags and variables: endpoints, certificates and user.
 
+import type { ClusterSettings } from "../../admin/connection/clusterConnection.ts";
+import { badArguments } from "../../admin/failure.ts";
 import type { Credentials } from "../../client/connection/channel.ts";
 import { parseEndpoint } from "../../protocol/net/endpoint.ts";
 import { withoutLogin } from "../../protocol/net/proxyRules.ts";
 import type { Tool } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
-import { badArguments } from "../failure.ts";
 import { type Globals, globalFlags, parseProxyFlag, toEtcdctlVariable } from "../globals.ts";
 import { requireUtf8 } from "../input/words.ts";
-import type { ClusterSettings } from "./clusterConnection.ts";
 import { readTlsFiles, withIssuers } from "./tlsFiles.ts";
 
 /** The value of --data-dir, and the other flags on the command line. */

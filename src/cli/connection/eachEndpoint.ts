@@ -1,9 +1,9 @@
 // Lists the endpoints for commands that call members one by one: the given ones, or all members.
 
+import { advertisedUrls } from "../../admin/connection/advertisedUrls.ts";
+import { callMethod } from "../../admin/connection/callMethod.ts";
+import type { ClusterConnection } from "../../admin/connection/clusterConnection.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
-import type { Message } from "../message.ts";
-import { callMethod } from "./callMethod.ts";
-import type { ClusterConnection } from "./clusterConnection.ts";
 
 export const clusterFlag = {
   cluster: { kind: "bool", help: "use all members of the cluster as endpoints" },
@@ -27,10 +27,6 @@ export async function listMemberEndpoints(
   { cluster: isAll }: { readonly cluster: boolean },
 ): Promise<readonly string[]> {
   if (!isAll) return cluster.endpoints;
-  const { MemberEndpoints } = await import("./memberEndpoints.ts");
+  const { MemberEndpoints } = await import("../../admin/connection/memberEndpoints.ts");
   return await new MemberEndpoints(cluster).list();
 }
-
-/** @param list a response to MemberList. */
-export const advertisedUrls = (cluster: ClusterConnection, list: Message): readonly string[] =>
-  list.parts("members").flatMap((member) => cluster.usableUrls(member.texts("clientURLs")));

@@ -1,7 +1,7 @@
 // Finds endpoints through DNS: SRV records of _etcd-client-ssl._tcp and _etcd-client._tcp.
 import type { SrvRecord } from "node:dns";
+import { badArguments } from "../../admin/failure.ts";
 import { errorMessage } from "../../base/builtins.ts";
-import { badArguments } from "../failure.ts";
 import type { Globals } from "../globals.ts";
 
 const services = [

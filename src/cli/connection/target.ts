@@ -1,9 +1,9 @@
 // Selects the cluster of a `quorlet` command from the directory of a client or the local member.
 import { existsSync } from "node:fs";
+import { badArguments } from "../../admin/failure.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
 import { directoryFlags } from "../../client/credentialDirectory.ts";
 import type { CommandIo } from "../environment.ts";
-import { badArguments } from "../failure.ts";
 import { globalFlags, toEtcdctlVariable } from "../globals.ts";
 
 type GivenFlags = ReadonlyMap<string, string>;

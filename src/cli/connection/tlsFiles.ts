@@ -1,11 +1,11 @@
 // Reads the certificates that the flags of a command name.
 
 import { createSecureContext } from "node:tls";
+import { badArguments, Failure } from "../../admin/failure.ts";
 import { errorCode, errorMessage } from "../../base/builtins.ts";
 import { utf8Text } from "../../base/bytes.ts";
 import { fileErrorReason } from "../../base/fileError.ts";
 import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
-import { badArguments, Failure } from "../failure.ts";
 
 export interface TlsFlags {
   readonly cacert: string;

@@ -1,9 +1,10 @@
 // Finds a working address of a member, among the given endpoints and the advertised client URLs.
+
+import type { ClusterConnection } from "../../admin/connection/clusterConnection.ts";
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { type ActivitySample, type Hello, inspectPath } from "../../server/inspect/protocol.ts";
 import type { Id } from "../../server/inspect/scene.ts";
-import type { ClusterConnection } from "../connection/clusterConnection.ts";
 
 export interface LocatedMember {
   readonly connection: ClusterConnection;

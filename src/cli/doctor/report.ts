@@ -1,13 +1,14 @@
 // Formats a diagnosis for a terminal of 80 columns.
+
+import type { Problem } from "../../admin/doctor/comparison.ts";
+import { computeLag, computeSkewMs, type Diagnosis } from "../../admin/doctor/diagnosis.ts";
+import type { Skipped } from "../../admin/doctor/inquiry.ts";
+import type { Link, MemberState } from "../../admin/doctor/memberState.ts";
+import type { Tolerance } from "../../admin/doctor/quorum.ts";
+import { operationText } from "../../admin/metrics/operations.ts";
+import { alignedLines } from "../../admin/text/columns.ts";
 import { escapeControls } from "../../base/text/controlCharacters.ts";
 import { wrap } from "../flags/helpLayout.ts";
-import { operationText } from "../metrics/operations.ts";
-import { alignedLines } from "../output/columns.ts";
-import type { Problem } from "./comparison.ts";
-import { computeLag, computeSkewMs, type Diagnosis } from "./diagnosis.ts";
-import type { Skipped } from "./inquiry.ts";
-import type { Link, MemberState } from "./memberState.ts";
-import type { Tolerance } from "./quorum.ts";
 
 const nameWidthMax = 16;
 /** A wider matrix continues in another block. */

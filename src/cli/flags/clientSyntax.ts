@@ -1,8 +1,9 @@
 // Parses flags by etcdctl's rules: they may appear anywhere, and `--` ends them.
+
+import { Failure } from "../../admin/failure.ts";
+import { parseInt64, quoted } from "../../admin/text/goText.ts";
 import { errorMessage } from "../../base/builtins.ts";
 import { parseDuration } from "../../base/time/duration.ts";
-import { Failure } from "../failure.ts";
-import { parseInt64, quoted } from "../output/goText.ts";
 import { parseCsvRecord } from "./csvRecord.ts";
 import type { Flag, FlagTable } from "./flag.ts";
 import { repeatedFlagWarning } from "./repeated.ts";

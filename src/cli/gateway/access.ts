@@ -1,9 +1,10 @@
 // Reads the flags with which `gateway start --follow` connects to the members as a client.
+
+import { Certificates } from "../../admin/connection/certificates.ts";
 import type { Credentials } from "../../client/connection/channel.ts";
 import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
 import { directoryFlags } from "../../client/credentialDirectory.ts";
 import type { Access } from "../../gateway/follow/memberSession.ts";
-import { Certificates } from "../connection/certificates.ts";
 import { readTlsFiles, type TlsFlags, withIssuers } from "../connection/tlsFiles.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { Settings } from "../serve/settings.ts";

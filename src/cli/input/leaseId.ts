@@ -1,6 +1,6 @@
 // Lease ids, which are hexadecimal on the command line.
-import { badArguments } from "../failure.ts";
-import { parseInt64 } from "../output/goText.ts";
+import { badArguments } from "../../admin/failure.ts";
+import { parseInt64 } from "../../admin/text/goText.ts";
 
 /**
  * @param name start of the error message.

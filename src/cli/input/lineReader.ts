@@ -1,7 +1,7 @@
 // Reads lines and passwords from the standard input.
 
 import type { ReadStream } from "node:tty";
-import { bytesToString } from "./byteStrings.ts";
+import { bytesToString } from "../../admin/text/byteStrings.ts";
 
 const interrupt = "\x03";
 const endOfInput = "\x04";

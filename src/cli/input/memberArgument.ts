@@ -1,9 +1,10 @@
 // Resolves an argument that names a member.
+
+import { callMethod } from "../../admin/connection/callMethod.ts";
+import { badArguments, type Failure } from "../../admin/failure.ts";
+import { hexId, parseHexId, quoted } from "../../admin/text/goText.ts";
 import { escapeControls } from "../../base/text/controlCharacters.ts";
 import type { Call } from "../command.ts";
-import { callMethod } from "../connection/callMethod.ts";
-import { badArguments, type Failure } from "../failure.ts";
-import { hexId, parseHexId, quoted } from "../output/goText.ts";
 
 /**
  * Such an ID is used without the member list, which a learner does not serve. It needs at least 13

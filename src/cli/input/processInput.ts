@@ -1,9 +1,9 @@
 // Recovers the exact bytes of arguments and variables. Node.js replaces invalid UTF-8 in them with
 // U+FFFD, which would make different keys equal.
 import { readFileSync } from "node:fs";
+import { badArguments } from "../../admin/failure.ts";
+import { bytesToString, stringToBytes } from "../../admin/text/byteStrings.ts";
 import { utf8Text } from "../../base/bytes.ts";
-import { badArguments } from "../failure.ts";
-import { bytesToString, stringToBytes } from "./byteStrings.ts";
 
 /** Windows passes UTF-16, which Node.js does not need to decode. */
 const mayBeReplaced = (text: string): boolean =>

@@ -1,9 +1,10 @@
 // Flags that select a revision by its time.
+
+import { badArguments } from "../../admin/failure.ts";
 import { errorMessage } from "../../base/builtins.ts";
 import { formatPointInTime, parsePointInTime } from "../../base/time/pointInTime.ts";
 import { revisionAt } from "../../client/kv/times.ts";
 import type { Call } from "../command.ts";
-import { badArguments } from "../failure.ts";
 
 export const timeForms = "RFC 3339, a local time such as 09:41, or an age such as 1h";
 

@@ -1,8 +1,8 @@
 // Splits the input lines of txn and interactive watch into words, and validates text arguments.
 
-import { badArguments, ExitCode, Failure } from "../failure.ts";
-import { quoted, unquoted } from "../output/goText.ts";
-import { bytesToString, isUtf8 } from "./byteStrings.ts";
+import { badArguments, ExitCode, Failure } from "../../admin/failure.ts";
+import { bytesToString, isUtf8 } from "../../admin/text/byteStrings.ts";
+import { quoted, unquoted } from "../../admin/text/goText.ts";
 
 /**
  * Only ASCII white space separates words. A quote inside a bare word is an ordinary character.

@@ -1,8 +1,8 @@
 // Lines of the output format "fields": `"Name" : value`.
 
+import { quoted } from "../../admin/text/goText.ts";
 import { isUint8Array } from "../../base/builtins.ts";
 import type { ResponseHeader } from "../../protocol/proto/responses.ts";
-import { quoted } from "./goText.ts";
 
 export type FieldValue = bigint | number | boolean | string | Uint8Array;
 

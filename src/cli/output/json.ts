@@ -4,7 +4,7 @@
 import { isUint8Array } from "../../base/builtins.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { FieldKind } from "../../protocol/proto/descriptors.ts";
-import { Message, type Value } from "../message.ts";
+import { Message, type Value } from "../../protocol/proto/message.ts";
 
 /** Values outside of messages: the structures of etcd's client, which include zeros. */
 export type Json = Value | null | readonly Json[] | { readonly [name: string]: Json | undefined };

@@ -1,5 +1,5 @@
 // Prints a report as one line of JSON.
-import { Message } from "../message.ts";
+import { Message } from "../../protocol/proto/message.ts";
 import { type JsonStyle, jsonText } from "./json.ts";
 import type { Report } from "./report.ts";
 

@@ -1,5 +1,7 @@
 // Builds the client commands that are printed for the user to run. They select the same cluster as
 // the command that prints them, since the default endpoint may lead to another one.
+
+import type { CommandText } from "../../admin/text/commandText.ts";
 import { assert } from "../../base/assert.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
 import { withoutLogin } from "../../protocol/net/proxyRules.ts";
@@ -9,9 +11,6 @@ import type { ParsedLine } from "../flags/clientSyntax.ts";
 /** The command that the user must type: npm does not add it to the shell's path. */
 export const ownName = (environment: CommandIo["environment"]): string =>
   environment.npm_command === undefined ? "quorlet" : "npx quorlet";
-
-/** @param name the name of a row in the tree of commands. */
-export type CommandText = (name: string, ...args: readonly string[]) => string;
 
 export function createCommandFormatter(
   commands: Readonly<Record<string, unknown>>,

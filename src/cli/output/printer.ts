@@ -1,5 +1,5 @@
 // Loads the printer for the selected output format, and no other.
-import { badFeature } from "../failure.ts";
+import { badFeature } from "../../admin/failure.ts";
 import type { JsonStyle } from "./json.ts";
 import type { Format, Report } from "./report.ts";
 import { printSimple } from "./simple.ts";

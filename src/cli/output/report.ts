@@ -1,4 +1,5 @@
 // The result of a command, for all output formats. As in etcdctl, a missing format is refused.
+import type { EncodedResponse } from "../../admin/connection/callMethod.ts";
 import type { Json } from "./json.ts";
 
 /** A string or unchanged bytes. */
@@ -21,12 +22,6 @@ export interface Report {
   readonly encoded?: EncodedResponse;
   /** The JSON value, for commands where etcd's client creates a structure of its own. */
   readonly json?: () => Json;
-}
-
-export interface EncodedResponse {
-  /** Full name of the message. */
-  readonly type: string;
-  readonly bytes: Uint8Array;
 }
 
 export const formats = ["fields", "json", "protobuf", "simple", "table"] as const;

@@ -1,10 +1,10 @@
 // The permissions of a role, as printed by `role get` and `user get --detail`.
 
+import { headerOf, type MethodResult } from "../../admin/connection/callMethod.ts";
+import { bytesToString } from "../../admin/text/byteStrings.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { prefixEnd } from "../../client/kv/requests.ts";
-import { headerOf, type MethodResult } from "../connection/callMethod.ts";
-import { bytesToString } from "../input/byteStrings.ts";
-import type { Message } from "../message.ts";
+import type { Message } from "../../protocol/proto/message.ts";
 import { fieldLine, headerLines } from "./fieldLines.ts";
 import type { Report } from "./report.ts";
 

@@ -1,7 +1,7 @@
 // The format "simple": lines for people and scripts.
 
+import { stringToBytes } from "../../admin/text/byteStrings.ts";
 import { joinBytes } from "../../base/bytes.ts";
-import { stringToBytes } from "../input/byteStrings.ts";
 import type { Report } from "./report.ts";
 
 const lineEnd = stringToBytes("\n");

@@ -1,12 +1,12 @@
 // Writes the file of `snapshot save`, which gets its name only when it is complete and durable.
 
 import { type FileHandle, open, rename, rm, stat, unlink } from "node:fs/promises";
+import { ExitCode, Failure } from "../../admin/failure.ts";
 import { isError } from "../../base/builtins.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { keepIfNotSuperseded } from "../../restore/previousSnapshot.ts";
 import { syncHandle, syncParent } from "../../storage/syncDirectory.ts";
 import type { CommandIo } from "../environment.ts";
-import { ExitCode, Failure } from "../failure.ts";
 import { ProgressLine } from "./progressLine.ts";
 
 export type WriteSnapshot<T> = (file: FileHandle, progress: ProgressLine) => Promise<T>;

@@ -1,7 +1,7 @@
 // The format "table", drawn in ASCII as by the official etcdctl 3.5, or with boxes as by Debian's.
 
+import { Failure } from "../../admin/failure.ts";
 import { maxOf } from "../../base/collections/extremes.ts";
-import { Failure } from "../failure.ts";
 import type { Report } from "./report.ts";
 
 /** Every row is as wide as the widest, so a single long value can make a table very large. */

@@ -1,5 +1,6 @@
 // Converts the flags of `quorlet dev` to the options of a cluster.
 
+import type { FormatName } from "../../admin/import/formatNames.ts";
 import { ConfigError } from "../../base/configError.ts";
 import { isLoopback } from "../../base/loopback.ts";
 import { parseDuration } from "../../base/time/duration.ts";
@@ -8,7 +9,6 @@ import type { ProxyOptions } from "../../cluster/faults/clientProxies.ts";
 import { parseLine, valuesByFlag } from "../flags/serverSyntax.ts";
 import { isImage } from "../image/container.ts";
 import { devOnLoopback } from "../image/warnings.ts";
-import type { FormatName } from "../import/formatNames.ts";
 import { devFlags } from "./flags.ts";
 import { readLine, Settings } from "./settings.ts";
 import { readCors, readHostWhitelist, sharedOptions } from "./sharedOptions.ts";

@@ -1,12 +1,18 @@
 // Starts the cluster of `quorlet dev --seed` with the keys of key files and snapshots.
+
+import { Failure } from "../../admin/failure.ts";
+import {
+  buildKeyFile,
+  importKeyFile,
+  type KeyFile,
+  readKeyFile,
+} from "../../admin/import/keyFile.ts";
+import { withSnapshot } from "../../admin/import/snapshot.ts";
 import { StartError } from "../../base/startError.ts";
 import { Client } from "../../client/client.ts";
 import { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
 import { isSnapshot } from "../../restore/snapshotKeys.ts";
-import { Failure } from "../failure.ts";
-import { buildKeyFile, importKeyFile, type KeyFile, readKeyFile } from "../import/keyFile.ts";
-import { withSnapshot } from "../import/snapshot.ts";
 import type { DevScenario } from "./dev.ts";
 
 interface Seed {

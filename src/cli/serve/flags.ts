@@ -1,4 +1,6 @@
 // Every flag of the server, of `quorlet dev` and of `quorlet member`, grouped as in the help.
+
+import { type FormatName, formatNames } from "../../admin/import/formatNames.ts";
 import { defaultRequestLimits } from "../../base/requestLimits.ts";
 import { type Transport, transports } from "../../base/transport.ts";
 import { uiModes } from "../../base/uiMode.ts";
@@ -13,7 +15,6 @@ import {
   type ServerFlagTable,
   setting,
 } from "../flags/serverFlag.ts";
-import { type FormatName, formatNames } from "../import/formatNames.ts";
 
 const experimental = { experimental: true } as const;
 const uint64 = [0, 2 ** 64] as const;

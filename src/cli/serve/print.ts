@@ -1,8 +1,8 @@
 // Prints the messages of the server commands.
 
+import { alignedLines } from "../../admin/text/columns.ts";
 import { escapeControls, escapeLine } from "../../base/text/controlCharacters.ts";
 import { withTunnelsLast } from "../../protocol/net/tunnelUrl.ts";
-import { alignedLines } from "../output/columns.ts";
 import { fitToTerminal } from "../output/terminalMessage.ts";
 
 export const table = (rows: readonly (readonly string[])[]): string =>

@@ -2,6 +2,8 @@
 
 import { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
+import type { ClusterSettings } from "../../admin/connection/clusterConnection.ts";
+import { Failure } from "../../admin/failure.ts";
 import { StartError } from "../../base/startError.ts";
 import { dial } from "../../protocol/net/dial.ts";
 import { localCommandHost } from "../../server/enrollment/clientCertificate.ts";
@@ -10,8 +12,6 @@ import { isHttpsUrl } from "../../setup/joinToken.ts";
 import { LocalMember } from "../../setup/localMember.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { readTextFile } from "../../storage/jsonFile.ts";
-import type { ClusterSettings } from "../connection/clusterConnection.ts";
-import { Failure } from "../failure.ts";
 import { splitCommaList } from "../flags/values.ts";
 
 interface LocalAccess extends Pick<ClusterSettings, "endpoints" | "tls"> {

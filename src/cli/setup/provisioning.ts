@@ -1,15 +1,16 @@
 // The requests of `--production` and `credentials --prefix`. Both do only what is missing, so
 // repeating an interrupted command completes it.
+
+import { callConfig, listConfig } from "../../admin/clusterConfig.ts";
+import { callMethod } from "../../admin/connection/callMethod.ts";
+import type { ClusterConnection } from "../../admin/connection/clusterConnection.ts";
+import { Failure } from "../../admin/failure.ts";
 import { utf8Bytes } from "../../base/bytes.ts";
 import { prefixEnd } from "../../client/kv/requests.ts";
 import { normalizeSetting, requireSetting } from "../../protocol/config/settings.ts";
 import { configPaths, settingRequest } from "../../protocol/proto/configCodec.ts";
+import type { Fields, Message } from "../../protocol/proto/message.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
-import { callConfig, listConfig } from "../clusterConfig.ts";
-import { callMethod } from "../connection/callMethod.ts";
-import type { ClusterConnection } from "../connection/clusterConnection.ts";
-import { Failure } from "../failure.ts";
-import type { Fields, Message } from "../message.ts";
 
 const productionSettings = [
   ["storage-quota", "2GiB"],

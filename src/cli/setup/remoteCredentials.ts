@@ -3,6 +3,11 @@
 // errors with `instanceof`.
 
 import { createPublicKey, sign, X509Certificate } from "node:crypto";
+import {
+  ClusterConnection,
+  type ClusterSettings,
+} from "../../admin/connection/clusterConnection.ts";
+import { Failure } from "../../admin/failure.ts";
 import { utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import {
@@ -13,9 +18,7 @@ import {
 import { type Json, parseFields } from "../../server/enrollment/protocol.ts";
 import { newPrivateKey, privateKeyText } from "../../server/tls/issue.ts";
 import { type Credentials, endpointsIn } from "../../setup/credentialFiles.ts";
-import { ClusterConnection, type ClusterSettings } from "../connection/clusterConnection.ts";
 import { loadClusterSettings } from "../connection/clusterSettings.ts";
-import { Failure } from "../failure.ts";
 import { parseGlobals } from "../globals.ts";
 import { StandardOutput } from "../output/standardOutput.ts";
 import { processIo } from "../processIo.ts";

@@ -1,9 +1,9 @@
 // `snapshot restore` into a directory that still has the keys of `init` or `join`.
 import { randomUUID } from "node:crypto";
+import { Failure } from "../../admin/failure.ts";
 import { unusableKeys } from "../../setup/actions.ts";
 import { isHttpsUrl } from "../../setup/joinToken.ts";
 import { LocalMember } from "../../setup/localMember.ts";
-import { Failure } from "../failure.ts";
 
 interface MembershipFlags {
   readonly name: string;

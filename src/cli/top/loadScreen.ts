@@ -1,12 +1,12 @@
 // The lower part of the screen of `top`: clients, prefixes, slow requests and lagging watchers.
 
+import { alignedLines, truncated } from "../../admin/text/columns.ts";
+import { quoted } from "../../admin/text/goText.ts";
 import { fromLatin1 } from "../../base/bytes.ts";
 import { withPrefix } from "../../base/collections/intervals.ts";
 import type { Interval } from "../../base/collections/rangeTree.ts";
 import { sizeText } from "../../base/text/sizeText.ts";
 import type { ClusterLoad, Load } from "../../server/inspect/loadReport.ts";
-import { alignedLines, truncated } from "../output/columns.ts";
-import { quoted } from "../output/goText.ts";
 import type { Table } from "../output/report.ts";
 
 /** The maximum number of rows in a table, if the terminal has space for them. */

@@ -1,15 +1,15 @@
 // The screen of `top`: members, alarms and the load.
 
+import { slowedText } from "../../admin/metrics/slowedClients.ts";
+import { alignedLines } from "../../admin/text/columns.ts";
+import { hexId, quoted } from "../../admin/text/goText.ts";
+import type { MemberStatus } from "../../admin/top/member.ts";
+import type { Trend } from "../../admin/top/samples.ts";
 import { maxOf } from "../../base/collections/extremes.ts";
 import { sizeText } from "../../base/text/sizeText.ts";
 import { durationText } from "../../base/time/duration.ts";
 import type { ClusterLoad } from "../../server/inspect/loadReport.ts";
-import { slowedText } from "../metrics/slowedClients.ts";
-import { alignedLines } from "../output/columns.ts";
-import { hexId, quoted } from "../output/goText.ts";
 import { loadLines, loadOrders, type Size, sortedLoad } from "./loadScreen.ts";
-import type { MemberStatus } from "./member.ts";
-import type { Trend } from "./samples.ts";
 
 interface ReachableRow {
   readonly endpoint: string;

@@ -1,6 +1,7 @@
 // Formats a usage report for a terminal.
 
-import { fromLatin1 } from "../../base/bytes.ts";
+import { alignedLines, shortened } from "../../admin/text/columns.ts";
+import { nameText } from "../../admin/usage/nameText.ts";
 import { maxOf } from "../../base/collections/extremes.ts";
 import { sizeText } from "../../base/text/sizeText.ts";
 import { size } from "../../protocol/config/values.ts";
@@ -12,22 +13,12 @@ import {
   type UsageReport,
   unlistedUsage,
 } from "../../protocol/usage/report.ts";
-import { alignedLines, shortened } from "../output/columns.ts";
-import { quoted } from "../output/goText.ts";
 import type { Table } from "../output/report.ts";
 
 /** A name is not shortened below this, however narrow the terminal is. */
 const nameWidthMin = 16;
 
 const countText = (count: number): string => count.toLocaleString("en");
-
-/**
- * Quotes a name that has special characters, or that could be mistaken for a label or an indent.
- */
-export function nameText(latin1: string): string {
-  const text = quoted(fromLatin1(latin1));
-  return /\\|^"[ (]| "$/.test(text) ? text : text.slice(1, -1);
-}
 
 export function prefixTable(report: UsageReport): Table {
   const ifHistory = (text: string): string => (report.hasHistory ? text : "-");

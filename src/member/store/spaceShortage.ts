@@ -1,5 +1,5 @@
 // Decides whether history takes space that is needed. Only then may its removal interrupt clients.
-// Load tests stay below the same limits (cli/commands/check/thresholds.ts).
+// Load tests stay below the same limits (admin/check/thresholds.ts).
 import { AlarmKind } from "../../protocol/proto/maintenanceCodec.ts";
 import type { PrefixQuota } from "../../state/mvcc/prefixQuotas.ts";
 import type { MemberContext } from "../context.ts";

@@ -11,8 +11,8 @@ import {
 import { type AddressInfo, createServer } from "node:net";
 import { after, type TestContext, test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { callMethod } from "../../../src/cli/connection/callMethod.ts";
-import { ClusterConnection } from "../../../src/cli/connection/clusterConnection.ts";
+import { callMethod } from "../../../src/admin/connection/callMethod.ts";
+import { ClusterConnection } from "../../../src/admin/connection/clusterConnection.ts";
 import { discoverEndpoints } from "../../../src/cli/connection/srvEndpoints.ts";
 import { framed } from "../../../src/client/connection/grpcMessages.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";

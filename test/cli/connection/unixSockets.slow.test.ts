@@ -7,7 +7,7 @@ import { relative } from "node:path";
 import { pipeline } from "node:stream";
 import { test } from "node:test";
 import { createServer as createSecureServer } from "node:tls";
-import { readPage } from "../../../src/cli/connection/page.ts";
+import { readPage } from "../../../src/admin/connection/page.ts";
 import { parseEndpoint } from "../../../src/protocol/net/endpoint.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
 import { Server } from "../../support/servers/server.ts";

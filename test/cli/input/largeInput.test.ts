@@ -31,7 +31,8 @@ test("pages and scan continue after a key of 200 kB", async () => {
 test("code that handles users' data does not spread it into the arguments of a built-in", () => {
   const spread =
     /(Math\.(max|min)|\.(push|unshift|of|fromCharCode|fromCodePoint))\(\s*([\w.]+(\(\w*\))?,\s*)*\.\.\./;
-  const folders = "src/cli/commands src/cli/import src/cli/output src/client bench bench/report";
+  const folders =
+    "src/admin/check src/admin/import src/admin/text src/cli/commands src/cli/output src/client bench bench/report";
 
   for (const folder of folders.split(" ")) {
     const recursive = folder.startsWith("src/");

@@ -1,9 +1,9 @@
 // What top shows: more of Quorlet than of etcd, and members that cannot read.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { MemberStatus } from "../../../src/admin/top/member.ts";
+import { parseSamples, Trend } from "../../../src/admin/top/samples.ts";
 import { loadLines } from "../../../src/cli/top/loadScreen.ts";
-import type { MemberStatus } from "../../../src/cli/top/member.ts";
-import { parseSamples, Trend } from "../../../src/cli/top/samples.ts";
 import { type Row, screenLines } from "../../../src/cli/top/screen.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { mergeLoad, noLoad } from "../../../src/server/inspect/loadReport.ts";

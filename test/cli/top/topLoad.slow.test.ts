@@ -1,8 +1,8 @@
 // The load by client and prefix in `top`, on real members.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encode } from "../../../src/cli/message.ts";
 import { enableTestUsers } from "../../../src/cluster/testing/users.ts";
+import { encode } from "../../../src/protocol/proto/message.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import type { ClientLoad, PrefixLoad } from "../../../src/server/inspect/loadReport.ts";
 import { GatewayClient } from "../../support/clients/gatewayClient.ts";

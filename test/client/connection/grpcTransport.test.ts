@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
+import { ClusterConnection } from "../../../src/admin/connection/clusterConnection.ts";
 import { errNoLeader, errTimeout } from "../../../src/base/errors.ts";
-import { ClusterConnection } from "../../../src/cli/connection/clusterConnection.ts";
 
 const put = "/etcdserverpb.KV/Put";
 const range = "/etcdserverpb.KV/Range";

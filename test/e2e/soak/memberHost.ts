@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { type ControlGroup, ownControlGroups } from "../../../bench/conditions/controlGroups.ts";
 import type { Child, Environment } from "../../../bench/harness/child.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
-import { type MetricValues, metricValues } from "../../../src/cli/metrics/metricValues.ts";
+import { type MetricValues, metricValues } from "../../../src/admin/metrics/metricValues.ts";
 import { MemberProcess } from "../../support/servers/memberProcess.ts";
 import type { MemoryLimit } from "./memoryLimit.ts";
 

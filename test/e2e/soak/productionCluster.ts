@@ -10,7 +10,7 @@ import { freePorts } from "../../../bench/harness/ports.ts";
 import { removeDir, tempDir } from "../../../bench/harness/tempDir.ts";
 import { GrpcConnection } from "../../../bench/load/grpcConnection.ts";
 import { callMethod, keysUnder } from "../../../bench/load/requests.ts";
-import type { Fields } from "../../../src/cli/message.ts";
+import type { Fields } from "../../../src/protocol/proto/message.ts";
 import { type Client, type ConnectOptions, connect } from "../../../src/quorlet.ts";
 import { MemberProcess } from "../../support/servers/memberProcess.ts";
 import { printedToken, succeeds, timeoutMs } from "../../support/servers/setupHost.ts";

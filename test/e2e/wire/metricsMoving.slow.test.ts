@@ -64,7 +64,7 @@ const constantReasons: Readonly<Record<string, string>> = {
   promhttp_metric_handler_requests_in_flight: "the scrape itself",
   etcd_server_slow_apply_total: "no disk is slow enough: test/member/turn/slowRequests.test.ts",
   quorlet_setting_info: "settings",
-  quorlet_disk_full: "no disk is full: test/cli/doctor/doctor.test.ts",
+  quorlet_disk_full: "no disk is full: test/admin/doctor/doctor.test.ts",
   quorlet_history_conflict: "no history differs: conflict.slow.test.ts",
   quorlet_history_isolated: "no history differs: agreement.slow.test.ts",
   quorlet_peer_state_differs: "no state differs: test/member/agreement",
@@ -75,7 +75,7 @@ const constantReasons: Readonly<Record<string, string>> = {
   quorlet_store_cold: "the store stays in memory: test/storage/lmdb/coldReads.test.ts",
   quorlet_store_disk_waits_total: "the same",
   quorlet_store_preloaded_bytes_total: "the same",
-  quorlet_build_info: "constant: test/cli/doctor/doctor.test.ts",
+  quorlet_build_info: "constant: test/admin/doctor/doctor.test.ts",
   quorlet_slow_commands_total: "no command waits so long: test/member/turn/slowRequests.test.ts",
   etcd_mvcc_db_open_read_transactions:
     "may be over at once: test/member/snapshots/snapshot.slow.test.ts",

@@ -1,11 +1,11 @@
 // Defragmentation keeps serving, survives a crash at any step, and yields to an incoming snapshot.
 import assert from "node:assert/strict";
 import test from "node:test";
+import { parseOperations } from "../../../src/admin/metrics/operations.ts";
 import type { MemberId } from "../../../src/base/brand.ts";
 import { Histogram } from "../../../src/base/collections/histogram.ts";
 import { errStopped, errTooManyRequests } from "../../../src/base/errors.ts";
 import { silentLog } from "../../../src/base/ports.ts";
-import { parseOperations } from "../../../src/cli/metrics/operations.ts";
 import { Scheduler } from "../../../src/member/scheduler.ts";
 import {
   copyRestartsMax,

@@ -4,7 +4,7 @@ import { createHash, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
-import { connectionRemedy } from "../../../src/cli/doctor/connectionRemedy.ts";
+import { connectionRemedy } from "../../../src/admin/doctor/connectionRemedy.ts";
 import { type DialOptions, dial } from "../../../src/protocol/net/dial.ts";
 import {
   loginPauseMsMax,

@@ -5,10 +5,10 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { MemberId } from "../../../src/base/brand.ts";
 import { Histogram } from "../../../src/base/collections/histogram.ts";
 import type { EtcdError } from "../../../src/base/errors.ts";
-import { encode } from "../../../src/cli/message.ts";
 import type { Member } from "../../../src/member/member.ts";
 import { findMethod } from "../../../src/protocol/proto/descriptors.ts";
 import { historyIdPath } from "../../../src/protocol/proto/historyCodec.ts";
+import { encode } from "../../../src/protocol/proto/message.ts";
 import type { Passwords } from "../../../src/server/api/auth/passwords.ts";
 import type {
   MethodTable,

@@ -5,8 +5,8 @@ import { LeaseId } from "../../../src/base/brand.ts";
 import { withPrefix } from "../../../src/base/collections/intervals.ts";
 import { errNoSpace, errTooManyRequests } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { encode, type Fields } from "../../../src/cli/message.ts";
 import type { MemberService } from "../../../src/member/service.ts";
+import { encode, type Fields } from "../../../src/protocol/proto/message.ts";
 import { heldLeasesMax, LeaseHolders } from "../../../src/server/api/leases/leaseHolders.ts";
 import {
   CallObservers,

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encode } from "../../../src/cli/message.ts";
+import { encode } from "../../../src/protocol/proto/message.ts";
 import { bindMethods } from "../../../src/server/api/methods.ts";
 import { Probe } from "../../../src/server/inspect/probe.ts";
 import { callUnary } from "../../support/lentMessages.ts";

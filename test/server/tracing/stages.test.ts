@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { EtcdError } from "../../../src/base/errors.ts";
-import { encode } from "../../../src/cli/message.ts";
+import { encode } from "../../../src/protocol/proto/message.ts";
 import { markHeader, type StagesReport, stagesPath } from "../../../src/protocol/stages.ts";
 import type { StreamHandler, UnaryCall } from "../../../src/server/api/call.ts";
 import { bindMethods } from "../../../src/server/api/methods.ts";

@@ -6,7 +6,7 @@ import { freePorts } from "../../../bench/harness/ports.ts";
 import { ProcessCluster } from "../../../bench/harness/processCluster.ts";
 import { MemberId } from "../../../src/base/brand.ts";
 import { silentLog } from "../../../src/base/ports.ts";
-import { encode } from "../../../src/cli/message.ts";
+import { encode } from "../../../src/protocol/proto/message.ts";
 import { EntryKind } from "../../../src/raft/types.ts";
 import type { EndedRequest } from "../../../src/server/api/observers/callObservers.ts";
 import { BatchTimes } from "../../../src/server/tracing/batchTimes.ts";

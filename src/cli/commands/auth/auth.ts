@@ -1,13 +1,13 @@
 // The commands auth enable, disable and status.
 import { X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
+import { callMethod } from "../../../admin/connection/callMethod.ts";
+import { badArguments } from "../../../admin/failure.ts";
 import { EtcdError, errRootRoleNotExist, errUserNotFound } from "../../../base/errors.ts";
 import { escapeControls } from "../../../base/text/controlCharacters.ts";
 import { shellWord } from "../../../base/text/shellWord.ts";
 import { commonNameIn } from "../../../server/tls/remoteCertificate.ts";
 import { type Call, command } from "../../command.ts";
-import { callMethod } from "../../connection/callMethod.ts";
-import { badArguments } from "../../failure.ts";
 
 /**
  * Also grants the role root to the user root, who needs it before authentication can be enabled.

@@ -1,15 +1,16 @@
 // The commands role add, delete, get, list, grant-permission and revoke-permission.
 
+import { callMethod, headerOf } from "../../../admin/connection/callMethod.ts";
+import { badArguments, onlyArgument } from "../../../admin/failure.ts";
+import { bytesToString, stringToBytes } from "../../../admin/text/byteStrings.ts";
+import { quoted } from "../../../admin/text/goText.ts";
 import { emptyBytes } from "../../../base/bytes.ts";
 import { prefixEnd } from "../../../client/kv/requests.ts";
 import { command } from "../../command.ts";
-import { callMethod, changeAuth, headerOf } from "../../connection/callMethod.ts";
-import { badArguments, onlyArgument } from "../../failure.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
-import { bytesToString, stringToBytes } from "../../input/byteStrings.ts";
 import { headerLines } from "../../output/fieldLines.ts";
-import { quoted } from "../../output/goText.ts";
 import { roleReport } from "../../output/roleReport.ts";
+import { changeAuth } from "./changeAuth.ts";
 
 const rangeFlags = {
   "from-key": { kind: "bool", help: "select all keys greater than or equal to the given key" },

@@ -1,13 +1,14 @@
 // The commands user add, delete, get, list, passwd, grant-role and revoke-role.
 
+import { callMethod } from "../../../admin/connection/callMethod.ts";
+import { badArguments, onlyArgument } from "../../../admin/failure.ts";
 import { certificateWarning } from "../../certificateWarning.ts";
 import { command } from "../../command.ts";
-import { callMethod, changeAuth } from "../../connection/callMethod.ts";
 import type { CommandIo } from "../../environment.ts";
-import { badArguments, onlyArgument } from "../../failure.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
 import { requireUtf8 } from "../../input/words.ts";
 import { roleReport } from "../../output/roleReport.ts";
+import { changeAuth } from "./changeAuth.ts";
 
 const passwordFlags = {
   interactive: {

@@ -1,14 +1,14 @@
 // The command elect: takes part in an election and leads until it is stopped, or prints the leader.
 
+import { badArguments, Failure } from "../../../admin/failure.ts";
+import { stringToBytes } from "../../../admin/text/byteStrings.ts";
 import { errStreamEnded, retryTransient } from "../../../client/connection/retry.ts";
 import { parsed } from "../../../client/kv/results.ts";
 import { readServerStream } from "../../../client/messages.ts";
 import { decodeRangeResponse } from "../../../protocol/proto/decodeResponses.ts";
+import { encode } from "../../../protocol/proto/message.ts";
 import { type Call, command } from "../../command.ts";
-import { badArguments, Failure } from "../../failure.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
-import { stringToBytes } from "../../input/byteStrings.ts";
-import { encode } from "../../message.ts";
 import { rangeReport } from "../../output/keyValues.ts";
 import { showHeld, waitForAnyAbort, whileHeld } from "./holding.ts";
 

@@ -1,10 +1,11 @@
 // The common part of lock and elect: a key that is held until the command is stopped or loses it.
+
+import { Failure } from "../../../admin/failure.ts";
 import { within } from "../../../client/connection/retry.ts";
 import { parsed } from "../../../client/kv/results.ts";
 import { decodeRangeResponse } from "../../../protocol/proto/decodeResponses.ts";
+import { encode } from "../../../protocol/proto/message.ts";
 import type { Call } from "../../command.ts";
-import { Failure } from "../../failure.ts";
-import { encode } from "../../message.ts";
 import { rangeReport } from "../../output/keyValues.ts";
 
 /** Prints the key in the format of `get`. */

@@ -1,5 +1,10 @@
 // The commands lease grant, revoke, timetolive, list and keep-alive.
 
+import type { EncodedResponse } from "../../../admin/connection/callMethod.ts";
+import type { ClusterConnection } from "../../../admin/connection/clusterConnection.ts";
+import { badArguments, ExitCode, Failure, onlyArgument } from "../../../admin/failure.ts";
+import { bytesToString } from "../../../admin/text/byteStrings.ts";
+import { parseInt64 } from "../../../admin/text/goText.ts";
 import { LeaseId } from "../../../base/brand.ts";
 import { errorMessage } from "../../../base/builtins.ts";
 import { emptyBytes } from "../../../base/bytes.ts";
@@ -20,14 +25,10 @@ import { Reader } from "../../../protocol/proto/reader.ts";
 import type { ResponseHeader } from "../../../protocol/proto/responses.ts";
 import { Writer } from "../../../protocol/proto/writer.ts";
 import { command } from "../../command.ts";
-import type { ClusterConnection } from "../../connection/clusterConnection.ts";
-import { badArguments, ExitCode, Failure, onlyArgument } from "../../failure.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
-import { bytesToString } from "../../input/byteStrings.ts";
 import { leaseIdText, parseLeaseId } from "../../input/leaseId.ts";
 import { fieldLine, headerLines } from "../../output/fieldLines.ts";
-import { parseInt64 } from "../../output/goText.ts";
-import type { EncodedResponse, Report } from "../../output/report.ts";
+import type { Report } from "../../output/report.ts";
 import { waitForAnyAbort } from "./holding.ts";
 
 const send = (

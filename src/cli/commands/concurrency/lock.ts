@@ -1,10 +1,10 @@
 // The command lock: holds a lock until it is stopped, or while a program runs.
 
+import { badArguments, Failure } from "../../../admin/failure.ts";
+import { bytesToString, stringToBytes } from "../../../admin/text/byteStrings.ts";
+import { quoted } from "../../../admin/text/goText.ts";
 import { command } from "../../command.ts";
-import { badArguments, Failure } from "../../failure.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
-import { bytesToString, stringToBytes } from "../../input/byteStrings.ts";
-import { quoted } from "../../output/goText.ts";
 import { showHeld, waitForAnyAbort, whileHeld } from "./holding.ts";
 
 const lockFlags = {

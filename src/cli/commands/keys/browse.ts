@@ -1,13 +1,13 @@
 // The commands ls and history.
 
+import { badArguments, onlyArgument } from "../../../admin/failure.ts";
+import { stringToBytes } from "../../../admin/text/byteStrings.ts";
+import { quoted } from "../../../admin/text/goText.ts";
 import { formatPointInTime } from "../../../base/time/pointInTime.ts";
 import type { Client } from "../../../client/client.ts";
 import { parseKeyRange, prefixEnd } from "../../../client/kv/requests.ts";
 import { type Call, command } from "../../command.ts";
-import { badArguments, onlyArgument } from "../../failure.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
-import { stringToBytes } from "../../input/byteStrings.ts";
-import { quoted } from "../../output/goText.ts";
 
 const pageSize = 1_000;
 

@@ -1,15 +1,16 @@
 // The command compaction: discards the history before a revision or a time.
+
+import { callMethod } from "../../../admin/connection/callMethod.ts";
+import type { ClusterConnection } from "../../../admin/connection/clusterConnection.ts";
+import { badArguments, Failure, onlyArgument } from "../../../admin/failure.ts";
+import { parseInt64 } from "../../../admin/text/goText.ts";
 import { EtcdError, errCompacted, StatusCode } from "../../../base/errors.ts";
 import { formatPointInTime, parsePointInTime } from "../../../base/time/pointInTime.ts";
 import { revisionAt } from "../../../client/kv/times.ts";
 import { type Call, command } from "../../command.ts";
-import { callMethod } from "../../connection/callMethod.ts";
-import type { ClusterConnection } from "../../connection/clusterConnection.ts";
-import { badArguments, Failure, onlyArgument } from "../../failure.ts";
+import { callWithProgress } from "../../connection/callWithProgress.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
 import { parseTimeFlag, resolveTime, timeForms } from "../../input/timeFlag.ts";
-import { callWithProgress } from "../../metrics/operations.ts";
-import { parseInt64 } from "../../output/goText.ts";
 
 const compactionFlags = {
   "dry-run": { kind: "bool", help: "with --to-time, print the revision without compacting" },

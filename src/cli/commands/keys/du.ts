@@ -1,4 +1,8 @@
 // The command du: the stored bytes by prefix, of a cluster or a snapshot.
+
+import { badArguments } from "../../../admin/failure.ts";
+import { stringToBytes } from "../../../admin/text/byteStrings.ts";
+import { quoted } from "../../../admin/text/goText.ts";
 import { isError } from "../../../base/builtins.ts";
 import {
   countUsage,
@@ -14,10 +18,7 @@ import {
   usagePath,
 } from "../../../protocol/usage/report.ts";
 import { type Call, command } from "../../command.ts";
-import { badArguments } from "../../failure.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
-import { stringToBytes } from "../../input/byteStrings.ts";
-import { quoted } from "../../output/goText.ts";
 import { prefixTable, usageLines } from "../../usage/usageText.ts";
 
 const duFlags = {
@@ -96,8 +97,8 @@ async function fromCluster(call: DuCall, request: UsageRequest): Promise<UsageRe
 }
 
 async function fromFile({ flags, io }: DuCall, request: UsageRequest): Promise<UsageReport> {
-  const { withSnapshot } = await import("../../import/snapshot.ts");
-  const { snapshotUsage } = await import("../../usage/snapshotUsage.ts");
+  const { withSnapshot } = await import("../../../admin/import/snapshot.ts");
+  const { snapshotUsage } = await import("../../../admin/usage/snapshotUsage.ts");
   return await withSnapshot(flags["from-snapshot"], io.writeError, async (snapshot) =>
     snapshotUsage(snapshot, request),
   );

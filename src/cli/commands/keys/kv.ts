@@ -1,5 +1,9 @@
 // The commands put, get and del. A transaction parses its operations with the same flags.
 
+import type { ClusterConnection } from "../../../admin/connection/clusterConnection.ts";
+import { badArguments, badFeature } from "../../../admin/failure.ts";
+import { stringToBytes } from "../../../admin/text/byteStrings.ts";
+import { quoted } from "../../../admin/text/goText.ts";
 import { LeaseId } from "../../../base/brand.ts";
 import { emptyBytes } from "../../../base/bytes.ts";
 import { prefixEnd } from "../../../client/kv/requests.ts";
@@ -23,13 +27,9 @@ import {
 } from "../../../protocol/proto/kv.ts";
 import { Writer } from "../../../protocol/proto/writer.ts";
 import { command } from "../../command.ts";
-import type { ClusterConnection } from "../../connection/clusterConnection.ts";
-import { badArguments, badFeature } from "../../failure.ts";
 import type { FlagTable, FlagValues } from "../../flags/clientSyntax.ts";
-import { stringToBytes } from "../../input/byteStrings.ts";
 import { parseLeaseId } from "../../input/leaseId.ts";
 import { resolveTimeFlag, timeForms } from "../../input/timeFlag.ts";
-import { quoted } from "../../output/goText.ts";
 import {
   deletedReport,
   type KeyValueStyle,

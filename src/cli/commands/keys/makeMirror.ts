@@ -1,15 +1,15 @@
 // The command make-mirror: copies the keys of one cluster to another, and then all changes.
 
 import { randomBytes } from "node:crypto";
+import { badArguments, onlyArgument } from "../../../admin/failure.ts";
+import { stringToBytes } from "../../../admin/text/byteStrings.ts";
 import { joinBytes } from "../../../base/bytes.ts";
 import { EtcdError } from "../../../base/errors.ts";
 import type { Client } from "../../../client/client.ts";
 import { op } from "../../../client/kv/txn.ts";
 import type { WatchEvent } from "../../../client/watch/watchEvent.ts";
 import { command } from "../../command.ts";
-import { badArguments, onlyArgument } from "../../failure.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
-import { stringToBytes } from "../../input/byteStrings.ts";
 import { ProgressLine } from "../../output/progressLine.ts";
 
 const mirrorFlags = {

@@ -1,8 +1,9 @@
 // Reads a range as a stream of parts, which etcd 3.7 and Quorlet support.
+
+import type { ClusterConnection } from "../../../admin/connection/clusterConnection.ts";
 import { emptyBytes, joinBytes } from "../../../base/bytes.ts";
 import { isUnimplemented } from "../../../client/callError.ts";
 import { Reader } from "../../../protocol/proto/reader.ts";
-import type { ClusterConnection } from "../../connection/clusterConnection.ts";
 
 /** The only field of a part. */
 const responseTag = 0x0a;

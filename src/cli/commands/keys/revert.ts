@@ -1,16 +1,16 @@
 // The command revert: puts keys back as they were at an earlier revision or time.
 
+import { callMethod } from "../../../admin/connection/callMethod.ts";
+import { badArguments, ExitCode, Failure } from "../../../admin/failure.ts";
+import { stringToBytes } from "../../../admin/text/byteStrings.ts";
+import { hexId, quoted } from "../../../admin/text/goText.ts";
+import { shownValue } from "../../../admin/text/shownValue.ts";
 import { parseKeyRange } from "../../../client/kv/requests.ts";
 import type { RevertChange } from "../../../client/kv/revert.ts";
 import { command } from "../../command.ts";
-import { callMethod } from "../../connection/callMethod.ts";
-import { badArguments, ExitCode, Failure } from "../../failure.ts";
 import { type FlagTable, UsageError } from "../../flags/clientSyntax.ts";
-import { stringToBytes } from "../../input/byteStrings.ts";
 import { resolveTimeFlag, timeForms } from "../../input/timeFlag.ts";
-import { hexId, quoted } from "../../output/goText.ts";
 import { ProgressLine } from "../../output/progressLine.ts";
-import { shownValue } from "../../output/shownValue.ts";
 
 const revertFlags = {
   "dry-run": { kind: "bool", help: "print the changes without applying them" },

@@ -1,4 +1,9 @@
 // The commands export and import.
+
+import { badArguments, ExitCode, Failure, onlyArgument } from "../../../admin/failure.ts";
+import { formatNames } from "../../../admin/import/formatNames.ts";
+import { importKeyFile, readKeyFile } from "../../../admin/import/keyFile.ts";
+import { stringToBytes } from "../../../admin/text/byteStrings.ts";
 import { EtcdError } from "../../../base/errors.ts";
 import { KeyValue } from "../../../client/kv/results.ts";
 import {
@@ -10,11 +15,7 @@ import {
 import type { KeyValue as KeyValueMessage } from "../../../protocol/proto/kv.ts";
 import { command } from "../../command.ts";
 import type { CommandIo } from "../../environment.ts";
-import { badArguments, ExitCode, Failure, onlyArgument } from "../../failure.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
-import { formatNames } from "../../import/formatNames.ts";
-import { importKeyFile, readKeyFile } from "../../import/keyFile.ts";
-import { stringToBytes } from "../../input/byteStrings.ts";
 import { resolveTimeFlag, timeForms } from "../../input/timeFlag.ts";
 
 const outputCharactersMax = 1 << 16;
@@ -42,7 +43,7 @@ export const exportKeys = command(exportFlags, async ({ flags, words, io, ...cal
   if (flags.rev < 0) throw badArguments(`--rev must not be negative, got ${flags.rev}`);
 
   if (call.line.given.has("from-snapshot")) {
-    const { withSnapshot } = await import("../../import/snapshot.ts");
+    const { withSnapshot } = await import("../../../admin/import/snapshot.ts");
     return await withSnapshot(flags["from-snapshot"], io.writeError, (snapshot) =>
       print(toExportLines(snapshot.current(prefix))),
     );

@@ -1,4 +1,8 @@
 // Grants the lease for `put --ttl`.
+
+import type { ClusterConnection } from "../../../admin/connection/clusterConnection.ts";
+import { badArguments } from "../../../admin/failure.ts";
+import { quoted } from "../../../admin/text/goText.ts";
 import { LeaseId } from "../../../base/brand.ts";
 import { parseDuration } from "../../../base/time/duration.ts";
 import { parsed } from "../../../client/kv/results.ts";
@@ -8,9 +12,6 @@ import {
   encodeLeaseGrantRequest,
 } from "../../../protocol/proto/leaseCodec.ts";
 import { Writer } from "../../../protocol/proto/writer.ts";
-import type { ClusterConnection } from "../../connection/clusterConnection.ts";
-import { badArguments } from "../../failure.ts";
-import { quoted } from "../../output/goText.ts";
 
 export async function withTtlLease(
   cluster: ClusterConnection,

@@ -1,5 +1,7 @@
 // The command txn: reads comparisons, and the operations for success and failure, one per line.
 
+import { badArguments, ExitCode, Failure } from "../../../admin/failure.ts";
+import { parseInt64, quoted, unquoted } from "../../../admin/text/goText.ts";
 import { LeaseId } from "../../../base/brand.ts";
 import { emptyBytes, utf8Text } from "../../../base/bytes.ts";
 import { parsed } from "../../../client/kv/results.ts";
@@ -13,7 +15,6 @@ import {
 } from "../../../protocol/proto/kv.ts";
 import { Writer } from "../../../protocol/proto/writer.ts";
 import { command } from "../../command.ts";
-import { badArguments, ExitCode, Failure } from "../../failure.ts";
 import {
   type FlagTable,
   parseFlagValues,
@@ -22,7 +23,6 @@ import {
   warnOfRepeated,
 } from "../../flags/clientSyntax.ts";
 import { splitWords, trimSpace } from "../../input/words.ts";
-import { parseInt64, quoted, unquoted } from "../../output/goText.ts";
 import { txnReport } from "../../output/keyValues.ts";
 import { deleteRequest, delFlags, getFlags, getRequest, putFlags, putRequest } from "./kv.ts";
 

@@ -1,6 +1,7 @@
 // Tells the user how to undo a `del` that may have selected more keys than intended.
+
+import { quoted } from "../../../admin/text/goText.ts";
 import type { Call } from "../../command.ts";
-import { quoted } from "../../output/goText.ts";
 
 /** @param revision the revision of the deletion. */
 export function undoAdvice(call: Pick<Call, "line" | "commandText">, revision: number): string {

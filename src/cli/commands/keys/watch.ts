@@ -1,5 +1,9 @@
 // The command watch: prints changes from any revision on, and optionally runs a program for each.
 
+import type { ClusterConnection } from "../../../admin/connection/clusterConnection.ts";
+import { badArguments, ExitCode, Failure } from "../../../admin/failure.ts";
+import { stringToBytes } from "../../../admin/text/byteStrings.ts";
+import { quoted } from "../../../admin/text/goText.ts";
 import { emptyBytes } from "../../../base/bytes.ts";
 import { EtcdError, errCompacted, errNoLeader } from "../../../base/errors.ts";
 import { isTooLarge } from "../../../client/callError.ts";
@@ -9,6 +13,7 @@ import { errStreamEnded, isTransient, pause } from "../../../client/connection/r
 import { prefixEnd } from "../../../client/kv/requests.ts";
 import { parsed } from "../../../client/kv/results.ts";
 import { readServerStream } from "../../../client/messages.ts";
+import { Message } from "../../../protocol/proto/message.ts";
 import {
   EventType,
   type WatchCreateRequest,
@@ -17,9 +22,7 @@ import {
 import { decodeWatchResponse, encodeWatchRequest } from "../../../protocol/proto/watchCodec.ts";
 import { Writer } from "../../../protocol/proto/writer.ts";
 import { type Call, command } from "../../command.ts";
-import type { ClusterConnection } from "../../connection/clusterConnection.ts";
 import type { CommandIo } from "../../environment.ts";
-import { badArguments, ExitCode, Failure } from "../../failure.ts";
 import {
   type FlagTable,
   type FlagValues,
@@ -29,11 +32,8 @@ import {
   UsageError,
   warnOfRepeated,
 } from "../../flags/clientSyntax.ts";
-import { stringToBytes } from "../../input/byteStrings.ts";
 import { splitWords } from "../../input/words.ts";
-import { Message } from "../../message.ts";
 import { headerLines } from "../../output/fieldLines.ts";
-import { quoted } from "../../output/goText.ts";
 import { keyValueFields, keyValueLines } from "../../output/keyValues.ts";
 import type { Line } from "../../output/report.ts";
 

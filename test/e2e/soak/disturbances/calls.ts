@@ -11,7 +11,7 @@ import {
   paths,
 } from "../../../../bench/load/requests.ts";
 import { errorMessage } from "../../../../src/base/builtins.ts";
-import { encode, type Fields } from "../../../../src/cli/message.ts";
+import { encode, type Fields } from "../../../../src/protocol/proto/message.ts";
 import { framed } from "../../chaos/grpcSession.ts";
 import { jsonLogin, type User } from "../productionCluster.ts";
 import type { Trial } from "../trial.ts";

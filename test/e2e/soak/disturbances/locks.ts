@@ -5,7 +5,7 @@ import { constants } from "node:http2";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Caller } from "../../../../bench/load/caller.ts";
 import { callMethod, paths, range } from "../../../../bench/load/requests.ts";
-import { encode } from "../../../../src/cli/message.ts";
+import { encode } from "../../../../src/protocol/proto/message.ts";
 import type { Disturbance, Trial } from "../trial.ts";
 import { grant, http2Session, openCall, overload, retryable, succeedsUnless } from "./calls.ts";
 import { proxiedPeers, slowPeerLinks } from "./layouts.ts";

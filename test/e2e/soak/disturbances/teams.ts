@@ -9,7 +9,7 @@ import {
   keysUnder,
   paths,
 } from "../../../../bench/load/requests.ts";
-import { encode } from "../../../../src/cli/message.ts";
+import { encode } from "../../../../src/protocol/proto/message.ts";
 import { quota, quotaPrefixes } from "../productionCluster.ts";
 import type { Disturbance, Trial } from "../trial.ts";
 import { fill, filler, grant, putOf, succeedsUnless, txnOf, under } from "./calls.ts";

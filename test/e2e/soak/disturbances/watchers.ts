@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 
 import { callMethod, encodeWatch, keysUnder, paths } from "../../../../bench/load/requests.ts";
-import { encode } from "../../../../src/cli/message.ts";
+import { encode } from "../../../../src/protocol/proto/message.ts";
 import { framed } from "../../chaos/grpcSession.ts";
 import { followedPrefix } from "../ordinaryClients.ts";
 import type { Disturbance, Trial } from "../trial.ts";

@@ -1,7 +1,7 @@
 // Disturbances by clients that write much, or in ways that need much memory.
 import assert from "node:assert/strict";
 import { callMethod, callOnce, paths } from "../../../../bench/load/requests.ts";
-import { encode } from "../../../../src/cli/message.ts";
+import { encode } from "../../../../src/protocol/proto/message.ts";
 import { budgets } from "../memoryLimit.ts";
 import { ignoreCompacted } from "../ordinaryClients.ts";
 import type { Disturbance } from "../trial.ts";

@@ -10,8 +10,8 @@ import {
   errUserEmpty,
   StatusCode,
 } from "../../../../src/base/errors.ts";
-import { encode, type Fields } from "../../../../src/cli/message.ts";
 import { findMethod } from "../../../../src/protocol/proto/descriptors.ts";
+import { encode, type Fields } from "../../../../src/protocol/proto/message.ts";
 import { Malformed } from "../../../../src/protocol/proto/reader.ts";
 import { decodeWatchResponse } from "../../../../src/protocol/proto/watchCodec.ts";
 import {

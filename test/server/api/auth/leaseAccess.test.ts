@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encode } from "../../../../src/cli/message.ts";
 import { listedPerStepMax } from "../../../../src/member/leases/leaseRequests.ts";
+import { encode } from "../../../../src/protocol/proto/message.ts";
 import { followerOf } from "../../../member/membership/changeSupport.ts";
 import { sendToStream } from "../../../support/lentMessages.ts";
 import { type Fields, leases } from "../methodCases.ts";

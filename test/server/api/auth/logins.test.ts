@@ -7,8 +7,8 @@ import {
   errInvalidAuthToken,
   errTooManyRequests,
 } from "../../../../src/base/errors.ts";
-import { encode } from "../../../../src/cli/message.ts";
 import { findMethod } from "../../../../src/protocol/proto/descriptors.ts";
+import { encode } from "../../../../src/protocol/proto/message.ts";
 import { ConfirmingStream } from "../../../../src/server/api/auth/denials.ts";
 import { JwtTokens } from "../../../../src/server/api/auth/jwtTokens.ts";
 import type { Passwords } from "../../../../src/server/api/auth/passwords.ts";

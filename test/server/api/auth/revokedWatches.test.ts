@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemberId } from "../../../../src/base/brand.ts";
-import { encode } from "../../../../src/cli/message.ts";
+import { encode } from "../../../../src/protocol/proto/message.ts";
 import { defaultLongDeletes } from "../../../../src/state/mvcc/state.ts";
 import { followerOf } from "../../../member/membership/changeSupport.ts";
 import { sendToStream } from "../../../support/lentMessages.ts";

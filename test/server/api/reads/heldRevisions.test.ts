@@ -2,8 +2,8 @@
 // ends.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encode } from "../../../../src/cli/message.ts";
 import { SortOrder, SortTarget } from "../../../../src/protocol/proto/kv.ts";
+import { encode } from "../../../../src/protocol/proto/message.ts";
 import { type CallState, LocalServer, message } from "../localServer.ts";
 
 const kv = "/etcdserverpb.KV";

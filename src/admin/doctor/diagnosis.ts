@@ -1,0 +1,351 @@
+// Derives a cluster's problems from the state of its members.
+
+import { reasonIndexFull } from "../../base/errors.ts";
+import { nearlyFullShare, type SpaceAdvice } from "../../protocol/usage/advice.ts";
+import type { CommandText } from "../text/commandText.ts";
+import { agreementProblems, hasOtherHistory } from "./agreement.ts";
+import { clientCertificateProblems } from "./clientCertificates.ts";
+import { waitProblem } from "./clientWait.ts";
+import { copyProblems, type Problem, settingProblems } from "./comparison.ts";
+import { connectionRemedy } from "./connectionRemedy.ts";
+import { diskProblems } from "./disks.ts";
+import type { MemberState, Status } from "./memberState.ts";
+import { leaseProblems, memoryProblems } from "./memory.ts";
+import {
+  cannotVote,
+  hasLeader,
+  isReachedByPeer,
+  isRepairError,
+  isStuck,
+  observeAvailability,
+} from "./observations.ts";
+import { assessTolerance, quorumProblems, type Tolerance } from "./quorum.ts";
+import { tunnelProblems } from "./tunnels.ts";
+
+const syncMsMax = 100;
+/** Until all syncs together have taken this long, a few delayed ones can decide their mean. */
+const syncSampleMsMin = 10_000;
+const roundTripMsMax = 500;
+/** etcd rejects writes at this gap between the commit index and the applied index. */
+const lagEntriesMax = 5_000;
+const skewMsMax = 1_000;
+const tolerantVotersMin = 3;
+const certificateDaysMin = 14;
+const quotaPercentMax = 100 * nearlyFullShare;
+
+type Members = readonly MemberState[];
+
+export type Diagnosis = Tolerance & {
+  readonly members: Members;
+  readonly problems: readonly Problem[];
+};
+
+interface Context {
+  /** What fills the fullest store, if that is known. */
+  readonly space?: SpaceAdvice | undefined;
+  /** Whether `init` has set up the cluster. */
+  readonly isOfInit?: boolean;
+}
+
+export function diagnose(
+  members: Members,
+  unquoted: CommandText = (...words) => `quorlet ${words.join(" ")}`,
+  { space, isOfInit = false }: Context = {},
+): Diagnosis {
+  const commandText: CommandText = (...words) => `"${unquoted(...words)}"`;
+
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const tolerance = assessTolerance(members);
+
+  // One compaction applies to all members, and repeating it fails, so it is suggested only once.
+  let isSuggested = false;
+  const freeSpace = (status: Status): string => {
+    if (isSuggested) return "Free space as described above.";
+    isSuggested = true;
+    return freeSpaceRemedy(status, commandText, space);
+  };
+
+  // A member with another history is skipped: remedies for its symptoms would not help, or would
+  // lose its data.
+  const agreeing = members.filter((member) => !hasOtherHistory(member, members));
+  const hasQuorum = tolerance.hasQuorum === "yes";
+  const problems = agreeing.flatMap((member) => [
+    ...memberProblems(member, agreeing, { commandText, freeSpace, hasQuorum }),
+    ...diskProblems(member),
+    ...tunnelProblems(member),
+    ...replicationProblems(member, members),
+    ...linkProblems(member, agreeing),
+  ]);
+
+  problems.unshift(
+    ...agreementProblems(members),
+    ...copyProblems(members),
+    ...quorumProblems(members, tolerance),
+  );
+  problems.push(...recoveryProblems(voters, isOfInit), ...settingProblems(members));
+  problems.push(...memoryProblems(members), ...leaseProblems(members, commandText));
+  problems.push(...clientCertificateProblems(members));
+
+  const versions = new Set(
+    members.flatMap(({ status }) => (status && !status.lacksMetrics ? status.version : [])),
+  );
+  if (versions.size > 1) {
+    problems.push({
+      problem: `The members run different versions: ${[...versions].join(", ")}.`,
+      remedy: "Finish the upgrade, one member at a time.",
+    });
+  }
+
+  return { members, ...tolerance, problems };
+}
+
+/**
+ * A recovery begins with one member, and is finished when the cluster can survive a failure again.
+ * With etcd's flags, a restore names all of its members, so their number is intended.
+ */
+function* recoveryProblems(voters: Members, isOfInit: boolean): Generator<Problem> {
+  const methods = voters.map(({ status }) => status?.recoveryMethod);
+  const beganAlone =
+    methods.includes("force-new-cluster") || (isOfInit && methods.includes("restore"));
+  if (isDrill(voters) || !beganAlone || voters.length >= tolerantVotersMin) return;
+
+  const count = voters.length === 1 ? "one voter" : `${voters.length} voters`;
+  const step = isOfInit
+    ? "Create a token, and run join on other hosts"
+    : "Add members with member add";
+  yield {
+    problem: `The cluster was recovered, but has only ${count}, so it cannot survive a failure.`,
+    remedy: `${step} until it has at least ${tolerantVotersMin} voters.`,
+  };
+}
+
+export const isDrill = (members: Members): boolean => members.some(({ status }) => status?.isDrill);
+
+export const computeLag = ({ appliedIndex }: Status, members: Members): number =>
+  Math.max(appliedIndex, ...members.map(({ status }) => status?.commitIndex ?? 0)) - appliedIndex;
+
+/** The member that has the median of the known clocks. */
+function findReferenceClock(members: Members): MemberState | undefined {
+  const earliestMs = ({ status }: MemberState): number => status?.clockOffsetMs?.[0] ?? 0;
+  const known = members.filter(({ status }) => status?.clockOffsetMs !== undefined);
+  return known.sort((a, b) => earliestMs(a) - earliestMs(b))[known.length >> 1];
+}
+
+/** The difference from the median clock that measurement error cannot explain. */
+export function computeSkewMs({ clockOffsetMs }: Status, members: Members): number | undefined {
+  const median = findReferenceClock(members)?.status?.clockOffsetMs;
+  if (clockOffsetMs === undefined || median === undefined) return undefined;
+  return Math.round(Math.max(0, clockOffsetMs[0] - median[1], median[0] - clockOffsetMs[1]));
+}
+
+/**
+ * A sync's time includes the wait for the member's thread, which is busy after a start. A small
+ * sample therefore counts only if none of its syncs was fast.
+ */
+const hasSlowDisk = ({ syncMs = 0, syncTotalMs = 0, fastSyncs = 0 }: Status): boolean =>
+  syncMs > syncMsMax && (fastSyncs === 0 || syncTotalMs >= syncSampleMsMin);
+
+/** Reports nothing if the member itself reports the cause, or is receiving a snapshot. */
+function* replicationProblems(member: MemberState, members: Members): Generator<Problem> {
+  if (!isStuck(member, members)) return;
+  if (member.status && (!hasLeader(member) || cannotVote(member.status))) return;
+  if (members.some(({ status }) => status?.operations?.some(({ peer }) => peer === member.id))) {
+    return;
+  }
+  yield {
+    problem: `${member.name} is connected to the leader, but does not accept its entries.`,
+    remedy:
+      "Check its log, whether its disk is full or hung, and whether its link carries large packets.",
+  };
+}
+
+interface RemedyContext {
+  readonly commandText: CommandText;
+  readonly freeSpace: (status: Status) => string;
+  /** Whether the cluster is known to have a quorum. */
+  readonly hasQuorum: boolean;
+}
+
+function* memberProblems(
+  member: MemberState,
+  members: Members,
+  { commandText, freeSpace, hasQuorum }: RemedyContext,
+): Generator<Problem> {
+  const { name, status, error } = member;
+  if (member.isWaiting) {
+    yield waitProblem(name, error ?? "");
+    return;
+  }
+  if (status === undefined) {
+    if (member.isUnchecked || member.isArbiter) return;
+    const remedy = unreachableRemedy(member, members, hasQuorum);
+    yield { problem: `${name} is unreachable: ${error}.`, remedy };
+    return;
+  }
+
+  const { syncMs = 0, quotaPercent = 0, writeObstacle } = status;
+  const lag = computeLag(status, members);
+  const skewMs = computeSkewMs(status, members) ?? 0;
+  const checks: readonly (readonly [failed: boolean, problem: string, remedy: string])[] = [
+    [
+      writeObstacle === "disk stalled",
+      "has a disk that does not complete writes",
+      `Check the disk and the kernel log. ${hasQuorum ? "If the disk has failed, replace the member." : "Keep the disk, which may have the only copy of the latest writes."}`,
+    ],
+    [
+      writeObstacle === "disk full",
+      "has a full disk",
+      "Free space on the file system of its data directory.",
+    ],
+    [
+      writeObstacle === "store backlog full",
+      "applies no writes until its store has caught up",
+      "Move its data to a faster disk, or give it as much memory as the other members.",
+    ],
+    [
+      writeObstacle === "commit stalled",
+      "has writes that do not commit",
+      "Check the disks of the other voters, and whether their links carry large packets.",
+    ],
+    [
+      hasSlowDisk(status) && !member.isArbiter,
+      `needs ${Math.round(syncMs)} ms for a disk sync`,
+      "Move its data to a faster or dedicated disk.",
+    ],
+    [
+      lag > lagEntriesMax,
+      `is at least ${lag} entries behind`,
+      "If it does not catch up, check its disk, CPU and bandwidth.",
+    ],
+    [
+      skewMs > skewMsMax,
+      `has a clock skew of at least ${skewMs} ms, compared with ${findReferenceClock(members)?.name}`,
+      "Synchronize the clocks with NTP.",
+    ],
+  ];
+  for (const [failed, problem, remedy] of checks) {
+    if (failed) yield { problem: `${name} ${problem}.`, remedy };
+  }
+
+  if (quotaPercent > quotaPercentMax) {
+    const problem = `${name} uses ${Math.round(quotaPercent)}% of its quota.`;
+    yield { problem, remedy: freeSpace(status) };
+  }
+
+  for (const text of status.errors) {
+    // Every member reports every alarm.
+    const first = members.find((other) => other.status?.errors.includes(text));
+    const [, id, alarm] = /memberID:(\d+)\s+alarm:(\w+)/.exec(text) ?? [];
+    if (id !== undefined && first !== member) continue;
+
+    const raiserId = id === undefined ? undefined : BigInt(id).toString(16);
+    const raiser = members.find((other) => other.id === raiserId);
+    // memory.ts reports this cause of an alarm, which has another remedy.
+    const isIndexAlarm = alarm === "NOSPACE" && raiser?.status?.errors.includes(reasonIndexFull);
+    if (text === reasonIndexFull || isIndexAlarm) continue;
+
+    const remedy = chooseRemedy(text, () => freeSpace(status), commandText("alarm disarm"));
+    if (id === undefined) {
+      yield { problem: `${name} reports: ${text.trim()}.`, remedy };
+    } else {
+      const owner = raiser?.name ?? `Member ${raiserId}`;
+      yield { problem: `${owner} has raised the alarm ${alarm}.`, remedy };
+    }
+  }
+
+  yield* expiryProblems(`A certificate of ${name}'s client port`, status.clientCertificateDays);
+  yield* expiryProblems(`The peer certificate of ${name}`, status.peerCertificateDays);
+}
+
+function unreachableRemedy(member: MemberState, members: Members, hasQuorum: boolean): string {
+  const remedy = connectionRemedy(member.error);
+  if (remedy !== undefined) return remedy;
+
+  if (isReachedByPeer(member, members)) {
+    const addressRemedy = member.tunnel
+      ? "Check its --tunnel and the proxy."
+      : "Check --advertise-client-urls, or add a reachable address to --endpoints. If it is behind NAT, run doctor on its host.";
+    return `Its peers still reach it. ${addressRemedy}`;
+  }
+
+  const start = "Start the member if it is stopped, and check its log.";
+  if (hasQuorum && observeAvailability(member, members) === "no") {
+    return `The leader does not reach it either. ${start} If it is permanently lost, remove and replace it.`;
+  }
+  return `It is unknown whether it is running, so run doctor on its host. ${start} Keep its data directory, which may have the only copy of the latest writes.`;
+}
+
+function freeSpaceRemedy(
+  { compactableRevision }: Status,
+  commandText: CommandText,
+  space: SpaceAdvice | undefined,
+): string {
+  const defrag = commandText("defrag", "--cluster");
+  const du = commandText("du", "--depth", "2");
+  const compaction = commandText("compaction", `${compactableRevision}`, "--physical");
+  const discard = `discard the history of all keys with ${compaction} and ${defrag}`;
+
+  if (space?.step === "defragment") return `${space.text} Run ${defrag}.`;
+  if (space?.step === "compact" && compactableRevision !== undefined) {
+    return `${space.text} Raise storage-quota or --quota-backend-bytes, or ${discard}.`;
+  }
+  if (space?.step === "delete") {
+    return `${space.text} Raise storage-quota or --quota-backend-bytes, or find keys to delete with ${du}. Deleted keys become history, so run doctor again afterwards.`;
+  }
+
+  const contents = space?.text ?? `${du} shows what fills the store.`;
+  return compactableRevision === undefined
+    ? `${contents} Raise storage-quota or --quota-backend-bytes, or delete keys and run doctor again. ${defrag} reclaims free pages.`
+    : `${contents} Raise storage-quota or --quota-backend-bytes, or ${discard}.`;
+}
+
+function chooseRemedy(error: string, freeSpace: () => string, disarm: string): string {
+  if (error.includes("NOSPACE")) return `${freeSpace()} Then run ${disarm}.`;
+  if (error.includes("CORRUPT")) {
+    return `Save a snapshot of that member with "quorlet snapshot save", because it may have the only copy of some writes. Then replace it, and run ${disarm}.`;
+  }
+  if (isRepairError(error)) {
+    const cause = error.startsWith("the store")
+      ? "Then check its disk."
+      : "Its log names the cause: a damaged disk, or a restored older copy of its data.";
+    return `Keep the other voters running until the leader has repaired it. ${cause}`;
+  }
+  return "Check its log and its links to the other voters.";
+}
+
+function* expiryProblems(subject: string, days: number | undefined): Generator<Problem> {
+  if (days === undefined || days >= certificateDaysMin) return;
+
+  const expiry = days < 0 ? "has expired" : `expires in ${days.toFixed(1)} days`;
+  yield {
+    problem: `${subject} ${expiry}.`,
+    remedy:
+      "Replace the certificate files. They are reloaded without a restart. With init or join, renewal is automatic: check the log, and keep --cert-ttl at 720h or more.",
+  };
+}
+
+/** Each pair is reported once. Links to a member that is down are not separate problems. */
+function* linkProblems(from: MemberState, members: Members): Generator<Problem> {
+  for (const to of members.slice(members.indexOf(from) + 1)) {
+    if ([from, to].some((end) => !end.status && !isReachedByPeer(end, members))) continue;
+
+    const links = [from.status?.links[to.id], to.status?.links[from.id]];
+    const subject = `The link between ${from.name} and ${to.name}`;
+    const broken = links.find((link) => link && link.state !== "direct");
+    const ms = Math.max(...links.map((link) => link?.roundTripMs ?? 0));
+
+    if (broken) {
+      yield {
+        problem: `${subject} is ${broken.state}.`,
+        remedy:
+          "Open the peer port between them, and check both logs for certificate or proxy errors.",
+      };
+    } else if (ms > roundTripMsMax) {
+      yield {
+        problem: `${subject} has a round trip of ${Math.round(ms)} ms.`,
+        remedy:
+          "Check the network and CPU load, and keep --election-timeout above ten round trips.",
+      };
+    }
+  }
+}

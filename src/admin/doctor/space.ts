@@ -1,0 +1,47 @@
+// Asks the member with the fullest store what fills it.
+
+import { sizeText } from "../../base/text/sizeText.ts";
+import { decodeUsageReport, encodeUsage } from "../../client/kv/usage.ts";
+import {
+  adviceRequest,
+  nearlyFullShare,
+  type SpaceAdvice,
+  spaceAdvice,
+} from "../../protocol/usage/advice.ts";
+import { usagePath } from "../../protocol/usage/report.ts";
+import { Failure } from "../failure.ts";
+import { shortened } from "../text/columns.ts";
+import { nameText } from "../usage/nameText.ts";
+import type { Inquiry } from "./inquiry.ts";
+import type { MemberState } from "./memberState.ts";
+
+const nameWidthMax = 64;
+
+/**
+ * @returns undefined if no store is nearly full, or if the member does not count its keys. Counting
+ * them here would download all values from a cluster that already has a problem.
+ */
+export async function surveySpace(
+  inquiry: Inquiry,
+  members: readonly MemberState[],
+): Promise<SpaceAdvice | undefined> {
+  const [fullest] = members.toSorted(
+    (a, b) => (b.status?.quotaPercent ?? 0) - (a.status?.quotaPercent ?? 0),
+  );
+  const { url, store, quotaPercent = 0 } = fullest?.status ?? {};
+  if (!fullest || !url || !store || quotaPercent <= 100 * nearlyFullShare) return;
+
+  const report = await inquiry.at(
+    url,
+    (member) => decodeUsageReport(member.download(usagePath, encodeUsage(adviceRequest))),
+    { isLast: true },
+  );
+  if (report instanceof Failure) {
+    const checks = "what fills the store";
+    inquiry.skipped.push({ checks, member: fullest.name, reason: report.message });
+    return;
+  }
+
+  const name = (latin1: string): string => shortened(nameText(latin1), nameWidthMax);
+  return report && spaceAdvice(report, store, { size: sizeText, name });
+}
