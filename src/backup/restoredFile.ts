@@ -3,9 +3,9 @@
 // the other buckets are copied.
 import { createHash } from "node:crypto";
 import type { FileHandle } from "node:fs/promises";
-import { noLease } from "../base/brand.ts";
-import { Reader } from "../protocol/proto/reader.ts";
+import { LeaseId, noLease } from "../base/brand.ts";
 import { Writer } from "../protocol/proto/writer.ts";
+import { decodeEtcdLease, type EtcdLease, encodeEtcdLease } from "../state/etcdFormat/etcdLease.ts";
 import { EtcdKeyWriter } from "../state/mvcc/rows/etcdRow.ts";
 import { RowFlag } from "../state/mvcc/rows/row.ts";
 import type { BucketWriter } from "../storage/bolt/bucketWriter.ts";
@@ -100,26 +100,32 @@ export class RestoredFile {
     let at = 0;
     for (const row of rows) {
       const id = row.key.readBigUInt64BE();
-      for (; (added[at] ?? id) < id; at++) yield this.#leaseRow(added[at] ?? id);
+      for (; (added[at] ?? id) < id; at++) yield this.#addedRow(added[at] ?? id);
       if (added[at] === id) at++;
 
       // A client may have granted the same ID again, with another TTL.
+      const lease = decodeEtcdLease(row.value, this.#snapshot);
       const ttlSec = this.#leases.get(id) ?? 0;
-      yield ttlSec === 0 || ttlSec === decodeGrantedTtl(row.value) ? row : this.#leaseRow(id);
+      yield ttlSec === 0 || ttlSec === lease.ttlSec ? this.#leaseRow(lease) : this.#addedRow(id);
     }
-    for (const id of added.subarray(at)) yield this.#leaseRow(id);
+    for (const id of added.subarray(at)) yield this.#addedRow(id);
   }
 
-  /** Encodes a leasepb.Lease, which has an ID and a TTL. */
-  #leaseRow(id: bigint): BoltEntry {
+  #addedRow(id: bigint): BoltEntry {
     const ttlSec = this.#leases.get(id) ?? 0;
     if (ttlSec === 0) this.unknownLeaseCount++;
 
+    return this.#leaseRow({
+      id: LeaseId(BigInt.asIntN(64, id)),
+      ttlSec: ttlSec || unknownLeaseTtlSec,
+      remainingSec: 0,
+    });
+  }
+
+  #leaseRow(lease: EtcdLease): BoltEntry {
     const key = Buffer.alloc(8);
-    key.writeBigUInt64BE(id);
-    this.#writer.integer(0x10, ttlSec || unknownLeaseTtlSec);
-    this.#writer.id(0x08, id);
-    return { key, value: Buffer.from(this.#writer.finish()) };
+    key.writeBigInt64BE(lease.id);
+    return { key, value: Buffer.from(encodeEtcdLease(this.#writer, lease)) };
   }
 
   async #copy(rows: Iterable<BoltEntry>, bucket: BucketWriter): Promise<void> {
@@ -170,13 +176,4 @@ export class RestoredFile {
       this.#transfer.onTransfer("computing the checksum", at, this.#writtenBytes);
     }
   }
-}
-
-function decodeGrantedTtl(lease: Uint8Array): number {
-  const reader = new Reader(lease);
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 0x10) return reader.int64();
-    reader.skip(tag, 0);
-  }
-  return 0;
 }

@@ -16,12 +16,13 @@ import { translateEtcdEntry } from "./etcdCommands.ts";
 import { EtcdLog } from "./etcdLog.ts";
 import {
   EtcdMembers,
-  emptySnapshot,
   type RaftSnapshot,
-  readRaftSnapshot,
+  readLastSnapshot,
+  readMemberRows,
   snapshotsIn,
 } from "./etcdMembers.ts";
 import { integersIn } from "./etcdRecords.ts";
+import { findV2KeysWarning } from "./etcdV2Keys.ts";
 import { type InPlaceOptions, replaceInPlace } from "./inPlace.ts";
 import { applyEtcdEntries } from "./replay.ts";
 import { restoreSnapshot } from "./restore.ts";
@@ -87,8 +88,11 @@ async function build(database: EtcdDatabase, target: Target): Promise<void> {
   // etcd does not sync its commit index, so the database may be ahead of it.
   const commit = LogIndex(Math.max(log.committed, stored));
 
-  const members = new EtcdMembers(database, start);
-  for (const { index, request, memberChange } of log.entries()) {
+  // The schema remains that of 3.6 until the leader has reached every member with a later release.
+  const isFromRows = database.meta.storageMinor >= 7 || log.isLedBy37;
+  const known = isFromRows ? readMemberRows(database) : start;
+  const members = new EtcdMembers(database, known);
+  for (const { index, request, memberChange } of log.entries(known.index)) {
     const publication = index <= commit ? publicationIn(request) : undefined;
     if (publication !== undefined) members.publish(publication);
     if (memberChange === undefined) continue;
@@ -106,6 +110,9 @@ async function build(database: EtcdDatabase, target: Target): Promise<void> {
       `the member ${id.toString(16)} was removed from the cluster, or has not finished joining it: ${rejoinAdvice}`,
     );
   }
+
+  const v2Warning = findV2KeysWarning(start, log);
+  if (v2Warning !== undefined) target.onWarning?.(v2Warning);
 
   function* entries(from: number, to: number): Generator<Entry, void> {
     for (const entry of log.entries(from, to)) {
@@ -168,9 +175,7 @@ function readHistory(
   }
 
   const files = snapshotsIn(snapDir).filter(({ index }) => index <= stored);
-  let start: RaftSnapshot | undefined;
-  for (const { file } of files.toReversed()) start ??= readRaftSnapshot(file);
-  start ??= emptySnapshot;
+  const start = readLastSnapshot(files);
 
   const after = start.index;
   const damaged = files.filter(({ index }) => index > after);

@@ -29,8 +29,10 @@ export function parseEtcdMember(id: MemberId, json: Uint8Array | string): Member
 }
 
 /** @param store the data of a Raft snapshot; empty if it has no v2 store. */
-export function membersInStore(store: Uint8Array): readonly MemberAttributes[] {
-  const root: StoreNode | undefined = JSON.parse(utf8Text(store) || "{}").Root;
+export const parseStore = (store: Uint8Array): StoreNode | undefined =>
+  JSON.parse(utf8Text(store) || "{}").Root;
+
+export function membersInStore(root: StoreNode | undefined): readonly MemberAttributes[] {
   const members = root?.Children?.["0"]?.Children?.members?.Children ?? {};
   return Object.entries(members).flatMap(([hex, { Children: parts }]) => {
     const id = parseEtcdMemberId(hex);

@@ -3,7 +3,7 @@
 // message.
 import { createHash } from "node:crypto";
 import { encodeBase64, hashSync } from "bcryptjs";
-import { LogIndex, MemberId, Term } from "../base/brand.ts";
+import { LogIndex, MemberId, noLease, Term } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
 import {
   decodePasswordRequest,
@@ -17,9 +17,11 @@ import { Writer } from "../protocol/proto/writer.ts";
 import { type Entry, EntryKind } from "../raft/types.ts";
 import { AuthenticatedCommandWriter } from "../state/apply/authenticatedCommand.ts";
 import { BatchBuilder, CommandKind } from "../state/apply/command.ts";
+import { encodeCheckpoints } from "../state/apply/leaseCommands.ts";
 import { internalCaller } from "../state/auth/access.ts";
 import type { Caller } from "../state/auth/caller.ts";
 import { AuthAction, encodeAuthChange } from "../state/auth/changes.ts";
+import type { Checkpoint } from "../state/lease/checkpoint.ts";
 import type { EtcdEntry } from "./etcdLog.ts";
 import { SnapshotFileError } from "./snapshotFile.ts";
 
@@ -29,7 +31,7 @@ export interface EtcdCommand {
   readonly caller: Caller;
 }
 
-const Field = { id: 1, version2: 2, header: 100 } as const;
+const Field = { id: 1, version2: 2, leaseCheckpoint: 11, header: 100 } as const;
 
 const kindByField: ReadonlyMap<number, CommandKind> = new Map([
   [4, CommandKind.put],
@@ -55,9 +57,15 @@ const actionByField: ReadonlyMap<number, AuthAction> = new Map([
   [1204, AuthAction.roleRevoke],
 ]);
 
-/** Reads, checkpoints of leases, logins, and the versions and members of the old cluster. */
 const fieldsWithoutEffect: ReadonlySet<number> = new Set([
-  3, 11, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302,
+  // Reads of keys, of the status of authentication, and of users and roles.
+  3, 1013, 1102, 1106, 1107, 1202,
+  // A login. Its token exists only in etcd's memory.
+  1012,
+  // The version and the downgrade of etcd, and the request with which it tests a downgrade.
+  1300, 1302, 9900,
+  // The name and client URLs of a member, which etcdAttributes.ts reads.
+  1301,
 ]);
 
 /** etcd checks the permission for these before they enter the log, if at all. */
@@ -87,10 +95,11 @@ interface Translation {
  * @throws {SnapshotFileError}
  */
 export function translateEtcdEntry(
-  { index, term, request }: EtcdEntry,
+  entry: EtcdEntry,
   { stored = 0, leaseTtlSecMin }: Translation = {},
 ): Entry {
-  const command = index > stored ? translateEtcdRequest(request, leaseTtlSecMin) : undefined;
+  const { index, term } = entry;
+  const command = index > stored ? translateEtcdRequest(entry, leaseTtlSecMin) : undefined;
   const batch = new BatchBuilder(64);
   if (command !== undefined) {
     const writer = new AuthenticatedCommandWriter(command.caller);
@@ -106,7 +115,7 @@ export function translateEtcdEntry(
  * @throws {SnapshotFileError} for a request that is unknown: it may be a write.
  */
 export function translateEtcdRequest(
-  request: Uint8Array,
+  { index, term, request }: EtcdEntry,
   leaseTtlSecMin = defaultLeaseTtlSecMin,
 ): EtcdCommand | undefined {
   const reader = new Reader(request);
@@ -128,6 +137,13 @@ export function translateEtcdRequest(
   }
   wellFormed(reader.fault);
   if (request.length === 0 || fieldsWithoutEffect.has(field)) return undefined;
+
+  if (field === Field.leaseCheckpoint) {
+    // etcd applies a checkpoint without conditions, so this one has those that always hold.
+    const checkpoints = decodeEtcdCheckpoints(message);
+    const body = encodeCheckpoints({ term: Term(term), seen: LogIndex(index), checkpoints });
+    return { kind: CommandKind.leaseCheckpoint, body, caller: internalCaller };
+  }
 
   const action = actionByField.get(field);
   if (action !== undefined) {
@@ -153,6 +169,29 @@ function decodeCaller(header: Uint8Array): Caller {
     else reader.skip(tag, 0);
   }
   return wellFormed(reader.fault ?? { user, authRevision });
+}
+
+/** The request repeats field 1 { lease ID 1, remaining seconds 2 }. A renewal logs 0 seconds. */
+function decodeEtcdCheckpoints(message: Uint8Array): readonly Checkpoint[] {
+  const reader = new Reader(message);
+  const checkpoints: Checkpoint[] = [];
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === 0x0a) checkpoints.push(decodeEtcdCheckpoint(reader.bytes()));
+    else reader.skip(tag, 1);
+  }
+  return wellFormed(reader.fault ?? checkpoints);
+}
+
+function decodeEtcdCheckpoint(message: Uint8Array): Checkpoint {
+  const reader = new Reader(message);
+  let id = noLease;
+  let remainingSec = 0;
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === 0x08) id = reader.leaseId();
+    else if (tag === 0x10) remainingSec = Math.max(0, reader.int64());
+    else reader.skip(tag, 2);
+  }
+  return wellFormed(reader.fault ?? { id, remainingSec });
 }
 
 function withMinimumTtl(message: Uint8Array, leaseTtlSecMin: number): Uint8Array {

@@ -10,7 +10,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { copyBytes, emptyBytes } from "../base/bytes.ts";
 import { Reader } from "../protocol/proto/reader.ts";
-import { EtcdRecordType, etcdRecords } from "./etcdRecords.ts";
+import { EtcdRecordType, etcdRecords, integersIn } from "./etcdRecords.ts";
 import { SnapshotFileError } from "./snapshotFile.ts";
 
 const fileName = /^[0-9a-f]{16}-([0-9a-f]{16})\.wal$/;
@@ -47,6 +47,8 @@ export class EtcdLog {
   readonly #after: number;
   readonly #remedy: string;
   #places: Place[] = [];
+  #lastEntryTerm = 0;
+  #lastTermWithoutType: number | undefined;
 
   /**
    * @param after index of the last entry that is not needed.
@@ -75,6 +77,14 @@ export class EtcdLog {
 
   get lastIndex(): number {
     return this.#after + this.#places.length;
+  }
+
+  /**
+   * Whether this member and the leader of its last entry ran etcd 3.7 or later. Those releases omit
+   * the type of a normal entry, whereas earlier ones always encode it.
+   */
+  get isLedBy37(): boolean {
+    return this.#lastTermWithoutType === this.#lastEntryTerm;
   }
 
   /** @returns undefined unless the entry is among those that were read. */
@@ -112,6 +122,8 @@ export class EtcdLog {
         const memberChange = type === normalEntry ? undefined : copyBytes(data);
         const at = data.byteOffset - bytes.byteOffset;
         const length = memberChange ? 0 : data.length;
+        this.#lastEntryTerm = term;
+        if (integersIn(record.data, 1).length === 0) this.#lastTermWithoutType = term;
         this.#add(index, { term, file, at, length, memberChange });
       } else if (record.type === EtcdRecordType.state) {
         const [term, , committed] = numbers;

@@ -1,7 +1,8 @@
 // The members of an etcd cluster, according to the data directory of one of them.
 //
-// They follow from Raft's last snapshot and the entries after it. The database is unreliable: etcd
-// 3.5.1 to 3.5.19 never update a member's row, and many releases keep the rows of removed members.
+// Up to etcd 3.6, they follow from Raft's last snapshot and the entries after it. The database is
+// unreliable: etcd 3.5.1 to 3.5.19 never update a member's row, and many releases keep the rows of
+// removed members. etcd 3.7 starts from those rows all the same, so they decide its quorums.
 //
 //   <term>-<index>.snap:  checksum 1, data 2 { v2 store 1, metadata 2 }
 //   metadata:             voters and learners 1, index 2, term 3
@@ -19,6 +20,7 @@ import {
   type Publication,
   parseEtcdMember,
   parseEtcdMemberId,
+  parseStore,
 } from "./etcdAttributes.ts";
 import { bytesIn, integersIn } from "./etcdRecords.ts";
 import { SnapshotFileError } from "./snapshotFile.ts";
@@ -26,19 +28,26 @@ import { SnapshotFileError } from "./snapshotFile.ts";
 const ChangeType = { addVoter: 0n, remove: 1n, update: 2n, addLearner: 3n } as const;
 const snapshotName = /^([0-9a-f]{16})-([0-9a-f]{16})\.snap$/;
 
-export interface RaftSnapshot extends Applied {
+/** The members after the entry with this index. */
+export interface KnownMembers {
+  readonly index: number;
   readonly voters: readonly MemberId[];
   readonly learners: readonly MemberId[];
   readonly members: readonly MemberAttributes[];
 }
 
+export interface RaftSnapshot extends Applied, Omit<KnownMembers, "index"> {
+  readonly hasV2Keys: boolean;
+}
+
 /** The state before the cluster's first entry. */
-export const emptySnapshot: RaftSnapshot = {
+const emptySnapshot: RaftSnapshot = {
   index: LogIndex(0),
   term: Term(0),
   voters: [],
   learners: [],
   members: [],
+  hasV2Keys: false,
 };
 
 export interface RaftSnapshotFile {
@@ -59,11 +68,12 @@ export function snapshotsIn(folder: string): readonly RaftSnapshotFile[] {
 }
 
 /** @returns undefined if the file is damaged. */
-export function readRaftSnapshot(file: string): RaftSnapshot | undefined {
+function readRaftSnapshot(file: string): RaftSnapshot | undefined {
   const bytes = readFileSync(file);
   const data = bytesIn(bytes, 2);
   if (data.length === 0 || Number(integersIn(bytes, 1)[0]) !== crc32c(data) >>> 0) return undefined;
 
+  const store = parseStore(bytesIn(data, 1));
   const metadata = bytesIn(data, 2);
   const idsIn = (field: number): MemberId[] =>
     integersIn(bytesIn(metadata, 1), field).map(MemberId);
@@ -72,8 +82,32 @@ export function readRaftSnapshot(file: string): RaftSnapshot | undefined {
     term: Term(Number(integersIn(metadata, 3)[0])),
     voters: idsIn(1),
     learners: idsIn(2),
-    members: membersInStore(bytesIn(data, 1)),
+    members: membersInStore(store),
+    hasV2Keys: Object.keys(store?.Children?.["1"]?.Children ?? {}).length > 0,
   };
+}
+
+/** @returns the last intact snapshot among these files. */
+export function readLastSnapshot(files: readonly RaftSnapshotFile[]): RaftSnapshot {
+  for (const { file } of files.toReversed()) {
+    const snapshot = readRaftSnapshot(file);
+    if (snapshot !== undefined) return snapshot;
+  }
+  return emptySnapshot;
+}
+
+/** The members with which etcd 3.7 starts. */
+export function readMemberRows(database: EtcdDatabase): KnownMembers {
+  const voters: MemberId[] = [];
+  const learners: MemberId[] = [];
+  const members: MemberAttributes[] = [];
+  for (const { key, value } of database.rows("members")) {
+    const id = parseEtcdMemberId(utf8Text(key));
+    members.push(parseEtcdMember(id, value));
+    if (JSON.parse(utf8Text(value)).isLearner) learners.push(id);
+    else voters.push(id);
+  }
+  return { index: database.meta.lastEntry, voters, learners, members };
 }
 
 export class EtcdMembers {
@@ -86,7 +120,7 @@ export class EtcdMembers {
   /** The members that the snapshot does not describe, so that their rows are used instead. */
   readonly #fromDatabase = new Set<MemberId>();
 
-  constructor(database: Pick<EtcdDatabase, "rows">, { voters, learners, members }: RaftSnapshot) {
+  constructor(database: Pick<EtcdDatabase, "rows">, { voters, learners, members }: KnownMembers) {
     this.#ids = new Set([...voters, ...learners]);
     this.learners = new Set(learners);
     for (const member of members) this.#attributes.set(member.id, member);

@@ -13,6 +13,8 @@ import { etcdDatabaseIn, inspectDataDir, restoringName } from "../storage/direct
 import { lockDirectory, lockForReading, lockName } from "../storage/directory/dataDirLock.ts";
 import { EngineFault } from "../storage/engineFault.ts";
 import { EtcdLog } from "./etcdLog.ts";
+import { readLastSnapshot, snapshotsIn } from "./etcdMembers.ts";
+import { findV2KeysWarning } from "./etcdV2Keys.ts";
 import type { InPlaceOptions } from "./inPlace.ts";
 import { restoreSnapshot } from "./restore.ts";
 import { SnapshotFile, SnapshotFileError } from "./snapshotFile.ts";
@@ -84,7 +86,7 @@ function warnOfFewerMembers(file: string, { source, members, onWarning }: EtcdIm
 }
 
 async function beginWithDirectory(file: string, options: EtcdImport): Promise<number> {
-  const { source, dataDir, storeEngine = "auto", onProgress, onStatus } = options;
+  const { source, dataDir, storeEngine = "auto", onProgress, onStatus, onWarning } = options;
   const opened = new SnapshotFile(file);
   const folder = path.join(dataDir, replayingName);
   try {
@@ -96,9 +98,11 @@ async function beginWithDirectory(file: string, options: EtcdImport): Promise<nu
     const log = existsSync(logFolder) ? new EtcdLog(logFolder, lastEntry) : undefined;
     const count = (log?.lastIndex ?? lastEntry) - lastEntry;
     if (log === undefined) {
-      onStatus?.(
+      onWarning?.(
         `${logFolder} is missing: if etcd crashed, its most recent writes are not imported`,
       );
+    } else {
+      warnOfV2Keys({ snapDir: path.dirname(file), logFolder }, options);
     }
     if (count === 0 && swept === compacted) return await beginWithFile(file, options);
 
@@ -110,11 +114,25 @@ async function beginWithDirectory(file: string, options: EtcdImport): Promise<nu
     // Uncommitted entries count too, because a member that is elected would commit them.
     const entries = log?.entries() ?? [];
     return await withScratch(folder, async () => {
-      const replay = { database, entries, folder, storeEngine, onProgress, onStatus };
+      const replay = { database, entries, folder, storeEngine, onProgress, onWarning };
       return beginWithFile(await replayEtcd(replay), options);
     });
   } finally {
     opened.close();
+  }
+}
+
+function warnOfV2Keys(
+  { snapDir, logFolder }: { readonly snapDir: string; readonly logFolder: string },
+  { onWarning }: EtcdImport,
+): void {
+  try {
+    const snapshot = readLastSnapshot(snapshotsIn(snapDir));
+    const warning = findV2KeysWarning(snapshot, new EtcdLog(logFolder, snapshot.index));
+    if (warning !== undefined) onWarning?.(warning);
+  } catch (error) {
+    // The import itself needs only the entries that the database lacks.
+    if (!(error instanceof SnapshotFileError)) throw error;
   }
 }
 

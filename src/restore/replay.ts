@@ -45,8 +45,8 @@ export interface EtcdReplay {
   readonly folder: string;
   readonly storeEngine: StoreEngine;
   readonly onProgress: OnProgress | undefined;
-  /** Receives lines for the operator. */
-  readonly onStatus: ((line: string) => void) | undefined;
+  /** Receives the possible differences from what etcd has applied. */
+  readonly onWarning: ((message: string) => void) | undefined;
 }
 
 /**
@@ -54,7 +54,7 @@ export interface EtcdReplay {
  * @throws {BoltFileError | SnapshotFileError | EngineFault}
  */
 export async function replayEtcd(replay: EtcdReplay): Promise<string> {
-  const { database, entries, folder, storeEngine, onProgress, onStatus } = replay;
+  const { database, entries, folder, storeEngine, onProgress, onWarning } = replay;
   const { name } = chooseAddon(storeEngine, undefined);
   const directory = path.join(folder, "store");
   const engine = new LmdbEngine({ engine: name, directory, mapBytes: defaultMapBytes, owner });
@@ -71,12 +71,12 @@ export async function replayEtcd(replay: EtcdReplay): Promise<string> {
     });
 
     for (const request of uncertain) {
-      onStatus?.(
+      onWarning?.(
         `the log has ${request}, which etcd may have applied differently: to be sure, restart etcd and import a snapshot instead`,
       );
     }
     if (deniedCount > 0) {
-      onStatus?.(
+      onWarning?.(
         `requests skipped for lack of permission: ${deniedCount}. An etcd before 3.5.30 may have allowed them: to be sure, restart etcd and import a snapshot instead`,
       );
     }

@@ -20,6 +20,8 @@ export interface EtcdMeta {
   readonly sweptRevision: number;
   readonly isAuthEnabled: boolean;
   readonly authRevision: number;
+  /** The minor version of etcd's schema, such as 7. It is recorded since 3.6, and else 5. */
+  readonly storageMinor: number;
 }
 
 /** A row of the bucket `key`. Its value is a key-value, or empty to only raise the revision. */
@@ -101,12 +103,14 @@ export class EtcdDatabase {
     };
 
     const sweptRevision = integer("finishedCompactRev", -1);
+    const [, minor = 5] = /^3\.(\d+)/.exec(values.get("storageVersion")?.toString() ?? "") ?? [];
     return {
       lastEntry: integer("consistent_index", 0),
       compacted: Math.max(integer("scheduledCompactRev", -1), sweptRevision),
       sweptRevision,
       isAuthEnabled: values.get("authEnabled")?.[0] === 1,
       authRevision: integer("authRevision", firstAuthRevision),
+      storageMinor: Number(minor),
     };
   }
 }

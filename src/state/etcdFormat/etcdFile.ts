@@ -2,7 +2,7 @@
 // number at a time. bolt/ handles pages and sizes; this file decides what goes into each bucket.
 //
 //   key              see state/mvcc/rows/etcdRow.ts
-//   lease            | id i64 |                                  → leasepb.Lease
+//   lease            | id i64 |                                  → see etcdLease.ts
 //   members          id in hexadecimal                           → JSON
 //   members_removed  id in hexadecimal                           → "removed"
 //   meta             consistent_index, term u64; confState JSON; two revisions of compaction
@@ -16,7 +16,7 @@
 // An unfinished compaction is recorded in the file, and etcd completes it at startup.
 
 import { MemberId } from "../../base/brand.ts";
-import { asBuffer, compareBytes } from "../../base/bytes.ts";
+import { asBuffer, compareBytes, emptyBytes } from "../../base/bytes.ts";
 import { storageVersion } from "../../base/etcdVersion.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import type { Membership } from "../../raft/types.ts";
@@ -38,9 +38,17 @@ import {
   etcdValueBytes,
   toEtcdValue,
 } from "../mvcc/rows/etcdRow.ts";
-import { decodeSavedState, freshState, savedStateKey } from "../mvcc/savedState.ts";
+import { RowFlag } from "../mvcc/rows/row.ts";
+import {
+  decodeSavedState,
+  freshState,
+  type SavedState,
+  savedStateKey,
+} from "../mvcc/savedState.ts";
+import { encodeEtcdLease } from "./etcdLease.ts";
 
 const noMembership: Membership = { voters: [], outgoing: [], learners: [] };
+const storedTombstone = Uint8Array.of(RowFlag.tombstone);
 
 /** Rows that are collected before they are written, since the bucket needs another order. */
 type Gathered = { readonly key: Uint8Array; readonly value: Uint8Array }[];
@@ -49,6 +57,7 @@ type Gathered = { readonly key: Uint8Array; readonly value: Uint8Array }[];
 export class EtcdFile {
   readonly #rows: PinnedRows;
   readonly #file: DbFileWriter;
+  readonly #savedState: SavedState;
 
   readonly #members: MemberAttributes[] = [];
   readonly #removed: MemberId[] = [];
@@ -62,10 +71,15 @@ export class EtcdFile {
   readonly #writer = new Writer();
   #table: Table = Table.meta;
   #bucket: BucketWriter | undefined;
+  /** The revision of the last row. An empty store is at revision 1. */
+  #lastRevision = 1;
 
   constructor(rows: PinnedRows, file: DbFileWriter) {
     this.#rows = rows;
     this.#file = file;
+
+    const saved = rows.get(Table.meta, savedStateKey);
+    this.#savedState = saved === undefined ? freshState : decodeSavedState(saved);
   }
 
   /**
@@ -91,7 +105,7 @@ export class EtcdFile {
         this.#addRevision(key, value);
         break;
       case Table.lease:
-        this.#openBucket(table, "lease").add(key, this.#encodeLease(key, value));
+        this.#addLease(key, value);
         break;
       case Table.members:
         this.#gatherMember(key, value);
@@ -107,18 +121,30 @@ export class EtcdFile {
 
   #addRevision(key: Uint8Array, stored: Uint8Array): void {
     const bucket = this.#openBucket(Table.key, "key");
-    const revision = this.#keys.write(mainOfKey(key), subOfKey(key), stored);
+    this.#lastRevision = mainOfKey(key);
+    const revision = this.#keys.write(this.#lastRevision, subOfKey(key), stored);
     if (this.#file.isMeasuring) bucket.measure(revision, etcdValueBytes(stored));
     else bucket.add(revision, toEtcdValue(stored));
   }
 
-  /** Encodes a leasepb.Lease: the ID, and the TTL and remaining time in seconds. */
-  #encodeLease(key: Uint8Array, value: Uint8Array): Uint8Array {
-    const { id, ttlSec, remainingSec } = decodeLeaseRow(key, value);
-    this.#writer.integer(0x18, Math.ceil(remainingSec));
-    this.#writer.integer(0x10, ttlSec);
-    this.#writer.id(0x08, id);
-    return this.#writer.finish();
+  #addLease(key: Uint8Array, value: Uint8Array): void {
+    this.#endKeys();
+    const lease = encodeEtcdLease(this.#writer, decodeLeaseRow(key, value));
+    this.#openBucket(Table.lease, "lease").add(key, lease);
+  }
+
+  /**
+   * etcd's tools take the revision of a file from its last row, but no row has a raised revision.
+   * It gets a tombstone without a key, which etcd leaves out of its hashes and its count of keys.
+   */
+  #endKeys(): void {
+    if (this.#table === Table.lease) return;
+
+    const bucket = this.#openBucket(Table.key, "key");
+    const { compacted } = this.#savedState;
+    if (compacted > this.#lastRevision) {
+      bucket.add(this.#keys.write(compacted, 0, storedTombstone), emptyBytes);
+    }
   }
 
   /** Encodes an AlarmMember: the member and the kind. */
@@ -153,9 +179,8 @@ export class EtcdFile {
 
   #writeRest(): void {
     const membership = this.#membership();
-    const written = this.#bucket === undefined ? undefined : this.#table;
-    if (written === undefined) this.#file.bucket("key");
-    if (written !== Table.lease) this.#file.bucket("lease");
+    this.#endKeys();
+    this.#openBucket(Table.lease, "lease");
 
     this.#write(
       "members",
@@ -199,10 +224,7 @@ export class EtcdFile {
   }
 
   #metaRows(membership: Membership): Gathered {
-    const bytes = this.#rows.get(Table.meta, savedStateKey);
-    const { applied, compacted, swept } =
-      bytes === undefined ? freshState : decodeSavedState(bytes);
-
+    const { applied, compacted, swept } = this.#savedState;
     const rows = [
       row("consistent_index", u64(applied.index)),
       row("term", u64(applied.term)),

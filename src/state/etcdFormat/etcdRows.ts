@@ -1,7 +1,7 @@
 // Turns what etcd's own file holds into the rows of a store, with which the members of a new
 // cluster begin. The counterpart of etcdFile.ts, which names the buckets.
 
-import { LogIndex, type MemberId, noLease, Term } from "../../base/brand.ts";
+import { LogIndex, type MemberId, Term } from "../../base/brand.ts";
 import { compareBytes, copyBytes, emptyBytes, utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc.ts";
 import { features } from "../../base/features.ts";
@@ -31,6 +31,7 @@ import { revisionKeyBytes, writeRevisionKey } from "../mvcc/revision.ts";
 import { RowFlag, StoredHead } from "../mvcc/rows/row.ts";
 import { type Applied, encodeSavedState, savedStateKey } from "../mvcc/savedState.ts";
 import { damaged, type EtcdChange, type EtcdDatabase, type EtcdMeta } from "./etcdDatabase.ts";
+import { decodeEtcdLease } from "./etcdLease.ts";
 
 /** The highest sub-revision that the store can hold. */
 const subMax = 0xffff_ffff;
@@ -103,7 +104,7 @@ export class EtcdRows {
     // last finished compaction unchanged.
     const { compacted, sweptRevision } = database.meta;
     const last = cluster.isRestoredByEtcd ? database.lastChange() : undefined;
-    const isBumped = last?.value.length === 0 && last.revision === compacted;
+    const isBumped = last?.value.length === 0 && !last.isDeletion && last.revision === compacted;
     this.#snapshotCompacted = isBumped ? sweptRevision : compacted;
   }
 
@@ -218,22 +219,21 @@ export class EtcdRows {
     return { table: Table.meta, key: copyBytes(key), value: copyBytes(value) };
   }
 
-  /** Converts a leasepb.Lease: the ID, and the TTL and remaining time in seconds. */
   #leaseRow(value: Uint8Array): EngineRow {
-    const reader = new Reader(value);
-    let id = noLease;
-    let ttlSec = 0;
-    let remainingSec = 0;
-    for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-      if (tag === 0x08) id = reader.leaseId();
-      else if (tag === 0x10) ttlSec = reader.int64();
-      else if (tag === 0x18) remainingSec = reader.int64();
-      else reader.skip(tag, 3);
-    }
-    if (reader.fault !== undefined || id === noLease) throw damaged("invalid lease record");
+    const { file, meta } = this.#database;
+    const lease = decodeEtcdLease(value, file);
+
+    // Before 3.6, etcd need not store its checkpoints, so a member that replays one may be the only
+    // one to have it. A leader without it would not clear it at a renewal, and the next leader could
+    // expire the lease early. A checkpoint of the full TTL makes every leader clear it.
+    const mayLackCheckpoint = file.isModified && meta.storageMinor < 6;
+    const remainingSec = lease.remainingSec || (mayLackCheckpoint ? lease.ttlSec : 0);
 
     const changedIndex = this.#applied.index;
-    return { key: leaseRowKey(id), value: leaseRow({ id, ttlSec, remainingSec, changedIndex }) };
+    return {
+      key: leaseRowKey(lease.id),
+      value: leaseRow({ ...lease, remainingSec, changedIndex }),
+    };
   }
 
   *#lastRows(): Generator<TableRow, void> {

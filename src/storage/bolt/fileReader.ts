@@ -42,6 +42,9 @@ export interface BoltEntry {
 }
 
 export class BoltFile {
+  /** Whether bbolt has committed a transaction. A new file, like ours, has the numbers 0 and 1. */
+  readonly isModified: boolean;
+
   readonly #source: ByteSource;
   readonly #pageBytes: number;
   readonly #root: number;
@@ -60,6 +63,7 @@ export class BoltFile {
     if (first === undefined) throw new BoltFileError("invalid database");
 
     const meta = second !== undefined && second.transaction > first.transaction ? second : first;
+    this.isModified = meta.transaction > 1n;
     this.#pageBytes = meta.pageBytes;
     this.#root = meta.root;
     this.#pages = meta.pages;
