@@ -3,28 +3,28 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
-import {
-  findDebianEtcd,
-  findEtcd,
-  findOldEtcd,
-  noDebianEtcdReason,
-  noEtcdReason,
-} from "../support/servers/etcd.ts";
+import { findDebianEtcd, findEtcdRelease, noDebianEtcdReason } from "../support/servers/etcd.ts";
 import { type Host, MixedCluster, RecordedLoad } from "./mixedCluster.ts";
 
-const [first = 1, last = first] = (process.env.QUORLET_CONVERSION_SEEDS ?? "1-4")
+const [first = 1, last = first] = (process.env.QUORLET_CONVERSION_SEEDS ?? "1-5")
   .split("-")
   .map(Number);
 
+const debianEtcd = findDebianEtcd();
 const releases = [
-  { etcd: findOldEtcd(), reason: "no etcd 3.4 in $QUORLET_ETCD_3_4" },
-  { etcd: findEtcd(), reason: noEtcdReason },
-  { etcd: findDebianEtcd(), reason: noDebianEtcdReason, changesMembers: true },
+  findEtcdRelease("3.4"),
+  findEtcdRelease("3.5"),
+  { name: "3.5", binary: debianEtcd, skip: !debianEtcd && noDebianEtcdReason },
+  findEtcdRelease("3.6"),
+  findEtcdRelease("3.7"),
 ];
 
 for (let seed = first; seed <= last; seed++) {
-  const { etcd, reason, changesMembers } = releases[seed % releases.length] ?? {};
-  const skip = !etcd && reason;
+  const release = releases[seed % releases.length];
+  assert.ok(release);
+  const { name, binary: etcd, skip } = release;
+  const corruptCheckFlag =
+    name < "3.6" ? "--experimental-initial-corrupt-check" : "--feature-gates=InitialCorruptCheck";
 
   test(`a conversion under load keeps every acknowledged write: seed ${seed}`, {
     skip,
@@ -36,7 +36,7 @@ for (let seed = first; seed <= last; seed++) {
       "--strict-reconfig-check=false",
       `--snapshot-count=${random.oneIn(2) ? 40 : 100_000}`,
       `--backend-batch-interval=${random.oneIn(3) ? "10m" : "100ms"}`,
-      `--experimental-initial-corrupt-check=${random.oneIn(2)}`,
+      `${corruptCheckFlag}=${random.oneIn(2)}`,
     ];
     const layout = {
       voters: random.oneIn(5) ? 5 : 3,
@@ -46,7 +46,7 @@ for (let seed = first; seed <= last; seed++) {
     t.diagnostic(`etcd ${etcd.version} ${flags.join(" ")} ${JSON.stringify(layout)}`);
 
     const options = { ...layout, etcd: etcd.path, flags: () => flags };
-    const isChanged = changesMembers || random.oneIn(4);
+    const isChanged = etcd === debianEtcd || random.oneIn(4);
     await using cluster = await MixedCluster.start({ ...options, hasLearner: false });
     if (isChanged) {
       t.diagnostic("replace one voter, and move two");

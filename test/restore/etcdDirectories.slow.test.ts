@@ -27,14 +27,13 @@ async function single(program: string, ...flags: string[]): Promise<[MixedCluste
   return [cluster, cluster.hosts[0]];
 }
 
-/** @returns the lines that an import into another directory has printed. */
-async function importLines({ dataDir: source }: Host, quotaBytes?: number): Promise<string> {
+/** @returns the warnings of an import into another directory. */
+async function importWarnings({ dataDir: source }: Host, quotaBytes?: number): Promise<string> {
   const lines: string[] = [];
-  const print = (line: string): void => void lines.push(line);
+  const onWarning = (line: string): void => void lines.push(line);
   const members = [{ name: "m", peerUrls: ["http://127.0.0.1:1"] }];
   const dataDir = fs.mkdtempSync(source);
-  const output = { onStatus: print, onWarning: print };
-  await importEtcd({ source, dataDir, name: "m", members, token: "t", quotaBytes, ...output });
+  await importEtcd({ source, dataDir, name: "m", members, token: "t", quotaBytes, onWarning });
   return lines.join("\n");
 }
 
@@ -94,7 +93,7 @@ test("a conversion whose data outgrow the quota names the quota it needs", optio
   assert.notEqual(await host.child.ended({ timeoutMs: 120_000 }), "ended with 0");
   const [, needed] = advice.exec(host.child.output) ?? [];
   assert.ok(needed, host.child.output);
-  assert.match(await importLines(host, quotaBytes), advice);
+  assert.match(await importWarnings(host, quotaBytes), advice);
 
   host.start("etcd");
   await host.call("KV/Put", { key: Buffer.from("etcd") });
@@ -108,6 +107,35 @@ test("a conversion whose data outgrow the quota names the quota it needs", optio
   host.start("quorlet", [`--from-etcd=${host.dataDir}`, `--quota-backend-bytes=${needed}`]);
   await host.call("KV/Put", { key: Buffer.from("quorlet") });
 });
+
+for (const [place, snapshotCount] of [
+  ["log", 100_000],
+  ["Raft snapshot", 3],
+] as const) {
+  test(`keys of the v2 API in etcd's ${place} cause a warning`, options, async () => {
+    const [cluster, host] = await single(etcd, "--enable-v2", `--snapshot-count=${snapshotCount}`);
+    await using _ = cluster;
+    const putAndStop = async (): Promise<void> => {
+      for (const key of "abcdefgh") await host.call("KV/Put", { key: Buffer.from(key) });
+      await host.child.stop();
+    };
+
+    await putAndStop();
+    assert.equal(await importWarnings(host), "");
+
+    host.start("etcd");
+    await host.call("KV/Range", { key: Buffer.of(1) });
+    const response = await fetch(`http://${host.endpoint}/v2/keys/old?value=1`, { method: "PUT" });
+    assert.equal(response.status, 201, await response.text());
+    await putAndStop();
+
+    assert.match(await importWarnings(host), /keys of the v2 API/);
+    const warnings: string[] = [];
+    const { dataDir, name } = host;
+    await convertEtcd({ dataDir, name, onWarning: (message) => warnings.push(message) });
+    assert.match(warnings.join(), /keys of the v2 API/);
+  });
+}
 
 const grant = (root: UserSession, end: string, permType: number): Promise<unknown> => {
   const perm = { permType, key: Buffer.from("a"), range_end: Buffer.from(end) };
@@ -144,7 +172,7 @@ for (const [request, send] of Object.entries(replays)) {
     await before.call("Auth/RoleAdd", { name: "r" });
     for (const type of [0, 2]) await grant(before, "b", type);
     await killEarly();
-    assert.doesNotMatch(await importLines(host), /differently/);
+    assert.doesNotMatch(await importWarnings(host), /differently/);
 
     host.start("etcd");
     await host.call("KV/Range", { key: Buffer.of(1) });
@@ -153,7 +181,7 @@ for (const [request, send] of Object.entries(replays)) {
     await killEarly();
 
     await assert.rejects(convertEtcd(host), new RegExp(`outcome of ${request}: start etcd`));
-    assert.match(await importLines(host), new RegExp(`the log has ${request}`));
+    assert.match(await importWarnings(host), new RegExp(`the log has ${request}`));
 
     host.start("etcd");
     await host.call("KV/DeleteRange", { key: Buffer.from("any") });

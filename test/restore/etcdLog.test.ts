@@ -91,7 +91,16 @@ test("a torn last record ends the log, and other corruption is rejected", () => 
   assert.throws(() => requestsAfter(0, { 0: long().fill(16, 17, 18) }), damaged);
 });
 
+const translate = (...bytes: number[]): unknown =>
+  translateEtcdRequest({ index: 1, term: 1, request: Buffer.from(bytes) });
+
 test("an unknown or malformed request in the log is rejected, not skipped", () => {
-  assert.throws(() => translateEtcdRequest(Buffer.of(0x62, 0)), /unknown kind 12/);
-  assert.throws(() => translateEtcdRequest(Buffer.of(0x22, 9)), /malformed request/);
+  assert.throws(() => translate(0x62, 0), /unknown kind 12/);
+  assert.throws(() => translate(0x22, 9), /malformed request/);
+  // A checkpoint whose lease ID is cut off.
+  assert.throws(() => translate(0x5a, 3, 0x0a, 1, 0x08), /malformed request/);
+});
+
+test("the request with which etcd tests a downgrade has no effect", () => {
+  assert.equal(translate(0xe2, 0xea, 0x04, 0), undefined);
 });

@@ -1,7 +1,7 @@
 // The members that follow from etcd's snapshot, database and log.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
+import { MemberId } from "../../src/base/brand.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import { parseEtcdMember, publicationIn } from "../../src/restore/etcdAttributes.ts";
 import { EtcdMembers } from "../../src/restore/etcdMembers.ts";
@@ -28,7 +28,7 @@ function membersWith(
   const rows = stored.map((id) => ({ key: Buffer.from(`${id}`), value: json([`${id}`]) }));
   return new EtcdMembers(
     { rows: (bucket) => (bucket === "members" ? rows : []) },
-    { index: LogIndex(2), term: Term(1), voters: [1n, 2n].map(MemberId), learners: [], members },
+    { index: 2, voters: [1n, 2n].map(MemberId), learners: [], members },
   );
 }
 

@@ -6,13 +6,10 @@ import { test } from "node:test";
 import { importEtcd } from "../../src/restore/fromEtcd.ts";
 import { inspectDataDir } from "../../src/storage/directory/dataDir.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
-import { Etcd, findEtcd, findOldEtcd, noEtcdReason } from "../support/servers/etcd.ts";
+import { Etcd, findCurrentEtcds, findEtcdRelease } from "../support/servers/etcd.ts";
 import { contentOf, moveFrom, UserSession } from "./movedCluster.ts";
 
-const releases = [
-  { name: "3.5", binary: findEtcd(), reason: noEtcdReason },
-  { name: "3.4", binary: findOldEtcd(), reason: "no etcd 3.4 in $QUORLET_ETCD_3_4" },
-];
+const releases = [findEtcdRelease("3.4"), ...findCurrentEtcds()];
 const flags = [
   "--backend-batch-interval=10m",
   "--bcrypt-cost=4",
@@ -21,9 +18,9 @@ const flags = [
 ];
 const members = [{ name: "m", peerUrls: ["http://127.0.0.1:1"] }];
 
-for (const { name, binary, reason } of releases) {
+for (const { name, binary, skip } of releases) {
   test(`the snapshot and data directory of a killed etcd ${name} are imported`, {
-    skip: !binary && reason,
+    skip,
   }, async () => {
     assert.ok(binary);
     await using etcd = await Etcd.start({ binary, flags });
@@ -65,7 +62,7 @@ for (const { name, binary, reason } of releases) {
     await using moved = await moveFrom([source]);
     const [ours = ""] = moved.endpoints;
     assert.match(moved.output, /replaying entries \d+ to \d+/);
-    assert.match(moved.output, /skipped for lack of permission: 3\./);
+    assert.match(moved.output, /warn.*skipped for lack of permission: 3\./i);
     assert.deepEqual(await contentOf(ours), wanted);
 
     using ann = new UserSession(ours);
@@ -74,7 +71,7 @@ for (const { name, binary, reason } of releases) {
   });
 
   test(`the last acknowledged write of etcd ${name} is kept`, {
-    skip: !binary && reason,
+    skip,
   }, async () => {
     assert.ok(binary);
     await using etcd = await Etcd.start({ binary, flags });

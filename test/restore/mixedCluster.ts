@@ -27,7 +27,7 @@ export class Host extends MemberProcess {
   isRemoved = false;
   /** The program that runs, or that ran last. */
   program: Program = "etcd";
-  readonly #executables: Readonly<Record<Program, readonly string[]>>;
+  readonly #executables: Record<Program, readonly string[]>;
 
   constructor(etcd: string, options: MemberOptions) {
     super({ ...options, waitMsMax });
@@ -38,6 +38,12 @@ export class Host extends MemberProcess {
     this.program = program;
     this.executable = this.#executables[program];
     this.launch([...timing, ...this.serverFlags, ...(program === "etcd" ? [] : more)]);
+  }
+
+  /** Starts another release of etcd. */
+  upgrade(etcd: string): void {
+    this.#executables.etcd = [etcd];
+    this.start("etcd");
   }
 
   async id(): Promise<unknown> {

@@ -16,12 +16,6 @@ export function findEtcd(): EtcdProgram | undefined {
   return Number(etcd?.version.split(".")[1]) >= 5 ? etcd : undefined;
 }
 
-/** The etcd 3.4 in the directory $QUORLET_ETCD_3_4, whose data Quorlet has to read. */
-export function findOldEtcd(): EtcdProgram | undefined {
-  const folder = process.env.QUORLET_ETCD_3_4;
-  return folder ? locateEtcd(folder) : undefined;
-}
-
 export const noDebianEtcdReason = "no etcd 3.5.16 in $QUORLET_ETCD_3_5_16";
 
 /** The etcd of Debian 13, which never updates the members in its database. */
@@ -29,6 +23,31 @@ export function findDebianEtcd(): EtcdProgram | undefined {
   const folder = process.env.QUORLET_ETCD_3_5_16;
   return folder ? locateEtcd(folder) : undefined;
 }
+
+export interface EtcdRelease {
+  /** The major and minor version. */
+  readonly name: string;
+  readonly binary: EtcdProgram | undefined;
+  /** The reason for skipping a test of this release, or false. */
+  readonly skip: string | false;
+}
+
+/** Finds etcd 3.5 as `findEtcd` does, and another in a directory such as $QUORLET_ETCD_3_7. */
+export function findEtcdRelease(name: "3.4" | "3.5" | "3.6" | "3.7"): EtcdRelease {
+  if (name === "3.5") {
+    const binary = findEtcd();
+    return { name, binary, skip: !binary && noEtcdReason };
+  }
+
+  const variable = `QUORLET_ETCD_${name.replace(".", "_")}`;
+  const folder = process.env[variable];
+  const binary = folder ? locateEtcd(folder) : undefined;
+  return { name, binary, skip: !binary && `no etcd ${name} in $${variable}` };
+}
+
+/** The releases that have etcdutl, and that start from a snapshot of Quorlet. */
+export const findCurrentEtcds = (): readonly EtcdRelease[] =>
+  (["3.5", "3.6", "3.7"] as const).map(findEtcdRelease);
 
 export const etcdutlOf = ({ path }: EtcdProgram): string => join(dirname(path), "etcdutl");
 
