@@ -37,15 +37,17 @@ export async function discoverMembers(
   resolver: SrvResolver,
 ): Promise<readonly Omit<MemberSeed, "id">[]> {
   const suffix = serviceName === "" ? "" : `-${serviceName}`;
+  // The queries run together, so that a silent domain costs its timeout only once.
+  const lookups = services.map(async ({ service, scheme }) => {
+    const records = await resolver.resolveSrv(`_${service}${suffix}._tcp.${domain}`);
+    return records.map((record) => formatUrl(scheme, record));
+  });
+
   const failures: string[] = [];
   const urls: string[] = [];
-  for (const { service, scheme } of services) {
-    const name = `_${service}${suffix}._tcp.${domain}`;
-    try {
-      for (const record of await resolver.resolveSrv(name)) urls.push(formatUrl(scheme, record));
-    } catch (error) {
-      failures.push(errorMessage(error));
-    }
+  for (const outcome of await Promise.allSettled(lookups)) {
+    if (outcome.status === "rejected") failures.push(errorMessage(outcome.reason));
+    else urls.push(...outcome.value);
   }
   if (urls.length === 0) {
     throw new StartError(`no members found in DNS SRV records: ${failures.join("; ")}`);

@@ -96,8 +96,9 @@ async function resolveEndpoints(globals: Globals): Promise<readonly string[]> {
   const domain = globals["discovery-srv"];
   if (domain === "") return globals.endpoints;
   const { discoverEndpoints } = await import("./srvEndpoints.ts");
-  const { resolveSrv } = await import("../../protocol/net/dnsQueries.ts");
-  return await discoverEndpoints(globals, resolveSrv);
+  const { resolveSrv } = await import("../../protocol/net/srvLookup.ts");
+  const found = await discoverEndpoints(globals, resolveSrv);
+  return found.map(({ url }) => url);
 }
 
 async function readCredentials(

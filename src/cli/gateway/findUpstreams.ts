@@ -7,7 +7,7 @@ import { namingFile } from "../../base/fileError.ts";
 import { directoryFlags } from "../../client/credentialDirectory.ts";
 import { dialStepMsMax, parseUpstream, type Upstream } from "../../gateway/upstreams.ts";
 import { dial } from "../../protocol/net/dial.ts";
-import { resolveSrv } from "../../protocol/net/dnsQueries.ts";
+import { resolveSrv } from "../../protocol/net/srvLookup.ts";
 import { discoverEndpoints } from "../connection/srvEndpoints.ts";
 import { withIssuers } from "../connection/tlsFiles.ts";
 import { splitCommaList } from "../flags/values.ts";
@@ -55,21 +55,12 @@ async function discoverUpstreams(
     "insecure-discovery": settings.bool("insecure-discovery"),
   };
 
-  // The endpoints have the order of their records.
-  const records: SrvRecord[] = [];
-  const names = await discoverEndpoints(flags, async (service) => {
-    const found = await resolve(service);
-    records.push(...found);
-    return found;
-  }).catch((error) => {
+  const found = await discoverEndpoints(flags, resolve).catch((error) => {
     printWarning(errorMessage(error));
     return [];
   });
 
-  const upstreams = names.map((name, i) => ({
-    ...parseUpstream(name),
-    priority: records[i]?.priority ?? 0,
-  }));
+  const upstreams = found.map(({ url, priority }) => ({ ...parseUpstream(url), priority }));
   return flags["insecure-discovery"] ? upstreams : await selectVerified(upstreams, settings);
 }
 

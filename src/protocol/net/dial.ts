@@ -39,7 +39,7 @@ export interface DialOptions {
   readonly resolve?: typeof resolveName;
   /** The index of the name's address that is tried first, modulo their number. Default: 0. */
   readonly firstAddress?: number | undefined;
-  /** Whether the process may exit while the name is being resolved. Default: false. */
+  /** Whether the wait for the name lets the process exit. Default: false. */
   readonly isLookupUnref?: boolean;
   /** While no address responds, the name is resolved again at this interval. Default: never. */
   readonly refreshMs?: number;
@@ -178,7 +178,7 @@ async function connectDirectly(url: URL, options: DialOptions): Promise<Socket> 
     return await connectToFirst([host], buildTarget, undefined, options);
   }
 
-  // A lookup that outlasted the attempt would keep the process alive.
+  // A wait that outlasted the attempt would keep the process alive.
   const attempt = new AbortController();
   const lookUp = (): Promise<readonly string[]> =>
     resolve(host, { signal: attempt.signal, isUnref: options.isLookupUnref }).then(interleave);

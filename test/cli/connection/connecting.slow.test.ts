@@ -332,7 +332,7 @@ test("endpoints are discovered through DNS SRV records", async () => {
     return [{ name: "m1.example.org.", port: 2379, priority: 0, weight: 0 }];
   });
 
-  assert.deepEqual(found, ["http://m1.example.org:2379"]);
+  assert.deepEqual(found, [{ url: "http://m1.example.org:2379", priority: 0 }]);
   assert.deepEqual(requested, [
     "_etcd-client-ssl-west._tcp.example.org",
     "_etcd-client-west._tcp.example.org",

@@ -47,7 +47,7 @@ test("quorlet/client contains no server or native code", async () => {
   });
 
   assert.equal(
-    /lmdb|piscina|worker_threads|msgpackr-extract/.exec(outputFiles[0]?.text ?? "")?.[0],
+    /lmdb|piscina|workerData|parentPort|msgpackr-extract/.exec(outputFiles[0]?.text ?? "")?.[0],
     undefined,
   );
 });
