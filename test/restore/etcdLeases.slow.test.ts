@@ -105,6 +105,7 @@ for (const { name, binary, skip } of findCurrentEtcds()) {
     const [host] = cluster.hosts;
     assert.ok(host);
     const database = join(host.dataDir, "member/snap/db");
+    if (name !== "3.5") await host.waitForSchema(`${name}.0`);
 
     // etcd's first checkpoint takes five minutes, so it replaces a row of the same length instead.
     await host.call("Lease/LeaseGrant", { ID, TTL: 2 ** 21 });

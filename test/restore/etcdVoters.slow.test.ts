@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EtcdProgram } from "../../bench/harness/programs.ts";
 import { findEtcdRelease } from "../support/servers/etcd.ts";
-import { retryTransient } from "../support/turns.ts";
 import { type Host, MixedCluster } from "./mixedCluster.ts";
 
 const [etcd35, etcd36, etcd37] = (["3.5", "3.6", "3.7"] as const).map(findEtcdRelease);
@@ -14,14 +13,6 @@ async function restartWith(hosts: readonly Host[], etcd: EtcdProgram | undefined
   assert.ok(etcd);
   await Promise.all(hosts.map((host) => host.stop()));
   for (const host of hosts) host.upgrade(etcd.path);
-}
-
-async function waitForSchema(hosts: readonly Host[], version: string): Promise<void> {
-  for (const host of hosts) {
-    await retryTransient(async () => {
-      assert.equal((await host.call("Maintenance/Status")).storageVersion, version);
-    }, `${host.name} has the schema ${version}`);
-  }
 }
 
 /**
@@ -36,7 +27,7 @@ async function startWithUpdatedLearners(cluster: MixedCluster, etcd: string): Pr
   }
 
   await restartWith(cluster.hosts, etcd36?.binary);
-  await waitForSchema(cluster.hosts, "3.6.0");
+  for (const host of cluster.hosts) await host.waitForSchema("3.6.0");
 }
 
 async function countVoters(host: Host): Promise<number> {
@@ -76,7 +67,7 @@ for (const schema of ["3.6.0", "3.7.0"]) {
     }
     await restartWith(cluster.hosts, etcd37?.binary);
     await first.call("KV/Put", { key: Buffer.from("early") });
-    await waitForSchema(cluster.hosts, schema);
+    for (const host of cluster.hosts) await host.waitForSchema(schema);
 
     await first.stop();
     const key = Buffer.from("late");

@@ -11,6 +11,7 @@ import {
   type MemberOptions,
   MemberProcess,
 } from "../support/servers/memberProcess.ts";
+import { retryTransient } from "../support/turns.ts";
 import { UserSession } from "./movedCluster.ts";
 
 export const waitMsMax = 120_000;
@@ -44,6 +45,13 @@ export class Host extends MemberProcess {
   upgrade(etcd: string): void {
     this.#executables.etcd = [etcd];
     this.start("etcd");
+  }
+
+  /** etcd 3.6 and later record the version of their schema some time after the start. */
+  async waitForSchema(version: string): Promise<void> {
+    await retryTransient(async () => {
+      assert.equal((await this.call("Maintenance/Status")).storageVersion, version);
+    }, `${this.name} has the schema ${version}`);
   }
 
   async id(): Promise<unknown> {
