@@ -4,6 +4,7 @@
 import type { MemoryLimits } from "../base/memory/memoryLimits.ts";
 import { Applier, type ApplierOptions } from "../state/apply/applier.ts";
 import { ArrivingState } from "../state/apply/arrivingState.ts";
+import type { FenceCommand } from "../state/apply/commandExecutor.ts";
 import type { HashSeed } from "../state/mvcc/index/keyHash.ts";
 import type { StoreBackend } from "../storage/storeBackend.ts";
 import type { TxnObserver } from "./service.ts";
@@ -23,6 +24,8 @@ export class AppliedState {
   /** Whether committed entries wait for the store. Only `mayApply` and `replace` assign it. */
   isPaused = false;
   readonly txnObservers = new Set<TxnObserver>();
+  /** The commands of fences in the last applied entry. `Fences` takes them. */
+  readonly fenceCommands: FenceCommand[] = [];
 
   readonly #backend: StoreBackend;
   readonly #options: Options;
@@ -32,7 +35,8 @@ export class AppliedState {
   constructor(backend: StoreBackend, { builder, ...options }: Options) {
     this.#backend = backend;
     const copyBytesMax = (): number => options.limits.storeBacklogBytes / 2;
-    this.#options = { ...options, txnObservers: this.txnObservers, copyBytesMax };
+    const { txnObservers, fenceCommands } = this;
+    this.#options = { ...options, txnObservers, fenceCommands, copyBytesMax };
     this.current = Applier.open(backend.engine, { ...this.#options, builder });
   }
 

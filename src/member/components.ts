@@ -16,6 +16,8 @@ import { InitialCatchUp } from "./initialCatchUp.ts";
 import { LeaderMonitor } from "./leadership/leaderMonitor.ts";
 import { Leases } from "./leases/leases.ts";
 import { MembershipManager } from "./membership/membershipManager.ts";
+import { Fences } from "./ordering/fences.ts";
+import { Voids } from "./ordering/voids.ts";
 import { Reads } from "./reads/reads.ts";
 import { SlowedClients } from "./slowedClients.ts";
 import { StoreMaintenance } from "./store/storeMaintenance.ts";
@@ -68,6 +70,10 @@ export interface Components extends MemberContext {
 
   /** Accepts or rejects new requests. */
   readonly admission: Admission;
+  /** Ends the batches of members that do not respond. */
+  readonly voids: Voids;
+  /** Ends the writes that clients have given up. */
+  readonly fences: Fences;
   /** Decides when clients may be served after a start. */
   readonly catchUp: InitialCatchUp;
   /** Keeps the state of a follower current for the clients that read it directly. */
@@ -117,6 +123,7 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
     divergence,
   });
 
+  const voids = new Voids(context);
   const localClients = new LocalClients(context, admission);
   const watches = new WatchDelivery(context, localClients);
   divergence.onIsolated(() => watches.hub.stop());
@@ -161,6 +168,8 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
     handshakes: new Handshakes(context, { conflicts, directory, divergence, histories }),
     states: new StateChecks(context),
     admission,
+    voids,
+    fences: new Fences(context, admission, voids),
     catchUp: new InitialCatchUp(context, admission.diskSpace),
     localClients,
     watches,
@@ -178,6 +187,7 @@ function createPending(context: MemberContext): Pending {
   return new Pending({
     self: identity.id,
     incarnation: identity.incarnation,
+    isStartLogged: false,
     waitTicksMax: requestTicksMax(timing),
     resendTicksMin: 2 * timing.electionTicks,
     tickMs: timing.tickMs,

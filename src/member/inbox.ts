@@ -104,7 +104,7 @@ function dispatchMessage(components: Components, from: MemberId, message: PeerMe
 }
 
 function dispatchRaftFrame(components: Components, from: MemberId, bytes: Uint8Array): void {
-  const { identity, turns, raft, rounds, admission, counters } = components;
+  const { identity, turns, raft, rounds, admission, voids, counters } = components;
   const frame = decodeFrame({ from, to: identity.id, bytes });
   if (frame.kind === "bad") {
     dropFrame(components, from, frame.reason);
@@ -116,7 +116,8 @@ function dispatchRaftFrame(components: Components, from: MemberId, bytes: Uint8A
   for (const message of frame.messages) {
     hasOnlyReplies &&= message.kind === "appendReply" || message.kind === "heartbeatReply";
     if (message.kind === "forward") {
-      const datas = admission.acceptedBatches(message.datas, rounds.forwardedBytes);
+      const forwarded = voids.filterForwarded(from, message.datas);
+      const datas = admission.acceptedBatches(forwarded, rounds.forwardedBytes);
       if (datas.length > 0) rounds.addForward({ ...message, datas });
     } else if (message.kind === "snapshot") {
       // Only SnapshotTransfers, which holds the chunks, may pass a snapshot to Raft. Otherwise the

@@ -157,11 +157,12 @@ export class Member {
   }
 
   #collectProposals(): void {
-    const { leases, reads, membership } = this.#components;
+    const { leases, reads, membership, fences } = this.#components;
     // 2. Add the proposals and confirmation requests of all components, so they share one round.
     leases.turn();
     reads.startRound();
     membership.turn();
+    fences.turn();
   }
 
   #runRaft(): void {
@@ -222,13 +223,14 @@ export class Member {
   /** Applies committed entries, in log order. */
   #apply(entries: readonly Entry[]): void {
     const { ports, turns, raft, state, membership, counters, times } = this.#components;
-    const { reads, localClients, store } = this.#components;
+    const { reads, pending, fences, localClients, store } = this.#components;
     const startMs = ports.clock.nowMs();
     this.#hasProgress = true;
 
     for (const entry of entries) {
       if (entry.kind === EntryKind.normal) {
         this.#applyBatch(entry);
+        fences.onEntry(entry);
       } else if (entry.kind === EntryKind.membership) {
         membership.apply(entry);
         store.writer.trickle.exemptNextBatch();
@@ -240,6 +242,7 @@ export class Member {
       }
     }
     const tookMs = ports.clock.nowMs() - startMs;
+    pending.onLastBatch(state.current.lastBatchOf(this.id));
 
     if (counters.apply.hasControlCommands) {
       // Followers must not lag in users, leases, alarms or compactions.
@@ -369,6 +372,7 @@ export class Member {
     maintenance.quotaCounter.stop();
     store.stop();
     membership.rejectAll(errStopped);
+    this.#components.fences.rejectAll(errStopped);
     watches.hub.stop();
 
     // The owner waits for a batch in progress when it closes the store.

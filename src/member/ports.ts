@@ -7,6 +7,7 @@ import type { Applier } from "../state/apply/applier.ts";
 import type { StoreBackend } from "../storage/storeBackend.ts";
 import type { RaftLog } from "../storage/wal/log.ts";
 import type { LinkInfo, PeerLogIds } from "./membership/memberInfo.ts";
+import type { NamedSessions } from "./ordering/namedSessions.ts";
 import type { PeerLink } from "./peer/link.ts";
 import type { MemberStatus } from "./service.ts";
 
@@ -29,6 +30,8 @@ export interface MemberPorts {
   readonly memory?: MemoryAccounts;
   /** Without it, the log IDs of peers are kept in memory until they are committed. */
   readonly peerLogIds?: PeerLogIds;
+  /** The connections of clients that fences can name. Default: there are none. */
+  readonly sessions?: Pick<NamedSessions, "onFence" | "onSnapshot">;
 
   /** Asks the owner to call `turn()` soon. Several requests lead to one turn. */
   readonly requestTurn: () => void;

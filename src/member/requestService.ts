@@ -4,6 +4,7 @@ import type { MemberId, Term } from "../base/brand.ts";
 import { errDefragmentFailed, errStopped } from "../base/errors.ts";
 import type { FeatureName } from "../base/features.ts";
 import type { MemoryLimits } from "../base/memory/memoryLimits.ts";
+import type { Fence } from "../protocol/ordering/fence.ts";
 import type { AlarmRecord } from "../state/apply/alarms.ts";
 import { AuthenticatedCommandWriter } from "../state/apply/authenticatedCommand.ts";
 import { CommandKind } from "../state/apply/command.ts";
@@ -17,6 +18,7 @@ import type { LeaseRequests } from "./leases/leaseRequests.ts";
 import type { ChangeRequest } from "./membership/changeRequest.ts";
 import type { MemberInfo } from "./membership/memberInfo.ts";
 import { guarded, rejecting } from "./reads/stateReaders.ts";
+import type { Requester } from "./requester.ts";
 import type {
   Completion,
   ConfigView,
@@ -128,6 +130,10 @@ export class RequestService implements MemberService {
 
   useFeature(feature: FeatureName, completion: Completion<void>): void {
     if (this.#accepts(completion)) this.#components.membership.features.use(feature, completion);
+  }
+
+  fence(fence: Fence, completion: Completion<void> & Requester): void {
+    this.#components.fences.request(fence, completion);
   }
 
   readIndex(completion: ReadCompletion): void {

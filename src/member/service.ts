@@ -5,6 +5,7 @@ import type { LogIndex, MemberId, Revision, Term } from "../base/brand.ts";
 import type { EtcdError } from "../base/errors.ts";
 import type { FeatureName } from "../base/features.ts";
 import type { MemoryLimits } from "../base/memory/memoryLimits.ts";
+import type { Fence } from "../protocol/ordering/fence.ts";
 import type { SettingOverride } from "../protocol/proto/configCodec.ts";
 import type { RangeRequest, TxnRequest } from "../protocol/proto/kv.ts";
 import type { RaftRole } from "../raft/types.ts";
@@ -33,6 +34,8 @@ import type { Watches } from "./watches.ts";
 export interface ProposalCompletion extends Requester {
   /** The keys of its puts with `ignore_value`, whose values count for the size of the command. */
   readonly copiedKeys?: readonly Uint8Array[] | undefined;
+  /** Whether the command is proposed again even after its call was cancelled. */
+  readonly outlivesCall?: boolean;
   onOutcome(outcome: Outcome): void;
   /** The command may still be applied later unless the error says otherwise. */
   onRejected(error: EtcdError): void;
@@ -239,6 +242,11 @@ export interface MemberService {
    * first. May call back within the call.
    */
   useFeature(feature: FeatureName, completion: Completion<void>): void;
+  /**
+   * Completes when no write that a client has given up on the session can take effect any more. May
+   * call back within the call.
+   */
+  fence(fence: Fence, completion: Completion<void> & Requester): void;
   /** Confirms a read with the quorum round of this turn. */
   readIndex(completion: ReadCompletion): void;
   /** Continues a read in later turns that needs no quorum round. */

@@ -35,7 +35,7 @@ export class Ticks {
 
   constructor(components: Components) {
     const { settings, scheduler, rounds, localClients, leases, watches } = components;
-    const { store, maintenance, admission, membership } = components;
+    const { store, maintenance, admission, membership, fences } = components;
     const { tickMs, electionTicks } = settings.timing;
     this.#components = components;
     this.#fullIntervalTicks = Math.min(electionTicks, Math.floor(fullTickIntervalMsMax / tickMs));
@@ -50,6 +50,7 @@ export class Ticks {
       { name: "reads", run: () => this.#tickReads() },
       { name: "local clients", run: () => localClients.tick() },
       { name: "leases", run: () => leases.tick() },
+      { name: "fences", run: () => fences.tick() },
       { name: "watches", run: () => watches.hub.tick() },
       { name: "store", run: () => store.tick() },
       { name: "maintenance", run: () => maintenance.tick(), polls: true },
@@ -61,7 +62,7 @@ export class Ticks {
 
   /** Counts one tick, and requests a turn if it leaves work. */
   tick(): void {
-    const { ports, turns, raft, pump, store } = this.#components;
+    const { ports, turns, raft, voids, pump, store } = this.#components;
     const { leader, role } = raft;
     turns.tickCount++;
     turns.lastTickMs = ports.clock.nowMs();
@@ -72,6 +73,7 @@ export class Ticks {
     const hasWrites = isFull || this.#areWritesActive || this.#hasUnfinishedWrite;
 
     raft.tick();
+    voids.tick();
     if (hasWrites || this.#isMonitorActive) this.#isMonitorActive = this.#tickMonitor();
     if (isFull || this.#activeOthers.length > 0) {
       this.#activeOthers = advance(isFull ? this.#otherTicks : this.#activeOthers);

@@ -121,6 +121,8 @@ const table = {
   "/quorlet.History/RevisionAt": { access: "user", effect: "read" },
   "/quorlet.History/Times": { access: "user", effect: "read" },
 
+  "/quorlet.Session/Fence": { access: "user", effect: "write", isIdempotent: true, isUnlogged: true },
+
   "/quorlet.Config/List": { access: "root", effect: "read", servesLearner: true },
   "/quorlet.Config/Set": { access: "root", effect: "write" },
   "/quorlet.Config/Unset": { access: "root", effect: "write" },

@@ -30,6 +30,12 @@ export interface PeerLink {
    */
   readonly bulkConnection?: (peer: MemberId) => number | undefined;
 
+  /**
+   * Returns a count of the bytes that have arrived on the connection for this peer's long frames,
+   * including those of an incomplete frame. A link that has no such connection omits this.
+   */
+  readonly receivedLongBytes?: (peer: MemberId) => number;
+
   /** Called for each frame from a peer, in order of arrival; the bytes belong to the callee. */
   onFrame: ((from: MemberId, frame: Uint8Array) => void) | undefined;
 

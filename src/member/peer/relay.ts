@@ -169,6 +169,10 @@ export class RelayLink implements PeerLink {
     return this.#relayOf(peer) === undefined ? this.#link.bulkConnection?.(peer) : undefined;
   }
 
+  receivedLongBytes(peer: MemberId): number {
+    return this.#link.receivedLongBytes?.(peer) ?? 0;
+  }
+
   connected(peer: MemberId): boolean {
     return this.#link.connected(peer) || this.#relayOf(peer) !== undefined;
   }

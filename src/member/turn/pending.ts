@@ -2,6 +2,9 @@
 // applied, so that it can be proposed again after a change of leader or connection. The applier
 // ignores repeated batches. The batches in progress fill the write window, and writeQueue.ts admits
 // commands to it.
+//
+// A command that has timed out or was cancelled is never proposed again, since it would take effect
+// after requests that its client sent only when it had given up (docs/internals/write-order.md).
 
 import { assert } from "../../base/assert.ts";
 import type { MemberId } from "../../base/brand.ts";
@@ -24,7 +27,9 @@ import { isNewer } from "../../state/apply/origins.ts";
 import { type Outcome, releaseRows } from "../../state/apply/outcome.ts";
 import { linkRepeatsMax } from "../events.ts";
 import type { MemberObserver } from "../observer.ts";
+import { createEmptyBatch, firstSequence, isVoidable } from "../ordering/stamps.ts";
 import type { ProposalCompletion, ReadTimes } from "../service.ts";
+import { TrimmedCopies } from "./trimmedCopies.ts";
 import {
   defaultWindowBounds,
   estimateBatchCost,
@@ -75,6 +80,12 @@ interface Batch {
    * when this member no longer leads.
    */
   isInLeaderLog: boolean;
+  /** Whether it was passed to Raft with its present stamp. */
+  isSent: boolean;
+  /** Whether its commands were proposed before, with any stamp. */
+  isRepeated: boolean;
+  /** Undefined until the batch is proposed without some of its commands. */
+  trimmed: TrimmedCopies | undefined;
 }
 
 /**
@@ -91,6 +102,8 @@ export interface PendingOptions {
   readonly isLeader?: () => boolean;
   readonly self: MemberId;
   readonly incarnation: number;
+  /** If it is false, clients' commands wait until `onLastBatch` shows this start. Default: true. */
+  readonly isStartLogged?: boolean;
   readonly tickMs: number;
   readonly waitTicksMax: number;
   readonly resendTicksMin: number;
@@ -120,7 +133,9 @@ export class Pending {
   /** Proposed batches, in order of their sequence numbers. */
   readonly #waiting = new Map<number, Batch>();
   #incarnation: number;
-  #sequence = 0;
+  #sequence = firstSequence;
+  /** Whether a batch of this start was applied. Only then can others void its further batches. */
+  #isStartLogged: boolean;
 
   /** The size of the commands in batches. */
   bodyBytes = 0;
@@ -140,6 +155,7 @@ export class Pending {
     this.#options = options;
     this.timing = options;
     this.#incarnation = options.incarnation;
+    this.#isStartLogged = options.isStartLogged ?? true;
     this.window = new WriteWindow(window, (waitTicksMax * tickMs) / 2);
   }
 
@@ -218,7 +234,11 @@ export class Pending {
     const waitedTicks = this.tickCount - (batch.arrivalTicks[0] ?? 0);
     this.#options.onOutcome?.(batch.completions.length, waitedTicks);
     this.observer?.onOutcome(batch.sequence);
-    return batch.completions;
+
+    const dropped = batch.trimmed?.findDropped(data);
+    if (dropped === undefined) return batch.completions;
+    for (const position of dropped) batch.completions[position]?.onRejected(errCanceled);
+    return batch.completions.filter((_, position) => !dropped.has(position));
   }
 
   /**
@@ -233,40 +253,35 @@ export class Pending {
 
   /**
    * Called when the applier skipped a batch that was never applied, because a later one was applied
-   * first. Such a batch can no longer be applied, so it is proposed again with a new sequence
-   * number. Commands that have timed out or were cancelled are left out, since they would take
-   * effect after requests that their clients sent only when they had given up.
+   * first. Such a batch can no longer be applied, so it is renewed.
    *
-   * @param last the last applied batch of this member. If the member was resumed from an image of
-   *   its memory, that batch may be newer than all that it remembers.
+   * @param last the last applied batch of this member.
    */
   renew(data: Uint8Array, last?: BatchStamp): void {
+    this.onLastBatch(last);
     const batch = this.#find(data);
-    if (batch === undefined) return;
-    this.#waiting.delete(batch.sequence);
-    const { completions, arrivalTicks } = batch;
-    const isAwaited = completions.map((each) => each !== undefined && !each.call?.cancelled);
+    if (batch !== undefined) this.#renewAll([batch]);
+  }
 
-    this.#incarnation = Math.max(this.#incarnation, last?.incarnation ?? 0);
-    this.#sequence = Math.max(this.#sequence, last?.sequence ?? 0) + 1;
-    const stamp = { incarnation: this.#incarnation, sequence: this.#sequence };
+  /**
+   * Called with the last applied batch of this member, after entries were applied. If this member
+   * has not made that batch, it is a void, or the member was resumed from an image of its memory.
+   * In both cases, none of the batches in progress can be applied any more.
+   */
+  onLastBatch(last: BatchStamp | undefined): void {
+    if (last === undefined) return;
 
-    batch.sequence = this.#sequence;
-    batch.data = restampBatch(batch.data, stamp, (i) => isAwaited[i] === true);
-    batch.completions = completions.filter((_, i) => isAwaited[i]);
-    batch.arrivalTicks = arrivalTicks.filter((_, i) => isAwaited[i]);
-    this.commands -= completions.length - batch.completions.length;
+    const isVoided = isNewer(last, { incarnation: this.#incarnation, sequence: this.#sequence });
+    const incarnation = Math.max(this.#incarnation, last.incarnation);
+    const showsStart = !this.#isStartLogged && last.incarnation === incarnation && isVoidable(last);
+    if (!isVoided && !showsStart) return;
 
-    if (batch.completions.length > 0) {
-      this.#closed.push(batch);
-      this.openBytes += batch.bodyBytes;
-    } else {
-      this.#remove(batch, { isApplied: false });
-    }
-
-    for (const [i, each] of completions.entries()) {
-      if (!isAwaited[i]) each?.onRejected(errCanceled);
-    }
+    // The open batch must not keep its cancelled commands under a stamp that follows a void.
+    this.#takeUnproposed();
+    this.#incarnation = incarnation;
+    this.#sequence = Math.max(this.#sequence, last.sequence);
+    this.#isStartLogged ||= showsStart;
+    this.#renewAll([...this.#waiting.values()].filter(({ isSent }) => isVoided || !isSent));
   }
 
   /**
@@ -281,6 +296,7 @@ export class Pending {
       this.#remove(batch, { isApplied: false });
       rejectAll(batch.completions, errTimeoutLeaderFail);
     }
+    this.onLastBatch(last);
   }
 
   /** Proposes all batches again to a new leader, since they may have been lost with the old one. */
@@ -351,6 +367,9 @@ export class Pending {
       resendTicks: 0,
       linkRepeats: 0,
       isInLeaderLog: false,
+      isSent: false,
+      isRepeated: false,
+      trimmed: undefined,
     };
   }
 
@@ -389,7 +408,8 @@ export class Pending {
     // A member that was resumed from an image of its memory uses sequence numbers a second time.
     const batch = this.#waiting.get(origin.sequence);
     if (batch === undefined) return undefined;
-    return batch.data === data || equalBytes(batch.data, data) ? batch : undefined;
+    if (batch.data === data || equalBytes(batch.data, data)) return batch;
+    return batch.trimmed?.findDropped(data) === undefined ? undefined : batch;
   }
 
   /**
@@ -426,8 +446,40 @@ export class Pending {
     this.bodyBytes -= batch.bodyBytes;
   }
 
+  /** Gives the wanted commands of these batches new stamps, and proposes them in the next round. */
+  #renewAll(batches: readonly Batch[]): void {
+    const unwanted = batches.flatMap((batch) => this.#restamp(batch));
+    for (const completion of unwanted) completion?.onRejected(errCanceled);
+  }
+
+  /** @returns the callers whose commands were left out. */
+  #restamp(batch: Batch): Completions {
+    this.#waiting.delete(batch.sequence);
+    const { completions, arrivalTicks } = batch;
+    const isKept = completions.map(isWanted);
+
+    this.#sequence++;
+    const stamp = { incarnation: this.#incarnation, sequence: this.#sequence };
+    batch.sequence = this.#sequence;
+    batch.data = restampBatch(batch.data, stamp, (i) => isKept[i] === true);
+    batch.isSent = false;
+    batch.trimmed = undefined;
+    batch.completions = completions.filter((_, i) => isKept[i]);
+    batch.arrivalTicks = arrivalTicks.filter((_, i) => isKept[i]);
+    this.commands -= completions.length - batch.completions.length;
+
+    if (batch.completions.length > 0) {
+      this.#closed.push(batch);
+      this.openBytes += batch.bodyBytes;
+    } else {
+      this.#remove(batch, { isApplied: false });
+    }
+    return completions.filter((_, i) => !isKept[i]);
+  }
+
   /** Proposes the batches in groups of up to `proposalBytesMax`. */
-  #propose(batches: readonly Batch[]): void {
+  #propose(all: readonly Batch[]): void {
+    const batches = this.#isStartLogged ? all : this.#holdClientBatches(all);
     let from = 0;
     let bytes = 0;
     for (let to = 1; from < batches.length; to++) {
@@ -436,17 +488,60 @@ export class Pending {
       if (next !== undefined && bytes + next.data.length <= proposalBytesMax) continue;
 
       const group = batches.slice(from, to);
-      const isInLeaderLog = this.#options.propose(group.map(({ data }) => data));
+      const isInLeaderLog = this.#options.propose(group.map(takeCopy));
       for (const batch of group) {
         batch.sentTick = this.tickCount;
         batch.isInLeaderLog = isInLeaderLog;
+        batch.isSent = true;
       }
 
       from = to;
       bytes = 0;
     }
   }
+
+  /**
+   * Proposes an empty batch in place of those with commands of clients, and repeats it like them.
+   * @returns the other batches.
+   */
+  #holdClientBatches(batches: readonly Batch[]): readonly Batch[] {
+    const held = batches.filter(hasClientCall);
+    if (held.length === 0) return batches;
+
+    const { self: member, propose } = this.#options;
+    const origin = { member, incarnation: this.#incarnation, sequence: firstSequence };
+    const isInLeaderLog = propose([createEmptyBatch(origin)]);
+    for (const batch of held) {
+      batch.sentTick = this.tickCount;
+      batch.isInLeaderLog = isInLeaderLog;
+    }
+    return batches.filter((batch) => !hasClientCall(batch));
+  }
 }
+
+/**
+ * Returns the bytes to propose. From the second time on, they lack the unwanted commands. The stamp
+ * must stay: with a new one, two copies of a command could be applied.
+ */
+function takeCopy(batch: Batch): Uint8Array {
+  const { completions, data, isRepeated } = batch;
+  batch.isRepeated = true;
+  if (!isRepeated) return data;
+
+  const unwanted = [...completions.keys()].filter((position) => !isWanted(completions[position]));
+  if (unwanted.length === 0) return data;
+
+  batch.trimmed ??= new TrimmedCopies(data);
+  return batch.trimmed.drop(unwanted);
+}
+
+function isWanted(completion: ProposalCompletion | undefined): boolean {
+  if (completion === undefined) return false;
+  return completion.outlivesCall === true || completion.call?.cancelled !== true;
+}
+
+const hasClientCall = ({ completions }: Batch): boolean =>
+  completions.some((completion) => completion === undefined || completion.call !== undefined);
 
 /** Passes the outcomes to the callers, which are in the same order. */
 export function completeAll(

@@ -8,6 +8,7 @@
 //   [3, id]             cancel                [6, leader, term, self]  whom to ask; 0: unknown
 //   [7, name, value]    header of all calls   [8, id, bytes]         a part; 4 or 17 brings the end
 //                                             [9]                    go away: the member is stopping
+//                                             [10]                   repeat the session's name
 //                                             [17, id, message]      of a stream
 //   [16, id, method, creditBytes, flags]      [18, id]               a stream ended well
 //   [17, id, message]   to a stream
@@ -33,6 +34,9 @@
 // since those of releases up to 0.9.1 reject it. The member still performs the calls that are in
 // transit. The client uses a new connection for later ones, and closes this one when it has all
 // responses.
+//
+// Only a client that has named its session (protocol/ordering/fence.ts) receives record 10. It
+// responds with that header, which shows that the member has read all earlier cancellations.
 
 import { allocateBytes, utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import type { StatusCode } from "../../base/errors.ts";
@@ -48,6 +52,7 @@ const Kind = {
   header: 7,
   part: 8,
   goAway: 9,
+  confirm: 10,
   open: 16,
   message: 17,
   end: 18,
@@ -164,6 +169,10 @@ export class BatchWriter {
 
   goAway(): void {
     this.#begin(1, Kind.goAway, 0);
+  }
+
+  requestConfirmation(): void {
+    this.#begin(1, Kind.confirm, 0);
   }
 
   header(name: string, value: string): void {
@@ -289,6 +298,7 @@ export interface ResponseVisitor {
   onFailure(id: number, error: Failure): void;
   onLeader(change: LeaderChange): void;
   onGoAway?(): void;
+  onConfirmationRequest?(): void;
   onMessage(id: number, message: Uint8Array): void;
   onEnd(id: number): void;
 }
@@ -402,6 +412,9 @@ function readResponse(reader: BatchReader, shape: number, visitor: ResponseVisit
     }
     case packShape(1, Kind.goAway):
       visitor.onGoAway?.();
+      break;
+    case packShape(1, Kind.confirm):
+      visitor.onConfirmationRequest?.();
       break;
     case packShape(4, Kind.leader): {
       const change = { leader: reader.u64(), term: Number(reader.u64()), self: reader.u64() };

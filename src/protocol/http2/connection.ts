@@ -29,7 +29,7 @@ import { ResetLimit } from "./resetLimit.ts";
 import { type DefaultFields, ResponseBlocks } from "./responseBlocks.ts";
 import { ResponseCapacity } from "./responseCapacity.ts";
 import { Sender } from "./sender.ts";
-import type { RequestHandler } from "./stream.ts";
+import type { ConnectionObserver, RequestHandler } from "./stream.ts";
 import { StreamTable } from "./streamTable.ts";
 import type { Timers } from "./timers.ts";
 
@@ -53,6 +53,7 @@ type Phase = "preface" | "settings" | "open" | "ending" | "closed";
 const settingsCost = 50;
 const drainProbe = Buffer.from("drained?");
 const aliveProbe = Buffer.from("anybody?");
+const handlerProbe = Buffer.from("confirm?");
 /**
  * Bounds for the estimate of unread output: the kernel's buffers, and the slowest client. The
  * estimate falls with time, so a client that has been idle for some time does not delay a shutdown.
@@ -100,6 +101,7 @@ export class Connection {
   #hasReceived = true;
   #lastReceivedMs: number;
   #isPingPending = false;
+  readonly #observer: ConnectionObserver | undefined;
 
   constructor(socket: Duplex, host: ConnectionHost, callerName?: string) {
     const { limits } = host;
@@ -138,6 +140,8 @@ export class Connection {
       responses: this.#responses,
       idleFrames: this.#idleFrames,
     });
+    const caller = { name: callerName, address, socket };
+    this.#observer = host.handler.connect?.(caller, () => this.#pingForHandler());
     this.#requests = new Requests({
       out: this.#out,
       sender: this.#sender,
@@ -145,7 +149,7 @@ export class Connection {
       window: this.#window,
       handler: host.handler,
       isSecure: "encrypted" in socket,
-      caller: { name: callerName, address, socket },
+      caller,
       limits,
       memory: host.memory,
       resets: this.#resets,
@@ -428,13 +432,21 @@ export class Connection {
     }
   }
 
+  #pingForHandler(): void {
+    if (this.#phase !== "open") return;
+    this.#out.frame(FrameType.ping, 0, 0, handlerProbe);
+    this.#markDirty();
+  }
+
   #onPing(frame: Frame): void {
     requireConnection(frame);
     if (frame.to - frame.from !== 8) throw sizeFault("PING is not 8 bytes long");
     this.#idleFrames.take(1);
 
     if (frame.flags & Flag.ack) {
-      if (drainProbe.equals(frame.bytes.subarray(frame.from, frame.to))) this.#onDrained();
+      const payload = frame.bytes.subarray(frame.from, frame.to);
+      if (drainProbe.equals(payload)) this.#onDrained();
+      else if (handlerProbe.equals(payload)) this.#observer?.onPong();
       return;
     }
 
@@ -540,6 +552,7 @@ export class Connection {
     this.#sender.setUnsentBytes(0);
     this.#out.giveBack(this.#out.take());
 
+    this.#observer?.onClose();
     this.#host.onClosed(this);
     if (!this.#socket.destroyed) this.#socket.destroy();
   }

@@ -21,6 +21,16 @@ export interface RequestHandler {
   route(head: RequestHead, isSecure: boolean, caller: ConnectionCaller): Route;
   /** Responds immediately to a request that exceeds the stream limit. */
   reject(head: RequestHead, stream: Http2Stream): void;
+  /**
+   * Called before the first request of a connection.
+   * @param ping sends a PING, whose acknowledgement calls `onPong`.
+   */
+  connect?(caller: ConnectionCaller, ping: () => void): ConnectionObserver | undefined;
+}
+
+export interface ConnectionObserver {
+  onPong(): void;
+  onClose(): void;
 }
 
 export interface Route {

@@ -81,3 +81,9 @@ export interface CompactionRequest {
   readonly revision: number;
   readonly physical: boolean;
 }
+
+const isRangeOp = (op: RequestOp): boolean => op.kind === "range";
+
+/** As in etcd, a nested transaction counts as a write. */
+export const isReadOnlyTxn = ({ success, failure }: TxnRequest): boolean =>
+  success.every(isRangeOp) && failure.every(isRangeOp);

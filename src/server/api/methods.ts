@@ -4,6 +4,7 @@ import type { Log } from "../../base/ports.ts";
 import { defaultRequestLimits, type RequestLimits } from "../../base/requestLimits.ts";
 import type { MemberService } from "../../member/service.ts";
 import type { MethodPath, StreamPath, UnaryPath } from "../../protocol/methods.ts";
+import { fencePath } from "../../protocol/ordering/fence.ts";
 import { configPaths, quotaPaths } from "../../protocol/proto/configCodec.ts";
 import { historyIdPath } from "../../protocol/proto/historyCodec.ts";
 import { revisionAtPath, revisionTimesPath } from "../../protocol/proto/timeCodec.ts";
@@ -19,6 +20,7 @@ import type { UserLimits } from "./auth/userLimits.ts";
 import type { CallMetadata, MethodTable, StreamMethod, UnaryMethod } from "./call.ts";
 import { ClusterService } from "./cluster.ts";
 import { ConfigService } from "./config.ts";
+import { createFenceMethod } from "./fence.ts";
 import { Headers } from "./header.ts";
 import { HealthService } from "./health.ts";
 import { HistoryService } from "./history.ts";
@@ -200,6 +202,7 @@ function bindHandlers(member: MemberService, shared: SharedParts): MethodTable {
     [quotaPaths.list]: config.listQuotas,
     [quotaPaths.set]: config.setQuota,
     [quotaPaths.remove]: config.removeQuota,
+    [fencePath]: createFenceMethod(member),
     [historyIdPath]: history.identity,
     [revisionAtPath]: history.revisionAt,
     [revisionTimesPath]: history.times,

@@ -1,16 +1,24 @@
 // gRPC on top of our HTTP/2 server: checks request heads and passes calls to their methods.
 
 import { type EtcdError, errServiceNotServed, errUnknownMethod } from "../../base/errors.ts";
+import type { NamedSessions } from "../../member/ordering/namedSessions.ts";
 import type { RequestHead } from "../../protocol/http2/requestHead.ts";
 import type {
   ConnectionCaller,
+  ConnectionObserver,
   Http2Stream,
   RequestHandler,
   Route,
   StreamReceiver,
 } from "../../protocol/http2/stream.ts";
 import type { Timers } from "../../protocol/http2/timers.ts";
+import {
+  orderedPaths,
+  sessionHeader,
+  sessionNameLengthMax,
+} from "../../protocol/ordering/fence.ts";
 import type { MethodTable, StreamMethod, UnaryMethod } from "../api/call.ts";
+import { SessionWrites } from "../api/sessionWrites.ts";
 import { DeadlineWheel, parseTimeoutMs } from "./deadlines.ts";
 import {
   errContentType,
@@ -31,6 +39,8 @@ export interface GrpcServerOptions {
   readonly methods: MethodTable;
   readonly limits: GrpcLimits;
   readonly timers: Timers;
+  /** Receives the connections whose writes carry the name of a session. */
+  readonly sessions?: NamedSessions | undefined;
   /** Counts the calls. */
   readonly stats?: GrpcStats;
   /**
@@ -44,10 +54,13 @@ export class GrpcServer implements RequestHandler {
   readonly #methods: MethodTable;
   readonly #services: ReadonlySet<string>;
   readonly #context: CallContext;
+  readonly #sessions: NamedSessions | undefined;
+  readonly #sessionWrites = new WeakMap<ConnectionCaller, SessionWrites>();
 
   constructor(options: GrpcServerOptions) {
     const { methods, limits, timers, stats, onInternalError } = options;
     this.#methods = methods;
+    this.#sessions = options.sessions;
     const paths = [...methods.unary.keys(), ...methods.stream.keys()];
     this.#services = new Set(paths.map((path) => splitPath(path)?.service ?? ""));
     this.#context = {
@@ -70,7 +83,8 @@ export class GrpcServer implements RequestHandler {
 
     const unary = this.#methods.unary.get(head.path);
     if (unary !== undefined) {
-      return new UnaryRoute({ ...this.#callHead(head, "unary", timeoutMs), caller }, unary);
+      const method = this.#withSession(head, caller, unary);
+      return new UnaryRoute({ ...this.#callHead(head, "unary", timeoutMs), caller }, method);
     }
 
     const stream = this.#methods.stream.get(head.path);
@@ -83,6 +97,27 @@ export class GrpcServer implements RequestHandler {
 
   reject(_head: RequestHead, stream: Http2Stream): void {
     stream.endWith(this.#context.status.of(errTooManyStreams), 200);
+  }
+
+  connect(caller: ConnectionCaller, ping: () => void): ConnectionObserver | undefined {
+    if (this.#sessions === undefined) return undefined;
+
+    const writes = new SessionWrites(this.#sessions, ping);
+    this.#sessionWrites.set(caller, writes);
+    return {
+      onPong: () => writes.session?.onConfirmed(),
+      onClose: () => writes.session?.close(),
+    };
+  }
+
+  /** Only Quorlet's own commands name their sessions over gRPC. */
+  #withSession(head: RequestHead, caller: ConnectionCaller, method: UnaryMethod): UnaryMethod {
+    const name = orderedPaths.has(head.path) ? head.get(sessionHeader) : undefined;
+    if (name === undefined || name.length > sessionNameLengthMax) return method;
+
+    const writes = this.#sessionWrites.get(caller);
+    if (writes === undefined) return method;
+    return (call, message) => writes.run(name, method, call, message);
   }
 
   #callHead(

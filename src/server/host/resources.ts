@@ -6,6 +6,7 @@ import type { Log } from "../../base/ports.ts";
 import { largeMessagesBytes } from "../../base/requestLimits.ts";
 import { systemClock, systemLog } from "../../base/system.ts";
 import { ThreadGate } from "../../base/threadGate.ts";
+import { NamedSessions } from "../../member/ordering/namedSessions.ts";
 import { ClientMemory } from "../../protocol/http2/clientMemory.ts";
 import { defaultHttp2Limits } from "../../protocol/http2/limits.ts";
 import { PkiDirectory } from "../enrollment/pkiDirectory.ts";
@@ -52,6 +53,7 @@ export class HostResources {
 
   readonly listener: Listener;
   readonly embedded: BatchServer;
+  readonly sessions = new NamedSessions();
   readonly sockets: ClientSocketServer;
   readonly peers: PeerNetwork;
   /** Only a cluster that `init` created has a trust store. */
@@ -110,6 +112,7 @@ export class HostResources {
 
     this.listener = new Listener({
       memory: this.clientMemory,
+      sessions: this.sessions,
       requestFlush,
       onInternalError,
       log: this.log,
@@ -125,6 +128,7 @@ export class HostResources {
     this.embedded = new BatchServer({
       requestFlush,
       onInternalError,
+      sessions: this.sessions,
       self: data.id,
       limits: embedded,
     });

@@ -293,6 +293,7 @@ function openMember(start: Start, opened: OpenData): Member {
       const ids = member.internals.directory.removedIds();
       if (ids.length > 0) post({ kind: "removed", ids });
     },
+    sessions: host.sessions,
     onFeatureLevel: (level) => post({ kind: "featureLevel", level }),
     onRemoved: lifecycle.onRemoved,
   };

@@ -3,6 +3,7 @@
 
 import type { MemberId, Term } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
+import { NamedSessions } from "../../member/ordering/namedSessions.ts";
 import type { LeaderChange } from "../../protocol/batch/callBatch.ts";
 import type { MethodTable } from "../api/call.ts";
 import { defaultSessionLimits, Session, type SessionHost, type SessionLimits } from "./session.ts";
@@ -14,6 +15,8 @@ export interface BatchServerOptions {
   /** Receives an error that is not a rejection, thrown by a method. */
   onInternalError(error: unknown): void;
   readonly clock?: Clock;
+  /** Receives the sessions that fences can name. */
+  readonly sessions?: NamedSessions;
   /** The member behind the server, for clients that do not know which member they have reached. */
   readonly self?: bigint;
   readonly limits?: Partial<SessionLimits>;
@@ -35,6 +38,7 @@ export class BatchServer {
         this.#sessions.delete(session);
       },
       clock: options.clock ?? { nowMs: () => performance.now() },
+      sessions: options.sessions ?? new NamedSessions(),
     };
     this.#leaderChange = { leader: 0n, term: 0, self: options.self ?? 0n };
   }

@@ -7,6 +7,7 @@ import { fullMemoryLimits, type MemoryLimits } from "../../base/memory/memoryLim
 import { SharedBudget } from "../../base/memory/sharedBudget.ts";
 import { type Log, silentLog } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
+import type { NamedSessions } from "../../member/ordering/namedSessions.ts";
 import type { ClientMemory } from "../../protocol/http2/clientMemory.ts";
 import { connectionPreface } from "../../protocol/http2/frames.ts";
 import { defaultHttp2Limits, type Http2Limits } from "../../protocol/http2/limits.ts";
@@ -39,6 +40,8 @@ export interface ListenerOptions {
   /** Asks the owner to call `flush` once, at the end of the turn; by default setImmediate does. */
   readonly requestFlush?: () => void;
   readonly http2?: Partial<Http2Limits>;
+  /** Receives the gRPC connections that fences can name. */
+  readonly sessions?: NamedSessions;
   /** Limit of client connections, of all protocols and addresses together. */
   readonly connectionsMax?: number | (() => number) | undefined;
   /**
@@ -225,6 +228,7 @@ export class Listener {
       methods,
       limits: { ...defaultGrpcLimits, ...this.#options.grpc },
       timers,
+      sessions: this.#options.sessions,
       stats: this.#options.stats ?? new GrpcStats(),
       onInternalError: this.#options.onInternalError ?? rethrow,
     });
@@ -514,6 +518,7 @@ function grpcOrGateway(grpc: GrpcServer, gateway: JsonGateway): RequestHandler {
       const isFromPage = head.get("origin") !== undefined;
       return json ?? grpc.route(head, isSecure, isFromPage ? { name: undefined, address } : caller);
     },
+    connect: (caller, ping) => grpc.connect(caller, ping),
     reject(head, stream) {
       if (isGrpc(head)) {
         grpc.reject(head, stream);

@@ -7,10 +7,12 @@ import {
   errResponseBacklog,
   errServiceNotServed,
   errStopped,
+  errTimeoutLeaderFail,
   errTooManyRequests,
   errUnknownMethod,
 } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
+import type { NamedSessions } from "../../member/ordering/namedSessions.ts";
 import {
   type BatchedCallHead,
   BatchWriter,
@@ -29,6 +31,11 @@ import {
 } from "../../protocol/http2/responseQueue.ts";
 import { isFiniteMethod } from "../../protocol/methods.ts";
 import {
+  orderedPaths,
+  sessionHeader,
+  sessionNameLengthMax,
+} from "../../protocol/ordering/fence.ts";
+import {
   type MethodTable,
   type StreamedParts,
   type StreamMethod,
@@ -39,6 +46,7 @@ import { errNotStream, errNotUnary } from "../grpc/errors.ts";
 import { LargeResponses } from "./largeResponses.ts";
 import { type CallOwner, SessionCall, SessionStream } from "./sessionCalls.ts";
 import { SessionMemory } from "./sessionMemory.ts";
+import { SessionOrder } from "./sessionOrder.ts";
 import { postedBytesMax, type SessionPort } from "./sessionPort.ts";
 
 export interface SessionLimits {
@@ -88,10 +96,18 @@ export interface SessionHost {
   onInternalError(error: unknown): void;
   onClosed(session: Session): void;
   readonly clock: Clock;
+  readonly sessions: NamedSessions;
+}
+
+interface UnaryRoute {
+  readonly kind: "unary";
+  readonly method: UnaryMethod;
+  readonly isFinite: boolean;
+  readonly isOrdered: boolean;
 }
 
 type Route =
-  | { readonly kind: "unary"; readonly method: UnaryMethod; readonly isFinite: boolean }
+  | UnaryRoute
   | { readonly kind: "stream"; readonly method: StreamMethod; readonly isFinite: boolean }
   | { readonly kind: "none"; readonly rejection: EtcdError };
 
@@ -111,6 +127,7 @@ export class Session implements CallVisitor, CallOwner {
   readonly #streams = new Map<number, SessionStream>();
   /** The calls and streams that a graceful shutdown does not wait for. */
   readonly #openEnded = new WeakSet<SessionCall | SessionStream>();
+  readonly #order: SessionOrder;
   #understandsGoAway = false;
   /**
    * `drain` sets this time. Until then, calls that were sent before the client knew of the drain
@@ -143,6 +160,16 @@ export class Session implements CallVisitor, CallOwner {
     this.#waitingReads = new ResponseQueue((bytes, waiter) =>
       fitsConnection(bytes, waiter, this.#waitingBytes, limits.responseBytesMax),
     );
+
+    // An embedded client can write to its port before this thread has received the port.
+    const eventCountAtOpen = port.isEmbedded ? 0 : host.sessions.eventCount;
+    this.#order = new SessionOrder(host.sessions, eventCountAtOpen, {
+      cancelWrites: (isHeld) => this.#cancelWrites(isHeld),
+      requestConfirmation: () => {
+        this.#requestFlushOnce();
+        this.#responses.requestConfirmation();
+      },
+    });
 
     port.onClose(() => this.#onClose());
     port.onCapacity(() => {
@@ -184,8 +211,14 @@ export class Session implements CallVisitor, CallOwner {
     const { headersMax, headerBytesMax } = this.#limits;
     const full = this.#headers.size >= headersMax && !this.#headers.has(name);
     if (name === goAwayHeader) this.#understandsGoAway = true;
+    else if (name === sessionHeader) this.#onSessionName(value);
     else if (full || name.length + value.length > headerBytesMax) this.close();
     else this.#headers.set(name, value);
+  }
+
+  #onSessionName(name: string): void {
+    if (name.length > sessionNameLengthMax) this.close();
+    else if (!this.#closed) this.#order.onName(name);
   }
 
   /** Asks the client to use another connection. If it cannot be asked, its calls are rejected. */
@@ -199,7 +232,7 @@ export class Session implements CallVisitor, CallOwner {
 
     for (const [id, stream] of [...this.#streams]) {
       if (!this.#openEnded.has(stream)) continue;
-      this.onCancel(id);
+      this.#cancel(id);
       this.onFailed(id, errStopped);
     }
   }
@@ -270,6 +303,19 @@ export class Session implements CallVisitor, CallOwner {
   }
 
   onCancel(id: number): void {
+    this.#order.onCancel(id);
+    this.#cancel(id);
+  }
+
+  #cancelWrites(isHeld: (id: number) => boolean): void {
+    for (const [id, { isOrdered }] of [...this.#calls]) {
+      if (!isOrdered || isHeld(id)) continue;
+      this.#cancel(id);
+      this.onFailed(id, errTimeoutLeaderFail);
+    }
+  }
+
+  #cancel(id: number): void {
     this.#calls.get(id)?.cancel();
     this.#calls.delete(id);
     this.#largeResponses.drop(id);
@@ -391,15 +437,21 @@ export class Session implements CallVisitor, CallOwner {
     if (batch === undefined || !readCalls(batch, this)) this.close();
   }
 
-  #run(
-    route: Route & { kind: "unary" },
-    { id, timeoutMs }: BatchedCallHead,
-    message: Uint8Array,
-  ): void {
-    const call = new SessionCall(this, { id, deadlineMs: this.#nowMs + timeoutMs });
+  #run(route: UnaryRoute, { id, timeoutMs }: BatchedCallHead, message: Uint8Array): void {
+    const { isOrdered } = route;
+    const call = new SessionCall(this, { id, deadlineMs: this.#nowMs + timeoutMs, isOrdered });
     this.#calls.set(id, call);
     if (!route.isFinite) this.#openEnded.add(call);
 
+    if (isOrdered && this.#order.isSuspended) this.#hold(id, route, call, message);
+    else this.#start(route, call, message);
+  }
+
+  #hold(id: number, route: UnaryRoute, call: SessionCall, message: Uint8Array): void {
+    this.#order.hold(id, message, (kept) => this.#start(route, call, kept));
+  }
+
+  #start(route: UnaryRoute, call: SessionCall, message: Uint8Array): void {
     try {
       route.method(call, message);
     } catch (error) {
@@ -471,6 +523,7 @@ export class Session implements CallVisitor, CallOwner {
     if (this.#closed) return;
     this.#closed = true;
     this.#host.onClosed(this);
+    this.#order.close();
 
     for (const call of this.#calls.values()) call.cancel();
     this.#calls.clear();
@@ -484,7 +537,10 @@ export class Session implements CallVisitor, CallOwner {
 
 function findRoute(path: string, table: MethodTable): Route {
   const unary = table.unary.get(path);
-  if (unary !== undefined) return { kind: "unary", method: unary, isFinite: isFiniteMethod(path) };
+  if (unary !== undefined) {
+    const isOrdered = orderedPaths.has(path);
+    return { kind: "unary", method: unary, isFinite: isFiniteMethod(path), isOrdered };
+  }
 
   const stream = table.stream.get(path);
   if (stream !== undefined) {

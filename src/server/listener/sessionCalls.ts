@@ -41,14 +41,23 @@ export interface CallOwner {
   guard(stream: SessionStream | undefined, run: () => void): void;
 }
 
+interface SessionCallHead {
+  readonly id: number;
+  readonly deadlineMs: number;
+  readonly isOrdered: boolean;
+}
+
 export class SessionCall implements UnaryCall {
+  /** Whether it is a write that a fence can cancel. */
+  readonly isOrdered: boolean;
   readonly #owner: CallOwner;
   readonly #id: number;
   readonly #deadlineMs: number;
   #ended = false;
   #onCancel: (() => void) | undefined;
 
-  constructor(owner: CallOwner, { id, deadlineMs }: { id: number; deadlineMs: number }) {
+  constructor(owner: CallOwner, { id, deadlineMs, isOrdered }: SessionCallHead) {
+    this.isOrdered = isOrdered;
     this.#owner = owner;
     this.#id = id;
     this.#deadlineMs = deadlineMs;

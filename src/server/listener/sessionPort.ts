@@ -11,6 +11,8 @@ export const postedBytesMax = 128 << 10;
 export interface SessionPort {
   /** Whether the client is the program that runs the member. */
   readonly isOwner?: boolean;
+  /** Whether the client is in this process. */
+  readonly isEmbedded?: boolean;
   /** The client's address as `host:port`. */
   readonly address?: string;
   /** The user that the client's certificate identifies. */
@@ -38,6 +40,7 @@ export interface SessionPort {
 export function overMessagePort(port: MessagePort, isOwner = false): SessionPort {
   return {
     isOwner,
+    isEmbedded: true,
     listen(onBatch) {
       port.on("message", (message: unknown) =>
         onBatch(isUint8Array(message) ? message : undefined),

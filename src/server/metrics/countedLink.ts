@@ -107,6 +107,10 @@ export class CountedLink implements PeerLink {
     return true;
   }
 
+  receivedLongBytes(peer: MemberId): number {
+    return this.#link.receivedLongBytes?.(peer) ?? 0;
+  }
+
   connected(peer: MemberId): boolean {
     return this.#link.connected(peer);
   }

@@ -27,6 +27,8 @@ const commandNames: Readonly<Record<number, string>> = {
   [CommandKind.setting]: "Setting",
   [CommandKind.quota]: "Quota",
   [CommandKind.quotaCounts]: "QuotaCounts",
+  [CommandKind.fence]: "Fence",
+  [CommandKind.fenceAcknowledgement]: "FenceAcknowledgement",
 } satisfies Record<CommandKind, string>;
 
 /** Two kinds never share a name, which would repeat a series. */

@@ -86,6 +86,10 @@ export class FaultyLink implements PeerLink {
     return number === undefined ? undefined : number + this.#lostBulkFrames;
   }
 
+  receivedLongBytes(peer: MemberId): number {
+    return this.#link.receivedLongBytes?.(peer) ?? 0;
+  }
+
   connected(peer: MemberId): boolean {
     return this.#link.connected(peer);
   }

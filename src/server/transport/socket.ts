@@ -267,6 +267,10 @@ export class SocketLink implements PeerLink {
     return this.#peers.get(peer)?.bulk.number ?? this.#options.local?.bulkConnection(peer) ?? 0;
   }
 
+  receivedLongBytes(peer: MemberId): number {
+    return this.#peers.get(peer)?.bulk.connection?.stream.bytesRead ?? 0;
+  }
+
   connected(peer: MemberId): boolean {
     const slot = this.#peers.get(peer)?.main;
     if (slot === undefined) return this.#options.local?.connected(peer) ?? false;

@@ -26,6 +26,8 @@ const maintenanceKinds: readonly CommandKind[] = [
   CommandKind.verifyRestore,
   CommandKind.raiseRevision,
   CommandKind.quotaCounts,
+  CommandKind.fence,
+  CommandKind.fenceAcknowledgement,
 ];
 
 export function hasClientCommand(batch: Uint8Array): boolean {

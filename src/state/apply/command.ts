@@ -58,6 +58,9 @@ export const CommandKind = {
   setting: 17,
   quota: 18,
   quotaCounts: 19,
+  /** See member/ordering/fences.ts. Written in batches of version 1, since they change nothing. */
+  fence: 20,
+  fenceAcknowledgement: 21,
 } as const;
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 

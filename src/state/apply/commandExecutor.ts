@@ -82,6 +82,13 @@ export interface ExecutorOptions {
   readonly readBounds?: ReadBounds | undefined;
   /** The observers are called after each txn that has changed keys. */
   readonly txnObservers?: Iterable<{ onTxn(request: TxnRequest, revision: number): void }>;
+  /** Receives the commands of fences, which the member handles after their entry. */
+  readonly fenceCommands?: FenceCommand[];
+}
+
+export interface FenceCommand {
+  readonly kind: CommandKind;
+  readonly body: Uint8Array;
 }
 
 /** The state that commands change, as the applier exposes it. */
@@ -120,6 +127,7 @@ export class CommandExecutor {
   #plainPutCheck: "none" | "permission" | "all" = "none";
 
   readonly #txnObservers: NonNullable<ExecutorOptions["txnObservers"]>;
+  readonly #fenceCommands: FenceCommand[] | undefined;
   readonly #counters: ApplyCounters;
   readonly #times: ApplyTimes | undefined;
   readonly #readBounds: ReadBounds;
@@ -140,6 +148,7 @@ export class CommandExecutor {
     this.#readBounds = options.readBounds ?? defaultReadBounds;
     this.#readBudget = new ReadBudget(this.#readBounds);
     this.#txnObservers = options.txnObservers ?? [];
+    this.#fenceCommands = options.fenceCommands;
     this.#ownGates = options.gates ?? {};
     this.#renewGates();
   }
@@ -256,6 +265,10 @@ export class CommandExecutor {
         return this.#changeQuota(body);
       case CommandKind.quotaCounts:
         return this.#done(this.#state.config.applyCounts(body));
+      case CommandKind.fence:
+      case CommandKind.fenceAcknowledgement:
+        this.#fenceCommands?.push({ kind, body });
+        return this.#done(undefined);
       default:
         return rejected(errMalformed(`unknown command ${kind}`));
     }

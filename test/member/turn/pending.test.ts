@@ -1,4 +1,5 @@
 // Proposals that wait: batches per turn, outcomes by position, repeats, bounds, time-outs.
+
 import assert from "node:assert/strict";
 import test from "node:test";
 import { MemberId, Revision } from "../../../src/base/brand.ts";
@@ -9,6 +10,7 @@ import {
   errTimeout,
   errTimeoutLeaderFail,
 } from "../../../src/base/errors.ts";
+import { firstSequence, voidAfter } from "../../../src/member/ordering/stamps.ts";
 import type { ProposalCompletion } from "../../../src/member/service.ts";
 import {
   batchBytesMax,
@@ -86,7 +88,11 @@ test("the commands of one turn form one batch and receive their outcomes by posi
   assert.equal(proposed.length, 1);
 
   const data = at(proposed, 0);
-  assert.deepEqual(batchOrigin(data), { member: self, incarnation: 3, sequence: 1 });
+  assert.deepEqual(batchOrigin(data), {
+    member: self,
+    incarnation: 3,
+    sequence: firstSequence + 1,
+  });
   const seen: string[] = [];
   forEachCommand(data, (kind, from, to) =>
     seen.push(`${kind}:${Buffer.from(data.subarray(from, to))}`),
@@ -125,7 +131,7 @@ test("a large turn is cut into several entries, in order", () => {
 
   pending.proposeTurn();
   assert.deepEqual(
-    proposed.map((data) => batchOrigin(data).sequence),
+    proposed.map((data) => batchOrigin(data).sequence - firstSequence),
     [1, 2, 3],
   );
 });
@@ -149,7 +155,7 @@ test("pending batches are proposed in order, in groups that fit into a message",
       assert.ok(bytes <= proposalBytesMax, `${send}: ${bytes} bytes at once`);
     }
     assert.deepEqual(
-      pieces.flat().map((data) => batchOrigin(data).sequence),
+      pieces.flat().map((data) => batchOrigin(data).sequence - firstSequence),
       Array.from({ length: count }, (_, i) => i + 1),
       send,
     );
@@ -285,7 +291,7 @@ test("an overtaken batch is proposed again with a new sequence number while its 
   pending.renew(first);
   pending.proposeTurn();
   const second = at(proposed, 1);
-  assert.equal(batchOrigin(second).sequence, 2);
+  assert.equal(batchOrigin(second).sequence, firstSequence + 2);
   assert.equal(pending.take(first), undefined);
 
   completeAll(pending.take(second) ?? [], [put(9)]);
@@ -342,7 +348,7 @@ test("a snapshot fails only the batches that it may contain, and reports their p
   });
 
   pending.onStateReplaced({ incarnation: 2, sequence: 9 });
-  pending.onStateReplaced({ incarnation: 3, sequence: 1 });
+  pending.onStateReplaced({ incarnation: 3, sequence: firstSequence + 1 });
 
   assert.deepEqual(
     callers.map(({ error }) => error),
@@ -391,8 +397,91 @@ test("a member that was resumed from an old image continues after its last appli
   pending.add(CommandKind.put, body("a"), new Caller());
   pending.proposeTurn();
 
-  pending.renew(at(proposed, 0), { incarnation: 5, sequence: 8 });
+  pending.renew(at(proposed, 0), { incarnation: 5, sequence: firstSequence + 8 });
   pending.proposeTurn();
 
-  assert.deepEqual(batchOrigin(at(proposed, 1)), { member: self, incarnation: 5, sequence: 9 });
+  assert.deepEqual(batchOrigin(at(proposed, 1)), {
+    member: self,
+    incarnation: 5,
+    sequence: firstSequence + 9,
+  });
+});
+
+/** A caller whose client can cancel. */
+class ClientCaller extends Caller {
+  readonly call = { cancelled: false };
+  outlivesCall = false;
+}
+
+function addPuts(pending: Pending, texts: readonly string[]): readonly ClientCaller[] {
+  return texts.map((text) => {
+    const caller = new ClientCaller();
+    pending.add(CommandKind.put, body(text), caller);
+    return caller;
+  });
+}
+
+function bodiesOf(data: Uint8Array): readonly string[] {
+  const bodies: string[] = [];
+  forEachCommand(data, (_, from, to) => {
+    bodies.push(Buffer.from(data.subarray(from, to)).toString());
+  });
+  return bodies;
+}
+
+for (const copy of [0, 1, 2]) {
+  test(`a repeated batch lacks its cancelled commands, and copy ${copy} can be applied`, () => {
+    const { pending, proposed } = setUp();
+    const texts = ["a", "b", "c"];
+    const callers = addPuts(pending, texts);
+    pending.proposeTurn();
+
+    for (const position of [1, 0]) {
+      at(callers, position).call.cancelled = true;
+      pending.onLeader();
+    }
+    assert.deepEqual(proposed.map(bodiesOf), [texts, ["a", "c"], ["c"]]);
+    assert.deepEqual(batchOrigin(at(proposed, 2)), batchOrigin(at(proposed, 0)));
+
+    const applied = at(proposed, copy);
+    const expected = callers.filter((_, i) => bodiesOf(applied).includes(at(texts, i)));
+    assert.deepEqual(pending.take(Buffer.from(applied)), expected);
+    for (const caller of callers) {
+      assert.equal(caller.error, expected.includes(caller) ? undefined : errCanceled);
+    }
+    assert.equal(pending.commands, 0);
+  });
+}
+
+test("a void renews the awaited commands and cancelled revocations, also of the open batch", () => {
+  const { pending, proposed } = setUp();
+  const sent = addPuts(pending, ["awaited", "cancelled", "revocation"]);
+  pending.proposeTurn();
+  const open = addPuts(pending, ["open and awaited", "open and cancelled"]);
+
+  for (const caller of [at(sent, 1), at(sent, 2), at(open, 1)]) caller.call.cancelled = true;
+  at(sent, 2).outlivesCall = true;
+  const voidStamp = voidAfter({ incarnation: 3, sequence: firstSequence });
+  pending.onLastBatch(voidStamp);
+  pending.proposeTurn();
+
+  const renewed = proposed.slice(1);
+  assert.deepEqual(renewed.map(bodiesOf), [["awaited", "revocation"], ["open and awaited"]]);
+  assert.equal(batchOrigin(at(renewed, 0)).sequence, voidStamp.sequence + 1);
+});
+
+test("after a start, the commands of clients wait until an empty batch is applied", () => {
+  const proposed: Uint8Array[] = [];
+  const pending = new Pending({ ...options, isStartLogged: false, propose: into(proposed) });
+  const callers = addPuts(pending, ["awaited", "cancelled"]);
+
+  pending.proposeTurn();
+  pending.onLastBatch({ incarnation: 2, sequence: firstSequence + 9 });
+  pending.onLeader();
+  assert.deepEqual(proposed.map(bodiesOf), [[], []]);
+
+  at(callers, 1).call.cancelled = true;
+  pending.onLastBatch(batchOrigin(at(proposed, 0)));
+  pending.proposeTurn();
+  assert.deepEqual(proposed.map(bodiesOf), [[], [], ["awaited"]]);
 });

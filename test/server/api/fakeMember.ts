@@ -20,6 +20,7 @@ import type {
 } from "../../../src/member/service.ts";
 import type { DownloadRequests } from "../../../src/member/snapshots/downloadRequests.ts";
 import type { Watches } from "../../../src/member/watches.ts";
+import type { Fence } from "../../../src/protocol/ordering/fence.ts";
 import type { RangeRequest, TxnRequest } from "../../../src/protocol/proto/kv.ts";
 import type { UnaryCall } from "../../../src/server/api/call.ts";
 import type { AlarmRecord } from "../../../src/state/apply/alarms.ts";
@@ -167,6 +168,10 @@ export class FakeMember implements MemberService {
   }
 
   useFeature(_feature: string, completion: Completion<void>): void {
+    completion.onResult();
+  }
+
+  fence(_fence: Fence, completion: Completion<void>): void {
     completion.onResult();
   }
 

@@ -201,6 +201,8 @@ export const methodCases: Readonly<Record<MethodPath, readonly MethodCase[]>> = 
   "/quorlet.History/RevisionAt": [["user", {}, { ...linearizable, error: /recorded/ }]],
   "/quorlet.History/Times": [["user", {}, linearizable]],
 
+  "/quorlet.Session/Fence": [["user", { session: "name" }]],
+
   "/quorlet.Config/List": withBothConsistencies("root", {}),
   "/quorlet.Config/Set": [["root", { name: "retention", text: "1h" }]],
   "/quorlet.Config/Unset": [["root", { name: "retention" }]],

@@ -6,6 +6,7 @@ import type { MemberId } from "../../../src/base/brand.ts";
 import { Histogram } from "../../../src/base/collections/histogram.ts";
 import type { EtcdError } from "../../../src/base/errors.ts";
 import type { Member } from "../../../src/member/member.ts";
+import { fencePath } from "../../../src/protocol/ordering/fence.ts";
 import { findMethod } from "../../../src/protocol/proto/descriptors.ts";
 import { historyIdPath } from "../../../src/protocol/proto/historyCodec.ts";
 import { encode } from "../../../src/protocol/proto/message.ts";
@@ -196,6 +197,7 @@ function encodeRequest(path: string, fields: Fields): Uint8Array {
   const type = findMethod(path)?.request.name;
   if (type !== undefined) return encode(type, fields as Parameters<typeof encode>[1]);
   if (path === historyIdPath) return message(Number(fields.serializable));
+  if (path === fencePath) return message(0, `${fields.session}`);
   if (path.includes("Reflection")) return message("", "", "kv.proto");
   return Buffer.from(/Inspect|Credentials/.test(path) ? JSON.stringify(fields) : "");
 }

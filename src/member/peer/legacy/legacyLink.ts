@@ -68,6 +68,10 @@ export class LegacyLink implements PeerLink {
     return this.#link.bulkConnection?.(peer);
   }
 
+  receivedLongBytes(peer: MemberId): number {
+    return this.#link.receivedLongBytes?.(peer) ?? 0;
+  }
+
   connected(peer: MemberId): boolean {
     return this.#link.connected(peer);
   }

@@ -27,6 +27,7 @@ import {
   encodeTxnResponse,
 } from "../../../protocol/proto/encodeResponses.ts";
 import type { RequestOp, TxnRequest } from "../../../protocol/proto/kv.ts";
+import { isReadOnlyTxn } from "../../../protocol/proto/kv.ts";
 import { PlainPut } from "../../../protocol/proto/plainPut.ts";
 import { Malformed, nestedTooDeep } from "../../../protocol/proto/reader.ts";
 import type { Writer } from "../../../protocol/proto/writer.ts";
@@ -119,7 +120,7 @@ export class KvService {
     const rejection = checkTxn(request, this.#limits.txnOpsMax);
     if (rejection !== undefined) return call.fail(rejection);
 
-    if (!isReadOnly(request)) {
+    if (!isReadOnlyTxn(request)) {
       this.#proposeTxn(call, request, message);
     } else if (isSerializable(request)) {
       new TxnRead(this.#readContext, call, Buffer.from(message)).readNow();
@@ -289,15 +290,10 @@ function collectCopiedKeys(op: RequestOp, found?: Uint8Array[]): Uint8Array[] | 
   return keys;
 }
 
-function isReadOnly(request: TxnRequest): boolean {
-  return request.success.every(isRange) && request.failure.every(isRange);
-}
-
 /** Whether all ranges are serializable. Also true for a transaction that only compares. */
 function isSerializable(request: TxnRequest): boolean {
   return request.success.every(isSerializableRange) && request.failure.every(isSerializableRange);
 }
 
-const isRange = (op: RequestOp): boolean => op.kind === "range";
 const isSerializableRange = (op: RequestOp): boolean =>
   op.kind === "range" && op.request.serializable;

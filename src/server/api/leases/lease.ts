@@ -133,6 +133,8 @@ export class LeaseService {
   #propose(call: UnaryCall, kind: CommandKind, body: Uint8Array): void {
     this.#member.propose(kind, body, {
       call,
+      // Without the revocation, the lease would keep its locks until it expires.
+      outlivesCall: kind === CommandKind.leaseRevoke,
       user: this.#member.access.userName,
       onOutcome: (outcome) => {
         if (outcome.kind === "leaseGrant") {

@@ -1,0 +1,116 @@
+// Voids the batches of another member (src/docs/internals/write-order.md). A void is an empty batch
+// in that member's name, after which none of its earlier batches can be applied, wherever they
+// wait. The member then renews the commands that its callers still wait for.
+import type { MemberId } from "../../base/brand.ts";
+import { batchOrigin, commandCountOf } from "../../state/apply/command.ts";
+import type { MemberContext } from "../context.ts";
+import { createEmptyBatch, isVoidable, voidAfter } from "./stamps.ts";
+
+/** The pings on an idle connection are shorter than this. */
+const progressBytesMin = 256;
+
+/** What a leader knows about the frames from one peer. */
+interface Arrivals {
+  longBytes: number;
+  /** The last tick in which a long frame made progress, or else the first one of the term. */
+  progressTick: number;
+  /** Whether a long frame has made progress since the last complete one. */
+  isIncomplete: boolean;
+  hasForwarded: boolean;
+  /** The end of the log when the peer became silent; undefined while it is not silent. */
+  silentIndex: number | undefined;
+  /** Whether the present silence has led to a void. */
+  isVoided: boolean;
+}
+
+export class Voids {
+  readonly #context: MemberContext;
+  /** It is empty unless this member leads in `#term`. */
+  readonly #peers = new Map<MemberId, Arrivals>();
+  #term = 0;
+
+  constructor(context: MemberContext) {
+    this.#context = context;
+  }
+
+  /** A leader voids each peer that has been silent for an election timeout. */
+  tick(): void {
+    const { raft, settings, turns } = this.#context;
+    const isLeader = raft.role === "leader";
+    if (this.#peers.size > 0 && (!isLeader || raft.term !== this.#term)) this.#peers.clear();
+    if (!isLeader) return;
+
+    this.#term = raft.term;
+    for (const { id, silentTicks } of raft.peers()) {
+      // On a congested link, a long batch arrives while Raft's replies wait behind it.
+      const peer = this.#measure(id);
+      const quietTicks = Math.min(silentTicks, turns.tickCount - peer.progressTick);
+
+      if (quietTicks < settings.timing.electionTicks) {
+        peer.silentIndex = undefined;
+        peer.isVoided = false;
+      } else if (!peer.isVoided) {
+        this.#voidSilent(id, peer);
+      }
+    }
+  }
+
+  /** The stamp of the void must follow the peer's batches in the log, so they are applied first. */
+  #voidSilent(id: MemberId, peer: Arrivals): void {
+    const { ports, state } = this.#context;
+    peer.silentIndex ??= ports.raftLog.lastIndex();
+    if (state.current.applied >= peer.silentIndex) peer.isVoided = this.propose(id);
+  }
+
+  /** @returns whether the void is in the log of this member, as leader. */
+  propose(member: MemberId): boolean {
+    const { raft, state } = this.#context;
+    const last = state.current.lastBatchOf(member);
+    if (!isVoidable(last) || this.#isUploading(member)) return false;
+    return raft.propose([createEmptyBatch({ member, ...voidAfter(last) })]) === "accepted";
+  }
+
+  /**
+   * Called with the batches that a peer has forwarded.
+   * @returns them without the voids that `propose` would refuse here.
+   */
+  filterForwarded(from: MemberId, datas: readonly Uint8Array[]): readonly Uint8Array[] {
+    const peer = this.#peers.get(from);
+    if (peer !== undefined) peer.hasForwarded = true;
+    if (datas.every((data) => commandCountOf(data) > 0)) return datas;
+
+    return datas.filter((data) => {
+      const { member } = batchOrigin(data);
+      return member === from || !this.#isUploading(member);
+    });
+  }
+
+  /** Whether a void would make the member send a long batch again. On a slow link, it would fail. */
+  #isUploading(member: MemberId): boolean {
+    const { ports, settings, turns } = this.#context;
+    const peer = this.#peers.get(member);
+    if (peer === undefined || !peer.isIncomplete || !ports.link.connected(member)) return false;
+    return turns.tickCount - peer.progressTick < settings.timing.electionTicks;
+  }
+
+  #measure(id: MemberId): Arrivals {
+    const { ports, turns } = this.#context;
+    const longBytes = ports.link.receivedLongBytes?.(id) ?? 0;
+    const peer = this.#peers.get(id) ?? {
+      longBytes,
+      progressTick: turns.tickCount,
+      isIncomplete: false,
+      hasForwarded: false,
+      silentIndex: undefined,
+      isVoided: false,
+    };
+    this.#peers.set(id, peer);
+
+    const hasProgress = longBytes - peer.longBytes >= progressBytesMin;
+    if (hasProgress) peer.progressTick = turns.tickCount;
+    peer.isIncomplete = !peer.hasForwarded && (hasProgress || peer.isIncomplete);
+    peer.hasForwarded = false;
+    peer.longBytes = longBytes;
+    return peer;
+  }
+}
