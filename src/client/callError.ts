@@ -93,6 +93,12 @@ export const isTooLarge = (error: unknown): boolean =>
   error instanceof EtcdError &&
   /larger than max|the events of one revision exceed/.test(error.message);
 
+/** Whether a write that has failed with this error may have taken effect, or may still do so. */
+export const mayHaveApplied = (error: EtcdError): boolean =>
+  error instanceof CallError
+    ? error.maybeApplied
+    : isOutcomeUnknown(error) || mayHaveForwarded(error);
+
 /**
  * Creates the same error again, so that its stack contains the caller's line.
  *
@@ -108,8 +114,7 @@ export function explainCallError(
   const isOwn = error instanceof CallError;
   const detailed = new CallError(error.code, error.message, {
     reason: isOwn ? error.reason : classifyFailure(error),
-    maybeApplied:
-      isWrite && (isOwn ? error.maybeApplied : isOutcomeUnknown(error) || mayHaveForwarded(error)),
+    maybeApplied: isWrite && mayHaveApplied(error),
     operation,
     cause: error.cause,
   });

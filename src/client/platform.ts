@@ -62,3 +62,10 @@ function createMacrotaskQueue(): (run: () => void) => void {
     port2.postMessage(0);
   };
 }
+
+/** Returns 128 random bits as text. Some test environments have no `crypto`. */
+export function createSecret(): string {
+  const words = new Uint32Array(4).map(() => Math.random() * 2 ** 32);
+  globalThis.crypto?.getRandomValues(words);
+  return Array.from(words, (word) => word.toString(36).padStart(7, "0")).join("");
+}

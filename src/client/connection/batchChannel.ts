@@ -14,6 +14,7 @@ import {
 } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
 import { repeatablePaths } from "../../protocol/methods.ts";
+import { orderedPaths } from "../../protocol/ordering/fence.ts";
 import { CallError, callAborted, clientClosed, deadlineExceeded } from "../callError.ts";
 import { checkBound, clampTimeoutMs } from "../numbers.ts";
 import type { Tracer } from "../observe.ts";
@@ -39,6 +40,7 @@ import {
 } from "./memberConnection.ts";
 import { type Failover, MemberPool } from "./memberPool.ts";
 import { WaitingCalls } from "./waitingCalls.ts";
+import { WriteOrder } from "./writeOrder.ts";
 
 /** A shorter timeout can expire on a healthy member, so it does not cause a failover. */
 const stalledMsMin = 500;
@@ -86,6 +88,12 @@ export class BatchChannel implements Channel {
   readonly #methods = new Map<string, number>();
   readonly #paths: string[] = [];
   readonly #waiting = new WaitingCalls();
+  readonly #order = new WriteOrder({
+    paths: this.#paths,
+    unary: (path, message, options) => this.unary(path, message, options),
+    send: (call, message) => this.#send(call, message),
+    fail: (call, error) => this.#fail(call, error),
+  });
   readonly #listeners = new Set<{ readonly listener: (event: ConnectionEvent) => void }>();
   readonly #owners: ChannelListener[] = [];
 
@@ -291,6 +299,8 @@ export class BatchChannel implements Channel {
         messageBytes: message.length,
         repeat: repeatablePaths.has(path) ? copyBytes(message) : undefined,
         attempts: 0,
+        isOrdered: orderedPaths.has(path),
+        sentOn: undefined,
         resolve,
         reject,
       };
@@ -343,7 +353,8 @@ export class BatchChannel implements Channel {
     this.#options.onClose?.();
     this.#deadlineTimer?.stop();
     this.#pool.close();
-    for (const call of this.#waiting.takeAll()) this.#fail(call, clientClosed());
+    const unsent = [...this.#waiting.takeAll(), ...this.#order.heldCalls()];
+    for (const call of unsent) this.#fail(call, clientClosed());
     for (const owner of this.#owners) owner.onClose();
   }
 
@@ -403,6 +414,8 @@ export class BatchChannel implements Channel {
   }
 
   #sendOn(connection: MemberConnection, call: PendingCall, message: Uint8Array): void {
+    if (call.isOrdered && this.#order.holds(connection, call, message)) return;
+
     call.attempts++;
     connection.add(call, message);
     this.#pool.armCheck();
@@ -439,6 +452,7 @@ export class BatchChannel implements Channel {
 
   #fail(call: PendingCall, error: EtcdError): void {
     this.#release(call);
+    if (call.isOrdered) this.#order.onFailed(call, error);
     call.reject(error);
     if (this.#waiting.count > 0) this.#scheduleSendWaiting();
   }
@@ -539,7 +553,7 @@ export class BatchChannel implements Channel {
     );
 
     const groups = [...this.#pool.connections.values()].map((connection) => connection.calls());
-    for (const calls of [this.#waiting.calls(), ...groups]) {
+    for (const calls of [this.#order.heldCalls(), this.#waiting.calls(), ...groups]) {
       for (const call of calls) {
         if (call.deadlineMs <= nowMs) this.#abandon(call, deadlineExceeded(call.attempts > 0));
         else if (call.deadlineMs < nextMs) nextMs = call.deadlineMs;

@@ -97,6 +97,7 @@ interface HandshakeEvents {
 }
 
 class GrpcTransport implements Transport {
+  cancelCount = 0;
   readonly #socket: Socket;
   readonly #url: URL;
   readonly #listener: TransportListener;
@@ -209,6 +210,7 @@ class GrpcTransport implements Transport {
   }
 
   cancel(id: number): void {
+    this.cancelCount++;
     const call = this.#calls.get(id);
     this.#calls.delete(id);
     call?.request.cancel();

@@ -1,5 +1,6 @@
 // The client's connection to one member: its transport, and its open calls and streams.
-import { MemberId } from "../../base/brand.ts";
+
+import { MemberId, noMember } from "../../base/brand.ts";
 import { isUint8Array } from "../../base/builtins.ts";
 import { copyBytes, joinBytes } from "../../base/bytes.ts";
 import {
@@ -16,7 +17,8 @@ import {
   type LeaderChange,
   readResponses,
 } from "../../protocol/batch/callBatch.ts";
-import { ProcessHold, quietTimer } from "../platform.ts";
+import { allCancelled, type Fence, sessionHeader } from "../../protocol/ordering/fence.ts";
+import { createSecret, ProcessHold, quietTimer } from "../platform.ts";
 import { BatchStream, type StreamSpec } from "./batchStream.ts";
 import { healthPath, Probes } from "./probes.ts";
 import { isFromProxy } from "./proxyErrors.ts";
@@ -55,6 +57,10 @@ export interface PendingCall {
   readonly repeat: Uint8Array | undefined;
   /** How often the call was sent. */
   attempts: number;
+  /** Whether it is a write that must not take effect after later ones once it is given up. */
+  readonly isOrdered: boolean;
+  /** The connection that has carried such a write. */
+  sentOn: MemberConnection | undefined;
   resolve: (response: Uint8Array) => void;
   reject: (error: EtcdError) => void;
 }
@@ -141,6 +147,7 @@ export class MemberConnection implements TransportListener {
 
   #member: MemberId | undefined;
   #token: string | undefined;
+  #sessionName = "";
   #definedMethodCount = 0;
   #readiness: Readiness = 1;
   #lastLeaderChange: LeaderChange | undefined;
@@ -164,6 +171,11 @@ export class MemberConnection implements TransportListener {
   /** The connected member, if it has identified itself. */
   get member(): MemberId | undefined {
     return this.#member;
+  }
+
+  /** The name by which the connection can be fenced. It is empty until the first ordered write. */
+  get sessionName(): string {
+    return this.#sessionName;
   }
 
   get readiness(): Readiness {
@@ -300,11 +312,27 @@ export class MemberConnection implements TransportListener {
 
   /** Sends a call. The connection must have capacity for it. */
   add(call: PendingCall, message: Uint8Array): void {
+    if (call.isOrdered) {
+      call.sentOn = this;
+      if (this.#sessionName === "") this.#nameSession();
+    }
+
     this.#define(call.method);
     this.#keepProcessAlive(true);
     this.#calls.set(call.id, call);
     this.#transport?.call(call, message);
     this.#hooks.requestFlush();
+  }
+
+  #nameSession(): void {
+    this.#sessionName = createSecret();
+    this.header(sessionHeader, this.#sessionName);
+  }
+
+  /** Returns the fence for the writes that were given up on this connection so far. */
+  createFence(): Fence {
+    const cancelCount = this.#closed ? allCancelled : (this.#transport?.cancelCount ?? 0);
+    return { member: this.#member ?? noMember, session: this.#sessionName, cancelCount };
   }
 
   open(spec: StreamSpec): BatchStream {
@@ -454,6 +482,10 @@ export class MemberConnection implements TransportListener {
       if (hadNoLeader) this.isSuspect = false;
       this.#hooks.onLeader(MemberId(leader), term);
     }
+  }
+
+  onConfirmationRequest(): void {
+    this.header(sessionHeader, this.#sessionName);
   }
 
   onGoAway(): void {

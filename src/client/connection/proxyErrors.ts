@@ -32,8 +32,14 @@ export const isFromProxy = ({ message }: Failure): boolean => message.startsWith
 export const mayHaveForwarded = (error: Failure): boolean =>
   isFromProxy(error) && !/^(?!408|499)[34]/.test(error.message.slice(messagePrefix.length));
 
+const finalPrefix = "received ";
+
 /** Changes the message so that `isFromProxy` is false and the error is handled like a member's. */
-const asFinal = ({ code, message }: Failure): Failure => ({ code, message: `received ${message}` });
+const asFinal = ({ code, message }: Failure): Failure => ({ code, message: finalPrefix + message });
+
+/** Unlike `isFromProxy`, this is also true for an error that was made final. */
+export const cameFromProxy = (error: Failure): boolean =>
+  isFromProxy(error) || error.message.startsWith(finalPrefix + messagePrefix);
 
 /**
  * A proxy may have routes only for etcd's own services. Callers of the others can do without them,

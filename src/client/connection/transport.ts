@@ -36,6 +36,8 @@ export interface Transport {
   progress(): number;
   /** The maximum number of concurrent calls, which is 0 while the member drains. */
   readonly callsMax: number;
+  /** The number of cancellations so far. */
+  readonly cancelCount: number;
 }
 
 export interface TransportListener extends ResponseVisitor {
@@ -80,6 +82,7 @@ interface BatchSocket extends Pick<Transport, "hold" | "progress"> {
 /** Sends everything that is written in one turn as one batch. */
 export class BatchTransport extends BatchWriter implements Transport {
   readonly callsMax = Number.POSITIVE_INFINITY;
+  cancelCount = 0;
   readonly hold: BatchSocket["hold"];
   readonly progress: BatchSocket["progress"];
   readonly #send: BatchSocket["send"];
@@ -95,6 +98,11 @@ export class BatchTransport extends BatchWriter implements Transport {
   override call(head: BatchedCallHead, message: Uint8Array): void {
     super.call(head, message);
     if (this.bytes >= batchBytesMax) this.flush();
+  }
+
+  override cancel(id: number): void {
+    this.cancelCount++;
+    super.cancel(id);
   }
 
   override message(id: number, message: Uint8Array): void {

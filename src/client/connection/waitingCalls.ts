@@ -69,6 +69,12 @@ export class WaitingCalls {
     return this.#take(() => true);
   }
 
+  takeWithMessages(): readonly Waiting[] {
+    const taken = [...this.#calls.values()];
+    this.takeAll();
+    return taken;
+  }
+
   #take(isWanted: (waiting: Waiting) => boolean): readonly PendingCall[] {
     const taken = [...this.#calls.values()].filter(isWanted).map(({ call }) => call);
     for (const { id } of taken) this.delete(id);

@@ -70,6 +70,7 @@ export class BalancedMember {
     };
 
     return {
+      cancelCount: 0,
       callsMax: 100,
       define: (method, path) => {
         paths[method] = path;

@@ -1,0 +1,230 @@
+// A client fences the connection on which it has given up a write, before it writes on another one.
+
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { MessageChannel } from "node:worker_threads";
+import { type MemberId, Term } from "../../../src/base/brand.ts";
+import { emptyBytes } from "../../../src/base/bytes.ts";
+import {
+  EtcdError,
+  errLeaderChanged,
+  errNoLeader,
+  errTimeout,
+  errTimeoutLeaderFail,
+} from "../../../src/base/errors.ts";
+import { BatchChannel } from "../../../src/client/connection/batchChannel.ts";
+import { proxyFailure } from "../../../src/client/connection/proxyErrors.ts";
+import { embeddedTransport } from "../../../src/cluster/embeddedPort.ts";
+import { NamedSessions } from "../../../src/member/ordering/namedSessions.ts";
+import { type Fence, fenceCodec, fencePath } from "../../../src/protocol/ordering/fence.ts";
+import { encodeTxnRequest } from "../../../src/protocol/proto/encodeRequests.ts";
+import { Malformed } from "../../../src/protocol/proto/reader.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
+import type { UnaryCall, UnaryMethod } from "../../../src/server/api/call.ts";
+import { BatchServer } from "../../../src/server/listener/batchServer.ts";
+import { overMessagePort } from "../../../src/server/listener/sessionPort.ts";
+import { turnsUntil } from "../../support/turns.ts";
+import { bytes, first, put, range, second, text } from "../fakeMember.ts";
+
+const txn = "/etcdserverpb.KV/Txn";
+
+/** It leaves fences and the put of "slow" open, and responds to everything else. */
+class Member {
+  readonly sessions = new NamedSessions();
+  readonly writes: string[] = [];
+  readonly fences: { readonly fence: Fence; readonly call: UnaryCall }[] = [];
+  slowCall: UnaryCall | undefined;
+  readonly server: BatchServer = new BatchServer({
+    requestFlush: () => void setImmediate(() => this.server.flush()),
+    onInternalError: (error) => assert.fail(`${error}`),
+    sessions: this.sessions,
+  });
+
+  constructor(client: BatchChannel, id: MemberId, hasFences: boolean) {
+    const respond: UnaryMethod = (call) => call.respond(emptyBytes);
+    const unary = new Map([
+      [put, this.#put],
+      [range, respond],
+      [txn, respond],
+    ]);
+    if (hasFences) unary.set(fencePath, this.#fence);
+
+    const { port1, port2 } = new MessageChannel();
+    this.server.attach(overMessagePort(port2));
+    this.server.serve({ unary, stream: new Map() });
+    client.attach(`${id}`, embeddedTransport(port1), { member: id });
+  }
+
+  readonly #put: UnaryMethod = (call, message) => {
+    this.writes.push(text(message));
+    if (text(message) === "slow") this.slowCall = call;
+    else call.respond(emptyBytes);
+  };
+
+  readonly #fence: UnaryMethod = (call, message) => {
+    const fence = fenceCodec.decode(message);
+    assert.ok(!(fence instanceof Malformed));
+    this.fences.push({ fence, call });
+  };
+
+  async awaitFence(count = 1): Promise<{ readonly fence: Fence; readonly call: UnaryCall }> {
+    await turnsUntil(() => this.fences.length >= count, "a fence arrives");
+    return this.fences[count - 1] ?? assert.fail();
+  }
+}
+
+/** The client has sent the put of "slow" to the first member, which leads. */
+async function start(t: TestContext, { hasFences = true } = {}) {
+  const client = new BatchChannel();
+  const former = new Member(client, first, hasFences);
+  const next = new Member(client, second, hasFences);
+  t.after(() => client.close());
+
+  let term = 0;
+  const elect = async (leader: MemberId): Promise<void> => {
+    term++;
+    next.server.notifyLeader(leader, Term(term));
+    await turnsUntil(() => client.leader === leader, "the client knows the leader");
+  };
+  await elect(first);
+
+  const patience = new AbortController();
+  const slow = client.unary(put, bytes("slow"), { signal: patience.signal });
+  await turnsUntil(() => former.slowCall !== undefined, "the put arrives");
+
+  const giveUp = async (): Promise<void> => {
+    patience.abort();
+    await assert.rejects(slow, { maybeApplied: true });
+  };
+  return { client, former, next, slow, elect, giveUp };
+}
+
+test("writes for another member wait for one fence, and keep their order", async (t) => {
+  const { client, next, elect, giveUp } = await start(t);
+  await giveUp();
+  await elect(second);
+
+  const puts = ["a", "b"].map((value) => client.unary(put, bytes(value)));
+  const { fence, call } = await next.awaitFence();
+  await client.unary(range, emptyBytes);
+  assert.deepEqual(next.writes, []);
+  assert.equal(fence.member, first);
+  assert.equal(fence.cancelCount, 1);
+
+  call.respond(emptyBytes);
+  await Promise.all(puts);
+  await client.unary(put, bytes("c"));
+  assert.deepEqual(next.writes, ["a", "b", "c"]);
+  assert.equal(next.fences.length, 1);
+});
+
+test("a write on the same connection needs no fence", async (t) => {
+  const { client, former, next, giveUp } = await start(t);
+  await giveUp();
+
+  await client.unary(put, bytes("a"));
+  assert.deepEqual([...former.fences, ...next.fences], []);
+});
+
+for (const [error, fenceCount] of [
+  [errTimeout, 1],
+  [errNoLeader, 0],
+] as const) {
+  test(`a write that fails with "${error.message}" needs ${fenceCount} fences`, async (t) => {
+    const { client, former, next, slow, elect } = await start(t);
+    former.slowCall?.fail(error);
+    await assert.rejects(slow);
+    await elect(second);
+
+    const written = client.unary(put, bytes("a"));
+    if (fenceCount > 0) (await next.awaitFence()).call.respond(emptyBytes);
+    await written;
+    assert.equal(next.fences.length, fenceCount);
+  });
+}
+
+test("a held write fails without an effect, and the next one repeats the fence", async (t) => {
+  const { client, next, elect, giveUp } = await start(t);
+  await giveUp();
+  await elect(second);
+
+  const failed = client.unary(put, bytes("a"));
+  (await next.awaitFence()).call.fail(errLeaderChanged);
+  await assert.rejects(failed, { reason: "unavailable", maybeApplied: false });
+
+  const patience = new AbortController();
+  const aborted = client.unary(put, bytes("b"), { signal: patience.signal });
+  const { call } = await next.awaitFence(2);
+  patience.abort();
+  await assert.rejects(aborted, { reason: "aborted", maybeApplied: false });
+  await turnsUntil(() => call.cancelled, "the fence is cancelled with its last write");
+
+  await assert.rejects(client.unary(put, bytes("c"), { timeoutMs: 1 }), { maybeApplied: false });
+
+  const closed = client.unary(put, bytes("d"));
+  client.close();
+  await assert.rejects(closed, { reason: "closed", maybeApplied: false });
+  assert.deepEqual(next.writes, []);
+});
+
+test("a transaction that only reads is not held", async (t) => {
+  const { client, next, elect, giveUp } = await start(t);
+  await giveUp();
+  await elect(second);
+
+  const request = { compare: [], success: [], failure: [] };
+  await client.unary(txn, encodeTxnRequest(new Writer(), request));
+  assert.deepEqual(next.fences, []);
+});
+
+test("a server without fences receives the write", async (t) => {
+  const { client, next, elect, giveUp } = await start(t, { hasFences: false });
+  await giveUp();
+  await elect(second);
+
+  await client.unary(put, bytes("a"));
+  assert.deepEqual(next.writes, ["a"]);
+});
+
+test("a write continues if a proxy has no route for fences", async (t) => {
+  const { client, next, elect, giveUp } = await start(t);
+  await giveUp();
+  await elect(second);
+
+  const written = client.unary(put, bytes("a"));
+  const { code, message } = proxyFailure(403);
+  (await next.awaitFence()).call.fail(new EtcdError(code, message));
+  await written;
+});
+
+test("a fence leaves a session alone if its member has read the cancellations", async (t) => {
+  const { client, former, next, elect, giveUp } = await start(t);
+  await giveUp();
+  const awaited = client.unary(put, bytes("slow"));
+  await turnsUntil(() => former.writes.length === 2, "the second put arrives");
+  await elect(second);
+
+  const written = client.unary(put, bytes("a"));
+  const { fence, call } = await next.awaitFence();
+  former.sessions.onFence(fence);
+  call.respond(emptyBytes);
+  former.slowCall?.respond(emptyBytes);
+  await Promise.all([awaited, written]);
+});
+
+test("after a snapshot, a session fails its open writes and starts no cancelled one", async (t) => {
+  const { client, former, slow } = await start(t);
+
+  // These records are on their way when the member installs the snapshot.
+  const patience = new AbortController();
+  const givenUp = client.unary(put, bytes("given up"), { signal: patience.signal });
+  const awaited = client.unary(put, bytes("awaited"));
+  patience.abort();
+  former.sessions.onSnapshot();
+
+  assert.equal(former.slowCall?.cancelled, true);
+  await assert.rejects(givenUp);
+  await assert.rejects(slow, errTimeoutLeaderFail);
+  await awaited;
+  assert.deepEqual(former.writes, ["slow", "awaited"]);
+});
