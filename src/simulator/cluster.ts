@@ -16,6 +16,7 @@ import { LeaseClient } from "./clients/leaseClient.ts";
 import { LockClient } from "./clients/lockClient.ts";
 import { MaintenanceClient } from "./clients/maintenanceClient.ts";
 import { Operator, peerUrlOf } from "./clients/operator.ts";
+import { OrderedClient } from "./clients/orderedClient.ts";
 import { UserClient } from "./clients/userClient.ts";
 import { WatchClient } from "./clients/watchClient.ts";
 import { Workload } from "./clients/workload.ts";
@@ -53,6 +54,7 @@ export class SimCluster {
   readonly leaseClients: readonly LeaseClient[];
   readonly lockClients: readonly LockClient[];
   readonly userClients: readonly UserClient[];
+  readonly orderedClients: readonly OrderedClient[];
 
   readonly faults: Faults;
   readonly operator: Operator;
@@ -137,6 +139,10 @@ export class SimCluster {
       { length: config.features.userClients },
       (_, id) => new UserClient(world, { id, members, checker: checkers.permissions }),
     );
+    this.orderedClients = Array.from(
+      { length: config.features.orderedClients },
+      (_, id) => new OrderedClient(world, { id, members, checker: checkers.lateWrites }),
+    );
     checkers.onLargeDeletion = (id) => {
       for (const client of this.watchClients) client.onLargeDeletion(id);
     };
@@ -166,6 +172,7 @@ export class SimCluster {
     for (const client of this.leaseClients) client.begin();
     for (const client of this.lockClients) client.begin();
     for (const client of this.userClients) client.begin();
+    for (const client of this.orderedClients) client.begin();
   }
 
   /**

@@ -28,6 +28,8 @@ const choices = {
 
   /** Clients whose permissions change. */
   userClients: [0, 0, 1],
+  /** Clients that fence the writes that they give up. */
+  orderedClients: [1, 3],
   /** Swaps also compare all keys, in steps before they are proposed. */
   rangeGuards: [1],
   /** Reads also use read-only transactions, RangeStream and sorting. */

@@ -45,6 +45,8 @@ interface Link {
   frameBytesMax: number;
   inFlight: number;
   lastArrivalUs: number;
+  /** Until then, the receiver sees the bytes of a long frame arrive, one per microsecond. */
+  uploadEndUs: number;
 }
 
 const newLink = (): Link => ({
@@ -55,6 +57,7 @@ const newLink = (): Link => ({
   frameBytesMax: Infinity,
   inFlight: 0,
   lastArrivalUs: 0,
+  uploadEndUs: 0,
 });
 
 /** A healed network is fast and reliable. */
@@ -105,6 +108,8 @@ export class Network {
         const link = this.#links.get(from)?.get(to);
         return link !== undefined && !link.isPartitioned && !link.isClosed;
       },
+      receivedLongBytes: (peer) =>
+        Math.min(this.#parts.queue.nowUs, this.#links.get(peer)?.get(from)?.uploadEndUs ?? 0),
       versionWith: (to) => this.#commonVersion(from, to),
       close: () => {},
     });
@@ -135,6 +140,11 @@ export class Network {
   stall(from: MemberId, to: MemberId, us: number): void {
     const link = this.#link(from, to);
     link.lastArrivalUs = Math.max(link.lastArrivalUs, this.#parts.queue.nowUs + us);
+  }
+
+  /** During the next `us`, a long frame seems to be arriving, as on a link with little bandwidth. */
+  upload(from: MemberId, to: MemberId, us: number): void {
+    this.#link(from, to).uploadEndUs = this.#parts.queue.nowUs + us;
   }
 
   limitFrames(from: MemberId, to: MemberId, bytesMax: number): void {

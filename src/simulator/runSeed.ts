@@ -8,6 +8,7 @@ import { checkLoneClient } from "./checkers/loneClient.ts";
 import { checkProgress } from "./checkers/progress.ts";
 import { checkRegisters } from "./checkers/registerCalls.ts";
 import { Violation } from "./checkers/violation.ts";
+import { checkVoids } from "./checkers/voids.ts";
 import { SimCluster } from "./cluster.ts";
 import type { Doubles } from "./doubles.ts";
 import { checkOperatorSequence } from "./operator/simulatedHosts.ts";
@@ -61,6 +62,7 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedResult {
 
     checkProgress(cluster);
     checkAvailability(cluster, random);
+    if (config.features.orderedClients > 0) checkVoids(cluster, random);
     if (config.features.smallWriteWindow === 3) checkLoneClient(cluster, random);
     else if (random.oneIn(lightLoadOneIn)) checkLightLoad(cluster, random);
 

@@ -8,6 +8,7 @@ import type { MemberIdentity } from "../member/context.ts";
 import { defaultTiming, type MemberEvent } from "../member/events.ts";
 import type { Member } from "../member/member.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
+import { NamedSessions } from "../member/ordering/namedSessions.ts";
 import type { PeerLink } from "../member/peer/link.ts";
 import { frameKind } from "../member/peer/messageFrame.ts";
 import { RelayLink } from "../member/peer/relay.ts";
@@ -79,6 +80,8 @@ export class SimMember implements EventOwner {
   readonly clock: SimClock;
   /** The coverage of the current incarnation. */
   coverage: Coverage;
+  /** The sessions of the current incarnation that fences can name. */
+  sessions = new NamedSessions();
   /** Before a graceful stop of this incarnation, these are polled until all return true. */
   readonly drains = new Set<(isTimeUp: boolean) => boolean>();
 
@@ -147,6 +150,7 @@ export class SimMember implements EventOwner {
     this.#startCount++;
     this.#setWallClock();
     this.coverage = new Coverage(this.#world);
+    this.sessions = new NamedSessions();
     this.#epoch++;
 
     const { log, backend } = disk.open();
@@ -171,6 +175,7 @@ export class SimMember implements EventOwner {
         log: this.#log(),
         link: doubles.link?.(link, this.id) ?? link,
         raftLog,
+        sessions: this.sessions,
         backend: doubles.engine === undefined ? backend : backendWith(backend, doubles.engine),
         requestTurn: () => this.#requestTurn(),
         ...(config.features.timers > 0 && {

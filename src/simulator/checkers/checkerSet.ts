@@ -15,6 +15,7 @@ import { checkSent } from "./durability.ts";
 import { EqualState } from "./equalState.ts";
 import { History } from "./history.ts";
 import { HistoryIdChecker } from "./historyId.ts";
+import { LateWrites } from "./lateWrites.ts";
 import { LeaseChecker } from "./leases.ts";
 import { LockChecker } from "./locks.ts";
 import { LogMatching } from "./logMatching.ts";
@@ -48,6 +49,7 @@ export class CheckerSet {
   readonly watches: WatchChecker;
   readonly leases: LeaseChecker;
   readonly locks = new LockChecker();
+  readonly lateWrites = new LateWrites();
   readonly permissions = new PermissionChecker();
   readonly times: TimeChecker;
 
@@ -80,6 +82,7 @@ export class CheckerSet {
       if (this.leases.owns(changes)) this.leases.onRevision(revision, changes);
       else if (this.permissions.owns(changes)) this.permissions.onRevision(changes);
       else if (this.locks.owns(changes)) this.locks.onRevision(revision, changes);
+      else if (this.lateWrites.owns(changes)) this.lateWrites.onRevision(changes);
       else this.writes.onRevision(revision, changes, queue.nowUs);
     });
 
@@ -154,6 +157,7 @@ export class CheckerSet {
 
   onSend(from: MemberId, to: MemberId, bytes: Uint8Array): void {
     checkSent(from, to, bytes, this.#disks.get(from));
+    this.lateWrites.onSend(from, to, bytes);
   }
 
   onRollback(id: MemberId): void {

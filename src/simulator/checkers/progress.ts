@@ -29,6 +29,7 @@ export function checkProgress(cluster: SimCluster): void {
   for (const client of cluster.leaseClients) client.end();
   for (const client of cluster.lockClients) client.end();
   for (const client of cluster.userClients) client.end();
+  for (const client of cluster.orderedClients) client.end();
 
   waitFor(
     cluster,

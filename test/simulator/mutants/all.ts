@@ -17,6 +17,7 @@ import { serviceMutants } from "./service.ts";
 import { storeMutants } from "./store.ts";
 import { timeMutants } from "./times.ts";
 import { watchMutants } from "./watch.ts";
+import { writeOrderMutants } from "./writeOrder.ts";
 
 export const allMutants: readonly Mutant[] = [
   ...raftMutants,
@@ -24,6 +25,7 @@ export const allMutants: readonly Mutant[] = [
   ...serviceMutants,
   ...membershipMutants,
   ...memberMutants,
+  ...writeOrderMutants,
   ...lockMutants,
   ...storeMutants,
   ...recoveryMutants,

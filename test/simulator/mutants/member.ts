@@ -36,9 +36,9 @@ export const memberMutants: readonly Mutant[] = [
     name: "a batch is retried with a new sequence number",
     trap: "own",
     file: "src/member/turn/pending.ts",
-    find: `  #propose(batches: readonly Batch[]): void {\n`,
-    replace: `  #propose(batches: readonly Batch[]): void {
-    for (const batch of batches) {
+    find: `  #propose(all: readonly Batch[]): void {\n`,
+    replace: `  #propose(all: readonly Batch[]): void {
+    for (const batch of all) {
       this.#waiting.delete(batch.sequence);
       batch.sequence = ++this.#sequence;
       batch.data = restampBatch(batch.data, { incarnation: this.#incarnation, sequence: batch.sequence });
@@ -49,8 +49,8 @@ export const memberMutants: readonly Mutant[] = [
     name: "all incarnations of a member use the same batch IDs",
     trap: "own",
     file: "src/member/components.ts",
-    find: `    incarnation: identity.incarnation,\n    waitTicksMax: requestTicksMax(timing),\n    resend`,
-    replace: `    incarnation: 1,\n    waitTicksMax: requestTicksMax(timing),\n    resend`,
+    find: `    incarnation: identity.incarnation,\n    isStartLogged`,
+    replace: `    incarnation: 1,\n    isStartLogged`,
     // A member also recognizes its batches by their bytes, which would mask the defect.
     also: {
       file: "src/member/turn/pending.ts",
