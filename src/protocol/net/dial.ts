@@ -4,9 +4,8 @@
 import type { LookupAddress } from "node:dns";
 import { connect, isIP, type NetConnectOpts, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { errorCode, errorMessage, isError } from "../../base/builtins.ts";
-import { validityDetail } from "./certificateDates.ts";
+import { signedByTrustedCa } from "./directIssuer.ts";
 import { resolveName } from "./nameResolver.ts";
 import { throwIfPaused } from "./proxyBackoff.ts";
 import {
@@ -19,6 +18,7 @@ import {
   proxyFor,
   usesTls,
 } from "./proxyRules.ts";
+import { type OutgoingTls, secureStream } from "./secureStream.ts";
 import type { TunnelStream } from "./tunnelStream.ts";
 import { TunnelError, type TunnelRoute } from "./tunnelUrl.ts";
 
@@ -34,7 +34,7 @@ export interface DialOptions {
   /** A Unix socket to use instead of the URL's host and port. */
   readonly socketPath?: string | undefined;
   /** The TLS options for https and wss URLs. */
-  readonly tls?: ConnectionOptions | undefined;
+  readonly tls?: OutgoingTls | undefined;
   /** Default: the resolver that all connections of the thread share. */
   readonly resolve?: typeof resolveName;
   /** The index of the name's address that is tried first, modulo their number. Default: 0. */
@@ -115,8 +115,9 @@ async function dialServer(url: URL, options: DialOptions): Promise<Socket> {
   });
 }
 
-const hasUnknownIssuer = ({ code = "" }: NodeJS.ErrnoException): boolean =>
-  /^UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED/.test(code);
+const hasUnknownIssuer = ({ code = "", message }: NodeJS.ErrnoException): boolean =>
+  /^UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED/.test(code) &&
+  !message.includes(signedByTrustedCa);
 
 async function dialTunnel(url: URL, route: TunnelRoute, options: DialOptions): Promise<Socket> {
   const stream = await openTunnel(route, options);
@@ -219,25 +220,8 @@ async function connectThrough(proxy: URL, url: URL, options: DialOptions): Promi
 
 /** Performs the TLS handshake with the URL's host on an open stream, and destroys it on failure. */
 async function startTls(socket: Duplex, url: URL, options: DialOptions): Promise<Socket> {
-  const { tls } = options;
-  const host = hostOf(url);
   try {
-    const secure = connectTls({ host, ...(!isIP(host) && { servername: host }), ...tls, socket });
-    const handshake = new Promise<Socket>((resolve, reject) => {
-      let dates = "";
-      // Node discards the certificate before it reports that verification failed.
-      if (tls?.rejectUnauthorized !== false) {
-        secure.prependOnceListener("secure", () => {
-          dates = validityDetail(secure.getPeerCertificate());
-        });
-      }
-
-      secure.on("secureConnect", () => resolve(secure));
-      secure.on("error", (error) => {
-        if (/^CERT_(HAS_EXPIRED|NOT_YET_VALID)$/.test(error.code)) error.message += dates;
-        reject(error);
-      });
-    });
+    const handshake = secureStream(socket, hostOf(url), options.tls);
     return await limitStep(handshake, tlsTimeoutMessage, options);
   } catch (error) {
     socket.destroy();

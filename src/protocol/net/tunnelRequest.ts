@@ -1,24 +1,34 @@
 // The WebSocket handshake that opens a tunnel, and what its failures mean.
+import type { X509Certificate } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
-import { type ConnectionOptions, createSecureContext, rootCertificates } from "node:tls";
+import { createSecureContext, rootCertificates } from "node:tls";
 import { WebSocket } from "ws";
 import { obeyRetryAfter } from "./proxyBackoff.ts";
+import { certificatesIn, type OutgoingTls } from "./secureStream.ts";
 import { lacksSystemIssuers, systemIssuerTexts } from "./systemIssuers.ts";
 import { TunnelStream, tunnelSocketOptions } from "./tunnelStream.ts";
 import { type TunnelRoute, tunnelProtocols } from "./tunnelUrl.ts";
 import { userAgentHeader } from "./userAgent.ts";
 
-let outerOptions: ConnectionOptions | undefined;
+let outerOptions: OutgoingTls | undefined;
 
 /** Verifies a proxy with the system's CAs and NODE_EXTRA_CA_CERTS, which are read once. */
-export function outerTls(): ConnectionOptions {
+export function outerTls(): OutgoingTls {
   if (outerOptions !== undefined) return outerOptions;
 
   const ca = systemIssuerTexts(process.env);
   if (lacksSystemIssuers(process.env)) ca.push(...rootCertificates);
-  // `rejectUnauthorized` is explicit, so that NODE_TLS_REJECT_UNAUTHORIZED has no effect.
-  outerOptions = { secureContext: createSecureContext({ ca }), rejectUnauthorized: true };
+  let issuers: readonly X509Certificate[] | undefined;
+  outerOptions = {
+    secureContext: createSecureContext({ ca }),
+    listIssuers: () => {
+      issuers ??= certificatesIn(ca);
+      return issuers;
+    },
+    // This is explicit, so that NODE_TLS_REJECT_UNAUTHORIZED has no effect.
+    rejectUnauthorized: true,
+  };
   return outerOptions;
 }
 

@@ -3,8 +3,19 @@ import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { validityDetail } from "../../protocol/net/certificateDates.ts";
+import {
+  checkDirectIssuer,
+  checkEachLink,
+  describeFault,
+  isValidNow,
+  signersOf,
+} from "../../protocol/net/directIssuer.ts";
+import { coversHost } from "../../protocol/net/hostNames.ts";
 import { commonNameOf, remoteChain, remoteFields } from "./remoteCertificate.ts";
 import type { TlsFiles } from "./tlsFiles.ts";
+
+/** A list of exact names, or a text in which commas separate them. */
+export type AllowedNames = string | readonly string[];
 
 /** Rules for the certificates of callers. */
 export interface CertificatePolicy {
@@ -17,9 +28,9 @@ export interface CertificatePolicy {
   readonly clientCertAuth?: boolean;
   /** File of revoked certificates. */
   readonly crlFile?: string;
-  /** Accepted common names or host names, separated by commas. */
-  readonly allowedCn?: string;
-  readonly allowedHostname?: string;
+  /** Accepted common names or host names. */
+  readonly allowedCn?: AllowedNames;
+  readonly allowedHostname?: AllowedNames;
 }
 
 /** Extended key usages of callers: clientAuth and any. */
@@ -44,22 +55,53 @@ export function certificateError(
 
   // Parsing is expensive, and most connections do not need it.
   const parsed = (): X509Certificate => new X509Certificate(fields.raw);
-  if (!socket.authorized && !isAcceptedByGo(socket, parsed(), files.issuers)) {
-    const reason = describeAuthorizationError(socket);
-    const detail = validityDetail(socket.getPeerCertificate());
-    return `failed to verify client certificate: ${reason}${detail}`;
+  const needsSecondCheck = !socket.authorized && !isTolerated(socket, parsed(), files.issuers);
+  const fault = needsSecondCheck && checkDirectIssuer(parsed(), files.issuers, "clientAuth");
+  if (fault) {
+    const cause = describeFault(fault, `${socket.authorizationError}`);
+    const reason = cause ? `${socket.authorizationError}` : describeAuthorizationError(socket);
+    const dates = validityDetail(socket.getPeerCertificate());
+    return `failed to verify client certificate: ${reason}${cause}${dates}`;
   }
 
-  const revocationFault = crlFile === undefined ? undefined : checkRevocation(socket, files);
-  if (revocationFault !== undefined) return revocationFault;
+  if (crlFile !== undefined) {
+    const revocationFault = needsSecondCheck
+      ? files.revocationFault(withoutRoots(withSigners(parsed(), files.issuers)))
+      : checkRevocation(socket, files);
+    if (revocationFault !== undefined) return revocationFault;
+  }
 
   const notAllowed = "client certificate authentication failed";
   if (allowedCn !== undefined && !hasCommonName(socket, splitNames(allowedCn))) return notAllowed;
   if (allowedHostname === undefined) return undefined;
-  return splitNames(allowedHostname).some((host) => coversHost(parsed(), host))
-    ? undefined
-    : notAllowed;
+
+  // OpenSSL's rules for names apply only to its chains, and Go's only to chains that Go accepts.
+  const hosts = splitNames(allowedHostname);
+  const certificate = parsed();
+  if (!needsSecondCheck && hosts.some((host) => matchesInOpenssl(certificate, host))) {
+    return undefined;
+  }
+  if (!hosts.some((host) => coversHost(certificate.subjectAltName, host))) return notAllowed;
+
+  const linkFault = checkEachLink(remoteChain(socket), files.issuers, "clientAuth");
+  return linkFault && notAllowed + describeFault(linkFault);
 }
+
+/** The certificate, the trusted CAs whose keys have signed it, and so on for each of those. */
+function withSigners(
+  certificate: X509Certificate,
+  issuers: readonly X509Certificate[],
+): readonly X509Certificate[] {
+  const found = new Set([certificate]);
+  for (const one of found) {
+    for (const signer of signersOf(one, issuers)) found.add(signer);
+  }
+  return [...found];
+}
+
+/** A root chooses its own serial number, which may equal one that it has issued and revoked. */
+const withoutRoots = (chain: readonly X509Certificate[]): readonly X509Certificate[] =>
+  chain.filter((one, at) => at === 0 || !one.checkIssued(one) || !one.verify(one.publicKey));
 
 function checkRevocation(
   socket: TLSSocket,
@@ -70,8 +112,7 @@ function checkRevocation(
     return "cannot check revocation: the client's certificates must form one chain to a trusted CA";
   }
 
-  // A root chooses its own serial number, which may equal one that it has issued and revoked.
-  return files.revocationFault(chain.filter((one, at) => at === 0 || !one.checkIssued(one)));
+  return files.revocationFault(withoutRoots(chain));
 }
 
 /** Verifies the chain, so that a certificate with the same name cannot replace a revoked issuer. */
@@ -97,7 +138,7 @@ function leadsToIssuer(
  * issuers contains itself, without its issuer; and one whose key usage lacks digitalSignature, as
  * the openssl recipe in the manual of Kubernetes makes them.
  */
-function isAcceptedByGo(
+function isTolerated(
   { authorizationError }: TLSSocket,
   certificate: X509Certificate,
   issuers: readonly X509Certificate[],
@@ -120,14 +161,9 @@ const isSignedBy = (certificate: X509Certificate, issuer: X509Certificate): bool
   certificate.checkIssued(issuer) &&
   certificate.verify(issuer.publicKey);
 
-function isValidNow({ validFrom, validTo }: X509Certificate): boolean {
-  const now = Date.now();
-  return Date.parse(validFrom) <= now && now <= Date.parse(validTo);
-}
-
 function describeAuthorizationError({ authorizationError }: TLSSocket): string {
   return `${authorizationError}` === invalidPurpose
-    ? "INVALID_PURPOSE: the extended key usage must include clientAuth; if the key usage omits digitalSignature, the trusted CA file must contain the direct issuer"
+    ? "INVALID_PURPOSE: the extended key usage must include clientAuth; if the key usage omits digitalSignature, or nsCertType omits client, the trusted CA file must contain the direct issuer"
     : `${authorizationError}`;
 }
 
@@ -136,16 +172,16 @@ function hasCommonName(socket: TLSSocket, allowed: readonly string[]): boolean {
   return name !== undefined && allowed.includes(name);
 }
 
-/** As in Go, the common name does not count as a host name, and `*` matches a whole label. */
-function coversHost(certificate: X509Certificate, host: string): boolean {
+/** The common name does not count as a host name, and `*` matches a whole label. */
+function matchesInOpenssl(certificate: X509Certificate, host: string): boolean {
   // Certificates have no zones, as in fe80::1%eth0; Node throws for them.
   return isIP(host) === 0 || host.includes("%")
     ? certificate.checkHost(host, { subject: "never", partialWildcards: false }) !== undefined
     : certificate.checkIP(host) !== undefined;
 }
 
-// The whole text is included too, since a common name may itself contain a comma.
-const splitNames = (names: string): readonly string[] => [
-  names,
-  ...names.split(",").map((name) => name.trim()),
-];
+function splitNames(names: AllowedNames): readonly string[] {
+  if (typeof names !== "string") return names;
+  // The whole text is included too, since a common name may itself contain a comma.
+  return [names, ...names.split(",").map((name) => name.trim())];
+}

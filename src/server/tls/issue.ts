@@ -17,7 +17,7 @@ import type {
   TBSCertificate,
   Time,
 } from "@peculiar/asn1-x509";
-import { loadX509 } from "../libraries.ts";
+import { loadX509 } from "../../base/x509Library.ts";
 import type { CertificatePair } from "./certificateFiles.ts";
 
 /** Certificates are backdated, so that hosts whose clocks are behind accept them. */

@@ -2,6 +2,7 @@
 // a stolen certificate is of no use elsewhere.
 import type { X509Certificate } from "node:crypto";
 import { reverse } from "node:dns/promises";
+import { listAltNames } from "../../protocol/net/hostNames.ts";
 import { resolveAllAddresses } from "../../protocol/net/nameResolver.ts";
 
 /** Name look-ups. Both reject, or return an empty list, if there is no response. */
@@ -27,8 +28,8 @@ export async function callerAddressFault(
 ): Promise<string | undefined> {
   // Remove the IPv6 prefix of an IPv4 address, and the zone of a link-local one.
   const address = from.replace(/^::ffff:(?=\d+\.)|%.*$/gi, "");
-  const hosts = listAltNames(certificate, "DNS:");
-  const addresses = listAltNames(certificate, "IP Address:");
+  const hosts = listAltNames(certificate.subjectAltName, "DNS:");
+  const addresses = listAltNames(certificate.subjectAltName, "IP Address:");
 
   if (hosts.length === 0 && addresses.length === 0) return undefined;
   if (certificate.checkIP(address) !== undefined) return undefined;
@@ -50,16 +51,4 @@ function isOneOf(address: string, hosts: readonly string[], names: NameService):
   // `Promise.any` skips only rejections, so a lookup without a match must reject.
   const matches = lookups.map(async (lookup) => (await lookup) || Promise.reject());
   return Promise.any(matches).catch(() => false);
-}
-
-function listAltNames(
-  { subjectAltName = "" }: Pick<X509Certificate, "subjectAltName">,
-  kind: string,
-): readonly string[] {
-  // Names that contain a comma or other special characters are quoted.
-  const parts = subjectAltName.match(/(?:"(?:[^"\\]|\\.)*"|[^",])+/g) ?? [];
-  return parts
-    .map((part) => part.trimStart())
-    .filter((part) => part.startsWith(kind))
-    .map((part) => part.slice(kind.length));
 }

@@ -2,8 +2,10 @@
 // connections, unless there is a separate one for outgoing ones.
 
 import type { Socket } from "node:net";
-import { type ConnectionOptions, checkServerIdentity, TLSSocket } from "node:tls";
+import { checkServerIdentity, TLSSocket } from "node:tls";
 import type { Log } from "../../base/ports.ts";
+import { coversHost } from "../../protocol/net/hostNames.ts";
+import type { OutgoingTls } from "../../protocol/net/secureStream.ts";
 import { steadyClock } from "../transport/steadyClock.ts";
 import type { OpenConnections } from "./openConnections.ts";
 import { callerAddressFault } from "./peerAddress.ts";
@@ -70,7 +72,8 @@ export class PeerTls {
     const certificate = this.#isAuto ? undefined : this.gate.certificate?.toLegacyObject();
     return urls.filter((url) => {
       const host = /^(?:https|wss):\/\/\[?([^/\]]+)\]?:\d/.exec(url)?.[1];
-      return certificate && host && checkServerIdentity(host, certificate) !== undefined;
+      if (!certificate || !host || coversHost(certificate.subjectaltname, host)) return false;
+      return checkServerIdentity(host, certificate) !== undefined;
     });
   }
 
@@ -82,10 +85,12 @@ export class PeerTls {
   }
 
   /** Options for one outgoing connection, with the present certificates. */
-  callOptions(): ConnectionOptions {
+  callOptions(): OutgoingTls {
     this.#files.refresh();
+    const { context, issuers } = this.#files;
     return {
-      secureContext: this.#files.context,
+      secureContext: context,
+      listIssuers: () => issuers,
       // The option is explicit, so that NODE_TLS_REJECT_UNAUTHORIZED has no effect.
       ...(this.#hasTrustedCa && { rejectUnauthorized: true }),
       ...(this.#isAuto && { rejectUnauthorized: false }),

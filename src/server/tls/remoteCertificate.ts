@@ -1,7 +1,8 @@
 // Reads the certificates of a connection's remote end. Do not use `getPeerX509Certificate()`: on
 // Node.js 20 it leaks the chain of every connection.
 import { X509Certificate } from "node:crypto";
-import type { DetailedPeerCertificate, PeerCertificate, TLSSocket } from "node:tls";
+import type { PeerCertificate, TLSSocket } from "node:tls";
+import { listChain } from "../../protocol/net/secureStream.ts";
 
 type Fields = Pick<PeerCertificate, "raw" | "subject" | "serialNumber">;
 const fieldsBySocket = new WeakMap<TLSSocket, Fields>();
@@ -23,16 +24,8 @@ export function remoteCertificate(socket: TLSSocket): X509Certificate | undefine
 }
 
 /** The remote certificate, then its issuers. Node.js links them by name, without verifying them. */
-export function remoteChain(socket: TLSSocket): readonly X509Certificate[] {
-  const chain = new Set<DetailedPeerCertificate>();
-  let next: DetailedPeerCertificate | undefined = socket.getPeerCertificate(true);
-  // A root is its own issuer.
-  while (next?.raw !== undefined && !chain.has(next)) {
-    chain.add(next);
-    next = next.issuerCertificate;
-  }
-  return [...chain].map(({ raw }) => new X509Certificate(raw));
-}
+export const remoteChain = (socket: TLSSocket): readonly X509Certificate[] =>
+  listChain(socket.getPeerCertificate(true));
 
 /** As in Go, the last of several common names counts. */
 export const commonNameOf = (name: PeerCertificate["subject"] | undefined): string | undefined =>

@@ -3,7 +3,7 @@
 import type { X509Certificate } from "node:crypto";
 import type { Name } from "@peculiar/asn1-x509";
 import type { BerReader } from "asn1";
-import { loadX509 } from "../libraries.ts";
+import { loadX509 } from "../../base/x509Library.ts";
 import { CertificateFileError, pemBlocks, pemBytes, readBytes } from "./certificateFiles.ts";
 
 interface RevocationList {

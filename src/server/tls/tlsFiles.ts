@@ -21,6 +21,8 @@ export interface TlsSource extends TlsLimits {
   readonly trustedCaFile?: string | undefined;
   /** File of revocation lists. */
   readonly crlFile?: string | undefined;
+  /** The host names of which callers must have one. */
+  readonly allowedHostname?: string | readonly string[] | undefined;
 }
 
 interface Contents {
@@ -120,6 +122,9 @@ function read(source: TlsSource): Contents {
   const { certFile, keyFile, own, verifiesRemote, trustedCaFile, cipherSuites = [] } = source;
   const pair = certFile !== undefined && keyFile !== undefined ? readPair(certFile, keyFile) : own;
   const issuers = verifiesRemote ? readIssuers(trustedCaFile) : [];
+  // A resumed session has no chain, so a revoked intermediate would go unnoticed, and a wildcard
+  // such as *.service could not be accepted.
+  const needsChain = source.crlFile !== undefined || source.allowedHostname !== undefined;
 
   const settings: SecureContextOptions = {
     ...pair,
@@ -130,8 +135,7 @@ function read(source: TlsSource): Contents {
       ciphers: opensslCiphers(cipherSuites),
       honorCipherOrder: true,
     }),
-    // A resumed session has no chain, so a revoked intermediate would go unnoticed.
-    ...(source.crlFile !== undefined && { secureOptions: constants.SSL_OP_NO_TICKET }),
+    ...(needsChain && { secureOptions: constants.SSL_OP_NO_TICKET }),
     minVersion: source.minVersion ?? "TLSv1.2",
     ...(source.maxVersion !== undefined && { maxVersion: source.maxVersion }),
   };

@@ -1,4 +1,5 @@
 // Likely causes of connection errors, for the `hint` field of log lines. The first match applies.
+import { signedByTrustedCa } from "../../protocol/net/directIssuer.ts";
 import { proxyErrorText } from "../../protocol/net/proxyRules.ts";
 import { tunnelErrorText } from "../../protocol/net/tunnelUrl.ts";
 
@@ -6,6 +7,8 @@ type Hints = readonly (readonly [error: RegExp, hint: string])[];
 
 const untrusted = /unable.to.(verify|get)|self.signed|signature.failure/i;
 const outOfDate = /has.expired|not.yet.valid/i;
+/** OpenSSL rejects some valid chains, and the second check needs the certificate's own issuer. */
+const orIntermediate = "; if its root is there already, add the intermediate CA";
 const renewal = "renew the certificate, or correct the system clock";
 
 const atBothEnds: Hints = [
@@ -22,6 +25,10 @@ const atBothEnds: Hints = [
     "a proxy dropped the WebSocket upgrade: it must use HTTP/1.1 and forward the Upgrade and Connection headers",
   ],
   [outOfDate, renewal],
+  [
+    new RegExp(signedByTrustedCa),
+    "the CA file has the right CA: issue the certificate or the CA again, without the fault that the error names",
+  ],
 ];
 
 /** The hints for a member of `init` or `join`, which has no flags for its membership or CAs. */
@@ -40,19 +47,25 @@ const enrolled: Hints = [
 const outgoing: Hints = [
   [
     /client certificate: INVALID_PURPOSE/,
-    "this member's certificate is only valid for servers: add the extended key usage clientAuth, or set --peer-client-cert-file",
+    "this member's certificate is only valid for servers: add the extended key usage clientAuth, or set --peer-client-cert-file; if it has that usage, add its direct issuer to --peer-trusted-ca-file on the peer",
   ],
   [
     /failed to verify client certificate/,
-    "the peer does not trust this member's CA: add it to --peer-trusted-ca-file on the peer",
+    `the peer does not trust this member's CA: add it to --peer-trusted-ca-file on the peer${orIntermediate}`,
   ],
   [/didn't provide a certificate/, "set --peer-cert-file and --peer-key-file on this member"],
-  [/certificate purpose/, "the peer's certificate must have the extended key usage serverAuth"],
+  [
+    /certificate purpose/,
+    "the peer's certificate must have the extended key usage serverAuth; if it does, and has an nsCertType, add its direct issuer to --peer-trusted-ca-file",
+  ],
   [
     /does not match certificate's altnames/,
     "the peer's certificate must list the host of its peer URL as a subject alternative name (SAN)",
   ],
-  [untrusted, "this member does not trust the peer's CA: add it to --peer-trusted-ca-file"],
+  [
+    untrusted,
+    `this member does not trust the peer's CA: add it to --peer-trusted-ca-file${orIntermediate}`,
+  ],
   [
     /wrong version number|packet length too long/,
     "the URL requires TLS, but the peer's port does not use it",
@@ -88,7 +101,10 @@ const outgoing: Hints = [
 ];
 
 const incoming: Hints = [
-  [untrusted, "the CA of the remote certificate is not in this member's trusted CA file"],
+  [
+    untrusted,
+    `the CA of the remote certificate is not in this member's trusted CA file${orIntermediate}`,
+  ],
   [
     /http request|wrong version number/,
     "this port requires TLS: the remote end must use an https URL",

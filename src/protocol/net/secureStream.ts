@@ -1,0 +1,142 @@
+// The TLS handshake of every outgoing connection, and the verification of the server's certificate.
+import { X509Certificate } from "node:crypto";
+import { isIP } from "node:net";
+import type { Duplex } from "node:stream";
+import {
+  type ConnectionOptions,
+  checkServerIdentity,
+  connect,
+  type DetailedPeerCertificate,
+  type PeerCertificate,
+  type TLSSocket,
+} from "node:tls";
+import { validityDetail } from "./certificateDates.ts";
+import {
+  type CertificateFault,
+  checkDirectIssuer,
+  checkEachLink,
+  describeFault,
+} from "./directIssuer.ts";
+import { coversHost } from "./hostNames.ts";
+
+export interface OutgoingTls extends ConnectionOptions {
+  /** The CAs in `secureContext`, which cannot be read from it. The second check needs them. */
+  readonly listIssuers?: () => readonly X509Certificate[];
+}
+
+/** The part of Node's TLS handle that reports OpenSSL's verdict. */
+interface Verifier {
+  verifyError?: () => Error | null | undefined;
+}
+
+/** Resolves only after the server is verified. The caller must destroy `socket` on failure. */
+export function secureStream(
+  socket: Duplex,
+  host: string,
+  tls: OutgoingTls = {},
+): Promise<TLSSocket> {
+  let hasPassedSecondCheck = false;
+  let fault: CertificateFault | undefined;
+  let dates = "";
+
+  const secure = connect({
+    host,
+    ...(!isIP(host) && { servername: host }),
+    checkServerIdentity: (name, certificate) =>
+      hasPassedSecondCheck ? checkAltNames(name, certificate) : checkHost(name, certificate, tls),
+    ...tls,
+    socket,
+  });
+
+  // This runs just before Node.js reads OpenSSL's verdict, and discards a rejected certificate.
+  // Replacing the verdict needs an internal method. Unlike `rejectUnauthorized: false`, it leaves
+  // the rejection to Node.js, so a runtime without that method rejects more, and never less.
+  const applySecondCheck = (): void => {
+    const verifier: Verifier | undefined = Reflect.get(secure, "_handle");
+    // A renegotiation may present another certificate.
+    if (hasPassedSecondCheck) delete verifier?.verifyError;
+    hasPassedSecondCheck = false;
+
+    const certificate = secure.getPeerCertificate();
+    dates = validityDetail(certificate);
+    // Only OpenSSL reads the revocation lists of the option `crl`.
+    if (!verifier?.verifyError?.() || !certificate?.raw || tls.crl !== undefined) return;
+
+    fault = checkDirectIssuer(new X509Certificate(certificate.raw), issuersOf(tls), "serverAuth");
+    if (fault !== undefined) return;
+    hasPassedSecondCheck = true;
+    verifier.verifyError = () => null;
+  };
+  if (tls.rejectUnauthorized !== false) secure.prependListener("secure", applySecondCheck);
+
+  return new Promise((resolve, reject) => {
+    secure.on("secureConnect", () => resolve(secure));
+    secure.on("error", (error) => {
+      if (fault !== undefined) error.message += describeFault(fault, error.code);
+      if (/has expired|not yet valid/.test(error.message)) error.message += dates;
+      reject(error);
+    });
+  });
+}
+
+/** Node's rules, which also accept a common name, and then Go's. */
+function checkHost(
+  host: string,
+  certificate: PeerCertificate,
+  tls: OutgoingTls,
+): Error | undefined {
+  const error = checkServerIdentity(host, certificate);
+  if (error === undefined || !coversHost(certificate.subjectaltname, host)) return error;
+
+  const chain = listChain(certificate);
+  // Node.js rejects a listed address only by a defect of some releases.
+  if (isIP(host) && chain[0]?.checkIP(host) !== undefined) return undefined;
+
+  const fault = checkEachLink(chain, issuersOf(tls), "serverAuth");
+  if (fault === undefined) return undefined;
+  error.message += describeFault(fault);
+  return error;
+}
+
+/** Only Go's rules, with an error like that of Node.js. */
+function checkAltNames(host: string, { subjectaltname }: PeerCertificate): Error | undefined {
+  if (coversHost(subjectaltname, host)) return undefined;
+
+  const message = `Hostname/IP does not match certificate's altnames: ${host} is not in the list: ${subjectaltname ?? ""}`;
+  return Object.assign(new Error(message), { code: "ERR_TLS_CERT_ALTNAME_INVALID" });
+}
+
+/** As in Node.js, `secureContext` overrides `ca`. */
+function issuersOf({ secureContext, listIssuers, ca }: OutgoingTls): readonly X509Certificate[] {
+  return secureContext ? (listIssuers?.() ?? []) : certificatesIn(ca);
+}
+
+/** Skips malformed blocks, and those of OpenSSL's own format, which can forbid a purpose. */
+export function certificatesIn(ca: ConnectionOptions["ca"]): readonly X509Certificate[] {
+  const text = [ca ?? []]
+    .flat()
+    .map((part) => Buffer.from(part).toString("latin1"))
+    .join("\n");
+  const blocks = text.match(/^-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/gm) ?? [];
+  return blocks.flatMap((block) => {
+    try {
+      return [new X509Certificate(block)];
+    } catch {
+      return [];
+    }
+  });
+}
+
+/** A certificate, then the issuers that Node.js has linked to it. */
+export function listChain(
+  first: Partial<DetailedPeerCertificate> | null,
+): readonly X509Certificate[] {
+  const chain = new Map<unknown, X509Certificate>();
+  let next = first ?? undefined;
+  // A root is its own issuer.
+  while (next?.raw !== undefined && !chain.has(next)) {
+    chain.set(next, new X509Certificate(next.raw));
+    next = next.issuerCertificate;
+  }
+  return [...chain.values()];
+}
