@@ -7,6 +7,7 @@ import path from "node:path";
 import { LogIndex, MemberId, noMember, Term } from "../base/brand.ts";
 import { type EtcdError, errPermissionDenied } from "../base/errors.ts";
 import type { Entry } from "../raft/types.ts";
+import type { PeerUrls } from "../server/tls/ownPeerCertificate.ts";
 import { readAuthenticated } from "../state/apply/authenticatedCommand.ts";
 import { CommandKind, forEachCommand } from "../state/apply/command.ts";
 import { EtcdDatabase } from "../state/etcdFormat/etcdDatabase.ts";
@@ -46,6 +47,8 @@ export interface Conversion extends InPlaceOptions {
   readonly name: string;
   /** The minimum that follows from etcd's --election-timeout. */
   readonly leaseTtlSecMin?: number;
+  /** Runs before anything is renamed, and refuses the conversion by throwing. */
+  readonly checkPeers?: (urls: PeerUrls) => Promise<void>;
 }
 
 /** @throws {StartError} */
@@ -113,6 +116,13 @@ async function build(database: EtcdDatabase, target: Target): Promise<void> {
 
   const v2Warning = findV2KeysWarning(start, log);
   if (v2Warning !== undefined) target.onWarning?.(v2Warning);
+
+  const otherVoters = present.filter((member) => member !== self && !learners.has(member.id));
+  await target.checkPeers?.({
+    own: self.peerUrls,
+    otherVoters: otherVoters.map(({ peerUrls }) => peerUrls),
+    isVoter: !learners.has(id),
+  });
 
   function* entries(from: number, to: number): Generator<Entry, void> {
     for (const entry of log.entries(from, to)) {

@@ -15,6 +15,7 @@ import { computeLeaseTtlSecMin } from "../../member/leases/leaseProposals.ts";
 import { resolveAllAddresses } from "../../protocol/net/nameResolver.ts";
 import { resolveSrv } from "../../protocol/net/srvLookup.ts";
 import { importEtcdutlOutput } from "../../restore/etcdutlOutput.ts";
+import type { PeerUrls } from "../../server/tls/ownPeerCertificate.ts";
 import { PeerTls } from "../../server/tls/peerTls.ts";
 import { etcdDatabaseIn, isInUse, nestedName } from "../../storage/directory/dataDir.ts";
 import { printInfo, printWarning } from "./print.ts";
@@ -53,9 +54,10 @@ export async function bootstrap(
  * Imports etcd data into an unused data directory, from --from-etcd or from a restore by etcdutl.
  */
 async function importEtcdData(
-  { name, dataDir, walDir, storeEngine, fromEtcd: source, isInPlace, settings }: ServeConfig,
+  config: ServeConfig,
   { members, token, manager }: Pick<WantedMember, "members" | "token"> & Pick<Server, "manager">,
 ): Promise<void> {
+  const { name, dataDir, walDir, storeEngine, fromEtcd: source, isInPlace, settings } = config;
   if (isInUse(dataDir)) {
     warnOfIgnoredEtcdData(dataDir);
     return;
@@ -89,7 +91,11 @@ async function importEtcdData(
     } else if (source !== undefined) {
       if (!existsSync(etcdDatabaseIn(dataDir))) throw nothingToConvert(dataDir);
       const { convertEtcd } = await import("../../restore/convertEtcd.ts");
-      await convertEtcd({ ...place, leaseTtlSecMin: computeLeaseTtlSecMin(settings.timing) });
+      await convertEtcd({
+        ...place,
+        leaseTtlSecMin: computeLeaseTtlSecMin(settings.timing),
+        checkPeers: (urls) => checkPeerCertificate(config, urls),
+      });
       printInfo(`converted the etcd data in ${dataDir}; ${kept}`);
     }
     return;
@@ -98,6 +104,23 @@ async function importEtcdData(
   const { importEtcd } = await import("../../restore/fromEtcd.ts");
   const revision = await importEtcd({ ...place, source, members, token });
   printInfo(`imported ${source} at revision ${revision}`);
+}
+
+/** @throws if the converted members could not form a cluster. */
+async function checkPeerCertificate(
+  { peerTls, listenPeers }: ServeConfig,
+  urls: PeerUrls,
+): Promise<void> {
+  // Without a TLS listener, peers see the certificate of a proxy.
+  if (peerTls === undefined || "auto" in peerTls || !listenPeers.some(({ isTls }) => isTls)) return;
+
+  const { checkOwnPeerCertificate } = await import("../../server/tls/ownPeerCertificate.ts");
+  const fault = await checkOwnPeerCertificate(peerTls, urls);
+  if (fault === undefined) return;
+  if (fault.preventsQuorum) {
+    throw new Error(`no cluster could form, so etcd's data are unchanged: ${fault.message}`);
+  }
+  printWarning(fault.message);
 }
 
 const nothingToConvert = (dataDir: string): StartError =>
