@@ -4,9 +4,10 @@ import { ConfigError } from "../../base/configError.ts";
 import { canReusePort } from "../../base/system.ts";
 import type { ClientListeners } from "../../server/host/control.ts";
 import type { Address } from "../../server/host/listeners/address.ts";
+import { fileOnlySettings } from "./flags.ts";
 import type { Settings } from "./settings.ts";
 import { readCors, readHostWhitelist } from "./sharedOptions.ts";
-import { ownValidity, tlsLimits } from "./tlsLimits.ts";
+import { ownValidity, tlsLimits, warnOfRulesWithAutoTls } from "./tlsLimits.ts";
 import { parseServerUrl, type ServerUrl } from "./urls.ts";
 
 export interface ClientSettings {
@@ -22,6 +23,7 @@ const clientRules = [
   "trusted-ca-file",
   "client-crl-file",
   "client-cert-allowed-hostname",
+  "client-cert-allowed-cn",
 ];
 
 type Listening = NonNullable<ClientListeners["more"]>[number] & { readonly text: string };
@@ -113,7 +115,10 @@ function readTls(settings: Settings, listening: readonly Listening[]): ClientLis
     throw new ConfigError("--cert-file and --key-file must be set together");
   }
   if (certFile === "") {
-    if (settings.bool("auto-tls")) return { auto: true, ...ownValidity(settings), ...limits };
+    if (settings.bool("auto-tls")) {
+      warnOfRulesWithAutoTls(settings, "auto-tls", clientRules);
+      return { auto: true, ...ownValidity(settings), ...limits };
+    }
     throw new ConfigError(
       `TLS key/cert (--cert-file, --key-file) must be provided for client url ${secure.text} with HTTPS scheme`,
     );
@@ -121,14 +126,16 @@ function readTls(settings: Settings, listening: readonly Listening[]): ClientLis
 
   const trustedCaFile = settings.text("trusted-ca-file");
   const crlFile = settings.text("client-crl-file");
-  const allowedHostname = settings.text("client-cert-allowed-hostname");
+  const allowedHostname = settings.names("client-cert-allowed-hostname");
+  const allowedCn = settings.names("client-cert-allowed-cn");
   return {
     certFile,
     keyFile,
     clientCertAuth: settings.bool("client-cert-auth"),
     ...(trustedCaFile !== "" && { trustedCaFile }),
     ...(crlFile !== "" && { crlFile }),
-    ...(allowedHostname !== "" && { allowedHostname }),
+    ...(allowedHostname !== undefined && { allowedHostname }),
+    ...(allowedCn !== undefined && { allowedCn }),
     ...limits,
   };
 }
@@ -138,7 +145,10 @@ function warnOfPlain(settings: Settings, listening: readonly Listening[]): void 
   const rule = clientRules.find((flag) => settings.isChanged(flag));
   const effects: string[] = [];
   if (hasCertificate) effects.push("it is served without the certificate");
-  if (rule !== undefined) effects.push(`--${rule} has no effect there`);
+  if (rule !== undefined) {
+    const name = rule in fileOnlySettings ? settings.sourceOf(rule) : `--${rule}`;
+    effects.push(`${name} has no effect there`);
+  }
   if (effects.length === 0) return;
 
   // The metrics port serves no keys, and exists so that probes need no certificate.

@@ -7,7 +7,7 @@ import { loadYaml } from "../../server/libraries.ts";
 import { nearestFlag } from "../flags/flag.ts";
 import { resolveFlag } from "../flags/serverFlag.ts";
 import { parseInteger } from "../flags/values.ts";
-import { serverFlags } from "./flags.ts";
+import { fileOnlySettings, serverFlags } from "./flags.ts";
 
 /** The settings in a file. */
 export interface FileSettings {
@@ -22,6 +22,8 @@ export interface FileSetting {
   readonly key: string;
   /** The value. It is empty if the key has none, and the setting is then ignored. */
   readonly text: string;
+  /** The exact names, if the key lists allowed names. */
+  readonly items?: readonly string[];
 }
 
 /** Keys that etcd groups, with their flags. */
@@ -34,6 +36,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "auto-tls": "auto-tls",
     "client-cert-file": "client-cert-file",
     "client-key-file": "client-key-file",
+    "allowed-cn": "client-cert-allowed-cn",
     "allowed-hostname": "client-cert-allowed-hostname",
   },
   "peer-transport-security": {
@@ -47,6 +50,17 @@ const groups: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "allowed-cn": "peer-cert-allowed-cn",
     "allowed-hostname": "peer-cert-allowed-hostname",
     "skip-client-san-verification": "peer-skip-client-san-verification",
+  },
+  // etcd also reads the fields of its Go structures by name. These are the ones that restrict access.
+  clienttlsinfo: {
+    crlfile: "client-crl-file",
+    allowedcn: "client-cert-allowed-cn",
+    allowedhostname: "client-cert-allowed-hostname",
+  },
+  peertlsinfo: {
+    crlfile: "peer-crl-file",
+    allowedcn: "peer-cert-allowed-cn",
+    allowedhostname: "peer-cert-allowed-hostname",
   },
   "socket-options": {
     "reuse-port": "socket-reuse-port",
@@ -80,14 +94,31 @@ const otherKeys: Readonly<Record<string, string>> = {
   "experimental-snapshot-catch-up-entries": "snapshot-catchup-entries",
 };
 
+/** Keys that restrict access in etcd and are not enforced here, with the keys to use instead. */
+const refusedKeys: Readonly<Record<string, string>> = {
+  "clienttlsinfo.ciphersuites": "cipher-suites",
+  "peertlsinfo.ciphersuites": "cipher-suites",
+  "peertlsinfo.servername": "peer-transport-security.allowed-hostname",
+  listenclienturls: "listen-client-urls",
+  listenclienthttpurls: "listen-client-http-urls",
+  listenpeerurls: "listen-peer-urls",
+};
+
 /** @throws {ConfigError} with the name of the file. */
 export function readConfigFile(path: string, readFile: (path: string) => Uint8Array): FileSettings {
   const given: FileSetting[] = [];
   const warnings: string[] = [];
   const add = (key: string, name: string, value: unknown): void => {
-    const flag = resolveFlag(name, serverFlags);
+    const isFileOnly = key.includes(".") && Object.hasOwn(fileOnlySettings, name);
+    const flag = isFileOnly ? name : resolveFlag(name, serverFlags);
+    const replacement = own(refusedKeys, key.toLowerCase());
     if (flag !== undefined) {
-      given.push({ flag, key, text: toFlagText(value, flag, `${path}: ${key}`) });
+      const setting = { flag, key, text: toFlagText(value, flag, `${path}: ${key}`) };
+      given.push(flag.includes("-allowed-") ? withExactNames(setting, value, path) : setting);
+    } else if (replacement !== undefined && !isNothing(value) && !isEmptyList(value)) {
+      throw new ConfigError(
+        `${path}: ${key} restricts access, but is not supported: use ${replacement} instead`,
+      );
     } else {
       warnings.push(`${path}: ${key} is not a setting and is ignored${hintFor(key)}`);
     }
@@ -121,8 +152,33 @@ export function readConfigFile(path: string, readFile: (path: string) => Uint8Ar
     const key = written.toLowerCase();
     visit(written, own(otherKeys, key) ?? key, value);
   }
+  rejectRivalFields(given, path);
   return { given, warnings };
 }
+
+/** @throws {ConfigError} for a list with only an empty name, which must not mean "any name". */
+function withExactNames(setting: FileSetting, value: unknown, path: string): FileSetting {
+  if (!Array.isArray(value)) {
+    return isGoField(setting) ? { ...setting, items: [setting.text] } : setting;
+  }
+  if (value.length > 0 && setting.text === "") {
+    throw new ConfigError(`${path}: ${setting.key} must list a name that is not empty`);
+  }
+  return { ...setting, items: value.map(String) };
+}
+
+/** The later of two keys for one restriction would silently replace the earlier one. */
+function rejectRivalFields(given: readonly FileSetting[], path: string): void {
+  const set = given.filter(({ text }) => text !== "");
+  for (const field of set.filter(isGoField)) {
+    const rival = set.find(({ flag, text }) => flag === field.flag && text !== field.text);
+    if (rival !== undefined) {
+      throw new ConfigError(`${path}: ${field.key} and ${rival.key} are mutually exclusive`);
+    }
+  }
+}
+
+const isGoField = ({ key }: FileSetting): boolean => /^(client|peer)tlsinfo\./.test(key);
 
 /** Errors that etcd's parser ignores, with their warnings. */
 const tolerated: Partial<Record<YAMLError["code"], string>> = {
@@ -181,6 +237,8 @@ const own = <T>(table: Readonly<Record<string, T>>, key: string): T | undefined 
 
 const isNothing = (value: unknown): boolean =>
   value === null || (typeof value === "string" && /^(~|null|)$/i.test(value));
+
+const isEmptyList = (value: unknown): boolean => Array.isArray(value) && value.length === 0;
 
 const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === "object" && value !== null && !Array.isArray(value);

@@ -317,6 +317,11 @@ export const serverFlagGroups: Readonly<Record<string, ServerFlagTable>> = {
 
 export const serverFlags: ServerFlagTable = Object.assign({}, ...Object.values(serverFlagGroups));
 
+/** Settings that only the configuration file has, as in etcd. */
+export const fileOnlySettings: ServerFlagTable = {
+  "client-cert-allowed-cn": list("", "common names accepted in client certificates"),
+};
+
 /** The flags that have choices, with the types of their values. */
 export type FlagChoices = ChoicesOf<typeof clustering & typeof monitoring & typeof extensions> & {
   readonly format: FormatName;

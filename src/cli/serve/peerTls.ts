@@ -4,8 +4,17 @@ import { ConfigError } from "../../base/configError.ts";
 import type { MeshEndpoint } from "../../server/host/control.ts";
 import { addressText } from "../../server/host/listeners/address.ts";
 import type { Settings } from "./settings.ts";
-import { ownValidity, tlsLimits } from "./tlsLimits.ts";
+import { ownValidity, tlsLimits, warnOfRulesWithAutoTls } from "./tlsLimits.ts";
 import type { ServerUrl } from "./urls.ts";
+
+/** Flags that restrict peers' certificates. */
+const peerRules = [
+  "peer-client-cert-auth",
+  "peer-trusted-ca-file",
+  "peer-crl-file",
+  "peer-cert-allowed-cn",
+  "peer-cert-allowed-hostname",
+];
 
 /**
  * @returns undefined if no flag is set.
@@ -20,6 +29,7 @@ export function readPeerTls(settings: Settings, listen: readonly ServerUrl[]): M
 
   // As in etcd, configured files have priority over created certificates.
   if (pair.certFile === undefined && settings.bool("peer-auto-tls")) {
+    warnOfRulesWithAutoTls(settings, "peer-auto-tls", peerRules);
     return { auto: true, ...ownValidity(settings), ...limits };
   }
   if (pair.certFile === undefined && secure !== undefined) {
@@ -36,8 +46,8 @@ export function readPeerTls(settings: Settings, listen: readonly ServerUrl[]): M
     trustedCaFile: text("peer-trusted-ca-file"),
     clientCertAuth: settings.bool("peer-client-cert-auth") || undefined,
     crlFile: text("peer-crl-file"),
-    allowedCn: text("peer-cert-allowed-cn"),
-    allowedHostname: text("peer-cert-allowed-hostname"),
+    allowedCn: settings.names("peer-cert-allowed-cn"),
+    allowedHostname: settings.names("peer-cert-allowed-hostname"),
   };
   if (found.allowedCn !== undefined && found.allowedHostname !== undefined) {
     throw new ConfigError(

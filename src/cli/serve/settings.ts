@@ -10,7 +10,7 @@ import { resolveFlag, type ServerFlag, type ServerFlagTable } from "../flags/ser
 import { parseLine, usageError } from "../flags/serverSyntax.ts";
 import { meansDefault, parseBool, parseInteger, splitCommaList } from "../flags/values.ts";
 import { readConfigFile } from "./configFile.ts";
-import { type FlagChoices, serverFlags } from "./flags.ts";
+import { type FlagChoices, fileOnlySettings, serverFlags } from "./flags.ts";
 
 export interface SettingSources {
   /** Arguments after the command. */
@@ -26,6 +26,8 @@ interface Setting {
   readonly text: string;
   /** The source for messages: "--name", "ETCD_NAME", "name in etcd.yml". */
   readonly source: string;
+  /** The exact items, if a configuration file has listed them. */
+  readonly items?: readonly string[] | undefined;
 }
 
 /** The values that the user has set, and warnings about them. */
@@ -112,6 +114,12 @@ export class Settings {
     return splitCommaList(this.text(name));
   }
 
+  /** Allowed names. Those that a configuration file lists are exact, and may contain commas. */
+  names(name: string): string | readonly string[] | undefined {
+    const given = this.#given.get(name);
+    return given?.items ?? given?.text;
+  }
+
   /** The source of the setting, for messages. */
   sourceOf(name: string): string {
     return this.#given.get(name)?.source ?? `--${name}`;
@@ -159,7 +167,7 @@ const anyInteger = [-(2 ** 63), 2 ** 64] as const;
 
 /** @throws {ConfigError} for an unknown flag or an unreadable file. */
 export function gatherSettings({ args, environment, readFile }: SettingSources): Settings {
-  const settings = new Settings(serverFlags);
+  const settings = new Settings({ ...serverFlags, ...fileOnlySettings });
   const line = parseLine(args, serverFlags, (warning) => settings.warnings.push(warning));
   const variables = findEtcdVariables(environment);
 
@@ -179,8 +187,8 @@ export function gatherSettings({ args, environment, readFile }: SettingSources):
 
 function readFileAt(settings: Settings, path: string, readFile: SettingSources["readFile"]): void {
   const { given, warnings } = readConfigFile(path, readFile);
-  for (const { flag, key, text } of given) {
-    settings.set(flag, { text, source: `${key} in ${path}` });
+  for (const { flag, key, text, items } of given) {
+    settings.set(flag, { text, items, source: `${key} in ${path}` });
   }
   settings.warnings.push(...warnings);
 }
