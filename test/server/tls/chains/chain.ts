@@ -47,7 +47,8 @@ const keys = {
   root: newKey(),
   other: newKey(),
   p384: newKey("P-384"),
-  k256: newKey("secp256k1"),
+  // Node.js 24.18 crashes on a certificate whose curve has no NIST name, such as secp256k1.
+  k283: newKey("K-283"),
   rsa: generateKeyPairSync("rsa", { modulusLength: 2048 }),
   ed25519: generateKeyPairSync("ed25519"),
   ed448: generateKeyPairSync("ed448"),
@@ -112,7 +113,7 @@ const certificateChanges: Readonly<Record<string, (draft: Draft) => void>> = {
   "SHA-384": setFields({ hash: "sha384" }),
   RSA: setFields({ key: keys.rsa }),
   "P-384": setFields({ key: keys.p384 }),
-  secp256k1: setFields({ key: keys.k256 }),
+  "K-283": setFields({ key: keys.k283 }),
   Ed25519: setFields({ key: keys.ed25519 }),
   Ed448: setFields({ key: keys.ed448 }),
   "name with an umlaut": setFields({ subject: commonName("Müller") }),
