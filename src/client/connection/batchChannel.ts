@@ -90,7 +90,7 @@ export class BatchChannel implements Channel {
   readonly #waiting = new WaitingCalls();
   readonly #order = new WriteOrder({
     paths: this.#paths,
-    unary: (path, message, options) => this.unary(path, message, options),
+    unary: (path, message, options) => this.#startCall(path, message, options, true),
     send: (call, message) => this.#send(call, message),
     fail: (call, error) => this.#fail(call, error),
   });
@@ -281,11 +281,20 @@ export class BatchChannel implements Channel {
   }
 
   unary(path: string, message: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
+    return this.#startCall(path, message, options, false);
+  }
+
+  #startCall(
+    path: string,
+    message: Uint8Array,
+    options: CallOptions,
+    isInternal: boolean,
+  ): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
       const method = this.#internMethod(path);
       const timeoutMs = clampTimeoutMs(options.timeoutMs ?? this.#limits.timeoutMsDefault);
       const late = timeoutMs === 0 ? deadlineExceeded() : undefined;
-      const rejection = this.#callRejection(method, message, options.signal) ?? late;
+      const rejection = this.#callRejection(method, message, options.signal, isInternal) ?? late;
       if (rejection !== undefined) {
         reject(rejection);
         return;
@@ -301,13 +310,16 @@ export class BatchChannel implements Channel {
         attempts: 0,
         isOrdered: orderedPaths.has(path),
         sentOn: undefined,
+        isInternal,
         resolve,
         reject,
       };
 
       this.#options.onUse?.();
-      this.#callCount++;
-      this.#callBytes += message.length;
+      if (!isInternal) {
+        this.#callCount++;
+        this.#callBytes += message.length;
+      }
       if (options.signal !== undefined) this.#watchSignal(call, options.signal);
       this.#armDeadline(call.deadlineMs);
       this.#send(call, message);
@@ -377,12 +389,13 @@ export class BatchChannel implements Channel {
     method: number,
     message: Uint8Array,
     signal: AbortSignal | undefined,
+    isInternal: boolean,
   ): EtcdError | undefined {
     if (this.#closed) return clientClosed();
     if (signal?.aborted === true) return callAborted(signal);
     const { callsMax, callBytesMax, methodsMax } = this.#limits;
     const full = this.#callCount >= callsMax || this.#callBytes + message.length > callBytesMax;
-    return full || method >= methodsMax ? errTooManyRequests : undefined;
+    return (full && !isInternal) || method >= methodsMax ? errTooManyRequests : undefined;
   }
 
   #internMethod(path: string): number {
@@ -446,6 +459,7 @@ export class BatchChannel implements Channel {
   }
 
   #release(call: PendingCall): void {
+    if (call.isInternal) return;
     this.#callCount--;
     this.#callBytes -= call.messageBytes;
   }

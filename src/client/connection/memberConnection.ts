@@ -61,6 +61,8 @@ export interface PendingCall {
   readonly isOrdered: boolean;
   /** The connection that has carried such a write. */
   sentOn: MemberConnection | undefined;
+  /** A call of the client itself counts for no limit, and does not keep the process alive. */
+  readonly isInternal: boolean;
   resolve: (response: Uint8Array) => void;
   reject: (error: EtcdError) => void;
 }
@@ -141,6 +143,7 @@ export class MemberConnection implements TransportListener {
   readonly #deferred: ((transport: Transport) => void)[] = [];
 
   readonly #calls = new Map<number, PendingCall>();
+  readonly #internalIds = new Set<number>();
   readonly #streams = new Map<number, BatchStream>();
   /** Received parts of incomplete responses, by call. */
   readonly #parts = new Map<number, Uint8Array[]>();
@@ -318,7 +321,8 @@ export class MemberConnection implements TransportListener {
     }
 
     this.#define(call.method);
-    this.#keepProcessAlive(true);
+    if (call.isInternal) this.#internalIds.add(call.id);
+    else this.#keepProcessAlive(true);
     this.#calls.set(call.id, call);
     this.#transport?.call(call, message);
     this.#hooks.requestFlush();
@@ -530,13 +534,14 @@ export class MemberConnection implements TransportListener {
     if (taken === undefined) return undefined;
     open.delete(id);
     this.#parts.delete(id);
+    if (this.#internalIds.size > 0) this.#internalIds.delete(id);
     this.#keepProcessAlive(false);
     return taken;
   }
 
-  /** Only open calls and streams keep the process alive. */
+  /** Only the program's open calls and streams keep the process alive. */
   #keepProcessAlive(isHeld: boolean): void {
-    if (this.isBusy) return;
+    if (this.#calls.size > this.#internalIds.size || this.#streams.size > 0) return;
 
     if (this.#transport === undefined) this.#holdUntilOpen.set(isHeld);
     else this.#transport.hold(isHeld);

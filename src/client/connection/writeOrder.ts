@@ -13,6 +13,13 @@ import type { MemberConnection, PendingCall } from "./memberConnection.ts";
 import { cameFromProxy } from "./proxyErrors.ts";
 import { WaitingCalls } from "./waitingCalls.ts";
 
+/**
+ * A fence can take an election timeout. It outlasts the writes that wait for it, because those with
+ * a shorter timeout would otherwise never succeed.
+ */
+const fenceTimeoutMs = 30_000;
+
+/** `unary` starts an internal call. */
 interface WriteOrderHooks extends Pick<Channel, "unary"> {
   readonly paths: readonly string[];
   /** Sends a write that was held. */
@@ -24,8 +31,7 @@ export class WriteOrder {
   readonly #hooks: WriteOrderHooks;
   readonly #givenUp = new GivenUpWrites();
   readonly #held = new WaitingCalls();
-  /** Cancels the fences in progress; undefined while there are none. */
-  #fencing: AbortController | undefined;
+  #isFencing = false;
 
   constructor(hooks: WriteOrderHooks) {
     this.#hooks = hooks;
@@ -38,14 +44,14 @@ export class WriteOrder {
 
   /** @returns whether the write is held. It is sent again or failed when the fences have ended. */
   holds(connection: MemberConnection, call: PendingCall, message: Uint8Array): boolean {
-    if (this.#givenUp.isEmpty && this.#fencing === undefined) return false;
+    if (this.#givenUp.isEmpty && this.#held.count === 0) return false;
 
     const fences = this.#givenUp.fencesBefore(connection.sessionName);
-    if (fences.length === 0 && this.#fencing === undefined) return false;
+    if (fences.length === 0 && this.#held.count === 0) return false;
     if (this.#onlyReads(call, message)) return false;
 
     this.#held.add(call, message);
-    if (this.#fencing === undefined) void this.#fenceAll(fences);
+    if (!this.#isFencing) void this.#fenceAll(fences);
     return true;
   }
 
@@ -56,11 +62,6 @@ export class WriteOrder {
     }
 
     this.#held.delete(call.id);
-    // A fence that no write waits for must not keep the process alive.
-    if (this.#held.count === 0) {
-      this.#fencing?.abort();
-      this.#fencing = undefined;
-    }
   }
 
   /** Such a transaction may be serializable, and must then succeed without a quorum. */
@@ -71,12 +72,10 @@ export class WriteOrder {
   }
 
   async #fenceAll(fences: readonly Fence[]): Promise<void> {
-    const fencing = new AbortController();
-    this.#fencing = fencing;
-    const errors = await Promise.all(fences.map((fence) => this.#fence(fence, fencing.signal)));
-    if (fencing.signal.aborted) return;
+    this.#isFencing = true;
+    const errors = await Promise.all(fences.map((fence) => this.#fence(fence)));
+    this.#isFencing = false;
 
-    this.#fencing = undefined;
     const error = errors.find((each) => each !== undefined);
     for (const { call, message } of this.#held.takeWithMessages()) {
       if (error === undefined) this.#hooks.send(call, message);
@@ -85,9 +84,10 @@ export class WriteOrder {
   }
 
   /** @returns the error for the held writes, which promises that they had no effect. */
-  async #fence(fence: Fence, signal: AbortSignal): Promise<EtcdError | undefined> {
+  async #fence(fence: Fence): Promise<EtcdError | undefined> {
     try {
-      await this.#hooks.unary(fencePath, fenceCodec.encode(new Writer(), fence), { signal });
+      const request = fenceCodec.encode(new Writer(), fence);
+      await this.#hooks.unary(fencePath, request, { timeoutMs: fenceTimeoutMs });
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
       // etcd and earlier releases have no fences, and a proxy may have no route for them.

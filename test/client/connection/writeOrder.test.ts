@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { MessageChannel } from "node:worker_threads";
+import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { type MemberId, Term } from "../../../src/base/brand.ts";
 import { emptyBytes } from "../../../src/base/bytes.ts";
 import {
@@ -13,6 +13,7 @@ import {
   errTimeoutLeaderFail,
 } from "../../../src/base/errors.ts";
 import { BatchChannel } from "../../../src/client/connection/batchChannel.ts";
+import type { BatchChannelLimits } from "../../../src/client/connection/channelLimits.ts";
 import { proxyFailure } from "../../../src/client/connection/proxyErrors.ts";
 import { embeddedTransport } from "../../../src/cluster/embeddedPort.ts";
 import { NamedSessions } from "../../../src/member/ordering/namedSessions.ts";
@@ -34,6 +35,8 @@ class Member {
   readonly writes: string[] = [];
   readonly fences: { readonly fence: Fence; readonly call: UnaryCall }[] = [];
   slowCall: UnaryCall | undefined;
+  /** Whether the client's port keeps the process alive. */
+  isPortHeld = false;
   readonly server: BatchServer = new BatchServer({
     requestFlush: () => void setImmediate(() => this.server.flush()),
     onInternalError: (error) => assert.fail(`${error}`),
@@ -50,9 +53,19 @@ class Member {
     if (hasFences) unary.set(fencePath, this.#fence);
 
     const { port1, port2 } = new MessageChannel();
+    this.#observeHold(port1);
     this.server.attach(overMessagePort(port2));
     this.server.serve({ unary, stream: new Map() });
     client.attach(`${id}`, embeddedTransport(port1), { member: id });
+  }
+
+  #observeHold(port: MessagePort): void {
+    port.ref = () => {
+      this.isPortHeld = true;
+    };
+    port.unref = () => {
+      this.isPortHeld = false;
+    };
   }
 
   readonly #put: UnaryMethod = (call, message) => {
@@ -73,9 +86,14 @@ class Member {
   }
 }
 
+interface Options {
+  readonly hasFences?: boolean;
+  readonly limits?: Partial<BatchChannelLimits>;
+}
+
 /** The client has sent the put of "slow" to the first member, which leads. */
-async function start(t: TestContext, { hasFences = true } = {}) {
-  const client = new BatchChannel();
+async function start(t: TestContext, { hasFences = true, limits = {} }: Options = {}) {
+  const client = new BatchChannel({ limits });
   const former = new Member(client, first, hasFences);
   const next = new Member(client, second, hasFences);
   t.after(() => client.close());
@@ -154,10 +172,9 @@ test("a held write fails without an effect, and the next one repeats the fence",
 
   const patience = new AbortController();
   const aborted = client.unary(put, bytes("b"), { signal: patience.signal });
-  const { call } = await next.awaitFence(2);
+  await next.awaitFence(2);
   patience.abort();
   await assert.rejects(aborted, { reason: "aborted", maybeApplied: false });
-  await turnsUntil(() => call.cancelled, "the fence is cancelled with its last write");
 
   await assert.rejects(client.unary(put, bytes("c"), { timeoutMs: 1 }), { maybeApplied: false });
 
@@ -166,6 +183,43 @@ test("a held write fails without an effect, and the next one repeats the fence",
   await assert.rejects(closed, { reason: "closed", maybeApplied: false });
   assert.deepEqual(next.writes, []);
 });
+
+test("a fence outlasts the write that has started it, but does not hold the process", async (t) => {
+  const { client, next, elect, giveUp } = await start(t);
+  await giveUp();
+  await elect(second);
+
+  const patience = new AbortController();
+  const impatient = client.unary(put, bytes("a"), { signal: patience.signal });
+  const { call } = await next.awaitFence();
+  patience.abort();
+  await assert.rejects(impatient, { maybeApplied: false });
+
+  const read = client.unary(range, emptyBytes);
+  assert.equal(next.isPortHeld, true);
+  await read;
+  assert.equal(next.isPortHeld, false);
+  assert.equal(call.cancelled, false);
+
+  call.respond(emptyBytes);
+  await client.unary(put, bytes("b"));
+  assert.deepEqual(next.writes, ["b"]);
+  assert.equal(next.fences.length, 1);
+});
+
+for (const limits of [{ callsMax: 1 }, { callBytesMax: "slow".length }]) {
+  test(`a fence does not count for the limit ${Object.keys(limits)}`, async (t) => {
+    const { client, next, elect, giveUp } = await start(t, { limits });
+    await giveUp();
+    await elect(second);
+
+    const written = client.unary(put, bytes("a"));
+    (await next.awaitFence()).call.respond(emptyBytes);
+    await written;
+    await client.unary(put, bytes("b"));
+    assert.deepEqual(next.writes, ["a", "b"]);
+  });
+}
 
 test("a transaction that only reads is not held", async (t) => {
   const { client, next, elect, giveUp } = await start(t);
