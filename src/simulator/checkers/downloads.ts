@@ -15,10 +15,14 @@ export function checkDownload(bytes: Buffer, history: History, revisionMin: numb
   const found = new Set<string>();
   let last = 1;
   let compacted = 0;
+  /** The revisions of rows without a key, which only mark the revision of the file. */
+  const marks: number[] = [];
   for (const { name: bucket, rows } of file.buckets()) {
     const isKeys = bucket.toString() === "key";
     for (const { key, value } of rows) {
-      if (isKeys) {
+      if (isKeys && value.length === 0) {
+        marks.push(key.readUInt32BE(4));
+      } else if (isKeys) {
         last = key.readUInt32BE(4);
         const row = decodeRow(value);
         const change = history.changesOf(last)[key.readUInt32BE(13)];
@@ -30,6 +34,9 @@ export function checkDownload(bytes: Buffer, history: History, revisionMin: numb
       }
     }
   }
+
+  const isMarked = `${marks}` === `${compacted > last ? [compacted] : []}`;
+  check(isMarked, name, () => `a download that ends at ${last} has the marks [${marks}]`);
 
   last = Math.max(last, compacted);
   check(last >= revisionMin, name, () => `a download ends at ${last}, requested at ${revisionMin}`);
