@@ -5,7 +5,7 @@ import type { Outcome } from "../state/apply/outcome.ts";
 /** Called within the member's turn, a few times for each batch and never for each command. */
 export interface MemberObserver {
   onMessages(messages: readonly Message[]): void;
-  /** A batch of this member's callers is closed. */
+  /** A batch of this member's callers is closed, or has received a new sequence number. */
   onBatch(sequence: number, commands: number): void;
   /** A batch of this member's callers is about to be applied. */
   onApply?(): void;

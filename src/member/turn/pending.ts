@@ -471,6 +471,7 @@ export class Pending {
     if (batch.completions.length > 0) {
       this.#closed.push(batch);
       this.openBytes += batch.bodyBytes;
+      this.observer?.onBatch(batch.sequence, batch.completions.length);
     } else {
       this.#remove(batch, { isApplied: false });
     }

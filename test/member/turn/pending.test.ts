@@ -20,6 +20,7 @@ import {
   type ProposeBatches,
   proposalBytesMax,
 } from "../../../src/member/turn/pending.ts";
+import { BatchTimes } from "../../../src/server/tracing/batchTimes.ts";
 import { batchOrigin, CommandKind, forEachCommand } from "../../../src/state/apply/command.ts";
 import type { Outcome } from "../../../src/state/apply/outcome.ts";
 
@@ -484,4 +485,18 @@ test("after a start, the commands of clients wait until an empty batch is applie
   pending.onLastBatch(batchOrigin(at(proposed, 0)));
   pending.proposeTurn();
   assert.deepEqual(proposed.map(bodiesOf), [[], [], ["awaited"]]);
+});
+
+test("tracing has the times of the first batch after a start, whose stamp is renewed", () => {
+  const proposed: Uint8Array[] = [];
+  const pending = new Pending({ ...options, isStartLogged: false, propose: into(proposed) });
+  const times = new BatchTimes({ nowMs: () => 5 }, { id: self, incarnation: options.incarnation });
+  pending.observer = times;
+  addPuts(pending, ["first"]);
+
+  pending.proposeTurn();
+  pending.onLastBatch(batchOrigin(at(proposed, 0)));
+  pending.proposeTurn();
+  pending.take(at(proposed, 1));
+  assert.equal(times.answering?.appliedMs, 5);
 });
