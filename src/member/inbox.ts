@@ -62,6 +62,9 @@ function dispatchMessage(components: Components, from: MemberId, message: PeerMe
     case "stateDigests":
       components.states.onDigests(from, message);
       return;
+    case "receiving":
+      components.voids.onReceiving(from);
+      return;
     case "probe":
     case "echo":
     case "largeProbe":
@@ -112,6 +115,7 @@ function dispatchRaftFrame(components: Components, from: MemberId, bytes: Uint8A
   }
   if (!components.histories.admitMessages(frame.messages, bytes)) return;
 
+  voids.onRaftFrame(from);
   let hasOnlyReplies = true;
   for (const message of frame.messages) {
     hasOnlyReplies &&= message.kind === "appendReply" || message.kind === "heartbeatReply";

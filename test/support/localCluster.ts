@@ -57,6 +57,8 @@ export class LocalCluster {
   readonly #disks = new Map<MemberId, Disk>();
   /** Frames for which it says so are lost. */
   isLost: (frame: Frame) => boolean = () => false;
+  /** See `PeerLink.receivedLongBytes`. */
+  receivedLongBytes: (link: Pick<Frame, "from" | "to">) => number = () => 0;
   /** Called before anything happens to anybody: a turn, a frame, a completion. */
   onStep: () => void = () => {};
   readonly #random: Prng;
@@ -131,6 +133,7 @@ export class LocalCluster {
         return true;
       },
       onFrame: undefined,
+      receivedLongBytes: (peer) => this.receivedLongBytes({ from: peer, to: id }),
       versionWith: (peer) => (this.outdated.has(peer) ? 2 : peerProtocolVersion),
       route: () => ({ state: this.relayed.has(id) ? "relayed" : "direct", roundTripMs: undefined }),
       connected: (peer) => this.members.has(peer) && !this.cut.has(peer) && !this.cut.has(id),

@@ -1,4 +1,4 @@
-// Limits the fences that a member accepts, since each takes up to three entries in the log.
+// Limits the fences that a member accepts, since each takes several entries in the log.
 import type { ClientKey } from "../../base/collections/fairQueue.ts";
 
 /** A client needs one fence for each connection that it leaves after an unknown outcome. */

@@ -1,9 +1,10 @@
 // Voids the batches of another member (src/docs/internals/write-order.md). A void is an empty batch
 // in that member's name, after which none of its earlier batches can be applied, wherever they
 // wait. The member then renews the commands that its callers still wait for.
-import type { MemberId } from "../../base/brand.ts";
+import { type MemberId, noMember } from "../../base/brand.ts";
 import { batchOrigin, commandCountOf } from "../../state/apply/command.ts";
 import type { MemberContext } from "../context.ts";
+import { sendMessage } from "../peer/messageFrame.ts";
 import { createEmptyBatch, isVoidable, voidAfter } from "./stamps.ts";
 
 /** The pings on an idle connection are shorter than this. */
@@ -17,6 +18,8 @@ interface Arrivals {
   /** Whether a long frame has made progress since the last complete one. */
   isIncomplete: boolean;
   hasForwarded: boolean;
+  /** The last tick in which the peer reported that a long frame was arriving there. */
+  receivingTick: number;
   /** The end of the log when the peer became silent; undefined while it is not silent. */
   silentIndex: number | undefined;
   /** Whether the present silence has led to a void. */
@@ -29,6 +32,12 @@ export class Voids {
   readonly #peers = new Map<MemberId, Arrivals>();
   #term = 0;
 
+  /** The last leader that this member has followed. It stays while the member knows none. */
+  #leader = noMember;
+  #leaderLongBytes = 0;
+  /** Whether a Raft frame of that leader has arrived since the last tick. */
+  #hasLeaderFrame = false;
+
   constructor(context: MemberContext) {
     this.#context = context;
   }
@@ -38,13 +47,17 @@ export class Voids {
     const { raft, settings, turns } = this.#context;
     const isLeader = raft.role === "leader";
     if (this.#peers.size > 0 && (!isLeader || raft.term !== this.#term)) this.#peers.clear();
-    if (!isLeader) return;
+    if (!isLeader) {
+      this.#reportReceiving();
+      return;
+    }
 
     this.#term = raft.term;
     for (const { id, silentTicks } of raft.peers()) {
       // On a congested link, a long batch arrives while Raft's replies wait behind it.
       const peer = this.#measure(id);
-      const quietTicks = Math.min(silentTicks, turns.tickCount - peer.progressTick);
+      const activeTick = Math.max(peer.progressTick, peer.receivingTick);
+      const quietTicks = Math.min(silentTicks, turns.tickCount - activeTick);
 
       if (quietTicks < settings.timing.electionTicks) {
         peer.silentIndex = undefined;
@@ -53,6 +66,35 @@ export class Voids {
         this.#voidSilent(id, peer);
       }
     }
+  }
+
+  onRaftFrame(from: MemberId): void {
+    if (from === this.#leader) this.#hasLeaderFrame = true;
+  }
+
+  onReceiving(from: MemberId): void {
+    const peer = this.#peers.get(from);
+    if (peer !== undefined) peer.receivingTick = this.#context.turns.tickCount;
+  }
+
+  /**
+   * On a congested link, heartbeats wait behind the leader's long frame. A follower then has nothing
+   * to reply to, and would seem silent.
+   */
+  #reportReceiving(): void {
+    const { ports, raft } = this.#context;
+    const leader = raft.leader === noMember ? this.#leader : raft.leader;
+    if (leader === noMember) return;
+
+    const longBytes = ports.link.receivedLongBytes?.(leader) ?? 0;
+    const hasProgress = longBytes - this.#leaderLongBytes >= progressBytesMin;
+    if (leader === this.#leader && hasProgress && !this.#hasLeaderFrame) {
+      sendMessage(ports.link, leader, { kind: "receiving" });
+    }
+
+    this.#leader = leader;
+    this.#leaderLongBytes = longBytes;
+    this.#hasLeaderFrame = false;
   }
 
   /** The stamp of the void must follow the peer's batches in the log, so they are applied first. */
@@ -101,6 +143,7 @@ export class Voids {
       progressTick: turns.tickCount,
       isIncomplete: false,
       hasForwarded: false,
+      receivingTick: turns.tickCount,
       silentIndex: undefined,
       isVoided: false,
     };

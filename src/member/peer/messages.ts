@@ -331,6 +331,8 @@ export const messageTypes = {
       list(membersMax, record({ name: text(runningLengthMax), url: text(runningLengthMax) })),
     ),
   }),
+
+  receiving: message(44, "Tells the leader that its long frame is still arriving.", {}),
 };
 
 export type MessageKind = keyof typeof messageTypes;

@@ -75,6 +75,23 @@ test("a leader voids a silent member once, and the member renews an awaited writ
   assertEqualStates(cluster);
 });
 
+test("a member is not voided while a long frame of the leader delays its heartbeats", () => {
+  const { cluster, leader, follower, isVoided } = start();
+  let longBytes = 0;
+  cluster.isLost = ({ to }) => to === follower.id;
+  cluster.receivedLongBytes = ({ from, to }) =>
+    from === leader.id && to === follower.id ? longBytes : 0;
+
+  for (let tick = 0; tick < 3 * electionTicks; tick++) {
+    longBytes += 25_000;
+    cluster.tick(1);
+  }
+  assert.equal(isVoided(), false);
+
+  cluster.tick(electionTicks + 2);
+  assert.equal(isVoided(), true, "the frame no longer makes progress");
+});
+
 test("a member that responds acknowledges a fence, and is not voided", () => {
   const { cluster, follower, other, isVoided } = start();
 

@@ -109,6 +109,7 @@ const sampleMessages: readonly PeerMessage[] = [
     revision: 7,
     running: [{ name: "a", url: "u" }],
   },
+  { kind: "receiving" },
 ];
 
 const bytesOf = (text = ""): Buffer =>
