@@ -8,7 +8,7 @@ import { isReadOnlyTxn } from "../../protocol/proto/kv.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { explainCallError, isUnimplemented, mayHaveApplied } from "../callError.ts";
-import type { Channel } from "./channel.ts";
+import type { CallOptions } from "./channel.ts";
 import type { MemberConnection, PendingCall } from "./memberConnection.ts";
 import { cameFromProxy } from "./proxyErrors.ts";
 import { WaitingCalls } from "./waitingCalls.ts";
@@ -19,9 +19,10 @@ import { WaitingCalls } from "./waitingCalls.ts";
  */
 const fenceTimeoutMs = 30_000;
 
-/** `unary` starts an internal call. */
-interface WriteOrderHooks extends Pick<Channel, "unary"> {
+interface WriteOrderHooks {
   readonly paths: readonly string[];
+  /** Starts an internal call. */
+  unary(path: string, message: Uint8Array, options: CallOptions): Promise<Uint8Array>;
   /** Sends a write that was held. */
   send(call: PendingCall, message: Uint8Array): void;
   fail(call: PendingCall, error: EtcdError): void;
