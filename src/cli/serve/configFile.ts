@@ -114,7 +114,8 @@ export function readConfigFile(path: string, readFile: (path: string) => Uint8Ar
     const replacement = own(refusedKeys, key.toLowerCase());
     if (flag !== undefined) {
       const setting = { flag, key, text: toFlagText(value, flag, `${path}: ${key}`) };
-      given.push(flag.includes("-allowed-") ? withExactNames(setting, value, path) : setting);
+      const items = flag.includes("-allowed-") && listNames(setting, value, path, warnings);
+      given.push(items ? { ...setting, items } : setting);
     } else if (replacement !== undefined && !isNothing(value) && !isEmptyList(value)) {
       throw new ConfigError(
         `${path}: ${key} restricts access, but is not supported: use ${replacement} instead`,
@@ -156,15 +157,33 @@ export function readConfigFile(path: string, readFile: (path: string) => Uint8Ar
   return { given, warnings };
 }
 
-/** @throws {ConfigError} for a list with only an empty name, which must not mean "any name". */
-function withExactNames(setting: FileSetting, value: unknown, path: string): FileSetting {
-  if (!Array.isArray(value)) {
-    return isGoField(setting) ? { ...setting, items: [setting.text] } : setting;
-  }
+/**
+ * @returns the exact names; undefined for a text, which is split like a flag's value.
+ * @throws {ConfigError} for a list with only an empty name, which must not mean "any name".
+ */
+function listNames(
+  setting: FileSetting,
+  value: unknown,
+  path: string,
+  warnings: string[],
+): readonly string[] | undefined {
+  if (!Array.isArray(value)) return isGoField(setting) ? [setting.text] : undefined;
   if (value.length > 0 && setting.text === "") {
     throw new ConfigError(`${path}: ${setting.key} must list a name that is not empty`);
   }
-  return { ...setting, items: value.map(String) };
+
+  const names = value.map(String);
+  if (isGoField(setting) || Object.hasOwn(fileOnlySettings, setting.flag)) return names;
+
+  // Earlier releases split the items of these keys, and an upgrade must not lock out their peers.
+  const parts = names.flatMap((name) => name.split(",")).map((part) => part.trim());
+  const added = parts.filter((part) => part !== "" && !names.includes(part));
+  if (added.length > 0) {
+    warnings.push(
+      `${path}: ${setting.key} also admits ${JSON.stringify(added)}, because its items are split at commas, unlike in etcd`,
+    );
+  }
+  return [...names, ...added];
 }
 
 /** The later of two keys for one restriction would silently replace the earlier one. */

@@ -83,6 +83,15 @@ test("allowed names reach the listeners, and those of a list stay exact", () => 
   assert.match(rejection(fileWith('  allowed-cn: [""]')).message, /must list a name/);
 });
 
+test("items of the lists that earlier releases enforced are also split, with a warning", () => {
+  const { peerTls, warnings } = configWith('peer-transport-security: {allowed-cn: ["a, b", c]}');
+
+  assert.deepEqual(peerTls, { allowedCn: ["a, b", "c", "a", "b"] });
+  assert.match(warnings.join("\n"), /allowed-cn also admits \["a","b"\]/);
+  assert.deepEqual(clientRule('  allowed-hostname: ["a,b"]', "allowedHostname"), ["a,b", "a", "b"]);
+  assert.doesNotMatch(configWith("  allowed-hostname: [a, b]").warnings.join("\n"), /also admits/);
+});
+
 test("restrictions under the names of etcd's Go fields are enforced or refused", () => {
   assert.equal(clientRule("ClientTLSInfo: {CRLFile: a.crl}", "crlFile"), "a.crl");
   assert.deepEqual(clientRule("ClientTLSInfo: {AllowedCN: 'a,b'}", "allowedCn"), ["a,b"]);
