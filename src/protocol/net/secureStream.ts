@@ -18,6 +18,7 @@ import {
   describeFault,
 } from "./directIssuer.ts";
 import { coversHost } from "./hostNames.ts";
+import { readUnverifiedCertificate } from "./peerCertificate.ts";
 
 export interface OutgoingTls extends ConnectionOptions {
   /** The CAs in `secureContext`, which cannot be read from it. The second check needs them. */
@@ -57,10 +58,13 @@ export function secureStream(
     if (hasPassedSecondCheck) delete verifier?.verifyError;
     hasPassedSecondCheck = false;
 
-    const certificate = secure.getPeerCertificate();
+    const isRejected = Boolean(verifier?.verifyError?.());
+    const certificate = isRejected
+      ? readUnverifiedCertificate(secure)
+      : secure.getPeerCertificate();
     dates = validityDetail(certificate);
     // Only OpenSSL reads the revocation lists of the option `crl`.
-    if (!verifier?.verifyError?.() || !certificate?.raw || tls.crl !== undefined) return;
+    if (!verifier || !isRejected || !certificate.raw || tls.crl !== undefined) return;
 
     fault = checkDirectIssuer(new X509Certificate(certificate.raw), issuersOf(tls), "serverAuth");
     if (fault !== undefined) return;

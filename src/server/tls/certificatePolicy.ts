@@ -11,7 +11,12 @@ import {
   signersOf,
 } from "../../protocol/net/directIssuer.ts";
 import { coversHost } from "../../protocol/net/hostNames.ts";
-import { commonNameOf, remoteChain, remoteFields } from "./remoteCertificate.ts";
+import {
+  commonNameOf,
+  readRemoteCertificate,
+  remoteChain,
+  remoteFields,
+} from "./remoteCertificate.ts";
 import type { TlsFiles } from "./tlsFiles.ts";
 
 /** A list of exact names, or a text in which commas separate them. */
@@ -60,7 +65,7 @@ export function certificateError(
   if (fault) {
     const cause = describeFault(fault, `${socket.authorizationError}`);
     const reason = cause ? `${socket.authorizationError}` : describeAuthorizationError(socket);
-    const dates = validityDetail(socket.getPeerCertificate());
+    const dates = validityDetail(readRemoteCertificate(socket));
     return `failed to verify client certificate: ${reason}${cause}${dates}`;
   }
 

@@ -2,17 +2,27 @@
 // Node.js 20 it leaks the chain of every connection.
 import { X509Certificate } from "node:crypto";
 import type { PeerCertificate, TLSSocket } from "node:tls";
+import { readUnverifiedCertificate } from "../../protocol/net/peerCertificate.ts";
 import { listChain } from "../../protocol/net/secureStream.ts";
 
-type Fields = Pick<PeerCertificate, "raw" | "subject" | "serialNumber">;
+interface Fields {
+  readonly raw: Buffer;
+  readonly subject: PeerCertificate["subject"] | undefined;
+  readonly serialNumber: string | undefined;
+}
+
 const fieldsBySocket = new WeakMap<TLSSocket, Fields>();
+
+/** Use this instead of `getPeerCertificate()`, with which a stranger can crash the process. */
+export const readRemoteCertificate = (socket: TLSSocket): Partial<PeerCertificate> =>
+  socket.authorized ? (socket.getPeerCertificate() ?? {}) : readUnverifiedCertificate(socket);
 
 /**
  * The remote certificate of a completed handshake. Cached, since Node.js decodes it on each call.
  */
 export function remoteFields(socket: TLSSocket): Fields | undefined {
   if (!fieldsBySocket.has(socket)) {
-    const { raw, subject, serialNumber } = socket.getPeerCertificate() ?? {};
+    const { raw, subject, serialNumber } = readRemoteCertificate(socket);
     if (raw !== undefined) fieldsBySocket.set(socket, { raw, subject, serialNumber });
   }
   return fieldsBySocket.get(socket);

@@ -16,7 +16,7 @@ import {
 } from "./certificatePolicy.ts";
 import type { TlsLimits } from "./cipherSuites.ts";
 import type { OpenConnections } from "./openConnections.ts";
-import { commonNameOf } from "./remoteCertificate.ts";
+import { commonNameOf, readRemoteCertificate } from "./remoteCertificate.ts";
 import { TlsFiles } from "./tlsFiles.ts";
 
 /** Paths of files, which are read again when they change, and the rules for callers. */
@@ -126,7 +126,7 @@ export class TlsAcceptor {
   /** Logs a rejected connection. The log is rate-limited, since any caller can cause one. */
   warn(socket: TLSSocket, error: string): void {
     const from = remoteAddressOf(socket);
-    const { subject, issuer, serialNumber } = socket.getPeerCertificate() ?? {};
+    const { subject, issuer, serialNumber } = readRemoteCertificate(socket);
     this.#rejections.warn(`${from} ${error}`, "rejected connection", {
       "remote-addr": from,
       "server-name": `${socket.servername || ""}`,

@@ -2,6 +2,7 @@
 import type { X509Certificate } from "node:crypto";
 import { PassThrough } from "node:stream";
 import { TLSSocket } from "node:tls";
+import { der, sequence } from "./chains/certificate.ts";
 
 /**
  * @param chain the remote certificate, then its issuers.
@@ -19,5 +20,6 @@ export function socketWith(
     authorized: authorizationError === undefined,
     authorizationError,
     getPeerCertificate: () => linked,
+    getSession: () => sequence(...chain.slice(0, 1).map(({ raw }) => der(0xa3, raw))),
   });
 }

@@ -1,0 +1,93 @@
+// Node.js 24.18 crashes when it describes a certificate whose curve has no NIST name. These tests
+// also check on other releases that it is not asked to.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import type { AddressInfo } from "node:net";
+import { type TestContext, test } from "node:test";
+import { connect, createServer, type PeerCertificate, TLSSocket } from "node:tls";
+import { secureStream } from "../../../../src/protocol/net/secureStream.ts";
+import { certificateError } from "../../../../src/server/tls/certificatePolicy.ts";
+import { readRemoteCertificate } from "../../../../src/server/tls/remoteCertificate.ts";
+import { commonName, encodeCertificate, newKey } from "./certificate.ts";
+import { buildChain } from "./chain.ts";
+import { pairOf, withCaller, withServer } from "./handshake.ts";
+
+const known = buildChain();
+
+/** Options with which TLS 1.2 completes a handshake with a key on secp256k1. */
+const withSecp256k1 = { maxVersion: "TLSv1.2", ecdhCurve: "P-256:secp256k1" } as const;
+
+function strangerOn(curve: string): { cert: string; key: string } {
+  const key = newKey(curve);
+  const subject = commonName("stranger");
+  const certificate = encodeCertificate({
+    version: 1,
+    serial: "07",
+    subject,
+    issuer: subject,
+    validity: [-1, 1],
+    key,
+    signer: key,
+    hash: "sha256",
+    extensions: {},
+  });
+  return {
+    cert: `${certificate}`,
+    key: `${key.privateKey.export({ type: "pkcs8", format: "pem" })}`,
+  };
+}
+
+function countDescriptions(t: TestContext): () => number {
+  const { mock } = t.mock.method(TLSSocket.prototype, "getPeerCertificate");
+  return () => mock.callCount();
+}
+
+test("a caller with a key on secp256k1 is rejected without a description", async (t) => {
+  const descriptions = countDescriptions(t);
+  const server = { ...pairOf(known), ...withSecp256k1, requestCert: true };
+  const client = { ...strangerOn("secp256k1"), ...withSecp256k1, rejectUnauthorized: false };
+  const files = { issuers: known.trusted, revocationFault: () => undefined };
+
+  await withServer({ ...server, rejectUnauthorized: false }, async (stream, accepted) => {
+    await secureStream(stream, "server", client);
+    const socket = await accepted;
+
+    assert.match(`${certificateError(socket, files, {})}`, /^failed to verify client certificate/);
+    assert.equal(readRemoteCertificate(socket).serialNumber, "07");
+  });
+  assert.equal(descriptions(), 0);
+});
+
+test("a handshake that fails at such a certificate is logged without a description", async (t) => {
+  const descriptions = countDescriptions(t);
+  const server = createServer({ ...pairOf(known), requestCert: true });
+  const failed = new Promise<Partial<PeerCertificate>>((resolve) => {
+    server.on("tlsClientError", (_, socket) => resolve(readRemoteCertificate(socket)));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+
+  const { port } = server.address() as AddressInfo;
+  const options = { ...strangerOn("secp256k1"), ...withSecp256k1, rejectUnauthorized: false };
+  const [error] = await once(connect(port, "127.0.0.1", options), "error");
+
+  assert.match(error.message, /illegal parameter/);
+  assert.deepEqual(await failed, {});
+  assert.equal(descriptions(), 0);
+});
+
+test("a server with a key on secp256k1 is rejected without a description", async (t) => {
+  const descriptions = countDescriptions(t);
+  const dialed = withServer({ ...strangerOn("secp256k1"), ...withSecp256k1 }, (stream) =>
+    secureStream(stream, "server", { ca: known.trusted.join(""), ...withSecp256k1 }),
+  );
+
+  await assert.rejects(dialed, /self.signed certificate/);
+  assert.equal(descriptions(), 0);
+});
+
+test("an unverified certificate with a common curve keeps its names", async () => {
+  const { subject } = await withCaller(buildChain("trusts a stranger"), readRemoteCertificate);
+
+  assert.equal(subject?.CN, "leaf");
+});
