@@ -159,16 +159,13 @@ export const errDefragmentFailed = (reason: string): EtcdError =>
   statusError(unknown, `etcdserver: cannot defragment: ${reason}`);
 
 // Availability.
-/**
- * The code is UNAVAILABLE as in etcd 3.5, so that its clients try another member. Since 3.6, etcd
- * uses FAILED_PRECONDITION.
- */
+/** The code is UNAVAILABLE as in etcd 3.5, so that its clients try another member. */
 export const errLearnerRejects = statusError(
   unavailable,
   "etcdserver: rpc not supported for learner",
 );
-/** The error of a method that is new in 3.7. It has only the newer code. */
-export const errLearnerRejectsStream = statusError(
+/** The same error for Go clients since 3.6, and for methods that etcd 3.5 lacks. */
+export const errLearnerRejectsSince36 = statusError(
   failedPrecondition,
   "etcdserver: rpc not supported for learner",
 );
@@ -187,6 +184,9 @@ export const errCannotServe = statusError(
   unavailable,
   "quorlet: the member is being repaired or cannot reach a quorum; try again, or use another member",
 );
+/** Unlike its cause, this makes Go's client repeat the login for a stream. The text is ours. */
+export const errLoginUnavailable = (cause: EtcdError): EtcdError =>
+  statusError(unavailable, `quorlet: cannot log in at the moment: ${cause.message}`);
 export const errNotLeader = statusError(failedPrecondition, "etcdserver: not leader");
 export const errLeaderChanged = statusError(unavailable, "etcdserver: leader changed");
 export const errStopped = statusError(unavailable, "etcdserver: server stopped");

@@ -88,6 +88,10 @@ export class RequestService implements MemberService {
     return this.#components.divergence.isIsolated;
   }
 
+  get hasHadLeader(): boolean {
+    return this.#components.counters.leaderChanges > 0;
+  }
+
   get isStateUnreliable(): boolean {
     return this.#components.admission.isStateUnreliable;
   }
@@ -222,6 +226,10 @@ export class RequestService implements MemberService {
 
   alarms(): readonly AlarmRecord[] {
     return this.#components.state.current.alarms.list();
+  }
+
+  downgradeTarget(): string | undefined {
+    return this.#components.state.current.downgrade.target;
   }
 
   members(): readonly MemberInfo[] {

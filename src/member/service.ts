@@ -195,6 +195,8 @@ export interface MemberService {
   readonly isIsolated: boolean;
   /** Whether it is isolated or under repair. */
   readonly isStateUnreliable: boolean;
+  /** Whether the member has known a leader since its start. */
+  readonly hasHadLeader: boolean;
 
   readonly state: StateReader;
   readonly times: ReadTimes;
@@ -271,6 +273,8 @@ export interface MemberService {
   lookUpTime(timeMs: number, nowMs: number): TimeLookup;
   /** Active alarms as applied on this member, sorted by kind. */
   alarms(): readonly AlarmRecord[];
+  /** The target of the downgrade in progress, as the client has written it. */
+  downgradeTarget(): string | undefined;
 
   /** The members as applied on this one, in no order. */
   members(): readonly MemberInfo[];

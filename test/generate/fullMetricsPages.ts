@@ -62,7 +62,6 @@ function memberPage(): string {
     isDrill: true,
     isInMemory: true,
     expiringClients: () => [{ name: "app", expiresMs: 0 }],
-    etcdVersion: "3.5.0",
   });
   const text = page.render();
   page.close();

@@ -5,8 +5,8 @@ import type { Inquiry } from "./inquiry.ts";
 import type { MemberState } from "./memberState.ts";
 
 /**
- * Returns no note if the request is rejected: only root may send it while authentication is on, and
- * etcd 3.4 does not support it.
+ * Returns no note if the request is rejected: earlier releases allow it only to root while
+ * authentication is on, and etcd 3.4 does not support it.
  */
 export async function authenticationNotes(
   inquiry: Inquiry,

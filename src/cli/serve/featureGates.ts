@@ -27,7 +27,7 @@ export function featureGates(settings: Settings): ReadonlyMap<string, boolean> {
   const flag = "feature-gates";
   const given = new Map<string, boolean>();
   for (const part of settings.list(flag)) {
-    const [, name = "", value] = /^([^=]*)(?:=(.*))?$/.exec(part) ?? [];
+    const [, name = "", value] = /^([^=]*?)\s*(?:=\s*(.*))?$/.exec(part.trim()) ?? [];
     const use = Object.hasOwn(gates, name) ? gates[name] : undefined;
     if (use === undefined) throw new ConfigError(`unrecognized feature gate: ${name}`);
     if (value === undefined) throw new ConfigError(`missing bool value for ${name}`);

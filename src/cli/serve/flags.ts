@@ -1,6 +1,7 @@
 // Every flag of the server, of `quorlet dev` and of `quorlet member`, grouped as in the help.
 
 import { type FormatName, formatNames } from "../../admin/import/formatNames.ts";
+import { etcdVersions } from "../../base/etcdVersion.ts";
 import { defaultRequestLimits } from "../../base/requestLimits.ts";
 import { type Transport, transports } from "../../base/transport.ts";
 import { uiModes } from "../../base/uiMode.ts";
@@ -56,7 +57,7 @@ const clustering = {
       1,
       "maximum number of learners",
       (learnersMax) => ({ changePolicy: { learnersMax } }),
-      [1, 64],
+      [0, 64],
     ),
     ...experimental,
   },
@@ -236,6 +237,7 @@ const extensions = {
     ["enforce", "report"],
     "whether a member whose history differs is excluded, or only reported",
   ),
+  "reported-version": choice(etcdVersions, "version of etcd that the member reports to clients"),
   "store-engine": choice(storeEngines, "LMDB binding; existing data is converted if necessary"),
   "cold-store": choice(
     coldStoreModes,

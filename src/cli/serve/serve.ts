@@ -90,6 +90,7 @@ export function serveConfig(
       coldStore: settings.choice("cold-store"),
       tracing: readTracing(settings),
       metrics: settings.text("metrics") === "extensive" ? "extensive" : "basic",
+      reportedVersion: settings.choice("reported-version"),
       logFormat: log.format,
     }),
     log,

@@ -4,7 +4,7 @@
 import { readFileSync } from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
 import { ConfigError } from "../../base/configError.ts";
-import { etcdVersion } from "../../base/etcdVersion.ts";
+import { defaultEtcdVersion, type EtcdVersion } from "../../base/etcdVersion.ts";
 import { FileError } from "../../base/fileError.ts";
 import { StartError } from "../../base/startError.ts";
 import type { Cluster } from "../../cluster/cluster.ts";
@@ -366,10 +366,22 @@ function report({ name, kind, reason }: MemberNotice): void {
 }
 
 /** Scripts that call the program `etcd` read the first line. */
-function printVersions(): void {
-  const lines = [`quorlet Version: ${release()}`, `etcd Version: ${etcdVersion}`];
+function printVersions(args: readonly string[]): void {
+  const lines = [`quorlet Version: ${release()}`, `etcd Version: ${readReportedVersion(args)}`];
   if (programName(process.argv) === "etcd") lines.reverse();
   console.log(lines.join("\n"));
+}
+
+/** The version is printed even if the other settings are invalid. */
+function readReportedVersion(line: readonly string[]): EtcdVersion {
+  const args = line.filter((arg) => !/^--?version$/.test(arg));
+  try {
+    const settings = gatherSettings({ args, environment: process.env, readFile: readFileSync });
+    return settings.choice("reported-version");
+  } catch (error) {
+    if (error instanceof ConfigError) return defaultEtcdVersion;
+    throw error;
+  }
 }
 
 /** @param line the arguments after the name of the program. */
@@ -383,7 +395,7 @@ export async function runServer(line: readonly string[]): Promise<void> {
 
   const isDev = args[0] === "dev";
   try {
-    if (requestsVersion(args)) printVersions();
+    if (requestsVersion(args)) printVersions(args);
     else if (requestsHelp(args)) process.stdout.write(formatServerHelp(args));
     else await dispatch(args);
   } catch (error) {

@@ -100,5 +100,6 @@ function watchProgress(settings: Settings): number {
 function readLogLevel(settings: Settings): LogLevel {
   if (settings.isChanged("debug")) return "debug";
   const level = settings.text("log-level").toLowerCase();
+  if (level === "warning") return "warn";
   return /^(d?panic|fatal)$/.test(level) ? "error" : settings.choice("log-level", level);
 }

@@ -108,7 +108,7 @@ export class Provisioner {
   /** A prefix such as /shop also includes /shop2/, whichever is granted first. */
   async #warnOfOverlaps(name: string, prefix: string): Promise<void> {
     for (const role of (await this.#auth("RoleList")).texts("roles")) {
-      if (role === name) continue;
+      if (role === name || role === "root") continue;
       for (const perm of (await this.#auth("RoleGet", { role })).parts("perm")) {
         const key = perm.bytes("key");
         const other = Buffer.from(key).toString();

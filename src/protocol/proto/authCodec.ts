@@ -84,6 +84,11 @@ export const decodeRevokeRequest = message<RevokeRequest>({
 const authStatus = response({ enabled: bool, authRevision: integer });
 export const { decode: decodeAuthStatusResponse, encode: encodeAuthStatusResponse } = authStatus;
 export const encodeRoleGetResponse = singleResponse(repeated(permission)).encode;
-/** The response to Authenticate, UserGet, UserList and RoleList. */
+/** The second field is ours. Other clients skip it, and etcd and releases before 0.14.0 lack it. */
+export const { decode: decodeUserGetResponse, encode: encodeUserGetResponse } = response(
+  { roles: strings, hasNoPassword: bool },
+  { hasNoPassword: 1_000 },
+);
+/** The response to Authenticate, UserList and RoleList. */
 export const encodeNamesResponse = singleResponse(strings).encode;
 export const decodeToken = singleResponse(string).decode;

@@ -13,7 +13,7 @@ import {
   errUnknownAlarm,
   reasonIndexFull,
 } from "../../base/errors.ts";
-import { etcdVersion, storageVersion } from "../../base/etcdVersion.ts";
+import { type EtcdVersion, storageVersion, toClusterVersion } from "../../base/etcdVersion.ts";
 import type { KeySpaceHash, MemberService, MemberStatus } from "../../member/service.ts";
 import {
   AlarmAction,
@@ -40,17 +40,20 @@ import type { StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
 import type { Headers } from "./header.ts";
 import { SnapshotCall } from "./snapshot.ts";
 
-/** The only version to which a cluster of this release could be downgraded. */
-const downgradeTarget = "3.4";
-/** As in etcd, the patch number of the cluster version is 0. */
-const clusterVersion = etcdVersion.replace(/\d+$/, "0");
+/** As in etcd, the only target of a downgrade is the previous minor version. */
+const downgradeTargets: Readonly<Record<EtcdVersion, string>> = {
+  "3.7.4": "3.6.0",
+  "3.5.30": "3.4.0",
+};
 
 export class MaintenanceService {
   readonly #member: MemberService;
   readonly #headers: Headers;
   readonly #writer: Writer;
+  readonly #version: EtcdVersion;
 
-  constructor(member: MemberService, headers: Headers, writer: Writer) {
+  constructor(member: MemberService, headers: Headers, writer: Writer, version: EtcdVersion) {
+    this.#version = version;
     this.#member = member;
     this.#headers = headers;
     this.#writer = writer;
@@ -64,8 +67,9 @@ export class MaintenanceService {
     // A client that asks for the size often compares it with a later one.
     this.#member.keepStoreCurrent();
     const status = this.#member.status();
+    const target = this.#member.downgradeTarget();
     const response = {
-      version: etcdVersion,
+      version: this.#version,
       dbSizeBytes: status.dbSizeBytes,
       leader: status.leader,
       raftIndex: status.commit,
@@ -76,7 +80,7 @@ export class MaintenanceService {
       isLearner: status.isLearner,
       storageVersion,
       dbQuotaBytes: status.dbQuotaBytes,
-      downgradeTarget: undefined,
+      downgradeTarget: target && parseTarget(target),
       historyId: status.historyId,
     };
     call.respond(encodeStatusResponse(this.#writer, this.#headers.current(), response));
@@ -146,14 +150,16 @@ export class MaintenanceService {
   readonly downgrade: UnaryMethod = (call, message) => {
     const request = decodeDowngradeRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-    const rejection = checkDowngrade(request);
+    const rejection = checkDowngrade(request, downgradeTargets[this.#version]);
     if (rejection !== undefined) return call.fail(rejection);
 
     this.#member.propose(CommandKind.downgrade, message, {
       onOutcome: (outcome) => {
         if (outcome.kind === "rejected") return call.fail(outcome.error);
         const header = this.#headers.at(this.#member.state.revision);
-        call.respond(encodeDowngradeResponse(this.#writer, header, clusterVersion));
+        call.respond(
+          encodeDowngradeResponse(this.#writer, header, toClusterVersion(this.#version)),
+        );
       },
       onRejected: (error) => call.fail(error),
     });
@@ -189,16 +195,24 @@ export class MaintenanceService {
   }
 }
 
-function checkDowngrade({ action, version }: DowngradeRequest): EtcdError | undefined {
+function checkDowngrade(
+  { action, version }: DowngradeRequest,
+  allowedTarget: string,
+): EtcdError | undefined {
   if (action === DowngradeAction.cancel) return undefined;
   if (action !== DowngradeAction.validate && action !== DowngradeAction.enable) {
     return errDowngradeAction;
   }
 
-  const [, major, minor] = versionPattern.exec(version) ?? [];
-  if (major === undefined) return errDowngradeVersionFormat;
-  const isTarget = `${Number(major)}.${Number(minor)}` === downgradeTarget;
-  return isTarget ? undefined : errDowngradeTarget;
+  const target = parseTarget(version);
+  if (target === undefined) return errDowngradeVersionFormat;
+  return target === allowedTarget ? undefined : errDowngradeTarget;
+}
+
+/** @returns a version such as "3.6.0"; undefined if the text is not a version. */
+function parseTarget(text: string): string | undefined {
+  const [, major, minor] = versionPattern.exec(text) ?? [];
+  return major === undefined ? undefined : `${Number(major)}.${Number(minor)}.0`;
 }
 
 /** Matches major and minor version; the rest is ignored. */

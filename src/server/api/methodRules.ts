@@ -2,12 +2,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { noMember } from "../../base/brand.ts";
-import {
-  type EtcdError,
-  errCannotServe,
-  errLearnerRejects,
-  errNoLeader,
-} from "../../base/errors.ts";
+import { type EtcdError, errCannotServe, errNoLeader } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
 import { type MethodProperties, methodProperties } from "../../protocol/methods.ts";
 import {
@@ -16,6 +11,7 @@ import {
   type StreamMethod,
   type UnaryMethod,
 } from "./call.ts";
+import { selectLearnerError } from "./clientKinds.ts";
 import { leaderBoundStream } from "./requireLeader.ts";
 import { WriteCall } from "./writeCall.ts";
 
@@ -96,7 +92,7 @@ function checkedUnary(
       return call.fail(errNoLeader);
     }
     if (member.isIsolated && !isDiagnostic(properties)) return call.fail(errNoLeader);
-    if (!servesLearner && member.rejectsClients) return call.fail(errLearnerRejects);
+    if (!servesLearner && member.rejectsClients) return call.fail(selectLearnerError(call));
 
     const rejection = check?.();
     if (rejection === undefined) handler(call, message);

@@ -1,5 +1,6 @@
 // Binds each method of `protocol/methods.ts` to its handler.
 
+import { defaultEtcdVersion, type EtcdVersion } from "../../base/etcdVersion.ts";
 import type { Log } from "../../base/ports.ts";
 import { defaultRequestLimits, type RequestLimits } from "../../base/requestLimits.ts";
 import type { MemberService } from "../../member/service.ts";
@@ -56,6 +57,10 @@ export interface AuthOptions {
   readonly createTokens?: (member: MemberService) => Tokens;
 }
 
+export interface MethodOptions extends AuthOptions {
+  readonly reportedVersion?: EtcdVersion;
+}
+
 export interface BoundMethods extends MethodTable {
   readonly observers: CallObservers;
   readonly claims: Claims;
@@ -75,7 +80,8 @@ export function bindMethods(
     log,
     userLimits,
     requiresKnownUser = false,
-  }: AuthOptions = {},
+    reportedVersion = defaultEtcdVersion,
+  }: MethodOptions = {},
 ): BoundMethods {
   // All calls of a member run in one thread and copy their responses, so they can share a writer.
   const writer = new Writer();
@@ -105,6 +111,7 @@ export function bindMethods(
     userLimits,
     removals,
     claims,
+    reportedVersion,
   };
   const methods = removals.wrap(bindMore((userView) => bindHandlers(userView, shared)));
   return { ...methods, bindMore, observers, claims };
@@ -130,6 +137,7 @@ interface SharedParts {
   readonly userLimits: UserLimits | undefined;
   readonly removals: Removals;
   readonly claims: Claims;
+  readonly reportedVersion: EtcdVersion;
 }
 
 function bindHandlers(member: MemberService, shared: SharedParts): MethodTable {
@@ -137,7 +145,7 @@ function bindHandlers(member: MemberService, shared: SharedParts): MethodTable {
   const headers = new Headers(member);
   const kv = new KvService(member, headers, writer, limits);
   const cluster = new ClusterService(member, headers, writer);
-  const maintenance = new MaintenanceService(member, headers, writer);
+  const maintenance = new MaintenanceService(member, headers, writer, shared.reportedVersion);
   const auth = new AuthService(member, headers, writer, authParts);
   const health = new HealthService(writer);
   const history = new HistoryService(member, writer);

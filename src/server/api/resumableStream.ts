@@ -3,6 +3,7 @@
 // Go's client resumes a watch only after UNAVAILABLE or INTERNAL, and never after "no leader",
 // which etcd sends only to a watch that requires a leader. A stream can meet that error in every
 // quorum round, such as the one that confirms a token, so the rule applies around all other layers.
+// It also applies to the login with which the client begins each stream.
 import {
   EtcdError,
   errCannotServe,
@@ -12,9 +13,11 @@ import {
 } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
 import { isFiniteMethod } from "../../protocol/methods.ts";
-import type { MethodTable, StreamCall } from "./call.ts";
-import { StreamWrapper } from "./callWrappers.ts";
+import type { MethodTable, StreamCall, UnaryCall } from "./call.ts";
+import { ForwardingCall, StreamWrapper } from "./callWrappers.ts";
+import { isNoLeaderFinal, selectLoginError } from "./clientKinds.ts";
 
+const logInPath = "/etcdserverpb.Auth/Authenticate";
 const watchPath = "/etcdserverpb.Watch/Watch";
 /** The usual code of this error is UNKNOWN. */
 const errWatchOverload = new EtcdError(StatusCode.unavailable, errTooManyRequests.message);
@@ -25,7 +28,26 @@ export function withResumableStreams(member: MemberService, methods: MethodTable
     if (isFiniteMethod(path)) continue;
     stream.set(path, (call) => method(new ResumableStream(member, call, path)));
   }
-  return { unary: methods.unary, stream };
+
+  const unary = new Map(methods.unary);
+  const logIn = unary.get(logInPath);
+  if (logIn !== undefined) {
+    unary.set(logInPath, (call, message) => logIn(new LoginCall(member, call), message));
+  }
+  return { unary, stream };
+}
+
+class LoginCall extends ForwardingCall {
+  readonly #member: MemberService;
+
+  constructor(member: MemberService, call: UnaryCall) {
+    super(call);
+    this.#member = member;
+  }
+
+  override fail(error: EtcdError): void {
+    this.call.fail(selectLoginError(this, this.#member, error));
+  }
 }
 
 class ResumableStream extends StreamWrapper {
@@ -50,9 +72,6 @@ class ResumableStream extends StreamWrapper {
     if (error === errTooManyRequests && this.#path === watchPath) return errWatchOverload;
     // The election service sends this message with another code.
     if (error.message !== errNoLeader.message) return error;
-
-    // A watch of a different history cannot resume correctly on another member.
-    const isFinal = this.#member.isIsolated || this.metadata("hasleader") === "true";
-    return isFinal ? error : errCannotServe;
+    return isNoLeaderFinal(this, this.#member) ? error : errCannotServe;
   }
 }

@@ -4,7 +4,7 @@ import { fromLatin1, utf8Bytes } from "../../base/bytes.ts";
 import { clip, withPrefix } from "../../base/collections/intervals.ts";
 import {
   EtcdError,
-  errLearnerRejectsStream,
+  errLearnerRejectsSince36,
   errPermissionDenied,
   StatusCode,
 } from "../../base/errors.ts";
@@ -30,7 +30,7 @@ function* reportUsage(read: ReadDriver<StreamCall>, message: Uint8Array): ReadSt
   const rejection = member.access.existingUser();
   if (rejection !== undefined) throw rejection;
   const request = decodeRequest(message);
-  if (!request.serializable && member.rejectsClients) throw errLearnerRejectsStream;
+  if (!request.serializable && member.rejectsClients) throw errLearnerRejectsSince36;
 
   read.isScan = true;
   yield request.serializable ? "queue" : "quorum";

@@ -1,6 +1,5 @@
 // A member's pages over HTTP, and the counters behind them: disk, peers, calls, health.
 
-import { etcdVersion } from "../../base/etcdVersion.ts";
 import { systemClock } from "../../base/system.ts";
 import type { Member } from "../../member/member.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
@@ -89,7 +88,6 @@ export class MemberPages {
       health: this.#health,
       alarms: () => member.service.alarms(),
       id,
-      etcdVersion,
       ...more,
       peerCertFile: this.#peerCertFile,
     });

@@ -1,6 +1,7 @@
 // The settings of a server and their defaults. They are resolved once, from flags or from the
 // options of `Cluster.start`, and reach the member's thread unchanged.
 
+import { defaultEtcdVersion, type EtcdVersion } from "../../base/etcdVersion.ts";
 import type { JwtMethod } from "../../base/jwtMethods.ts";
 import type { LogFormat, LogLevel } from "../../base/system.ts";
 import { type Overrides, withDefaults } from "../../base/withDefaults.ts";
@@ -21,6 +22,7 @@ export interface ServerSettings extends MemberSettings {
   readonly tracing: TracingSettings | undefined;
   /** "extensive" also measures the duration of requests. */
   readonly metrics: "basic" | "extensive";
+  readonly reportedVersion: EtcdVersion;
   readonly logLevel: LogLevel;
   readonly logFormat: LogFormat;
 }
@@ -39,6 +41,7 @@ const defaults: ServerSettings = {
   coldStore: "auto",
   tracing: undefined,
   metrics: "basic",
+  reportedVersion: defaultEtcdVersion,
   logLevel: "silent",
   logFormat: "json",
 };

@@ -373,6 +373,7 @@ function serve(
     log: host.log,
     userLimits: openUserLimits(start, member),
     requiresKnownUser: host.trust !== undefined,
+    reportedVersion: settings.reportedVersion,
   });
 
   const self = { name: host.data.name, incarnation: start.message.incarnation };
@@ -404,6 +405,7 @@ function serve(
   const frontend = {
     methods,
     json: listeners?.json !== false,
+    reportedVersion: settings.reportedVersion,
     pages: new Map([...pages, ...(site?.pages ?? [])]),
     stats: host.pages.stats,
     upgrades: new Map([...host.sockets.upgrades, ...(site?.upgrades ?? [])]),

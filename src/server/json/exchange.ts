@@ -121,6 +121,7 @@ const unprefixedHeaders: ReadonlySet<string> = new Set([
   "authorization",
   "traceparent",
   "tracestate",
+  "user-agent",
 ]);
 
 /**

@@ -1,6 +1,6 @@
 // Pages about the member, except its health.
 import { gzip } from "node:zlib";
-import { etcdVersion, storageVersion } from "../../base/etcdVersion.ts";
+import { type EtcdVersion, storageVersion, toClusterVersion } from "../../base/etcdVersion.ts";
 import { jsonType } from "./exchange.ts";
 import type { Page } from "./server.ts";
 
@@ -28,13 +28,11 @@ export function acceptsGzip(accepted: string): boolean {
   });
 }
 
-const clusterVersion = etcdVersion.replace(/\.\d+$/, ".0");
-
-export const versionPage: Page = (_request, reply) => {
+export function versionPage(version: EtcdVersion): Page {
   const body = JSON.stringify({
-    etcdserver: etcdVersion,
-    etcdcluster: clusterVersion,
+    etcdserver: version,
+    etcdcluster: toClusterVersion(version),
     storage: storageVersion,
   });
-  reply.respond(200, [jsonType], body);
-};
+  return (_request, reply) => reply.respond(200, [jsonType], body);
+}

@@ -1,5 +1,6 @@
 // Everything that a member serves over HTTP besides gRPC: JSON gateway, pages, upgrades.
 
+import { defaultEtcdVersion, type EtcdVersion } from "../../base/etcdVersion.ts";
 import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
 import type { MethodTable } from "../api/call.ts";
 import { GrpcStats } from "../grpc/stats.ts";
@@ -14,6 +15,8 @@ export interface HttpFrontendOptions {
   readonly methods: MethodTable;
   /** Whether to serve the JSON gateway. Default: true. */
   readonly json?: boolean;
+  /** The version on the page `/version`. */
+  readonly reportedVersion?: EtcdVersion;
   readonly access?: AccessRules;
   readonly limits?: Partial<GatewayLimits>;
   /** By default, the frontend has a memory budget of its own. */
@@ -36,7 +39,10 @@ export interface HttpFrontend {
 export function openHttpFrontend(options: HttpFrontendOptions): HttpFrontend {
   const gateway = new JsonGateway({
     methods: options.json === false ? undefined : options.methods,
-    pages: new Map([["/version", versionPage], ...(options.pages ?? [])]),
+    pages: new Map([
+      ["/version", versionPage(options.reportedVersion ?? defaultEtcdVersion)],
+      ...(options.pages ?? []),
+    ]),
     access: options.access ?? openAccess,
     limits: { ...defaultGatewayLimits, ...options.limits },
     timers: options.timers ?? systemTimers,

@@ -2,6 +2,7 @@
 // own. The member's thread renders it from numbers that are already there.
 
 import { type MemberId, noMember } from "../../base/brand.ts";
+import { withoutPatch } from "../../base/etcdVersion.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
 import type { ClientMemory } from "../../protocol/http2/clientMemory.ts";
 import type { ExpiringClient } from "../enrollment/expiringClients.ts";
@@ -63,8 +64,6 @@ export interface MetricsSources {
   readonly isDrill?: boolean;
   readonly isInMemory?: boolean;
   readonly id: MemberId;
-  /** Version of etcd whose API this release implements, such as "3.5.30". */
-  readonly etcdVersion: string;
 }
 
 export class MetricsPage {
@@ -214,11 +213,11 @@ function writeServer(text: MetricsText, numbers: MemberNumbers, sources: Metrics
   text.counter(`${server}_health_failures`, "Failed /health checks.", sources.health.failures);
   writeChecks(text, sources.health);
 
-  const { etcdVersion, id } = sources;
-  const version = { server_version: etcdVersion };
+  const { id, settings } = sources;
+  const version = { server_version: settings.reportedVersion };
   text.gauge(`${server}_version`, "Version that the server reports.", 1, version);
   text.gauge(`${server}_id`, "ID of the member.", 1, { server_id: id.toString(16) });
-  const clusterVersion = { cluster_version: etcdVersion.replace(/\.\d+$/, "") };
+  const clusterVersion = { cluster_version: withoutPatch(settings.reportedVersion) };
   text.gauge("etcd_cluster_version", "Version of the cluster.", 1, clusterVersion);
 }
 
@@ -329,7 +328,7 @@ function writeAlarms(text: MetricsText, alarms: ReturnType<MetricsSources["alarm
 
 const alarmTypes: readonly string[] = ["NONE", "NOSPACE", "CORRUPT"];
 
-function writePeers(text: MetricsText, { link, id }: MetricsSources): void {
+function writePeers(text: MetricsText, { link, id, peers }: MetricsSources): void {
   const seriesPerPeer = (readValue: (counters: PeerCounters, peer: MemberId) => number): Series[] =>
     Array.from(link.peers, ([peer, counters]) => [
       { Local: id.toString(16), Remote: peer.toString(16) },
@@ -339,8 +338,10 @@ function writePeers(text: MetricsText, { link, id }: MetricsSources): void {
   const network = "etcd_network";
   const active = seriesPerPeer((_, peer) => Number(link.connected(peer)));
   text.gauges(`${network}_active_peers`, "1 for each peer that is connected.", active);
-  const known = seriesPerPeer(() => 1);
-  text.gauges(`${network}_known_peers`, "1 for each peer of the cluster.", known);
+  const known = [id, ...peers()].map(
+    (member): Series => [{ Local: id.toString(16), Remote: member.toString(16) }, 1],
+  );
+  text.gauges(`${network}_known_peers`, "1 for each member, including this one.", known);
   const lost = seriesPerPeer(({ disconnects }) => disconnects);
   text.counters(
     `${network}_disconnected_peers_total`,

@@ -56,6 +56,7 @@ export class Applier {
   /** The table of leases; only the applier changes it. */
   readonly lessor: Lessor;
   readonly alarms: Alarms;
+  readonly downgrade: Downgrade;
   /** Users and roles. */
   readonly auth: AuthState;
   /** Settings, and the quotas of prefixes. */
@@ -87,12 +88,12 @@ export class Applier {
     this.terms = new AppliedTerms(engine, this.store.savedApplied);
     this.restored = loadRestoredState(engine);
     this.#clientWrites = new ClientWrites(engine, this.restored, this.#stageRow);
-    const downgrade = Downgrade.load(engine);
+    this.downgrade = Downgrade.load(engine);
     this.#origins = Origins.load(engine, "origin");
     this.#historyIds = historyIdsAmong(this.#origins.all());
 
     this.#readBounds = options.readBounds ?? defaultReadBounds;
-    const internal = { clientWrites: this.#clientWrites, downgrade, stageRow: this.#stageRow };
+    const internal = { clientWrites: this.#clientWrites, stageRow: this.#stageRow };
     this.#executor = new CommandExecutor(this, internal, options);
     this.#applied = this.store.savedApplied.index;
     this.#appliedTerm = this.store.savedApplied.term;

@@ -95,6 +95,7 @@ export interface FenceCommand {
 interface ReplicatedState extends LeaseState {
   readonly members: Members;
   readonly alarms: Alarms;
+  readonly downgrade: Downgrade;
   readonly auth: AuthState;
   readonly config: ClusterConfig;
   readonly revisionTimes: RevisionTimes;
@@ -104,7 +105,6 @@ interface ReplicatedState extends LeaseState {
 /** The parts of the state that the applier shares only with its executor. */
 interface InternalState {
   readonly clientWrites: ClientWrites;
-  readonly downgrade: Downgrade;
   readonly stageRow: StageRow;
 }
 
@@ -113,7 +113,6 @@ export class CommandExecutor {
   readonly #store: Store;
   readonly #lessor: Lessor;
   readonly #clientWrites: ClientWrites;
-  readonly #downgrade: Downgrade;
   readonly #stageRow: StageRow;
 
   readonly #permission: PermissionGate;
@@ -139,7 +138,6 @@ export class CommandExecutor {
     this.#store = state.store;
     this.#lessor = state.lessor;
     this.#clientWrites = internal.clientWrites;
-    this.#downgrade = internal.downgrade;
     this.#stageRow = internal.stageRow;
     this.#permission = new PermissionGate(state.auth, state.lessor);
 
@@ -410,7 +408,7 @@ export class CommandExecutor {
 
   #changeDowngrade(request: DowngradeRequest | Malformed): Outcome {
     if (request instanceof Malformed) return rejected(errMalformed(request.reason));
-    const error = this.#downgrade.apply(request, this.#stageRow);
+    const error = this.#state.downgrade.apply(request, this.#stageRow);
     return error === undefined
       ? { kind: "downgrade", revision: this.#store.revision }
       : rejected(error);

@@ -21,6 +21,10 @@ export class Downgrade {
     return new Downgrade(row && utf8Text(row));
   }
 
+  get target(): string | undefined {
+    return this.#target;
+  }
+
   /** @returns the error if the request is rejected. A query changes nothing. */
   apply({ action, version }: DowngradeRequest, stage: StageRow): EtcdError | undefined {
     if (action === DowngradeAction.cancel) {

@@ -155,6 +155,8 @@ test("out-of-range values are corrected as etcd corrects them", () => {
   const rows: readonly [args: readonly string[], same: readonly string[]][] = [
     [["--snapshot-count=0", "--snapshot-catchup-entries=0"], []],
     [["--log-level=WARN"], ["--log-level=warn"]],
+    [["--log-level=warning"], ["--log-level=warn"]],
+    [["--feature-gates= InitialCorruptCheck = true"], ["--initial-corrupt-check"]],
     [["--heartbeat-interval=0144"], ["--heartbeat-interval=100"]],
     [["--name=x", "--initial-cluster=default=http://localhost:2380"], ["--name=x"]],
   ];

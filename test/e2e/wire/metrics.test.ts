@@ -17,7 +17,7 @@ const omittedFamilies: readonly { readonly names: RegExp; readonly reason: strin
 
 /** Families that etcd has since 3.6 or 3.7. */
 const newerFamilies =
-  /_server_((range|request)_duration_seconds|feature_enabled|watch_send_loop_\w+)$/;
+  /_((range|request)_duration_seconds|feature_enabled|watch_send_loop_\w+|known_peers)$/;
 
 test("metric families shared with etcd have the same type, labels and buckets", {
   skip: findEtcd() === undefined ? noEtcdReason : noProc,

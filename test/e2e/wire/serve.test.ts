@@ -162,6 +162,6 @@ test("a configuration error prints one line and exits with etcd's code", async (
 test("the version is printed in etcd's format", async () => {
   const child = new Child({ command: process.execPath, args: [serverEntry, "--version"] });
   await child.line({ pattern: /^quorlet Version: \d+\.\d+\.\d+$/, timeoutMs: startTimeoutMs });
-  await child.line({ pattern: /^etcd Version: 3\.5\.\d+$/, timeoutMs: startTimeoutMs });
+  await child.line({ pattern: /^etcd Version: 3\.7\.\d+$/, timeoutMs: startTimeoutMs });
   assert.equal(await child.ended({ timeoutMs: startTimeoutMs }), "ended with 0");
 });

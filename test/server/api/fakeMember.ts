@@ -48,6 +48,7 @@ export interface Proposed {
 export class FakeMember implements MemberService {
   isIsolated = false;
   isStateUnreliable = false;
+  hasHadLeader = true;
   readonly limits = fullMemoryLimits;
   readonly clusterId = 0xf000_0000_0000_0001n;
   readonly id = MemberId(0x8000_0000_0000_0002n);
@@ -213,6 +214,10 @@ export class FakeMember implements MemberService {
       dbQuotaBytes: 0,
       isRepairing: false,
     };
+  }
+
+  downgradeTarget(): string | undefined {
+    return undefined;
   }
 
   alarms(): readonly AlarmRecord[] {

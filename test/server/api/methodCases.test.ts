@@ -11,6 +11,7 @@ import { type CallerName, type RecordedCall, SecuredServer, users } from "./secu
 const callers: readonly CallerName[] = ["anonymous", "invalidToken", ...users];
 const allowed: Readonly<Record<Need, readonly CallerName[]>> = {
   nothing: callers,
+  noInvalidToken: ["anonymous", ...users],
   user: users,
   read: ["reader", "keyOwner", "prefixOwner", "root"],
   write: ["writer", "keyOwner", "prefixOwner", "root"],

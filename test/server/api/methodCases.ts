@@ -9,7 +9,7 @@ import { usageDefaults } from "../../../src/protocol/usage/report.ts";
  * prefix `p/`.
  */
 export type Need =
-  | ("nothing" | "user" | "root" | "beingTheReader")
+  | ("nothing" | "noInvalidToken" | "user" | "root" | "beingTheReader")
   | `${"read" | "write" | "readWrite"}${"" | "All"}`;
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -161,12 +161,12 @@ export const methodCases: Readonly<Record<MethodPath, readonly MethodCase[]>> = 
   "/etcdserverpb.Maintenance/HashKV": [["root", { revision: 2 }, local]],
   "/etcdserverpb.Maintenance/Snapshot": [["root", {}, local]],
   "/etcdserverpb.Maintenance/MoveLeader": [["root", { targetID: 1 }]],
-  "/etcdserverpb.Maintenance/Downgrade": [["root", { action: 0, version: "3.4" }], ["root", { action: 1, version: "3.4" }]],
+  "/etcdserverpb.Maintenance/Downgrade": [["root", { action: 0, version: "3.6" }], ["root", { action: 1, version: "3.6" }]],
 
   "/etcdserverpb.Auth/Authenticate": [["nothing", { name: "nobody", password: "x" }, { ...linearizable, error: /authentication failed/ }]],
   "/etcdserverpb.Auth/AuthEnable": [["root", {}]],
   "/etcdserverpb.Auth/AuthDisable": [["root", {}]],
-  "/etcdserverpb.Auth/AuthStatus": [["root", {}, linearizable]],
+  "/etcdserverpb.Auth/AuthStatus": [["noInvalidToken", {}, linearizable]],
   "/etcdserverpb.Auth/UserAdd": [["root", { name: "new", password: "x" }], ["root", { name: "new", hashedPassword }], ["root", { name: "new", options: { no_password: true } }]],
   "/etcdserverpb.Auth/UserGet": [["beingTheReader", { name: "reader" }, linearizable], ["root", { name: "root" }, linearizable]],
   "/etcdserverpb.Auth/UserList": [["root", {}, linearizable]],

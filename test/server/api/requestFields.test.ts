@@ -56,7 +56,7 @@ const byType: Readonly<Record<string, Fields>> = {
   RangeRequest: { sort_order: 1 },
   ConfigSetRequest: { name: "retention", text: "1h" },
   QuotaSetRequest: { prefix: key, bytes_max: 1 },
-  DowngradeRequest: { version: "3.4" },
+  DowngradeRequest: { version: "3.6" },
   LockRequest: { lease: 1 },
   CampaignRequest: { lease: 1 },
   LeaderKey: { lease: 1 },

@@ -22,7 +22,10 @@ import { FakeMember } from "./fakeMember.ts";
 const watchPath = "/etcdserverpb.Watch/Watch";
 
 interface Situation {
-  readonly member?: Partial<Pick<FakeMember, "isIsolated" | "isStateUnreliable" | "leader">>;
+  readonly member?: Partial<
+    Pick<FakeMember, "isIsolated" | "isStateUnreliable" | "leader" | "hasHadLeader">
+  >;
+  readonly isGoClient?: boolean;
   readonly requiresLeader?: boolean;
   /** The error with which the handler ends the stream. */
   readonly handlerError?: EtcdError;
@@ -32,6 +35,7 @@ interface Situation {
 function openWatch({
   member: state,
   requiresLeader,
+  isGoClient,
   handlerError,
 }: Situation): EtcdError | undefined {
   const member = Object.assign(new FakeMember(), { onLeaderLost: () => () => {} }, state);
@@ -42,11 +46,15 @@ function openWatch({
   const handlers = { unary: new Map(), stream: new Map([[watchPath, handler]]) };
   const methods = withResumableStreams(member, withMethodRules(member, handlers));
 
+  const headers: Readonly<Record<string, string | undefined>> = {
+    hasleader: requiresLeader ? "true" : undefined,
+    "client-api-version": isGoClient ? "3.7" : undefined,
+  };
   let received: EtcdError | undefined;
   const call: StreamCall = {
     cancelled: false,
     backlogBytes: 0,
-    metadata: (name) => (name === "hasleader" && requiresLeader ? "true" : undefined),
+    metadata: (name) => headers[name],
     write: () => assert.fail(),
     writeInParts: () => assert.fail(),
     end: () => assert.fail(),
@@ -65,6 +73,16 @@ test("a member under repair reports no leader only if it has none and the watch 
   assert.equal(openWatch({ member: withoutLeader }), errCannotServe);
   assert.equal(openWatch({ member: withLeader, requiresLeader: true }), errCannotServe);
   assert.equal(openWatch({ member: withoutLeader, requiresLeader: true }), errNoLeader);
+});
+
+test("a Go client's watch that requires a leader can resume until the member's first leader", () => {
+  const started = { leader: noMember, hasHadLeader: false };
+  const cutOff = { leader: noMember, hasHadLeader: true };
+  const ofGo = { requiresLeader: true, isGoClient: true };
+
+  assert.equal(openWatch({ ...ofGo, member: started }), errCannotServe);
+  assert.equal(openWatch({ ...ofGo, member: cutOff }), errNoLeader);
+  assert.equal(openWatch({ requiresLeader: true, member: started }), errNoLeader);
 });
 
 test("a member with a different history ends every watch for good", () => {

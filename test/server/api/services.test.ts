@@ -82,7 +82,7 @@ test("Status: is served locally, and reports a missing leader", () => {
   const member = new FakeMember();
   const want = {
     header: headerNow,
-    version: "3.5.30",
+    version: "3.7.4",
     dbSize: "4096",
     leader: "3",
     raftIndex: "41",
@@ -254,17 +254,17 @@ test("Downgrade: a request is either rejected as in etcd or proposed", () => {
 
   const rows = [
     { fields: { version: "3.5.0" }, want: errDowngradeTarget },
-    { fields: { version: "3.4-rc.0" }, want: errDowngradeVersionFormat },
-    { fields: { action: 1, version: "3.3" }, want: errDowngradeTarget },
-    { fields: { action: 7, version: "3.4" }, want: errDowngradeAction },
+    { fields: { version: "3.6-rc.0" }, want: errDowngradeVersionFormat },
+    { fields: { action: 1, version: "3.4" }, want: errDowngradeTarget },
+    { fields: { action: 7, version: "3.6" }, want: errDowngradeAction },
   ];
   for (const { fields, want } of rows) {
     assert.deepEqual(ask(fields).call.responses, [want], JSON.stringify(fields));
   }
 
   for (const fields of [
-    { version: "3.4" },
-    { action: 1, version: "03.4.7-rc.0+x" },
+    { version: "3.6" },
+    { action: 1, version: "03.6.7-rc.0+x" },
     { action: 2 },
   ]) {
     const { member, call } = ask(fields);
@@ -274,7 +274,7 @@ test("Downgrade: a request is either rejected as in etcd or proposed", () => {
     proposed.completion.onOutcome({ kind: "downgrade", revision: Revision(9) });
     assert.deepEqual(responseOf(call, "DowngradeResponse"), {
       header: headerNow,
-      version: "3.5.0",
+      version: "3.7.0",
     });
   }
 });

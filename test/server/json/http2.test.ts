@@ -111,7 +111,7 @@ test("the content type decides between JSON and gRPC", async (t) => {
       want: {
         status: 200,
         type: "application/json",
-        body: '{"etcdserver":"3.5.30","etcdcluster":"3.5.0","storage":"3.5.0"}',
+        body: '{"etcdserver":"3.7.4","etcdcluster":"3.7.0","storage":"3.5.0"}',
       },
     },
     {

@@ -1,6 +1,7 @@
 // The Auth service. A change of users or roles enters the log unless the state after a quorum round
 // already shows that it would be rejected or have no effect.
 
+import { emptyBytes } from "../../../base/bytes.ts";
 import {
   EtcdError,
   errAuthFailed,
@@ -14,6 +15,7 @@ import {
   errUserNotFound,
 } from "../../../base/errors.ts";
 import type { MemberService } from "../../../member/service.ts";
+import { type Permission, PermissionKind } from "../../../protocol/proto/auth.ts";
 import {
   decodeNameRequest,
   decodePairRequest,
@@ -23,6 +25,7 @@ import {
   encodePairRequest,
   encodeRoleGetResponse,
   encodeUserAddRequest,
+  encodeUserGetResponse,
 } from "../../../protocol/proto/authCodec.ts";
 import { encodeCompactionResponse as encodeHeaderOnly } from "../../../protocol/proto/encodeResponses.ts";
 import { decodeEmptyRequest } from "../../../protocol/proto/maintenanceCodec.ts";
@@ -35,14 +38,22 @@ import {
   encodeAuthChange,
   readChange,
 } from "../../../state/auth/changes.ts";
-import { byBytes, type Edit, nothingToDo } from "../../../state/auth/edit.ts";
+import { byBytes, type Edit, nothingToDo, rootName } from "../../../state/auth/edit.ts";
 import type { UnaryCall, UnaryMethod } from "../call.ts";
+import { loginWaitsForLeader } from "../clientKinds.ts";
 import type { Headers } from "../header.ts";
 import { isBcryptHash, type Passwords } from "./passwords.ts";
 import type { Tokens } from "./tokens.ts";
 
 /** The maximum number of password checks per login, if users or roles change during each check. */
 const loginAttemptsMax = 10;
+
+/** The role root has this access, whichever permissions are stored for it. */
+const fullAccess: Permission = {
+  kind: PermissionKind.readWrite,
+  key: emptyBytes,
+  rangeEnd: Uint8Array.of(0),
+};
 
 export interface AuthParts {
   readonly passwords: Passwords;
@@ -72,7 +83,8 @@ export class AuthService {
       const { isEnabled, revision } = this.#member.auth;
       const response = { enabled: isEnabled, authRevision: revision };
       const header = this.#headers.current();
-      return this.#access.root() ?? encodeAuthStatusResponse(this.#writer, header, response);
+      // As in etcd 3.7, it needs no user, so that a client can ask whether it must log in.
+      return this.#access.rejection ?? encodeAuthStatusResponse(this.#writer, header, response);
     });
   };
 
@@ -90,7 +102,8 @@ export class AuthService {
       const rejection = this.#access.user(name);
       if (rejection !== undefined) return rejection;
       const user = this.#member.auth.users.get(name);
-      return user === undefined ? errUserNotFound : this.#encodeNames(user.roles);
+      if (user === undefined) return errUserNotFound;
+      return encodeUserGetResponse(this.#writer, this.#headers.current(), user);
     });
   };
 
@@ -103,7 +116,9 @@ export class AuthService {
       if (rejection !== undefined) return rejection;
       const role = this.#member.auth.roles.get(name);
       if (role === undefined) return errRoleNotFound;
-      return encodeRoleGetResponse(this.#writer, this.#headers.current(), role.permissions);
+
+      const permissions = name === rootName ? [fullAccess] : role.permissions;
+      return encodeRoleGetResponse(this.#writer, this.#headers.current(), permissions);
     });
   };
 
@@ -201,7 +216,8 @@ export class AuthService {
       }
     };
 
-    this.#member.readIndex({ onReady: check, onRejected });
+    const waitsForLeader = loginWaitsForLeader(call);
+    this.#member.readIndex({ waitsForLeader, onReady: check, onRejected });
   }
 
   #hash(call: UnaryCall, password: string, use: (hash: string) => void): void {

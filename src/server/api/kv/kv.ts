@@ -6,7 +6,6 @@ import { unreachable } from "../../../base/assert.ts";
 import {
   type EtcdError,
   errCompacted,
-  errLearnerRejects,
   errMalformed,
   errResponseTooLarge,
   errTooManyOps,
@@ -40,6 +39,7 @@ import {
 } from "../../../state/apply/outcome.ts";
 import { mayHaveLongCompares } from "../../../state/read/longCompares.ts";
 import type { StreamMethod, UnaryCall, UnaryMethod } from "../call.ts";
+import { selectLearnerError } from "../clientKinds.ts";
 import type { Headers } from "../header.ts";
 import { etcdErrorOrRethrow, ReadDriver } from "../reads/readDriver.ts";
 import type { ReadContext } from "../reads/unaryRead.ts";
@@ -82,7 +82,7 @@ export class KvService {
 
     const read = new RangeRead(this.#readContext, call, request);
     if (request.serializable) read.readNow();
-    else if (this.#member.rejectsClients) call.fail(errLearnerRejects);
+    else if (this.#member.rejectsClients) call.fail(selectLearnerError(call));
     else this.#member.readIndex(read);
   };
 

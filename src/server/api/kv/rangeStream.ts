@@ -4,7 +4,7 @@
 import {
   type EtcdError,
   errInvalidSortOption,
-  errLearnerRejectsStream,
+  errLearnerRejectsSince36,
   errMalformed,
   errStreamFilter,
   errStreamOrder,
@@ -22,7 +22,7 @@ import { checkRange } from "./validate.ts";
 
 export const rangeStream = (context: ReadContext, call: StreamCall): StreamHandler =>
   streamRead(context.member, call, function* (read, message) {
-    if (context.member.rejectsClients) throw errLearnerRejectsStream;
+    if (context.member.rejectsClients) throw errLearnerRejectsSince36;
     const request = decodeRangeRequest(Buffer.from(message));
     if (request instanceof Malformed) throw errMalformed(request.reason);
     const rejection = checkRangeStream(request);

@@ -99,7 +99,7 @@ test("curl can use the JSON gateway over HTTP/1.1 and HTTP/2", {
       writeFileSync(large, `{"key":"${key}","value":"${"A".repeat(1_200_000)}"}`);
       assert.match((await curl("/v3/kv/put", "-d", `@${large}`)).join(" "), /"revision".* 200 /);
 
-      assert.match((await curl("/version")).join(" "), /^{"etcdserver":"3\.5\.\d+".*} 200 /);
+      assert.match((await curl("/version")).join(" "), /^{"etcdserver":"3\.7\.\d+".*} 200 /);
       assert.match((await curl("/health")).join(" "), /^{"health":"true".*} 200 /);
     }
   });
