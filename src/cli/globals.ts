@@ -56,8 +56,17 @@ const dataDirFlag = {
   "data-dir": { kind: "text", help: "connect as root with the keys of this host's member" },
 } as const satisfies FlagTable;
 
-/** Adds the flags that etcdctl lacks. A command's own --data-dir has priority. */
+const lockTimeoutFlag = {
+  timeout: {
+    kind: "duration",
+    fallback: "10s",
+    help: "has no effect: no command waits for a lock",
+  },
+} as const satisfies FlagTable;
+
+/** Adds the tool's flags that etcdctl lacks. A command's own --data-dir has priority. */
 export function addClientFlags(tool: string, own: FlagTable): FlagTable {
+  if (tool === "etcdutl") return { ...own, ...lockTimeoutFlag };
   if (tool !== "quorlet") return own;
   if ("data-dir" in own) return { ...own, ...credentialsFlag };
   return { ...own, ...credentialsFlag, ...dataDirFlag };

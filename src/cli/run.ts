@@ -30,6 +30,7 @@ import { requireUtf8 } from "./input/words.ts";
 import { createCommandFormatter } from "./output/printedCommand.ts";
 import { type Printer, printerFor, unsupported } from "./output/printer.ts";
 import { type Format, formats } from "./output/report.ts";
+import { hasColumnsOf37 } from "./output/toolVersion.ts";
 
 /**
  * @param exitsProcess skips closing the connections, which the operating system does faster.
@@ -47,7 +48,7 @@ export async function run(
   }
 
   const requestsVersion = args.length === 1 && args[0] === "--version";
-  const found = await resolveCommand(commandsOf(tool), requestsVersion ? ["version"] : args);
+  const found = await resolveCommand(tool, requestsVersion ? ["version"] : args);
   if (found.kind === "none") {
     const { helpFor } = await import("./catalog/help.ts");
     return helpFor(found, { tool, args, io });
@@ -223,7 +224,8 @@ function createCall(line: ParsedLine, context: Context): Omit<Call, "flags"> {
     commandText: (...words) =>
       createCommandFormatter(commandsOf("quorlet"), line, io.environment)(...words),
     print: async (report) => {
-      printer ??= printerFor(format(), { isAscii: isLinked, hasGoNames: tool === "quorlet" });
+      const isAscii = isLinked && format() === "table" && !hasColumnsOf37(io);
+      printer ??= printerFor(format(), { isAscii, hasGoNames: tool === "quorlet" });
       const output = (await printer)(report);
       if (output === undefined) throw unsupported(format());
       io.write(output);

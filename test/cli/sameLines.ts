@@ -130,6 +130,9 @@ async function compareLines(
 /** Response fields that etcdctl 3.5 does not know and later versions print as Quorlet does. */
 const newerFields =
   /,"(hash_revision|storageVersion|dbSizeQuota|downgradeInfo)":("[^"]*"|\d+|\{[^}]*\})/g;
+const newerLines = /^"(DBSizeInUse|DBSizeQuota|HashRevision)" : \d+\n/gm;
+/** In a list with hexadecimal IDs, later versions use this spelling, and Quorlet prints both. */
+const newerClientUrls = /"clientURLs":\[[^\]]*\],(?="clientURLS")/g;
 
 const filled = (args: readonly string[], ids: readonly string[]): readonly string[] =>
   args.map((arg) => arg.replaceAll(/\$(\d+)/g, (_, place) => ids[Number(place) - 1] ?? "none"));
@@ -150,6 +153,8 @@ function comparable(
       .reduce((left, endpoint, i) => left.replaceAll(endpoint, `ENDPOINT-${i}`), text)
       .replaceAll(/http:\/\/127\.0\.0\.1:\d{5}/g, "PEER-URL")
       .replaceAll(newerFields, "")
+      .replaceAll(newerLines, "")
+      .replaceAll(newerClientUrls, "")
       // A short id has blanks before it.
       .replaceAll(/ {2,}(?=[\da-f]{12,15}\b)/g, " ")
       .replaceAll(/\b[\da-f]{12,16}\b|\b\d{13,}\b/g, "ID")

@@ -10,7 +10,7 @@ import type { EtcdctlResponse } from "../support/clients/etcdctl.ts";
 
 export interface OwnCall {
   /** Default: the name under which it behaves like etcd's own. */
-  readonly tool?: "etcdctl" | "quorlet";
+  readonly tool?: "etcdctl" | "etcdutl" | "quorlet";
   readonly args: readonly string[];
   readonly input?: string;
   readonly isTerminal?: boolean;

@@ -116,13 +116,13 @@ export const commands: CommandTable = {
   "downgrade enable": {
     usage: "<version>",
     summary: "Start a downgrade to an earlier version",
-    example: "downgrade enable 3.4",
+    example: "downgrade enable 3.6",
     load: async () => (await downgrade()).enable,
   },
   "downgrade validate": {
     usage: "<version>",
     summary: "Check whether the cluster can be downgraded",
-    example: "downgrade validate 3.4",
+    example: "downgrade validate 3.6",
     load: async () => (await downgrade()).validate,
   },
   du: {
@@ -366,6 +366,11 @@ export const commands: CommandTable = {
     example: "move-leader m2",
     topic: "Members",
     load: async () => (await maintenance()).moveLeader,
+  },
+  options: {
+    summary: "List the flags that all commands accept",
+    example: "options",
+    load: async () => (await import("../commands/options.ts")).options,
   },
   put: {
     usage: "<key> <value>",

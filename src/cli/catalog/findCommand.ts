@@ -1,9 +1,10 @@
 // Finds the client command in a line. Its words may be shortened if they remain unambiguous, and
 // flags may precede them.
 
-import type { ClientRow, CommandDescription, CommandTable } from "../command.ts";
+import type { ClientRow, CommandDescription, CommandTable, Tool } from "../command.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
-import { globalFlags } from "../globals.ts";
+import { addClientFlags, globalFlags } from "../globals.ts";
+import { commandsOf } from "./commandTree.ts";
 
 export interface FoundCommand {
   readonly kind: "command";
@@ -28,18 +29,17 @@ export interface NoCommand {
  * if the resulting command confirms it, so `--prefix get del` remains a get.
  */
 export async function resolveCommand(
-  table: CommandTable,
+  tool: Tool,
   args: readonly string[],
 ): Promise<FoundCommand | NoCommand> {
+  const table = commandsOf(tool);
   const assumed = new Set<string>();
   const found = findCommand(table, args, assumed);
   if (assumed.size === 0) return found;
 
   if (found.kind === "command") {
-    const { flags } = await found.row.load();
-    if ([...assumed].every((arg) => arg === "--credentials" || takesValue(flags, arg))) {
-      return found;
-    }
+    const flags = addClientFlags(tool, (await found.row.load()).flags);
+    if ([...assumed].every((arg) => takesValue(flags, arg))) return found;
   }
   return findCommand(table, args);
 }

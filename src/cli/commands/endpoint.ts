@@ -8,9 +8,7 @@ import {
 } from "../../admin/connection/callMethod.ts";
 import type { ClusterConnection } from "../../admin/connection/clusterConnection.ts";
 import { ExitCode, Failure } from "../../admin/failure.ts";
-import { hexId } from "../../admin/text/goText.ts";
 import { EtcdError, errPermissionDenied, errUserEmpty } from "../../base/errors.ts";
-import { sizeText } from "../../base/text/sizeText.ts";
 import { durationText } from "../../base/time/duration.ts";
 import { command, type Tool } from "../command.ts";
 import {
@@ -20,6 +18,8 @@ import {
 } from "../connection/eachEndpoint.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
+import { type EndpointResult, statusReport } from "../output/statusReport.ts";
+import { hasColumnsOf37 } from "../output/toolVersion.ts";
 
 interface Health {
   readonly endpoint: string;
@@ -117,10 +117,6 @@ async function checkHealth(
   }
 }
 
-interface EndpointResult extends MethodResult {
-  readonly endpoint: string;
-}
-
 /**
  * Scripts for etcdctl also use the exit codes of status and hashkv to check the advertised URLs.
  */
@@ -128,6 +124,7 @@ const selectListing = (tool: Tool): typeof listMemberEndpoints =>
   tool === "quorlet" ? listMemberEndpoints : listCheckedEndpoints;
 
 export const status = command(clusterFlag, async ({ flags, io, ...call }) => {
+  const isVersion37 = hasColumnsOf37(io);
   const cluster = await call.cluster();
   const path = "/etcdserverpb.Maintenance/Status";
   const endpoints = await selectListing(call.tool)(cluster, flags);
@@ -139,57 +136,9 @@ export const status = command(clusterFlag, async ({ flags, io, ...call }) => {
     io.writeError(`Failed to get the status of endpoint ${endpoint} (${error.message})`);
   }
 
-  const rows = found.map(({ endpoint, message }) => {
-    const { memberId } = headerOf(message);
-    return [
-      endpoint,
-      hexId(memberId),
-      message.text("version"),
-      sizeText(message.number("dbSize"), 1000),
-      String(message.id("leader") === memberId),
-      String(message.flag("isLearner")),
-      String(message.id("raftTerm")),
-      String(message.id("raftIndex")),
-      String(message.id("raftAppliedIndex")),
-      message.texts("errors").join(", "),
-    ];
-  });
-
-  await call.print({
-    simple: () => rows.map((row) => row.join(", ")),
-    table: () => ({ head: statusHead, rows }),
-    fields: () => found.flatMap(statusFields),
-    json: () => found.map(({ endpoint, message }) => ({ Endpoint: endpoint, Status: message })),
-  });
+  await call.print(statusReport(found, isVersion37));
   if (failures.length > 0) throw new Failure("", ExitCode.error);
 });
-
-const statusHead = [
-  "endpoint",
-  "ID",
-  "version",
-  "db size",
-  "is leader",
-  "is learner",
-  "raft term",
-  "raft index",
-  "raft applied index",
-  "errors",
-];
-
-const statusFields = ({ endpoint, message }: EndpointResult): readonly string[] => [
-  ...headerLines(headerOf(message)),
-  fieldLine("Version", message.text("version")),
-  fieldLine("DBSize", message.id("dbSize")),
-  fieldLine("Leader", message.id("leader")),
-  fieldLine("IsLearner", message.flag("isLearner")),
-  fieldLine("RaftIndex", message.id("raftIndex")),
-  fieldLine("RaftTerm", message.id("raftTerm")),
-  fieldLine("RaftAppliedIndex", message.id("raftAppliedIndex")),
-  `"Errors" : [${message.texts("errors").join(" ")}]`,
-  fieldLine("Endpoint", endpoint),
-  "",
-];
 
 const hashFlags = {
   ...clusterFlag,
@@ -197,6 +146,7 @@ const hashFlags = {
 } as const satisfies FlagTable;
 
 export const hashKv = command(hashFlags, async ({ flags, io, ...call }) => {
+  const isVersion37 = hasColumnsOf37(io);
   const cluster = await call.cluster();
   const path = "/etcdserverpb.Maintenance/HashKV";
   const endpoints = await selectListing(call.tool)(cluster, flags);
@@ -208,15 +158,22 @@ export const hashKv = command(hashFlags, async ({ flags, io, ...call }) => {
     io.writeError(`Failed to get the hash of endpoint ${endpoint} (${error.message})`);
   }
 
-  const rows = found.map(({ endpoint, message }) => [endpoint, String(message.number("hash"))]);
+  const head = ["endpoint", "hash", ...(isVersion37 ? ["hash revision"] : [])];
+  const rows = found.map(({ endpoint, message }) =>
+    [endpoint, `${message.number("hash")}`, `${message.number("hash_revision")}`].slice(
+      0,
+      head.length,
+    ),
+  );
   await call.print({
     simple: () => rows.map((row) => row.join(", ")),
-    table: () => ({ head: ["endpoint", "hash"], rows }),
+    table: () => ({ head, rows }),
     fields: () =>
       found.flatMap(({ endpoint, message }) => [
         ...headerLines(headerOf(message)),
         fieldLine("Endpoint", endpoint),
         fieldLine("Hash", message.number("hash")),
+        fieldLine("HashRevision", message.number("hash_revision")),
         "",
       ]),
     json: () => found.map(({ endpoint, message }) => ({ Endpoint: endpoint, HashKV: message })),

@@ -43,6 +43,7 @@ export const add = command(addFlags, async ({ flags, words, ...call }) => {
   });
   await call.print({
     encoded,
+    ...(call.globals().hex && { json: () => changeWithHexIds(message, message.part("member")) }),
     simple: () => [
       `Member ${padded(id)} added to cluster ${padded(headerOf(message).clusterId)}`,
       "",
@@ -82,7 +83,7 @@ const outcomes = {
 };
 
 async function change(
-  call: Pick<Call, "cluster" | "print">,
+  call: Pick<Call, "cluster" | "globals" | "print">,
   method: keyof typeof outcomes,
   fields: Fields & { readonly ID: bigint },
 ): Promise<void> {
@@ -91,7 +92,11 @@ async function change(
 
   const clusterId = padded(headerOf(message).clusterId);
   const line = `Member ${padded(fields.ID)} ${outcomes[method]} cluster ${clusterId}`;
-  await call.print({ encoded, simple: () => [line] });
+  await call.print({
+    encoded,
+    ...(call.globals().hex && { json: () => changeWithHexIds(message) }),
+    simple: () => [line],
+  });
 }
 
 const listFlags = {
@@ -112,7 +117,7 @@ export const list = command(listFlags, async ({ flags, ...call }) => {
   await call.print({
     encoded,
     ...membersReport(message),
-    ...(call.globals().hex && { json: () => withHexIds(message) }),
+    ...(call.globals().hex && { json: () => listWithHexIds(message) }),
   });
 });
 
@@ -150,18 +155,34 @@ function membersReport(message: Message): Report {
   };
 }
 
-/** The names of the fields are etcdctl's, including one with a different spelling. */
-function withHexIds(message: Message): Json {
+const changeWithHexIds = (message: Message, added?: Message): Json => ({
+  header: headerWithHexIds(message),
+  member: added && memberWithHexId(added),
+  members: message.parts("members").map(memberWithHexId),
+});
+
+/** etcdctl 3.5 spells the client URLs differently in this list, and prints them even if empty. */
+const listWithHexIds = (message: Message): Json => ({
+  header: headerWithHexIds(message),
+  members: message.parts("members").map((member) => {
+    const { isLearner, ...others } = memberWithHexId(member);
+    return { ...others, clientURLS: member.texts("clientURLs"), isLearner };
+  }),
+});
+
+function headerWithHexIds(message: Message): Json {
   const { clusterId, memberId, raftTerm } = headerOf(message);
+  return { cluster_id: hexId(clusterId), member_id: hexId(memberId), raft_term: raftTerm };
+}
+
+function memberWithHexId(member: Message): Readonly<Record<string, Json | undefined>> {
+  const clientUrls = member.texts("clientURLs");
   return {
-    header: { cluster_id: hexId(clusterId), member_id: hexId(memberId), raft_term: raftTerm },
-    members: message.parts("members").map((member) => ({
-      ID: hexId(member.id("ID")),
-      name: member.text("name") || undefined,
-      peerURLs: member.texts("peerURLs"),
-      clientURLS: member.texts("clientURLs"),
-      isLearner: member.flag("isLearner") || undefined,
-    })),
+    ID: hexId(member.id("ID")),
+    name: member.text("name") || undefined,
+    peerURLs: member.texts("peerURLs"),
+    clientURLs: clientUrls.length > 0 ? clientUrls : undefined,
+    isLearner: member.flag("isLearner") || undefined,
   };
 }
 

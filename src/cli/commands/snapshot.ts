@@ -18,6 +18,7 @@ import type { FlagTable } from "../flags/clientSyntax.ts";
 import { fieldLine } from "../output/fieldLines.ts";
 import type { ProgressLine } from "../output/progressLine.ts";
 import { interrupted, systemText, writeSnapshotFile } from "../output/snapshotOutput.ts";
+import { hasColumnsOf37 } from "../output/toolVersion.ts";
 
 /** Size of the hash after the database. */
 const checksumBytes = 32;
@@ -124,20 +125,35 @@ export const status = command({}, async ({ tool, words, io, ...call }) => {
   }
 
   const path = onlyArgument(words, "snapshot status requires exactly one argument");
-  const { hash, revision, rows, bytes } = await readFileStatus(path);
+  const isVersion37 = hasColumnsOf37(io);
+  const { hash, revision, rows, bytes, version } = await readFileStatus(path);
+
+  const head = [
+    "hash",
+    "revision",
+    "total keys",
+    "total size",
+    ...(isVersion37 ? ["version"] : []),
+  ];
+  const cells = [hash.toString(16), `${revision}`, `${rows}`, sizeText(bytes, 1000), version];
+  const row = cells.slice(0, head.length);
   await call.print({
-    simple: () => [[hash.toString(16), revision, rows, sizeText(bytes, 1000)].join(", ")],
-    table: () => ({
-      head: ["hash", "revision", "total keys", "total size"],
-      rows: [[hash.toString(16), `${revision}`, `${rows}`, sizeText(bytes, 1000)]],
-    }),
+    simple: () => [row.join(", ")],
+    table: () => ({ head, rows: [row] }),
     fields: () => [
       fieldLine("Hash", hash),
       fieldLine("Revision", revision),
       fieldLine("Keys", rows),
       fieldLine("Size", bytes),
+      ...(isVersion37 ? [`"Version" : ${version}`] : []),
     ],
-    json: () => ({ hash, revision, totalKey: rows, totalSize: bytes }),
+    json: () => ({
+      hash,
+      revision,
+      totalKey: rows,
+      totalSize: bytes,
+      ...(isVersion37 && { version }),
+    }),
   });
 });
 
@@ -148,6 +164,8 @@ interface FileStatus {
   /** Number of rows in all buckets. */
   readonly rows: number;
   readonly bytes: number;
+  /** The version of the schema, which only etcd 3.6 and later record; otherwise empty. */
+  readonly version: string;
 }
 
 /** @throws {Failure} */
@@ -168,7 +186,9 @@ function readFileStatus(path: string): Promise<FileStatus> {
       }
     }
 
+    const { storageMinor } = database.meta;
     return {
+      version: storageMinor > 5 ? `3.${storageMinor}.0` : "",
       hash,
       revision: database.lastChange()?.revision ?? 0,
       rows,

@@ -47,5 +47,6 @@ function rangeText(permission: Message): string {
   const range = equalBytes(end, zeroByte)
     ? `[${bytesToString(key)}, <open ended>`
     : `[${bytesToString(key)}, ${bytesToString(end)})`;
-  return equalBytes(prefixEnd(key), end) ? `${range} (prefix ${bytesToString(key)})` : range;
+  const isPrefix = key.length > 0 && equalBytes(prefixEnd(key), end);
+  return isPrefix ? `${range} (prefix ${bytesToString(key)})` : range;
 }

@@ -1,7 +1,10 @@
 // The commands user add, delete, get, list, passwd, grant-role and revoke-role.
 
 import { callMethod } from "../../../admin/connection/callMethod.ts";
-import { badArguments, onlyArgument } from "../../../admin/failure.ts";
+import { badArguments, Failure, onlyArgument } from "../../../admin/failure.ts";
+import type { CommandText } from "../../../admin/text/commandText.ts";
+import { parsed } from "../../../client/kv/results.ts";
+import { decodeUserGetResponse } from "../../../protocol/proto/authCodec.ts";
 import { certificateWarning } from "../../certificateWarning.ts";
 import { command } from "../../command.ts";
 import type { CommandIo } from "../../environment.ts";
@@ -49,8 +52,41 @@ export const add = command(addFlags, async ({ flags, words, io, ...call }) => {
 export const passwd = command(passwordFlags, async ({ flags, words, io, ...call }) => {
   const name = onlyArgument(words, "user passwd command requires user name as its argument");
   const password = await readPassword(name, flags.interactive, io);
+
+  // As in etcd, the request would succeed for such a user, and set no password.
+  const { encoded } = await callMethod(await call.cluster(), "/etcdserverpb.Auth/UserGet", {
+    name,
+  });
+  const { roles, hasNoPassword } = parsed(decodeUserGetResponse(encoded.bytes));
+  if (hasNoPassword) {
+    const explanation = explainNoPassword(name, roles, call.commandText);
+    // Scripts for etcdctl rely on its output and exit code.
+    if (call.tool === "quorlet") throw new Failure(explanation);
+    io.writeError(`Warning: ${explanation}`);
+  }
+
   await changeAuth(call, "UserChangePassword", { name, password }, "Password updated");
 });
+
+function explainNoPassword(name: string, roles: readonly string[], format: CommandText): string {
+  // The user root cannot be deleted while authentication is enabled.
+  const isRoot = name === "root";
+  const user = isRoot ? "admin" : name;
+  const steps = [
+    ...(isRoot ? [] : [format("user delete", user)]),
+    format("user add", user),
+    ...roles.map((role) => format("user grant-role", user, role)),
+  ];
+
+  const remedy = isRoot
+    ? "To log in with a password, create another user with the same roles:"
+    : "To log in with a password, create the user again. Its certificates stay valid,\nbut their requests are rejected until the last step:";
+  return [
+    `no password is set, because the user ${name} was created without one.`,
+    remedy,
+    ...steps.map((step) => `  ${step}`),
+  ].join("\n");
+}
 
 async function readPassword(name: string, isInteractive: boolean, io: CommandIo): Promise<string> {
   if (!isInteractive) {
