@@ -41,7 +41,7 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      # etcd 3.6 and 3.7 are compiled, for which Debian's Go is too old.
+      # etcd 3.6, 3.7 and the Go client are compiled, for which Debian's Go is too old.
       - uses: actions/setup-go@d35c59abb061a4a6fb18e82ac0862c26744d6ab5 # v5.5.0
         with:
           go-version: "1.26"

@@ -29,7 +29,10 @@ jobs:
       - uses: azure/setup-helm@1a275c3b69536ee54be43f2070a358922e12c8d4 # v4.3.1
         with:
           version: v4.0.0
-      - run: sudo apt-get update && sudo apt-get install --yes golang-go golang-etcd-server-dev
+      - uses: actions/setup-go@d35c59abb061a4a6fb18e82ac0862c26744d6ab5 # v5.5.0
+        with:
+          go-version: "1.26"
+          cache: false
       - run: npm ci
       - name: Build the images
         run: |

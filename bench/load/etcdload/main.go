@@ -2,9 +2,9 @@
 // official clientv3. One clientv3.Client per connection; --clients goroutines share
 // the connections round robin; each goroutine has one request outstanding.
 //
-// Build it with Debian's golang-etcd-server-dev:
+// Build it with Go 1.26 or later, from the repository's root:
 //
-//	GO111MODULE=off GOPATH=/usr/share/gocode go build -o .build/etcdload bench/load/etcdload/main.go
+//	go build -C bench/load/etcdload -o "$PWD/.build/etcdload"
 package main
 
 import (
@@ -24,9 +24,9 @@ import (
 	"syscall"
 	"time"
 
-	"go.etcd.io/etcd/clientv3"
-	pb "go.etcd.io/etcd/etcdserver/etcdserverpb"
-	"google.golang.org/grpc"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -111,9 +111,19 @@ func must(err error) {
 }
 
 func dial(ep []string) *clientv3.Client {
-	c, err := clientv3.New(clientv3.Config{Endpoints: ep, DialTimeout: 10 * time.Second,
-		DialOptions: []grpc.DialOption{grpc.WithBlock()}})
+	c, err := clientv3.New(clientv3.Config{Endpoints: ep})
 	must(err)
+
+	// The client would connect at its first request, which may be a measured one.
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	conn := c.ActiveConnection()
+	conn.Connect()
+	for state := conn.GetState(); state != connectivity.Ready; state = conn.GetState() {
+		if !conn.WaitForStateChange(ctx, state) {
+			must(fmt.Errorf("cannot connect to %s: %w", strings.Join(ep, ","), ctx.Err()))
+		}
+	}
 	return c
 }
 

@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { findEtcdctls, noEtcdctlReason } from "../../support/clients/etcdctl.ts";
-import { buildGo, mayBuildGo } from "../../support/clients/goClient.ts";
+import { buildGo, noGoCompilerReason } from "../../support/clients/goClient.ts";
 import { projectRoot } from "../../support/paths.ts";
 
 const cluster = await Cluster.start({ members: 1 });
@@ -59,12 +59,10 @@ test("the example for etcdctl works", { skip: !etcdctl && noEtcdctlReason }, asy
   await checkSession(exampleOf("etcdctl"), { PATH });
 });
 
-const noGo = !mayBuildGo && "no go with etcd's client (Debian: golang-etcd-server-dev)";
-test("the example for Go works", { skip: noGo }, async () => {
+test("the example for Go works", { skip: noGoCompilerReason() }, async () => {
   const program = exampleOf("Go");
   const source = join(tempDir(), "main.go");
-  // Debian packages the client under its import path of etcd 3.4.
-  writeFileSync(source, program.replace("etcd/client/v3", "etcd/clientv3"));
+  writeFileSync(source, program);
 
   const command = await buildGo(source, join(dirname(source), "example"));
   assert.equal(await output(command, []), expectedOutputOf(program));

@@ -8,7 +8,7 @@ import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { testCluster } from "../../../src/testing.ts";
-import { buildGo, mayBuildGo } from "../../support/clients/goClient.ts";
+import { buildGo, noGoCompilerReason } from "../../support/clients/goClient.ts";
 import { projectRoot } from "../../support/paths.ts";
 import { retryTransient } from "../../support/turns.ts";
 
@@ -21,10 +21,7 @@ function createProject(endpoint = "127.0.0.1:0"): string {
   mkdirSync(join(project, "node_modules"));
   symlinkSync(projectRoot, join(project, "node_modules/quorlet"));
   for (const [, name = "", text = ""] of tutorial.matchAll(/`([\w.]+)`:\n\n```\w+\n(.*?)```/gs)) {
-    const local = text
-      .replace(/127\.0\.0\.1:\d?2379/g, endpoint)
-      // Debian packages the client under its import path of etcd 3.4.
-      .replaceAll("etcd/client/v3", "etcd/clientv3");
+    const local = text.replace(/127\.0\.0\.1:\d?2379/g, endpoint);
     writeFileSync(join(project, name), local);
   }
   return project;
@@ -91,7 +88,7 @@ test("the tutorial's service behaves as the tutorial shows", async (t) => {
   assert.equal(await client.get(`services/greeter/${first.address}`), undefined);
   await leads(second);
 
-  const skip = !mayBuildGo && "no go with etcd's client (Debian: golang-etcd-server-dev)";
+  const skip = noGoCompilerReason();
   await t.test("the naming package of etcd's Go client discovers it", { skip }, async () => {
     const command = await buildGo(join(project, "discover.go"), join(project, "discover"));
     assert.equal(await output(project, command, []), `${second.address}\n`);

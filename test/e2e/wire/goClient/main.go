@@ -1,6 +1,6 @@
 // Etcd's own Go client against one member: prints one line for each thing that went well.
 //
-// The test builds it by itself where Debian's golang-go and golang-etcd-server-dev are installed.
+// The tests build it, and their other Go programs, with this directory's go.mod.
 package main
 
 import (
@@ -13,9 +13,9 @@ import (
 	"strconv"
 	"time"
 
-	"go.etcd.io/etcd/clientv3"
-	"go.etcd.io/etcd/clientv3/concurrency"
-	"go.etcd.io/etcd/pkg/transport"
+	"go.etcd.io/etcd/client/pkg/v3/transport"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
 	"google.golang.org/grpc"
 	reflection "google.golang.org/grpc/reflection/grpc_reflection_v1alpha"
 )
