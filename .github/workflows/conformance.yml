@@ -1,4 +1,4 @@
-# Runs etcd's and Kubernetes' own tests, which is too slow for each push. They need root on Debian.
+# Runs etcd's and Kubernetes' own tests, which is too slow for each push. They need root.
 name: conformance
 on:
   schedule:
@@ -17,7 +17,11 @@ jobs:
       - uses: actions/checkout@34e114876b0b11c390a56381ad16ebd13914f8d5 # v4.3.1
         with:
           persist-credentials: false
-      - run: apt-get update && apt-get install --yes curl debian-archive-keyring dpkg-dev iproute2
+      - uses: actions/setup-go@d35c59abb061a4a6fb18e82ac0862c26744d6ab5 # v5.5.0
+        with:
+          go-version: "1.26"
+          cache: false
+      - run: apt-get update && apt-get install --yes curl iproute2
       - run: npm ci
       - run: npm run test:conformance -- --work-dir /tmp/conformance
       - if: failure()

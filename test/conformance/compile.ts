@@ -11,49 +11,54 @@ import {
 } from "node:fs";
 import { basename, join } from "node:path";
 import { projectRoot } from "../support/paths.ts";
-import type { Downloads } from "./download.ts";
+import { copyModule } from "./download.ts";
 import { applyEdits, type Exception, type GoTest } from "./rules.ts";
-import type { Suite } from "./suites.ts";
-import { execute, SetupError } from "./system.ts";
+import { kubernetesModule, type Suite } from "./suites.ts";
+import { execute, runGo, SetupError } from "./system.ts";
 
 export interface CompiledSuite {
   readonly program: string;
   readonly tests: readonly GoTest[];
 }
 
-const goPath = "usr/share/gocode";
-
-/** Optimizing the tests would take much longer than it saves. */
-const buildFlags = ["-vet=off", "-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w"];
+const buildFlags = [
+  // The checksums of the modules that were replaced are missing, so Go has to add them.
+  "-mod=mod",
+  // With this tag, etcd's common tests start processes instead of embedded servers.
+  "-tags=e2e",
+  "-vet=off",
+  // Optimizing Kubernetes would take much longer than it saves.
+  "-gcflags=k8s.io/...=-N -l -dwarf=false",
+  "-ldflags=-s -w",
+];
 
 /** Reuses the program of an earlier run if it was compiled from the same files. */
 export function compileSuite(
   suite: Suite,
   exceptions: readonly Exception[],
-  downloads: Downloads,
   workDir: string,
 ): CompiledSuite {
-  const packageDir = join(downloads.root, goPath, "src", suite.goPackage);
+  const packageDir = join(copyModule(suite.module, workDir), suite.directory);
   const sources = readTestFiles(packageDir);
 
   const overlay = new Map<string, string>();
   for (const [file, text] of applyEdits(sources, exceptions)) {
     overlay.set(join(packageDir, file), text);
   }
-  if (suite.name !== "etcd") {
+  if (suite.module === kubernetesModule) {
     const launcher = readFileSync(join(projectRoot, "test/conformance/server.go"), "utf8");
     overlay.set(join(packageDir, "../etcd3/testserver/test_server.go"), launcher);
   }
 
-  const inputs = JSON.stringify([downloads.versions, buildFlags, [...overlay]]);
+  const inputs = JSON.stringify([suite.module, buildFlags, [...overlay]]);
   const digest = createHash("sha256").update(inputs).digest("hex").slice(0, 12);
   const buildDir = join(workDir, "compiled", `${suite.name}-${digest}`);
   const program = join(buildDir, "tests");
 
   if (!existsSync(program)) {
-    console.log(`Compiling ${suite.goPackage}`);
+    console.log(`Compiling ${suite.name}`);
     const flags = [...buildFlags, "-overlay", writeOverlay(overlay, buildDir)];
-    runGo(["test", "-c", ...flags, "-o", `${program}.new`, suite.goPackage], downloads, workDir);
+    runGo(["test", "-c", ...flags, "-o", `${program}.new`], packageDir);
     renameSync(`${program}.new`, program);
   }
 
@@ -80,33 +85,15 @@ function writeOverlay(overlay: ReadonlyMap<string, string>, directory: string): 
   return file;
 }
 
-function runGo(args: readonly string[], { root }: Downloads, workDir: string): void {
-  const libraries = join(root, "usr/lib");
-  const compiler = readdirSync(libraries).findLast((name) => name.startsWith("go-1."));
-  if (compiler === undefined) throw new SetupError(`${libraries} has no Go compiler.`);
-
-  const env = {
-    GOROOT: join(libraries, compiler),
-    GOPATH: join(root, goPath),
-    GOCACHE: join(workDir, "go-cache"),
-    GO111MODULE: "off",
-    GOPROXY: "off",
-    GOTOOLCHAIN: "local",
-    GOENV: "off",
-    GOGC: "400",
-    CGO_ENABLED: "0",
-  };
-  execute(join(env.GOROOT, "bin/go"), args, { cwd: workDir, env });
-}
-
 function listTests(program: string, sources: ReadonlyMap<string, string>): GoTest[] {
   const names = execute(program, ["-test.list", "^Test"]).match(/^Test\w*$/gm);
   if (names === null) throw new SetupError(`${program} lists no tests.`);
 
+  const source = [...sources.values()].join("\n");
   return names.map((name) => {
     const found = [...sources].find(([, text]) => text.includes(`func ${name}(`));
     if (found === undefined) throw new SetupError(`No file declares ${name}.`);
-    const [file, source] = found;
+    const [file] = found;
     return { name, file, source };
   });
 }

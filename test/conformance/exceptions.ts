@@ -2,15 +2,82 @@
 import type { Exception } from "./rules.ts";
 import type { SuiteName } from "./suites.ts";
 
-const etcd: readonly Exception[] = [
+const etcdCommon: readonly Exception[] = [
   {
     kind: "fails",
-    tests: ["TestV3Curl_MaxStreams_ReachLimit_*"],
+    tests: ["TestVerifyHashKVAfterCompactAndDefrag/*"],
     reason:
-      "They expect other clients' JSON watches to block a request. Quorlet answers it, because " +
-      "--max-concurrent-streams applies to each connection.",
-    output: /"revision":.*MaxStream get failed/,
+      "It expects the hash that etcd remembers from before a compaction. Quorlet hashes the " +
+      "history that remains.",
+    output: /hashkv_test\.go:188\s+Error:\s+Not equal/,
   },
+  {
+    kind: "skips",
+    tests: ["TestDowngradeWith*Auth", "TestMoveLeaderWith*Auth", "TestSnapshotWith*Auth"],
+    reason: "etcd has not written them yet, so they skip themselves with any server.",
+  },
+  {
+    kind: "skips",
+    tests: [
+      "TestVerifyHashKVAfterCompact/*/*/NoTLS",
+      "TestVerifyHashKVAfterCompactOnLastTombstone/*/NoTLS",
+      "TestVerifyHashKVAfterTwoCompactsOnTombstone/NoTLS",
+    ],
+    reason: "They compare the members with each other, and this cluster has only one.",
+  },
+  {
+    kind: "skips",
+    tests: [
+      "TestKVGetStream/*/*ordered_by*",
+      "TestKVGetStream/*/*sorted_by*",
+      "TestKVGetStream/*/all_KVs_descending*",
+    ],
+    reason: "etcd's RangeStream lacks these options, so they skip themselves with any server.",
+  },
+  {
+    kind: "omitted",
+    tests: [
+      "TestMemberAdd/*/StrictReconfigCheck/NoWaitForQuorum/Peer*",
+      "TestMemberRemove/StrictReconfigCheck/NoWaitForQuorum/Peer*",
+    ],
+    reason:
+      "They expect a change of members to be refused until the peers have been connected for " +
+      "five seconds. Quorlet accepts it right after a start.",
+  },
+  {
+    kind: "adapted",
+    tests: ["TestAlarm"],
+    reason: "It runs with --quota-alarm=manual. By default, NOSPACE ends before it is disarmed.",
+    edits: [
+      {
+        file: "alarm_test.go",
+        find: /func TestAlarm\(.*/,
+        replace: '$& t.Setenv("ETCD_QUOTA_ALARM", "manual")',
+      },
+    ],
+  },
+  {
+    kind: "adapted",
+    tests: ["TestAuthAlarm"],
+    reason:
+      "Its last check expects NOSPACE to stay disarmed while the store is too large. Quorlet " +
+      "raises it again at once, and etcd at the next write.",
+    edits: [{ file: "auth_test.go", find: /\t.*no alarm after disarm.*/, replace: "" }],
+  },
+  {
+    kind: "adapted",
+    tests: ["TestAuthority"],
+    reason:
+      "Its last check reads the debug log of Go's HTTP/2 server. Three of its 100 puts through " +
+      "each form of address remain.",
+    edits: [
+      { file: "grpc_test.go", find: /(\w+)\.AssertAuthority\(t.*/, replace: "_ = $1" },
+      { file: "grpc_test.go", find: /< 100;/, replace: "< 3;" },
+    ],
+  },
+];
+
+const etcdEndToEnd: readonly Exception[] = [
   {
     kind: "fails",
     tests: ["TestNoErrorLogsDuringNormalOperations/*", "TestServerJsonLogging"],
@@ -26,39 +93,14 @@ const etcd: readonly Exception[] = [
   },
   {
     kind: "fails",
-    tests: ["TestV3CurlMaintenanceHash"],
-    reason: "It expects a new cluster to be in term 2, but Quorlet's first term is 1.",
-    output: /"raft_term":"1"\},"hash":/,
-  },
-  {
-    kind: "fails",
-    tests: ["TestV3CurlProclaimMissiongLeaderKeyNoTLS", "TestV3CurlResignMissiongLeaderKeyNoTLS"],
-    reason: "They compare JSON as text, and Quorlet's error has the same fields in another order.",
-    output: /must be provided","code":2\}/,
-  },
-  {
-    kind: "fails",
-    tests: ["TestV3CurlTxn"],
-    reason: "Built with Debian's libraries, it sends a malformed request, which etcd also rejects.",
-    output: /etcdserver: key not found/,
-  },
-  {
-    kind: "skips",
-    tests: ["TestVerifyHashKVAfterCompact/*last-version*"],
-    reason: "These subtests need an earlier release of etcd in the same cluster.",
+    tests: ["TestCtlV3SnapshotVersion"],
+    reason: "It expects the storage version 3.7.0, but Quorlet's snapshots have the format of 3.5.",
+    output: /expected "3\.7\.0", got ""/,
   },
   {
     kind: "omitted",
-    tests: [
-      "TestCtlV2*",
-      "TestUtlCtlV2Backup",
-      "TestV2*",
-      "TestConnectionMultiplexing/*/*/clientv2",
-      "TestConnectionMultiplexing/*/*/etcdctl/v2",
-      "TestConnectionMultiplexing/SeparateHTTP/*/*/clientv2",
-      "TestConnectionMultiplexing/SeparateHTTP/*/*/etcdctl/v2",
-    ],
-    reason: "Quorlet does not have version 2 of the API, or its store.",
+    tests: ["TestV2Deprecation*"],
+    reason: "Quorlet does not have the store of version 2.",
   },
   {
     kind: "omitted",
@@ -68,13 +110,28 @@ const etcd: readonly Exception[] = [
   {
     kind: "omitted",
     tests: [
+      "TestClusterUpgradeAfterPromotingMembers",
+      "TestDowngradeCancellation*",
       "TestDowngradeUpgrade*",
-      "TestIssue20967_*",
-      "TestMixVersionsSnapshotByMockingPartition",
+      "TestMixVersions*",
       "TestReleaseUpgrade*",
-      "TestVerifyHashKV*_MixVersions",
     ],
     reason: "They need an earlier release of etcd in the same cluster.",
+  },
+  {
+    kind: "omitted",
+    tests: ["TestCtlV3CompletionBash", "TestCtlV3Version", "TestUtlV3CompletionBash"],
+    reason: "They test only etcd's own etcdctl and etcdutl.",
+  },
+  {
+    kind: "omitted",
+    tests: ["TestEtcdExampleConfig"],
+    reason: "Its configuration file is not part of the Go module.",
+  },
+  {
+    kind: "omitted",
+    tests: ["TestEtcdPeerLocalAddr"],
+    reason: "It needs a route to the internet, but the tests have only loopback.",
   },
   {
     kind: "omitted",
@@ -84,8 +141,11 @@ const etcd: readonly Exception[] = [
       "TestIssue20271",
       "TestLeaseRevoke_*",
       "TestLeaseRevokeDuringRenew",
+      "TestRecoverSnapshotBackend",
       "TestReproduce17780",
+      "TestReproduce19406",
       "TestResumeCompactionOnTombstone",
+      "TestSnapDB*",
       "TestHTTP*Handler/*_slow_apply",
       "TestHTTP*Handler/*_deadlock",
       "TestHTTP*Handler/slow_buffer_*",
@@ -95,24 +155,27 @@ const etcd: readonly Exception[] = [
   {
     kind: "omitted",
     tests: [
+      "TestBreakConsistentIndexNewerThanSnapshot",
       "TestCompactHashCheckDetectCorruption",
-      "TestCtlV3DefragOffline*",
+      "TestCompactHashCheckDetectCorruptionWithFeatureGate",
+      "TestCtlV3DefragOffline",
       "TestEtcdCorruptHash",
+      "TestEtctlutlMigrate",
+      "TestForceNewCluster_BackendConsistentIndexAheadOfWAL",
       "TestPeriodicCheckDetectsCorruption",
-      "TestCtlV3PromotingLearner/*_is_not_saved_*",
       "TestHTTPLivezReadyzHandler/corrupt",
     ],
-    reason: "They edit the bbolt file of a member, which Quorlet does not have.",
+    reason: "They open the bbolt file of a member, which Quorlet does not have.",
   },
   {
     kind: "omitted",
     tests: [
       "TestBootstrapDefragFlag",
-      "TestCompactHashCheckDetectCorruptionInterrupt",
+      "TestCompactHashCheckDetectCorruptionInterrupt*",
       "TestEtcdDeprecatedFlags",
-      "TestMixVersionsSnapshotByAddingMember",
+      "TestSnapshotCatchupEntriesFlag",
     ],
-    reason: "They wait forever for log messages of etcd that Quorlet does not write.",
+    reason: "They wait for log messages of etcd that Quorlet does not write.",
   },
   {
     kind: "omitted",
@@ -127,17 +190,20 @@ const etcd: readonly Exception[] = [
       "receives on its own connections, so the result varies. One also expects etcd's error text.",
   },
   {
+    kind: "omitted",
+    tests: ["TestWarningApplyDuration"],
+    reason:
+      "It expects a warning for a request that takes a microsecond. Quorlet measures that time " +
+      "in heartbeat intervals, so the result varies.",
+  },
+  {
     kind: "adapted",
-    // These edits restore what etcd wrote, so they make no test count as adapted.
+    // This check is not about the server, so no test counts as adapted.
     tests: [],
-    reason: "Debian's patches disable most of the tests, and turn one failure into a skip.",
-    edits: [
-      { file: "ctl_v3_grpc_test.go", find: /t\.Skip\("Debian.*/g, replace: "" },
-      { file: "ctl_v3_test.go", find: /t\.Skip\("Debian.*/g, replace: "" },
-      { file: "v3_cipher_suite_test.go", find: /t\.Skip\("Debian.*/g, replace: "" },
-      { file: "v3_curl_test.go", find: /t\.Skip\("Debian.*/g, replace: "" },
-      { file: "etcd_config_test.go", find: /t\.Skip\("Debian.*/g, replace: "t.FailNow()" },
-    ],
+    reason:
+      "The program does not look for leaked goroutines. Some tests stop a server without waiting " +
+      "for its exit, and their own goroutines then remain.",
+    edits: [{ file: "main_test.go", find: /v == 0 &&/, replace: "false &&" }],
   },
   {
     kind: "adapted",
@@ -149,25 +215,16 @@ const etcd: readonly Exception[] = [
   },
   {
     kind: "adapted",
-    tests: ["TestCtlV3Alarm"],
-    reason: "It runs with --quota-alarm=manual. By default, NOSPACE ends before it is disarmed.",
+    tests: ["TestNoMetricsMissing"],
+    reason:
+      "It does not look for the metrics of Go's memory and scheduler, the gRPC proxy and the " +
+      "store of version 2. All others must exist.",
     edits: [
       {
-        file: "ctl_v3_alarm_test.go",
-        find: /testCtl\(/,
-        replace: 't.Setenv("ETCD_QUOTA_ALARM", "manual"); $&',
+        file: "metrics_test.go",
+        find: /"(etcd_debugging_store_|etcd_grpc_proxy_|go_(memstats_|gc_go|sched_))\w+",/g,
+        replace: "",
       },
-    ],
-  },
-  {
-    kind: "adapted",
-    tests: ["TestAuthority"],
-    reason:
-      "Its last check reads the debug log of Go's HTTP/2 server. Three of its 100 puts through " +
-      "each form of address remain.",
-    edits: [
-      { file: "ctl_v3_grpc_test.go", find: /\tassertAuthority\(.*/, replace: "" },
-      { file: "ctl_v3_grpc_test.go", find: /< 100;/, replace: "< 3;" },
     ],
   },
   {
@@ -178,10 +235,9 @@ const etcd: readonly Exception[] = [
   },
   {
     kind: "adapted",
-    tests: ["TestCtlV3PromotingLearner", "TestForceNewCluster_MemberCount"],
-    reason: "Their last check reads the bbolt file. The checks of the running cluster remain.",
+    tests: ["TestForceNewCluster_MemberCount"],
+    reason: "Its last check reads the bbolt file. The checks of the running cluster remain.",
     edits: [
-      { file: "ctl_v3_member_test.go", find: /\tensureAllMembersFromV3Store.*/, replace: "" },
       {
         file: "force_new_cluster_test.go",
         find: /\t.*mustReadMembersFromBoltDB.*\n.*/,
@@ -207,11 +263,6 @@ const kubernetesStore: readonly Exception[] = [
 const kubernetesCache: readonly Exception[] = [
   {
     kind: "skips",
-    tests: ["TestGet"],
-    reason: "The packaged test is marked as flaky, and skips itself with any server.",
-  },
-  {
-    kind: "skips",
     tests: ["TestLists/*/List/*_limit_at_resource_version_0*"],
     reason: "Kubernetes runs these subtests only without the cache, as in kubernetes-store.",
   },
@@ -227,13 +278,19 @@ const kubernetesCache: readonly Exception[] = [
       "util_test.go",
       "watch_cache*_test.go",
     ],
-    except: ["TestConsistencyCheckerDigestMatches", "TestEmptyWatchEventCache", "TestListIndexer"],
+    except: [
+      "TestConsistencyCheckerDigestMatches",
+      "TestEmptyWatchEventCache",
+      "TestListIndexer",
+      "TestListMetrics",
+    ],
     reason: "They test the cache alone or with a mock store, and at most ask a server its version.",
   },
 ];
 
 export const exceptions: Readonly<Record<SuiteName, readonly Exception[]>> = {
-  etcd,
+  "etcd-common": etcdCommon,
+  "etcd-e2e": etcdEndToEnd,
   "kubernetes-store": kubernetesStore,
   "kubernetes-cache": kubernetesCache,
 };

@@ -18,10 +18,10 @@ async function runSuites(options: Options): Promise<SuiteReport[]> {
   }
 
   checkRequirements();
-  const downloads = download(options.workDir, options.mirror);
+  const downloads = download(options.workDir);
   const compiled = selected.map((suite) => ({
     ...suite,
-    ...compileSuite(suite, exceptions[suite.name], downloads, options.workDir),
+    ...compileSuite(suite, exceptions[suite.name], options.workDir),
   }));
 
   const tests = compiled.flatMap((suite) => suite.tests);

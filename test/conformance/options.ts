@@ -6,15 +6,15 @@ import { SetupError } from "./system.ts";
 
 const usage = `Usage: npm run test:conformance -- [TEST...] [OPTION...]
 
-Runs etcd's and Kubernetes' tests against this checkout, as root on Debian.
+Runs etcd's and Kubernetes' tests against this checkout, as root on Linux.
 In the name of a test or suite, * is a wildcard.
 
-  --suite NAME       etcd, kubernetes-store or kubernetes-cache (all)
+  --suite NAME       etcd-common, etcd-e2e, kubernetes-store or
+                     kubernetes-cache (all)
   --jobs N           the number of tests that run at once (one per core)
   --timeout SECONDS  the limit for one test (600)
   --work-dir DIR     keeps downloads, compiled tests and logs
                      (~/.cache/quorlet-conformance)
-  --mirror URL       a Debian mirror (http://deb.debian.org/debian)
   --server NAME      quorlet, or etcd to compare (quorlet)
   --run-omitted      also run the omitted tests, to check their reasons`;
 
@@ -24,7 +24,6 @@ export interface Options {
   readonly jobs: number;
   readonly timeoutSeconds: number;
   readonly workDir: string;
-  readonly mirror: string;
   readonly server: "quorlet" | "etcd";
   readonly runOmitted: boolean;
 }
@@ -34,7 +33,6 @@ const flags = {
   jobs: { type: "string", default: String(availableParallelism()) },
   timeout: { type: "string", default: "600" },
   "work-dir": { type: "string", default: join(homedir(), ".cache/quorlet-conformance") },
-  mirror: { type: "string", default: "http://deb.debian.org/debian" },
   server: { type: "string", default: "quorlet" },
   "run-omitted": { type: "boolean", default: false },
   help: { type: "boolean", default: false },
@@ -64,7 +62,6 @@ function parseOptions(args: string[]): Options {
     jobs: parseCount("--jobs", values.jobs),
     timeoutSeconds: parseCount("--timeout", values.timeout),
     workDir: resolve(values["work-dir"]),
-    mirror: values.mirror,
     server: values.server,
     runOmitted: values["run-omitted"],
   };

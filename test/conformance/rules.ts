@@ -4,7 +4,7 @@ import { SetupError } from "./system.ts";
 export interface GoTest {
   readonly name: string;
   readonly file: string;
-  /** The text of the whole file. */
+  /** The text of the package's test files. A subtest may be named in any of them. */
   readonly source: string;
 }
 

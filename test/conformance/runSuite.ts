@@ -54,13 +54,13 @@ export async function runSuite(
     console.log(formatResult(result));
   }
 
-  const alone = included.filter((test) => suite.runAlone.test(test.name));
+  const alone = included.filter((test) => suite.runAlone?.test(test.name));
   const together = included.filter((test) => !alone.includes(test));
   await runConcurrently(together, options.jobs, runAndRecord);
   await runConcurrently(alone, 1, runAndRecord);
 
   return {
-    title: `${suite.name}: ${suite.goPackage} ${downloads.versions[suite.debianPackage]}`,
+    title: `${suite.name}: ${suite.module.path}/${suite.directory} ${suite.module.version}`,
     total: suite.tests.length,
     unselected: suite.tests.length - selected.length,
     omitted: selected.length - included.length,

@@ -54,23 +54,21 @@ export async function runTest(
 }
 
 /** etcd's tests expect programs and certificates at their places in etcd's repository. */
-function createLayout(directory: string, { root, etcdSource }: Downloads): void {
+function createLayout(directory: string, { etcdPrograms, etcdFixtures }: Downloads): void {
   for (const path of ["bin", "tests/e2e", "tmp"]) {
     mkdirSync(join(directory, path), { recursive: true });
   }
-  for (const path of ["tests/fixtures", "etcd.conf.yml.sample"]) {
-    symlinkSync(join(etcdSource, path), join(directory, path));
-  }
-  for (const path of ["bin/etcdctl", "bin/etcdutl"]) {
-    symlinkSync(join(root, "usr", path), join(directory, path));
+  symlinkSync(etcdFixtures, join(directory, "tests/fixtures"));
+  for (const name of ["etcdctl", "etcdutl"]) {
+    symlinkSync(join(etcdPrograms, name), join(directory, "bin", name));
   }
 }
 
-function writeLauncher(directory: string, { root }: Downloads, { server }: Options): void {
+function writeLauncher(directory: string, { etcdPrograms }: Downloads, { server }: Options): void {
   const quote = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`;
   // The servers live for seconds, so warming them up would only cost time.
   const quorlet = ["env", "ETCD_WARM_UP=false", process.execPath, serverEntry];
-  const command = server === "etcd" ? [join(root, "usr/bin/etcd")] : quorlet;
+  const command = server === "etcd" ? [join(etcdPrograms, "etcd")] : quorlet;
 
   const script = `#!/bin/sh
 : >${quote(join(directory, startMarker))}
@@ -99,7 +97,6 @@ async function runIsolated(
     TMPDIR: join(directory, "tmp"),
     SERVER: join(directory, "bin/etcd"),
     EXPECT_DEBUG: "1",
-    ETCD_TEST_NO_LEAK_DETECTION: "1",
   };
 
   mkdirSync(dirname(logFile), { recursive: true });

@@ -18,10 +18,10 @@ import (
 	recorders "k8s.io/apiserver/pkg/storage/testing"
 )
 
-// Config has the one setting that the tests change, under its names in etcd 3.5 and 3.6.
+// Config has the settings that the tests change.
 type Config struct {
-	ExperimentalWatchProgressNotifyInterval time.Duration
-	WatchProgressNotifyInterval             time.Duration
+	WatchProgressNotifyInterval time.Duration
+	QuotaBackendBytes           int64
 }
 
 // NewTestConfig returns the default settings.
@@ -50,8 +50,9 @@ func RunEtcd(t testing.TB, config *Config) *kubernetes.Client {
 	}
 
 	// Some tests count the requests.
-	client.KV = recorders.NewKVRecorder(client.KV)
-	client.Kubernetes = recorders.NewKubernetesRecorder(client.Kubernetes)
+	listRecorder := recorders.NewKubernetesRecorder(client.Kubernetes)
+	client.Kubernetes = listRecorder
+	client.KV = recorders.NewKVRecorder(client.KV, listRecorder)
 	return client
 }
 
@@ -70,8 +71,11 @@ func startServer(t testing.TB, config *Config) string {
 		"--initial-cluster=a=" + peerURL,
 	}
 	if config != nil {
-		interval := max(config.ExperimentalWatchProgressNotifyInterval, config.WatchProgressNotifyInterval)
-		args = append(args, "--experimental-watch-progress-notify-interval="+interval.String())
+		// Zero selects the default of either flag.
+		args = append(args,
+			"--watch-progress-notify-interval="+config.WatchProgressNotifyInterval.String(),
+			fmt.Sprintf("--quota-backend-bytes=%d", config.QuotaBackendBytes),
+		)
 	}
 
 	server := exec.Command(os.Getenv("SERVER"), args...)

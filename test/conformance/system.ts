@@ -1,19 +1,16 @@
 // Runs the programs of this machine, and checks beforehand that it has what the suites need.
 import { spawnSync } from "node:child_process";
-import { existsSync } from "node:fs";
 
 /** The tests cannot run. The message tells the user why. */
 export class SetupError extends Error {}
 
-export const debianKeyring = "/usr/share/keyrings/debian-archive-keyring.gpg";
-
 /** With these flags of `unshare`, a test has its own ports, and its processes end with it. */
 export const namespaceFlags = ["--net", "--pid", "--fork", "--kill-child", "--mount-proc"];
 
+const goMinorVersionMin = 26;
+
 const packageByProgram = {
-  "apt-get": "apt",
   curl: "curl",
-  "dpkg-source": "dpkg-dev",
   ip: "iproute2",
   setpriv: "util-linux",
   unshare: "util-linux",
@@ -27,23 +24,38 @@ export function execute(
 ): string {
   const result = spawnSync(program, args, { ...options, encoding: "utf8" });
   if (result.status !== 0) {
-    throw new SetupError(`${program} failed:\n${result.error?.message ?? result.stderr.trim()}`);
+    // `go mod download -json` reports its errors on standard output.
+    const reason = result.error?.message ?? (result.stderr.trim() || result.stdout.trim());
+    throw new SetupError(`${program} failed:\n${reason}`);
   }
   return result.stdout;
 }
 
+export function runGo(args: readonly string[], directory: string): string {
+  // The compiler is faster if it collects garbage less often.
+  const env = { ...process.env, GOWORK: "off", GOGC: "400" };
+  return execute("go", args, { cwd: directory, env });
+}
+
 export function checkRequirements(): void {
   if (process.platform !== "linux" || process.getuid?.() !== 0) {
-    throw new SetupError("The conformance tests must run as root on Debian.");
+    throw new SetupError("The conformance tests must run as root on Linux.");
   }
 
   const missing = new Set<string>();
   for (const [program, name] of Object.entries(packageByProgram)) {
     if (spawnSync(program, ["--version"]).error) missing.add(name);
   }
-  if (!existsSync(debianKeyring)) missing.add("debian-archive-keyring");
   if (missing.size > 0) {
-    throw new SetupError(`Packages are missing. Run: apt-get install ${[...missing].join(" ")}`);
+    throw new SetupError(`Install these packages: ${[...missing].join(" ")}`);
+  }
+
+  const go = spawnSync("go", ["env", "GOVERSION"], { encoding: "utf8" });
+  const goVersion = go.status === 0 ? go.stdout.trim() : "none";
+  if (Number(/^go1\.(\d+)/.exec(goVersion)?.[1] ?? 0) < goMinorVersionMin) {
+    throw new SetupError(
+      `The tests require Go 1.${goMinorVersionMin} or later; found ${goVersion}.`,
+    );
   }
 
   const probe = spawnSync("unshare", [...namespaceFlags, "ip", "link", "set", "lo", "up"]);
