@@ -8,7 +8,7 @@ import { Child } from "../../bench/harness/child.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { connect } from "../../src/client/connect.ts";
 import { serverEntry } from "../support/paths.ts";
-import { etcdutlOf, findEtcd, noEtcdReason } from "../support/servers/etcd.ts";
+import { etcdutlOf, findEtcdRelease } from "../support/servers/etcd.ts";
 import { Server } from "../support/servers/server.ts";
 import { ownCtl } from "./testEnvironment.ts";
 
@@ -44,10 +44,11 @@ test("make-mirror copies the existing keys and then every change", async () => {
   assert.deepEqual(seen, ["put copy/a before", "put copy/b after", "delete copy/a "]);
 });
 
-const etcd = findEtcd();
+/** `snapshot status` keeps the columns of 3.5. */
+const { binary: etcd, skip: noEtcd } = findEtcdRelease("3.5");
 
 test("snapshot status reports the same values as etcdutl for a saved snapshot", {
-  skip: !etcd && noEtcdReason,
+  skip: noEtcd,
 }, async () => {
   if (!etcd) return;
   await using server = await Server.start({ members: 1 });

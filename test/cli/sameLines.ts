@@ -8,8 +8,9 @@ import {
   type EtcdctlResponse,
   etcdctl,
   findEtcdctls,
+  noEtcdctlReason,
 } from "../support/clients/etcdctl.ts";
-import { Etcd, findEtcd, noEtcdReason } from "../support/servers/etcd.ts";
+import { Etcd, findEtcdRelease } from "../support/servers/etcd.ts";
 import { serveMember } from "../support/servers/servedMember.ts";
 import type { RunningCluster } from "../support/servers/server.ts";
 import { retryTransient } from "../support/turns.ts";
@@ -41,7 +42,8 @@ export interface Line {
 export const forms = ["simple", "json", "fields", "table"];
 
 const cheapHashes = "--bcrypt-cost=4";
-const etcd = findEtcd();
+/** The commands keep the output formats of etcdctl 3.5. */
+const { binary: etcd, skip: noEtcd } = findEtcdRelease("3.5");
 const binary = findEtcdctls().find(({ version }) => version === "3.5");
 const clusters = new Map<string, Promise<Sides["clusters"]>>();
 
@@ -58,11 +60,11 @@ export function compareOnBoth(family: string, lines: readonly Line[]): void {
     etcd: () =>
       etcd
         ? Etcd.start({ binary: etcd, flags: ["--unsafe-no-fsync", cheapHashes] })
-        : assert.fail(noEtcdReason),
+        : assert.fail(`${noEtcd}`),
     Quorlet: () => serveMember([cheapHashes]),
   };
   for (const [name, startOne] of Object.entries(start)) {
-    const skip = etcd && binary ? false : noEtcdReason;
+    const skip = noEtcd || (!binary && noEtcdctlReason);
     test(`commands for ${family} print the same as etcdctl on ${name}`, { skip }, async () => {
       if (!binary) return;
       const pair = clusters.get(name) ?? Promise.all([startOne(), startOne()]);

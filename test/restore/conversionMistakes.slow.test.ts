@@ -7,12 +7,13 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { convertEtcd } from "../../src/restore/convertEtcd.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
-import { findEtcd, noEtcdReason } from "../support/servers/etcd.ts";
+import { findEtcdRelease } from "../support/servers/etcd.ts";
 import { type Host, MixedCluster, waitMsMax } from "./mixedCluster.ts";
 import { contentOf, UserSession } from "./movedCluster.ts";
 
-const etcd = findEtcd()?.path ?? "";
-const options = { skip: etcd === "" && noEtcdReason };
+const { binary, skip } = findEtcdRelease("3.5");
+const etcd = binary?.path ?? "";
+const options = { skip };
 const flags = (): string[] => ["--bcrypt-cost=4", "--strict-reconfig-check=false"];
 const layout = { etcd, voters: 3, flags };
 const ready = /^ready ETCDCTL_ENDPOINTS/;

@@ -8,18 +8,14 @@ import { convertEtcd } from "../../src/restore/convertEtcd.ts";
 import { snapshotsIn } from "../../src/restore/etcdMembers.ts";
 import { importEtcd } from "../../src/restore/fromEtcd.ts";
 import { inspectDataDir } from "../../src/storage/directory/dataDir.ts";
-import {
-  findDebianEtcd,
-  findEtcd,
-  noDebianEtcdReason,
-  noEtcdReason,
-} from "../support/servers/etcd.ts";
+import { findDebianEtcd, findEtcdRelease, noDebianEtcdReason } from "../support/servers/etcd.ts";
 import { type Host, MixedCluster } from "./mixedCluster.ts";
 import { UserSession } from "./movedCluster.ts";
 
-const etcd = findEtcd()?.path ?? "";
+const release = findEtcdRelease("3.5");
+const etcd = release.binary?.path ?? "";
 const debianEtcd = findDebianEtcd()?.path ?? "";
-const options = { skip: etcd === "" && noEtcdReason };
+const options = { skip: release.skip };
 
 async function single(program: string, ...flags: string[]): Promise<[MixedCluster, Host]> {
   const cluster = await MixedCluster.start({ etcd: program, voters: 1, flags: () => flags });

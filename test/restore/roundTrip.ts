@@ -2,7 +2,7 @@
 // snapshot. Every member must return the same data.
 import assert from "node:assert/strict";
 import { ownCtl } from "../cli/testEnvironment.ts";
-import { Etcd, findEtcd, noEtcdReason } from "../support/servers/etcd.ts";
+import { Etcd, findEtcdRelease } from "../support/servers/etcd.ts";
 import { contentOf, moveFrom, UserSession } from "./movedCluster.ts";
 
 const keyCount = Number(process.argv[2] ?? 1_000_000);
@@ -11,7 +11,8 @@ const leaseCount = 1_000;
 const callers = 8;
 const flags = ["--election-timeout=5000", "--backend-batch-interval=10m"];
 
-const binary = findEtcd() ?? assert.fail(noEtcdReason);
+const release = findEtcdRelease("3.5");
+const binary = release.binary ?? assert.fail(`${release.skip}`);
 await using source = await Etcd.start({ binary, members: 3, flags });
 await timed("fill etcd", () => fill(source.endpoints[0] ?? ""));
 const before = await agreedContent(source.endpoints);

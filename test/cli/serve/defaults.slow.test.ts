@@ -7,7 +7,7 @@ import { parseDuration } from "../../../src/base/time/duration.ts";
 import { resolveFlag, type ServerFlag } from "../../../src/cli/flags/serverFlag.ts";
 import { serverFlags } from "../../../src/cli/serve/flags.ts";
 import { type ServeConfig, serveConfig } from "../../../src/cli/serve/serve.ts";
-import { findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
+import { findEtcdRelease } from "../../support/servers/etcd.ts";
 import { inputForms, type SettingsInput } from "../../support/settings.ts";
 
 const etcdFlags = Object.entries(serverFlags).map(([name, flag]) => ({ name, ...flag }));
@@ -71,26 +71,31 @@ const describedDefaults: Readonly<Record<string, string>> = {
   "math.MaxUint32": "4294967295",
 };
 
-const etcd = findEtcd();
+/** The flags whose defaults in etcd 3.7 differ from those that Quorlet keeps from 3.5. */
+const changedDefaults = ["snapshot-count", "discovery-fallback", "v2-deprecation"];
 
-test("the defaults listed in etcd's help do not change the configuration", {
-  skip: etcd === undefined && noEtcdReason,
-}, () => {
-  assert.ok(etcd);
-  const help = execFileSync(etcd.path, ["--help"], { encoding: "utf8", stdio: "pipe" });
-  const rows = [...help.matchAll(/^ {2}--([a-z0-9-]+)(?: '(.*)'| (\S+))?$/gm)];
-  assert.ok(rows.length > 100, help);
+for (const { name: release, binary, skip } of [findEtcdRelease("3.5"), findEtcdRelease("3.7")]) {
+  test(`the defaults in the help of etcd ${release} do not change the configuration`, {
+    skip,
+  }, () => {
+    assert.ok(binary);
+    const help = execFileSync(binary.path, ["--help"], { encoding: "utf8", stdio: "pipe" });
+    const rows = [...help.matchAll(/^ {2}--([a-z0-9-]+)(?: '(.*)'| (\S+))?$/gm)];
+    assert.ok(rows.length > 90, help);
 
-  for (const [, name = "", quoted, plain = ""] of rows) {
-    const text = quoted ?? plain;
-    assert.ok(resolveFlag(name, serverFlags), `no flag --${name}`);
-    for (const given of inputForms({ [name]: describedDefaults[text] ?? text })) {
-      const found = config(given);
-      const warnings = found.warnings.filter((warning) => !/ is empty /.test(warning));
-      assert.deepEqual({ ...found, warnings }, config({}), JSON.stringify(given));
+    for (const [, name = "", quoted, plain = ""] of rows) {
+      const text = quoted ?? plain;
+      assert.ok(resolveFlag(name, serverFlags), `no flag --${name}`);
+      if (release === "3.7" && changedDefaults.includes(name)) continue;
+
+      for (const given of inputForms({ [name]: describedDefaults[text] ?? text })) {
+        const found = config(given);
+        const warnings = found.warnings.filter((warning) => !/ is empty /.test(warning));
+        assert.deepEqual({ ...found, warnings }, config({}), JSON.stringify(given));
+      }
     }
-  }
-});
+  });
+}
 
 test("a configuration file may list every setting with its default, like etcd's sample file", () => {
   const tls = ["cert-file:", "key-file:", "client-cert-auth: false", "trusted-ca-file: ''"];

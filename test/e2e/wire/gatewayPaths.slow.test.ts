@@ -68,7 +68,7 @@ function alarms(alarm: string): readonly Row[] {
     ["/v3/kv/txn", txn({ request_put: { key: "YQ==" } })],
     ["/v3/kv/txn", txn({ request_range: { key: "YQ==" } })],
     ["/v3/kv/txn", txn({ request_delete_range: { key: "YQ==" } })],
-    // A nested put is not compared, because etcd before 3.5.33 accepts it during a NOSPACE alarm.
+    ["/v3/kv/txn", txn({ request_txn: { success: [{ request_put: { key: "YQ==" } }] } })],
     ["/v3/kv/txn", txn({ request_txn: { success: [{ request_range: { key: "YQ==" } }] } })],
     ["/v3/kv/compaction", '{"revision":"3"}'],
     ["/v3/lease/grant", '{"ID":711,"TTL":600}'],
@@ -190,17 +190,17 @@ const steps: readonly Row[] = [
     ...[
       "",
       "x",
-      "3.4",
-      "3.4.7",
+      "3.6",
+      "3.6.7",
       "3",
+      "3.7",
+      "3.7.0",
       "3.5",
-      "3.5.0",
-      "3.3",
-      "3.3.0-rc.1+x",
-      "v3.4.0",
-      "3.4.0.1",
-      " 3.4.0",
-      "3.4-rc1",
+      "3.5.0-rc.1+x",
+      "v3.6.0",
+      "3.6.0.1",
+      " 3.6.0",
+      "3.6-rc1",
     ].map((version) => ({ version })),
     { action: "ENABLE", version: "2.4" },
     { action: 1, version: "x" },
@@ -310,13 +310,7 @@ function shapeOfSnapshot({ contentType, text }: GatewayResponse): string {
   assert.deepEqual(blobs.at(-1), createHash("sha256").update(file).digest());
   assert.ok(messages.length > 3 && file.length % 4096 === 0);
 
-  // `version` is a field of etcd 3.6.
-  const fieldsOf = (i: number): string[] => Object.keys(messages.at(i) ?? {});
-  const fields = [0, -2, -1].map((i) =>
-    fieldsOf(i)
-      .filter((name) => name !== "version")
-      .join(" "),
-  );
+  const fields = [0, -2, -1].map((i) => Object.keys(messages.at(i) ?? {}).join(" "));
   return [contentType, ...fields].join(", ");
 }
 
@@ -342,16 +336,15 @@ async function within<T>(what: string, response: Promise<T>): Promise<T> {
 }
 
 /**
- * Sizes, log positions and remaining TTLs differ between servers. Quorlet also has the newer HashKV
- * field, and reports that an updated learner is still a learner.
+ * Sizes, log positions and remaining TTLs differ between servers. In a status, Quorlet keeps the
+ * space that follows each alarm in etcd 3.5.
  */
 function withoutState(text: string): string {
   const own = /"(dbSize|dbSizeInUse|raftIndex|raftTerm|raftAppliedIndex|leader|hash)":("?)\d+\2/g;
   return text
     .replace(own, '"$1":"own"')
     .replace(/"TTL":"(59\d|600)"/g, '"TTL":"600"')
-    .replace(/"hash_revision":"\d+",/g, "")
-    .replace(/"isLearner":true,/g, "");
+    .replace(/(alarm:[A-Z]+) "/g, '$1"');
 }
 
 test("every gateway path responds to valid and invalid requests as etcd does", {

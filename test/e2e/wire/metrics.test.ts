@@ -15,10 +15,6 @@ const omittedFamilies: readonly { readonly names: RegExp; readonly reason: strin
   { names: /^go_(memstats_|gc_go|sched_)/, reason: "how Go's runtime keeps its memory" },
 ];
 
-/** Families that etcd has since 3.6 or 3.7. */
-const newerFamilies =
-  /_((range|request)_duration_seconds|feature_enabled|watch_send_loop_\w+|known_peers)$/;
-
 test("metric families shared with etcd have the same type, labels and buckets", {
   skip: findEtcd() === undefined ? noEtcdReason : noProc,
 }, async () => {
@@ -55,10 +51,7 @@ test("metric families shared with etcd have the same type, labels and buckets", 
 
   const ours = [...got.keys()].filter((name) => !wanted.has(name) && !name.startsWith("quorlet_"));
   // Neither has peers. Every other family without the Quorlet prefix must exist in etcd.
-  assert.deepEqual(
-    ours.filter((name) => !newerFamilies.test(name)),
-    [],
-  );
+  assert.deepEqual(ours, []);
 });
 
 /** Names of labels, and bounds of buckets. */

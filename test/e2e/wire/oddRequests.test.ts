@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { WireClient } from "../../support/clients/wireClient.ts";
 import { encodeMessage } from "../../support/messages.ts";
-import { Etcd, findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
+import { Etcd, findEtcdRelease } from "../../support/servers/etcd.ts";
 import { type RunningCluster, Server } from "../../support/servers/server.ts";
 
 interface Row {
@@ -14,10 +14,8 @@ interface Row {
   readonly code: number;
   /** Undefined: the wording of the decoder is its own affair. */
   readonly text?: string;
-  /** The etcd release that introduced this response. Earlier ones are skipped. */
-  readonly since?: string;
-  /** The release that ended it; that one and later ones are not asked. */
-  readonly before?: string;
+  /** Quorlet keeps the response of etcd 3.5, for this reason. Other rows are those of 3.7. */
+  readonly keptBecause?: string;
 }
 
 const key = Buffer.from("k");
@@ -25,7 +23,8 @@ const everything = { key, range_end: Buffer.from([0]) };
 const range = "/etcdserverpb.KV/Range";
 const put = "/etcdserverpb.KV/Put";
 const txn = "/etcdserverpb.KV/Txn";
-const invalidSort = { code: 3, text: "etcdserver: invalid sort option", since: "3.6" };
+const invalidSort = { code: 3, text: "etcdserver: invalid sort option" };
+const ignoredSortOrder = { code: 0, keptBecause: "3.7 rejects a request that 3.5 serves" };
 
 const rows: readonly Row[] = [
   {
@@ -37,7 +36,13 @@ const rows: readonly Row[] = [
   },
   { reason: "bytes cut short", method: put, bytes: hex("0a05"), code: 13 },
   { reason: "a tag alone", method: put, bytes: hex("0a"), code: 13 },
-  { reason: "wrong wire type", method: put, bytes: hex("0801"), code: 13 },
+  {
+    reason: "wrong wire type",
+    method: put,
+    bytes: hex("0801"),
+    code: 13,
+    keptBecause: "3.7 ignores such a field, and may thus misread the request",
+  },
   {
     reason: "varint of 11 bytes",
     method: range,
@@ -86,20 +91,19 @@ const rows: readonly Row[] = [
     bytes: nestedTxn(10_000),
     code: 3,
     text: "etcdserver: too many operations in txn request",
+    keptBecause: "3.7 also rejects it, but as an internal error of its decoder",
   },
   {
     reason: "unknown sort order is none",
     method: range,
     bytes: encodeMessage("RangeRequest", { ...everything, sort_order: 3 }),
-    code: 0,
-    before: "3.6",
+    ...ignoredSortOrder,
   },
   {
     reason: "negative sort order is none",
     method: range,
     bytes: encodeMessage("RangeRequest", { ...everything, sort_order: -1 }),
-    code: 0,
-    before: "3.6",
+    ...ignoredSortOrder,
   },
   {
     reason: "unknown sort target",
@@ -114,20 +118,15 @@ test("unusual requests get the listed responses from every member", async () => 
   for (const endpoint of server.endpoints) await sendAll(server, endpoint, rows);
 });
 
-const binary = findEtcd();
+for (const { name, binary, skip } of [findEtcdRelease("3.7"), findEtcdRelease("3.5")]) {
+  test(`etcd ${name} returns the responses that the table expects of it`, { skip }, async () => {
+    assert.ok(binary);
+    await using etcd = await Etcd.start({ binary, flags: ["--unsafe-no-fsync"] });
+    const own = rows.filter(({ keptBecause }) => name === (keptBecause ? "3.5" : "3.7"));
 
-test("a real etcd returns the responses that the table of unusual requests expects", {
-  skip: binary ? false : noEtcdReason,
-}, async () => {
-  assert.ok(binary);
-  await using etcd = await Etcd.start({ binary, flags: ["--unsafe-no-fsync"] });
-  const { version } = binary;
-  const known = rows.filter(
-    ({ since = version, before }) => since <= version && (before === undefined || version < before),
-  );
-
-  await sendAll(etcd, etcd.endpoints[0] ?? "", known);
-});
+    await sendAll(etcd, etcd.endpoints[0] ?? "", own);
+  });
+}
 
 async function sendAll(cluster: RunningCluster, endpoint: string, list: readonly Row[]) {
   const client = new WireClient(endpoint);

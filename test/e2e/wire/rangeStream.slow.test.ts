@@ -3,8 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Client, Cluster, connect, op } from "../../../src/quorlet.ts";
-import { Etcd, findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
+import { Etcd, findEtcdRelease } from "../../support/servers/etcd.ts";
 
+/** RangeStream is new in etcd 3.7. */
+const withoutStreams = findEtcdRelease("3.5");
 const keyCount = 5_000;
 const keyOf = (i: number): string => `big/${String(i).padStart(5, "0")}`;
 
@@ -60,9 +62,9 @@ test("a scan resumes on another member when its member dies", async () => {
 });
 
 test("a scan works with an etcd that has no range streams", {
-  skip: findEtcd() === undefined && noEtcdReason,
+  skip: withoutStreams.skip,
 }, async () => {
-  const binary = findEtcd();
+  const { binary } = withoutStreams;
   assert.ok(binary);
   await using etcd = await Etcd.start({ binary });
   const client = connect(etcd.endpoints);

@@ -9,7 +9,7 @@ export function canonical({ status, contentType, text }: GatewayResponse): strin
 }
 
 // IDs and terms differ between clusters. Quorlet repeats an error's message in a second field, and
-// adds the fields of older builds to stream errors. Only Quorlet has the fields of etcd 3.6.
+// adds the fields of older builds to stream errors.
 /** A body, or a line of one. */
 export function canonicalText(text: string): string {
   let value: unknown;
@@ -27,7 +27,10 @@ export function canonicalText(text: string): string {
       return error === rest.message ? inOrder(rest) : item;
     }
     if (/^(grpc_code|http_code|http_status)$/.test(name)) return undefined;
-    if (/^(storage|storageVersion|dbSizeQuota|downgradeInfo)$/.test(name)) return undefined;
+    // Quorlet's snapshots have the format of 3.5.
+    if (/^(storage|storageVersion)$/.test(name)) return `some ${typeof item}`;
+    // Quorlet has no quota by default.
+    if (name === "dbSizeQuota") return undefined;
     if (name === "members" && Array.isArray(item)) return item.toSorted(byText);
     return typeof item === "object" && item !== null && !Array.isArray(item) ? inOrder(item) : item;
   });

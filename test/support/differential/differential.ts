@@ -7,18 +7,25 @@ import type { RunningCluster } from "../servers/server.ts";
 import { canonicalResponse, dump, encodingFault, isPlainlySame, revisionIn } from "./kvCompare.ts";
 import { KvGenerator, type KvRequest } from "./kvGenerator.ts";
 
+/** An intended difference, which is counted and does not end the run. */
+export interface KnownKvDifference {
+  readonly reason: string;
+  matches(request: KvRequest, wanted: WireResponse, got: WireResponse): boolean;
+}
+
 export interface DifferentialRun {
   readonly seed: number;
   readonly requestCount: number;
   /** Fresh and empty, as the subject. */
   readonly oracle: RunningCluster;
   readonly subject: RunningCluster;
+  readonly known?: readonly KnownKvDifference[];
   /** Changes the subject's responses, to prove that changes are found. */
   readonly tamper?: (request: KvRequest, response: WireResponse, number: number) => WireResponse;
 }
 
 export interface DifferentialCounts {
-  /** Responses per method and kind: "Put ok", "Txn error 3". */
+  /** Responses per method and kind: "Put ok", "Txn error 3". Known differences count by reason. */
   readonly counts: ReadonlyMap<string, number>;
   readonly revision: number;
 }
@@ -32,7 +39,7 @@ const hashedKeysMin = 4;
 const unimplemented = 12;
 const leaseIds = ["7", "8"];
 
-/** @throws at the first difference, with seed, request and both responses. */
+/** @throws at the first unknown difference, with seed, request and both responses. */
 export async function runDifferential(run: DifferentialRun): Promise<DifferentialCounts> {
   const oracle = new WireClient(run.oracle.endpoints[0] ?? "");
   const subjects = run.subject.endpoints.map((endpoint) => new WireClient(endpoint));
@@ -86,8 +93,10 @@ async function compareAll(
     ]);
     if (got.kind === "ok") upToDate = subject;
     const judged = run.tamper?.(request, got, number) ?? got;
-    compare({ run, number, request, endpoint: subject.endpoint, wanted, got: judged });
-    const label = `${request.method} ${wanted.kind === "ok" ? "ok" : `error ${wanted.code}`}`;
+    const { endpoint } = subject;
+    const known = compare({ run, number, request, endpoint, wanted, got: judged });
+    const kind = wanted.kind === "ok" ? "ok" : `error ${wanted.code}`;
+    const label = known?.reason ?? `${request.method} ${kind}`;
     counts.set(label, (counts.get(label) ?? 0) + 1);
     bounds = nextBounds(bounds, request, wanted);
     if (number % requestsPerHash === 0 && bounds.revision > bounds.compacted) {
@@ -123,13 +132,20 @@ interface Comparison {
   readonly got: WireResponse;
 }
 
-function compare({ run, number, request, endpoint, wanted, got }: Comparison): void {
+/** @returns the known difference between the responses, if they differ. */
+function compare(comparison: Comparison): KnownKvDifference | undefined {
+  const { run, number, request, endpoint, wanted, got } = comparison;
   const isSame = isPlainlySame(request, wanted, got);
   const want = isSame ? "" : canonicalResponse(request, wanted);
   const have = isSame ? "" : canonicalResponse(request, got);
   const fault = encodingFault(request.method, got);
   const gone = [wanted, got].some((response) => response.kind === "error" && response.code === 14);
-  if (want === have && fault === undefined && !gone) return;
+  if (fault === undefined && !gone) {
+    if (want === have) return undefined;
+    const known = run.known?.find((difference) => difference.matches(request, wanted, got));
+    if (known !== undefined) return known;
+  }
+
   throw new Error(
     [
       `seed ${run.seed}, request ${number} of ${run.requestCount}, to ${endpoint}`,

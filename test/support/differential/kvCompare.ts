@@ -6,6 +6,9 @@ import { type KvMethod, type KvRequest, requestTypeOf } from "./kvGenerator.ts";
 
 type Fields = Record<string, unknown>;
 
+/** Changes the decoded response to a range request, which may be part of a transaction. */
+type RangeEdit = (request: Fields, response: Fields) => void;
+
 export const responseTypeOf: Readonly<Record<KvMethod, string>> = {
   Range: "RangeResponse",
   Put: "PutResponse",
@@ -29,13 +32,28 @@ const sortAttribute: Readonly<Record<number, string>> = {
  * A response as canonical text. It ignores the member ID, the term and the order of sort ties (with
  * a limit, also which of the last ties were omitted).
  */
-export function canonicalResponse(request: KvRequest, reply: WireResponse): string {
+export function canonicalResponse(
+  request: KvRequest,
+  reply: WireResponse,
+  editRange?: RangeEdit,
+): string {
   if (reply.kind === "error") return `error ${reply.code} ${reply.text}`;
   const response = decodeMessage(responseTypeOf[request.method], reply.message);
   hideIdentity(response);
-  if (request.method === "Range") settleTies(request.message, response);
-  if (request.method === "Txn") settleTxn(request.message, response);
+
+  const settleRange: RangeEdit = (rangeRequest, rangeResponse) => {
+    editRange?.(rangeRequest, rangeResponse);
+    settleTies(rangeRequest, rangeResponse);
+  };
+  if (request.method === "Range") settleRange(request.message, response);
+  if (request.method === "Txn") settleTxn(request.message, response, settleRange);
   return JSON.stringify(response, showBytes, 1);
+}
+
+/** Removes the leases that etcd 3.7 omits, because it reads only its index. */
+export function omitLeasesOfKeysOnly(request: Fields, response: Fields): void {
+  if (request.keys_only !== true || sortAttribute[Number(request.sort_target)] === "value") return;
+  response.kvs &&= asList(response.kvs).map(({ lease, ...rest }) => rest);
 }
 
 /** Fast path for most responses: equivalent headers followed by identical bytes. */
@@ -90,14 +108,16 @@ function hideIdentity(response: Fields): void {
   }
 }
 
-function settleTxn(request: Fields, response: Fields): void {
+function settleTxn(request: Fields, response: Fields, settleRange: RangeEdit): void {
   const ops = asList(response.succeeded ? request.success : request.failure);
   for (const [i, reply] of asList(response.responses).entries()) {
     const op = ops[i] ?? {};
     if (reply.response_range) {
-      settleTies(asFields(op.request_range), asFields(reply.response_range));
+      settleRange(asFields(op.request_range), asFields(reply.response_range));
     }
-    if (reply.response_txn) settleTxn(asFields(op.request_txn), asFields(reply.response_txn));
+    if (reply.response_txn) {
+      settleTxn(asFields(op.request_txn), asFields(reply.response_txn), settleRange);
+    }
   }
 }
 

@@ -1,4 +1,4 @@
-// The real etcd that tests compare Quorlet with, from the directory $QUORLET_ETCD or the path.
+// The releases of etcd that tests compare Quorlet with.
 import { execFile } from "node:child_process";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
@@ -8,12 +8,11 @@ import {
 } from "../../../bench/harness/processCluster.ts";
 import { type EtcdProgram, locateEtcd } from "../../../bench/harness/programs.ts";
 
-export const noEtcdReason = "no etcd 3.5 in $QUORLET_ETCD or on the path";
+export const noEtcdReason = "no etcd 3.7 in $QUORLET_ETCD_3_7";
 
-/** @returns undefined unless this machine has etcd 3.5 or later. */
+/** The release whose responses Quorlet matches. For the formats of 3.5, see `findEtcdRelease`. */
 export function findEtcd(): EtcdProgram | undefined {
-  const etcd = locateEtcd();
-  return Number(etcd?.version.split(".")[1]) >= 5 ? etcd : undefined;
+  return findEtcdRelease("3.7").binary;
 }
 
 export const noDebianEtcdReason = "no etcd 3.5.16 in $QUORLET_ETCD_3_5_16";
@@ -32,11 +31,12 @@ export interface EtcdRelease {
   readonly skip: string | false;
 }
 
-/** Finds etcd 3.5 as `findEtcd` does, and another in a directory such as $QUORLET_ETCD_3_7. */
+/** Finds etcd 3.5 in $QUORLET_ETCD or on the path, and another in $QUORLET_ETCD_3_7 or the like. */
 export function findEtcdRelease(name: "3.4" | "3.5" | "3.6" | "3.7"): EtcdRelease {
   if (name === "3.5") {
-    const binary = findEtcd();
-    return { name, binary, skip: !binary && noEtcdReason };
+    const found = locateEtcd();
+    const binary = found?.version.startsWith("3.5.") ? found : undefined;
+    return { name, binary, skip: !binary && "no etcd 3.5 in $QUORLET_ETCD or on the path" };
   }
 
   const variable = `QUORLET_ETCD_${name.replace(".", "_")}`;

@@ -216,6 +216,6 @@ test("the Go client can use keys, watches, locks and reflection", {
       "lock",
       "reflection true true",
     ]);
-    assert.match(printed.at(-1) ?? "", /^status 3\.5\./);
+    assert.match(printed.at(-1) ?? "", /^status 3\.7\./);
   });
 });

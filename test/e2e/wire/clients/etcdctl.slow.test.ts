@@ -10,10 +10,11 @@ import {
 } from "../../../support/clients/etcdctl.ts";
 import { runScript } from "../../../support/clients/etcdctlScript.ts";
 import { projectRoot } from "../../../support/paths.ts";
-import { Etcd, findEtcd, noEtcdReason } from "../../../support/servers/etcd.ts";
+import { Etcd, findEtcdRelease } from "../../../support/servers/etcd.ts";
 import { Server } from "../../../support/servers/server.ts";
 
-const etcd = findEtcd();
+/** The transcripts have the formats of etcdctl 3.5. */
+const { binary: etcd, skip: noEtcd } = findEtcdRelease("3.5");
 const binaries = findEtcdctls();
 const newest = binaries.toSorted((a, b) => a.version.localeCompare(b.version)).at(-1);
 
@@ -30,7 +31,7 @@ for (const binary of binaries) {
   const path = recordPath(binary);
   if (process.env.QUORLET_REWRITE !== undefined) {
     test(`etcdctl ${binary.version}: record the responses of a real etcd`, async () => {
-      assert.ok(etcd, noEtcdReason);
+      assert.ok(etcd, `${noEtcd}`);
       await using oracle = await Etcd.start({
         binary: etcd,
         members: 3,

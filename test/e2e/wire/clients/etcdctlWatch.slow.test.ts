@@ -179,7 +179,7 @@ for (const [i, each] of cases.entries()) {
     assert.ok(binary && ctl);
     await using oracle = await Etcd.start({
       binary,
-      flags: ["--unsafe-no-fsync", "--experimental-watch-progress-notify-interval=300ms"],
+      flags: ["--unsafe-no-fsync", "--watch-progress-notify-interval=300ms"],
     });
     await using subject = await Server.start({
       // Whether one member or three: it is the member that is asked which talks to the client.

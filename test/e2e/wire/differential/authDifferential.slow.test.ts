@@ -17,19 +17,6 @@ const callCount = Number(process.env.QUORLET_DIFF_REQUESTS ?? scaled(500));
 /** Each stands in src/docs/reference/differences.md. */
 const known: readonly KnownDifference[] = [
   {
-    reason: "every user may ask for the status",
-    matches: ({ path }, _caller, wanted, got) =>
-      path.endsWith("/Status") && wanted.startsWith("7") && got === "{}",
-  },
-  {
-    reason: "GHSA-xg4h-6gfc-h4m8: the right to one key lets etcd 3.5.30 watch all from it on",
-    matches: ({ path, fields }, _caller, wanted, got) =>
-      path.endsWith("/Watch") &&
-      JSON.stringify(fields).includes('"range_end":{"type":"Buffer","data":[0]}') &&
-      !wanted.includes("canceled") &&
-      got.includes("permission denied"),
-  },
-  {
     reason: "etcd returns an internal error without converting it",
     matches: (_call, _caller, wanted, got) =>
       /^2 auth: /.test(wanted) && got.replace(/^\d+ etcdserver: /, "2 auth: ") === wanted,

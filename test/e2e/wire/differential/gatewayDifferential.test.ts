@@ -269,8 +269,7 @@ async function differenceOf(
   count(`${wanted.status}`);
   const want = canonical(wanted);
   const have = canonical(got);
-  // Debian's etcd reads an unknown enum name as the first value. Official builds and Quorlet reject
-  // it.
+  // etcd reads an unknown enum name as the first value. Quorlet rejects it, as etcd 3.5 does.
   if (want === have || /^400 .*unknown value .* for enum /.test(have)) return undefined;
   const body = `${request.body ?? ""}`.slice(0, 120);
   return `${request.method} ${request.path} ${body}\n  etcd: ${want}\n  ours: ${have}`;
