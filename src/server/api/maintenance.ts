@@ -9,11 +9,12 @@ import {
   errDowngradeTarget,
   errDowngradeVersionFormat,
   errMalformed,
+  errNoDowngrade,
   errNoLeader,
   errUnknownAlarm,
   reasonIndexFull,
 } from "../../base/errors.ts";
-import { type EtcdVersion, storageVersion, toClusterVersion } from "../../base/etcdVersion.ts";
+import { type EtcdVersion, storageVersion } from "../../base/etcdVersion.ts";
 import type { KeySpaceHash, MemberService, MemberStatus } from "../../member/service.ts";
 import {
   AlarmAction,
@@ -40,10 +41,19 @@ import type { StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
 import type { Headers } from "./header.ts";
 import { SnapshotCall } from "./snapshot.ts";
 
-/** As in etcd, the only target of a downgrade is the previous minor version. */
-const downgradeTargets: Readonly<Record<EtcdVersion, string>> = {
-  "3.7.4": "3.6.0",
-  "3.5.30": "3.4.0",
+interface DowngradeRules {
+  /** The only allowed target, which is the previous minor version. */
+  readonly target: string;
+  /** The cluster's version in a response. */
+  readonly clusterVersion: string;
+  /** Whether a request to cancel succeeds although there is no downgrade. */
+  readonly isCancelIdempotent: boolean;
+}
+
+/** How each release of etcd responds to Downgrade. */
+const downgradeRules: Readonly<Record<EtcdVersion, DowngradeRules>> = {
+  "3.7.4": { target: "3.6.0", clusterVersion: "3.7", isCancelIdempotent: true },
+  "3.5.30": { target: "3.4.0", clusterVersion: "3.5.0", isCancelIdempotent: false },
 };
 
 export class MaintenanceService {
@@ -150,16 +160,19 @@ export class MaintenanceService {
   readonly downgrade: UnaryMethod = (call, message) => {
     const request = decodeDowngradeRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-    const rejection = checkDowngrade(request, downgradeTargets[this.#version]);
+    const { target, clusterVersion, isCancelIdempotent } = downgradeRules[this.#version];
+    const rejection = checkDowngrade(request, target);
     if (rejection !== undefined) return call.fail(rejection);
 
     this.#member.propose(CommandKind.downgrade, message, {
       onOutcome: (outcome) => {
-        if (outcome.kind === "rejected") return call.fail(outcome.error);
+        if (outcome.kind === "rejected") {
+          const isTolerated = isCancelIdempotent && outcome.error === errNoDowngrade;
+          if (!isTolerated) return call.fail(outcome.error);
+        }
+
         const header = this.#headers.at(this.#member.state.revision);
-        call.respond(
-          encodeDowngradeResponse(this.#writer, header, toClusterVersion(this.#version)),
-        );
+        call.respond(encodeDowngradeResponse(this.#writer, header, clusterVersion));
       },
       onRejected: (error) => call.fail(error),
     });

@@ -353,8 +353,8 @@ test("streamed ranges, downgrades and a supplied auth token work as in newer etc
   const whole = await ownCtl({ args: range });
   assert.deepEqual(await ownCtl({ args: [...range, "--stream"] }), whole);
 
-  const validated = await ownCtl({ args: ["downgrade", "validate", "3.4", ...where] });
-  assert.match(validated.stdout, /^Downgrade validate success, cluster version 3\.5/);
+  const validated = await ownCtl({ args: ["downgrade", "validate", "3.6", ...where] });
+  assert.match(validated.stdout, /^Downgrade validate success, cluster version 3\.7/);
   assert.equal((await ownCtl({ args: ["downgrade", "enable", ...where] })).code, 128);
 
   const made = await ownCtl({ args: ["put", "a", "1", "--auth-jwt-token=any", ...where] });

@@ -15,6 +15,9 @@ const omittedFamilies: readonly { readonly names: RegExp; readonly reason: strin
   { names: /^go_(memstats_|gc_go|sched_)/, reason: "how Go's runtime keeps its memory" },
 ];
 
+/** etcd 3.7 lacks these, but dashboards for 3.5 may read them. */
+const keptFamilies = ["etcd_debugging_mvcc_range_total"];
+
 test("metric families shared with etcd have the same type, labels and buckets", {
   skip: findEtcd() === undefined ? noEtcdReason : noProc,
 }, async () => {
@@ -51,7 +54,7 @@ test("metric families shared with etcd have the same type, labels and buckets", 
 
   const ours = [...got.keys()].filter((name) => !wanted.has(name) && !name.startsWith("quorlet_"));
   // Neither has peers. Every other family without the Quorlet prefix must exist in etcd.
-  assert.deepEqual(ours, []);
+  assert.deepEqual(ours, keptFamilies);
 });
 
 /** Names of labels, and bounds of buckets. */

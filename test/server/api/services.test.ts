@@ -10,6 +10,7 @@ import {
   errDowngradeTarget,
   errDowngradeVersionFormat,
   errLearnerRejects,
+  errNoDowngrade,
   errStopped,
   errTooManyAlarms,
   errUnknownAlarm,
@@ -274,9 +275,13 @@ test("Downgrade: a request is either rejected as in etcd or proposed", () => {
     proposed.completion.onOutcome({ kind: "downgrade", revision: Revision(9) });
     assert.deepEqual(responseOf(call, "DowngradeResponse"), {
       header: headerNow,
-      version: "3.7.0",
+      version: "3.7",
     });
   }
+
+  const { member, call } = ask({ action: 2 });
+  member.proposed[0]?.completion.onOutcome({ kind: "rejected", error: errNoDowngrade });
+  assert.deepEqual(responseOf(call, "DowngradeResponse"), { header: headerNow, version: "3.7" });
 });
 
 test("Auth: the disabled status and empty user list are returned after a quorum read", () => {
