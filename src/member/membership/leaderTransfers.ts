@@ -101,7 +101,8 @@ export class Transfers {
       .peers()
       .filter(({ id, silentTicks }) => voters.includes(id) && silentTicks <= silentTicksMax)
       .filter(({ id }) => !this.#raft.isArbiter(id) && isEligible(id));
-    return candidates.toSorted((a, b) => b.match - a.match)[0]?.id;
+    // In an idle cluster, a member that has just stopped still has all entries.
+    return candidates.toSorted((a, b) => b.match - a.match || a.silentTicks - b.silentTicks)[0]?.id;
   }
 
   #isLate(createdTick: number): boolean {

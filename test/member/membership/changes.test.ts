@@ -501,6 +501,25 @@ suite("leadership transfer", () => {
     assert.equal(reported.length, 2);
   });
 
+  test("a stopping leader passes over a follower that has just stopped with the whole log", () => {
+    for (const position of [0, 1]) {
+      const cluster = started(3, 23);
+      const leader = cluster.leader();
+      const stopped = cluster.ids.filter((id) => id !== leader.id)[position];
+      assert.ok(stopped);
+      cluster.cut.add(stopped);
+      cluster.tick(3);
+
+      let isDone = false;
+      leader.handOver(() => {
+        isDone = true;
+      });
+      cluster.settle();
+
+      assert.ok(isDone, `m${stopped} has stopped`);
+    }
+  });
+
   test("a stopping leader does not wait for a successor if no other member is running", () => {
     let count = 0;
     started(1, 24)
