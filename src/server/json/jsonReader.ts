@@ -97,7 +97,11 @@ export class JsonReader {
       }
 
       // A field whose value is null counts as absent.
-      if (tokens.peek() === letterN && tokens.scalar().kind === "null") continue;
+      if (tokens.peek() === letterN) {
+        const word = tokens.scalar();
+        if (word.kind === "null") continue;
+        throw tokens.fault(word.start, `invalid value ${word.text}`, "syntax error ");
+      }
       if (field.oneof !== undefined) {
         seenOneofs ??= new Set();
         if (seenOneofs.has(field.oneof)) {

@@ -66,6 +66,7 @@ const oddRequests: readonly GatewayRequest[] = [
     '{"key" "Zm9v"}',
     "{key:1}",
     '{"key":}',
+    '{"key":nul"Zm9v"}',
     "{,}",
     "{",
     '{"key":"\\x"}',
