@@ -3,7 +3,7 @@
 //
 // A row is returned only if its key and checksum match. In every other case the caller asks LMDB.
 import fs from "node:fs";
-import { crc32c } from "../../base/crc.ts";
+import { crc32cWithin } from "../../base/crc.ts";
 import { uint32LeAt } from "../../base/integers.ts";
 import type { Table } from "../engine.ts";
 import { rowHeadBytes } from "../tables.ts";
@@ -17,6 +17,8 @@ const branchSlots = 1_024;
 /** A row earns one credit, and reading a page costs this many. */
 const pageCost = 3;
 const creditMax = 64;
+/** Longer values are left to LMDB, because the caller caches them. */
+const longValueBytesMax = 65_536;
 /** Lookups that are left to LMDB when the credit is spent, because rows are scattered or large. */
 const skippedLookups = 2_048;
 
@@ -37,6 +39,8 @@ export class LmdbLookup {
   /** The position after the last row that was found. */
   #leaf: Page | undefined;
   #next = 0;
+  /** Receives a value that has pages of its own. */
+  #longValue: Page | undefined;
   #credit = creditMax;
   #lookupsToSkip = 0;
 
@@ -97,9 +101,8 @@ export class LmdbLookup {
     const at = this.#nodeAt(bytes, this.#next);
     if (readU16(bytes, at + 4) !== NodeFlag.big || compareKey(bytes, at, key) !== 0) return;
 
-    const { pageBytes, fileBytes, layout } = this.#tree;
-    const from = readNumber(bytes, at + nodeHeadBytes + key.length) * pageBytes;
-    const to = Math.min(fileBytes, from + layout.headBytes + uint32LeAt(bytes, at));
+    const from = this.#longValueOffset(bytes, at, key);
+    const to = Math.min(this.#tree.fileBytes, from + uint32LeAt(bytes, at));
     for (let offset = from; offset < to; offset += buffer.length) {
       fs.readSync(this.#fd, buffer, 0, Math.min(buffer.length, to - offset), offset);
     }
@@ -143,23 +146,39 @@ export class LmdbLookup {
     return this.#take(key);
   }
 
-  /** The value at the current position, if it belongs to the key and is stored in the leaf. */
+  /** The value at the current position, if it belongs to the key. */
   #take(key: Uint8Array): Uint8Array | undefined {
-    if (this.#leaf === undefined || this.#next >= this.#count(this.#leaf.bytes)) return undefined;
+    const leaf = this.#leaf;
+    if (leaf === undefined || this.#next >= this.#count(leaf.bytes)) return undefined;
 
-    const { bytes, memory } = this.#leaf;
-    const at = this.#nodeAt(bytes, this.#next);
-    const from = at + nodeHeadBytes + key.length;
-    const to = from + uint32LeAt(bytes, at);
-    const valueFrom = from + rowHeadBytes + key.length;
+    const at = this.#nodeAt(leaf.bytes, this.#next);
+    const flags = readU16(leaf.bytes, at + 4);
+    const length = uint32LeAt(leaf.bytes, at);
+    let value: Uint8Array | undefined;
+    if (flags === 0) value = unframe(leaf, at + nodeHeadBytes + key.length, length, key);
+    else if (flags === NodeFlag.big) value = this.#readLongValue(leaf.bytes, at, key);
 
-    if (readU16(bytes, at + 4) !== 0 || valueFrom > to || to > bytes.length) return undefined;
-    // The frame repeats length and key under its checksum, two bytes earlier than a node has them.
-    if (compareKey(bytes, from + rowHeadBytes - nodeHeadBytes, key) !== 0) return undefined;
-    if (uint32LeAt(bytes, from) !== crc32c(bytes, from + 4, to)) return undefined;
+    if (value !== undefined) this.#next++;
+    return value;
+  }
 
-    this.#next++;
-    return new Uint8Array(memory, valueFrom, to - valueFrom);
+  #readLongValue(leaf: Buffer, at: number, key: Uint8Array): Uint8Array | undefined {
+    const length = uint32LeAt(leaf, at);
+    if (length > longValueBytesMax || compareKey(leaf, at, key) !== 0) return undefined;
+    const offset = this.#longValueOffset(leaf, at, key);
+    if (!(offset + length <= this.#tree.fileBytes)) return undefined;
+
+    this.#longValue ??= newPage(longValueBytesMax);
+    if (fs.readSync(this.#fd, this.#longValue.bytes, 0, length, offset) < length) return undefined;
+    // LMDB would allocate this much memory, which costs more than reading the leaf as well.
+    this.#credit += pageCost;
+    return unframe(this.#longValue, 0, length, key);
+  }
+
+  /** The position in the file of the value of the node at an offset. */
+  #longValueOffset(leaf: Buffer, at: number, key: Uint8Array): number {
+    const { pageBytes, layout } = this.#tree;
+    return readNumber(leaf, at + nodeHeadBytes + key.length) * pageBytes + layout.headBytes;
   }
 
   #read(level: number, number: number): Page | undefined {
@@ -191,6 +210,23 @@ export class LmdbLookup {
 function newPage(pageBytes: number): Page {
   const memory = new ArrayBuffer(pageBytes);
   return { number: Number.NaN, bytes: Buffer.from(memory), memory };
+}
+
+/** @returns the value of a framed row, if its key and checksum match. */
+function unframe(
+  { bytes, memory }: Page,
+  from: number,
+  length: number,
+  key: Uint8Array,
+): Uint8Array | undefined {
+  const to = from + length;
+  const valueFrom = from + rowHeadBytes + key.length;
+  if (valueFrom > to || to > bytes.length) return undefined;
+
+  // The frame repeats length and key under its checksum, two bytes earlier than a node has them.
+  if (compareKey(bytes, from + rowHeadBytes - nodeHeadBytes, key) !== 0) return undefined;
+  if (uint32LeAt(bytes, from) !== crc32cWithin(bytes, memory, from + 4, to)) return undefined;
+  return new Uint8Array(memory, valueFrom, to - valueFrom);
 }
 
 /** Compares the key of the node at an offset with `key`. */

@@ -30,17 +30,27 @@ onEachEngine("a page lookup returns the stored value or nothing", async (name) =
     value: marker,
   }));
 
+  const longMarker = Buffer.from("this row has pages of its own");
+  const damagedLong = numbered({ from: 10_004, to: 10_005, valueBytes: 1 }).map((row) => ({
+    ...row,
+    value: Buffer.concat([Buffer.alloc(40_000), longMarker]),
+  }));
+  const long = numbered({ from: 20_000, to: 20_300, valueBytes: 2 * pageBytes });
+
   assert.equal(found(small), 0);
 
-  await submit(engine, { puts: [...small, ...large, ...damaged] });
+  await submit(engine, { puts: [...small, ...large, ...damaged, ...damagedLong, ...long] });
   const fd = fs.openSync(file, "r+");
-  fs.writeSync(fd, "T", fs.readFileSync(file).indexOf(marker));
+  for (const text of [marker, longMarker]) {
+    fs.writeSync(fd, "T", fs.readFileSync(file).indexOf(text));
+  }
   fs.closeSync(fd);
 
   assert.equal(found(small), 10_000);
   assert.equal(found(small.toReversed()), 10_000);
   assert.equal(found(large), 0);
-  assert.equal(found(damaged), 0);
+  assert.equal(found([...damaged, ...damagedLong]), 0);
+  assert.equal(found(long.flatMap((_, i) => long[(i * 131) % long.length] ?? [])), 300);
 
   const scattered = small.flatMap((_, i) => small[(i * 3_571) % small.length] ?? []);
   assert.ok(found(scattered) < 1_000, "scattered rows are left to LMDB");
