@@ -1,5 +1,6 @@
 // A queue of bytes, which are added with or without a copy. Small pieces share a segment.
 import { asBuffer } from "../../base/bytes.ts";
+import { type ChunkPool, chunkBytes } from "./output.ts";
 
 const segmentBytesMin = 256;
 const segmentBytesDefault = 4096;
@@ -8,6 +9,8 @@ interface Segment {
   readonly bytes: Buffer;
   from: number;
   to: number;
+  /** Whether `bytes` is a chunk of the pool. */
+  readonly isPooled?: true;
 }
 
 const emptySegment: Segment = { bytes: Buffer.alloc(0), from: 0, to: 0 };
@@ -16,13 +19,31 @@ export class ByteQueue {
   #segments: Segment[] = [];
   #firstIndex = 0;
   #length = 0;
+  readonly #pool: ChunkPool;
+
+  constructor(pool: ChunkPool) {
+    this.#pool = pool;
+  }
 
   /** Bytes in the queue. */
   get length(): number {
     return this.#length;
   }
 
+  /** Copies the bytes. Long ones go into chunks, which need no garbage collection afterwards. */
   push(bytes: Uint8Array): void {
+    let at = 0;
+    for (; at + chunkBytes <= bytes.length; at += chunkBytes) {
+      const chunk = this.#pool.take();
+      chunk.set(bytes.subarray(at, at + chunkBytes));
+      this.#segments.push({ bytes: chunk, from: 0, to: chunkBytes, isPooled: true });
+    }
+
+    this.#length += at;
+    if (at < bytes.length) this.#pushShort(at === 0 ? bytes : bytes.subarray(at));
+  }
+
+  #pushShort(bytes: Uint8Array): void {
     const last = this.#segments.at(-1);
     const freeBytes = last === undefined ? 0 : last.bytes.length - last.to;
     if (last !== undefined && bytes.length <= freeBytes) {
@@ -59,6 +80,7 @@ export class ByteQueue {
       moved += partBytes;
       // Release a sent segment at once: it may be large.
       if (segment.from === segment.to) {
+        if (segment.isPooled) this.#pool.release(segment.bytes);
         this.#segments[this.#firstIndex] = emptySegment;
         this.#firstIndex++;
       }

@@ -6,7 +6,7 @@ import type { ErrorCode } from "./frames.ts";
 import { FrameType, frameHeaderBytes, framePayloadBytesMax } from "./frames.ts";
 
 /** Two frames of the largest size. */
-const chunkBytes = 2 * (frameHeaderBytes + framePayloadBytesMax);
+export const chunkBytes = 2 * (frameHeaderBytes + framePayloadBytesMax);
 const spareChunksMax = 256;
 
 /** Chunks shared by the connections of a server. A returned chunk must no longer be in use. */
@@ -29,7 +29,7 @@ export class ChunkPool {
 const noChunk = Buffer.alloc(0);
 
 export class Output {
-  readonly #pool: ChunkPool;
+  readonly pool: ChunkPool;
   readonly #fullChunks: Buffer[] = [];
   #at = 0;
   /** Bytes written and not yet taken. */
@@ -38,7 +38,7 @@ export class Output {
   chunk: Buffer = noChunk;
 
   constructor(pool: ChunkPool) {
-    this.#pool = pool;
+    this.pool = pool;
   }
 
   /**
@@ -105,7 +105,7 @@ export class Output {
     this.bytes -= written;
     if (this.#at > 0) return;
 
-    this.#pool.release(this.chunk);
+    this.pool.release(this.chunk);
     this.chunk = noChunk;
   }
 
@@ -131,13 +131,13 @@ export class Output {
 
   /** Returns chunks from `take` to the pool; their bytes must no longer be needed. */
   giveBack(chunks: readonly Buffer[]): void {
-    for (const chunk of chunks) this.#pool.release(chunk);
+    for (const chunk of chunks) this.pool.release(chunk);
   }
 
   #startChunk(): void {
     if (this.#at > 0) this.#fullChunks.push(this.chunk.subarray(0, this.#at));
     this.#at = 0;
-    this.chunk = this.#pool.take();
+    this.chunk = this.pool.take();
   }
 }
 

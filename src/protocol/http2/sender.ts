@@ -274,7 +274,7 @@ export class Sender {
     this.#sendHead(stream);
     if (stream.schedule === Schedule.none) this.#schedule(stream);
     this.#host.onOutput();
-    stream.queue ??= new ByteQueue();
+    stream.queue ??= new ByteQueue(this.#out.pool);
     return stream.queue;
   }
 

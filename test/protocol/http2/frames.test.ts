@@ -6,6 +6,7 @@ import { ByteQueue } from "../../../src/protocol/http2/byteQueue.ts";
 import { framePayloadBytesMax, Http2FrameReader } from "../../../src/protocol/http2/frames.ts";
 import { HpackDecoder } from "../../../src/protocol/http2/hpack.ts";
 import { TokenBucket } from "../../../src/protocol/http2/limits.ts";
+import { ChunkPool, chunkBytes } from "../../../src/protocol/http2/output.ts";
 import {
   DefaultFields,
   literalFields,
@@ -83,10 +84,15 @@ test("a frame of the maximum size is reassembled from single bytes", () => {
 });
 
 test("ByteQueue returns its input unchanged at any chunk size", () => {
-  const bytes = fc.uint8Array({ maxLength: 600 });
+  const short = fc.uint8Array({ maxLength: 600 });
+  const long = fc
+    .tuple(fc.uint8Array({ minLength: 7 }), fc.integer({ min: 1, max: 3 }), fc.nat(2))
+    .map(([pattern, chunks, more]) => Buffer.alloc(chunks * chunkBytes + more - 1, pattern));
+  const step = fc.tuple(fc.oneof(short, long), fc.oneof(fc.nat(700), fc.nat(4 * chunkBytes)));
+
   fc.assert(
-    fc.property(fc.array(fc.tuple(bytes, fc.nat(700)), { maxLength: 40 }), (steps) => {
-      const queue = new ByteQueue();
+    fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
+      const queue = new ByteQueue(new ChunkPool());
       let model = Buffer.alloc(0);
       for (const [put, wanted] of steps) {
         queue.push(put);
