@@ -65,6 +65,7 @@ export const coverageMarks: readonly string[] = [
   "read.txn",
   "read.rangeStream",
   "read.sorted",
+  "read.keysOnly",
   "restores.healed",
   "restores.isolated",
   "restores.isolatedAfterResuming",

@@ -40,20 +40,18 @@ export function encodeRangeResponse(
 
 /**
  * Encodes one message of the stream.
+ * @param rows from a `RowEncoder`.
  * @param last fields that only the last message contains.
  */
 export function encodeRangeStreamResponse(
   writer: Writer,
-  rows: readonly Uint8Array[],
+  rows: Uint8Array,
   last: RangeStreamEnd | undefined,
 ): Uint8Array {
   const mark = writer.mark();
-  if (last === undefined) {
-    writeRows(writer, 0x12, rows);
-  } else {
-    writeRangeBody(writer, { ...last, rows });
-    writeHeader(writer, last.header);
-  }
+  if (last !== undefined) writeRangeBody(writer, { ...last, rows: [] });
+  writer.raw(rows);
+  if (last !== undefined) writeHeader(writer, last.header);
   writer.message(0x0a, mark);
   return writer.finish();
 }

@@ -5,7 +5,7 @@
 // In the response to a txn, each range starts a part of its own:
 //
 //   header, succeeded | lengths, header | rows | … | more, count | lengths, header | rows | …
-import { allocateBytes, copyBytes, totalBytes } from "../../base/bytes.ts";
+import { copyBytes, totalBytes } from "../../base/bytes.ts";
 import { errResponseTooLarge } from "../../base/errors.ts";
 import { writeHeader, writeNestedHeader, writeOp } from "./encodeResponses.ts";
 import type {
@@ -16,7 +16,8 @@ import type {
   TxnPartsReply,
   TxnReply,
 } from "./responses.ts";
-import { sendBytesMax, varintBytes, type Writer } from "./writer.ts";
+import { RowEncoder, RowsTag } from "./rowEncoder.ts";
+import { sendBytesMax, type Writer } from "./writer.ts";
 
 /** Encoded rows, or a placeholder for them. */
 interface Sized {
@@ -24,27 +25,14 @@ interface Sized {
 }
 
 const opTag = 0x1a;
-const rowTag = 0x12;
-const deletedRowTag = 0x1a;
 /** A part ends with the row that reaches this size. */
 export const partBytesMin = 524_288;
 
-/** Encodes rows as in the response to a range or put; the result owns its memory. */
-export function encodeRows(rows: readonly Uint8Array[], tag = rowTag): Uint8Array {
-  let length = 0;
-  for (const row of rows) length += 1 + varintBytes(row.length, 0) + row.length;
-  const part = allocateBytes(length);
-
-  let at = 0;
-  for (const row of rows) {
-    part[at++] = tag;
-    let rest = row.length;
-    for (; rest >= 0x80; rest >>>= 7) part[at++] = (rest & 0x7f) | 0x80;
-    part[at++] = rest;
-    part.set(row, at);
-    at += row.length;
-  }
-  return part;
+/** The result owns its memory. */
+function encodeRows(rows: readonly Uint8Array[], tag: RowsTag): Uint8Array {
+  const encoder = new RowEncoder(tag);
+  for (const row of rows) encoder.push(row);
+  return copyBytes(encoder.finish());
 }
 
 /** From this size on, sending a row from its own memory is cheaper than copying it. */
@@ -53,14 +41,10 @@ export const sharedRowBytesMin = 32_768;
 /** Like `encodeRows`, without a copy: each row is a part, behind a part with its tag and length. */
 export function shareRows(writer: Writer, rows: readonly Uint8Array[]): readonly Uint8Array[] {
   return rows.flatMap((row) => {
-    writer.lengthOf(rowTag, row.length);
+    writer.lengthOf(RowsTag.read, row.length);
     return [copyBytes(writer.finish()), row];
   });
 }
-
-/** Encodes rows as in the response to a deletion. */
-export const encodeDeletedRows = (rows: readonly Uint8Array[]): Uint8Array =>
-  encodeRows(rows, deletedRowTag);
 
 /**
  * @returns the parts of the message, in order.
@@ -114,7 +98,7 @@ function beginWrite<Rows extends Sized>(
   if (reply.kind === "put") return rows.get(reply) ?? [];
   if (reply.kind === "deleteRange") {
     writer.integer(0x10, reply.deleted);
-    return rows.get(reply) ?? [encodeDeletedRows(reply.prevRows)];
+    return rows.get(reply) ?? [encodeRows(reply.prevRows, RowsTag.deleted)];
   }
 
   const rest = reply.results.flatMap((result) => encodeNestedOp(writer, result, rows));
@@ -137,7 +121,9 @@ function encodeNestedOp<Rows extends Sized>(
     }
     case "range": {
       const { revision, more, count } = reply;
-      const parts: readonly (Uint8Array | Rows)[] = rows.get(reply) ?? [encodeRows(reply.rows)];
+      const parts: readonly (Uint8Array | Rows)[] = rows.get(reply) ?? [
+        encodeRows(reply.rows, RowsTag.read),
+      ];
       return encodeNestedRange(writer, { revision, more, count, parts });
     }
     case "deleteRange":

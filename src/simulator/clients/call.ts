@@ -247,14 +247,14 @@ export class Call {
   #checkRead(form: ReadForm, bytes: Uint8Array): number {
     const { op } = this;
     const { action } = op;
-    const { responses, serializable } = this.#parts.checkers;
+    const { history, responses, serializable } = this.#parts.checkers;
     check(
       this.#hasWaited || this.at.member?.service.status().isRepairing !== true,
       name,
       () => `m${this.at.id} serves ${describeOperation(op)} during log repair`,
     );
 
-    const response = decodeRead(op, form, bytes);
+    const response = decodeRead(op, form, bytes, history);
     const key = "key" in action && !isOldList(action) ? action.key : undefined;
     if (form.request.serializable) {
       serializable.read(this.at.id, op, response, { revisionMin: this.#revisionMin, key });
@@ -263,6 +263,7 @@ export class Call {
     }
 
     if (form.method !== "range") this.#world.sites.count(`read.${form.method}`);
+    if (form.request.keysOnly) this.#world.sites.count("read.keysOnly");
     if (form.request.sortOrder !== SortOrder.none && response.kvs.length > 1) {
       this.#world.sites.count("read.sorted");
     }

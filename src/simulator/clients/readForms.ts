@@ -1,5 +1,5 @@
 // The ways in which a client can read the same keys: by Range, Txn or RangeStream, in any order.
-import { joinBytes } from "../../base/bytes.ts";
+import { fromLatin1, joinBytes, toLatin1 } from "../../base/bytes.ts";
 import { decodeRangeResponse, decodeTxnResponse } from "../../protocol/proto/decodeResponses.ts";
 import { encodeRangeRequest, encodeTxnRequest } from "../../protocol/proto/encodeRequests.ts";
 import {
@@ -11,6 +11,7 @@ import {
 import { Malformed, Reader } from "../../protocol/proto/reader.ts";
 import type { RangeResponse } from "../../protocol/proto/responses.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
+import type { History } from "../checkers/history.ts";
 import { check, Violation } from "../checkers/violation.ts";
 import { anyOf, type World } from "../world.ts";
 import { describeOperation, type Operation } from "./operation.ts";
@@ -29,11 +30,15 @@ export function drawReadForm(world: World, { action }: Operation): ReadForm {
   if (world.config.features.readForms === 0) return { method: "range", request };
 
   const method = anyOf(world, ["range", "txn", "rangeStream"] as const);
-  if (method === "rangeStream" || !world.random.oneIn(3)) return { method, request };
+  // The compare of a transaction is checked against the values of its range.
+  const keysOnly = method !== "txn" && world.random.oneIn(4);
+  if (method === "rangeStream" || !world.random.oneIn(3)) {
+    return { method, request: { ...request, keysOnly } };
+  }
 
   const sortOrder = anyOf(world, [SortOrder.ascend, SortOrder.descend]);
   const sortTarget = anyOf(world, Object.values(SortTarget));
-  return { method, request: { ...request, sortOrder, sortTarget } };
+  return { method, request: { ...request, keysOnly, sortOrder, sortTarget } };
 }
 
 export const encodeRead = (writer: Writer, op: Operation, form: ReadForm): Uint8Array =>
@@ -42,8 +47,14 @@ export const encodeRead = (writer: Writer, op: Operation, form: ReadForm): Uint8
     : encodeRangeRequest(writer, form.request);
 
 /** Checks what is particular to the form. @returns the response that a plain Range would have. */
-export function decodeRead(op: Operation, form: ReadForm, bytes: Uint8Array): RangeResponse {
-  const response = extractRangeResponse(op, form, bytes);
+export function decodeRead(
+  op: Operation,
+  form: ReadForm,
+  bytes: Uint8Array,
+  history: History,
+): RangeResponse {
+  const received = extractRangeResponse(op, form, bytes);
+  const response = form.request.keysOnly ? withValues(op, received, history) : received;
   const { sortOrder, sortTarget } = form.request;
   if (sortOrder === SortOrder.none) return response;
 
@@ -54,6 +65,15 @@ export function decodeRead(op: Operation, form: ReadForm, bytes: Uint8Array): Ra
     () => `${describeOperation(op)} is not in order ${sortOrder} of target ${sortTarget}`,
   );
   return { ...response, kvs: ascending.toSorted((a, b) => compareBy(SortTarget.key, a, b)) };
+}
+
+function withValues(op: Operation, response: RangeResponse, history: History): RangeResponse {
+  const kvs = response.kvs.map((kv) => {
+    check(kv.value.length === 0, name, () => `${describeOperation(op)} returns a value`);
+    const state = history.at(toLatin1(kv.key), kv.modRevision);
+    return { ...kv, value: fromLatin1(state?.value ?? "") };
+  });
+  return { ...response, kvs };
 }
 
 export function wellFormed<T>(response: T | Malformed): T {

@@ -167,7 +167,8 @@ export function sumRowBytes(result: OpOutcome): number {
 
 /** A part of a range that is sent as a stream. */
 export interface RangePart {
-  readonly rows: readonly Uint8Array[];
+  /** The encoded rows, which are valid until the next step of any read. */
+  readonly rows: Uint8Array;
   /** Only the last part has an end. */
   readonly end: RangeEnd | undefined;
 }

@@ -7,7 +7,7 @@
 // Attachments are not stored: the rows of keys contain their lease, and Store.open attaches them.
 
 import { assert } from "../../base/assert.ts";
-import { LeaseId, LogIndex } from "../../base/brand.ts";
+import { LeaseId, LogIndex, noLease } from "../../base/brand.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
 import { finalizeDigest, mixInteger, mixWord } from "../mvcc/checksums/digest.ts";
@@ -69,6 +69,8 @@ export class Lessor {
   /** After a long deletion, it may still contain deleted keys for some time. */
   readonly #attached = new Attachments<LeaseRecord>();
   #attachedCount = 0;
+  /** Whether a row has named an unknown lease, as in data from etcd. */
+  #hasOrphans = false;
   #digest = 0;
   readonly #coverage = new Map<LeaseId, Coverage>();
   readonly #unknownOwner: Owner = { client: "", count: 0 };
@@ -257,6 +259,7 @@ export class Lessor {
    */
   attach(id: LeaseId, slot: number): void {
     const lease = this.#leases.get(id);
+    if (lease === undefined) this.#hasOrphans = true;
     // An attached slot needs this too, since a long deletion may have hidden its key meanwhile.
     if (this.#coverage.size > 0) this.#coverage.get(id)?.onAttached(this.#keys.text(slot));
     if (this.#attached.leaseOf(slot) === lease) return;
@@ -264,6 +267,10 @@ export class Lessor {
     this.#attached.detach(slot);
     if (lease !== undefined) this.#attached.attach(lease, slot);
     this.#attachedCount = this.#attached.count;
+  }
+
+  leaseOf(slot: number): LeaseId | undefined {
+    return this.#attached.leaseOf(slot)?.id ?? (this.#hasOrphans ? undefined : noLease);
   }
 
   /** Detaches the key of a slot. */

@@ -19,6 +19,8 @@ export interface LeaseIndex {
   attach(lease: LeaseId, slot: number): void;
   /** Number of keys attached to any lease. If it is 0, puts need not report anything. */
   readonly attachedCount: number;
+  /** The lease in the current row of an existing key; undefined if only the row can tell. */
+  leaseOf(slot: number): LeaseId | undefined;
   /** Detaches the key of a slot. It may have no lease. */
   detach(slot: number): void;
 }
@@ -29,5 +31,6 @@ export const noLeases: LeaseIndex = {
   exists: () => false,
   attachedCount: 0,
   attach() {},
+  leaseOf: () => undefined,
   detach() {},
 };

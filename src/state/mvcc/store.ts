@@ -71,7 +71,10 @@ interface Staged {
 
 export class Store {
   /** Gives access to rows that are not in memory. */
-  readonly rows: Omit<Rows, "recent" | "attempt" | "read" | "readInBulk" | "valueBytes">;
+  readonly rows: Omit<
+    Rows,
+    "recent" | "attempt" | "read" | "readInBulk" | "peekInBulk" | "valueBytes"
+  >;
   /** Reads of the present state and of history. */
   readonly read: ReadView;
   /** The only transaction object: call `begin`, make changes, call `end`. */

@@ -8,7 +8,7 @@ import {
   errStreamOrder,
 } from "../../base/errors.ts";
 import type { RangeRequest } from "../../protocol/proto/kv.ts";
-import { withoutLease } from "../../protocol/proto/row.ts";
+import { RowEncoder } from "../../protocol/proto/rowEncoder.ts";
 import type { RangePart } from "../apply/outcome.ts";
 import type { Access } from "../auth/access.ts";
 import { Target } from "../mvcc/queries/rangeQuery.ts";
@@ -53,12 +53,12 @@ export class RangeStreamReader {
     if (store !== started.store) throw errLeaderChanged;
     if (at < store.compactedRevision) throw errCompacted;
 
-    const rows: Uint8Array[] = [];
-    const hasMore = steps.step(bounds, rows);
+    const encoder = new RowEncoder();
+    const hasMore = steps.step(bounds, encoder);
     if (steps.sortBytes > streamSortBytesMax) throw errStreamOrder;
 
     const end = hasMore ? undefined : { revision, more: steps.more, count: steps.count };
-    return { rows: this.request.keysOnly ? rows.map(withoutLease) : rows, end };
+    return { rows: encoder.finish(), end };
   }
 
   #begin(store: Store): StartedRange {
@@ -67,7 +67,7 @@ export class RangeStreamReader {
 
     const { revision } = store;
     const at = this.request.revision > 0 ? this.request.revision : revision;
-    const steps = store.read.steps(this.request, at);
+    const steps = store.read.steps({ ...this.request, omitsLeases: true }, at);
     // Kubernetes stops at the part that fills its page, and takes the revision and count from it.
     if (this.request.sortTarget === Target.key) steps.endWithRow();
     return { store, steps, readRevision: at, revision };

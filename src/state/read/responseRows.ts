@@ -2,8 +2,9 @@
 // them are read to measure it. If they cannot be kept, they are read again as fast as the client
 // receives them.
 import { assert } from "../../base/assert.ts";
+import { copyBytes } from "../../base/bytes.ts";
 import { errLeaderChanged } from "../../base/errors.ts";
-import { encodeRows } from "../../protocol/proto/rangeParts.ts";
+import { RowEncoder, RowsTag } from "../../protocol/proto/rowEncoder.ts";
 import type { ResponseBytes } from "../mvcc/queries/responseBytes.ts";
 import type { RowSource, RowSteps } from "../mvcc/queries/rowSource.ts";
 import type { StepBounds } from "../mvcc/rows/rowCursor.ts";
@@ -25,15 +26,15 @@ export class ResponseRows {
   sortBytes = 0;
 
   #rowBytesMax = 0;
-  readonly #encode: (rows: readonly Uint8Array[]) => Uint8Array;
+  readonly #tag: RowsTag;
   #kept: Uint8Array[] | undefined = [];
   /** The state of the second reading. */
   #steps: RowSteps | undefined;
   #streamedBytes = 0;
 
-  constructor(source: RowSource, encode: (rows: readonly Uint8Array[]) => Uint8Array = encodeRows) {
+  constructor(source: RowSource, tag: RowsTag = RowsTag.read) {
     this.source = source;
-    this.#encode = encode;
+    this.#tag = tag;
   }
 
   get parts(): readonly ResponsePart[] {
@@ -55,17 +56,17 @@ export class ResponseRows {
    * @throws {EtcdError} if the response becomes too large.
    */
   measure(steps: RowSteps, bounds: StepBounds, size: ResponseBytes): void {
-    const rows: Uint8Array[] = [];
-    this.isMeasured = !steps.step(bounds, rows);
+    const encoder = new RowEncoder(this.#tag);
+    this.isMeasured = !steps.step(bounds, encoder);
     this.sortBytes = Math.max(this.sortBytes, steps.sortBytes ?? 0);
-    if (rows.length === 0) return;
+    const part = encoder.finish();
+    if (part.length === 0) return;
 
-    const part = this.#encode(rows);
     size.add(part);
-    this.#kept?.push(part);
+    this.#kept?.push(copyBytes(part));
     this.length += part.length;
-    this.rowCount += rows.length;
-    for (const row of rows) this.#rowBytesMax = Math.max(this.#rowBytesMax, row.length);
+    this.rowCount += encoder.rowCount;
+    this.#rowBytesMax = Math.max(this.#rowBytesMax, encoder.rowBytesMax);
   }
 
   /** Frees the encoded rows, and keeps no further ones. */
@@ -82,10 +83,10 @@ export class ResponseRows {
     if (this.source.isLost()) throw errLeaderChanged;
 
     this.#steps ??= this.source.open();
-    const rows: Uint8Array[] = [];
+    const encoder = new RowEncoder(this.#tag);
     const bytes = Math.min(bounds.bytes, streamedPartBytesMin);
-    const hasMore = this.#steps.step({ ...bounds, bytes }, rows);
-    const part = this.#encode(rows);
+    const hasMore = this.#steps.step({ ...bounds, bytes }, encoder);
+    const part = copyBytes(encoder.finish());
 
     this.#streamedBytes += part.length;
     if (this.isReadAgain) this.#steps = undefined;

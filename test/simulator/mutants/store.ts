@@ -136,6 +136,13 @@ const state: readonly Mutant[] = [
     replace: `index.current(slot)`,
   },
   {
+    name: "a key without its value has the version of its latest put",
+    trap: "own",
+    file: "src/state/mvcc/queries/keyRows.ts",
+    find: `version: version.version`,
+    replace: `version: state.index.version(slot)`,
+  },
+  {
     name: "a compacted revision can be read",
     trap: compaction,
     file: "src/state/mvcc/queries/readView.ts",

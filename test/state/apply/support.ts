@@ -164,6 +164,7 @@ export const leasesOf = (...ids: readonly bigint[]): LeaseIndex => ({
   attachedCount: 0,
   exists: (lease) => ids.includes(lease),
   attach() {},
+  leaseOf: () => undefined,
   detach() {},
 });
 

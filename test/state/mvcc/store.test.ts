@@ -146,6 +146,7 @@ test("a reopened store has the same history, generations and leases", () => {
     },
     exists: () => true,
     attach: (lease: bigint, slot: number) => void attached.set(nameOf(slot), lease),
+    leaseOf: () => undefined,
     detach: (slot: number) => void attached.delete(nameOf(slot)),
   };
   const harness = new StoreHarness({ leases });

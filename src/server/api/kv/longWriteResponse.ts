@@ -2,11 +2,8 @@
 // rows are read in steps after the write.
 import { totalBytes } from "../../../base/bytes.ts";
 import { errResponseTooLarge, errTimeoutLeaderFail } from "../../../base/errors.ts";
-import {
-  encodeDeletedRows,
-  encodeRows,
-  encodeWriteParts,
-} from "../../../protocol/proto/rangeParts.ts";
+import { encodeWriteParts } from "../../../protocol/proto/rangeParts.ts";
+import { RowsTag } from "../../../protocol/proto/rowEncoder.ts";
 import type { OpOutcome, WriteOutcome } from "../../../state/apply/outcome.ts";
 import { ResponseBytes } from "../../../state/mvcc/queries/responseBytes.ts";
 import type { HeldRows } from "../../../state/mvcc/queries/rowSource.ts";
@@ -29,7 +26,7 @@ export function* longWriteResponse(
   const ops = [...heldByOp].map(([op, held]) => ({
     op,
     held,
-    rows: new ResponseRows(held.source, op.kind === "deleteRange" ? encodeDeletedRows : encodeRows),
+    rows: new ResponseRows(held.source, op.kind === "deleteRange" ? RowsTag.deleted : RowsTag.read),
   }));
   const dropRows = (): void => {
     read.isStreamed = true;

@@ -4,7 +4,7 @@
 
 import type { SlotList } from "../deletedKeys.ts";
 import type { KeyVersion } from "../index/keyHistory.ts";
-import type { RowCursor, StepBounds } from "../rows/rowCursor.ts";
+import type { RowCursor, RowSink, StepBounds } from "../rows/rowCursor.ts";
 import type { StoreState } from "../state.ts";
 import type { ReadBudget } from "./readBudget.ts";
 import type { HeldRows, RowSource, RowSteps } from "./rowSource.ts";
@@ -103,7 +103,7 @@ class PreviousRowSteps implements RowSteps {
     return this.#cursor.wantRows();
   }
 
-  step(bounds: StepBounds, rows: Uint8Array[]): boolean {
+  step(bounds: StepBounds, rows: RowSink): boolean {
     const cursor = this.#cursor;
     const { length } = this.#changes.slots;
     for (const row of this.#earlierRows.splice(0)) rows.push(row);
@@ -112,7 +112,7 @@ class PreviousRowSteps implements RowSteps {
     for (; this.#next < length && !cursor.isStepOver; this.#next++) {
       cursor.advance();
       const version = this.#versionAt(this.#next);
-      if (version !== undefined) rows.push(cursor.read(version.modified, version.sub));
+      if (version !== undefined) cursor.readInto(rows, version.modified, version.sub);
     }
     return this.#next < length;
   }

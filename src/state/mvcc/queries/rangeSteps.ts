@@ -9,12 +9,14 @@
 //
 // Writes may happen between two steps. All modes count, filter and limit the keys in `#select`.
 
+import { unreachable } from "../../../base/assert.ts";
 import { copySpan } from "../../../base/bytes.ts";
-import { rowValue, withoutValue } from "../../../protocol/proto/row.ts";
+import { rowValue, withoutLease, withoutValue } from "../../../protocol/proto/row.ts";
 import type { KeyVersion } from "../index/keyHistory.ts";
 import type { KeyBounds } from "../index/sortedKeys.ts";
-import type { ListRow, RowCursor, StepBounds } from "../rows/rowCursor.ts";
+import type { ListRow, RowCursor, RowSink, StepBounds } from "../rows/rowCursor.ts";
 import type { StoreState } from "../state.ts";
+import { buildKeyRow, findLeaseOfKeyRow } from "./keyRows.ts";
 import {
   hasFilter,
   keyRange,
@@ -52,10 +54,8 @@ export class RangeSteps {
   /** The next sorted results, whose rows have been requested, in reverse order. */
   readonly #wantedResults: Match[] = [];
   #endsWithRow = false;
-  /**
-   * With `endWithRow`, the latest match. Its row is read at the next match, or in the last step.
-   */
-  #unread: Pick<KeyVersion, "modified" | "sub"> | undefined;
+  /** With `endWithRow`, the slot of the latest match. The next match or the last step returns it. */
+  #unread: number | undefined;
 
   /**
    * @param revision must not be compacted or in the future.
@@ -120,7 +120,7 @@ export class RangeSteps {
    * @param rows receives the rows of this step.
    * @returns false if everything was read.
    */
-  step(bounds: StepBounds, rows: Uint8Array[]): boolean {
+  step(bounds: StepBounds, rows: RowSink): boolean {
     const topResults = this.#topResults;
     if (topResults?.needsPruning === true) {
       topResults.pick(bounds.rows);
@@ -143,9 +143,11 @@ export class RangeSteps {
    */
   readAtOnce(size?: ResponseBytes): readonly Uint8Array[] {
     const rows: Uint8Array[] = [];
-    const addRow = (main: number, sub: number): void => {
+    const addRow = (slot: number, version: KeyVersion): void => {
       this.#state.countWork();
-      const read = this.#state.rows.read(main, sub);
+      const read =
+        buildKeyRow(this.#state, this.#query, slot, version) ??
+        this.#state.rows.read(version.modified, version.sub);
       const row = this.#responseRow(read);
       size?.add(row, read);
       rows.push(row);
@@ -155,15 +157,17 @@ export class RangeSteps {
     this.#state.index.visit(this.#range, (slot) => {
       const version = this.#select(slot);
       if (version === undefined) return this.#needsMoreKeys();
-      if (this.#topResults === undefined) addRow(version.modified, version.sub);
-      else matches.push(this.#createMatch(version));
+      if (this.#topResults === undefined) addRow(slot, version);
+      else matches.push(this.#createMatch(slot, version));
       return true;
     });
 
     // In the descending order of keys, only the last matches can be returned.
     const candidates =
       this.#query.sortTarget === Target.key ? matches.slice(-this.#rowsMax) : matches;
-    for (const { main, sub } of this.#topResults?.selectFirst(candidates) ?? []) addRow(main, sub);
+    for (const { slot } of this.#topResults?.selectFirst(candidates) ?? []) {
+      addRow(slot, this.#versionOfMatch(slot));
+    }
     return rows;
   }
 
@@ -181,24 +185,34 @@ export class RangeSteps {
       const isRead =
         version !== undefined && (!this.#hasFilter || passesFilters(this.#query, version));
       if (!isRead) return list(undefined);
-      if (!list(version)) return false;
+      if (!list(isSorted ? version : this.#storedRowOf(slot, version))) return false;
       rowsLeft--;
       return rowsLeft > 0;
     });
   }
 
   #listResults(list: ListRow): void {
-    if (this.#unread !== undefined) list(this.#unread);
+    if (this.#unread !== undefined) list(this.#storedRowOf(this.#unread));
 
     const wanted = this.#wantedResults;
     while (this.#returnedCount + wanted.length < this.#rowsMax) {
       const match = this.#topResults?.take();
       if (match === undefined) break;
       wanted.push(match);
-      const unread = match.row.length > 0 ? undefined : { modified: match.main, sub: match.sub };
+      const unread = match.row.length > 0 ? undefined : this.#storedRowOf(match.slot);
       if (!list(unread)) break;
     }
     wanted.reverse();
+  }
+
+  /** @returns the version whose row the response needs; undefined if the index suffices. */
+  #storedRowOf(slot: number, version = this.#versionOfMatch(slot)): KeyVersion | undefined {
+    const lease = findLeaseOfKeyRow(this.#state, this.#query, slot, version);
+    return lease === undefined ? version : undefined;
+  }
+
+  #versionOfMatch(slot: number): KeyVersion {
+    return this.#findVersion(slot) ?? unreachable("a match stays visible at its revision");
   }
 
   #findVersion(slot: number): KeyVersion | undefined {
@@ -208,7 +222,7 @@ export class RangeSteps {
       : index.before(slot, { main: this.#revision, sub: this.#subRevisionEnd });
   }
 
-  #scan(from: Uint8Array, rows: Uint8Array[]): void {
+  #scan(from: Uint8Array, rows: RowSink): void {
     const { index } = this.#state;
     const matches: Match[] = [];
     this.#nextKey = undefined;
@@ -221,7 +235,7 @@ export class RangeSteps {
 
       this.#cursor.advance();
       const version = this.#select(slot);
-      if (version !== undefined) this.#addMatch(version, rows, matches);
+      if (version !== undefined) this.#addMatch(slot, version, rows, matches);
       return true;
     });
 
@@ -245,44 +259,57 @@ export class RangeSteps {
     return this.#topResults !== undefined || this.#matched <= this.#rowsMax ? version : undefined;
   }
 
-  #addMatch(version: KeyVersion, rows: Uint8Array[], matches: Match[]): void {
+  #addMatch(slot: number, version: KeyVersion, rows: RowSink, matches: Match[]): void {
     if (this.#topResults !== undefined) {
-      matches.push(this.#createMatch(version));
+      matches.push(this.#createMatch(slot, version));
     } else if (this.#endsWithRow) {
       this.#returnUnread(rows);
-      this.#unread = { modified: version.modified, sub: version.sub };
+      this.#unread = slot;
     } else {
-      rows.push(this.#responseRow(this.#cursor.read(version.modified, version.sub)));
+      this.#returnRow(rows, slot, version);
     }
   }
 
-  #returnUnread(rows: Uint8Array[]): void {
+  #returnUnread(rows: RowSink): void {
     if (this.#unread === undefined) return;
-    rows.push(this.#responseRow(this.#cursor.read(this.#unread.modified, this.#unread.sub)));
+    this.#returnRow(rows, this.#unread);
     this.#unread = undefined;
   }
 
-  #createMatch(version: KeyVersion): Match {
+  #returnRow(rows: RowSink, slot: number, version = this.#versionOfMatch(slot)): void {
+    const cursor = this.#cursor;
+    const keyRow = buildKeyRow(this.#state, this.#query, slot, version);
+    if (keyRow !== undefined) {
+      cursor.count(keyRow.length);
+      rows.push(keyRow);
+    } else if (this.#query.keysOnly) {
+      rows.push(this.#responseRow(cursor.read(version.modified, version.sub)));
+    } else {
+      cursor.readInto(rows, version.modified, version.sub);
+    }
+  }
+
+  #createMatch(slot: number, version: KeyVersion): Match {
     const { modified: main, sub } = version;
     const place = this.#matched;
     switch (this.#query.sortTarget) {
       case Target.version:
-        return new Match(version.version, place, version);
+        return new Match(version.version, place, slot);
       case Target.create:
-        return new Match(version.created, place, version);
+        return new Match(version.created, place, slot);
       case Target.mod:
-        return new Match(main, place, version);
+        return new Match(main, place, slot);
       case Target.value: {
         const row = this.#cursor.read(main, sub);
-        return new Match(computeRank(rowValue(row)), place, version, row);
+        return new Match(computeRank(rowValue(row)), place, slot, row);
       }
       default:
-        return new Match(place, place, version);
+        return new Match(place, place, slot);
     }
   }
 
   /** @returns false if all rows were returned. */
-  #returnResults(topResults: TopResults, rows: Uint8Array[]): boolean {
+  #returnResults(topResults: TopResults, rows: RowSink): boolean {
     const cursor = this.#cursor;
     for (; this.#returnedCount < this.#rowsMax; this.#returnedCount++) {
       if (cursor.isStepOver) return true;
@@ -290,14 +317,19 @@ export class RangeSteps {
       if (match === undefined) break;
 
       cursor.advance();
-      const hasRow = match.row.length > 0;
-      if (hasRow) cursor.count(match.row.length);
-      rows.push(this.#responseRow(hasRow ? match.row : cursor.read(match.main, match.sub)));
+      if (match.row.length === 0) {
+        this.#returnRow(rows, match.slot);
+      } else {
+        cursor.count(match.row.length);
+        rows.push(this.#responseRow(match.row));
+      }
     }
     return false;
   }
 
   #responseRow(row: Uint8Array): Uint8Array {
-    return this.#query.keysOnly ? withoutValue(row) : row;
+    const { keysOnly, omitsLeases } = this.#query;
+    if (!keysOnly) return row;
+    return omitsLeases === true ? withoutLease(withoutValue(row)) : withoutValue(row);
   }
 }

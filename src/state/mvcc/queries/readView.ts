@@ -11,6 +11,7 @@ import { noKey } from "../index/keyTable.ts";
 import type { KeyBounds } from "../index/sortedKeys.ts";
 import type { StoreState } from "../state.ts";
 import { type ChangesQuery, type FoundChanges, keyChanges } from "./keyChanges.ts";
+import { buildKeyRow } from "./keyRows.ts";
 import { keysPutAfter } from "./putKeys.ts";
 import { isByKey, keyRange, passesFilters, type RangeQuery } from "./rangeQuery.ts";
 import { RangeSteps } from "./rangeSteps.ts";
@@ -254,7 +255,8 @@ export class ReadView {
       return { rows: noRows, more: false, count: 1 };
     }
 
-    const read = rows.read(version.modified, version.sub);
+    const read =
+      buildKeyRow(this.#state, query, slot, version) ?? rows.read(version.modified, version.sub);
     const row = query.keysOnly ? withoutValue(read) : read;
     responseBytes?.add(row, read);
     return { rows: [row], more: false, count: 1 };

@@ -1,6 +1,6 @@
 // Rows of the history that can be read any number of times while they are held.
 import type { HoldingResponse } from "../revisionHolds.ts";
-import type { StepBounds } from "../rows/rowCursor.ts";
+import type { RowSink, StepBounds } from "../rows/rowCursor.ts";
 
 export interface RowSource<Steps extends RowSteps = RowSteps> {
   /** Whether a snapshot has replaced the store, so that the rows can no longer be read. */
@@ -19,7 +19,7 @@ export interface RowSteps {
    * @param rows receives the rows of this step.
    * @returns false if everything was read.
    */
-  step(bounds: StepBounds, rows: Uint8Array[]): boolean;
+  step(bounds: StepBounds, rows: RowSink): boolean;
 }
 
 /** Rows for a write's response, which are read after it. Compaction waits for their release. */

@@ -14,21 +14,15 @@ export class Match {
   readonly rank: number;
   /** Matches that are otherwise equal are in ascending order of this number. */
   readonly tieBreaker: number;
-  readonly main: number;
-  readonly sub: number;
+  /** The key keeps its slot as long as the revision of the range can be read. */
+  readonly slot: number;
   /** The row is empty unless rows are sorted by value. */
   readonly row: Uint8Array;
 
-  constructor(
-    rank: number,
-    place: number,
-    at: { readonly modified: number; readonly sub: number },
-    row = emptyBytes,
-  ) {
+  constructor(rank: number, place: number, slot: number, row = emptyBytes) {
     this.rank = rank;
     this.tieBreaker = place;
-    this.main = at.modified;
-    this.sub = at.sub;
+    this.slot = slot;
     this.row = row;
   }
 }
@@ -95,10 +89,10 @@ function compareRows(a: Uint8Array, b: Uint8Array): number {
 }
 
 /** How many numbers are stored for each match. */
-const fields = 5;
+const fields = 4;
 
 class PackedRun implements Run<Match> {
-  /** Each match's rank, tie-breaker, main and sub revision, and the end of its row. */
+  /** Each match's rank, tie-breaker, slot, and the end of its row. */
   readonly #numbers: Float64Array;
   readonly #rows: ArrayBuffer;
   #at = 0;
@@ -112,10 +106,10 @@ class PackedRun implements Run<Match> {
 
     const rows = new Uint8Array(this.#rows);
     let end = 0;
-    for (const [at, { rank, tieBreaker: place, main, sub, row }] of matches.entries()) {
+    for (const [at, { rank, tieBreaker: place, slot, row }] of matches.entries()) {
       if (row.length > 0) rows.set(row, end);
       end += row.length;
-      this.#numbers.set([rank, place, main, sub, end], fields * at);
+      this.#numbers.set([rank, place, slot, end], fields * at);
     }
 
     this.next = this.#unpackMatch();
@@ -132,9 +126,8 @@ class PackedRun implements Run<Match> {
   #unpackMatch(): Match {
     const from = fields * this.#at;
     const rowFrom = this.#at === 0 ? 0 : this.#number(from - 1);
-    const at = { modified: this.#number(from + 2), sub: this.#number(from + 3) };
-    const row = new Uint8Array(this.#rows, rowFrom, this.#number(from + 4) - rowFrom);
-    return new Match(this.#number(from), this.#number(from + 1), at, row);
+    const row = new Uint8Array(this.#rows, rowFrom, this.#number(from + 3) - rowFrom);
+    return new Match(this.#number(from), this.#number(from + 1), this.#number(from + 2), row);
   }
 
   #number(at: number): number {

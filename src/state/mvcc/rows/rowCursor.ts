@@ -9,6 +9,14 @@ interface CursorRows {
   readonly waitCount: number;
   want(main: number, sub: number): boolean;
   readInBulk(main: number, sub: number): Uint8Array;
+  peekInBulk(main: number, sub: number): Uint8Array;
+}
+
+/** Receives the rows of a step. An array is a sink that keeps them. */
+export interface RowSink {
+  push(row: Uint8Array): unknown;
+  /** If true, a row is valid only during `push`, and so needs no memory of its own. */
+  readonly copiesRows?: true;
 }
 
 /** Limits of one step. It ends when it reaches any of them. */
@@ -120,7 +128,18 @@ export class RowCursor {
     return row;
   }
 
-  /** Counts a row that was not read with `read`. */
+  readInto(sink: RowSink, main: number, sub: number): void {
+    sink.push(sink.copiesRows ? this.peek(main, sub) : this.read(main, sub));
+  }
+
+  /** Like `read`, but the row is valid only until the next read or write of the store. */
+  peek(main: number, sub: number): Uint8Array {
+    const row = this.#rows.peekInBulk(main, sub);
+    this.count(row.length);
+    return row;
+  }
+
+  /** Counts a row that this cursor has not read. */
   count(bytes: number): void {
     this.#rowsRead++;
     this.#bytesRead += bytes;

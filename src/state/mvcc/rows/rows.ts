@@ -19,6 +19,8 @@ const cachedRowBytesMax = 4096;
 const largeRowBytesMin = 65_536;
 
 const slabBytes = 65_536;
+/** A longer row could leave much of a slab unused. */
+const slabRowBytesMax = slabBytes / 4;
 
 /** What a step has asked for. */
 export interface Wanted {
@@ -171,9 +173,10 @@ export class Rows {
     writeRevisionKey(this.#key, 0, main, sub);
     const stored = this.#engine.peekKeyRow?.(this.#key);
     if (stored === undefined) return this.#readWritten(main, sub);
+    if (stored.length > slabRowBytesMax) return copyBytes(rowOfStored(stored));
 
     if (this.#slabEnd + stored.length > this.#slab.length) {
-      this.#slab = new Uint8Array(Math.max(slabBytes, stored.length));
+      this.#slab = new Uint8Array(slabBytes);
       this.#slabMemory = this.#slab.buffer;
       this.#slabEnd = 0;
     }
@@ -183,6 +186,16 @@ export class Rows {
     this.#slabEnd += stored.length;
     // The row starts after the flag, as in `rowOfStored`.
     return new Uint8Array(this.#slabMemory, from + 1, stored.length - 1);
+  }
+
+  /** Like `readInBulk`, but the row is valid only until the next read or write of the store. */
+  peekInBulk(main: number, sub: number): Uint8Array {
+    const recent = this.recent.get(main, sub);
+    if (recent !== undefined) return recent;
+
+    writeRevisionKey(this.#key, 0, main, sub);
+    const stored = this.#engine.peekKeyRow?.(this.#key);
+    return stored === undefined ? this.#readWritten(main, sub) : rowOfStored(stored);
   }
 
   /** The length of a row's value. The row is neither copied nor cached, if that can be avoided. */
