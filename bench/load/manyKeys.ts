@@ -21,9 +21,14 @@ export function buildNumberedPut(i: number, prefix = "", lease: LeaseId = noLeas
 export const putsPerTxn = 100;
 
 /** Estimates the footprint of `puts` such puts to `keys` distinct keys, sent in transactions. */
-export function footprintOfPuts(puts: number, keys: number, prefix: string): Footprint {
+export function footprintOfPuts(
+  puts: number,
+  keys: number,
+  prefix: string,
+  bytes = valueBytes,
+): Footprint {
   const put = (isNew: boolean): Footprint =>
-    putFootprint(buildNumberedPut(0, prefix).key.length, valueBytes, isNew);
+    putFootprint(buildNumberedPut(0, prefix).key.length, bytes, isNew);
   return {
     ...plus(times(keys, put(true)), times(puts - keys, put(false))),
     revisions: Math.ceil(puts / putsPerTxn),

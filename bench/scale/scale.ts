@@ -7,6 +7,7 @@ import { existingClusterFlags } from "../targets/connectionFlags.ts";
 import { openTarget } from "../targets/openTarget.ts";
 import { connectTo } from "../targets/target.ts";
 import { compaction, emptied } from "./compaction.ts";
+import { largeLists } from "./largeLists.ts";
 import { leaseExpiry, leaseMemory } from "./leases.ts";
 import { longRanges } from "./ranges.ts";
 import type { Measure } from "./scaleRun.ts";
@@ -54,4 +55,5 @@ export function addScale(add: AddExperiment): void {
   addCommand("compaction", "puts during a large compaction", 1_000_000, "clients ms", compaction);
   addCommand("emptied", "memory after deleting many keys", 300_000, "ms", emptied);
   addCommand("range", "puts during large range reads", 100_000, "", longRanges);
+  addCommand("list", "lists and streams of 4 KiB values, or of their keys", 40_000, "", largeLists);
 }

@@ -95,7 +95,7 @@ test("each command measures an existing cluster and leaves its keys, leases and 
   const where = ["--endpoints", server.endpoints.join(","), "--pids", server.pids.join(",")];
   await using _ = await userData(server.endpoint);
   const few = ["--count", "30", "--warmup", "3", "--clients", "2", "--ms", "50", ...where];
-  const scales = ["scale-leases", "scale-range", "scale-watchers", "scale-emptied"];
+  const scales = ["scale-leases", "scale-range", "scale-list", "scale-watchers", "scale-emptied"];
 
   await assert.rejects(bench("scale-compaction", ...few), { stderr: /add --compact/ });
 
@@ -113,6 +113,7 @@ test("each command measures an existing cluster and leaves its keys, leases and 
     "slowest put at another member, ms",
     "response, MB",
   );
+  assertFigures(results, "RangeStream, keys only, 30 keys", "duration of a list, ms");
   assertFigures(results, "30 watchers", "created per second");
   assertFigures(results, "deleted, without --compact", "duration, s");
 

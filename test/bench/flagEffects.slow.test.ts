@@ -46,6 +46,7 @@ const sources: Readonly<Record<string, string>> = {
   "scale-compaction": `${scale} scale/compaction`,
   "scale-emptied": `${scale} scale/compaction`,
   "scale-range": `${scale} scale/ranges`,
+  "scale-list": `${scale} scale/largeLists`,
   "scale-keys": "report/output scale/keys targets/started",
   "scale-history": "report/output scale/keys targets/started",
   "scale-restart": "report/output scale/restart scale/largeStore",
