@@ -160,12 +160,12 @@ export class MemberThread {
 }
 
 /**
- * V8 sizes the young generation as if the thread had the container or the machine to itself. More
- * than 48 MiB saves no CPU, and makes full collections more frequent with large values.
+ * V8 sizes the young generation as if the thread had the container or the machine to itself. With
+ * more than 24 MiB, dead buffers accumulate between its collections until they cause a full one.
  */
 export function threadLimits({ bytes }: MemoryBudget): ResourceLimits {
   const proportionalMb = Math.floor((24 * bytes) / supportedMemoryBytes);
-  return { maxYoungGenerationSizeMb: Math.min(48, Math.max(12, proportionalMb)) };
+  return { maxYoungGenerationSizeMb: Math.min(24, Math.max(12, proportionalMb)) };
 }
 
 /**

@@ -121,6 +121,12 @@ export class MemberInternals {
     this.#components.pending.observer = observer;
   }
 
+  /** The reads and writes of the store, for telling a light load from none. */
+  get operationCount(): number {
+    const { ranges, puts, deletes } = this.#components.state.current.store.counters;
+    return ranges + puts + deletes;
+  }
+
   numbers(): MemberNumbers {
     return collectMemberNumbers(this.#components, this.#service.status());
   }

@@ -410,9 +410,19 @@ export class RaftNode {
       messagesAfterPersist: afterPersist,
       committed,
       cacheAfter: this.#isApplyPaused ? core.log.commit : core.log.applying,
+      doneUpTo: this.#findDoneIndex(),
       readStates,
       readsLost,
     };
+  }
+
+  #findDoneIndex(): LogIndex {
+    const { log, leadership } = this.#core;
+    let index = log.applying;
+    for (const { match } of leadership?.peers.values() ?? []) {
+      if (match < index) index = match;
+    }
+    return index;
   }
 
   /** The log has taken the last Ready's write and can read it back. */

@@ -51,6 +51,8 @@ export interface Ready {
   readonly committed: readonly Entry[];
   /** The entries after this index will soon be read to be applied, so the log should cache them. */
   readonly cacheAfter: LogIndex;
+  /** The entries up to this index are being applied, and no peer needs them from this node. */
+  readonly doneUpTo: LogIndex;
   readonly readStates: readonly ReadState[];
   /** Reads that failed because the leader was lost or changed. Retry with a new ID. */
   readonly readsLost: readonly number[];

@@ -50,7 +50,7 @@ const fixedLimits = {
   /** Unacknowledged entries for one follower. */
   inflightBytes: { divisor: 48, max: 32 * mib },
   /** Written rows that stay in memory for reads. */
-  recentRowBytes: { divisor: 48, max: 12 * mib },
+  recentRowBytes: { divisor: 48, max: 4 * mib },
   /** Small rows that were read from the store; also, separately, large ones. */
   rowCacheBytes: { divisor: 32, max: 16 * mib },
   /** Unreachable objects and buffers from which a collection is forced. */

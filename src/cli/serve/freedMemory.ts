@@ -16,12 +16,10 @@ export const grownBytesMin = 32 << 20;
 /** A process that uses more of a core would probably need the memory again at once. */
 export const idleCoresMax = 0.2;
 /**
- * The idle checks that trim. Members collect their garbage in this period
- * (server/host/memory/idleMemory.ts).
+ * Members collect their garbage before the first idle trim (server/host/memory/idleMemory.ts). A
+ * light load counts as idle and keeps freeing memory, so those trims repeat.
  */
-const trimmingChecks = { first: 3, last: 5 };
-/** A process that never becomes idle, or always is, trims after this many checks. */
-export const checksBetweenTrimsMax = 60;
+export const checksPerTrim = { idle: 4, busy: 60 };
 
 export interface ProcessSample {
   readonly anonymousBytes: number;
@@ -48,10 +46,11 @@ export class TrimSchedule {
     this.#idleChecks = isIdle ? this.#idleChecks + 1 : 0;
     this.#lowestBytes = isIdle ? Math.min(this.#lowestBytes, bytes) : bytes;
 
-    const followsLoad =
-      this.#idleChecks >= trimmingChecks.first && this.#idleChecks <= trimmingChecks.last;
     this.#checksSinceTrim++;
-    if (!followsLoad && this.#checksSinceTrim < checksBetweenTrimsMax) return false;
+    const isDue = isIdle
+      ? this.#idleChecks % checksPerTrim.idle === 0
+      : this.#checksSinceTrim >= checksPerTrim.busy;
+    if (!isDue) return false;
 
     this.#checksSinceTrim = 0;
     return bytes - this.#initialBytes >= grownBytesMin;

@@ -141,7 +141,11 @@ export async function startMember(
     host.peers.tick();
     member.handle({ kind: "tick" });
   });
-  lifecycle.onClose(IdleMemory.watch(host.log, () => backend.engine.trim?.() === true));
+  const store = {
+    trim: () => backend.engine.trim?.() === true,
+    operationCount: () => member.internals.operationCount,
+  };
+  lifecycle.onClose(IdleMemory.watch(host.log, store));
   lifecycle.onClose(watchMemory(host));
   return { member, raftLog, ...served };
 }

@@ -10,7 +10,12 @@ export function changesAt(store: Store, revision: number): readonly Change[] {
   store.history({ main: revision, sub: 0 }, (main, _sub, stored) => {
     if (main !== revision) return false;
     const row = Uint8Array.from(rowOfStored(stored));
-    changes.push({ kind: isTombstone(stored) ? "delete" : "put", key: rowKeyText(row), row });
+    changes.push({
+      kind: isTombstone(stored) ? "delete" : "put",
+      key: rowKeyText(row),
+      row,
+      rowBytes: row.length,
+    });
     return true;
   });
   return changes;

@@ -2,7 +2,7 @@
 // of every member, and everything that clients observe, must match it.
 
 import { type MemberId, Revision } from "../../base/brand.ts";
-import { equalBytes, toLatin1 } from "../../base/bytes.ts";
+import { copyBytes, equalBytes, toLatin1 } from "../../base/bytes.ts";
 import { decodeKeyValue } from "../../protocol/proto/keyValue.ts";
 import type { KeyValue } from "../../protocol/proto/kv.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
@@ -125,7 +125,9 @@ export class History {
   }
 
   #record(revision: number, changes: readonly Change[]): void {
-    this.#changes.push(changes.map(({ kind, key, row }) => ({ kind, key, row: row.slice() })));
+    this.#changes.push(
+      changes.map(({ kind, key, row, rowBytes }) => ({ kind, key, row: copyBytes(row), rowBytes })),
+    );
     const applied = changes.map((change) => ({
       key: change.key,
       state: this.#decodeState(change),

@@ -16,8 +16,9 @@ export interface Change {
   readonly kind: "put" | "delete";
   /** The key in latin1, one character per byte. */
   readonly key: string;
-  /** The `kv` field of the event. */
+  /** The `kv` field of the event. Read it during the sink's call; the bytes then stay valid. */
   readonly row: Uint8Array;
+  readonly rowBytes: number;
 }
 
 /**

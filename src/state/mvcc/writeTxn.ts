@@ -11,7 +11,7 @@ import type { KeyVersion } from "./index/keyHistory.ts";
 import { noKey } from "./index/keyTable.ts";
 import type { KeyBounds } from "./index/sortedKeys.ts";
 import type { PreviousRows } from "./queries/previousRows.ts";
-import { rowAt } from "./rows/row.ts";
+import { PlacedChange } from "./rows/placedChange.ts";
 import { copyOverheadBytes, RowCopy } from "./rows/rowCopy.ts";
 import { TombstoneRun } from "./rows/tombstoneRun.ts";
 import type { Change, LongChange, StoreState } from "./state.ts";
@@ -66,7 +66,7 @@ export class WriteTxn {
     const place = state.writer.put(index.lastPut, pair, lease);
     state.rows.recent.append(state.revision, sub, place);
     if (state.hasDigest) state.digestRow(place);
-    this.#changes?.push({ kind: "put", key: index.text(slot), row: rowAt(place) });
+    this.#changes?.push(new PlacedChange("put", index.text(slot), place));
   }
 
   /**
@@ -246,6 +246,6 @@ export class WriteTxn {
     state.rows.recent.append(main, sub, place);
     if (state.hasDigest) state.digestRow(place);
     if (leases.attachedCount > 0) leases.detach(slot);
-    this.#changes?.push({ kind: "delete", key: index.text(slot), row: rowAt(place) });
+    this.#changes?.push(new PlacedChange("delete", index.text(slot), place));
   }
 }

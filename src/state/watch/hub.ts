@@ -402,11 +402,12 @@ export class WatchHub implements WatchStreamHost {
     }
 
     this.#lastChangeRevision = revision;
-    for (const { kind, key, row } of changes) {
+    for (const change of changes) {
+      const { kind, key } = change;
       let event: KeyEvent | undefined;
       this.#tree.visit(key, (span) => {
         if (span.live.length === 0) return;
-        event ??= new KeyEvent({ revision, kind, key, row });
+        event ??= new KeyEvent({ revision, kind, key, row: change.row });
         if (span.newEvents !== undefined) {
           span.newEvents.push(event);
         } else {
@@ -603,7 +604,7 @@ const allowAll: WatchGuard = () => undefined;
 
 function sumRowBytes(changes: readonly Change[]): number {
   let bytes = 0;
-  for (const { row } of changes) bytes += row.length;
+  for (const { rowBytes } of changes) bytes += rowBytes;
   return bytes;
 }
 

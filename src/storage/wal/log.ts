@@ -22,6 +22,8 @@ export interface LogWrite {
   readonly repaired?: boolean | undefined;
   /** A hint that the entries after this index will be read soon. Default: the commit index. */
   readonly cacheAfter?: LogIndex | undefined;
+  /** A hint that the entries up to this index will probably not be read again. */
+  readonly doneUpTo?: LogIndex | undefined;
 }
 
 export interface RaftLog extends LogReader {

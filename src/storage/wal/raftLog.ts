@@ -227,6 +227,11 @@ export class DiskRaftLog implements RaftLog {
     if (batchOffset === undefined) this.#recent.keepAll();
     this.#hasUnwrittenHardState = false;
 
+    // Entries that are dropped this early are freed without a full garbage collection.
+    if (write.doneUpTo !== undefined && this.#file.fault === undefined) {
+      this.#recent.dropBefore(write.doneUpTo);
+    }
+
     let offset = (batchOffset ?? 0) + entriesOffset;
     for (const entry of entries) {
       const rejection = this.#state.append(entry.index, entry.term, { sequence, offset });

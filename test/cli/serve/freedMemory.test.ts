@@ -5,7 +5,7 @@ import { MessageChannel } from "node:worker_threads";
 import { keepFreedMemory, loadAllocatorTrim } from "../../../src/base/memory/allocator.ts";
 import { anonymousBytes } from "../../../src/base/system.ts";
 import {
-  checksBetweenTrimsMax,
+  checksPerTrim,
   grownBytesMin,
   idleCoresMax,
   MemoryPressure,
@@ -21,13 +21,13 @@ function trimsOf(checks: number, sampleAt: (check: number) => ProcessSample): nu
   );
 }
 
-test("a process trims shortly after a load, and then rarely", () => {
-  const trims = trimsOf(100, (check) => ({
+test("a process trims shortly after a load, and regularly during a light one", () => {
+  const trims = trimsOf(25, (check) => ({
     anonymousBytes: grownBytesMin,
     cores: check <= 10 ? 1 : idleCoresMax,
   }));
 
-  assert.deepEqual(trims, [13, 14, 15, 15 + checksBetweenTrimsMax]);
+  assert.deepEqual(trims, [14, 18, 22]);
 });
 
 test("a load that uses little CPU is recognized by its growth", () => {
@@ -36,12 +36,12 @@ test("a load that uses little CPU is recognized by its growth", () => {
     cores: 0,
   }));
 
-  assert.deepEqual(trims, [13, 14, 15]);
+  assert.deepEqual(trims, [14, 18]);
 });
 
 test("a process that stays busy trims rarely", () => {
   const trims = trimsOf(100, () => ({ anonymousBytes: grownBytesMin, cores: 1 }));
-  assert.deepEqual(trims, [checksBetweenTrimsMax]);
+  assert.deepEqual(trims, [checksPerTrim.busy]);
 });
 
 test("a process that has hardly grown never trims", () => {

@@ -20,6 +20,20 @@ export const busyShareMax = 0.1;
  * millisecond per remaining MiB.
  */
 export const grownBytesMin = 32 << 20;
+/**
+ * With more operations between two checks, clients would notice the pause. It then takes several
+ * times that growth, and V8's own collections, which pause briefly, remove the rest in time.
+ */
+export const lightLoad = { operationsMin: 50, grownBytesMin: 4 * grownBytesMin };
+
+interface IdleStore {
+  /** See Engine.trim. */
+  trim(): boolean;
+  /** The number of reads and writes so far. */
+  operationCount(): number;
+}
+
+const noStore: IdleStore = { trim: () => false, operationCount: () => 0 };
 
 export interface ThreadMemory {
   /** Share of busy time since the last call. */
@@ -39,21 +53,21 @@ type Memory = Pick<ThreadMemory, "busyShare" | "usedBytes" | "collect">;
 export class IdleMemory {
   readonly #memory: Memory;
   readonly #log: Log;
-  readonly #trimStore: () => boolean;
+  readonly #store: IdleStore;
   #idleChecks = 0;
+  #operationCount = 0;
   #lowestUsedBytes: number;
 
-  /** @param trimStore see Engine.trim. */
-  constructor(log: Log, memory: Memory, trimStore = (): boolean => false) {
-    this.#trimStore = trimStore;
+  constructor(log: Log, memory: Memory, store = noStore) {
+    this.#store = store;
     this.#log = log;
     this.#memory = memory;
     this.#lowestUsedBytes = memory.usedBytes();
   }
 
   /** @returns a function that stops the checks. */
-  static watch(log: Log, trimStore: () => boolean): () => void {
-    const idle = new IdleMemory(log, thisThread(), trimStore);
+  static watch(log: Log, store: IdleStore): () => void {
+    const idle = new IdleMemory(log, thisThread(), store);
     const timer = setInterval(() => idle.check(), everyMs);
     timer.unref();
     return () => clearInterval(timer);
@@ -65,8 +79,14 @@ export class IdleMemory {
     const usedBytes = this.#memory.usedBytes();
     this.#lowestUsedBytes = Math.min(this.#lowestUsedBytes, usedBytes);
 
+    const operationCount = this.#store.operationCount();
+    const hasLoad = operationCount - this.#operationCount >= lightLoad.operationsMin;
+    this.#operationCount = operationCount;
+
     if (this.#idleChecks < idleChecksMin) return;
-    if (!this.#trimStore() && usedBytes - this.#lowestUsedBytes < grownBytesMin) return;
+    const worthwhileBytes = hasLoad ? lightLoad.grownBytesMin : grownBytesMin;
+    if (!this.#store.trim() && usedBytes - this.#lowestUsedBytes < worthwhileBytes) return;
+
     this.#memory.collect(() => {
       this.#lowestUsedBytes = this.#memory.usedBytes();
       this.#log.debug("released unused memory", { usedBytes, leastBytes: this.#lowestUsedBytes });

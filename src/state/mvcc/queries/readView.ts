@@ -120,7 +120,10 @@ export class ReadView {
   /** Returns the row of a key (latin1) at an uncompacted revision, if the key existed then. */
   rowAt(key: string, revision: Revision): Uint8Array | undefined {
     const version = this.versionAt(key, revision);
-    return version === undefined ? undefined : this.rowOf(version);
+    if (version === undefined) return undefined;
+
+    this.#state.countWork();
+    return this.#state.rows.readPrevious(version.modified, version.sub);
   }
 
   /** The version whose row `rowAt` returns. */

@@ -212,13 +212,13 @@ export class RecentRows {
     return this.#runs.find((placed) => placed.main === main && placed.sub === sub)?.run.count ?? 0;
   }
 
-  /** A view of the row without its flag; undefined if it is not here. */
+  /** The row without its flag; undefined if it is not here. */
   get(main: number, sub: number): Uint8Array | undefined {
     const slot = this.#findSlot(main, sub);
     if (slot === undefined) return undefined;
     const slab = this.#slabs[slot] ?? noSlab;
     if (slab instanceof RowCopy) return rowAt(slab.build());
-    return slab.view(this.#startOffsets[slot] ?? 0, this.#lengths[slot] ?? 0);
+    return slab.read(this.#startOffsets[slot] ?? 0, this.#lengths[slot] ?? 0);
   }
 
   /**

@@ -165,6 +165,11 @@ export class Rows {
     return this.recent.get(main, sub) ?? this.#readWritten(main, sub);
   }
 
+  /** Like `read`, for a row that a later one has replaced. A small one does not enter the cache. */
+  readPrevious(main: number, sub: number): Uint8Array {
+    return this.recent.get(main, sub) ?? this.#readWritten(main, sub, false);
+  }
+
   /** Like `read`, but bypasses the cache, which a read of very many rows would only flush. */
   readInBulk(main: number, sub: number): Uint8Array {
     const recent = this.recent.get(main, sub);
@@ -246,12 +251,12 @@ export class Rows {
     return (isHit ? rows[slot] : undefined) ?? this.largeRows.get(main, sub);
   }
 
-  #readWritten(main: number, sub: number): Uint8Array {
+  #readWritten(main: number, sub: number, cachesSmall = true): Uint8Array {
     const cached = this.#cached(main, sub);
     if (cached !== undefined) return cached;
 
     const row = rowOfStored(this.#get(main, sub));
-    if (row.length <= cachedRowBytesMax && this.#cache !== undefined) {
+    if (cachesSmall && row.length <= cachedRowBytesMax && this.#cache !== undefined) {
       const slot = hashToSlot(main, sub);
       // A full cache empties the slot, which makes space for later rows.
       this.#cache.bytes -= this.#cache.rows[slot]?.length ?? 0;

@@ -5,18 +5,21 @@
 // freed as soon as its last row is evicted, unless a reader may still hold a view of it.
 //
 // Node 20 cannot free a buffer, so there the next slabs reuse the memory.
+import { assert } from "../../../base/assert.ts";
 import { freeBuffer } from "../../../base/bytes.ts";
 import type { RowMemory } from "../../../storage/packedRow.ts";
 
 /** This is more than one batch of the store evicts under load. */
 const spareBuffersMax = 16;
+/** A row that takes this share of its slab has one of its own. */
+const viewedShareMin = 1 / 4;
 const noBytes = Buffer.allocUnsafeSlow(0);
 
 /** Unused buffers of one length. They are held weakly, so that an idle member gives them back. */
 export type SpareBuffers = WeakRef<Buffer>[];
 
 export class Slab implements RowMemory {
-  /** The bytes of a row are valid until it is evicted. Readers must use `view`. */
+  /** The bytes of a row are valid until it is evicted. Readers must use `view` or `read`. */
   bytes: Buffer = noBytes;
   buffer: ArrayBufferLike = noBytes.buffer;
   readonly #spares: SpareBuffers | undefined;
@@ -34,6 +37,20 @@ export class Slab implements RowMemory {
   view(from: number, length: number): Uint8Array {
     this.#hasViews = true;
     return new Uint8Array(this.buffer, from, length);
+  }
+
+  /**
+   * Returns bytes that stay valid, without keeping the slab from being freed. They are a view only
+   * if a copy would save nothing.
+   */
+  read(from: number, length: number): Uint8Array {
+    assert(from + length <= this.bytes.length, "a row is read before its eviction");
+    const isLarge = length > this.bytes.length * viewedShareMin;
+    if (this.#hasViews || isLarge) return this.view(from, length);
+
+    const copy = Buffer.allocUnsafe(length);
+    copy.set(new Uint8Array(this.buffer, from, length));
+    return copy;
   }
 
   /** No row will be added after this offset. */

@@ -8,6 +8,7 @@ import {
   grownBytesMin,
   IdleMemory,
   idleChecksMin,
+  lightLoad,
   thisThread,
 } from "../../../../src/server/host/memory/idleMemory.ts";
 
@@ -79,9 +80,31 @@ test("the garbage of a load that began before the first check is collected", () 
   assert.equal(thread.collections, 1);
 });
 
+test("during a light load, only much garbage justifies the pause", () => {
+  const thread = new Thread();
+  let operationCount = 0;
+  const store = { trim: () => false, operationCount: () => operationCount };
+  const idle = new IdleMemory(silentLog, thread, store);
+  const serve = (): void => {
+    operationCount += lightLoad.operationsMin;
+    idle.check();
+  };
+
+  thread.used += lightLoad.grownBytesMin - 1;
+  for (let i = 0; i < 9; i++) serve();
+  assert.equal(thread.collections, 0);
+
+  idle.check();
+  assert.equal(thread.collections, 1, "the load has ended");
+
+  thread.used += lightLoad.grownBytesMin;
+  serve();
+  assert.equal(thread.collections, 2);
+});
+
 test("emptying the store also triggers a collection", () => {
   const thread = new Thread();
-  const idle = new IdleMemory(silentLog, thread, () => true);
+  const idle = new IdleMemory(silentLog, thread, { trim: () => true, operationCount: () => 0 });
   for (let i = 0; i < idleChecksMin; i++) idle.check();
   assert.equal(thread.collections, 1);
 });

@@ -5,6 +5,7 @@ import { noLease } from "../../../../src/base/brand.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 import { rowValue, toKeyValueSpans } from "../../../../src/protocol/proto/row.ts";
 import { mainOfKey } from "../../../../src/state/mvcc/revision.ts";
+import { PlacedChange } from "../../../../src/state/mvcc/rows/placedChange.ts";
 import { RecentRows } from "../../../../src/state/mvcc/rows/recentRows.ts";
 import { RowWriter, rowAt, rowOfStored } from "../../../../src/state/mvcc/rows/row.ts";
 import type { Slab } from "../../../../src/state/mvcc/rows/slab.ts";
@@ -55,6 +56,23 @@ test("steady writes leave no slabs to the garbage collector", () => {
 
   const allocated = [...buffers].filter(({ byteLength }) => byteLength > 0);
   assert.equal(allocated.length, canFree ? 1 : 2);
+});
+
+test("reads and events of small rows do not keep their slab, and never see a freed one", () => {
+  const recent = new RecentRows(2, 0);
+  const writer = new RowWriter(2_048);
+  put(recent, writer, 2);
+  const { slab } = writer;
+  const change = new PlacedChange("put", "key", writer);
+  const rows = [change.row, recent.get(2, 0) ?? assert.fail()];
+
+  for (let main = 3; main < 100; main++) put(recent, writer, main);
+  recent.take(Number.POSITIVE_INFINITY, () => {});
+  recent.flushed();
+
+  assert.equal(slab.bytes.length, 0);
+  for (const row of rows) assert.deepEqual(Buffer.from(rowValue(row)), valueAt(2));
+  assert.throws(() => change.row, /a row is read before its eviction/);
 });
 
 test(`rows stay intact for their batch, and for readers after their eviction, seed ${seed}`, () => {
