@@ -112,7 +112,7 @@ const externalS3 = {
  * path.
  */
 const lazyModules =
-  /^(ws|piscina|yaml|node:(child_process|(dns|fs|stream|timers)\/promises|https?|inspector\/promises|os|tls|zlib))$/;
+  /^(ws|piscina|yaml|node:(child_process|crypto|(dns|fs|stream|timers)\/promises|https?|inspector\/promises|os|tls|zlib))$/;
 
 /**
  * Prefers the installed ws. The copy serves applications that are bundled and shipped without
