@@ -18,11 +18,14 @@ export const realTime = {
     setTimeout(run, Math.min(delayMs, timerMsMax)),
   stop: (started: ReturnType<typeof globalThis.setTimeout> | undefined): void =>
     clearTimeout(started),
+  afterTurn:
+    typeof setImmediate === "function"
+      ? (run: () => void): void => void setImmediate(run)
+      : createMacrotaskQueue(),
 };
 
 /** Runs a function after all pending events, so that the callers they resume can join the turn. */
-export const afterTurn: (run: () => void) => void =
-  typeof setImmediate === "function" ? (run) => void setImmediate(run) : createMacrotaskQueue();
+export const afterTurn = (run: () => void): void => realTime.afterTurn(run);
 
 /** A timer that keeps the process alive. */
 export function timer(run: () => void, delayMs: number): { stop(): void } {

@@ -29,6 +29,8 @@ export interface GatewayOptions extends Omit<BalancerOptions, "dial"> {
   readonly filesMax: number;
   /** Whether clients wait for the first call of `setRanks`. */
   readonly awaitsRanks?: boolean;
+  /** Replaces the network. */
+  readonly dial?: BalancerOptions["dial"];
 }
 
 export class Gateway {
@@ -61,8 +63,8 @@ export class Gateway {
     this.upstreams = options.upstreams;
     this.#awaitsRanks = awaitsRanks;
     this.#balancer = new Balancer({
-      ...options,
       dial: (upstream, signal) => this.#dial(upstream, signal),
+      ...options,
     });
     this.#proxy = proxy;
     this.#isLoginInDoubt = proxy !== undefined;

@@ -3,7 +3,7 @@ import { utf8Bytes } from "../../base/bytes.ts";
 import { type EtcdError, errNoLeader, errTimeout, StatusCode } from "../../base/errors.ts";
 import { isMemberFault, type MemberConnection } from "./memberConnection.ts";
 import { healthPath } from "./probes.ts";
-import type { ServerIds } from "./serverIdentity.ts";
+import { fetchIdentity, type ServerIds } from "./serverIdentity.ts";
 
 /** A member that is only slow is "unknown", so that overload makes no client move. */
 export type Service = "serves" | "rejects" | "unknown";
@@ -56,8 +56,6 @@ function classifyReadError(error: EtcdError): Service {
  */
 export async function identify({ probes }: MemberConnection): Promise<ServerIds | undefined> {
   try {
-    // Short commands never need these codecs.
-    const { fetchIdentity } = await import("./serverIdentity.ts");
     return await fetchIdentity({
       call: (path, message) => probes.request({ path, message, omitsToken: true }),
       download: async function* (path, message) {

@@ -38,6 +38,8 @@ export interface Access {
   readonly credentials?: Credentials | undefined;
   readonly token?: string;
   readonly proxy?: ProxyRules | undefined;
+  /** Replaces the network. */
+  readonly dial?: typeof dialGrpc;
 }
 
 interface SessionListener {
@@ -76,7 +78,7 @@ export class MemberSession {
   /** Connects, and asks who the server is. It sends neither a password nor a token. */
   async open(): Promise<ServerIds | Disconnection> {
     const { url, route } = this.#upstream;
-    const { loadTls, proxy } = this.#access;
+    const { loadTls, proxy, dial = dialGrpc } = this.#access;
 
     let tls: TlsOptions | undefined;
     try {
@@ -91,7 +93,7 @@ export class MemberSession {
       this.#hasReachedServer = step === "" || step.startsWith("the connection opened");
     };
     const options = { ...route, tunnel, proxy, tls, onStep, timeoutMs: dialMsMax };
-    this.#channel.attach(url.href, (listener) => dialGrpc(url.origin, listener, options), {
+    this.#channel.attach(url.href, (listener) => dial(url.origin, listener, options), {
       hasHeartbeats: true,
     });
 
