@@ -193,7 +193,8 @@ export class Leadership implements AsyncDisposable {
     return this.#ownership.release(options);
   }
 
+  /** Like `resign`, but it waits for two seconds at most, and never fails. */
   [Symbol.asyncDispose](): Promise<void> {
-    return this.resign();
+    return this.#ownership.releaseQuietly();
   }
 }

@@ -154,11 +154,17 @@ export class Lease implements AsyncDisposable {
     for (const dependent of this.dependents) dependent.onLost(reason);
   }
 
-  /** Revokes the lease unless it is lost. A lost lease needs no request, which could hang. */
+  /**
+   * Revokes the lease unless it is lost. It waits for two seconds at most, and never fails, so it
+   * cannot replace the result of its block. A lease that it could not revoke expires.
+   */
   async [Symbol.asyncDispose](): Promise<void> {
-    if (!this.lost.aborted) await this.revoke();
+    if (!this.lost.aborted) await this.revoke({ timeoutMs: leaveMsMax }).catch(() => {});
   }
 }
+
+/** The longest wait for a release that the program has not asked for explicitly. */
+export const leaveMsMax = 2_000;
 
 /** The client sends three keep-alives per TTL, so that two may be lost. */
 const keepAliveEveryMs = (ttl: number): number => (ttl * 1_000) / 3;

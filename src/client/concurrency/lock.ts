@@ -10,7 +10,7 @@ import { waitOptions } from "../options.ts";
 import { anyOf } from "../signals.ts";
 import { type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
 import type { KeyStore } from "./keyStore.ts";
-import type { Lease } from "./lease.ts";
+import { type Lease, leaveMsMax } from "./lease.ts";
 import { type Ownership, takeOwnership } from "./ownership.ts";
 import {
   awaitFirst,
@@ -45,7 +45,6 @@ export const lockOptions: OptionsOf<LockOptions> = { ttl: true, lease: true, ...
 
 /** This timeout is long enough for a failover. */
 const tryTimeoutMsDefault = 5_000;
-const leaveMsMax = 2_000;
 /** The default TTL in seconds. */
 export const ttlDefault = 10;
 
@@ -90,8 +89,9 @@ export class Lock implements AsyncDisposable {
     await this.#ownership.release(options);
   }
 
+  /** Like `unlock`, but it waits for two seconds at most, and never fails. */
   [Symbol.asyncDispose](): Promise<void> {
-    return this.unlock();
+    return this.#ownership.releaseQuietly();
   }
 }
 
@@ -111,8 +111,7 @@ export async function runLocked<T>(lock: Lock, run: (lock: Lock) => T | Promise<
     lock.lost.throwIfAborted();
     return result;
   } finally {
-    // The release continues after the timeout, and its failure must not hide the result.
-    await lock.unlock({ timeoutMs: leaveMsMax }).catch(() => {});
+    await lock[Symbol.asyncDispose]();
   }
 }
 

@@ -9,7 +9,7 @@ import { compare } from "../kv/txn.ts";
 import { realTime } from "../platform.ts";
 import { warnOnce } from "../unknownOptions.ts";
 import type { KeyStore } from "./keyStore.ts";
-import type { Lease, LeaseDependent } from "./lease.ts";
+import { type Lease, type LeaseDependent, leaveMsMax } from "./lease.ts";
 import type { FirstRead, QueueEntry } from "./queue.ts";
 import type { QueueKey } from "./queueKey.ts";
 
@@ -103,6 +103,11 @@ export class Ownership implements LeaseDependent {
     } finally {
       isAwaited = false;
     }
+  }
+
+  /** Ends a scope. The release continues after the timeout, and must not replace the result. */
+  releaseQuietly(): Promise<void> {
+    return this.release({ timeoutMs: leaveMsMax }).catch(() => {});
   }
 
   async #release(isAwaited: () => boolean): Promise<void> {

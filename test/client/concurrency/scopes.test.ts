@@ -1,0 +1,26 @@
+// The end of an `await using` block neither waits for an outage nor replaces the block's result.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Client } from "../../../src/quorlet.ts";
+import { startCluster } from "../../support/servers/pooledCluster.ts";
+
+const ttl = 3_600;
+
+const acquisitions: readonly ((client: Client) => Promise<AsyncDisposable>)[] = [
+  (client) => client.lease({ ttl }),
+  (client) => client.lock("lock", { ttl }),
+  (client) => client.election("election").campaign("value", { ttl }),
+];
+
+test("a lease, a lock and a leadership leave the result of their block alone in an outage", async () => {
+  await using cluster = await startCluster({ members: 1 });
+
+  const results = acquisitions.map(async (acquire) => {
+    const proxy = await cluster.proxy();
+    await using _held = await acquire(proxy.client());
+    await proxy.isolate();
+    return "result";
+  });
+
+  assert.deepEqual(await Promise.all(results), ["result", "result", "result"]);
+});
