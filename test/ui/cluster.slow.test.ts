@@ -7,6 +7,7 @@ import { startDev } from "../../src/cli/serve/devCluster.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { enableTestUsers } from "../../src/cluster/testing/users.ts";
 import { Server } from "../support/servers/server.ts";
+import { turnsUntil } from "../support/turns.ts";
 import { launch, skip, Tab } from "./browser.ts";
 
 /** Advances the page's clock by two seconds just before it handles the next click. */
@@ -187,6 +188,28 @@ describe("the dashboard shows a live cluster", { skip }, () => {
     await client.put("later", "1", { repeatable: true });
 
     await tab.waitForText("later", "Changes");
+  });
+
+  test("another cluster at a member's address receives neither the token nor the password", async () => {
+    const first = await Cluster.start({ members: 1, ui: "read" });
+    await first.asOwner((channel) => enableTestUsers(channel, { root: { password: "secret" } }));
+    const [endpoint = ""] = first.endpoints;
+    await using tab = await Tab.open(browser, `http://${endpoint}/ui/`);
+    await tab.logIn("root", "secret");
+    await tab.waitForText("leader", "Members");
+
+    await first.close();
+    const sent: string[] = [];
+    let closedCount = 0;
+    tab.page.on("websocket", (socket) => {
+      socket.once("framesent", () => socket.on("close", () => closedCount++));
+      socket.on("framesent", ({ payload }) => sent.push(`${payload}`));
+    });
+    const port = Number(endpoint.split(":")[1]);
+    await using _second = await Cluster.start({ members: 1, ui: "read", port });
+
+    await turnsUntil(() => closedCount >= 2, "the page has left the other cluster twice");
+    assert.doesNotMatch(sent.join(), /token|secret/);
   });
 
   test("a dashboard over TLS reconnects after its only member crashes", async () => {

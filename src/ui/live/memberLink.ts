@@ -5,6 +5,7 @@ import { dialWith, type WebSocketClass } from "../../client/connection/browserSo
 import type { Channel, Credentials } from "../../client/connection/channel.ts";
 import { pause } from "../../client/connection/retry.ts";
 import { SocketChannel } from "../../client/connection/socketChannel.ts";
+import type { ClusterIds } from "../../protocol/clusterIds.ts";
 import {
   type ActivitySample,
   type Hello,
@@ -19,6 +20,8 @@ const silentAfterMs = 6 * sampleMs;
 const retryMs = 300;
 
 export interface LinkEvents {
+  /** @returns whether a server with these IDs may receive the user's password and token. */
+  trusts(ids: ClusterIds): boolean;
   /** @returns whether this is a member of the cluster. Only members are asked for samples. */
   onHello(hello: Hello): boolean;
   onSample(sample: ActivitySample, link: MemberLink): void;
@@ -50,7 +53,8 @@ export class MemberLink {
   constructor(pageUrl: string, { credentials, issuer }: LinkLogin, events: LinkEvents) {
     const url = new URL("ws", pageUrl).href.replace(/^http/, "ws");
     const dial = dialWith(WebSocket as WebSocketClass);
-    const socket = new SocketChannel([url], dial, {}, { isPinned: true });
+    const routing = { isPinned: true, ...(credentials && { accepts: events.trusts }) };
+    const socket = new SocketChannel([url], dial, {}, routing);
     const socketFor = (path: string): Channel =>
       path.endsWith("/Authenticate") ? (issuer() ?? this).#socket : socket;
     const routed: ChannelWithHeaders = {

@@ -12,6 +12,7 @@ import { Client } from "../../client/client.ts";
 import type { Credentials } from "../../client/connection/channel.ts";
 import { pause } from "../../client/connection/retry.ts";
 import { differenceSentences } from "../../protocol/agreementText.ts";
+import { type ClusterIds, differ } from "../../protocol/clusterIds.ts";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
 import { describeConflict } from "../../protocol/historyConflict.ts";
 import {
@@ -79,6 +80,8 @@ export class Session {
   readonly #closing = new AbortController();
   readonly #timer = setInterval(() => this.#addScene(), sampleMs);
   readonly #loginErrors: readonly Error[];
+  /** The cluster to which the user has logged in. */
+  #trusted: ClusterIds | undefined;
   #directory: readonly MemberDirectoryEntry[] = [];
   /** The sample from which `#directory` was taken. */
   #listing: ActivitySample | undefined;
@@ -91,6 +94,7 @@ export class Session {
     this.#loginErrors = loginErrors;
 
     this.links = new Links(credentials, {
+      trusts: (ids) => this.#trusts(ids),
       onHello: (hello) => this.#onHello(hello),
       onSample: (sample, link) => {
         if (link === this.links.home) this.connectionError.value = "";
@@ -142,6 +146,18 @@ export class Session {
     this.#closing.abort();
     this.sampleLoad.stop();
     this.client.close();
+  }
+
+  /** Two clusters with the same flags have the same cluster ID, so the history counts too. */
+  #trusts(ids: ClusterIds): boolean {
+    const trusted = this.#trusted ?? ids;
+    // A member that has never had a quorum has no history ID, and could belong to any cluster.
+    const lacksHistory = ids.historyId === undefined && trusted.historyId !== undefined;
+    const isSame = !differ(trusted, ids) && !lacksHistory;
+
+    if (isSame) this.#trusted = ids;
+    else if (this.links.newestSample() === undefined) this.reopenAt.value = location.pathname;
+    return isSame;
   }
 
   #onHello(hello: Hello): boolean {
