@@ -125,11 +125,12 @@ export function explainCallError(
   return detailed;
 }
 
-function classifyFailure({ code, message }: EtcdError): FailureReason {
+function classifyFailure(error: EtcdError): FailureReason {
+  const { code, message } = error;
   if (code === StatusCode.unavailable || message === errTooManyRequests.message) {
     return "unavailable";
   }
-  if (isFromProxy({ code, message })) return "unavailable";
+  if (isFromProxy(error)) return "unavailable";
   if (code === StatusCode.deadlineExceeded) return "deadline";
   if (code === StatusCode.canceled) return "aborted";
   return message.startsWith(errCompacted.message) ? "compacted" : "refused";

@@ -11,17 +11,26 @@ interface ResponseListener {
   onFailure(reason: string): void;
 }
 
-/** Calls the listener at most once. A client that leaves early proves nothing about the member. */
+/**
+ * Calls the listener at most once. A client that leaves early proves nothing about the member, so
+ * the member is sent the end of the data. A running one then responds or closes its side.
+ *
+ * @returns a function that tells whether it still waits, and will close `member` if the client has
+ * gone.
+ */
 export function awaitFirstResponse(
   client: Socket,
   member: Duplex,
   listener: ResponseListener,
-): void {
+): () => boolean {
+  let isWaiting = true;
   let requestMs: number | undefined;
   let timer: NodeJS.Timeout | undefined;
 
   const stop = (): void => {
+    isWaiting = false;
     clearTimeout(timer);
+    if (client.destroyed && !client.readableEnded) member.destroy();
     client.off("data", onRequest).off("end", onClientEnd).off("close", onClientClose);
     member.off("data", onResponse).off("end", onMemberEnd).off("close", onMemberEnd);
   };
@@ -39,22 +48,31 @@ export function awaitFirstResponse(
     listener.onResponse();
   };
   const onMemberEnd = (): void => {
-    if (client.readableEnded) stop();
-    else if (client.destroyed) onClientClose();
+    if (client.readableEnded || client.destroyed) stop();
     else fail("it closed a client's connection without a response");
   };
 
-  // Only TCP passes on the end of the data. A running member then responds or closes its side.
   const onClientEnd = (): void => {
-    if (member instanceof Socket) timer = setTimeout(failAsHung, reactionMsMax).unref();
+    if (member instanceof Socket) awaitReaction();
     else onClientClose();
   };
   const onClientClose = (): void => {
-    const hasWaited = requestMs !== undefined && performance.now() - requestMs >= reactionMsMax;
-    if (hasWaited) failAsHung();
-    else stop();
+    if (requestMs !== undefined && performance.now() - requestMs >= reactionMsMax) {
+      failAsHung();
+    } else if (requestMs !== undefined && member instanceof Socket) {
+      member.unpipe(client).resume();
+      member.end();
+      awaitReaction();
+    } else {
+      // Only TCP passes on the end of the data.
+      stop();
+    }
+  };
+  const awaitReaction = (): void => {
+    timer ??= setTimeout(failAsHung, reactionMsMax).unref();
   };
 
   client.on("data", onRequest).on("end", onClientEnd).on("close", onClientClose);
   member.on("data", onResponse).on("end", onMemberEnd).on("close", onMemberEnd);
+  return () => isWaiting;
 }

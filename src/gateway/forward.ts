@@ -5,16 +5,17 @@ import type { Duplex } from "node:stream";
 /** After a socket has been sent the end of its data, it is closed if it is idle for this long. */
 const lingerMs = 10_000;
 
-export function forward(client: Duplex, member: Duplex): void {
-  copy(client, member);
-  copy(member, client);
+/** @param isMemberKept whether the caller will close `member` if the client fails now. */
+export function forward(client: Duplex, member: Duplex, isMemberKept: () => boolean): void {
+  copy(client, member, isMemberKept);
+  copy(member, client, () => false);
 }
 
-function copy(source: Duplex, destination: Duplex): void {
+function copy(source: Duplex, destination: Duplex, isKept: () => boolean): void {
   source.pipe(destination);
 
   source.on("close", () => {
-    if (!source.readableEnded) destination.destroy();
+    if (!source.readableEnded && !isKept()) destination.destroy();
     // Closing a socket with unread input would reset it, and discard its unsent output.
     else destination.unpipe(source).resume();
   });

@@ -182,9 +182,9 @@ export class Gateway {
       connection.stream.destroy();
     } else {
       // The observer must see which side ends first, before `forward` closes the other.
-      this.#observe(client, connection);
+      const isObserved = this.#observe(client, connection);
       this.#register(client, connection);
-      forward(client, connection.stream);
+      forward(client, connection.stream, isObserved);
     }
     this.#serveWaiting();
   }
@@ -212,15 +212,15 @@ export class Gateway {
     });
   }
 
-  #observe(client: Socket, { upstream, stream }: Connection): void {
-    awaitFirstResponse(client, stream, {
-      onResponse: () => this.#balancer.onResponse(upstream),
-      onFailure: (reason) => this.#balancer.onFailure(upstream, reason),
-    });
-
+  #observe(client: Socket, { upstream, stream }: Connection): () => boolean {
     stream.on("error", (error) => {
       if (!(error instanceof TunnelError)) return;
       this.#tunnelFailure.failed(`closing a client's connection: ${error.message}`);
+    });
+
+    return awaitFirstResponse(client, stream, {
+      onResponse: () => this.#balancer.onResponse(upstream),
+      onFailure: (reason) => this.#balancer.onFailure(upstream, reason),
     });
   }
 }

@@ -1,7 +1,8 @@
 // The endpoints to which the gateway forwards.
 import type { AddressInfo } from "node:net";
-import { networkInterfaces } from "node:os";
+import { hostname, networkInterfaces } from "node:os";
 import { ConfigError } from "../base/configError.ts";
+import { isLoopback } from "../base/loopback.ts";
 import type { DialOptions } from "../protocol/net/dial.ts";
 import { parseEndpoint } from "../protocol/net/endpoint.ts";
 import { resolveAllAddresses } from "../protocol/net/nameResolver.ts";
@@ -39,6 +40,34 @@ export function parseUpstream(text: string, hasTls = false): Upstream {
 
 export const isWildcard = (address: string): boolean => address === "::" || address === "0.0.0.0";
 
+const dialledHost = ({ url, route }: Upstream): string => hostOf(route.tunnel?.url ?? url);
+
+/** Whether the endpoint means the caller's own host, wherever it is dialled. */
+export function namesOwnHost(upstream: Upstream): boolean {
+  const host = dialledHost(upstream).replace(/\.$/, "");
+  const isAlias = /\.localhost$|^localhost\.localdomain$|^ip6-(localhost|loopback)$/.test(host);
+  // A URL writes ::ffff:127.0.0.1 in hexadecimal.
+  const isMapped = /^::ffff:7f[\da-f]{2}:/.test(host);
+  const isSocket = upstream.route.socketPath !== undefined;
+  return isSocket || isLoopback(host) || isWildcard(host) || isAlias || isMapped;
+}
+
+export function isOnThisHost(upstream: Upstream): boolean {
+  const host = dialledHost(upstream);
+  return namesOwnHost(upstream) || host === hostname().toLowerCase() || isOwnAddress(host);
+}
+
+function isOwnAddress(address: string): boolean {
+  try {
+    return Object.values(networkInterfaces()).some((all) =>
+      all?.some((one) => one.address === address),
+    );
+  } catch {
+    // A sandbox may forbid the query.
+    return false;
+  }
+}
+
 /** @throws {ConfigError} if an endpoint is the gateway itself, which would forward without end. */
 export async function rejectLoops(
   upstreams: readonly Upstream[],
@@ -63,6 +92,5 @@ function reachesListener(address: string, listener: AddressInfo): boolean {
   if (address === listener.address || isWildcard(address)) return true;
   if (!isWildcard(listener.address)) return false;
 
-  const interfaces = Object.values(networkInterfaces()).flat();
-  return address.startsWith("127.") || interfaces.some((one) => one?.address === address);
+  return address.startsWith("127.") || isOwnAddress(address);
 }

@@ -263,6 +263,16 @@ test("an endpoint that accepts connections but never responds is avoided", async
   for (let i = 0; i < 3; i++) assert.equal(`${await buffer(newClient())}`, "response");
 });
 
+test("an endpoint that never responds is also found by a client that resets its connection", async (t) => {
+  const { gateway, client, member } = await connectPair(t, "TCP");
+  client.write("request");
+  await once(member, "data");
+
+  client.resetAndDestroy();
+
+  await retryTransient(() => assert.match(gateway.log.join(), /has failed/), "the warning");
+});
+
 test("clients beyond the limit are rejected with one warning, and the others continue", async (t) => {
   const member = await listen(
     t,

@@ -32,13 +32,9 @@ import type {
   StreamReader,
 } from "./channel.ts";
 import { type BatchChannelLimits, defaultBatchChannelLimits } from "./channelLimits.ts";
-import {
-  type ConnectionHooks,
-  isMemberFault,
-  MemberConnection,
-  type PendingCall,
-} from "./memberConnection.ts";
+import { type ConnectionHooks, MemberConnection, type PendingCall } from "./memberConnection.ts";
 import { type Failover, MemberPool } from "./memberPool.ts";
+import { judgeCall, maySucceedElsewhere } from "./verdict.ts";
 import { WaitingCalls } from "./waitingCalls.ts";
 import { WriteOrder } from "./writeOrder.ts";
 
@@ -227,17 +223,20 @@ export class BatchChannel implements Channel {
     connect(connection);
   }
 
-  /** Creates a connection that gets no calls, and whose reports are ignored, until `adopt`. */
-  protected createCandidate(key: string): MemberConnection {
+  /**
+   * Creates a connection that gets no calls, and whose reports are ignored, until `adopt`.
+   * @param onSettled is called when it opens, and when it ends.
+   */
+  protected createCandidate(key: string, onSettled: () => void): MemberConnection {
     const ignore = (): void => {};
     const candidate: MemberConnection = new MemberConnection(key, undefined, {
       ...this.#hooks,
       onUnhealthy: ignore,
       onSuspect: ignore,
       onLeader: ignore,
-      onOpen: ignore,
+      onOpen: onSettled,
       onGoAway: ignore,
-      onLost: ignore,
+      onLost: onSettled,
       requestFlush: () => afterTurn(() => candidate.flush()),
     });
     this.#sendHeaders(candidate);
@@ -483,9 +482,9 @@ export class BatchChannel implements Channel {
 
   /** An unhealthy member now has a lower rank, so a read is retried on another one. */
   #onFailure(call: PendingCall, error: EtcdError): void {
-    const maySucceedElsewhere =
-      isMemberFault(error, this.#paths[call.method]) && this.#pool.connections.size > 1;
-    if (maySucceedElsewhere && this.#mayRepeat(call)) this.#send(call, call.repeat);
+    const finding = judgeCall(error, this.#paths[call.method]);
+    const hasAlternative = maySucceedElsewhere(finding) && this.#pool.connections.size > 1;
+    if (hasAlternative && this.#mayRepeat(call)) this.#send(call, call.repeat);
     else this.#fail(call, error);
   }
 

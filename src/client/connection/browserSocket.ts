@@ -32,6 +32,7 @@ export function dialWith(Socket: WebSocketClass): Dial {
             send: (batch) => socket.send(batch),
             hold() {},
             progress: () => socket.bufferedAmount,
+            hidesProgress: true,
             canReconnect: true,
           }),
         );

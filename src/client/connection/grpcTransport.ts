@@ -1,9 +1,9 @@
 // The gRPC transport of the typed client and the command line: one HTTP/2 request for each call.
 import type { Socket } from "node:net";
+import { utf8Bytes } from "../../base/bytes.ts";
 import { StatusCode } from "../../base/errors.ts";
 import {
   type Failure,
-  heartbeatMs,
   messageCostBytes,
   type OpenHead,
   StreamFlag,
@@ -60,9 +60,9 @@ export function dialGrpc(
   upgradeStatus?: number,
 ): void {
   let timeoutMessage = "";
-  const onStep = (message: string): void => {
+  const onStep = (message: string, hasReachedServer?: boolean): void => {
     timeoutMessage = message;
-    reportStep?.(message);
+    reportStep?.(message, hasReachedServer);
   };
   const onTimeout = (): void => listener.onClose(timeoutMessage || connectTimeoutMessage);
   const timer = quietTimer(onTimeout, timeoutMs);
@@ -81,7 +81,7 @@ export function dialGrpc(
   const options = { socketPath, tunnel, proxy, onStep, signal, firstAddress, isLookupUnref: true };
   dial(origin, { ...options, tls: { ALPNProtocols: ["h2"], ...tls } }).then(
     (socket) => {
-      onStep("");
+      onStep("", true);
       const events = { onOpen: timer.stop, onEarlyClose, onHttp1 };
       return new GrpcTransport(socket, origin, listener, events, filter);
     },
@@ -106,8 +106,6 @@ class GrpcTransport implements Transport {
   readonly #paths: string[] = [];
   readonly #headers = new Map<string, string>();
   readonly #calls = new Map<number, OpenCall>();
-  /** This timer exists once the transport is open. */
-  #pingTimer: { stop(): void } | undefined;
 
   constructor(
     socket: Socket,
@@ -127,9 +125,10 @@ class GrpcTransport implements Transport {
       if (status !== undefined) events.onHttp1(status);
     });
 
+    let isOpen = false;
     let isClosed = false;
     const onClose = (reason: string): void => {
-      if (this.#pingTimer !== undefined) listener.onClose(reason);
+      if (isOpen) listener.onClose(reason);
       else if (!isClosed) events.onEarlyClose(reason).catch(() => listener.onClose(reason));
       isClosed = true;
     };
@@ -138,17 +137,14 @@ class GrpcTransport implements Transport {
 
     // Any TCP server accepts the connection, but only an HTTP/2 server sends settings.
     const onSettings = (): void => {
-      if (this.#pingTimer !== undefined) return;
-      this.#schedulePing();
+      if (isOpen) return;
+      isOpen = true;
       events.onOpen();
       listener.onOpen(this);
     };
     this.#client = new Http2Client(socket, onSettings, () => this.#onGoAway());
 
-    whenClosed(listener, () => {
-      this.#pingTimer?.stop();
-      socket.destroy();
-    });
+    whenClosed(listener, () => socket.destroy());
   }
 
   get callsMax(): number {
@@ -217,12 +213,38 @@ class GrpcTransport implements Transport {
     this.#closeIfDrained();
   }
 
-  /** The acknowledgements count as progress, so an idle connection does not time out. */
-  #schedulePing(): void {
-    this.#pingTimer = quietTimer(() => {
-      this.#client.ping();
-      this.#schedulePing();
-    }, heartbeatMs);
+  ping(): void {
+    this.#client.ping();
+  }
+
+  get(id: number, path: string): void {
+    if (!this.#client.isOpen) {
+      realTime.nextTick(() => this.#fail(id, draining));
+      return;
+    }
+
+    let status = "";
+    const request = this.#client.request(this.#requestLine("GET", path), {
+      onHeaders: (received) => {
+        status ||= received.get(":status") ?? "";
+      },
+      onData: () => request.requestMore(),
+      onClose: () => {
+        if (this.#calls.delete(id)) this.#listener.onResponse(id, utf8Bytes(status));
+        this.#closeIfDrained();
+      },
+    });
+    this.#calls.set(id, { request, isHalfClosed: true, creditBytes: 0 });
+    request.end();
+  }
+
+  #requestLine(method: string, path: string): FieldPair[] {
+    return [
+      [":method", method],
+      [":scheme", this.#url.protocol.slice(0, -1)],
+      [":authority", this.#url.host],
+      [":path", path],
+    ];
   }
 
   /** Complete requests may finish. Watches and keep-alives end, so that they resume elsewhere. */
@@ -241,10 +263,7 @@ class GrpcTransport implements Transport {
 
     const path = this.#paths[method] ?? "/";
     const fields: FieldPair[] = [
-      [":method", "POST"],
-      [":scheme", this.#url.protocol.slice(0, -1)],
-      [":authority", this.#url.host],
-      [":path", path],
+      ...this.#requestLine("POST", path),
       ["content-type", "application/grpc"],
       ["te", "trailers"],
       ...this.#headers,

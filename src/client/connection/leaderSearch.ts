@@ -4,28 +4,25 @@
 // balancer or a name may lead to another member. This candidate replaces the endpoint's connection
 // only if its member serves and belongs to the same cluster. Until then the old connection stays in
 // use, for serializable reads, status requests and snapshots.
-import { differ } from "../../protocol/clusterIds.ts";
 import { quietTimer, realTime } from "../platform.ts";
 import type { MemberConnection } from "./memberConnection.ts";
 import type { MemberPool } from "./memberPool.ts";
-import { identify, type Service, testService } from "./serviceTest.ts";
+import { testService, tryIdentify } from "./serviceTest.ts";
+import type { Verdict } from "./verdict.ts";
 
 /** Most elections and handshakes end within this time, and so cause no further connection. */
-const graceMs = 500;
+export const graceMs = 500;
 /** The pauses between rounds double. A balancer may choose the same member several times in a row. */
 const pauseMsMin = 100;
 const pauseMsMax = 10_000;
 /** The pause of a client that makes no requests. */
 const idlePauseMs = 20_000;
-/** A round waits this long for its candidate. A slower one continues beside the next rounds. */
-const candidateWaitMs = 700;
-const candidatesMax = 4;
 
 export interface SearchedEndpoint {
   /** The key of the endpoint's connection in the pool. */
   readonly key: string;
-  /** Whether a connection to this endpoint has ever opened. */
-  readonly hasConnected: boolean;
+  /** Whether its last open connection was left because it was silent. */
+  readonly wasSilent: boolean;
   /** When its connection was dialled. */
   readonly dialledMs: number;
 }
@@ -33,8 +30,8 @@ export interface SearchedEndpoint {
 interface SearchHooks<Endpoint> {
   /** Whether the application has an open call or stream. */
   isBusy(): boolean;
-  /** Opens a connection that is not in the pool. */
-  dial(endpoint: Endpoint): MemberConnection;
+  /** Opens a connection that is not in the pool, and closes it if it leads to another cluster. */
+  dial(endpoint: Endpoint, onSettled: () => void): MemberConnection;
   /** Replaces the endpoint's connection. */
   move(endpoint: Endpoint, candidate: MemberConnection): void;
 }
@@ -43,8 +40,11 @@ export class LeaderSearch<Endpoint extends SearchedEndpoint> {
   readonly #pool: MemberPool;
   readonly #endpoints: readonly Endpoint[];
   readonly #hooks: SearchHooks<Endpoint>;
-  readonly #tests = new Map<MemberConnection, Promise<Service>>();
-  readonly #candidates = new Set<MemberConnection>();
+  readonly #tests = new Map<MemberConnection, Promise<Verdict>>();
+  readonly #candidates = new Map<MemberConnection, { endpoint: Endpoint; dialledMs: number }>();
+  /** Resolves when the best connection works again. */
+  #success: Promise<void> | undefined;
+  #onSuccess = (): void => {};
 
   /** "idle" is the long pause of a client that makes no requests. */
   #state: "stopped" | "running" | "idle" = "stopped";
@@ -78,17 +78,37 @@ export class LeaderSearch<Endpoint extends SearchedEndpoint> {
   close(): void {
     this.#isClosed = true;
     this.#timer?.stop();
-    for (const candidate of this.#candidates) candidate.close();
+    for (const candidate of this.#candidates.keys()) candidate.close();
   }
 
   /** Concurrent callers share one test. */
-  test(connection: MemberConnection): Promise<Service> {
+  test(connection: MemberConnection): Promise<Verdict> {
     const running = this.#tests.get(connection);
     if (running !== undefined) return running;
 
-    const test = testService(connection).finally(() => this.#tests.delete(connection));
+    const test = this.#testNow(connection).finally(() => this.#tests.delete(connection));
     this.#tests.set(connection, test);
     return test;
+  }
+
+  /** Resolves when the best connection shows no sign of a fault, which may never happen. */
+  untilServed(): Promise<void> {
+    if (!this.#isNeeded) return Promise.resolve();
+
+    this.#success ??= new Promise((resolve) => {
+      this.#onSuccess = resolve;
+    });
+    return this.#success;
+  }
+
+  #testNow(connection: MemberConnection): Promise<Verdict> {
+    const mayBeFull = [...this.#pool.connections.values()].some((one) => one.wasOutOfSpace);
+    return testService(connection, mayBeFull);
+  }
+
+  #reportSuccess(): void {
+    this.#onSuccess();
+    this.#success = undefined;
   }
 
   get #isNeeded(): boolean {
@@ -115,6 +135,7 @@ export class LeaderSearch<Endpoint extends SearchedEndpoint> {
     if (this.#isClosed) return;
     if (!this.#isNeeded) {
       this.#state = "stopped";
+      this.#reportSuccess();
       return;
     }
 
@@ -142,7 +163,11 @@ export class LeaderSearch<Endpoint extends SearchedEndpoint> {
 
     const serving = open.filter((_, i) => services[i] === "serves");
     const rejecting = open.filter((_, i) => services[i] === "rejects");
-    for (const connection of serving) connection.markServing();
+    for (const connection of serving) {
+      // A proxy may have a new member, or the member its first history ID.
+      if (connection.isSuspect) void tryIdentify(connection);
+      connection.markServing();
+    }
     if (serving.length > 0) {
       await Promise.all(rejecting.map((connection) => this.#leaveIfRejecting(connection)));
       return;
@@ -150,34 +175,38 @@ export class LeaderSearch<Endpoint extends SearchedEndpoint> {
 
     const replaceable = this.#endpoints.filter((endpoint) => {
       const connection = this.#pool.connections.get(endpoint.key);
-      if (connection?.wasOpen) return rejecting.includes(connection);
+      if (connection?.wasOpen) return rejecting.includes(connection) && this.#mayDial(endpoint, []);
       // Overlapping dials would keep the process of an idle client from exiting.
-      return isActive && this.#isStalled(endpoint);
+      return isActive && connection !== undefined && this.#mayDial(endpoint, [endpoint]);
     });
     const endpoint = replaceable[this.#roundCount % replaceable.length];
-    if (endpoint === undefined || this.#candidates.size >= candidatesMax) return;
-
-    await new Promise<void>((resolve) => {
-      this.#timer = quietTimer(resolve, candidateWaitMs);
-      void this.#tryCandidate(endpoint).then(resolve);
-    });
+    if (endpoint !== undefined) void this.#tryCandidate(endpoint);
   }
 
   /** The other tests may have lasted through an election, so the member is tested again. */
   async #leaveIfRejecting(connection: MemberConnection): Promise<void> {
-    if ((await testService(connection)) === "rejects") this.#pool.leave(connection);
+    if ((await this.#testNow(connection)) === "rejects") this.#pool.leave(connection);
   }
 
-  /** A frozen member accepts connections, but completes no handshake. */
-  #isStalled({ key, hasConnected, dialledMs }: Endpoint): boolean {
-    const isConnecting = this.#pool.connections.has(key);
-    return hasConnected && isConnecting && realTime.nowMs() - dialledMs >= graceMs / 2;
+  /**
+   * A frozen member accepts connections, but completes no handshake. A busy server looks the same,
+   * and further dials would slow it down. So dials overlap only if a member has been silent.
+   *
+   * @param others the endpoint's dials in progress, besides its candidates.
+   */
+  #mayDial(endpoint: Endpoint, others: readonly { readonly dialledMs: number }[]): boolean {
+    const candidates = [...this.#candidates.values()].filter((one) => one.endpoint === endpoint);
+    return [...others, ...candidates].every(
+      ({ dialledMs }) => endpoint.wasSilent && realTime.nowMs() - dialledMs >= graceMs,
+    );
   }
 
   async #tryCandidate(endpoint: Endpoint): Promise<void> {
     const { key } = endpoint;
-    const candidate = this.#hooks.dial(endpoint);
-    this.#candidates.add(candidate);
+    const candidate = await new Promise<MemberConnection>((resolve) => {
+      const dialled = this.#hooks.dial(endpoint, () => resolve(dialled));
+      this.#candidates.set(dialled, { endpoint, dialledMs: realTime.nowMs() });
+    });
     const isBetter = await this.#isBetter(candidate, key);
     this.#candidates.delete(candidate);
 
@@ -187,22 +216,19 @@ export class LeaderSearch<Endpoint extends SearchedEndpoint> {
     if (isBetter && isCurrent && isUsable && this.#isNeeded) {
       candidate.markServing();
       this.#hooks.move(endpoint, candidate);
+      this.#reportSuccess();
     } else {
       candidate.close();
     }
   }
 
   async #isBetter(candidate: MemberConnection, key: string): Promise<boolean> {
-    const found = await identify(candidate);
-    if (found === undefined || (await testService(candidate)) !== "serves") return false;
+    if ((await this.#testNow(candidate)) !== "serves") return false;
+    // If the client had no connection when the candidate opened, nothing has been compared yet.
+    if (candidate.ids === undefined) await candidate.examine?.();
 
-    // Without an open connection, the candidate is like any new one after a loss.
-    const current = this.#pool.connections.get(key);
-    if (!current?.wasOpen) return true;
-
-    const expected = await identify(current);
-    if (expected === undefined || differ(expected, found)) return false;
     // After an election, the current member may have learned of the leader a moment later.
-    return (await testService(current)) === "rejects";
+    const current = this.#pool.connections.get(key);
+    return !current?.wasOpen || (await this.#testNow(current)) === "rejects";
   }
 }

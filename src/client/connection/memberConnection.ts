@@ -3,14 +3,7 @@
 import { MemberId, noMember } from "../../base/brand.ts";
 import { isUint8Array } from "../../base/builtins.ts";
 import { copyBytes, joinBytes } from "../../base/bytes.ts";
-import {
-  EtcdError,
-  errLeaderChanged,
-  errNoLeader,
-  errTimeoutLeaderFail,
-  errUnhealthy,
-  StatusCode,
-} from "../../base/errors.ts";
+import { type EtcdError, errLeaderChanged } from "../../base/errors.ts";
 import {
   type Failure,
   heartbeatMs,
@@ -20,12 +13,15 @@ import {
 import { allCancelled, type Fence, sessionHeader } from "../../protocol/ordering/fence.ts";
 import { createSecret, ProcessHold, quietTimer } from "../platform.ts";
 import { BatchStream, type StreamSpec } from "./batchStream.ts";
-import { healthPath, Probes } from "./probes.ts";
-import { isFromProxy } from "./proxyErrors.ts";
+import { Probes } from "./probes.ts";
+import { toError } from "./proxyErrors.ts";
+import type { ServerIds } from "./serverIdentity.ts";
+import { testWrites } from "./serviceTest.ts";
 import type { Transport, TransportListener } from "./transport.ts";
+import { judgeCall, maySucceedElsewhere } from "./verdict.ts";
 
 /** The connection counts as lost after this many of the member's heartbeats are missing. */
-const missedHeartbeatsMax = 3;
+export const missedHeartbeatsMax = 3;
 /** The close code "Message too big" of RFC 6455. */
 const tooBigCode = 1009;
 
@@ -33,18 +29,6 @@ const tooBigCode = 1009;
  * A member is probed after this many checks without activity, and is silent after twice as many.
  */
 const quietChecksMax = 2;
-
-/** These errors describe the cluster, not the member that returns them. */
-const clusterErrors = [errLeaderChanged, errTimeoutLeaderFail, errUnhealthy];
-
-/** Whether the member cannot serve requests that another member may be able to serve. */
-export function isMemberFault({ code, message }: Failure, path = ""): boolean {
-  if (code === StatusCode.unavailable) {
-    return !clusterErrors.some((error) => error.message === message);
-  }
-  // A proxy that works may still have routes only for etcd's own services.
-  return isFromProxy({ code, message }) && path.startsWith("/etcdserverpb.");
-}
 
 /** An unanswered call. `id`, `method` and `timeoutMs` are as in protocol/batch/callBatch.ts. */
 export interface PendingCall {
@@ -110,11 +94,16 @@ export class MemberConnection implements TransportListener {
    * It is undefined unless this member reports no leader.
    */
   leaderlessChecks: number | undefined;
-  /**
-   * Whether the member has reported no leader, or rejected a request as unavailable, since it was
-   * last known to serve.
-   */
+  /** Whether the member has shown a sign that it cannot serve, since it was last known to. */
   isSuspect = false;
+  /** Whether that sign was a lack of space, which the whole cluster may share. */
+  wasOutOfSpace = false;
+  /** Whether it replaces a silent connection, which may only have been receiving a long message. */
+  followsSilence = false;
+  /** The server, as it has last identified itself. */
+  ids: ServerIds | undefined;
+  /** If this returns a promise, the transport carries nothing but probes until that resolves. */
+  examine: (() => Promise<void> | undefined) | undefined;
   firstAddress = 0;
   /** Why the connection has ended; empty if that is unknown. */
   closeReason = "";
@@ -123,13 +112,9 @@ export class MemberConnection implements TransportListener {
 
   /** The client's own requests to this member. They do not make the connection busy. */
   readonly probes = new Probes({
-    createHead: (path) => {
-      const head = this.#hooks.createHead(path);
-      this.#define(head.method);
-      return head;
-    },
-    write: (write) => this.#write(write),
-    token: () => this.#token,
+    createHead: (path) => this.#hooks.createHead(path),
+    write: (write, method) => this.#write(write, method, this.#examined ?? this.#transport),
+    token: () => (this.#examined ? undefined : this.#token),
   });
 
   #hooks: ConnectionHooks;
@@ -137,10 +122,12 @@ export class MemberConnection implements TransportListener {
   readonly signal: AbortSignal = this.#closing.signal;
   /** The transport, once the connection has opened. */
   #transport: Transport | undefined;
+  /** The transport while `examine` runs. */
+  #examined: Transport | undefined;
   /** Streams can be opened before the transport, and a name lookup does not hold the process. */
   readonly #holdUntilOpen = new ProcessHold();
   /** Headers and stream operations that wait for the transport. */
-  readonly #deferred: ((transport: Transport) => void)[] = [];
+  readonly #deferred: (() => void)[] = [];
 
   readonly #calls = new Map<number, PendingCall>();
   readonly #internalIds = new Set<number>();
@@ -190,6 +177,12 @@ export class MemberConnection implements TransportListener {
     return this.#lastLeaderChange?.leader === 0n;
   }
 
+  /** Whether the server has identified itself without a history ID, and announces no leader. */
+  get isEtcd(): boolean {
+    const lacksHistory = this.ids !== undefined && this.ids.historyId === undefined;
+    return lacksHistory && this.#lastLeaderChange === undefined;
+  }
+
   /** Whether the connection has ever opened. If not, the member has received none of the calls. */
   get wasOpen(): boolean {
     return this.#transport !== undefined;
@@ -214,6 +207,10 @@ export class MemberConnection implements TransportListener {
     return this.#wasSilent || this.#checksSinceActivity > 2 * quietChecksMax;
   }
 
+  get hidesProgress(): boolean {
+    return this.#transport?.hidesProgress === true;
+  }
+
   get isProbeOverdue(): boolean {
     return this.#checksSinceActivity > quietChecksMax;
   }
@@ -236,7 +233,7 @@ export class MemberConnection implements TransportListener {
     return this.#isGoingAway;
   }
 
-  /** Reports the open connection and its leader to a new owner. */
+  /** Reports the open connection and its leader to its owner. */
   moveTo(hooks: ConnectionHooks): void {
     this.#hooks = hooks;
     hooks.onOpen(this);
@@ -246,6 +243,7 @@ export class MemberConnection implements TransportListener {
   /** Records that the member has served a request that needs a quorum. */
   markServing(): void {
     this.isSuspect = false;
+    this.wasOutOfSpace = false;
     this.failedAtMs = undefined;
     this.#readiness = 2;
   }
@@ -264,24 +262,29 @@ export class MemberConnection implements TransportListener {
    */
   check(): boolean {
     const progress = this.#transport?.progress() ?? 0;
+    // The message would never arrive if each new connection were left too.
+    const mayBeReceiving = this.followsSilence && this.hidesProgress && this.isProbeOverdue;
     if (!this.isBusy || !this.wasOpen || progress !== this.#progress) this.#checksSinceActivity = 0;
-    else this.#checksSinceActivity++;
+    else if (!mayBeReceiving) this.#checksSinceActivity++;
     this.#progress = progress;
 
-    if (this.#checksSinceActivity === quietChecksMax) this.#probe();
+    if (this.#checksSinceActivity === quietChecksMax) void this.#probe();
 
     if (this.#checksSinceActivity !== 2 * quietChecksMax + 1) return false;
     for (const stream of [...this.#streams.values()]) stream.onSilent();
     return true;
   }
 
-  #probe(): void {
-    const onFailure = (failure: Failure): void => {
-      // Streams outlast an election, so a missing leader alone must not end them.
-      if (failure.message === errNoLeader.message) this.#suspect();
-      else if (isMemberFault(failure)) this.#onFault();
-    };
-    this.probes.send({ path: healthPath, requiresLeader: true }, { onFailure });
+  async #probe(): Promise<void> {
+    // With a full disk, a member falls behind, and then leaves reads and logins unanswered.
+    const mayBeFull = (): boolean => this.#calls.size > 0 && this.ids !== undefined;
+    const { verdict, cause } = await testWrites(this, mayBeFull);
+    if (verdict !== "rejects" || this.#closed) return;
+    this.wasOutOfSpace ||= cause === "disk full";
+
+    // The other members may lack a leader or space too, so these alone must not end the streams.
+    if (cause === "no leader" || cause === "disk full") this.#suspect();
+    else this.#onFault();
   }
 
   #suspect(): void {
@@ -300,9 +303,12 @@ export class MemberConnection implements TransportListener {
     this.#heartbeatTimer = quietTimer(() => {
       if (progress !== this.#transport?.progress()) this.#missedHeartbeats = 0;
       this.#missedHeartbeats++;
+      if (!this.isProbeOverdue) this.followsSilence = false;
+
       if (this.#missedHeartbeats > missedHeartbeatsMax) {
         this.onClose("the member stopped responding");
       } else {
+        this.#transport?.ping?.();
         this.expectHeartbeats();
       }
     }, heartbeatMs);
@@ -320,7 +326,7 @@ export class MemberConnection implements TransportListener {
       if (this.#sessionName === "") this.#nameSession();
     }
 
-    this.#define(call.method);
+    if (this.#transport !== undefined) this.#define(this.#transport, call.method);
     if (call.isInternal) this.#internalIds.add(call.id);
     else this.#keepProcessAlive(true);
     this.#calls.set(call.id, call);
@@ -341,7 +347,6 @@ export class MemberConnection implements TransportListener {
 
   open(spec: StreamSpec): BatchStream {
     const { id, method } = spec;
-    this.#define(method);
     this.#keepProcessAlive(true);
 
     const stream = new BatchStream(spec, {
@@ -355,7 +360,7 @@ export class MemberConnection implements TransportListener {
     });
 
     this.#streams.set(id, stream);
-    this.#write((transport) => transport.open(stream.head));
+    this.#write((transport) => transport.open(stream.head), method);
     return stream;
   }
 
@@ -366,7 +371,7 @@ export class MemberConnection implements TransportListener {
   }
 
   flush(): void {
-    this.#transport?.flush();
+    (this.#transport ?? this.#examined)?.flush();
   }
 
   /** Unanswered calls, oldest first. */
@@ -396,13 +401,23 @@ export class MemberConnection implements TransportListener {
 
   onOpen(transport: Transport): void {
     if (this.#closed) return;
+    this.#examined = transport;
+
+    const examination = this.examine?.();
+    if (examination === undefined) this.#begin(transport);
+    else void examination.then(() => this.#begin(transport));
+  }
+
+  #begin(transport: Transport): void {
+    if (this.#closed) return;
+    this.#examined = undefined;
     this.#transport = transport;
     this.#missedHeartbeats = 0;
     transport.hold(this.isBusy);
     this.#holdUntilOpen.set(false);
-    for (const write of this.#deferred.splice(0)) write(transport);
+    for (const write of this.#deferred.splice(0)) write();
     transport.flush();
-    this.#hooks.onOpen(this);
+    this.moveTo(this.#hooks);
   }
 
   onActivity(): void {
@@ -457,25 +472,31 @@ export class MemberConnection implements TransportListener {
     this.#hooks.onResponse(call, parts === undefined ? message : joinBytes([...parts, message]));
   }
 
-  onFailure(id: number, { code, message }: Failure): void {
-    if (this.probes.onFailure(id, { code, message })) return;
+  onFailure(id: number, failure: Failure): void {
+    if (this.probes.onFailure(id, failure)) return;
 
     const call = this.#take(this.#calls, id);
-    if (message === errNoLeader.message) this.#readiness = 0;
     const stream = this.#take(this.#streams, id);
-
     const method = (call ?? stream?.head)?.method;
-    const path = method === undefined ? undefined : this.#hooks.paths[method];
-    if (isMemberFault({ code, message }, path)) this.#onFault();
+    const finding = judgeCall(failure, this.#hooks.paths[method ?? -1]);
 
-    if (call !== undefined) this.#hooks.onFailure(call, new EtcdError(code, message));
-    else stream?.onEnd(new EtcdError(code, message));
+    if (finding.cause === "no leader") this.#readiness = 0;
+    if (maySucceedElsewhere(finding)) this.#onFault();
+    if (finding.cause === "no space") {
+      this.wasOutOfSpace = true;
+      this.#suspect();
+    }
+
+    if (call !== undefined) this.#hooks.onFailure(call, toError(failure));
+    else stream?.onEnd(toError(failure));
   }
 
   onLeader(change: LeaderChange): void {
     const { leader, term, self } = change;
     const hadNoLeader = this.announcesNoLeader;
     this.#lastLeaderChange = change;
+    if (this.#examined !== undefined) return;
+
     this.#readiness = 2;
     this.leaderlessChecks = leader === 0n ? (this.leaderlessChecks ?? 0) : undefined;
     if (self !== 0n) this.#member = MemberId(self);
@@ -511,20 +532,22 @@ export class MemberConnection implements TransportListener {
     this.#take(this.#streams, id)?.onEnd(undefined);
   }
 
-  #define(method: number): void {
+  #define(transport: Transport, method: number): void {
     while (this.#definedMethodCount <= method) {
       const next = this.#definedMethodCount;
       this.#definedMethodCount++;
-      this.#write((transport) => transport.define(next, this.#hooks.paths[next] ?? ""));
+      transport.define(next, this.#hooks.paths[next] ?? "");
     }
   }
 
-  #write(write: (transport: Transport) => void): void {
+  /** @param method is defined first. */
+  #write(write: (transport: Transport) => void, method = -1, transport = this.#transport): void {
     if (this.#closed) return;
-    if (this.#transport === undefined) {
-      this.#deferred.push(write);
+    if (transport === undefined) {
+      this.#deferred.push(() => this.#write(write, method));
     } else {
-      write(this.#transport);
+      this.#define(transport, method);
+      write(transport);
       this.#hooks.requestFlush();
     }
   }

@@ -198,7 +198,8 @@ export class MemberPool {
     for (const call of connection.calls()) requestBytes += call.messageBytes;
 
     const isReplaced = keyAddress(connection.key) === keyAddress(best.key);
-    const responseChecks = isReplaced ? replacedWriteChecksMax : writeChecksMax;
+    const isProven = isReplaced && !connection.hidesProgress;
+    const responseChecks = isProven ? replacedWriteChecksMax : writeChecksMax;
     const checksMax = responseChecks + Math.floor(requestBytes / uploadBytesPerCheck);
     return connection.quietChecks >= Math.max(checksMax, this.#abandonChecksMin);
   }

@@ -2,15 +2,12 @@
 // application, they are never moved or repeated, and do not keep the process alive.
 import { copyBytes, emptyBytes } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
-import type { Failure } from "../../protocol/batch/callBatch.ts";
+import type { BatchedCallHead, Failure } from "../../protocol/batch/callBatch.ts";
 import { deadlineExceeded } from "../callError.ts";
 import { quietTimer } from "../platform.ts";
-import type { Transport } from "./transport.ts";
+import { toError } from "./proxyErrors.ts";
+import { handshakeMsDefault, type Transport } from "./transport.ts";
 
-/** Every member responds to this call, even if it does not implement it. */
-export const healthPath = "/grpc.health.v1.Health/Check";
-
-const timeoutMsDefault = 10_000;
 /** The credit of a stream. Only its first message is read. */
 const creditBytes = 65_536;
 const errClosed = new EtcdError(StatusCode.canceled, "the connection was closed");
@@ -20,27 +17,26 @@ export interface ProbeRequest {
   readonly message?: Uint8Array;
   /** The method is a stream, whose first message counts as the response. */
   readonly isStream?: boolean;
+  /** The path is that of an HTTP page, whose status is the response. It needs gRPC. */
+  readonly isPage?: boolean;
   readonly requiresLeader?: boolean;
   /** Sends an empty token in place of the client's. */
   readonly omitsToken?: boolean;
   /** Includes the time until the connection is open. */
-  readonly timeoutMs?: number;
-}
-
-interface ProbeListener {
-  onResponse?(message: Uint8Array): void;
-  onFailure(failure: Failure): void;
+  readonly timeoutMs?: number | undefined;
 }
 
 interface PendingProbe {
-  readonly listener: ProbeListener;
+  resolve(message: Uint8Array): void;
+  reject(error: EtcdError): void;
   readonly isStream: boolean;
   readonly timer: { stop(): void };
 }
 
 interface ProbeOutput {
   createHead(path: string): { readonly id: number; readonly method: number };
-  write(write: (transport: Transport) => void): void;
+  /** @param method is defined first. */
+  write(write: (transport: Transport) => void, method?: number): void;
   /** The header "token" of the connection's calls, if they have one. */
   token(): string | undefined;
 }
@@ -54,54 +50,51 @@ export class Probes {
     this.#output = output;
   }
 
-  send(request: ProbeRequest, listener: ProbeListener): void {
-    if (this.#isClosed) {
-      listener.onFailure(errClosed);
-      return;
-    }
+  /** @throws {EtcdError} */
+  request(request: ProbeRequest): Promise<Uint8Array> {
+    if (this.#isClosed) return Promise.reject(errClosed);
 
-    const { message = emptyBytes, isStream = false, requiresLeader = false } = request;
-    const { timeoutMs = timeoutMsDefault } = request;
-    const { id, method } = this.#output.createHead(request.path);
-    const timer = quietTimer(() => this.#onTimeout(id), timeoutMs);
-    this.#pending.set(id, { listener, isStream, timer });
+    return new Promise((resolve, reject) => {
+      const { isStream = false, timeoutMs = handshakeMsDefault } = request;
+      const { id, method } = this.#output.createHead(request.path);
+      const timer = quietTimer(() => this.#onTimeout(id), timeoutMs);
+      this.#pending.set(id, { resolve, reject, isStream, timer });
+      this.#send(request, { id, method, timeoutMs });
+    });
+  }
+
+  #send(request: ProbeRequest, head: BatchedCallHead): void {
+    const { path, message = emptyBytes, requiresLeader = false } = request;
+    const { id, method } = head;
 
     // A transport has only headers that apply to all later calls.
     const token = request.omitsToken ? this.#output.token() : undefined;
     this.#output.write((transport) => {
       if (token !== undefined) transport.header("token", "");
 
-      if (isStream) {
+      if (request.isPage) {
+        transport.get?.(id, path);
+      } else if (request.isStream) {
         transport.open({ id, method, creditBytes, flags: 0 });
         transport.message(id, message);
       } else {
-        transport.call({ id, method, timeoutMs, requiresLeader }, message);
+        transport.call({ ...head, requiresLeader }, message);
       }
 
       if (token !== undefined) transport.header("token", token);
-    });
-  }
-
-  /** @throws {EtcdError} */
-  request(request: ProbeRequest): Promise<Uint8Array> {
-    return new Promise((resolve, reject) => {
-      this.send(request, {
-        onResponse: (message) => resolve(copyBytes(message)),
-        onFailure: ({ code, message }) => reject(new EtcdError(code, message)),
-      });
-    });
+    }, method);
   }
 
   onResponse(id: number, message: Uint8Array): void {
     const probe = this.#take(id);
     if (probe?.isStream) this.#cancel(id);
-    probe?.listener.onResponse?.(message);
+    probe?.resolve(copyBytes(message));
   }
 
   /** @returns false if the ID is not that of a pending probe. */
   onFailure(id: number, failure: Failure): boolean {
     const probe = this.#take(id);
-    probe?.listener.onFailure(failure);
+    probe?.reject(toError(failure));
     return probe !== undefined;
   }
 

@@ -1,6 +1,6 @@
 // Errors that come from a proxy or another HTTP server instead of a member. They say nothing about
 // the request, so they are temporary whatever their code.
-import { StatusCode } from "../../base/errors.ts";
+import { EtcdError, StatusCode } from "../../base/errors.ts";
 import type { Failure } from "../../protocol/batch/callBatch.ts";
 
 /** The gRPC specification defines this mapping. */
@@ -15,31 +15,53 @@ const codesByHttpStatus: Readonly<Record<number, StatusCode>> = {
   504: StatusCode.unavailable,
 };
 
-const messagePrefix = "HTTP status ";
+/** The `cause` of a proxy's error. */
+class ProxyResponse {
+  readonly status: number;
+  /** Whether the error is handled like a member's. */
+  readonly isFinal: boolean;
+
+  constructor(status: number, isFinal: boolean) {
+    this.status = status;
+    this.isFinal = isFinal;
+  }
+}
 
 export const proxyFailure = (
   status: number,
   detail = "",
   code = codesByHttpStatus[status] ?? StatusCode.unknown,
-): Failure => ({ code, message: `${messagePrefix}${status}${detail}` });
+): Failure => ({
+  code,
+  message: `HTTP status ${status}${detail}`,
+  cause: new ProxyResponse(status, false),
+});
 
-export const isFromProxy = ({ message }: Failure): boolean => message.startsWith(messagePrefix);
+/** Keeps the knowledge that a proxy has responded. */
+export const toError = ({ code, message, cause }: Failure): EtcdError =>
+  new EtcdError(code, message, cause === undefined ? undefined : { cause });
+
+/** Unlike `isFromProxy`, this is also true for an error that was made final. */
+export const cameFromProxy = ({ cause }: Failure): boolean => cause instanceof ProxyResponse;
+
+export const isFromProxy = ({ cause }: Failure): boolean =>
+  cause instanceof ProxyResponse && !cause.isFinal;
 
 /**
  * A proxy responds with a redirection or a client error before it forwards the request, except for
  * a timeout (408) and a cancellation (499).
  */
-export const mayHaveForwarded = (error: Failure): boolean =>
-  isFromProxy(error) && !/^(?!408|499)[34]/.test(error.message.slice(messagePrefix.length));
+export function mayHaveForwarded({ cause }: Failure): boolean {
+  if (!(cause instanceof ProxyResponse) || cause.isFinal) return false;
+  const { status } = cause;
+  return status < 300 || status >= 499 || status === 408;
+}
 
-const finalPrefix = "received ";
-
-/** Changes the message so that `isFromProxy` is false and the error is handled like a member's. */
-const asFinal = ({ code, message }: Failure): Failure => ({ code, message: finalPrefix + message });
-
-/** Unlike `isFromProxy`, this is also true for an error that was made final. */
-export const cameFromProxy = (error: Failure): boolean =>
-  isFromProxy(error) || error.message.startsWith(finalPrefix + messagePrefix);
+const asFinal = ({ code, message, cause }: Failure): Failure => ({
+  code,
+  message: `received ${message}`,
+  cause: new ProxyResponse((cause as ProxyResponse).status, true),
+});
 
 /**
  * A proxy may have routes only for etcd's own services. Callers of the others can do without them,

@@ -43,12 +43,13 @@ export class Backoff {
 
   /**
    * Records a failure.
+   * @param pauseMsMax the longest pause.
    * @returns the milliseconds to wait before the next attempt.
    */
-  failed(): number {
+  failed(pauseMsMax = retryMsMax): number {
     this.#failures++;
     if (this.#failures === 1) return 0;
-    const pauseMs = Math.min(retryMsMax, retryMsMin * 2 ** Math.min(16, this.#failures - 2));
+    const pauseMs = Math.min(pauseMsMax, retryMsMin * 2 ** Math.min(16, this.#failures - 2));
     return pauseMs * (0.5 + Math.random() / 2);
   }
 }

@@ -1,68 +1,123 @@
-// Finds out whether the member of a connection can serve, and which cluster it belongs to.
+// The requests that show whether the member of a connection serves, and which cluster it belongs
+// to. `verdict.ts` interprets the responses.
 import { utf8Bytes } from "../../base/bytes.ts";
-import { type EtcdError, errNoLeader, errTimeout, StatusCode } from "../../base/errors.ts";
-import { isMemberFault, type MemberConnection } from "./memberConnection.ts";
-import { healthPath } from "./probes.ts";
+import { type EtcdError, StatusCode } from "../../base/errors.ts";
+import {
+  encodeHealthCheckRequest,
+  isNotServing,
+  writesHealth,
+  writesService,
+} from "../../protocol/proto/healthCodec.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
+import { Writer } from "../../protocol/proto/writer.ts";
+import type { ProbeRequest, Probes } from "./probes.ts";
 import { fetchIdentity, type ServerIds } from "./serverIdentity.ts";
+import { type Finding, judge, type RequestKind, type Verdict } from "./verdict.ts";
 
-/** A member that is only slow is "unknown", so that overload makes no client move. */
-export type Service = "serves" | "rejects" | "unknown";
-
-const rangePath = "/etcdserverpb.KV/Range";
-/** A linearizable RangeRequest with the key "health" and count_only. */
-const rangeRequest = Uint8Array.of(0x0a, 6, ...utf8Bytes("health"), 0x48, 1);
-const timeoutMs = 2_000;
-
-/** Members check the user of a read only after a quorum has confirmed the read. */
-const userErrors: readonly StatusCode[] = [
-  StatusCode.invalidArgument,
-  StatusCode.permissionDenied,
-  StatusCode.unauthenticated,
-];
-
-/** Needs no user, and works with etcd. */
-export async function testService(connection: MemberConnection): Promise<Service> {
-  if (connection.announcesNoLeader) return "rejects";
-  const { probes } = connection;
-
-  // A read would wait for a leader. The health check fails at once, whatever the client's token.
-  const hasNoLeader = await probes
-    .request({ path: healthPath, requiresLeader: true, timeoutMs })
-    .then(
-      () => false,
-      (error: EtcdError) => error.message === errNoLeader.message,
-    );
-  if (hasNoLeader) return "rejects";
-
-  // A learner, or a member under repair or with a hung disk, has a leader but rejects the read.
-  try {
-    await probes.request({ path: rangePath, message: rangeRequest, timeoutMs });
-    return "serves";
-  } catch (error) {
-    return classifyReadError(error as EtcdError);
-  }
+interface TestedConnection {
+  readonly probes: Probes;
+  readonly announcesNoLeader: boolean;
+  readonly isEtcd: boolean;
+  ids: ServerIds | undefined;
 }
 
-function classifyReadError(error: EtcdError): Service {
-  if (userErrors.includes(error.code)) return "serves";
-  return isMemberFault(error) && error.message !== errTimeout.message ? "rejects" : "unknown";
+/** Every member responds to this call, even if it does not implement it. */
+export const healthPath = "/grpc.health.v1.Health/Check";
+
+const testMsMax = 2_000;
+
+const keyRead: ProbeRequest = {
+  path: "/etcdserverpb.KV/Range",
+  // The key "health", and count_only.
+  message: Uint8Array.of(0x0a, 6, ...utf8Bytes("health"), 0x48, 1),
+};
+/** It revokes the lease 0, which never exists. */
+const emptyWrite: ProbeRequest = { path: "/etcdserverpb.Lease/LeaseRevoke" };
+const health: ProbeRequest = {
+  path: healthPath,
+  message: encodeHealthCheckRequest(new Writer(), { service: writesService }),
+};
+
+const ask = (probes: Probes, probe: ProbeRequest, request: RequestKind): Promise<Finding> =>
+  probes.request({ timeoutMs: testMsMax, ...probe }).then(
+    (response) =>
+      judge({ request, reportsFullDisk: probe.path === healthPath && isNotServing(response) }),
+    (failure: EtcdError) => judge({ request, failure }),
+  );
+
+/** It needs neither a user nor a quorum, and fails at once without a leader. */
+export const checkHealth = (probes: Probes): Promise<Finding> =>
+  ask(probes, { ...health, requiresLeader: true }, "local");
+
+/**
+ * Finds what a read cannot show. The health check of a member before 0.14.0 says nothing about its
+ * disk, so it gets a write instead. That enters the log, and is sent only if there is a reason.
+ */
+export async function testWrites(
+  { probes, isEtcd }: TestedConnection,
+  mayBeFull: () => boolean | Promise<boolean>,
+): Promise<Finding> {
+  const finding = await checkHealth(probes);
+  if (finding.verdict === "rejects" || finding.cause === "success") return finding;
+
+  // etcd exits if its disk is full.
+  return !isEtcd && (await mayBeFull()) ? await ask(probes, emptyWrite, "emptyWrite") : finding;
+}
+
+/** Needs no user, and works with etcd. */
+export async function testService(
+  connection: TestedConnection,
+  mayBeFull: boolean,
+): Promise<Verdict> {
+  if (connection.announcesNoLeader) return "rejects";
+  if ((await testWrites(connection, () => mayBeFull)).verdict === "rejects") return "rejects";
+
+  // A learner, or a member under repair or with a hung disk, has a leader but rejects the read.
+  return (await ask(connection.probes, keyRead, "keyRead")).verdict;
 }
 
 /**
- * The requests omit the token. If it is newer than the member's data, the member would need a quorum
- * to check it.
+ * Sets `connection.ids`. The requests omit the token. If it is newer than the member's data, the
+ * member would need a quorum to check it.
  *
- * @returns undefined if the member does not report its IDs.
+ * @throws if the server does not report its IDs.
  */
-export async function identify({ probes }: MemberConnection): Promise<ServerIds | undefined> {
-  try {
-    return await fetchIdentity({
-      call: (path, message) => probes.request({ path, message, omitsToken: true }),
+export async function identify(
+  connection: TestedConnection,
+  timeoutMs?: number,
+): Promise<ServerIds> {
+  const request = (probe: ProbeRequest): Promise<Uint8Array> =>
+    connection.probes.request({ ...probe, omitsToken: true, timeoutMs });
+
+  const askOtherwise = (): Promise<ServerIds> =>
+    fetchIdentity({
+      call: (path, message) => request({ path, message }),
       download: async function* (path, message) {
-        yield await probes.request({ path, message, isStream: true, omitsToken: true });
+        yield await request({ path, message, isStream: true });
       },
     });
-  } catch {
-    return undefined;
-  }
+
+  const ids = await request(health).then(
+    (response) => readIds(response) ?? askOtherwise(),
+    (error: EtcdError) =>
+      error.code === StatusCode.deadlineExceeded ? Promise.reject(error) : askOtherwise(),
+  );
+  connection.ids = ids;
+  return ids;
 }
+
+function readIds(response: Uint8Array): ServerIds | undefined {
+  const decoded = writesHealth.decode(response);
+  if (decoded instanceof Malformed || decoded.clusterId === 0n) return undefined;
+
+  const { clusterId, memberId, historyId } = decoded;
+  return {
+    clusterId: clusterId.toString(16),
+    historyId: historyId || undefined,
+    memberId: memberId.toString(16),
+  };
+}
+
+/** If the server does not report its IDs, the connection keeps those that it has. */
+export const tryIdentify = (connection: TestedConnection): Promise<ServerIds | undefined> =>
+  identify(connection).catch(() => undefined);

@@ -2,18 +2,25 @@
 // opens it again after a loss. A URL may lead to several members, so `LeaderSearch` replaces a
 // connection whose member cannot serve.
 
-import { StatusCode } from "../../base/errors.ts";
+import { errorMessage } from "../../base/builtins.ts";
+import { copyBytes } from "../../base/bytes.ts";
+import { type EtcdError, StatusCode } from "../../base/errors.ts";
 import { heartbeatMs } from "../../protocol/batch/callBatch.ts";
+import { methodProperties } from "../../protocol/methods.ts";
 import { CallError } from "../callError.ts";
 import { quietTimer, realTime } from "../platform.ts";
 import { BatchChannel } from "./batchChannel.ts";
-import type { ClientOptions, ConnectionEvent } from "./channel.ts";
+import type { CallOptions, ClientOptions, ConnectionEvent } from "./channel.ts";
 import type { BatchChannelLimits } from "./channelLimits.ts";
-import { LeaderSearch, type SearchedEndpoint } from "./leaderSearch.ts";
+import { graceMs, LeaderSearch, type SearchedEndpoint } from "./leaderSearch.ts";
 import type { MemberConnection } from "./memberConnection.ts";
 import { keyAddress } from "./memberPool.ts";
-import { Backoff } from "./retry.ts";
+import { Backoff, within } from "./retry.ts";
+import { SameCluster } from "./sameCluster.ts";
+import type { ServerIds } from "./serverIdentity.ts";
+import { identify } from "./serviceTest.ts";
 import type { Dial } from "./transport.ts";
+import { judgeCall } from "./verdict.ts";
 
 export interface SocketOptions extends ClientOptions {
   /** The headers to send with every call, such as `{ token: "…" }`. Default: none. */
@@ -30,18 +37,25 @@ export interface RoutingOptions {
   readonly isPinned?: boolean;
   /** Writes and finite streams stay on a silent connection for at least this long. Default: 0. */
   readonly abandonMsMin?: number;
+  /**
+   * Decides for each connection whether its server may receive any call or header. By default, a
+   * client that is not pinned accepts the cluster of its open connections.
+   */
+  readonly accepts?: (ids: ServerIds) => boolean;
 }
 
 /** A member closes the connection of a client that has not responded for three heartbeats. */
 const pauseMsMax = 2.5 * heartbeatMs;
-/** After an attempt that failed this slowly, as at a frozen member, another address comes first. */
-const stalledDialMsMin = 1_000;
+/** A write waits this long for the search to leave a member with a full disk: three rounds. */
+const moveMsMax = 3 * graceMs;
 
 interface Endpoint extends SearchedEndpoint {
   readonly url: string;
   /** The key of the current connection. It changes each time the connection is replaced. */
   key: string;
+  /** Whether a connection to this endpoint has ever opened. */
   hasConnected: boolean;
+  wasSilent: boolean;
   dialledMs: number;
   /** If the URL's name has several addresses, the index of the one that connections try first. */
   firstAddress: number;
@@ -61,8 +75,10 @@ export class SocketChannel extends BatchChannel {
   onError: (() => void) | undefined;
 
   readonly #dial: Dial;
+  readonly #accepts: RoutingOptions["accepts"];
   readonly #endpoints: readonly Endpoint[];
   readonly #search: LeaderSearch<Endpoint> | undefined;
+  readonly #cluster: SameCluster | undefined;
   #lastError = "";
   #replacedConnectionCount = 0;
   #lastRunningMs = realTime.wallMs();
@@ -73,7 +89,7 @@ export class SocketChannel extends BatchChannel {
     urls: readonly string[],
     dial: Dial,
     options: SocketOptions = {},
-    { staggerMs = 0, isPinned = false, abandonMsMin = 0 }: RoutingOptions = {},
+    { staggerMs = 0, isPinned = false, abandonMsMin = 0, accepts }: RoutingOptions = {},
   ) {
     const { retryForMs, tracer, limits, headers } = options;
     const failover = {
@@ -108,11 +124,13 @@ export class SocketChannel extends BatchChannel {
     });
 
     this.#dial = dial;
+    this.#accepts = accepts;
     for (const [name, value] of Object.entries(headers ?? {})) this.header(name, value);
     this.#endpoints = [...new Set(urls)].map((url) => ({
       url,
       key: url,
       hasConnected: false,
+      wasSilent: false,
       dialledMs: 0,
       firstAddress: 0,
       candidateCount: 0,
@@ -121,9 +139,10 @@ export class SocketChannel extends BatchChannel {
     }));
 
     if (!isPinned) {
+      this.#cluster = new SameCluster(this.pool);
       this.#search = new LeaderSearch(this.pool, this.#endpoints, {
         isBusy: () => this.isBusy,
-        dial: (endpoint) => this.#dialCandidate(endpoint),
+        dial: (endpoint, onSettled) => this.#dialCandidate(endpoint, onSettled),
         move: (endpoint, candidate) => this.#move(endpoint, candidate),
       });
     }
@@ -138,6 +157,49 @@ export class SocketChannel extends BatchChannel {
   override onConnection(listener: (event: ConnectionEvent) => void): () => void {
     // Remove the number of a renewed connection from the address.
     return super.onConnection((event) => listener({ ...event, member: keyAddress(event.member) }));
+  }
+
+  /**
+   * Sends a call again that a member has rejected for its full disk, once another member serves.
+   * That needs a copy of the message, so calls for keys must ask for it with `retryForMs`.
+   */
+  override unary(
+    path: string,
+    message: Uint8Array,
+    options: CallOptions = {},
+  ): Promise<Uint8Array> {
+    const mayRepeat =
+      (options.retryForMs ?? this.retryForMs) > 0 || methodProperties.get(path)?.effect === "write";
+    if (!mayRepeat) return super.unary(path, message, options);
+
+    const kept = copyBytes(message);
+    const startMs = realTime.nowMs();
+    const withRemainingTime = (): CallOptions =>
+      options.timeoutMs === undefined
+        ? options
+        : { ...options, timeoutMs: options.timeoutMs - (realTime.nowMs() - startMs) };
+
+    return super.unary(path, kept, options).catch(async (error: EtcdError) => {
+      if (judgeCall(error, path).cause !== "no space") throw error;
+
+      const { timeoutMs = moveMsMax } = withRemainingTime();
+      const limit = { ...options, timeoutMs: Math.min(timeoutMs, moveMsMax) };
+      if (!(await within(this.#leaveFullMember(), limit).catch(() => false))) throw error;
+      return await super.unary(path, kept, withRemainingTime());
+    });
+  }
+
+  /** @returns false if it is the cluster that lacks space. */
+  async #leaveFullMember(): Promise<boolean> {
+    const search = this.#search;
+    if (search === undefined) return false;
+
+    const suspects = [...this.pool.connections.values()].filter((one) => one.wasOutOfSpace);
+    const verdicts = await Promise.all(suspects.map((connection) => search.test(connection)));
+    if (!verdicts.includes("rejects")) return false;
+
+    await search.untilServed();
+    return true;
   }
 
   /**
@@ -178,7 +240,11 @@ export class SocketChannel extends BatchChannel {
     const endpoint = this.#endpoints.find((endpoint) => endpoint.key === key);
     if (endpoint === undefined) return;
 
+    const connection = this.pool.connections.get(key);
+    if (connection !== undefined) this.#cluster?.onOpen(connection);
+
     endpoint.hasConnected = true;
+    endpoint.wasSilent = false;
     endpoint.backoff.succeeded();
     for (const previous of endpoint.previousKeys.splice(0)) this.retire(previous);
   }
@@ -186,6 +252,8 @@ export class SocketChannel extends BatchChannel {
   #connect(endpoint: Endpoint): void {
     const dial = (connection: MemberConnection): void => {
       connection.firstAddress = endpoint.firstAddress;
+      connection.followsSilence = endpoint.wasSilent;
+      connection.examine = () => this.#examine(connection);
       this.#dial(endpoint.url, connection);
     };
     endpoint.dialledMs = realTime.nowMs();
@@ -195,8 +263,24 @@ export class SocketChannel extends BatchChannel {
     if (endpoint.hasConnected) this.#search?.start();
   }
 
-  #dialCandidate(endpoint: Endpoint): MemberConnection {
-    const candidate = this.createCandidate(this.#createKey(endpoint));
+  #examine(connection: MemberConnection): Promise<void> | undefined {
+    const accepts = this.#accepts;
+    if (accepts === undefined) {
+      return this.#cluster?.examine(connection, { needsProof: false });
+    }
+
+    return identify(connection).then(
+      (ids) => {
+        if (!accepts(ids)) connection.onClose("it leads to another cluster");
+      },
+      (error) => connection.onClose(errorMessage(error)),
+    );
+  }
+
+  #dialCandidate(endpoint: Endpoint, onSettled: () => void): MemberConnection {
+    const candidate = this.createCandidate(this.#createKey(endpoint), onSettled);
+    candidate.followsSilence = endpoint.wasSilent;
+    candidate.examine = () => this.#cluster?.examine(candidate, { needsProof: true });
     endpoint.candidateCount++;
     candidate.firstAddress = endpoint.firstAddress + endpoint.candidateCount;
     this.#dial(endpoint.url, candidate);
@@ -231,7 +315,13 @@ export class SocketChannel extends BatchChannel {
     const endpoint = this.#endpoints.find((endpoint) => endpoint.key === key);
     if (endpoint === undefined) return false;
 
-    if (this.pool.connections.get(key)?.isSilent && this.#search) endpoint.firstAddress++;
+    const connection = this.pool.connections.get(key);
+    if (connection?.isSilent) {
+      endpoint.wasSilent = true;
+      this.#cluster?.onSilent(connection);
+      if (this.#search) endpoint.firstAddress++;
+    }
+
     this.#connectAgain(endpoint);
     return true;
   }
@@ -245,7 +335,8 @@ export class SocketChannel extends BatchChannel {
     const endpoint = this.#endpoints.find((endpoint) => endpoint.key === key);
     if (endpoint === undefined || this.closed) return;
 
-    const hasStalled = !wasOpen && realTime.nowMs() - endpoint.dialledMs >= stalledDialMsMin;
+    // After an attempt that failed slowly, as at a frozen member, another address comes first.
+    const hasStalled = !wasOpen && realTime.nowMs() - endpoint.dialledMs >= graceMs;
     if (hasStalled) endpoint.firstAddress++;
 
     this.#lastError = `${endpoint.url}: ${closeReason || "closed"}`;

@@ -34,6 +34,12 @@ export interface Transport {
   hold(isHeld: boolean): void;
   /** A number that changes with every byte sent or received, if the platform can tell. */
   progress(): number;
+  /** Whether a long message that is arriving looks like silence, as in a browser. */
+  readonly hidesProgress?: boolean | undefined;
+  /** Makes a member that sends no heartbeats respond. */
+  ping?(): void;
+  /** Requests an HTTP page. The response is its status as text. */
+  get?(id: number, path: string): void;
   /** The maximum number of concurrent calls, which is 0 while the member drains. */
   readonly callsMax: number;
   /** The number of cancellations so far. */
@@ -72,7 +78,7 @@ export function whenClosed({ signal }: TransportListener, release: () => void): 
 /** A batch of at least this size is sent before the turn ends. */
 const batchBytesMax = 1 << 20;
 
-interface BatchSocket extends Pick<Transport, "hold" | "progress"> {
+interface BatchSocket extends Pick<Transport, "hold" | "progress" | "hidesProgress"> {
   /** Takes ownership of the bytes. */
   send(batch: Uint8Array): void;
   /** Whether the client opens a new connection when the member announces its shutdown. */
@@ -85,13 +91,15 @@ export class BatchTransport extends BatchWriter implements Transport {
   cancelCount = 0;
   readonly hold: BatchSocket["hold"];
   readonly progress: BatchSocket["progress"];
+  readonly hidesProgress: BatchSocket["hidesProgress"];
   readonly #send: BatchSocket["send"];
 
-  constructor({ send, hold, progress, canReconnect }: BatchSocket) {
+  constructor({ send, hold, progress, hidesProgress, canReconnect }: BatchSocket) {
     super();
     this.#send = send;
     this.hold = hold;
     this.progress = progress;
+    this.hidesProgress = hidesProgress;
     if (canReconnect) this.header(goAwayHeader, "1");
   }
 

@@ -1,7 +1,7 @@
 // Connects the decisions of `ClusterView` to the network, the clock and the gateway.
 import type { AddressInfo } from "node:net";
 import type { Gateway } from "../gateway.ts";
-import { rejectLoops, type Upstream } from "../upstreams.ts";
+import { isOnThisHost, rejectLoops, type Upstream } from "../upstreams.ts";
 import { ClusterView, tickMs } from "./clusterView.ts";
 import { EndpointObserver } from "./endpointObserver.ts";
 import type { Access } from "./memberSession.ts";
@@ -32,6 +32,7 @@ export class ClusterTracker {
       this.#onStarted = resolve;
     });
 
+    const local = new Set(options.upstreams.filter(isOnThisHost));
     this.view = new ClusterView(options.upstreams, {
       observe: (upstream, { isGiven }) => this.#observe(upstream, isGiven),
       stopObserving: (upstream) => {
@@ -39,6 +40,7 @@ export class ClusterTracker {
         this.#observers.delete(upstream);
       },
       check: (upstream, kind) => void this.#observers.get(upstream)?.check(kind),
+      isOnThisHost: (upstream) => local.has(upstream),
       countConnections: (upstream) => gateway.countConnections(upstream),
       countForwardedBytes: (upstream) => gateway.countForwardedBytes(upstream),
       closeConnections: (upstream) => gateway.closeConnections(upstream),

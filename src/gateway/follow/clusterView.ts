@@ -8,7 +8,7 @@
 // 3. After the time that `Patience` allows, a member passes a new quorum check, and the first one
 //    still shows a sign.
 import { type ClusterIds, differ, idsText } from "../../protocol/clusterIds.ts";
-import type { Upstream } from "../upstreams.ts";
+import { namesOwnHost, type Upstream } from "../upstreams.ts";
 import { type AdvertisedUrl, selectAdvertisedUrls } from "./advertisedUrls.ts";
 import { ClusterChoice } from "./clusterChoice.ts";
 import { EndpointState } from "./endpointState.ts";
@@ -32,6 +32,7 @@ export interface ViewPorts {
   observe(upstream: Upstream, options: { readonly isGiven: boolean }): void;
   stopObserving(upstream: Upstream): void;
   check(upstream: Upstream, kind: CheckKind): void;
+  isOnThisHost(upstream: Upstream): boolean;
 
   countConnections(upstream: Upstream): number;
   /** The bytes that the open connections have received from the endpoint. */
@@ -40,9 +41,10 @@ export interface ViewPorts {
   log(message: string): void;
 }
 
-/** The states in which an endpoint is used, the preferred one first. */
-const usableStates = ["serving", "suspect", "unobserved", "failed"] as const;
-export const endpointStates = [...usableStates, "unused"] as const;
+export const endpointStates = ["serving", "suspect", "unobserved", "failed", "unused"] as const;
+
+/** An endpoint about which nothing is known is better than one that has shown a fault. */
+const preferences = ["serves", "unknown", "rejects", "failed"] as const;
 
 export interface EndpointView {
   readonly upstream: Upstream;
@@ -101,8 +103,9 @@ export class ClusterView {
   /** The endpoints for new connections. Those with lower numbers are tried first. */
   rank(): ReadonlyMap<Upstream, number> {
     const ranks = new Map<Upstream, number>();
-    for (const { upstream, state } of this.describe()) {
-      if (state !== "unused") ranks.set(upstream, usableStates.indexOf(state));
+    for (const endpoint of this.#all()) {
+      const preference = this.#findPreference(endpoint);
+      if (preference !== undefined) ranks.set(endpoint.upstream, preferences.indexOf(preference));
     }
     return ranks;
   }
@@ -181,7 +184,7 @@ export class ClusterView {
     }
     if (sentTick >= (this.#membership?.tick ?? 0)) {
       this.#membership = { members: result.members, tick: sentTick };
-      this.#advertised = selectAdvertisedUrls(result.members, this.#given);
+      this.#advertised = this.#selectUrls(result.members);
     }
   }
 
@@ -195,10 +198,19 @@ export class ClusterView {
   #onUnconfirmedList(endpoint: EndpointState, members: readonly ListedMember[]): void {
     if (!this.#isMember(endpoint)) return;
 
-    const further = selectAdvertisedUrls(members, this.#given).filter(
+    const further = this.#selectUrls(members).filter(
       (url) => !this.#advertised.some(({ upstream }) => upstream.name === url.upstream.name),
     );
     this.#advertised = [...this.#advertised, ...further];
+  }
+
+  #selectUrls(members: readonly ListedMember[]): readonly AdvertisedUrl[] {
+    const isClusterLocal = this.#all().some(
+      (one) => one.isGiven && this.#isMember(one) && this.#ports.isOnThisHost(one.upstream),
+    );
+    return selectAdvertisedUrls(members, this.#given).filter(
+      ({ upstream }) => isClusterLocal || !namesOwnHost(upstream),
+    );
   }
 
   #decide(): void {
@@ -378,7 +390,7 @@ export class ClusterView {
   }
 
   #stateOf(endpoint: EndpointState): EndpointView["state"] {
-    const { isGiven, isConnected, disconnection, checks } = endpoint;
+    const { isGiven, isConnected, disconnection } = endpoint;
     if (this.#choice.doubt !== undefined) return isGiven ? "unobserved" : "unused";
     if (this.#choice.excludes(endpoint) || !this.#isNeeded(endpoint)) return "unused";
     // Another server may take the port of an advertised URL at any time.
@@ -388,8 +400,26 @@ export class ClusterView {
     if (endpoint.hasFailed || endpoint.isSilent || disconnection !== undefined) return "failed";
     if (!isConnected) return "unobserved";
 
-    const isLate = checks.local.waitedTicks(this.#nowTick) > this.#patience.ticks(this.#nowTick);
-    return this.#serves(endpoint) && !isLate ? "serving" : "suspect";
+    return this.#serves(endpoint) && !this.#isLate(endpoint) ? "serving" : "suspect";
+  }
+
+  #isLate({ checks }: EndpointState): boolean {
+    return checks.local.waitedTicks(this.#nowTick) > this.#patience.ticks(this.#nowTick);
+  }
+
+  #findPreference(endpoint: EndpointState): (typeof preferences)[number] | undefined {
+    switch (this.#stateOf(endpoint)) {
+      case "serving":
+        return "serves";
+      case "unobserved":
+        return "unknown";
+      case "suspect":
+        return this.#isLate(endpoint) || this.#findSign(endpoint) ? "rejects" : "unknown";
+      case "failed":
+        return "failed";
+      case "unused":
+        return undefined;
+    }
   }
 
   #sendChecks(endpoint: EndpointState, isUrgent: boolean): void {

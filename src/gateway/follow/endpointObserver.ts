@@ -1,14 +1,12 @@
 // Keeps a session with the server at one endpoint, and reports what happens to it.
 
 import { errorMessage } from "../../base/builtins.ts";
+import { Backoff } from "../../client/connection/retry.ts";
 import type { ServerIds } from "../../client/connection/serverIdentity.ts";
 import type { Upstream } from "../upstreams.ts";
 import { type Access, MemberSession } from "./memberSession.ts";
 import type { CheckKind, Disconnection, Observation } from "./observations.ts";
 
-const retryMsMin = 50;
-/** A member that restarts is used again within this time. */
-const retryMsMax = 1_000;
 /** A wrong password costs the member a hash each time, and some URLs never lead anywhere. */
 const slowRetryMsMax = 10_000;
 
@@ -38,7 +36,7 @@ export class EndpointObserver {
   /** While the current session is silent, a second one shows whether only its connection is dead. */
   #opening: MemberSession | undefined;
   #retryTimer: NodeJS.Timeout | undefined;
-  #retryMs = 0;
+  readonly #backoff = new Backoff();
   #isExpected: boolean;
 
   constructor(upstream: Upstream, options: ObserverOptions) {
@@ -58,7 +56,7 @@ export class EndpointObserver {
 
       if (result.outcome !== "inconclusive") {
         this.#stopOpening();
-        this.#retryMs = 0;
+        this.#backoff.succeeded();
         current.credentials = "accepted";
       }
       if (result.outcome === "rejected") void this.#listUnconfirmed(current);
@@ -86,7 +84,7 @@ export class EndpointObserver {
     }
 
     if (current.credentials === "accepted" && this.#opening === undefined) {
-      this.#openLater(retryMsMax);
+      this.#openLater();
     }
     current.credentials = "stale";
     this.#options.report({ event: "checked", kind, result: { outcome: "inconclusive" } });
@@ -97,7 +95,7 @@ export class EndpointObserver {
     const session: MemberSession = new MemberSession(this.#upstream, access, {
       onSilent: () => {
         if (session !== this.#current?.session) return;
-        if (this.#opening === undefined) this.#openLater(retryMsMax);
+        if (this.#opening === undefined) this.#openLater();
         report({ event: "silent" });
       },
       onLost: () => {
@@ -133,7 +131,7 @@ export class EndpointObserver {
     const mayRecover = this.#current !== undefined && this.#current.credentials !== "stale";
     if (mayRecover && cause.kind !== "unobservable") {
       this.#stopOpening();
-      this.#openLater(retryMsMax);
+      this.#openLater();
     } else {
       this.#disconnect(cause);
     }
@@ -142,15 +140,13 @@ export class EndpointObserver {
   #disconnect(cause: Disconnection | undefined): void {
     const isSlow = this.#current === undefined ? !this.#isExpected : cause !== undefined;
     this.close();
-    this.#openLater(isSlow ? slowRetryMsMax : retryMsMax);
+    this.#openLater(isSlow ? slowRetryMsMax : undefined);
     this.#options.report({ event: "disconnected", ...(cause && { cause }) });
   }
 
-  #openLater(delayMsMax: number): void {
-    const delayMs = Math.min(this.#retryMs, delayMsMax);
+  #openLater(delayMsMax?: number): void {
     clearTimeout(this.#retryTimer);
-    this.#retryTimer = setTimeout(() => void this.#open(), delayMs);
-    this.#retryMs = Math.max(retryMsMin, 2 * delayMs);
+    this.#retryTimer = setTimeout(() => void this.#open(), this.#backoff.failed(delayMsMax));
   }
 
   #stopOpening(): void {

@@ -1,18 +1,21 @@
 // One connection of the gateway to a member, as an ordinary client. The typed client's channel
 // detects silence and logs in. It is never dialled again, so all responses are from one process.
 
+import { unreachable } from "../../base/assert.ts";
 import { errorMessage } from "../../base/builtins.ts";
-import { emptyBytes } from "../../base/bytes.ts";
-import { EtcdError, errLearnerRejects, errNoLeader, StatusCode } from "../../base/errors.ts";
+import { emptyBytes, utf8Text } from "../../base/bytes.ts";
+import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { asUser } from "../../client/connection/authChannel.ts";
 import { BatchChannel } from "../../client/connection/batchChannel.ts";
 import type { Channel, Credentials } from "../../client/connection/channel.ts";
 import { dialGrpc } from "../../client/connection/grpcTransport.ts";
-import { isTransient } from "../../client/connection/retry.ts";
-import { fetchIdentity, type ServerIds } from "../../client/connection/serverIdentity.ts";
+import type { MemberConnection } from "../../client/connection/memberConnection.ts";
+import type { ServerIds } from "../../client/connection/serverIdentity.ts";
+import { identify, testWrites } from "../../client/connection/serviceTest.ts";
 import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
+import { type Finding, judge } from "../../client/connection/verdict.ts";
 import { parsed } from "../../client/kv/results.ts";
-import { readServerStream } from "../../client/messages.ts";
+import { timerMsMax } from "../../client/numbers.ts";
 import type { ProxyRules } from "../../protocol/net/proxyRules.ts";
 import { decodeMemberListResponse } from "../../protocol/proto/clusterCodec.ts";
 import type { Upstream } from "../upstreams.ts";
@@ -29,6 +32,16 @@ const memberListPath = "/etcdserverpb.Cluster/MemberList";
 const requests: Readonly<Record<CheckKind, Uint8Array>> = {
   local: emptyBytes,
   quorum: Uint8Array.of(0x08, 1),
+};
+
+/** Unlike /health, this page of a member ignores the alarms of the cluster. */
+const readinessPath = "/readyz/linearizable_read";
+
+const rejectionReasons: Partial<Record<Finding["cause"], string>> = {
+  "no leader": "it has no leader",
+  learner: "it is a learner",
+  "disk full": "its disk is full",
+  proxy: "a proxy responds in its place",
 };
 
 /** How the gateway identifies itself. Callers never get any of it. */
@@ -53,9 +66,11 @@ export class MemberSession {
   readonly #channel: BatchChannel;
   /** It logs in at its first call. */
   readonly #userChannel: Channel;
+  #connection: MemberConnection | undefined;
   /** Whether a TCP connection or a tunnel has opened. */
   #hasReachedServer = false;
-  #closeReason = "";
+  /** The error to report if the dial does not end in time. */
+  #timeoutMessage = "";
 
   constructor(upstream: Upstream, access: Access, listener: SessionListener) {
     this.#upstream = upstream;
@@ -67,10 +82,7 @@ export class MemberSession {
         return false;
       },
       onGoAway: () => listener.onLost(),
-      onLost: ({ closeReason }) => {
-        this.#closeReason = closeReason;
-        listener.onLost();
-      },
+      onLost: () => listener.onLost(),
     });
     this.#userChannel = access.token ? this.#channel : asUser(this.#channel, access.credentials);
   }
@@ -89,13 +101,17 @@ export class MemberSession {
 
     // The route must be that of the forwarded connections.
     const tunnel = route.tunnel && { ...route.tunnel, isFallback: false };
-    const onStep = (step: string): void => {
-      this.#hasReachedServer = step === "" || step.startsWith("the connection opened");
+    const onStep = (timeoutMessage: string, hasReachedServer = false): void => {
+      this.#timeoutMessage = timeoutMessage;
+      this.#hasReachedServer = hasReachedServer;
     };
-    const options = { ...route, tunnel, proxy, tls, onStep, timeoutMs: dialMsMax };
-    this.#channel.attach(url.href, (listener) => dial(url.origin, listener, options), {
-      hasHeartbeats: true,
-    });
+    // The request for the IDs limits the dial too.
+    const options = { ...route, tunnel, proxy, tls, onStep, timeoutMs: timerMsMax };
+    const connect = (connection: MemberConnection): void => {
+      this.#connection = connection;
+      dial(url.origin, connection, options);
+    };
+    this.#channel.attach(url.href, connect, { hasHeartbeats: true });
 
     try {
       return await this.identify();
@@ -106,23 +122,21 @@ export class MemberSession {
 
   /** @throws {EtcdError} */
   identify(): Promise<ServerIds> {
-    const channel = this.#channel;
-    const signal = AbortSignal.timeout(2 * dialMsMax);
-    return fetchIdentity({
-      call: (path, message) => channel.unary(path, message, { timeoutMs: dialMsMax }),
-      download: (path, request) =>
-        readServerStream(channel, { path, request, options: { signal }, onOpen: () => {} }),
-    });
+    return identify(this.#opened, dialMsMax);
+  }
+
+  get #opened(): MemberConnection {
+    return this.#connection ?? unreachable("the session is not open");
   }
 
   #explain(error: unknown): Disconnection {
-    const reason = this.#closeReason || errorMessage(error);
-    if (!this.#hasReachedServer) return { kind: "unreachable", reason };
-
     const isLate = error instanceof EtcdError && error.code === StatusCode.deadlineExceeded;
-    if (isLate || reason.endsWith("timed out")) {
-      return { kind: "silent", reason: `no response within ${dialMsMax / 1_000} s` };
+    const reason = this.#opened.closeReason || errorMessage(error);
+
+    if (!this.#hasReachedServer) {
+      return { kind: "unreachable", reason: (isLate && this.#timeoutMessage) || reason };
     }
+    if (isLate) return { kind: "silent", reason: `no response within ${dialMsMax / 1_000} s` };
     return { kind: "unobservable", reason };
   }
 
@@ -132,13 +146,36 @@ export class MemberSession {
     if (token) this.#channel.header("token", token);
     this.#channel.header("hasleader", "true");
 
+    const listing = this.#list(kind);
+    if (kind === "local") return await listing;
+
+    // A member with a full disk may never complete the read.
+    listing.catch(() => {});
+    const writes = await testWrites(this.#opened, () => this.#isUnready());
+    return writes.cause === "disk full" ? toRejection(writes) : await listing;
+  }
+
+  async #list(kind: CheckKind): Promise<CheckResult> {
     try {
       const options = { timeoutMs: requestMsMax };
       const response = await this.#userChannel.unary(memberListPath, requests[kind], options);
       return { outcome: "passed", ...parseMemberList(response) };
     } catch (error) {
-      return interpretError(error);
+      if (!(error instanceof EtcdError)) throw error;
+
+      const finding = judge({ request: "quorumRead", failure: error });
+      if (finding.verdict === "rejects") return toRejection(finding);
+      if (finding.cause === "timeout" || finding.cause === "cluster") {
+        return { outcome: "inconclusive" };
+      }
+      throw error;
     }
+  }
+
+  /** The page also fails on a member that is slow, so it is only a reason for a test. */
+  async #isUnready(): Promise<boolean> {
+    const request = this.#opened.probes.request({ path: readinessPath, isPage: true });
+    return (await request.then(utf8Text, () => "")) === "503";
   }
 
   /** Requests the list of a member that may have no leader, and so cannot process a login. */
@@ -160,23 +197,7 @@ function parseMemberList(response: Uint8Array): { term: number; members: ListedM
   };
 }
 
-const overloadCodes: readonly StatusCode[] = [
-  StatusCode.canceled,
-  StatusCode.deadlineExceeded,
-  StatusCode.resourceExhausted,
-];
-
-function interpretError(error: unknown): CheckResult {
-  if (!(error instanceof EtcdError)) throw error;
-
-  if (error.message.includes(errNoLeader.message)) {
-    return { outcome: "rejected", reason: "it has no leader" };
-  }
-  if (error.message.includes(errLearnerRejects.message)) {
-    return { outcome: "rejected", reason: "it is a learner" };
-  }
-  // etcd reports its own expiry of a deadline with the code UNKNOWN.
-  const isLate = overloadCodes.includes(error.code) || error.message.includes("deadline exceeded");
-  if (isLate || isTransient(error)) return { outcome: "inconclusive" };
-  throw error;
-}
+const toRejection = ({ cause }: Finding): CheckResult => ({
+  outcome: "rejected",
+  reason: rejectionReasons[cause] ?? "it rejects requests",
+});

@@ -101,6 +101,8 @@ export interface LeaderChange {
 export interface Failure {
   readonly code: StatusCode;
   readonly message: string;
+  /** Details for the receiver's own use. They are never sent. */
+  readonly cause?: unknown;
 }
 
 /** The credit that a stream's message uses. The fixed amount makes small messages count too. */

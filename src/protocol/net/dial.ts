@@ -47,8 +47,11 @@ export interface DialOptions {
   readonly signal?: AbortSignal | undefined;
   /** Limits each step: the lookup, TCP, the proxy's response and TLS. Default: no limit. */
   readonly timeoutMs?: number | undefined;
-  /** Called when a step begins, with the error to report if the caller's own timeout ends it. */
-  readonly onStep?: ((timeoutMessage: string) => void) | undefined;
+  /**
+   * Called when a step begins, with the error to report if the caller's own timeout ends it.
+   * `hasReachedServer` is true once a TCP connection or a tunnel to the server is open.
+   */
+  readonly onStep?: ((timeoutMessage: string, hasReachedServer?: boolean) => void) | undefined;
   /** Default: the rules of `setDefaultProxy`. */
   readonly proxy?: ProxyRules | undefined;
   /** Reach the URL through this WebSocket. `tls` then applies inside it. */
@@ -68,7 +71,8 @@ export async function dial(url: URL, options: DialOptions = {}): Promise<Socket>
   const note = options.socketPath ? "" : ignoredProxyNote(url, options.proxy ?? defaultProxy());
   if (note === "") return await dialServer(url, options);
 
-  const onStep = (text: string): void => options.onStep?.(withNote(text, note));
+  const onStep = (text: string, hasReachedServer?: boolean): void =>
+    options.onStep?.(withNote(text, note), hasReachedServer);
   return await dialServer(url, { ...options, onStep }).catch((error: Error) => {
     if (error === options.signal?.reason) throw error;
     throw Object.assign(error, { message: withNote(error.message, note), note });
@@ -312,7 +316,7 @@ function combine(errors: readonly NodeJS.ErrnoException[]): Error {
 /** Rejects if the signal is aborted or the timeout expires before the step completes. */
 function limitStep<T>(step: Promise<T>, timeoutMessage: string, options: DialOptions): Promise<T> {
   const { signal, timeoutMs, onStep } = options;
-  onStep?.(timeoutMessage);
+  onStep?.(timeoutMessage, timeoutMessage === tlsTimeoutMessage);
 
   let timer: NodeJS.Timeout | undefined;
   let onAbort: () => void;

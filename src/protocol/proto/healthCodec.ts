@@ -1,5 +1,6 @@
 // Messages of grpc.health.v1.
-import { enumeration, message, presentString, string } from "./schema.ts";
+import { Malformed } from "./reader.ts";
+import { enumeration, id, message, presentString, string } from "./schema.ts";
 import type { Writer } from "./writer.ts";
 
 export const ServingStatus = { unknown: 0, serving: 1, notServing: 2, serviceUnknown: 3 } as const;
@@ -9,8 +10,28 @@ const check = message({ status: enumeration });
 /** A map with one entry. */
 const list = message({ entry: message({ service: presentString, check }) });
 
+/**
+ * This service is not serving while the member's disk is full. It is new in 0.14.0. Its response has
+ * further fields, so that a client learns the IDs without a user and without a cost to the member.
+ */
+export const writesService = "quorlet.Writes";
+export const writesHealth = message({
+  status: enumeration,
+  clusterId: id,
+  memberId: id,
+  historyId: string,
+});
+
 /** An empty service name means the whole server. */
-export const decodeHealthCheckRequest = message({ service: string }).decode;
+export const { decode: decodeHealthCheckRequest, encode: encodeHealthCheckRequest } = message({
+  service: string,
+});
+
+export function isNotServing(response: Uint8Array): boolean {
+  const decoded = check.decode(response);
+  return !(decoded instanceof Malformed) && decoded.status === ServingStatus.notServing;
+}
+
 export const encodeHealthCheckResponse = (writer: Writer, status: ServingStatus): Uint8Array =>
   check.encode(writer, { status });
 export const encodeHealthListResponse = (writer: Writer, service: string, status: ServingStatus) =>

@@ -1,10 +1,14 @@
-// grpc.health.v1 with one service, named "". Its status is always "serving".
+// grpc.health.v1. The status of the service "" is always "serving". `Check` also knows a service
+// that tells Quorlet's clients of a full disk.
 import { errMalformed, errUnknownService } from "../../base/errors.ts";
+import type { MemberService } from "../../member/service.ts";
 import {
   decodeHealthCheckRequest,
   encodeHealthCheckResponse,
   encodeHealthListResponse,
   ServingStatus,
+  writesHealth,
+  writesService,
 } from "../../protocol/proto/healthCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
@@ -13,15 +17,19 @@ import type { StreamCall, StreamMethod, UnaryMethod } from "./call.ts";
 const overallService = "";
 
 export class HealthService {
+  readonly #member: MemberService;
   readonly #writer: Writer;
 
-  constructor(writer: Writer) {
+  constructor(member: MemberService, writer: Writer) {
+    this.#member = member;
     this.#writer = writer;
   }
 
   readonly check: UnaryMethod = (call, message) => {
     const request = decodeHealthCheckRequest(message);
-    if (request instanceof Malformed) call.fail(errMalformed(request.reason));
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+
+    if (request.service === writesService) call.respond(this.#describeWrites());
     else if (request.service !== overallService) call.fail(errUnknownService);
     else call.respond(encodeHealthCheckResponse(this.#writer, ServingStatus.serving));
   };
@@ -44,6 +52,13 @@ export class HealthService {
       onCancel: () => {},
     };
   };
+
+  #describeWrites(): Uint8Array {
+    const { id, isDiskFull, historyId = "" } = this.#member.status();
+    const status = isDiskFull ? ServingStatus.notServing : ServingStatus.serving;
+    const { clusterId } = this.#member;
+    return writesHealth.encode(this.#writer, { status, clusterId, memberId: id, historyId });
+  }
 
   #watch(call: StreamCall, message: Uint8Array): void {
     const request = decodeHealthCheckRequest(message);

@@ -147,7 +147,7 @@ function bindHandlers(member: MemberService, shared: SharedParts): MethodTable {
   const cluster = new ClusterService(member, headers, writer);
   const maintenance = new MaintenanceService(member, headers, writer, shared.reportedVersion);
   const auth = new AuthService(member, headers, writer, authParts);
-  const health = new HealthService(writer);
+  const health = new HealthService(member, writer);
   const history = new HistoryService(member, writer);
   const config = new ConfigService(member, writer, userLimits?.file);
   const watch = new WatchService(member, headers, writer, observers, userLimits);

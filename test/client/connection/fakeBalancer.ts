@@ -3,7 +3,8 @@ import type { TestContext } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { emptyBytes } from "../../../src/base/bytes.ts";
 import { type EtcdError, errNoLeader } from "../../../src/base/errors.ts";
-import { healthPath } from "../../../src/client/connection/probes.ts";
+import { proxyFailure, toError } from "../../../src/client/connection/proxyErrors.ts";
+import { healthPath } from "../../../src/client/connection/serviceTest.ts";
 import type {
   Dial,
   Transport,
@@ -30,6 +31,9 @@ export class BalancedMember {
   /** Whether it announces its leader, as over a WebSocket. */
   announcesLeader = true;
   isFrozen = false;
+  /** If it is set, a proxy responds to everything with this status. */
+  proxyStatus: number | undefined;
+  readonly headerValues: string[] = [];
   /** The response to the client's test read, and to every request of the application. */
   rejection: EtcdError | undefined;
 
@@ -87,9 +91,13 @@ export class BalancedMember {
       },
       header: (name, value) => {
         headers.set(name, value);
+        this.headerValues.push(value);
       },
       cancel: ignore,
-      open: ignore,
+      open: ({ id }) => {
+        const { proxyStatus } = this;
+        if (proxyStatus) queueMicrotask(() => respond(id, toError(proxyFailure(proxyStatus))));
+      },
       message: ignore,
       end: ignore,
       credit: ignore,
@@ -100,6 +108,7 @@ export class BalancedMember {
 
   #serve(path: string, request: string, requiresLeader: boolean, token: string) {
     const { clusterId, historyId, name, hasLeader } = this;
+    if (this.proxyStatus !== undefined) return toError(proxyFailure(this.proxyStatus));
     if (path === healthPath) {
       return requiresLeader && !hasLeader && !this.announcesLeader ? errNoLeader : emptyBytes;
     }
@@ -156,18 +165,10 @@ export function useVirtualTime(t: TestContext): (durationMs: number) => Promise<
     return lastId;
   });
 
-  // The client loads this module when it needs it, up to twice in a row.
-  const settle = async (): Promise<void> => {
-    for (let i = 0; i < 3; i++) {
-      await nextTurn();
-      await import("../../../src/client/connection/serverIdentity.ts");
-    }
-  };
-
   return async (durationMs) => {
     const endMs = nowMs + durationMs;
     for (;;) {
-      await settle();
+      await nextTurn();
       const [next] = [...timers].sort(([, a], [, b]) => a.dueMs - b.dueMs);
       if (next === undefined || next[1].dueMs > endMs) break;
 

@@ -5,7 +5,7 @@ import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { ClusterConnection } from "../../../src/admin/connection/clusterConnection.ts";
-import { errNoLeader, errTimeout } from "../../../src/base/errors.ts";
+import { errNoLeader, errServiceNotServed, errTimeout } from "../../../src/base/errors.ts";
 
 const put = "/etcdserverpb.KV/Put";
 const range = "/etcdserverpb.KV/Range";
@@ -23,13 +23,14 @@ const failWith =
   (stream) =>
     stream.respond({ "grpc-status": code, "grpc-message": message }, { endStream: true });
 
-/** The server runs one script for each request, and repeats the last one. */
+/** The server runs one script for each put or range, and repeats the last one. */
 async function serve(t: TestContext, scripts: readonly Script[], commandTimeoutMs = 30_000) {
   let requests = 0;
   const server = createServer().listen(0, "127.0.0.1");
-  server.on("stream", (stream) => {
+  server.on("stream", (stream, { ":path": path = "" }) => {
     stream.on("error", () => {});
-    scripts[Math.min(requests++, scripts.length - 1)]?.(stream);
+    if (path === put || path === range) scripts[Math.min(requests++, scripts.length - 1)]?.(stream);
+    else failWith(errServiceNotServed(path))(stream);
   });
   await once(server, "listening");
 

@@ -11,6 +11,7 @@ import {
   errUserEmpty,
 } from "../../../src/base/errors.ts";
 import type { CallError } from "../../../src/client/callError.ts";
+import type { ServerIds } from "../../../src/client/connection/serverIdentity.ts";
 import {
   type RoutingOptions,
   SocketChannel,
@@ -156,23 +157,31 @@ test("after silence, a client begins with the next address of a name", async (t)
 test("a single waiting call keeps a client dialling past a frozen member", async (t) => {
   const { a, pass, call } = await start(t, { order: ["a", "a", "a", "a", "b"] });
   a.isFrozen = true;
+
+  const read = call("read", range);
+  await pass(6_000);
+
+  assert.equal(read.outcome, "b");
+});
+
+test("after a closed connection, a client waits for its handshake without further dials", async (t) => {
+  const { a, balancer, pass, call } = await start(t);
+  t.mock.method(BalancedMember.prototype, "accept", () => {});
+
   for (const connection of a.connections) connection.onClose("reset");
-  await pass(200);
+  call("write");
+  await pass(25_000);
 
-  const write = call("write");
-  await pass(4_000);
-
-  assert.equal(write.outcome, "b");
+  assert.equal(balancer.dialCount, 2);
 });
 
 test("an idle client adds no dial to a stalled one, so that its process can exit", async (t) => {
-  const { a, balancer, pass, writeFor } = await start(t);
-  await writeFor(100);
-  const [connection] = a.connections;
+  const { a, channel, balancer, pass, writeFor } = await start(t);
   const stalling = t.mock.method(BalancedMember.prototype, "accept", () => {});
 
-  connection?.onClose("reset");
-  await pass(25_000);
+  a.isFrozen = true;
+  channel.unary(range, bytes("read"), { timeoutMs: 2_100 }).catch(() => {});
+  await pass(20_000);
 
   assert.equal(balancer.dialCount, 2);
   // The next request ends the pause.
@@ -180,11 +189,54 @@ test("an idle client adds no dial to a stalled one, so that its process can exit
   assert.equal(await writeFor(500), "c");
 });
 
+test("after silence, a client does not continue with another cluster", async (t) => {
+  const { a, b, writeFor } = await start(t);
+  b.historyId = "h2";
+
+  a.isFrozen = true;
+
+  assert.equal(await writeFor(6_000), "c");
+  assert.deepEqual(b.requests, []);
+});
+
+test("after it has lost its only connection, a client accepts a restored cluster", async (t) => {
+  const { a, b, writeFor } = await start(t);
+  b.clusterId = "c2";
+
+  for (const connection of a.connections) connection.onClose("reset");
+
+  assert.equal(await writeFor(500), "b");
+});
+
+test("a server that is not accepted receives no header, and so no token", async (t) => {
+  const accepts = ({ historyId }: ServerIds): boolean => historyId === "h1";
+  const { a, b, c, channel, writeFor } = await start(t, { routing: { isPinned: true, accepts } });
+  channel.header("token", "secret");
+  b.historyId = "h2";
+
+  for (const connection of a.connections) connection.onClose("reset");
+
+  assert.equal(await writeFor(500), "c");
+  assert.equal(c.lastToken, "secret");
+  assert.deepEqual(b.headerValues, []);
+});
+
+test("a client leaves a proxy that has lost its member, but not for another history", async (t) => {
+  const { a, b, writeFor } = await start(t, { announcesLeader: false });
+  b.historyId = "h2";
+
+  a.proxyStatus = 502;
+
+  assert.equal(await writeFor(2_000), "c");
+  assert.deepEqual(b.requests, []);
+});
+
 const unsuitableMembers: readonly { kind: string; change: Partial<BalancedMember> }[] = [
   { kind: "a member of another cluster", change: { clusterId: "c2" } },
   { kind: "a member with another history", change: { historyId: "h2" } },
   { kind: "a member without a leader", change: { hasLeader: false } },
   { kind: "a member under repair", change: { rejection: errNoLeader } },
+  { kind: "a proxy that denies access", change: { proxyStatus: 403 } },
   { kind: "a learner", change: { rejection: errLearnerRejects } },
   { kind: "a member that times out", change: { rejection: errTimeout } },
 ];

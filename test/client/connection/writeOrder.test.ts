@@ -6,7 +6,6 @@ import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { type MemberId, Term } from "../../../src/base/brand.ts";
 import { emptyBytes } from "../../../src/base/bytes.ts";
 import {
-  EtcdError,
   errLeaderChanged,
   errNoLeader,
   errTimeout,
@@ -14,6 +13,7 @@ import {
 } from "../../../src/base/errors.ts";
 import { BatchChannel } from "../../../src/client/connection/batchChannel.ts";
 import type { BatchChannelLimits } from "../../../src/client/connection/channelLimits.ts";
+import type { MemberConnection } from "../../../src/client/connection/memberConnection.ts";
 import { proxyFailure } from "../../../src/client/connection/proxyErrors.ts";
 import { embeddedTransport } from "../../../src/cluster/embeddedPort.ts";
 import { NamedSessions } from "../../../src/member/ordering/namedSessions.ts";
@@ -35,6 +35,7 @@ class Member {
   readonly writes: string[] = [];
   readonly fences: { readonly fence: Fence; readonly call: UnaryCall }[] = [];
   slowCall: UnaryCall | undefined;
+  connection: MemberConnection | undefined;
   /** Whether the client's port keeps the process alive. */
   isPortHeld = false;
   readonly server: BatchServer = new BatchServer({
@@ -56,7 +57,11 @@ class Member {
     this.#observeHold(port1);
     this.server.attach(overMessagePort(port2));
     this.server.serve({ unary, stream: new Map() });
-    client.attach(`${id}`, embeddedTransport(port1), { member: id });
+    const connect = (connection: MemberConnection): void => {
+      this.connection = connection;
+      embeddedTransport(port1)(connection);
+    };
+    client.attach(`${id}`, connect, { member: id });
   }
 
   #observeHold(port: MessagePort): void {
@@ -246,8 +251,9 @@ test("a write continues if a proxy has no route for fences", async (t) => {
   await elect(second);
 
   const written = client.unary(put, bytes("a"));
-  const { code, message } = proxyFailure(403);
-  (await next.awaitFence()).call.fail(new EtcdError(code, message));
+  await next.awaitFence();
+  const [fence = assert.fail()] = next.connection?.calls() ?? [];
+  next.connection?.onFailure(fence.id, proxyFailure(403));
   await written;
 });
 

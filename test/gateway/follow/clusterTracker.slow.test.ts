@@ -80,6 +80,21 @@ test("it learns the members, and closes the connection to one that is cut off", 
   assert.equal((await gateway.fetchPage("/livez")).status, 200);
 });
 
+test("it leaves a member whose disk is full, until it has space again", async (t) => {
+  await using cluster = await startCluster({ members: 3 });
+  const gateway = await follow(t, [`--endpoints=${cluster.endpoints}`]);
+  await gateway.untilServing(3);
+
+  cluster.faults.fillDisk(0);
+
+  await gateway.untilLogged(/cannot serve, while another can: its disk is full/);
+  await gateway.untilServing(2);
+
+  cluster.faults.heal();
+
+  await gateway.untilServing(3);
+});
+
 test("it observes as its user, which callers do not become, and forwards without one", async (t) => {
   const users = { root: { password: "secret" }, observer: { password: "watching" } };
   const run = await testCluster(t, { members: 1, users });

@@ -273,6 +273,28 @@ describe("members", () => {
     }
   });
 
+  test("are learned at a loopback URL only from a cluster on the gateway's host", () => {
+    for (const isOnThisHost of [false, true]) {
+      const members = new FakeMembers("a");
+      members.isOnThisHost = isOnThisHost;
+      members.list = [listed("a"), listed("b", { clientUrls: ["http://localhost:1"] })];
+
+      members.run(10);
+
+      assert.equal(members.usable, isOnThisHost ? "alocalhost" : "a");
+    }
+  });
+
+  test("that cannot be observed are preferred to one that has no leader", () => {
+    const members = new FakeMembers();
+    members.set([members.a, members.b], { rejectsGateway: true });
+    members.c.hasLeader = false;
+
+    members.run(10);
+
+    assert.equal(members.preferred, "ab");
+  });
+
   test("are not dialled at a shared URL, or with another scheme", () => {
     const fake = new FakeMembers("a");
     fake.list = [

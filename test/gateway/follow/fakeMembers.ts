@@ -56,6 +56,7 @@ export class FakeMembers {
   readonly d = new FakeMember("d");
   readonly voters = [this.a, this.b, this.c];
   list = [listed("a"), listed("b"), listed("c")];
+  isOnThisHost = false;
 
   readonly view: ClusterView;
   readonly log: string[] = [];
@@ -77,6 +78,7 @@ export class FakeMembers {
           this.#memberAt(upstream).checkCount++;
           this.#sessions.get(upstream)?.pending.set(kind, this.#nowTick);
         },
+        isOnThisHost: () => this.isOnThisHost,
         countConnections: (upstream) => this.#memberAt(upstream).connections,
         countForwardedBytes: (upstream) => this.#memberAt(upstream).forwardedBytes,
         closeConnections: (upstream) => {
@@ -125,6 +127,7 @@ export class FakeMembers {
   }
 
   #memberAt({ url }: Upstream): FakeMember {
+    if (url.hostname === "localhost") return this.b;
     const member = [...this.voters, this.d]["abcd".indexOf(url.hostname)];
     if (member === undefined) throw new Error(`the gateway must not use ${url}`);
     return member;

@@ -37,11 +37,15 @@ export const elect = command(electFlags, async ({ flags, words, io, ...call }) =
   const leadership = await client
     .election(stringToBytes(name))
     .campaign(stringToBytes(proposal), { ttl: ttlSec, signal });
-  await whileHeld(call, leadership, async () => {
-    await showHeld(call, leadership.key);
-    await waitForAnyAbort(signal, leadership.lost);
-    if (!signal.aborted) throw new Failure("elect: session expired");
-  });
+  await whileHeld(
+    call,
+    () => leadership.resign(),
+    async () => {
+      await showHeld(call, leadership.key);
+      await waitForAnyAbort(signal, leadership.lost);
+      if (!signal.aborted) throw new Failure("elect: session expired");
+    },
+  );
 });
 
 /** Prints each value of each leader once, even if the connection moves to another member. */

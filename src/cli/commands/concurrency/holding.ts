@@ -30,14 +30,14 @@ export async function showHeld(
  */
 export async function whileHeld(
   call: Pick<Call, "globals">,
-  held: AsyncDisposable,
+  release: () => Promise<void>,
   work: () => Promise<void>,
 ): Promise<void> {
   try {
     await work();
   } finally {
     const timeoutMs = call.globals()["command-timeout"];
-    await within(Promise.resolve(held[Symbol.asyncDispose]()), timeoutMs > 0 ? { timeoutMs } : {});
+    await within(release(), timeoutMs > 0 ? { timeoutMs } : {});
   }
 }
 

@@ -25,26 +25,30 @@ export const lock = command(lockFlags, async ({ flags, words, io, ...call }) => 
   const interrupted = io.interrupted();
   const held = await client.lock(stringToBytes(name), { ttl: flags.ttl, signal: interrupted });
 
-  await whileHeld(call, held, async () => {
-    if (program !== undefined) {
-      const variables = {
-        ETCD_LOCK_KEY: bytesToString(held.key),
-        ETCD_LOCK_REV: `${held.revision}`,
-      };
-      // As in etcdctl, the program continues and determines the exit code.
-      const warn = (): void =>
-        io.writeError(`Warning: the lock was lost while ${quoted(program)} was running`);
-      if (held.lost.aborted) warn();
-      held.lost.addEventListener("abort", warn);
+  await whileHeld(
+    call,
+    () => held.unlock(),
+    async () => {
+      if (program !== undefined) {
+        const variables = {
+          ETCD_LOCK_KEY: bytesToString(held.key),
+          ETCD_LOCK_REV: `${held.revision}`,
+        };
+        // As in etcdctl, the program continues and determines the exit code.
+        const warn = (): void =>
+          io.writeError(`Warning: the lock was lost while ${quoted(program)} was running`);
+        if (held.lost.aborted) warn();
+        held.lost.addEventListener("abort", warn);
 
-      await call
-        .execute([program, ...args], variables)
-        .finally(() => held.lost.removeEventListener("abort", warn));
-      return;
-    }
+        await call
+          .execute([program, ...args], variables)
+          .finally(() => held.lost.removeEventListener("abort", warn));
+        return;
+      }
 
-    await showHeld(call, held.key);
-    await waitForAnyAbort(interrupted, held.lost);
-    if (!interrupted.aborted) throw new Failure("session expired");
-  });
+      await showHeld(call, held.key);
+      await waitForAnyAbort(interrupted, held.lost);
+      if (!interrupted.aborted) throw new Failure("session expired");
+    },
+  );
 });

@@ -1,0 +1,73 @@
+// Commands and the typed client leave a real member whose disk is full.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { errNoSpace } from "../../../src/base/errors.ts";
+import type { MemberConnection } from "../../../src/client/connection/memberConnection.ts";
+import { dialNode } from "../../../src/client/connection/nodeSocket.ts";
+import { checkHealth, identify } from "../../../src/client/connection/serviceTest.ts";
+import { SocketChannel } from "../../../src/client/connection/socketChannel.ts";
+import type { Cluster } from "../../../src/cluster/cluster.ts";
+import { testCluster } from "../../../src/testing.ts";
+import { ownCtl } from "../../cli/testEnvironment.ts";
+import { startCluster } from "../../support/servers/pooledCluster.ts";
+import { retryTransient } from "../../support/turns.ts";
+
+/** Fills the disk of a follower. @returns the endpoints, beginning with that member's. */
+async function fillOneDisk(cluster: Cluster): Promise<readonly string[]> {
+  const leader = await cluster.leader();
+  const full = cluster.members.find(({ id }) => id !== leader.id) ?? leader;
+  cluster.faults.fillDisk(full.name);
+
+  await retryTransient(async () => {
+    const page = await fetch(`http://${full.endpoint}/health`);
+    assert.match(await page.text(), /DISK FULL/);
+  }, "the disk is full");
+  return [...new Set([`${full.endpoint}`, ...cluster.endpoints])];
+}
+
+test("commands write through another endpoint if the first member's disk is full", async () => {
+  await using cluster = await startCluster({ members: 3 });
+  const endpoints = `--endpoints=${await fillOneDisk(cluster)}`;
+
+  for (const args of [
+    ["put", "key", "value"],
+    ["lease", "grant", "60"],
+    ["del", "other"],
+  ]) {
+    const { code, stderr } = await ownCtl({ args: [...args, endpoints, "--command-timeout=60s"] });
+    assert.equal(code, 0, stderr);
+  }
+
+  assert.equal((await cluster.client().get("key"))?.version, 1);
+});
+
+test("a command reports the lack of space if no other member serves", async () => {
+  await using cluster = await startCluster({ members: 1 });
+  const endpoints = `--endpoints=${await fillOneDisk(cluster)}`;
+
+  const { code, stderr } = await ownCtl({ args: ["put", "key", "value", endpoints] });
+
+  assert.equal(code, 1);
+  assert.ok(stderr.includes(errNoSpace.message), stderr);
+});
+
+test("the health check reports the IDs and a full disk to a client without a user", async (t) => {
+  const { cluster } = await testCluster(t, { members: 1, users: { root: { password: "secret" } } });
+  const connection = await new Promise<MemberConnection>((resolve) => {
+    const channel = new SocketChannel([`http://${cluster.endpoints[0]}`], (url, listener) => {
+      dialNode(undefined)(url, listener);
+      resolve(listener as MemberConnection);
+    });
+    t.after(() => channel.close());
+  });
+  const root = cluster.client({ user: "root", password: "secret" });
+
+  assert.equal((await identify(connection, 60_000)).historyId, await root.historyId());
+  assert.equal((await checkHealth(connection.probes)).verdict, "unknown");
+
+  cluster.faults.fillDisk(0);
+
+  await retryTransient(async () => {
+    assert.equal((await checkHealth(connection.probes)).cause, "disk full");
+  }, "the health check reports the disk");
+});

@@ -1,0 +1,63 @@
+// The table that says what a response means for its member.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  errCannotServe,
+  errLearnerRejects,
+  errLearnerRejectsStream,
+  errLeaseNotFound,
+  errNoLeader,
+  errNoSpace,
+  errPermissionDenied,
+  errTimeout,
+  errTooManyRequests,
+  errUnknownService,
+  StatusCode,
+} from "../../../src/base/errors.ts";
+import { deadlineExceeded } from "../../../src/client/callError.ts";
+import { proxyFailure } from "../../../src/client/connection/proxyErrors.ts";
+import { judge, type RequestKind, type Verdict } from "../../../src/client/connection/verdict.ts";
+import type { Failure } from "../../../src/protocol/batch/callBatch.ts";
+
+const rows: readonly [RequestKind, Failure | undefined, Verdict][] = [
+  ["local", undefined, "unknown"],
+  ["local", errUnknownService, "unknown"],
+  ["local", errNoLeader, "rejects"],
+  ["local", proxyFailure(404), "unknown"],
+  ["local", proxyFailure(502), "rejects"],
+  ["keyRead", undefined, "serves"],
+  ["keyRead", errPermissionDenied, "serves"],
+  ["keyRead", errCannotServe, "rejects"],
+  ["keyRead", errTimeout, "unknown"],
+  ["keyRead", deadlineExceeded(), "unknown"],
+  ["quorumRead", undefined, "serves"],
+  ["quorumRead", errPermissionDenied, "unknown"],
+  ["quorumRead", errLearnerRejects, "rejects"],
+  ["quorumRead", errLearnerRejectsStream, "rejects"],
+  ["quorumRead", errTooManyRequests, "unknown"],
+  ["emptyWrite", errLeaseNotFound, "serves"],
+  ["emptyWrite", errNoSpace, "rejects"],
+  ["other", errNoSpace, "unknown"],
+];
+
+for (const [request, failure, verdict] of rows) {
+  const outcome = failure ? `code ${failure.code}, "${failure.message}"` : "success";
+
+  test(`${request} with ${outcome}: ${verdict}`, () => {
+    assert.equal(judge({ request, failure }).verdict, verdict);
+  });
+}
+
+test("no status of a proxy means that its member serves", () => {
+  for (let status = 200; status < 600; status++) {
+    for (const request of ["keyRead", "quorumRead", "emptyWrite"] as const) {
+      assert.equal(judge({ request, failure: proxyFailure(status) }).verdict, "rejects");
+    }
+  }
+});
+
+test("a proxy's error is not recognized by its text", () => {
+  const failure = { code: StatusCode.permissionDenied, message: proxyFailure(403).message };
+
+  assert.equal(judge({ request: "keyRead", failure }).cause, "denied");
+});
