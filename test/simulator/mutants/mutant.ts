@@ -36,8 +36,12 @@ export async function patched({ file, find, replace }: Patch): Promise<string> {
   return parts.join(replace);
 }
 
-/** Writes the seed worker, with the mutant applied, to one file. */
-export async function bundleMutant(mutant: Mutant, outfile: string): Promise<void> {
+/** Writes a simulator, with the mutant applied, to one file. */
+export async function bundleMutant(
+  mutant: Mutant,
+  outfile: string,
+  entry = "test/simulator/seedWorker.ts",
+): Promise<void> {
   const unused = new Set(patchesOf(mutant));
   const plugin: Plugin = {
     name: "mutant",
@@ -51,7 +55,7 @@ export async function bundleMutant(mutant: Mutant, outfile: string): Promise<voi
       }
     },
   };
-  const entryPoints = [join(projectRoot, "test/simulator/seedWorker.ts")];
+  const entryPoints = [join(projectRoot, entry)];
   await build({
     entryPoints,
     outfile,

@@ -1,0 +1,183 @@
+// Each fault of the model looks to a client like that fault of a real member.
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { utf8Text } from "../../../src/base/bytes.ts";
+import { type EtcdError, StatusCode } from "../../../src/base/errors.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { BatchChannel } from "../../../src/client/connection/batchChannel.ts";
+import { dialGrpc } from "../../../src/client/connection/grpcTransport.ts";
+import type { MemberConnection } from "../../../src/client/connection/memberConnection.ts";
+import type { ProbeRequest } from "../../../src/client/connection/probes.ts";
+import { checkHealth } from "../../../src/client/connection/serviceTest.ts";
+import { Cluster } from "../../../src/cluster/cluster.ts";
+import { encode } from "../../../src/protocol/proto/message.ts";
+import { retryTransient } from "../../support/turns.ts";
+import { connectOver } from "./clientSide.ts";
+import { type Condition, ModelCluster } from "./cluster.ts";
+import { MemberSide } from "./memberSide.ts";
+import { createConnection, Link } from "./network.ts";
+import { VirtualTime } from "./virtualTime.ts";
+
+type Fault = Condition | "alarm";
+
+const key = Buffer.from("key");
+const value = Buffer.from("1");
+const marker = "this entry will be damaged";
+
+const requests: Readonly<Record<string, ProbeRequest>> = {
+  hello: { path: "/quorlet.Inspect/Hello", message: Buffer.from("{}") },
+  read: { path: "/etcdserverpb.KV/Range", message: encode("etcdserverpb.RangeRequest", { key }) },
+  put: { path: "/etcdserverpb.KV/Put", message: encode("etcdserverpb.PutRequest", { key, value }) },
+  emptyWrite: { path: "/etcdserverpb.Lease/LeaseRevoke" },
+  localList: { path: "/etcdserverpb.Cluster/MemberList" },
+  quorumList: { path: "/etcdserverpb.Cluster/MemberList", message: Uint8Array.of(0x08, 1) },
+  watch: {
+    path: "/etcdserverpb.Watch/Watch",
+    message: encode("etcdserverpb.WatchRequest", { create_request: { key } }),
+    isStream: true,
+  },
+  readiness: { path: "/readyz/linearizable_read", isPage: true },
+};
+
+/** Sends every request on one new connection. */
+async function observe(
+  fault: Fault,
+  dial: (connection: MemberConnection) => void,
+): Promise<object> {
+  const channel = new BatchChannel();
+  const { probes } = await new Promise<MemberConnection>((resolve) => {
+    channel.attach("member", (connection) => {
+      dial(connection);
+      resolve(connection);
+    });
+  });
+
+  const describe = ({ code, message }: EtcdError): string =>
+    code === StatusCode.deadlineExceeded ? "no response" : message;
+  // The page of a slow member passes or fails, depending on the delay.
+  const selected = Object.entries(requests).filter(([, { isPage }]) => !isPage || fault !== "slow");
+  const outcomes = selected.map(async ([name, request]) => [
+    name,
+    await probes
+      .request({ ...request, timeoutMs: fault === "slow" ? 6_000 : 2_000 })
+      .then((response) => (request.isPage ? utf8Text(response) : "success"), describe),
+  ]);
+  const health = checkHealth(probes).then(({ cause }) => ["health", cause]);
+
+  return Object.fromEntries(
+    await Promise.all([...outcomes, health]).finally(() => channel.close()),
+  );
+}
+
+async function observeModel(fault: Fault): Promise<object> {
+  const time = new VirtualTime();
+  const restoreTime = time.install(new Prng(1));
+
+  try {
+    const options = {
+      clusterId: 1n,
+      historyId: "1",
+      release: "current",
+      needsLogin: false,
+    } as const;
+    const cluster = new ModelCluster(time, options);
+    const member = cluster.members[1] ?? assert.fail();
+    if (fault === "alarm") cluster.hasAlarm = true;
+    else cluster.setCondition(member, fault);
+    await time.pass(5_000);
+
+    const observation = observe(fault, (connection) => {
+      const socket = createConnection(time, new Link());
+      if (fault === "killed") socket.peer.resetAndDestroy();
+      else new MemberSide(member, socket.peer);
+      connectOver(socket, connection, { time, owner: "", platform: "grpc", timeoutMs: 5_000 });
+    });
+    await time.pass(5_000);
+    return await observation;
+  } finally {
+    restoreTime();
+  }
+}
+
+interface Site {
+  readonly cluster: Cluster;
+  readonly dataDir: string;
+  /** A follower. */
+  readonly victim: Cluster["members"][number];
+  readonly others: readonly string[];
+}
+
+function partition({ cluster, victim, others }: Site, direction: "both" | "oneWay"): void {
+  for (const other of others) cluster.faults.partition(victim.name, other, direction);
+}
+
+const injections: Readonly<Record<Fault, (site: Site) => unknown>> = {
+  healthy: () => {},
+  killed: ({ victim }) => victim.kill(),
+  frozen: ({ cluster, victim }) => cluster.faults.pause(victim.name, 60_000),
+  cutOff: (site) => partition(site, "both"),
+  slow: ({ cluster, victim, others }) => {
+    for (const other of others) cluster.faults.slowLink(victim.name, other, { latencyMs: 150 });
+  },
+  behind: (site) => partition(site, "oneWay"),
+  diskFull: ({ cluster, victim }) => cluster.faults.fillDisk(victim.name),
+  diskFullAndBehind: async ({ cluster, victim }) => {
+    cluster.faults.fillDisk(victim.name);
+    await cluster.faults.applied();
+    const client = cluster.client();
+    await retryTransient(() => client.put("later", "value"), "a put through the leader");
+  },
+  alarm: ({ cluster, victim }) => {
+    const request = encode("etcdserverpb.AlarmRequest", {
+      action: 1,
+      memberID: victim.id,
+      alarm: 1,
+    });
+    return cluster.connect().unary("/etcdserverpb.Maintenance/Alarm", request);
+  },
+  repairing: async (site) => {
+    const { victim, dataDir } = site;
+    const folder = readdirSync(dataDir).find((name) => name.endsWith(victim.id.toString(16)));
+    const log = join(dataDir, folder ?? assert.fail("no folder"), "log", "0000000001.log");
+    await retryTransient(() => assert.ok(readFileSync(log).includes("last")), "the entries");
+
+    await victim.kill();
+    const bytes = readFileSync(log);
+    bytes.write("XXXX", bytes.indexOf(marker));
+    writeFileSync(log, bytes);
+
+    // Without its peers, the repair does not end.
+    partition(site, "both");
+    void victim.restart().catch(() => {});
+  },
+};
+
+for (const fault of Object.keys(injections) as Fault[]) {
+  test(`the model of the condition "${fault}" responds like a real member`, async () => {
+    const expected = await observeModel(fault);
+
+    const dataDir = tempDir();
+    // A member that has never written its store would wait for a leader instead of a repair.
+    if (fault === "repairing") await (await Cluster.start({ dataDir })).close();
+    await using cluster = await Cluster.start(fault === "repairing" ? { dataDir } : {});
+    for (const text of [marker, "x".repeat(20_000), "last"]) await cluster.client().put("k", text);
+    const leader = await cluster.leader();
+    const victim = cluster.members.find(({ id }) => id !== leader.id) ?? assert.fail();
+    const others = cluster.members.filter(({ id }) => id !== victim.id).map(({ name }) => name);
+    const url = `http://${victim.endpoint}`;
+
+    await injections[fault]({ cluster, dataDir, victim, others });
+
+    await retryTransient(
+      async () => {
+        assert.deepEqual(await observe(fault, (connection) => dialGrpc(url, connection)), expected);
+      },
+      "the member responds like the model",
+      30_000,
+    );
+    cluster.faults.heal();
+  });
+}

@@ -1,0 +1,35 @@
+// Runs the simulator for clients and the gateway. It replaces global timers, so it gets a process.
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { join } from "node:path";
+import { test } from "node:test";
+import { patched } from "../../simulator/mutants/mutant.ts";
+import { projectRoot } from "../../support/paths.ts";
+import { mutants } from "./mutants.ts";
+
+function simulate(...args: readonly string[]): string {
+  const main = join(projectRoot, ".build/test/client/simulator/main.js");
+  const { status, stdout, stderr } = spawnSync(process.execPath, [main, ...args], {
+    encoding: "utf8",
+  });
+
+  assert.equal(status, 0, stdout + stderr);
+  return stdout;
+}
+
+test("clients and the gateway have their four properties in 300 seeds", () => {
+  assert.equal(simulate("--seeds", "300"), "seeds 1 to 300: 0 failed\n");
+});
+
+test("a seed has the same events in each run", () => {
+  const trace = simulate("--seed", "43");
+
+  assert.match(trace, /dials/);
+  assert.equal(simulate("--seed", "43"), trace);
+});
+
+test("every mutant applies to the current source", async () => {
+  for (const mutant of mutants) {
+    await assert.doesNotReject(patched(mutant), mutant.name);
+  }
+});
