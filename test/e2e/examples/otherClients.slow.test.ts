@@ -26,7 +26,7 @@ function exampleOf(heading: string): string {
 }
 
 async function output(command: string, args: readonly string[], env = {}): Promise<string> {
-  const options = { env: { ...process.env, ...env }, timeout: 120_000 };
+  const options = { cwd: projectRoot, env: { ...process.env, ...env }, timeout: 120_000 };
   return (await promisify(execFile)(command, args, options)).stdout;
 }
 
@@ -66,6 +66,12 @@ test("the example for Go works", { skip: noGoCompilerReason() }, async () => {
 
   const command = await buildGo(source, join(dirname(source), "example"));
   assert.equal(await output(command, []), expectedOutputOf(program));
+});
+
+test("the example for Node.js works", async () => {
+  const program = exampleOf("Node.js");
+  const printed = await output(process.execPath, ["--input-type=module", "-e", program]);
+  assert.equal(printed, expectedOutputOf(program));
 });
 
 const noPython =
