@@ -162,22 +162,31 @@ suite("the packed package", { skip }, () => {
     assert.match(await runTool("jest", args), /Test Suites: +2 passed, 2 total/);
   });
 
-  for (const { pool, environment } of [
-    { pool: "forks", environment: "node" },
-    { pool: "vmThreads", environment: "jsdom" },
-  ]) {
-    test(`runs the guide's examples in Vitest with ${pool} and the ${environment} environment`, async () => {
-      const globalSetup = pool === "forks" ? "quorlet/testing/setup" : [];
-      const settings = { pool, environment, globalSetup, testTimeout: 60_000, maxWorkers: 1 };
-      const config = `export default ${JSON.stringify({ test: settings })};`;
-      writeFileSync(join(project, "vitest.config.mjs"), config);
+  async function expectVitestPasses(environment: string, args: readonly string[]): Promise<void> {
+    const { prefix, testsTotal } = selectionOf(environment);
+    const limits = ["--maxWorkers=1", "--testTimeout=60000"];
 
-      const { prefix, testsTotal } = selectionOf(environment);
-      const output = await runTool("vitest", ["run", `${prefix}vitest.test`]);
+    const output = await runTool("vitest", ["run", `${prefix}vitest.test`, ...limits, ...args]);
 
-      assert.match(output, new RegExp(`Tests +${testsTotal} passed \\(${testsTotal}\\)`));
-    });
+    assert.match(output, new RegExp(`Tests +${testsTotal} passed \\(${testsTotal}\\)`));
   }
+
+  test("runs the guide's examples in Vitest with the guide's configuration", async () => {
+    const [config, setup] = guide.match(/(?<=```ts\n).*?(?=```)/gs) ?? [];
+    assert.ok(config !== undefined && setup !== undefined);
+    writeFileSync(join(project, "vitest.config.ts"), config);
+    writeFileSync(join(project, "vitest.setup.ts"), setup);
+
+    await expectVitestPasses("node", []);
+  });
+
+  test("runs the guide's examples in Vitest with vmThreads and the jsdom environment", async () => {
+    const settings = { pool: "vmThreads", environment: "jsdom" };
+    const config = `export default ${JSON.stringify({ test: settings })};`;
+    writeFileSync(join(project, "sandbox.config.mjs"), config);
+
+    await expectVitestPasses("jsdom", ["--config=sandbox.config.mjs"]);
+  });
 
   const tarball = (): string => `${readdirSync(project).find((name) => name.endsWith(".tgz"))}`;
 
