@@ -1,10 +1,11 @@
 // `npm run figures`: repeats the published measurements, and replaces their result files.
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { delimiter, join } from "node:path";
 import { projectRoot } from "../../support/paths.ts";
 import {
   isMeasurementName,
+  type Measurement,
   type MeasurementName,
   measurements,
   repetitions,
@@ -41,12 +42,21 @@ function main(args: readonly string[]): number {
 /** Returns the JSON lines of all runs, or undefined if one failed. */
 function measure(name: MeasurementName): string | undefined {
   const program = join(projectRoot, ".build/bench/main.js");
+  const { commands, etcdVariable = "QUORLET_ETCD_3_7" }: Measurement = measurements[name];
+  const etcdFolder = process.env[etcdVariable];
+  if (etcdFolder === undefined) {
+    console.error(`${etcdVariable} must name the folder with etcd`);
+    return undefined;
+  }
+
+  const env = { ...process.env, PATH: `${etcdFolder}${delimiter}${process.env.PATH}` };
   let lines = "";
 
   for (let repetition = 1; repetition <= repetitions; repetition++) {
-    for (const command of measurements[name].commands) {
+    for (const command of commands) {
       console.log(`${name}, ${repetition} of ${repetitions}: ${command}`);
-      const run = spawnSync(process.execPath, [program, ...command.split(" "), "--json"], {
+      const run = spawnSync(process.execPath, [program, ...splitArguments(command), "--json"], {
+        env,
         encoding: "utf8",
         maxBuffer: outputBytesMax,
         stdio: ["ignore", "pipe", "inherit"],
@@ -59,11 +69,16 @@ function measure(name: MeasurementName): string | undefined {
   return lines;
 }
 
+function splitArguments(command: string): readonly string[] {
+  const words = command.match(/"[^"]*"|\S+/g) ?? [];
+  return words.map((word) => word.replaceAll('"', ""));
+}
+
 function printUsage(): void {
   console.error(`Usage: npm run figures -- [NAME...]
 
 Each measurement requires one version of Node, and this is Node ${node}. Without a
 name, all for this version run. bench/results/README.md has the requirements.
 `);
-  for (const name of allNames) console.error(`  ${name.padEnd(20)}Node ${measurements[name].node}`);
+  for (const name of allNames) console.error(`  ${name.padEnd(24)}Node ${measurements[name].node}`);
 }

@@ -8,6 +8,8 @@ export const repetitions = 5;
 export interface Measurement {
   /** The major version of Node with which the figures are published. */
   readonly node: number;
+  /** The variable that names the folder with `etcd`. Default: `QUORLET_ETCD_3_7`. */
+  readonly etcdVariable?: string;
   /** The arguments of `quorlet bench`. */
   readonly commands: readonly string[];
 }
@@ -35,6 +37,11 @@ export const gatewayFaults = [
 export const measurements = {
   layers: { node: 26, commands: ["layers --rounds 1"] },
   headline: { node: 26, commands: ["headline --peer etcd --rounds 1 --duration 3s"] },
+  "headline-etcd-3.5": {
+    node: 26,
+    etcdVariable: "QUORLET_ETCD",
+    commands: ['headline --peer etcd --rounds 1 --duration 3s --only "× 100"'],
+  },
   curve: {
     node: 26,
     commands: ["put --clients 1,10,100,1000 --peer etcd --rounds 1 --warmup-time 3s --duration 2s"],

@@ -105,6 +105,10 @@ function throughputTable(): string {
   return tabulate("Load × clients", loads, rateColumns);
 }
 
+function olderEtcdTable(): string {
+  return tabulate("Load × clients", read("headline-etcd-3.5"), rateColumns);
+}
+
 function lowRatesTable(): string {
   const loads = read("headline").filter((run) => run.section === "cost" && sendsRequests(run));
   return tabulate("Load", loads, latencyColumns);
@@ -226,6 +230,7 @@ function tunnelTable(): string {
 export const figureTables: Readonly<Record<string, () => string>> = {
   layers: layersTable,
   throughput: throughputTable,
+  "older-etcd": olderEtcdTable,
   "low-rates": lowRatesTable,
   cost: costTable,
   idle: idleTable,
