@@ -81,6 +81,7 @@ for (const [release, commit] of Object.entries({
   "0.10.0": "0a17e514",
   "0.11.0": "f62fbd5d",
   "0.12.0": "e5a11a82",
+  "0.13.0": "983661f0",
 })) {
   test(`a backup of ${release} is verified and restored`, async () => {
     const backup = new TestBackup();

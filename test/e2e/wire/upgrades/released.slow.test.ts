@@ -130,6 +130,7 @@ const withHistoryIds = [
   "0a17e514",
   "f62fbd5d",
   "e5a11a82",
+  "983661f0",
 ];
 const archives = ["5093567", "14dae34", "46d0862f", "6301f553", ...withHistoryIds].flatMap(
   (release) => ["dev-stopped", "dev-killed", "serve"].map((name) => `${release}/${name}`),
