@@ -21,7 +21,9 @@ export function openLookupSlot(): BigInt64Array {
   const inherited = threads.getEnvironmentData(environmentKey);
   if (inherited !== undefined) return inherited as BigInt64Array;
 
-  const slot = new BigInt64Array(new SharedArrayBuffer(BigInt64Array.BYTES_PER_ELEMENT));
+  // An object of this module's context would keep a test runner's sandbox in memory.
+  const { runInThisContext } = process.getBuiltinModule("node:vm");
+  const slot: BigInt64Array = runInThisContext("new BigInt64Array(new SharedArrayBuffer(8))");
   threads.setEnvironmentData(environmentKey, slot);
   return slot;
 }
