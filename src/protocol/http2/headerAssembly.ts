@@ -1,4 +1,5 @@
 // Joins HEADERS and its CONTINUATION frames into one block, within limits.
+import { MessageParts } from "../../base/memory/partCompactor.ts";
 import { ConnectionFault, ErrorCode, Flag, type Frame } from "./frames.ts";
 import type { Http2Limits } from "./limits.ts";
 
@@ -32,8 +33,8 @@ type BlockLimits = Pick<Http2Limits, "continuationFramesMax" | "headerBlockBytes
 
 export class HeaderAssembly {
   readonly #limits: BlockLimits;
-  #parts: Buffer[] = [];
-  #bytes = 0;
+  readonly #parts = new MessageParts();
+  #continuationCount = 0;
   /** The stream of the open block, or 0 if none is open. */
   streamId = 0;
   /** Whether the block's HEADERS frame ends its stream. */
@@ -43,8 +44,8 @@ export class HeaderAssembly {
     this.#limits = limits;
   }
 
-  get bytes(): number {
-    return this.#bytes;
+  get memoryBytes(): number {
+    return this.#parts.memoryBytes;
   }
 
   /** Opens a block; copies the bytes. */
@@ -56,25 +57,23 @@ export class HeaderAssembly {
 
   /** @returns the complete block after its last frame. */
   append(frame: Frame): Buffer | undefined {
-    if (this.#parts.length > this.#limits.continuationFramesMax) {
+    this.#continuationCount++;
+    if (this.#continuationCount > this.#limits.continuationFramesMax) {
       throw new ConnectionFault(ErrorCode.enhanceYourCalm, "too many CONTINUATION frames");
     }
 
     this.#add(frame.bytes, frame.from, frame.to);
     if (!(frame.flags & Flag.endHeaders)) return undefined;
 
-    const block = Buffer.concat(this.#parts);
-    this.#parts = [];
-    this.#bytes = 0;
+    this.#continuationCount = 0;
     this.streamId = 0;
-    return block;
+    return this.#parts.take();
   }
 
   #add(bytes: Buffer, from: number, to: number): void {
-    this.#bytes += to - from;
-    if (this.#bytes > this.#limits.headerBlockBytesMax) {
+    if (this.#parts.length + to - from > this.#limits.headerBlockBytesMax) {
       throw new ConnectionFault(ErrorCode.enhanceYourCalm, "header block too large");
     }
-    this.#parts.push(Buffer.from(bytes.subarray(from, to)));
+    this.#parts.add(Buffer.from(bytes.subarray(from, to)));
   }
 }

@@ -155,7 +155,7 @@ export class Requests implements StreamHost {
     if (block === undefined) {
       // Rejecting an incomplete block ends the whole connection. So a connection that already uses
       // this many bytes may exceed the limit, and loses only the call when the block is complete.
-      const { bytes } = this.#assembly;
+      const bytes = this.#assembly.memoryBytes;
       if (this.#unfinished.take(bytes)) {
         this.#assemblyBytes = bytes;
       } else if (this.#unfinished.used < bytes) {

@@ -1,8 +1,10 @@
 // A byte stream in the binary messages of a WebSocket, on which both ends of a tunnel run TLS.
+
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import type { WebSocket } from "ws";
 import { TunnelError } from "./tunnelUrl.ts";
+import { compactUnfinishedMessages } from "./webSocketParts.ts";
 
 /** Hosted proxies limit the size of messages. A larger one would not be faster. */
 export const sentBytesMax = 32 << 10;
@@ -46,6 +48,7 @@ export class TunnelStream extends Duplex {
     this.outer = outer;
     this.#webSocket = webSocket;
     this.#remote = remote;
+    compactUnfinishedMessages(webSocket, outer);
 
     const fail = (reason: string): void => {
       this.destroy(new TunnelError(remote, reason));

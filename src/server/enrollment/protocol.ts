@@ -4,8 +4,10 @@
 // Requests are posted to `enrollmentPath`, followed by the operation. A connection that negotiates
 // the ALPN protocol quorlet-join needs no certificate, and can use only `ca`, `resolve` and `join`.
 // All other operations require a peer certificate.
+
 import type { Readable } from "node:stream";
 import { errorMessage, isAggregateError } from "../../base/builtins.ts";
+import { MessageParts } from "../../base/memory/partCompactor.ts";
 
 /** The ALPN name of connections without a client certificate, which can only join. */
 export const joinProtocol = "quorlet-join";
@@ -71,14 +73,14 @@ export function parseFields(text: string): Json {
 }
 
 export async function readBody(stream: Readable, lengthMax: number): Promise<Json> {
-  let text = "";
-  for await (const part of stream.setEncoding("utf8")) {
-    text += part;
-    if (text.length > lengthMax) {
-      throw new EnrollmentError(Status.invalid, `the body exceeds ${lengthMax} characters`);
+  const parts = new MessageParts();
+  for await (const part of stream) {
+    parts.add(part);
+    if (parts.length > lengthMax) {
+      throw new EnrollmentError(Status.invalid, `the body exceeds ${lengthMax} bytes`);
     }
   }
-  return parseFields(text);
+  return parseFields(parts.take().toString());
 }
 
 export function textField(json: Json, name: string, pattern = /./s): string {

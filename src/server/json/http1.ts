@@ -15,7 +15,7 @@ import {
   type ReplyEvents,
 } from "./exchange.ts";
 import { JsonSockets } from "./jsonSockets.ts";
-import { RequestBodies } from "./requestBodies.ts";
+import { compactUnreadBody, RequestBodies } from "./requestBodies.ts";
 import { readTarget } from "./requestTarget.ts";
 import type { JsonGateway } from "./server.ts";
 import type { SocketMemories, SocketMemory } from "./socketMemory.ts";
@@ -263,6 +263,7 @@ export class Http1Server {
     if (!this.#waiting.has(socket)) socket.on("resume", pauseIfFull);
     this.#waiting.set(socket, waitingCount() + 1);
     pauseIfFull();
+    compactUnreadBody(incoming);
 
     response.once("socket", () => {
       this.#waiting.set(socket, waitingCount() - 1);

@@ -1,6 +1,7 @@
 // HTTP/2 for the gateway: requests without gRPC's content type, on the listener's own server.
 
 import { type EtcdError, errMessageTooLarge } from "../../base/errors.ts";
+import { MessageParts } from "../../base/memory/partCompactor.ts";
 import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { RequestHead } from "../../protocol/http2/requestHead.ts";
 import { literalFields } from "../../protocol/http2/responseBlocks.ts";
@@ -79,9 +80,8 @@ class Http2Exchange implements StreamReceiver, HttpReply {
   readonly #gateway: JsonGateway;
   readonly #request: HttpRequest;
   readonly #stream: Http2Stream;
-  readonly #bodyParts: Buffer[] = [];
+  readonly #body = new MessageParts();
   #consumer: BodyConsumer = noBody;
-  #bodyBytes = 0;
   #isOver = false;
   #isFull = false;
   #events: ReplyEvents | undefined;
@@ -207,7 +207,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
     // Nothing is buffered, so the stream only needs its window to stay open.
     if (this.#consumer.kind !== "buffered") return { bufferedBytes: 0, missingBytes: 1 };
 
-    const bufferedBytes = this.#bodyBytes;
+    const bufferedBytes = this.#body.length;
     const { initialWindowBytes } = this.#stream;
     // One more byte shows that a body is too long.
     const bytesMax = this.#gateway.limits.bodyBytesMax + 1;
@@ -221,19 +221,16 @@ class Http2Exchange implements StreamReceiver, HttpReply {
 
   #bufferPart(part: Buffer): void {
     const { bodyBytesMax, messageBytesMax } = this.#gateway.limits;
-    if (this.#bodyBytes + part.length > bodyBytesMax) {
-      this.#rejectBody(errMessageTooLarge(this.#bodyBytes + part.length, messageBytesMax));
-    } else if (!this.#stream.countUnfinished(part.length)) {
+    if (this.#body.length + part.length > bodyBytesMax) {
+      this.#rejectBody(errMessageTooLarge(this.#body.length + part.length, messageBytesMax));
+    } else if (!this.#stream.countUnfinished(this.#body.add(Buffer.from(part)))) {
       this.#rejectBody(errBodyBacklog);
-    } else {
-      this.#bodyBytes += part.length;
-      this.#bodyParts.push(Buffer.from(part));
     }
   }
 
   #rejectBody(error: EtcdError): void {
     this.#consumer = noBody;
-    this.#bodyParts.length = 0;
+    this.#body.clear();
     this.#stream.settle();
     rejectRequest(this, error);
   }
@@ -243,7 +240,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
     this.#consumer = noBody;
     this.#stream.settle();
 
-    if (consumer.kind === "buffered") consumer.onBody(Buffer.concat(this.#bodyParts.splice(0)));
+    if (consumer.kind === "buffered") consumer.onBody(this.#body.take());
     else if (consumer.kind === "parts") consumer.onPart(noBytes, true);
   }
 }

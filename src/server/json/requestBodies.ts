@@ -1,7 +1,11 @@
 // Collects the bodies of HTTP/1.1 requests within the memory for unfinished requests.
+
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { Readable } from "node:stream";
 import { remoteHostOf } from "../../base/addressOf.ts";
+import { joinBytes } from "../../base/bytes.ts";
 import { type EtcdError, errMessageTooLarge } from "../../base/errors.ts";
+import { bytesPerPart, isWorthJoining, MessageParts } from "../../base/memory/partCompactor.ts";
 import { type Account, SharedBudget } from "../../base/memory/sharedBudget.ts";
 import { type ClientMemory, reducedWindowBytes } from "../../protocol/http2/clientMemory.ts";
 import { errBodyBacklog, rejectRequest } from "./errors.ts";
@@ -9,7 +13,6 @@ import type { GatewayLimits, HttpReply } from "./exchange.ts";
 
 /** Node reads up to two chunks of a body before it pauses the socket. */
 const readAheadBytesMax = 2 * 65_536;
-const noBytes = Buffer.alloc(0);
 
 export class RequestBodies {
   readonly #limits: GatewayLimits;
@@ -52,6 +55,7 @@ export class RequestBodies {
       return;
     }
 
+    compactUnreadBody(incoming);
     const returnCredit = this.#memory.credit.request(bytes, () => {
       readAheadAccount.close();
       if (!reply.isOver) this.#collect(incoming, reply, onBody);
@@ -65,42 +69,40 @@ export class RequestBodies {
   #collect(incoming: IncomingMessage, reply: HttpReply, onBody: (body: Buffer) => void): void {
     const { bodyBytesMax, messageBytesMax } = this.#limits;
     const announced = announcedBytes(incoming);
-    const parts: Buffer[] = [];
-    let bytes = 0;
+    const parts = new MessageParts();
     let account: Account | undefined;
 
     const rejectBody = (error: EtcdError): void => {
       incoming.removeAllListeners("data").removeAllListeners("end");
       account?.close();
-      parts.length = 0;
+      parts.clear();
       this.#reject(incoming, reply, error);
     };
-    const reserveMemory = (chunkBytes: number): boolean => {
+    const reserveMemory = (growthBytes: number): boolean => {
       account ??= this.#memory.unfinishedRequests.open({
         group: remoteHostOf(incoming.socket) ?? "",
         reclaim: () => rejectBody(errBodyBacklog),
       });
-      return account.take(chunkBytes);
+      return account.take(growthBytes);
     };
 
     incoming.on("data", (chunk: Buffer) => {
       this.#memory.onTransfer?.();
-      bytes += chunk.length;
+      const bytes = parts.length + chunk.length;
       if (bytes > bodyBytesMax) {
         rejectBody(errMessageTooLarge(Math.max(announced, bytes), messageBytesMax));
-      } else if (bytes === announced || reserveMemory(chunk.length)) {
-        // The part that completes a body is not counted, since it is not kept for long.
-        parts.push(chunk);
-      } else {
-        rejectBody(errBodyBacklog);
+        return;
       }
+
+      // The part that completes a body is not counted, since it is not kept for long.
+      const growthBytes = parts.add(chunk);
+      if (bytes !== announced && !reserveMemory(growthBytes)) rejectBody(errBodyBacklog);
     });
 
     incoming.on("end", () => {
       account?.close();
       // An idle connection keeps its last request object, and these listeners with it.
-      const bodyParts = parts.splice(0);
-      onBody(bodyParts.length > 1 ? Buffer.concat(bodyParts) : (bodyParts[0] ?? noBytes));
+      onBody(parts.take());
     });
     // The client may disconnect before the end of the body.
     incoming.on("close", () => account?.close());
@@ -111,6 +113,28 @@ export class RequestBodies {
     incoming.on("data", () => this.#memory.onTransfer?.());
     rejectRequest(reply, error);
   }
+}
+
+/**
+ * Call it for a request that must wait. Node limits the bytes that it reads ahead, but not the
+ * number of their chunks.
+ */
+export function compactUnreadBody(incoming: IncomingMessage): void {
+  let chunkCount = 0;
+  incoming.push = (chunk: Uint8Array | null): boolean => {
+    const { readableLength: length, readableFlowing } = incoming;
+    chunkCount++;
+
+    const isUnread = chunk !== null && readableFlowing === null && length > 0;
+    if (!isUnread || !isWorthJoining(length, length + chunkCount * bytesPerPart)) {
+      return Readable.prototype.push.call(incoming, chunk);
+    }
+
+    const parts: Uint8Array[] = [];
+    while (incoming.readableLength > 0) parts.push(incoming.read());
+    chunkCount = 0;
+    return Readable.prototype.push.call(incoming, joinBytes([...parts, chunk]));
+  };
 }
 
 const announcedBytes = ({ headers }: IncomingMessage): number =>

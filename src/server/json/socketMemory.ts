@@ -1,6 +1,7 @@
 // Counts the buffers of HTTP/1.1 and WebSocket connections in the memory that HTTP/2 connections
 // share. A part of their data cannot be dropped, so the heaviest connection is closed when a limit
 // is reached.
+
 import type { Socket } from "node:net";
 import type { WebSocket } from "ws";
 import { remoteHostOf } from "../../base/addressOf.ts";
@@ -10,10 +11,9 @@ import { defaultHttp2Limits } from "../../protocol/http2/limits.ts";
 import { ResponseCapacity } from "../../protocol/http2/responseCapacity.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
+import { compactUnfinishedMessages } from "../../protocol/net/webSocketParts.ts";
 
 const sweepEveryMs = 1_000;
-/** The header and mask of a control frame from a client. */
-const controlFrameBytes = 6;
 
 export class SocketMemories {
   readonly shared: ClientMemory;
@@ -92,16 +92,14 @@ export class SocketMemory {
   /** Counts the incomplete messages of a WebSocket on this socket. */
   countMessages(webSocket: WebSocket): void {
     const unfinished = this.#unfinished;
-    // All received bytes count until a message is complete, except those of pings and pongs.
-    const onControl = ({ length }: Buffer): void =>
-      unfinished.release(Math.min(unfinished.used, length + controlFrameBytes));
-
-    this.#socket.prependListener("data", ({ length }: Buffer) => {
+    compactUnfinishedMessages(webSocket, this.#socket, (memoryBytes) => {
       this.shared.onTransfer?.();
-      if (!this.#isClosed && !unfinished.take(length)) this.close();
+      if (this.#isClosed) return;
+
+      const growthBytes = memoryBytes - unfinished.used;
+      if (growthBytes < 0) unfinished.release(-growthBytes);
+      if (growthBytes > 0 && !unfinished.take(growthBytes)) this.close();
     });
-    webSocket.on("ping", onControl).on("pong", onControl);
-    webSocket.prependListener("message", () => unfinished.release(unfinished.used));
   }
 
   /**

@@ -9,6 +9,7 @@ import {
   errResponseTooLarge,
   StatusCode,
 } from "../../base/errors.ts";
+import { MessageParts } from "../../base/memory/partCompactor.ts";
 import {
   type StreamCall,
   type StreamHandler,
@@ -42,6 +43,11 @@ const eventFields: Fields = [
 const lineFrame = { before: '{"result":', after: "}\n" };
 const eventFrame = { before: 'data: {"result":', after: "}\n\n" };
 const noBody = Buffer.alloc(0);
+/**
+ * Each chunk makes the call copy and scan its incomplete message again. If that is longer than
+ * this, a turn's chunks are therefore collected up to this length.
+ */
+const collectedBytesMax = 8_192;
 
 /** Reads the request's body as it arrives. */
 export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expiring {
@@ -53,6 +59,8 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   #incompleteMessage: Buffer = noBody;
   /** The greatest length that `#incompleteMessage` has had. It counts as memory of the call. */
   #peakIncompleteBytes = 0;
+  /** The chunks behind `#incompleteMessage` that are scanned at the end of the turn. */
+  #collected: MessageParts | undefined;
   /** The queue of unconverted messages, which exists only while a long message is sent. */
   #lines: StreamLines | undefined;
   #endsAfterLines = false;
@@ -208,6 +216,29 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
 
   /** Handles bytes of the body. `ended` is true for the last ones. */
   onBody(chunk: Buffer, ended: boolean): void {
+    if (this.#isEnded) return;
+
+    const isShort = !ended && chunk.length < collectedBytesMax;
+    if (!this.#collected && isShort && this.#incompleteMessage.length > collectedBytesMax) {
+      this.#collected = new MessageParts();
+      setImmediate(() => this.#scanCollected(false));
+    }
+    if (this.#collected === undefined) {
+      this.#scan(chunk, ended);
+      return;
+    }
+
+    this.#collected.add(chunk);
+    if (ended || this.#collected.length >= collectedBytesMax) this.#scanCollected(ended);
+  }
+
+  #scanCollected(ended: boolean): void {
+    const chunk = this.#collected?.take();
+    this.#collected = undefined;
+    if (chunk !== undefined) this.#scan(chunk, ended);
+  }
+
+  #scan(chunk: Buffer, ended: boolean): void {
     if (this.#isEnded) return;
 
     this.#incompleteMessage =

@@ -1,7 +1,9 @@
 // WebSockets of one type on a member's port: checks who may open them, and closes them.
+
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type ServerOptions, type WebSocket, WebSocketServer } from "ws";
+import { compactUnfinishedMessages } from "../../protocol/net/webSocketParts.ts";
 import { isOwnOrigin } from "./ownOrigin.ts";
 
 export interface WebSocketsOptions {
@@ -75,7 +77,7 @@ export class WebSockets {
         opened.on("close", () => this.#open.delete(opened));
 
         if (isOriginAllowed) onOpen(opened);
-        else closeWithTimeout(opened, request.headers.origin ?? "");
+        else closeWithTimeout(opened, socket, request.headers.origin ?? "");
       });
     }
   }
@@ -106,7 +108,9 @@ export class WebSockets {
 }
 
 /** Closes the socket of a refused page with the reason. */
-function closeWithTimeout(opened: WebSocket, origin: string): void {
+function closeWithTimeout(opened: WebSocket, socket: Duplex, origin: string): void {
+  compactUnfinishedMessages(opened, socket);
+
   const name = Buffer.from(origin, "latin1").toString("ascii").slice(0, originLengthMax);
   opened.close(policyViolation, `pages of ${name} may not connect: see --cors of the server`);
   const timer = setTimeout(() => opened.terminate(), closeMsMax);

@@ -15,6 +15,7 @@ import type { MemberId } from "../../base/brand.ts";
 import { copyBytes } from "../../base/bytes.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import { TunnelError } from "../../protocol/net/tunnelUrl.ts";
+import { compactUnfinishedMessages } from "../../protocol/net/webSocketParts.ts";
 import { type FrameConnection, receiveFrames, sendPing } from "./directFrames.ts";
 import { type PeerConnectionKind, versionWith } from "./handshake.ts";
 import { type DialLimits, type DialTarget, PeerDialler } from "./peerDialler.ts";
@@ -188,6 +189,7 @@ export class SocketPeer {
     const openedMs = performance.now();
     const { link } = this.#events;
 
+    compactUnfinishedMessages(socket, connection.stream);
     receiveFrames(connection, { peer: this.#id, link, frameBytesMax: this.#limits.frameBytesMax });
     socket.on("message", (data: Buffer, isBinary: boolean) => {
       if (!isBinary) {

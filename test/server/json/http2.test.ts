@@ -3,11 +3,13 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type ClientHttp2Session, connect, type OutgoingHttpHeaders } from "node:http2";
 import { type TestContext, test } from "node:test";
+import { Http2Stream } from "../../../src/protocol/http2/stream.ts";
 import type { MethodTable, StreamCall, UnaryCall } from "../../../src/server/api/call.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener, type ListenerOptions } from "../../../src/server/listener/listener.ts";
 import { clientMemory } from "../../protocol/http2/memoryHost.ts";
 import { encodeMessage } from "../../support/messages.ts";
+import { turnsUntil } from "../../support/turns.ts";
 
 const long = "x".repeat(300_000);
 
@@ -200,3 +202,28 @@ for (const hasLength of [true, false]) {
     assert.deepEqual(new Set(responses.map(({ status }) => status)), new Set([200]));
   });
 }
+
+test("a body in DATA frames of one byte is counted with their memory, and served", async (t) => {
+  const memory = clientMemory({});
+  const take = t.mock.method(Http2Stream.prototype, "countUnfinished");
+  const session = await openSession(t, [], { memory });
+  const body = `{"key":"YQ==","value":"${"A".repeat(9_000)}"}`;
+
+  const stream = session.request({ ":method": "POST", ":path": "/v3/kv/put" });
+  for (const character of body) await new Promise((resolve) => stream.write(character, resolve));
+  const [head] = await once(stream.end().resume(), "response");
+
+  const counted = take.mock.calls.reduce((sum, call) => sum + call.arguments[0], 0);
+  assert.equal(head[":status"], 200);
+  assert.ok(counted > body.length && counted <= 2 * body.length + 2_048, `${counted}`);
+});
+
+test("a long message of a stream may end in chunks of one byte", async (t) => {
+  const events: string[] = [];
+  const session = await openSession(t, events);
+  const stream = session.request({ ":method": "POST", ":path": "/v3/watch" }).resume();
+
+  stream.write(`{"create_request":{"key":"${"A".repeat(20_000)}`);
+  for (const character of 'AAAA"}}') await new Promise((done) => stream.write(character, done));
+  await turnsUntil(() => events.includes("message"), "the message arrives");
+});
