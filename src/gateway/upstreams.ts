@@ -1,7 +1,9 @@
 // The endpoints to which the gateway forwards.
+
 import type { AddressInfo } from "node:net";
-import { hostname, networkInterfaces } from "node:os";
+import { hostname } from "node:os";
 import { ConfigError } from "../base/configError.ts";
+import { listInterfaceAddresses } from "../base/interfaceAddresses.ts";
 import { isLoopback } from "../base/loopback.ts";
 import type { DialOptions } from "../protocol/net/dial.ts";
 import { parseEndpoint } from "../protocol/net/endpoint.ts";
@@ -57,16 +59,8 @@ export function isOnThisHost(upstream: Upstream): boolean {
   return namesOwnHost(upstream) || host === hostname().toLowerCase() || isOwnAddress(host);
 }
 
-function isOwnAddress(address: string): boolean {
-  try {
-    return Object.values(networkInterfaces()).some((all) =>
-      all?.some((one) => one.address === address),
-    );
-  } catch {
-    // A sandbox may forbid the query.
-    return false;
-  }
-}
+const isOwnAddress = (address: string): boolean =>
+  listInterfaceAddresses()?.some((one) => one.address === address) === true;
 
 /** @throws {ConfigError} if an endpoint is the gateway itself, which would forward without end. */
 export async function rejectLoops(

@@ -1,7 +1,8 @@
 // Host names and IP addresses in the flags of `init` and `join`.
+
 import { BlockList, isIP, isIPv4, isIPv6 } from "node:net";
-import { networkInterfaces } from "node:os";
 import { domainToASCII } from "node:url";
+import { listInterfaceAddresses } from "../base/interfaceAddresses.ts";
 import { addressText } from "../server/host/listeners/address.ts";
 
 /** Every member's certificates include these, for commands on its own host. */
@@ -42,6 +43,8 @@ export function listenHost(host: string): string {
   if (/^localhost\.?$/.test(host)) return "localhost";
   if (isIn(loopback, host)) return host;
   if (isIPv4(host)) return "0.0.0.0";
-  const addresses = Object.values(networkInterfaces()).flat();
-  return isIPv6(host) || addresses.some((one) => one?.family === "IPv6") ? "::" : "0.0.0.0";
+
+  // If the interfaces are unknown, "::" is safe: it falls back to IPv4.
+  const hasIpv6 = listInterfaceAddresses()?.some(({ family }) => family === "IPv6") ?? true;
+  return isIPv6(host) || hasIpv6 ? "::" : "0.0.0.0";
 }
