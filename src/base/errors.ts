@@ -54,12 +54,13 @@ export class EtcdError extends Error {
   }
 }
 
-// Errors are ordinary responses: one shared object each, created without a stack trace.
-function statusError(code: StatusCode, message: string, options?: ErrorOptions): EtcdError {
+/** Creates an error without a stack trace, since it is an ordinary response. */
+export function statusError(code: StatusCode, message: string, options?: ErrorOptions): EtcdError {
   const limit = Error.stackTraceLimit;
-  Error.stackTraceLimit = 0;
+  // An assignment would throw if the application has frozen Error.
+  Reflect.set(Error, "stackTraceLimit", 0);
   const error = new EtcdError(code, message, options);
-  Error.stackTraceLimit = limit;
+  Reflect.set(Error, "stackTraceLimit", limit);
   return error;
 }
 

@@ -1,15 +1,11 @@
 // Reads the tokens of a JSON text, with the error texts of protojson.
 import { isUtf8 } from "node:buffer";
-import { EtcdError, StatusCode } from "../../base/errors.ts";
+import { type EtcdError, StatusCode, statusError } from "../../base/errors.ts";
 import { isDigit, isSpace, scanValue, unexpectedEnd } from "./jsonSyntax.ts";
 
 /** Creates an INVALID_ARGUMENT error. It has no stack, since it is only a response. */
 export function jsonRejection(reason: string): EtcdError {
-  const limit = Error.stackTraceLimit;
-  Error.stackTraceLimit = 0;
-  const error = new EtcdError(StatusCode.invalidArgument, reason);
-  Error.stackTraceLimit = limit;
-  return error;
+  return statusError(StatusCode.invalidArgument, reason);
 }
 
 const quote = 0x22;
