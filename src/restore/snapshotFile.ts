@@ -1,12 +1,15 @@
 // The file of a snapshot, read page by page. `snapshot save` appends the SHA-256 of the file to it;
 // a copy from a data directory has none.
+
 import { createHash } from "node:crypto";
 import { closeSync, fstatSync, openSync, read, readSync } from "node:fs";
 import { promisify } from "node:util";
 import { equalBytes } from "../base/bytes.ts";
 import type { OnProgress } from "../base/ports.ts";
 import type { ByteSource } from "../storage/bolt/fileReader.ts";
+import { startsLikeBoltFile } from "../storage/bolt/page.ts";
 import { useNativeCrc } from "../storage/wal/nativeCrc.ts";
+import { unpackingAdvice } from "./packaging.ts";
 
 const sumBytes = 32;
 /** The smallest sector size. Without its checksum, the file is a whole number of sectors. */
@@ -25,18 +28,32 @@ export class SnapshotFile implements ByteSource {
   /**
    * @param file a path, or the descriptor of an open file.
    * @throws a system error if the file cannot be opened.
+   * @throws {SnapshotFileError} if it is compressed, archived or encrypted.
    */
   constructor(file: string | number) {
     useNativeCrc();
     this.#fd = typeof file === "number" ? file : openSync(file, "r");
     const stats = fstatSync(this.#fd);
     this.length = stats.size;
-    if (typeof file === "number" || !stats.isDirectory()) return;
+    if (typeof file === "number") return;
 
-    closeSync(this.#fd);
-    // The error of the first read would not name the file.
-    const error = new Error(`EISDIR: is a directory, read '${file}'`);
-    throw Object.assign(error, { code: "EISDIR", syscall: "read" });
+    try {
+      if (stats.isFile()) this.#checkUnpacked();
+      if (!stats.isDirectory()) return;
+
+      // The error of the first read would not name the file.
+      const error = new Error(`EISDIR: is a directory, read '${file}'`);
+      throw Object.assign(error, { code: "EISDIR", syscall: "read" });
+    } catch (error) {
+      closeSync(this.#fd);
+      throw error;
+    }
+  }
+
+  #checkUnpacked(): void {
+    const head = this.read(0, sectorBytes);
+    const advice = startsLikeBoltFile(head) ? undefined : unpackingAdvice(head);
+    if (advice !== undefined) throw new SnapshotFileError(`the file is not a snapshot: ${advice}`);
   }
 
   /** Whether the file ends with a checksum. */

@@ -1,5 +1,5 @@
 // Reads the keys of a snapshot of Quorlet or etcd without restoring it.
-import { statSync } from "node:fs";
+import { openSync, statSync } from "node:fs";
 import { emptyBytes } from "../base/bytes.ts";
 import { decodeKeyValue } from "../protocol/proto/keyValue.ts";
 import type { KeyValue } from "../protocol/proto/kv.ts";
@@ -31,7 +31,7 @@ export function isSnapshot(path: string): boolean {
 
 /** The first bytes of a regular file, which identify its format. */
 export function readFileHead(path: string): Uint8Array {
-  const file = new SnapshotFile(path);
+  const file = new SnapshotFile(openSync(path, "r"));
   try {
     return file.read(0, headBytes);
   } finally {

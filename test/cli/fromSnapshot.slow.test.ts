@@ -86,7 +86,7 @@ test("a damaged, truncated, missing or foreign file exports nothing", async () =
   for (const [content, message] of [
     [flipped, /bad\.db: expected sha256/],
     [bytes.subarray(0, 16_384), /truncated/],
-    [gzipSync(bytes), /compressed; decompress it with gunzip/],
+    [gzipSync(bytes), /compressed with gzip; decompress it with gunzip/],
     ["PK\x03\x04", /extract it with unzip/],
     ["age-encryption.org/v1\n", /encrypted; decrypt it with age/],
     ["a: 1\n", /from snapshot save/],

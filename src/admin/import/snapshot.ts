@@ -1,11 +1,11 @@
 // Reads the keys of a snapshot file for a command.
 import { statSync } from "node:fs";
 import { fileErrorReason } from "../../base/fileError.ts";
+import { unpackingAdvice } from "../../restore/packaging.ts";
 import { SnapshotFileError } from "../../restore/snapshotFile.ts";
 import { isSnapshot, readFileHead, SnapshotKeys } from "../../restore/snapshotKeys.ts";
 import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import { ExitCode, Failure } from "../failure.ts";
-import { unpackingAdvice } from "./packaging.ts";
 
 /** @throws {Failure} if the file cannot be read, also while `use` iterates over it. */
 export async function withSnapshot<T>(

@@ -2,8 +2,8 @@
 import { closeSync, createReadStream, openSync, readSync, statSync } from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
 import type { FilePair } from "../../client/kv/transfer.ts";
+import { unpackingAdvice } from "../../restore/packaging.ts";
 import { startsLikeBoltFile } from "../../storage/bolt/page.ts";
-import { unpackingAdvice } from "./packaging.ts";
 
 export interface ParsedFile {
   /**

@@ -209,7 +209,11 @@ export async function withDatabase<T>(
   try {
     file = new SnapshotFile(path);
   } catch (error) {
-    throw new Failure(systemText(error).replace(/^open/, "stat"), undefined, { cause: error });
+    const isPacked = error instanceof SnapshotFileError;
+    const text = isPacked
+      ? `${path}: ${error.message}`
+      : systemText(error).replace(/^open/, "stat");
+    throw new Failure(text, undefined, { cause: error });
   }
 
   try {

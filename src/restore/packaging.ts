@@ -1,13 +1,14 @@
 // Recognizes compressed, archived and encrypted files, so that an error can say how to unpack them.
-import { sliceToLatin1 } from "../../base/bytes.ts";
+import { sliceToLatin1 } from "../base/bytes.ts";
 
 const formats: readonly (readonly [signature: string, offset: number, advice: string])[] = [
-  ["\x1f\x8b", 0, "it is compressed; decompress it with gunzip"],
-  ["\x28\xb5\x2f\xfd", 0, "it is compressed; decompress it with unzstd"],
-  ["\xfd7zXZ\0", 0, "it is compressed; decompress it with unxz"],
+  ["\x1f\x8b", 0, "it is compressed with gzip; decompress it with gunzip"],
+  ["\x28\xb5\x2f\xfd", 0, "it is compressed with zstd; decompress it with unzstd"],
+  ["\xfd7zXZ\0", 0, "it is compressed with xz; decompress it with unxz"],
+  ["1AY&SY", 4, "it is compressed with bzip2; decompress it with bunzip2"],
   ["PK\x03\x04", 0, "it is a ZIP archive; extract it with unzip"],
-  ["ustar\0", 257, "it is an archive; extract it with tar"],
-  ["ustar  \0", 257, "it is an archive; extract it with tar"],
+  ["ustar\0", 257, "it is a tar archive; extract it with tar"],
+  ["ustar  \0", 257, "it is a tar archive; extract it with tar"],
   [
     "age-encryption.org/v1\n",
     0,
