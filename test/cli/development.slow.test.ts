@@ -127,6 +127,7 @@ test("development commands work against a running cluster", async (t) => {
 
   await t.test("faults reach one client through a proxy", async () => {
     assert.match(await quorlet("fault isolate-client app"), /unknown proxy "app"/);
+    assert.match(await quorlet("fault isolate m2"), /run 'quorlet fault partition m2'/);
     const endpoints = await quorlet("fault proxy app");
     assert.equal(await quorlet("fault proxy app"), endpoints);
     assert.match(await quorlet("fault reset-client app"), /no open connection/);

@@ -1,6 +1,7 @@
 // Executes the actions of the dashboard, `quorlet fault` and `quorlet dev --chaos`.
 
 import { errorMessage } from "../../base/builtins.ts";
+import { shellWord } from "../../base/text/shellWord.ts";
 import type { ActionKind, ActionParameters, DashboardAction } from "../../protocol/faultActions.ts";
 import type { ActionOutcome } from "../../server/host/control.ts";
 import type { MemberHandle } from "../clusterOptions.ts";
@@ -64,7 +65,11 @@ const actions: {
     if (port === 0 && proxies.all.some(({ name }) => name === proxy)) return undefined;
     return proxies.open({ name: proxy, port });
   },
-  isolateClient: ({ proxy }, { faults }) => faults.proxies.find(proxy).isolate(),
+  isolateClient: ({ proxy }, { faults }) => {
+    // `fault isolate` is short for this command, but the dashboard uses the word for a member.
+    const otherwise = `To isolate a member, run 'quorlet fault partition ${shellWord(proxy)}'`;
+    return faults.proxies.find(proxy, otherwise).isolate();
+  },
   resetClient: ({ proxy }, { faults }) => faults.proxies.find(proxy).reset(),
   loseResponse: ({ proxy }, { faults }) => faults.proxies.find(proxy).loseResponse(),
   delayClient: ({ proxy, latencyMs, jitterMs, bytesPerSecond }, { faults }) =>

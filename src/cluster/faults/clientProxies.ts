@@ -41,14 +41,18 @@ export class ClientProxies {
     return [...this.#proxies.values()];
   }
 
-  /** @throws {RangeError} if there is no such proxy. */
-  find(name: string): ClientProxy {
+  /**
+   * @param advice a sentence to add to the error.
+   * @throws {RangeError} if there is no such proxy.
+   */
+  find(name: string, advice?: string): ClientProxy {
     const found = this.#proxies.get(name);
     if (found !== undefined) return found;
 
     const names = [...this.#proxies.keys()].join(", ");
     const hint = names ? `expected one of ${names}` : "create it with 'quorlet fault proxy'";
-    throw new RangeError(`unknown proxy ${describe(name)}; ${hint}`);
+    const message = `unknown proxy ${describe(name)}; ${hint}`;
+    throw new RangeError(advice === undefined ? message : `${message}. ${advice}`);
   }
 
   /** @param credentials the default user of the proxy's clients. */
