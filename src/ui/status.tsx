@@ -2,7 +2,7 @@
 import { runbookText } from "../protocol/agreementText.ts";
 import { conflictRemedy } from "../protocol/historyConflict.ts";
 import type { SceneMember } from "../server/inspect/scene.ts";
-import { describeWriteObstacle, findSceneLeader, leaderTermOf } from "./drawing/story.ts";
+import { explainWriteObstacle, findSceneLeader, leaderTermOf } from "./drawing/story.ts";
 import { Problem } from "./kit/parts.tsx";
 import type { Session } from "./live/session.ts";
 import { NoSpaceAdvice } from "./usage/noSpace.tsx";
@@ -34,11 +34,13 @@ export function Banners({ session }: { readonly session: Session }) {
   const differences = session.differences.value;
   const address = session.reopenAt.value;
   const runningAt = session.runningAt.value;
-  const members = session.history.scenes.value.at(-1)?.members ?? [];
+  const scene = session.history.scenes.value.at(-1);
+  const members = scene?.members ?? [];
   const conflict = session.conflict.value;
-  const obstacles = members
-    .filter(describeWriteObstacle)
-    .map((one) => `${one.name} ${describeWriteObstacle(one)}.`);
+  const obstacles = members.flatMap((one) => {
+    const obstacle = scene && explainWriteObstacle(scene, one);
+    return obstacle ? `${one.name} ${obstacle}.` : [];
+  });
   const isUnreachable = members.length > 0 && members.every(({ health }) => health !== "up");
 
   return (

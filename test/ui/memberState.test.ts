@@ -7,6 +7,7 @@ import {
   deriveClusterEvents,
   describeDiskFault,
   describeMemberStatus,
+  explainWriteObstacle,
   findSceneLeader,
 } from "../../src/ui/drawing/story.ts";
 import { chooseListing, memberState } from "../../src/ui/live/memberState.ts";
@@ -174,4 +175,20 @@ test("an election is listed after the fault that caused it", () => {
     const texts = deriveClusterEvents([sceneOf(1_000, m1, m2), ...later]).map(({ text }) => text);
     assert.deepEqual(texts, ["m2 is leader in term 4", "m2 is down", "m1 is leader in term 5"]);
   }
+});
+
+test("stalled commits are explained by a partition only if it cuts off the majority", () => {
+  const m1 = { id: "1", name: "m1", health: "up", raft } as const;
+  const m2 = { ...m1, id: "2", storage: { obstacle: "commit stalled", usedBytes: 0 } };
+  const scene = sceneOf(0, m1, m2, { ...m1, id: "3" });
+  const cutFrom = (...peers: string[]): Scene => {
+    return { ...scene, cuts: peers.map((to) => ({ from: "2", to })) };
+  };
+
+  assert.equal(explainWriteObstacle(cutFrom("1"), m2), "has writes that do not commit");
+  assert.equal(explainWriteObstacle(cutFrom("1", "3"), m2), "is cut off from the majority");
+  assert.equal(
+    explainWriteObstacle(scene, { ...m2, routes: { 1: "down", 3: "down" } }),
+    "is cut off from the majority",
+  );
 });

@@ -38,8 +38,27 @@ export const describeDiskFault = (obstacle: string | undefined): string | undefi
   obstacle && (obstacleTexts[obstacle] ?? { disk: obstacle }).disk;
 
 /** Returns a phrase such as "has a full disk", or undefined if nothing prevents writes. */
-export const describeWriteObstacle = ({ storage }: SceneMember): string | undefined =>
+const describeWriteObstacle = ({ storage }: SceneMember): string | undefined =>
   storage?.obstacle && (obstacleTexts[storage.obstacle]?.long ?? `reports: ${storage.obstacle}`);
+
+/** Like `describeWriteObstacle`, but names a partition as the cause of stalled commits. */
+export function explainWriteObstacle(scene: Scene, member: SceneMember): string | undefined {
+  const isCutOff = member.storage?.obstacle === "commit stalled" && !reachesMajority(scene, member);
+  return isCutOff ? "is cut off from the majority" : describeWriteObstacle(member);
+}
+
+function reachesMajority(scene: Scene, { id, routes }: SceneMember): boolean {
+  const voters = scene.members.filter(({ raft }) => raft?.role !== "learner");
+  const reached = voters.filter((voter) => {
+    const route = routes?.[voter.id];
+    if (voter.id === id || route === "relayed") return true;
+
+    const hasCut =
+      isCut(scene, { from: id, to: voter.id }) || isCut(scene, { from: voter.id, to: id });
+    return !hasCut && route !== "down";
+  });
+  return reached.length > voters.length / 2;
+}
 
 /** The term in which the member is the leader, by its own report or by that of a peer. */
 export const leaderTermOf = ({ raft, indirect }: SceneMember): number | undefined =>
