@@ -43,6 +43,7 @@ import { PortLink } from "../transport/port.ts";
 import { RejectionLog } from "../transport/rejectionLog.ts";
 import type { LinkConditions } from "../transport/slowLink.ts";
 import { reject, SocketLink } from "../transport/socket.ts";
+import { StartingPeers } from "../transport/startingPeers.ts";
 import type { MeshEndpoint } from "./control.ts";
 import { linkUrl } from "./listeners/address.ts";
 import { bindEvery } from "./listeners/bindEvery.ts";
@@ -102,6 +103,7 @@ export class PeerNetwork {
 
   /** Peers in other processes, with their addresses. */
   readonly #remotes = new Map<MemberId, readonly string[]>();
+  readonly #startingPeers = new StartingPeers(systemClock);
   readonly #unlistedPeers = new Map<MemberId, readonly string[]>();
   /** The URL at which the search has found a peer. It is dialled until the listed ones change. */
   readonly #foundUrls = new Map<MemberId, string>();
@@ -215,6 +217,7 @@ export class PeerNetwork {
       budgetBytes: this.#budgetBytes,
       local: this.#ports,
       isEnrolled: this.#requiresTls,
+      isStarting: (peer) => this.#startingPeers.has(peer),
       ...(this.#tls === undefined ? {} : { tls: this.#tls }),
       peerStatus: (id, reported) => {
         const status = peerStatus(id, reported);
@@ -263,6 +266,8 @@ export class PeerNetwork {
 
   /** Sets the peers in other processes. Those in this process are set by `attach`. */
   follow(members: readonly LinkInfo[]): void {
+    this.#startingPeers.follow(members);
+
     const urls = new Map<MemberId, readonly string[]>();
     for (const { id, peerUrls } of members) {
       this.#unlistedPeers.delete(id);

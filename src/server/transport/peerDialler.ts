@@ -37,6 +37,7 @@ export interface DialTarget {
   readonly tls: PeerTls | undefined;
   /** See `SocketLinkOptions`. */
   readonly isEnrolled?: boolean | undefined;
+  readonly isStarting?: ((peer: MemberId) => boolean) | undefined;
   readonly peerStatus: DecidePeerStatus;
 }
 
@@ -183,11 +184,13 @@ export class PeerDialler {
 
   #onFailure(address: string, reason: string): void {
     this.#addressIndex++;
-    const { log, peer, isEnrolled } = this.#target;
+    const { log, peer, isEnrolled, isStarting } = this.#target;
     const { connectionKind } = this.#options;
 
+    // A member is added before it listens.
+    const isExpected = reason.includes("ECONNREFUSED") && isStarting?.(peer) === true;
     // A peer may be down for days, so warn once per address and reason, not once per attempt.
-    const level = reason === this.#reasons.get(address) ? "debug" : "warn";
+    const level = isExpected || reason === this.#reasons.get(address) ? "debug" : "warn";
     log[level]("could not connect to a peer", {
       peer,
       address,
@@ -196,7 +199,7 @@ export class PeerDialler {
       ...outgoingHint(address, reason, isEnrolled),
       failures: this.#failures,
     });
-    this.#reasons.set(address, reason);
+    if (!isExpected) this.#reasons.set(address, reason);
   }
 
   /** Dials after the next backoff interval. */

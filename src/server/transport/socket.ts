@@ -81,6 +81,8 @@ export interface SocketLinkOptions {
   readonly tls?: PeerTls;
   /** Whether `init` or `join` has set up this member. It selects the hints in the log. */
   readonly isEnrolled?: boolean;
+  /** Whether a peer has just been added, so that a refused connection needs no warning yet. */
+  readonly isStarting?: (peer: MemberId) => boolean;
   /** Decides on a peer's handshake. By default, the peers given to `setPeer` are members. */
   readonly peerStatus?: DecidePeerStatus;
 }
@@ -147,7 +149,7 @@ export class SocketLink implements PeerLink {
     this.removePeer(id);
     this.#options.local?.detach(id);
 
-    const { self, random, log, tls, isEnrolled } = this.#options;
+    const { self, random, log, tls, isEnrolled, isStarting } = this.#options;
     const target = {
       self,
       peer: id,
@@ -156,6 +158,7 @@ export class SocketLink implements PeerLink {
       log,
       tls,
       isEnrolled,
+      isStarting,
       peerStatus: this.#peerStatus,
     };
 

@@ -1,9 +1,11 @@
 // SocketLink beyond the contract: handshake checks, disconnection and reconnection.
+
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { WebSocket, WebSocketServer } from "ws";
+import { freePorts } from "../../../bench/harness/ports.ts";
 import { MemberId } from "../../../src/base/brand.ts";
 import { type Log, silentLog } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
@@ -16,6 +18,7 @@ import {
 } from "../../../src/server/transport/handshake.ts";
 import { listenForPeers } from "../../../src/server/transport/peerListener.ts";
 import { SocketLink, type SocketLinkLimits } from "../../../src/server/transport/socket.ts";
+import { StartingPeers, startMsMax } from "../../../src/server/transport/startingPeers.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
 const clusterId = 0xabcn;
@@ -28,14 +31,15 @@ const shortTimeouts = { redialMsMin: 1, redialMsMax: 2 };
 function linkOf(
   t: TestContext,
   id: MemberId,
-  options: { limits?: Partial<SocketLinkLimits>; log?: Log } = {},
+  options: { limits?: Partial<SocketLinkLimits>; log?: Log; isStarting?: () => boolean } = {},
 ): SocketLink {
-  const { limits = {}, log = silentLog } = options;
+  const { limits = {}, log = silentLog, isStarting = () => false } = options;
   const random = new Prng(Number(id));
   const link = new SocketLink({
     self: { clusterId, id },
     random,
     log,
+    isStarting,
     limits: { ...shortTimeouts, ...limits },
   });
   const ticker = setInterval(() => link.tick(performance.now()), limits.heartbeatMs ?? 100);
@@ -458,4 +462,32 @@ test("frames are sent unmasked, which avoids an extra pass over large payloads",
 
   link.close();
   for (const client of server.clients) client.terminate();
+});
+
+test("a new member's refused connections cause a warning only after its time to start", async (t) => {
+  let nowMs = 0;
+  const starting = new StartingPeers({ nowMs: () => nowMs });
+  starting.follow([
+    { id: two, name: "" },
+    { id: three, name: "m3" },
+  ]);
+  assert.equal(starting.has(three), false);
+
+  const levels: string[] = [];
+  const record =
+    (level: string) =>
+    (message: string): void => {
+      if (message === "could not connect to a peer") levels.push(level);
+    };
+  const log = { ...silentLog, debug: record("debug"), warn: record("warn") };
+  const [port] = await freePorts(1);
+  linkOf(t, one, { log, isStarting: () => starting.has(two) }).setPeer(
+    two,
+    `http://127.0.0.1:${port}`,
+  );
+
+  await turnsUntil(() => levels.length >= 2, "two attempts");
+  assert.ok(!levels.includes("warn"));
+  nowMs = startMsMax;
+  await turnsUntil(() => levels.includes("warn"), "a warning");
 });
