@@ -24,6 +24,11 @@ export interface ConfiguredMember {
   readonly name: string;
   readonly urls: MemberUrls;
   readonly config: MemberConfig;
+  /**
+   * @param isNew whether the member is about to create its data.
+   * @throws {StartError} if the server could not start on this host.
+   */
+  checkHost(isNew: boolean): Promise<void>;
 }
 
 export interface JoinRequest extends Pick<JoinOptions, "replace" | "timeoutMs"> {
@@ -113,7 +118,7 @@ interface Preparation<Command extends "init" | "join"> {
 async function begin<Command extends "init" | "join">(
   command: Command,
   local: LocalMember,
-  { urls, config }: ConfiguredMember,
+  { urls, config, checkHost }: ConfiguredMember,
   reporter: Reporter,
 ): Promise<Preparation<Command>> {
   // These checks precede the lock, so that they leave no files in a directory that they reject.
@@ -132,6 +137,7 @@ async function begin<Command extends "init" | "join">(
   if (isMoving && found.kind === "ours" && urls.peerUrls.some(isTunnelUrl)) {
     await checkTunnelSupport(local, found.marker);
   }
+  await checkHost(found.kind === "empty");
 
   const finish = async (firstStart: Json | undefined): Promise<void> => {
     const dropped = Object.keys(previous?.flags ?? {}).filter((flag) => !(flag in config.flags));

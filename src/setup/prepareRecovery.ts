@@ -33,6 +33,8 @@ export async function prepareRecovery(
 
   if (action === "resume") await discardUnfinishedRestore(local.dataDir, recovery.member.walDir);
   await local.inspect();
+  // The restore checks the storage itself.
+  await recovery.member.checkHost(false);
   const { restoreFromBackup } = await import("./recovery.ts");
   const restoreSignals = exitOnSignal();
   await restoreFromBackup(local, recovery, reporter).finally(restoreSignals);

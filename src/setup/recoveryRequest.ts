@@ -1,7 +1,9 @@
 // What `--from-backup` is to restore, and as which member.
+
 import type { RestoreTarget } from "../backup/restorePoint.ts";
 import type { Address } from "../server/host/listeners/address.ts";
 import type { StoreEngine } from "../storage/engineNames.ts";
+import type { ConfiguredMember } from "./prepare.ts";
 
 export interface RecoveryRequest {
   /**
@@ -27,5 +29,5 @@ export interface RecoveredMember {
 
 export interface Recovery {
   readonly request: RecoveryRequest;
-  readonly member: RecoveredMember;
+  readonly member: RecoveredMember & Pick<ConfiguredMember, "checkHost">;
 }

@@ -18,6 +18,7 @@ import type { ServerCommand } from "../serve/command.ts";
 import { printWarning } from "../serve/print.ts";
 import { serveConfig } from "../serve/serve.ts";
 import { gatherSettings } from "../serve/settings.ts";
+import { checkHost } from "./hostChecks.ts";
 import { memberFlags } from "./memberFlags.ts";
 import { nextSteps, type TokenChoice } from "./nextSteps.ts";
 import { prepareProduction, wantsProduction } from "./production.ts";
@@ -167,5 +168,6 @@ export function validateFlags(local: LocalMember, line: SetupLine): ValidFlags {
     peerUrls: urls.peerUrls,
     listenPeers: server.listenPeers.map(({ address }) => address),
   };
-  return { command, member: { name, urls, ...addresses, config, walDir, storeEngine } };
+  const member = { name, urls, ...addresses, config, walDir, storeEngine };
+  return { command, member: { ...member, checkHost: (isNew) => checkHost(server, line, isNew) } };
 }

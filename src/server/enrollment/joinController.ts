@@ -49,7 +49,7 @@ export class JoinController {
     if (other !== undefined) throw conflict(`several members are named "${name}": use a member ID`);
     if (found !== undefined) return found.id;
     throw conflict(
-      `no member is named "${name}"; the members are ${members.map(label).join(", ")}`,
+      `no member is named "${name}"; the members are ${members.map(label).join(", ")}; if it was removed, omit --replace`,
     );
   }
 

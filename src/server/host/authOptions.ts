@@ -39,7 +39,13 @@ export class AuthKeyError extends Error {
 const readKey = (file: string | undefined): Buffer | undefined =>
   file === undefined ? undefined : namingFile("read", file, () => readFileSync(file));
 
-function loadJwtTokens({ method, privateKeyFile, publicKeyFile, ttlSec }: JwtSettings): JwtTokens {
+/** @throws {AuthKeyError} */
+export function loadJwtTokens({
+  method,
+  privateKeyFile,
+  publicKeyFile,
+  ttlSec,
+}: JwtSettings): JwtTokens {
   try {
     return new JwtTokens({
       method,
