@@ -54,7 +54,7 @@ test("--uncached makes a member read its values from the disk", { skip: noProc }
 
   const value = "v".repeat(1 << 20);
   for (let i = 0; i < 24; i++) await callMethod(connection, paths.put, { key: `k${i}`, value });
-  // Defragmentation commits the store, after which only the newest 12 MiB stay in the heap.
+  // Defragmentation commits the store, after which only the newest 4 MiB stay in the heap.
   await callMethod(connection, "/etcdserverpb.Maintenance/Defragment");
   await using _ = await target.evict?.();
 

@@ -225,7 +225,14 @@ test("many small deletions in one txn are treated as one large deletion", () => 
   assert.ok(machine.applier.store.settle(), "tombstones are left for later turns");
 });
 
-test("values omitted from a response still count towards the step budget", () => {
-  const { applier } = filled(new Machine(), largeValues);
-  assert.ok("step" in applier.beginRange(rangeOf("k", "l", { keysOnly: true }), 1e9));
+test("values omitted from a response count towards the step budget only if they are read", () => {
+  const machine = filled(new Machine(), largeValues);
+  const { applier } = machine;
+  const current = rangeOf("k", "l", { keysOnly: true });
+  assert.ok(!("step" in applier.beginRange(current, 1e9)), "the index has every field");
+
+  // Only the rows have the leases of replaced versions.
+  const earlier = { ...current, revision: applier.store.revision };
+  filled(machine, largeValues);
+  assert.ok("step" in applier.beginRange(earlier, 1e9));
 });
