@@ -91,6 +91,10 @@ test("a leader whose entries are queued on a slow link keeps its leadership", ()
   assert.ok(leader?.member);
   const { term } = leader.member.service;
 
+  // A member's first write takes two commits, which on the slow link would exceed its timeout.
+  cluster.workload.probe(leader, () => {});
+  cluster.run(1_000_000);
+
   const outcomes: string[] = [];
   slowId = leader.id;
   cluster.workload.probe(leader, (state) => outcomes.push(state));

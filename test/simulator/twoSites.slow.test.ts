@@ -124,6 +124,8 @@ for (const [layout, members] of [
     "an arbiter with the only complete log leads until another voter has caught up",
     (sites, label) => {
       const [lost, survivors] = sites.sites;
+      // A member's first write takes one further commit, which is not part of a failover.
+      sites.write(survivors, 300);
       for (const member of lost) {
         sites.cluster.faults.partial.delay(member, 10_000_000, [...survivors]);
       }
