@@ -4,7 +4,7 @@ import { test } from "node:test";
 import {
   errCannotServe,
   errLearnerRejects,
-  errLearnerRejectsStream,
+  errLearnerRejectsSince36,
   errLeaseNotFound,
   errNoLeader,
   errNoSpace,
@@ -33,7 +33,7 @@ const rows: readonly [RequestKind, Failure | undefined, Verdict][] = [
   ["quorumRead", undefined, "serves"],
   ["quorumRead", errPermissionDenied, "unknown"],
   ["quorumRead", errLearnerRejects, "rejects"],
-  ["quorumRead", errLearnerRejectsStream, "rejects"],
+  ["quorumRead", errLearnerRejectsSince36, "rejects"],
   ["quorumRead", errTooManyRequests, "unknown"],
   ["emptyWrite", errLeaseNotFound, "serves"],
   ["emptyWrite", errNoSpace, "rejects"],
