@@ -6,6 +6,7 @@ import type { MemberConnection } from "../../../src/client/connection/memberConn
 import { dialNode } from "../../../src/client/connection/nodeSocket.ts";
 import { checkHealth, identify } from "../../../src/client/connection/serviceTest.ts";
 import { SocketChannel } from "../../../src/client/connection/socketChannel.ts";
+import { ProcessHold } from "../../../src/client/platform.ts";
 import type { Cluster } from "../../../src/cluster/cluster.ts";
 import { testCluster } from "../../../src/testing.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
@@ -60,6 +61,10 @@ test("the health check reports the IDs and a full disk to a client without a use
     });
     t.after(() => channel.close());
   });
+  // Probes do not keep the process alive.
+  const hold = new ProcessHold();
+  hold.set(true);
+  t.after(() => hold.set(false));
   const root = cluster.client({ user: "root", password: "secret" });
 
   assert.equal((await identify(connection, 60_000)).historyId, await root.historyId());

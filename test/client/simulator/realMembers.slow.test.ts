@@ -114,6 +114,19 @@ function partition({ cluster, victim, others }: Site, direction: "both" | "oneWa
   for (const other of others) cluster.faults.partition(victim.name, other, direction);
 }
 
+/** A put that the member forwarded before it had noticed the disk would leave it behind. */
+async function fillDisk({ cluster, victim }: Site): Promise<void> {
+  const awaitHealth = (expected: RegExp): Promise<void> =>
+    retryTransient(async () => {
+      const page = await fetch(`http://${victim.endpoint}/health`);
+      assert.match(await page.text(), expected);
+    }, `the health page matches ${expected}`);
+
+  await awaitHealth(/"true"/);
+  cluster.faults.fillDisk(victim.name);
+  await awaitHealth(/DISK FULL/);
+}
+
 const injections: Readonly<Record<Fault, (site: Site) => unknown>> = {
   healthy: () => {},
   killed: ({ victim }) => victim.kill(),
@@ -123,11 +136,10 @@ const injections: Readonly<Record<Fault, (site: Site) => unknown>> = {
     for (const other of others) cluster.faults.slowLink(victim.name, other, { latencyMs: 150 });
   },
   behind: (site) => partition(site, "oneWay"),
-  diskFull: ({ cluster, victim }) => cluster.faults.fillDisk(victim.name),
-  diskFullAndBehind: async ({ cluster, victim }) => {
-    cluster.faults.fillDisk(victim.name);
-    await cluster.faults.applied();
-    const client = cluster.client();
+  diskFull: fillDisk,
+  diskFullAndBehind: async (site) => {
+    await fillDisk(site);
+    const client = site.cluster.client();
     await retryTransient(() => client.put("later", "value"), "a put through the leader");
   },
   alarm: ({ cluster, victim }) => {
@@ -143,6 +155,11 @@ const injections: Readonly<Record<Fault, (site: Site) => unknown>> = {
     const folder = readdirSync(dataDir).find((name) => name.endsWith(victim.id.toString(16)));
     const log = join(dataDir, folder ?? assert.fail("no folder"), "log", "0000000001.log");
     await retryTransient(() => assert.ok(readFileSync(log).includes("last")), "the entries");
+    // A member that has never written its store would accept no clients during the repair.
+    await retryTransient(async () => {
+      const page = await fetch(`http://${victim.endpoint}/metrics`);
+      assert.match(await page.text(), /^etcd_disk_backend_commit_duration_seconds_count [1-9]/m);
+    }, "a commit of the store");
 
     await victim.kill();
     const bytes = readFileSync(log);
@@ -160,8 +177,6 @@ for (const fault of Object.keys(injections) as Fault[]) {
     const expected = await observeModel(fault);
 
     const dataDir = tempDir();
-    // A member that has never written its store would wait for a leader instead of a repair.
-    if (fault === "repairing") await (await Cluster.start({ dataDir })).close();
     await using cluster = await Cluster.start(fault === "repairing" ? { dataDir } : {});
     for (const text of [marker, "x".repeat(20_000), "last"]) await cluster.client().put("k", text);
     const leader = await cluster.leader();
