@@ -1,6 +1,5 @@
 // The gRPC transport of the typed client and the command line: one HTTP/2 request for each call.
 import type { Socket } from "node:net";
-import { utf8Bytes } from "../../base/bytes.ts";
 import { StatusCode } from "../../base/errors.ts";
 import {
   type Failure,
@@ -168,7 +167,9 @@ class GrpcTransport implements Transport {
   }
 
   header(name: string, value: string): void {
-    this.#headers.set(name.toLowerCase(), value);
+    // etcd logs an empty token as an invalid one.
+    if (name === "token" && value === "") this.#headers.delete(name);
+    else this.#headers.set(name.toLowerCase(), value);
   }
 
   call({ id, method, timeoutMs, requiresLeader }: CallHead, message: Uint8Array): void {
@@ -217,36 +218,6 @@ class GrpcTransport implements Transport {
     this.#client.ping();
   }
 
-  get(id: number, path: string): void {
-    if (!this.#client.isOpen) {
-      realTime.nextTick(() => this.#fail(id, draining));
-      return;
-    }
-
-    let status = "";
-    const request = this.#client.request(this.#requestLine("GET", path), {
-      onHeaders: (received) => {
-        status ||= received.get(":status") ?? "";
-      },
-      onData: () => request.requestMore(),
-      onClose: () => {
-        if (this.#calls.delete(id)) this.#listener.onResponse(id, utf8Bytes(status));
-        this.#closeIfDrained();
-      },
-    });
-    this.#calls.set(id, { request, isHalfClosed: true, creditBytes: 0 });
-    request.end();
-  }
-
-  #requestLine(method: string, path: string): FieldPair[] {
-    return [
-      [":method", method],
-      [":scheme", this.#url.protocol.slice(0, -1)],
-      [":authority", this.#url.host],
-      [":path", path],
-    ];
-  }
-
   /** Complete requests may finish. Watches and keep-alives end, so that they resume elsewhere. */
   #onGoAway(): void {
     for (const [id, { isHalfClosed }] of this.#calls) {
@@ -263,7 +234,10 @@ class GrpcTransport implements Transport {
 
     const path = this.#paths[method] ?? "/";
     const fields: FieldPair[] = [
-      ...this.#requestLine("POST", path),
+      [":method", "POST"],
+      [":scheme", this.#url.protocol.slice(0, -1)],
+      [":authority", this.#url.host],
+      [":path", path],
       ["content-type", "application/grpc"],
       ["te", "trailers"],
       ...this.#headers,

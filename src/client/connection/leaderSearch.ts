@@ -86,7 +86,7 @@ export class LeaderSearch<Endpoint extends SearchedEndpoint> {
     const running = this.#tests.get(connection);
     if (running !== undefined) return running;
 
-    const test = this.#testNow(connection).finally(() => this.#tests.delete(connection));
+    const test = testService(connection).finally(() => this.#tests.delete(connection));
     this.#tests.set(connection, test);
     return test;
   }
@@ -99,11 +99,6 @@ export class LeaderSearch<Endpoint extends SearchedEndpoint> {
       this.#onSuccess = resolve;
     });
     return this.#success;
-  }
-
-  #testNow(connection: MemberConnection): Promise<Verdict> {
-    const mayBeFull = [...this.#pool.connections.values()].some((one) => one.wasOutOfSpace);
-    return testService(connection, mayBeFull);
   }
 
   #reportSuccess(): void {
@@ -185,7 +180,7 @@ export class LeaderSearch<Endpoint extends SearchedEndpoint> {
 
   /** The other tests may have lasted through an election, so the member is tested again. */
   async #leaveIfRejecting(connection: MemberConnection): Promise<void> {
-    if ((await this.#testNow(connection)) === "rejects") this.#pool.leave(connection);
+    if ((await testService(connection)) === "rejects") this.#pool.leave(connection);
   }
 
   /**
@@ -223,12 +218,12 @@ export class LeaderSearch<Endpoint extends SearchedEndpoint> {
   }
 
   async #isBetter(candidate: MemberConnection, key: string): Promise<boolean> {
-    if ((await this.#testNow(candidate)) !== "serves") return false;
+    if ((await testService(candidate)) !== "serves") return false;
     // If the client had no connection when the candidate opened, nothing has been compared yet.
     if (candidate.ids === undefined) await candidate.examine?.();
 
     // After an election, the current member may have learned of the leader a moment later.
     const current = this.#pool.connections.get(key);
-    return !current?.wasOpen || (await this.#testNow(current)) === "rejects";
+    return !current?.wasOpen || (await testService(current)) === "rejects";
   }
 }

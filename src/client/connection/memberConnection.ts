@@ -16,7 +16,7 @@ import { BatchStream, type StreamSpec } from "./batchStream.ts";
 import { Probes } from "./probes.ts";
 import { toError } from "./proxyErrors.ts";
 import type { ServerIds } from "./serverIdentity.ts";
-import { testWrites } from "./serviceTest.ts";
+import { checkHealth } from "./serviceTest.ts";
 import type { Transport, TransportListener } from "./transport.ts";
 import { judgeCall, maySucceedElsewhere } from "./verdict.ts";
 
@@ -177,12 +177,6 @@ export class MemberConnection implements TransportListener {
     return this.#lastLeaderChange?.leader === 0n;
   }
 
-  /** Whether the server has identified itself without a history ID, and announces no leader. */
-  get isEtcd(): boolean {
-    const lacksHistory = this.ids !== undefined && this.ids.historyId === undefined;
-    return lacksHistory && this.#lastLeaderChange === undefined;
-  }
-
   /** Whether the connection has ever opened. If not, the member has received none of the calls. */
   get wasOpen(): boolean {
     return this.#transport !== undefined;
@@ -276,11 +270,8 @@ export class MemberConnection implements TransportListener {
   }
 
   async #probe(): Promise<void> {
-    // With a full disk, a member falls behind, and then leaves reads and logins unanswered.
-    const mayBeFull = (): boolean => this.#calls.size > 0 && this.ids !== undefined;
-    const { verdict, cause } = await testWrites(this, mayBeFull);
+    const { verdict, cause } = await checkHealth(this.probes);
     if (verdict !== "rejects" || this.#closed) return;
-    this.wasOutOfSpace ||= cause === "disk full";
 
     // The other members may lack a leader or space too, so these alone must not end the streams.
     if (cause === "no leader" || cause === "disk full") this.#suspect();

@@ -17,10 +17,8 @@ export interface ProbeRequest {
   readonly message?: Uint8Array;
   /** The method is a stream, whose first message counts as the response. */
   readonly isStream?: boolean;
-  /** The path is that of an HTTP page, whose status is the response. It needs gRPC. */
-  readonly isPage?: boolean;
   readonly requiresLeader?: boolean;
-  /** Sends an empty token in place of the client's. */
+  /** Leaves out the client's token. */
   readonly omitsToken?: boolean;
   /** Includes the time until the connection is open. */
   readonly timeoutMs?: number | undefined;
@@ -72,9 +70,7 @@ export class Probes {
     this.#output.write((transport) => {
       if (token !== undefined) transport.header("token", "");
 
-      if (request.isPage) {
-        transport.get?.(id, path);
-      } else if (request.isStream) {
+      if (request.isStream) {
         transport.open({ id, method, creditBytes, flags: 0 });
         transport.message(id, message);
       } else {

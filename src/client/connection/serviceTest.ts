@@ -2,12 +2,7 @@
 // to. `verdict.ts` interprets the responses.
 import { utf8Bytes } from "../../base/bytes.ts";
 import { type EtcdError, StatusCode } from "../../base/errors.ts";
-import {
-  encodeHealthCheckRequest,
-  isNotServing,
-  writesHealth,
-  writesService,
-} from "../../protocol/proto/healthCodec.ts";
+import { detailsRequest, healthDetails } from "../../protocol/proto/healthCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import type { ProbeRequest, Probes } from "./probes.ts";
@@ -17,7 +12,6 @@ import { type Finding, judge, type RequestKind, type Verdict } from "./verdict.t
 interface TestedConnection {
   readonly probes: Probes;
   readonly announcesNoLeader: boolean;
-  readonly isEtcd: boolean;
   ids: ServerIds | undefined;
 }
 
@@ -31,46 +25,34 @@ const keyRead: ProbeRequest = {
   // The key "health", and count_only.
   message: Uint8Array.of(0x0a, 6, ...utf8Bytes("health"), 0x48, 1),
 };
-/** It revokes the lease 0, which never exists. */
-const emptyWrite: ProbeRequest = { path: "/etcdserverpb.Lease/LeaseRevoke" };
 const health: ProbeRequest = {
   path: healthPath,
-  message: encodeHealthCheckRequest(new Writer(), { service: writesService }),
+  message: detailsRequest.encode(new Writer(), { service: "", wantsDetails: true }),
 };
 
 const ask = (probes: Probes, probe: ProbeRequest, request: RequestKind): Promise<Finding> =>
   probes.request({ timeoutMs: testMsMax, ...probe }).then(
     (response) =>
-      judge({ request, reportsFullDisk: probe.path === healthPath && isNotServing(response) }),
+      judge({ request, reportsFullDisk: probe.path === healthPath && isDiskFull(response) }),
     (failure: EtcdError) => judge({ request, failure }),
   );
+
+function isDiskFull(response: Uint8Array): boolean {
+  const details = healthDetails.decode(response);
+  return !(details instanceof Malformed) && details.isDiskFull;
+}
 
 /** It needs neither a user nor a quorum, and fails at once without a leader. */
 export const checkHealth = (probes: Probes): Promise<Finding> =>
   ask(probes, { ...health, requiresLeader: true }, "local");
 
-/**
- * Finds what a read cannot show. The health check of a member before 0.14.0 says nothing about its
- * disk, so it gets a write instead. That enters the log, and is sent only if there is a reason.
- */
-export async function testWrites(
-  { probes, isEtcd }: TestedConnection,
-  mayBeFull: () => boolean | Promise<boolean>,
-): Promise<Finding> {
-  const finding = await checkHealth(probes);
-  if (finding.verdict === "rejects" || finding.cause === "success") return finding;
-
-  // etcd exits if its disk is full.
-  return !isEtcd && (await mayBeFull()) ? await ask(probes, emptyWrite, "emptyWrite") : finding;
-}
-
 /** Needs no user, and works with etcd. */
-export async function testService(
-  connection: TestedConnection,
-  mayBeFull: boolean,
-): Promise<Verdict> {
+export async function testService(connection: TestedConnection): Promise<Verdict> {
   if (connection.announcesNoLeader) return "rejects";
-  if ((await testWrites(connection, () => mayBeFull)).verdict === "rejects") return "rejects";
+
+  // A proxy that has no route for the health check may respond with any status.
+  const { verdict, cause } = await checkHealth(connection.probes);
+  if (verdict === "rejects" && cause !== "proxy") return verdict;
 
   // A learner, or a member under repair or with a hung disk, has a leader but rejects the read.
   return (await ask(connection.probes, keyRead, "keyRead")).verdict;
@@ -107,7 +89,7 @@ export async function identify(
 }
 
 function readIds(response: Uint8Array): ServerIds | undefined {
-  const decoded = writesHealth.decode(response);
+  const decoded = healthDetails.decode(response);
   if (decoded instanceof Malformed || decoded.clusterId === 0n) return undefined;
 
   const { clusterId, memberId, historyId } = decoded;

@@ -38,8 +38,6 @@ export interface Transport {
   readonly hidesProgress?: boolean | undefined;
   /** Makes a member that sends no heartbeats respond. */
   ping?(): void;
-  /** Requests an HTTP page. The response is its status as text. */
-  get?(id: number, path: string): void;
   /** The maximum number of concurrent calls, which is 0 while the member drains. */
   readonly callsMax: number;
   /** The number of cancellations so far. */

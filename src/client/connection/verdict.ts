@@ -23,10 +23,9 @@ export type Verdict = "serves" | "rejects" | "unknown";
  * - `local`: a member responds from its own state. A proxy need not have a route for it.
  * - `keyRead`: a linearizable read of a key, whose user is checked after the quorum has confirmed it.
  * - `quorumRead`: another linearizable read.
- * - `emptyWrite`: a write that needs no space, so that neither a quota nor an alarm rejects it.
  * - `other`: any other call of etcd's services.
  */
-export type RequestKind = "local" | "keyRead" | "quorumRead" | "emptyWrite" | "other";
+export type RequestKind = "local" | "keyRead" | "quorumRead" | "other";
 
 export interface Response {
   readonly request: RequestKind;
@@ -94,13 +93,11 @@ const table: readonly Row[] = [
   { verdict: "rejects", cause: "proxy", matches: cameFromProxy },
   { verdict: "rejects", cause: "no leader", matches: isOneOf(errNoLeader) },
   { verdict: "rejects", cause: "learner", matches: isOneOf(errLearnerRejects) },
-  { verdict: "rejects", cause: "disk full", requests: ["emptyWrite"], matches: isOneOf(errNoSpace) },
   { verdict: "unknown", cause: "no space", matches: isOneOf(errNoSpace) },
   { verdict: "unknown", cause: "timeout", matches: isOneOf(errTimeout, errTimeoutConnectionLost) },
   { verdict: "unknown", cause: "cluster", matches: isOneOf(errLeaderChanged, errTimeoutLeaderFail, errUnhealthy) },
   { verdict: "unknown", cause: "cluster", matches: isOverload },
   { verdict: "rejects", cause: "unavailable", matches: hasCode(StatusCode.unavailable) },
-  { verdict: "serves", cause: "success", requests: ["emptyWrite"], matches: hasCode(StatusCode.notFound) },
   { verdict: "serves", cause: "denied", requests: ["keyRead"], matches: isDenied },
   { verdict: "unknown", cause: "denied", matches: isDenied },
 ];

@@ -3,7 +3,7 @@
 
 import { unreachable } from "../../base/assert.ts";
 import { errorMessage } from "../../base/builtins.ts";
-import { emptyBytes, utf8Text } from "../../base/bytes.ts";
+import { emptyBytes } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { asUser } from "../../client/connection/authChannel.ts";
 import { BatchChannel } from "../../client/connection/batchChannel.ts";
@@ -11,7 +11,7 @@ import type { Channel, Credentials } from "../../client/connection/channel.ts";
 import { dialGrpc } from "../../client/connection/grpcTransport.ts";
 import type { MemberConnection } from "../../client/connection/memberConnection.ts";
 import type { ServerIds } from "../../client/connection/serverIdentity.ts";
-import { identify, testWrites } from "../../client/connection/serviceTest.ts";
+import { checkHealth, identify } from "../../client/connection/serviceTest.ts";
 import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
 import { type Finding, judge } from "../../client/connection/verdict.ts";
 import { parsed } from "../../client/kv/results.ts";
@@ -33,9 +33,6 @@ const requests: Readonly<Record<CheckKind, Uint8Array>> = {
   local: emptyBytes,
   quorum: Uint8Array.of(0x08, 1),
 };
-
-/** Unlike /health, this page of a member ignores the alarms of the cluster. */
-const readinessPath = "/readyz/linearizable_read";
 
 const rejectionReasons: Partial<Record<Finding["cause"], string>> = {
   "no leader": "it has no leader",
@@ -151,8 +148,8 @@ export class MemberSession {
 
     // A member with a full disk may never complete the read.
     listing.catch(() => {});
-    const writes = await testWrites(this.#opened, () => this.#isUnready());
-    return writes.cause === "disk full" ? toRejection(writes) : await listing;
+    const health = await checkHealth(this.#opened.probes);
+    return health.cause === "disk full" ? toRejection(health) : await listing;
   }
 
   async #list(kind: CheckKind): Promise<CheckResult> {
@@ -170,12 +167,6 @@ export class MemberSession {
       }
       throw error;
     }
-  }
-
-  /** The page also fails on a member that is slow, so it is only a reason for a test. */
-  async #isUnready(): Promise<boolean> {
-    const request = this.#opened.probes.request({ path: readinessPath, isPage: true });
-    return (await request.then(utf8Text, () => "")) === "503";
   }
 
   /** Requests the list of a member that may have no leader, and so cannot process a login. */

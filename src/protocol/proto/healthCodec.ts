@@ -1,6 +1,5 @@
 // Messages of grpc.health.v1.
-import { Malformed } from "./reader.ts";
-import { enumeration, id, message, presentString, string } from "./schema.ts";
+import { bool, enumeration, id, message, presentString, string } from "./schema.ts";
 import type { Writer } from "./writer.ts";
 
 export const ServingStatus = { unknown: 0, serving: 1, notServing: 2, serviceUnknown: 3 } as const;
@@ -10,27 +9,30 @@ const check = message({ status: enumeration });
 /** A map with one entry. */
 const list = message({ entry: message({ service: presentString, check }) });
 
-/**
- * This service is not serving while the member's disk is full. It is new in 0.14.0. Its response has
- * further fields, so that a client learns the IDs without a user and without a cost to the member.
- */
-export const writesService = "quorlet.Writes";
-export const writesHealth = message({
-  status: enumeration,
-  clusterId: id,
-  memberId: id,
-  historyId: string,
-});
-
 /** An empty service name means the whole server. */
-export const { decode: decodeHealthCheckRequest, encode: encodeHealthCheckRequest } = message({
-  service: string,
-});
+export const decodeHealthCheckRequest = message({ service: string }).decode;
 
-export function isNotServing(response: Uint8Array): boolean {
-  const decoded = check.decode(response);
-  return !(decoded instanceof Malformed) && decoded.status === ServingStatus.notServing;
-}
+/**
+ * Quorlet's clients ask for details, which need neither a user nor a quorum. etcd and members before
+ * 0.14.0 ignore the field, whereas they would count an unknown service as a failed request.
+ */
+export const detailsRequest = message(
+  { service: string, wantsDetails: bool },
+  new Map([
+    [1, "service"],
+    [1_000, "wantsDetails"],
+  ]),
+);
+export const healthDetails = message(
+  { status: enumeration, isDiskFull: bool, clusterId: id, memberId: id, historyId: string },
+  new Map([
+    [1, "status"],
+    [1_000, "isDiskFull"],
+    [1_001, "clusterId"],
+    [1_002, "memberId"],
+    [1_003, "historyId"],
+  ]),
+);
 
 export const encodeHealthCheckResponse = (writer: Writer, status: ServingStatus): Uint8Array =>
   check.encode(writer, { status });

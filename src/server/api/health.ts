@@ -1,14 +1,14 @@
-// grpc.health.v1. The status of the service "" is always "serving". `Check` also knows a service
-// that tells Quorlet's clients of a full disk.
+// grpc.health.v1 with one service, named "". Its status is always "serving". On request, `Check`
+// also tells Quorlet's clients the member's IDs, and whether its disk is full.
 import { errMalformed, errUnknownService } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
 import {
   decodeHealthCheckRequest,
+  detailsRequest,
   encodeHealthCheckResponse,
   encodeHealthListResponse,
+  healthDetails,
   ServingStatus,
-  writesHealth,
-  writesService,
 } from "../../protocol/proto/healthCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
@@ -26,11 +26,10 @@ export class HealthService {
   }
 
   readonly check: UnaryMethod = (call, message) => {
-    const request = decodeHealthCheckRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-
-    if (request.service === writesService) call.respond(this.#describeWrites());
+    const request = detailsRequest.decode(message);
+    if (request instanceof Malformed) call.fail(errMalformed(request.reason));
     else if (request.service !== overallService) call.fail(errUnknownService);
+    else if (request.wantsDetails) call.respond(this.#encodeDetails());
     else call.respond(encodeHealthCheckResponse(this.#writer, ServingStatus.serving));
   };
 
@@ -53,11 +52,11 @@ export class HealthService {
     };
   };
 
-  #describeWrites(): Uint8Array {
+  #encodeDetails(): Uint8Array {
     const { id, isDiskFull, historyId = "" } = this.#member.status();
-    const status = isDiskFull ? ServingStatus.notServing : ServingStatus.serving;
-    const { clusterId } = this.#member;
-    return writesHealth.encode(this.#writer, { status, clusterId, memberId: id, historyId });
+    const ids = { clusterId: this.#member.clusterId, memberId: id, historyId };
+    const status = ServingStatus.serving;
+    return healthDetails.encode(this.#writer, { status, isDiskFull, ...ids });
   }
 
   #watch(call: StreamCall, message: Uint8Array): void {

@@ -33,6 +33,10 @@ export class BalancedMember {
   isFrozen = false;
   /** If it is set, a proxy responds to everything with this status. */
   proxyStatus: number | undefined;
+  /** If it is set, a proxy responds with this status to everything but etcd's services. */
+  unroutedStatus: number | undefined;
+  /** The methods of all calls, including the client's own. */
+  readonly paths = new Set<string>();
   readonly headerValues: string[] = [];
   /** The response to the client's test read, and to every request of the application. */
   rejection: EtcdError | undefined;
@@ -108,7 +112,11 @@ export class BalancedMember {
 
   #serve(path: string, request: string, requiresLeader: boolean, token: string) {
     const { clusterId, historyId, name, hasLeader } = this;
-    if (this.proxyStatus !== undefined) return toError(proxyFailure(this.proxyStatus));
+    this.paths.add(path);
+    const isRouted = path.startsWith("/etcdserverpb.");
+    const status = this.proxyStatus ?? (isRouted ? undefined : this.unroutedStatus);
+    if (status !== undefined) return toError(proxyFailure(status));
+
     if (path === healthPath) {
       return requiresLeader && !hasLeader && !this.announcesLeader ? errNoLeader : emptyBytes;
     }

@@ -231,6 +231,28 @@ test("a client leaves a proxy that has lost its member, but not for another hist
   assert.deepEqual(b.requests, []);
 });
 
+test("a proxy that responds to the health check with 503 causes no dial", async (t) => {
+  const { a, balancer, channel, pass } = await start(t, { announcesLeader: false });
+  a.unroutedStatus = 503;
+
+  channel.stream(watchPath, { onMessage() {}, onEnd() {} });
+  await pass(20_000);
+
+  assert.equal(balancer.dialCount, 1);
+});
+
+test("the client writes nothing of its own to a slow member that reports no details", async (t) => {
+  const { a, channel, pass } = await start(t);
+
+  channel.unary(range, bytes("slow")).catch(() => {});
+  await pass(10_000);
+
+  assert.deepEqual(
+    [...a.paths].filter((path) => path.startsWith("/etcdserverpb.")),
+    [range],
+  );
+});
+
 const unsuitableMembers: readonly { kind: string; change: Partial<BalancedMember> }[] = [
   { kind: "a member of another cluster", change: { clusterId: "c2" } },
   { kind: "a member with another history", change: { historyId: "h2" } },

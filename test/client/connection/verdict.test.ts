@@ -5,7 +5,6 @@ import {
   errCannotServe,
   errLearnerRejects,
   errLearnerRejectsSince36,
-  errLeaseNotFound,
   errNoLeader,
   errNoSpace,
   errPermissionDenied,
@@ -35,8 +34,6 @@ const rows: readonly [RequestKind, Failure | undefined, Verdict][] = [
   ["quorumRead", errLearnerRejects, "rejects"],
   ["quorumRead", errLearnerRejectsSince36, "rejects"],
   ["quorumRead", errTooManyRequests, "unknown"],
-  ["emptyWrite", errLeaseNotFound, "serves"],
-  ["emptyWrite", errNoSpace, "rejects"],
   ["other", errNoSpace, "unknown"],
 ];
 
@@ -50,7 +47,7 @@ for (const [request, failure, verdict] of rows) {
 
 test("no status of a proxy means that its member serves", () => {
   for (let status = 200; status < 600; status++) {
-    for (const request of ["keyRead", "quorumRead", "emptyWrite"] as const) {
+    for (const request of ["keyRead", "quorumRead"] as const) {
       assert.equal(judge({ request, failure: proxyFailure(status) }).verdict, "rejects");
     }
   }

@@ -152,14 +152,6 @@ export class Checkers {
     const { activity, waitingSinceMs, name } = program;
     if (activity === "idle") return;
 
-    // A member of 0.13.0 reports a full disk only to a client that makes calls.
-    const isUnnoticeable =
-      scenario.release === "0.13.0" &&
-      this.#episode?.fault === "diskFullAndBehind" &&
-      (activity === "watching" || activity === "leasing") &&
-      !this.#isObserved;
-    if (isUnnoticeable) return;
-
     // A failover takes up to ten round trips, and a handshake for each endpoint and each attempt.
     const networkMs = 5 * this.#transferMs + 3 * routes.urls.length * this.#handshakesMs;
     // The client allows 10 kB/s for an upload, and a proxy's heartbeat restarts its wait.

@@ -68,7 +68,6 @@ function createTransport(socket: SimSocket, platform: Platform): Transport {
       const kept = Uint8Array.from(message);
       send((member) => member.onMessage(id, kept));
     },
-    get: (id) => send((member) => member.onPage(id)),
     progress: () => (platform === "browser" ? 0 : socket.bytesRead),
     end: ignore,
     credit: ignore,

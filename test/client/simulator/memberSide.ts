@@ -9,7 +9,6 @@ import {
   errNoSpace,
   errServiceNotServed,
   errTimeout,
-  errUnknownService,
   errUserEmpty,
 } from "../../../src/base/errors.ts";
 import { finalIfUnrouted, proxyFailure } from "../../../src/client/connection/proxyErrors.ts";
@@ -31,7 +30,7 @@ import {
   decodeRangeRequest,
 } from "../../../src/protocol/proto/decodeRequests.ts";
 import { writeHeader } from "../../../src/protocol/proto/encodeResponses.ts";
-import { ServingStatus, writesHealth } from "../../../src/protocol/proto/healthCodec.ts";
+import { encodeHealthCheckResponse, healthDetails, ServingStatus } from "../../../src/protocol/proto/healthCodec.ts";
 import {
   decodeLeaseIdRequest,
   encodeLeaseTtlResponse,
@@ -188,12 +187,6 @@ export class MemberSide implements Receiver {
     this.#forget(id);
   }
 
-  onPage(id: number): void {
-    const { keepsUp, isDiskFull, condition } = this.member;
-    const isReady = keepsUp && !isDiskFull && condition !== "slow";
-    this.#respond(id, utf8Bytes(isReady ? "200" : "503"));
-  }
-
   onCall({ id, requiresLeader }: CallHead, path: string, message: Uint8Array): void {
     const { member } = this;
     const needsLeader = requiresLeader || this.#headers.get("hasleader") === "true";
@@ -316,13 +309,13 @@ export class MemberSide implements Receiver {
   #checkHealth(id: number): void {
     const { cluster, isDiskFull, id: memberId } = this.member;
     const { release, clusterId, historyId } = cluster.options;
-    if (release !== "current") {
-      this.#fail(id, errUnknownService);
-      return;
-    }
-
-    const status = isDiskFull ? ServingStatus.notServing : ServingStatus.serving;
-    this.#respond(id, writesHealth.encode(writer, { status, clusterId, memberId, historyId }));
+    const status = ServingStatus.serving;
+    const details = { status, isDiskFull, clusterId, memberId, historyId };
+    const response =
+      release === "current"
+        ? healthDetails.encode(writer, details)
+        : encodeHealthCheckResponse(writer, status);
+    this.#respond(id, response);
   }
 
   #listMembers(id: number, message: Uint8Array): void {

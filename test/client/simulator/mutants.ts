@@ -29,15 +29,8 @@ export const mutants: readonly Mutant[] = [
     name: "the gateway tests only reads",
     trap,
     file: "src/gateway/follow/memberSession.ts",
-    find: `writes.cause === "disk full"`,
+    find: `health.cause === "disk full"`,
     replace: "false",
-  },
-  {
-    name: "the gateway does not test the writes of an earlier release",
-    trap,
-    file: "src/gateway/follow/memberSession.ts",
-    find: `=== "503"`,
-    replace: `=== "never"`,
   },
   {
     name: "an alarm of the cluster counts as a fault of the member",

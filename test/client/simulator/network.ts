@@ -21,7 +21,6 @@ export interface Receiver extends Side {
   onMessage(id: number, message: Uint8Array): void;
   onCancel(id: number): void;
   /** Requests /readyz/linearizable_read. */
-  onPage(id: number): void;
 }
 
 /** A packet has an effect on its receiver, unless it is an early part of a long message. */

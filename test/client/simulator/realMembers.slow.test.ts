@@ -4,7 +4,6 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { utf8Text } from "../../../src/base/bytes.ts";
 import { type EtcdError, StatusCode } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { BatchChannel } from "../../../src/client/connection/batchChannel.ts";
@@ -31,7 +30,7 @@ const requests: Readonly<Record<string, ProbeRequest>> = {
   hello: { path: "/quorlet.Inspect/Hello", message: Buffer.from("{}") },
   read: { path: "/etcdserverpb.KV/Range", message: encode("etcdserverpb.RangeRequest", { key }) },
   put: { path: "/etcdserverpb.KV/Put", message: encode("etcdserverpb.PutRequest", { key, value }) },
-  emptyWrite: { path: "/etcdserverpb.Lease/LeaseRevoke" },
+  revoke: { path: "/etcdserverpb.Lease/LeaseRevoke" },
   localList: { path: "/etcdserverpb.Cluster/MemberList" },
   quorumList: { path: "/etcdserverpb.Cluster/MemberList", message: Uint8Array.of(0x08, 1) },
   watch: {
@@ -39,7 +38,6 @@ const requests: Readonly<Record<string, ProbeRequest>> = {
     message: encode("etcdserverpb.WatchRequest", { create_request: { key } }),
     isStream: true,
   },
-  readiness: { path: "/readyz/linearizable_read", isPage: true },
 };
 
 /** Sends every request on one new connection. */
@@ -57,13 +55,11 @@ async function observe(
 
   const describe = ({ code, message }: EtcdError): string =>
     code === StatusCode.deadlineExceeded ? "no response" : message;
-  // The page of a slow member passes or fails, depending on the delay.
-  const selected = Object.entries(requests).filter(([, { isPage }]) => !isPage || fault !== "slow");
-  const outcomes = selected.map(async ([name, request]) => [
+  const outcomes = Object.entries(requests).map(async ([name, request]) => [
     name,
     await probes
       .request({ ...request, timeoutMs: fault === "slow" ? 6_000 : 2_000 })
-      .then((response) => (request.isPage ? utf8Text(response) : "success"), describe),
+      .then(() => "success", describe),
   ]);
   const health = checkHealth(probes).then(({ cause }) => ["health", cause]);
 

@@ -92,8 +92,9 @@ function drawEpisode(random: Prng, scenario: Omit<Scenario, "episodes">): Episod
   const { release, proxyStatus, platforms, route } = scenario;
   const faults: Fault[] = ["none", "alarm", "reset", "slow", "killed", "frozen", "cutOff"];
   faults.push("killed", "frozen", "cutOff");
-  // etcd exits on a full disk, and has no repair.
-  if (release !== "etcd") faults.push("repairing", "diskFull", "diskFullAndBehind");
+  if (release !== "etcd") faults.push("repairing");
+  // etcd exits on a full disk, and 0.13.0 does not report one to its clients.
+  if (release === "current") faults.push("diskFull", "diskFullAndBehind");
   if (proxyStatus === undefined) faults.push("replaced");
   // Only the gateway leaves a member that does not say that it cannot serve.
   if (route === "follow" && scenario.gatewayHasLogin) faults.push("behind");
