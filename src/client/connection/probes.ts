@@ -62,7 +62,7 @@ export class Probes {
   }
 
   #send(request: ProbeRequest, head: BatchedCallHead): void {
-    const { path, message = emptyBytes, requiresLeader = false } = request;
+    const { message = emptyBytes, requiresLeader = false } = request;
     const { id, method } = head;
 
     // A transport has only headers that apply to all later calls.

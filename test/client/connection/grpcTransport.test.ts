@@ -6,6 +6,7 @@ import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { ClusterConnection } from "../../../src/admin/connection/clusterConnection.ts";
 import { errNoLeader, errServiceNotServed, errTimeout } from "../../../src/base/errors.ts";
+import type { SocketChannel } from "../../../src/client/connection/socketChannel.ts";
 
 const put = "/etcdserverpb.KV/Put";
 const range = "/etcdserverpb.KV/Range";
@@ -26,9 +27,11 @@ const failWith =
 /** The server runs one script for each put or range, and repeats the last one. */
 async function serve(t: TestContext, scripts: readonly Script[], commandTimeoutMs = 30_000) {
   let requests = 0;
+  const tokens: unknown[] = [];
   const server = createServer().listen(0, "127.0.0.1");
-  server.on("stream", (stream, { ":path": path = "" }) => {
+  server.on("stream", (stream, { ":path": path = "", token }) => {
     stream.on("error", () => {});
+    if (path === range) tokens.push(token);
     if (path === put || path === range) scripts[Math.min(requests++, scripts.length - 1)]?.(stream);
     else failWith(errServiceNotServed(path))(stream);
   });
@@ -50,7 +53,7 @@ async function serve(t: TestContext, scripts: readonly Script[], commandTimeoutM
     server.close();
   });
 
-  return { cluster, requests: () => requests };
+  return { cluster, tokens, requests: () => requests };
 }
 
 test("a stream opened before the connection sends a copy of its message", async (t) => {
@@ -63,6 +66,18 @@ test("a stream opened before the connection sends a copy of its message", async 
   });
 
   assert.deepEqual(received, message);
+});
+
+test("an empty token is left out, since etcd would log it as an invalid one", async (t) => {
+  const { cluster, tokens } = await serve(t, [echo]);
+  const channel = cluster.channel as SocketChannel;
+
+  for (const token of ["first", "", "second"]) {
+    channel.header("token", token);
+    await channel.unary(range, message);
+  }
+
+  assert.deepEqual(tokens, ["first", undefined, "second"]);
 });
 
 test("GOAWAY ends a stream, and a write in progress still completes", async (t) => {

@@ -30,7 +30,11 @@ import {
   decodeRangeRequest,
 } from "../../../src/protocol/proto/decodeRequests.ts";
 import { writeHeader } from "../../../src/protocol/proto/encodeResponses.ts";
-import { encodeHealthCheckResponse, healthDetails, ServingStatus } from "../../../src/protocol/proto/healthCodec.ts";
+import {
+  encodeHealthCheckResponse,
+  healthDetails,
+  ServingStatus,
+} from "../../../src/protocol/proto/healthCodec.ts";
 import {
   decodeLeaseIdRequest,
   encodeLeaseTtlResponse,

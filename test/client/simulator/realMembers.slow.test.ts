@@ -1,6 +1,6 @@
 // Each fault of the model looks to a client like that fault of a real member.
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
@@ -147,17 +147,29 @@ const injections: Readonly<Record<Fault, (site: Site) => unknown>> = {
     return cluster.connect().unary("/etcdserverpb.Maintenance/Alarm", request);
   },
   repairing: async (site) => {
-    const { victim, dataDir } = site;
-    const folder = readdirSync(dataDir).find((name) => name.endsWith(victim.id.toString(16)));
-    const log = join(dataDir, folder ?? assert.fail("no folder"), "log", "0000000001.log");
-    await retryTransient(() => assert.ok(readFileSync(log).includes("last")), "the entries");
-    // A member that has never written its store would accept no clients during the repair.
+    const { cluster, victim, dataDir } = site;
+    const name = readdirSync(dataDir).find((name) => name.endsWith(victim.id.toString(16)));
+    const folder = join(dataDir, name ?? assert.fail("no folder"));
+    const log = join(folder, "log", "0000000001.log");
+    const store = join(folder, "store");
+    const copy = tempDir();
+
+    // The member serves clients during a repair only if its store has entries, but not the lost ones.
     await retryTransient(async () => {
       const page = await fetch(`http://${victim.endpoint}/metrics`);
       assert.match(await page.text(), /^etcd_disk_backend_commit_duration_seconds_count [1-9]/m);
     }, "a commit of the store");
+    await victim.kill();
+    cpSync(store, copy, { recursive: true });
+    await victim.restart();
+
+    for (const text of [marker, "x".repeat(20_000), "last"]) {
+      await cluster.client().put("k", text, { retryForMs: 30_000, repeatable: true });
+    }
+    await retryTransient(() => assert.ok(readFileSync(log).includes("last")), "the entries");
 
     await victim.kill();
+    cpSync(copy, store, { recursive: true });
     const bytes = readFileSync(log);
     bytes.write("XXXX", bytes.indexOf(marker));
     writeFileSync(log, bytes);
@@ -174,7 +186,7 @@ for (const fault of Object.keys(injections) as Fault[]) {
 
     const dataDir = tempDir();
     await using cluster = await Cluster.start(fault === "repairing" ? { dataDir } : {});
-    for (const text of [marker, "x".repeat(20_000), "last"]) await cluster.client().put("k", text);
+    await cluster.client().put("k", "first");
     const leader = await cluster.leader();
     const victim = cluster.members.find(({ id }) => id !== leader.id) ?? assert.fail();
     const others = cluster.members.filter(({ id }) => id !== victim.id).map(({ name }) => name);
