@@ -92,7 +92,8 @@ export function connect(
   const { WebSocket, location } = globalThis as unknown as BrowserGlobals;
   const isSecure = location?.protocol === "https:";
   const urls = splitAddresses(addresses).map((text) => webSocketUrl(memberUrl(text, { isSecure })));
-  return new Client(asUser(new SocketChannel(urls, dialWith(WebSocket), options), options));
+  const channel = new SocketChannel(urls, dialWith(WebSocket), options, { warnsIfUnreached: true });
+  return new Client(asUser(channel, options));
 }
 
 interface BrowserGlobals {

@@ -101,7 +101,7 @@ export function openChannel(
   );
 
   const dial: Dial = (url, listener) => dialNode(tls?.current(), proxy)(url, listener);
-  const channel = new SocketChannel(urls, dial, options);
+  const channel = new SocketChannel(urls, dial, options, { warnsIfUnreached: true });
   tls?.watch(channel, () => channel.reconnect());
   return channel;
 }

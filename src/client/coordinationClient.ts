@@ -32,6 +32,7 @@ import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 import type { WatchPool } from "./watch/watchPool.ts";
 
 export abstract class CoordinationClient extends KeyClient implements KeyStore {
+  readonly #channel: Channel;
   readonly #watches: WatchPool;
   readonly #leases: LeaseKeeper;
   readonly #scope: KeyScope;
@@ -40,6 +41,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
   /** @internal */
   constructor(channel: Channel, parts: ClientParts) {
     super(channel, parts);
+    this.#channel = channel;
     this.#watches = parts.watches;
     this.#leases = parts.leases;
     this.#scope = parts.scope;
@@ -210,6 +212,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
   #helperStore(): HelperStore {
     return {
       cleanupTimeout: this.#cleanupTimeout,
+      onUnreported: () => this.#channel.onUnreportedFailure?.(),
       fullKey: this.fullKey.bind(this),
       get: this.get.bind(this),
       getAll: this.getAll.bind(this),

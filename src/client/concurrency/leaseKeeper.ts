@@ -55,7 +55,7 @@ export class LeaseKeeper implements LeaseHost {
     channel.listen?.({ onClose: () => this.close(), onTimePassed: () => this.#findExpired() });
   }
 
-  async grant({ ttl, id, signal }: LeaseOptions): Promise<Lease> {
+  async grant({ ttl, id, signal, timeoutMs }: LeaseOptions): Promise<Lease> {
     const request = { ttlSec: roundUpTtl(ttl), id: checkLeaseId(id) };
     const grant = async (): Promise<Lease> => {
       const sentMs = realTime.nowMs();
@@ -69,9 +69,15 @@ export class LeaseKeeper implements LeaseHost {
       return new Lease(this, { id: granted.id, ttl: granted.ttlSec, sentMs });
     };
 
+    const attempt = (): Promise<Lease> =>
+      grant().catch((error: unknown) => {
+        if (timeoutMs === undefined) this.#channel.onUnreportedFailure?.();
+        throw error;
+      });
+
     // Do not repeat a request with a chosen id: if the first response was lost, the second request
     // would fail because the lease exists.
-    const lease = await (id === undefined ? retryTransient(grant, signal) : grant());
+    const lease = await (id === undefined ? retryTransient(attempt, signal) : grant());
     if (this.#channel.closed) throw clientClosed(true);
     return this.#keep(lease);
   }

@@ -125,6 +125,10 @@ export class UserChannel implements Channel {
     return this.#channel.onConnection?.(listener) ?? (() => {});
   }
 
+  onUnreportedFailure(): void {
+    this.#channel.onUnreportedFailure?.();
+  }
+
   listen(listener: ChannelListener): void {
     this.#channel.listen?.(listener);
   }

@@ -131,6 +131,11 @@ export interface Channel extends CallRules {
    * user lacks this method.
    */
   logInAgain?(): void;
+  /**
+   * Called when a failure is retried without a limit, and without a report to the program. A channel
+   * that cannot have a wrong address lacks this method.
+   */
+  onUnreportedFailure?(): void;
   /** A channel may lack this method if only its owner closes it and no test advances the clock. */
   listen?(listener: ChannelListener): void;
   /** Fails all open and later calls. Keeps nothing open that would delay the end of the process. */

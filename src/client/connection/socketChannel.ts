@@ -9,6 +9,7 @@ import { heartbeatMs } from "../../protocol/batch/callBatch.ts";
 import { methodProperties } from "../../protocol/methods.ts";
 import { CallError } from "../callError.ts";
 import { quietTimer, realTime } from "../platform.ts";
+import { warnOnce } from "../unknownOptions.ts";
 import { BatchChannel } from "./batchChannel.ts";
 import type { CallOptions, ClientOptions, ConnectionEvent } from "./channel.ts";
 import type { BatchChannelLimits } from "./channelLimits.ts";
@@ -19,7 +20,7 @@ import { Backoff, within } from "./retry.ts";
 import { SameCluster } from "./sameCluster.ts";
 import type { ServerIds } from "./serverIdentity.ts";
 import { identify } from "./serviceTest.ts";
-import type { Dial } from "./transport.ts";
+import { type Dial, handshakeMsDefault } from "./transport.ts";
 import { judgeCall } from "./verdict.ts";
 
 export interface SocketOptions extends ClientOptions {
@@ -29,7 +30,7 @@ export interface SocketOptions extends ClientOptions {
   readonly limits?: Partial<BatchChannelLimits>;
 }
 
-/** Settings that only Quorlet's own commands and the dashboard choose. */
+/** Settings that only Quorlet's own code chooses. */
 export interface RoutingOptions {
   /** The delay before each further URL is dialled. Default: 0. */
   readonly staggerMs?: number;
@@ -37,6 +38,8 @@ export interface RoutingOptions {
   readonly isPinned?: boolean;
   /** Writes and finite streams stay on a silent connection for at least this long. Default: 0. */
   readonly abandonMsMin?: number;
+  /** Whether a call that waits for a cluster that was never reached causes a warning. */
+  readonly warnsIfUnreached?: boolean;
   /**
    * Decides for each connection whether its server may receive any call or header. By default, a
    * client that is not pinned accepts the cluster of its open connections.
@@ -79,6 +82,8 @@ export class SocketChannel extends BatchChannel {
   readonly #endpoints: readonly Endpoint[];
   readonly #search: LeaderSearch<Endpoint> | undefined;
   readonly #cluster: SameCluster | undefined;
+  /** From this time on, the client warns if no endpoint has been reached. */
+  readonly #warningMs: number;
   #lastError = "";
   #replacedConnectionCount = 0;
   #lastRunningMs = realTime.wallMs();
@@ -89,8 +94,9 @@ export class SocketChannel extends BatchChannel {
     urls: readonly string[],
     dial: Dial,
     options: SocketOptions = {},
-    { staggerMs = 0, isPinned = false, abandonMsMin = 0, accepts }: RoutingOptions = {},
+    routing: RoutingOptions = {},
   ) {
+    const { staggerMs = 0, isPinned = false, abandonMsMin = 0, accepts } = routing;
     const { retryForMs, tracer, limits, headers } = options;
     const failover = {
       abandonMsMin,
@@ -125,6 +131,9 @@ export class SocketChannel extends BatchChannel {
 
     this.#dial = dial;
     this.#accepts = accepts;
+    this.#warningMs = routing.warnsIfUnreached
+      ? realTime.nowMs() + handshakeMsDefault
+      : Number.POSITIVE_INFINITY;
     for (const [name, value] of Object.entries(headers ?? {})) this.header(name, value);
     this.#endpoints = [...new Set(urls)].map((url) => ({
       url,
@@ -157,6 +166,18 @@ export class SocketChannel extends BatchChannel {
   override onConnection(listener: (event: ConnectionEvent) => void): () => void {
     // Remove the number of a renewed connection from the address.
     return super.onConnection((event) => listener({ ...event, member: keyAddress(event.member) }));
+  }
+
+  onUnreportedFailure(): void {
+    const isReached = this.#endpoints.some(({ hasConnected }) => hasConnected);
+    if (isReached || this.closed || realTime.nowMs() < this.#warningMs) return;
+
+    const urls = this.#endpoints.map(({ url }) => url).join(", ");
+    warnOnce(
+      `a call is still waiting for the first connection to ${urls}`,
+      () => `check the address, and that the cluster is running (${this.#lastError})`,
+      "QUORLET_NO_CONNECTION",
+    );
   }
 
   /**

@@ -59,6 +59,8 @@ interface TaskSteps {
   readonly name: string;
   /** Runs again whenever it returns or fails temporarily. */
   attempt(signal: AbortSignal): Promise<void>;
+  /** Runs for each error if there is no `onError`. */
+  readonly onUnreported: () => void;
   /** Runs once, after the last attempt. */
   cleanUp?(): Promise<void>;
 }
@@ -66,7 +68,7 @@ interface TaskSteps {
 export class BackgroundTask {
   /** Resolves after the task or its client was closed, and rejects after a permanent error. */
   readonly done: Promise<void>;
-  readonly #name: string;
+  readonly #steps: TaskSteps;
   readonly #options: HelperOptions;
   readonly #stop = new AbortController();
   readonly #waiters = new Set<() => void>();
@@ -82,7 +84,7 @@ export class BackgroundTask {
       throw new TypeError(`signal must be an AbortSignal; received ${describe(signal)}`);
     }
 
-    this.#name = steps.name;
+    this.#steps = steps;
     this.#options = options;
     // The first attempt must not start before the owner's constructor has finished.
     this.#ended = Promise.resolve().then(() => this.#run(steps));
@@ -112,6 +114,7 @@ export class BackgroundTask {
     this.#lastReported = reported;
 
     const { onError } = this.#options;
+    if (onError === undefined) this.#steps.onUnreported();
     if (onError === undefined || isRepeated(onError, reported)) return;
     // An exception in the callback must not be taken for a failure of the attempt.
     queueMicrotask(() => this.#options.onError?.(reported));
@@ -166,7 +169,9 @@ export class BackgroundTask {
   #stopReason(): unknown {
     if (this.#failure !== undefined) return this.#failure.error;
     if (this.#options.signal?.aborted) return callAborted(this.#options.signal);
-    return new CallError(StatusCode.canceled, `the ${this.#name} is closed`, { reason: "closed" });
+
+    const message = `the ${this.#steps.name} is closed`;
+    return new CallError(StatusCode.canceled, message, { reason: "closed" });
   }
 
   async #run(steps: TaskSteps): Promise<void> {

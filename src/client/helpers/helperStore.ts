@@ -10,6 +10,8 @@ export interface HelperStore extends KeyStore {
    */
   readonly watch: KeyStore["watch"];
   readonly cleanupTimeout: CleanupTimeout;
+  /** Called for each error of a helper that has no `onError`. */
+  readonly onUnreported: () => void;
   historyId(options: CallOptions): Promise<string | undefined>;
   revokeLease(id: bigint, options: CallOptions): Promise<void>;
 }

@@ -79,6 +79,7 @@ export class LeaderLoop implements AsyncDisposable {
       {
         name: "leader loop",
         attempt: (signal) => this.#campaign(signal),
+        onUnreported: parts.store.onUnreported,
         cleanUp: () => parts.store.cleanupTimeout.run((limit) => this.#resign(limit)),
       },
       options,

@@ -88,7 +88,8 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
 
     const attempt = (signal: AbortSignal): Promise<void> =>
       this.#follow(signal).finally(() => this.#setConnected(false));
-    this.#task = new BackgroundTask({ name: "view", attempt }, options);
+    const { onUnreported } = store;
+    this.#task = new BackgroundTask({ name: "view", attempt, onUnreported }, options);
   }
 
   /** @internal */

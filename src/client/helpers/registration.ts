@@ -72,6 +72,7 @@ export class Registration implements AsyncDisposable {
       {
         name: "registration",
         attempt: (signal) => this.#keep(signal),
+        onUnreported: store.onUnreported,
         cleanUp: () => store.cleanupTimeout.run((limit) => this.#revoke(limit)),
       },
       options,

@@ -248,6 +248,7 @@ export class WatchPool implements WatchHost {
     }
     if (this.#waiting.size === 0) return;
 
+    this.#channel.onUnreportedFailure?.();
     if (this.#acceptedMs !== undefined) {
       this.#countAccepted(realTime.nowMs() - this.#acceptedMs, error);
     }
