@@ -205,8 +205,8 @@ describe("the dashboard shows a live cluster", { skip }, () => {
       socket.once("framesent", () => socket.on("close", () => closedCount++));
       socket.on("framesent", ({ payload }) => sent.push(`${payload}`));
     });
-    const port = Number(endpoint.split(":")[1]);
-    await using _second = await Cluster.start({ members: 1, ui: "read", port });
+    const clientPorts = [Number(endpoint.split(":")[1])];
+    await using _second = await Cluster.start({ members: 1, ui: "read", clientPorts });
 
     await turnsUntil(() => closedCount >= 2, "the page has left the other cluster twice");
     assert.doesNotMatch(sent.join(), /token|secret/);

@@ -53,7 +53,7 @@ export class HealthService {
   };
 
   #encodeDetails(): Uint8Array {
-    const { id, isDiskFull, historyId = "" } = this.#member.status();
+    const { id, isDiskFull = false, historyId = "" } = this.#member.status();
     const ids = { clusterId: this.#member.clusterId, memberId: id, historyId };
     const status = ServingStatus.serving;
     return healthDetails.encode(this.#writer, { status, isDiskFull, ...ids });
