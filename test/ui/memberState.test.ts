@@ -181,6 +181,7 @@ test("stalled commits are explained by a partition only if it cuts off the major
   const m1 = { id: "1", name: "m1", health: "up", raft } as const;
   const m2 = { ...m1, id: "2", storage: { obstacle: "commit stalled", usedBytes: 0 } };
   const scene = sceneOf(0, m1, m2, { ...m1, id: "3" });
+  const down = { state: "down", roundTripMs: undefined } as const;
   const cutFrom = (...peers: string[]): Scene => {
     return { ...scene, cuts: peers.map((to) => ({ from: "2", to })) };
   };
@@ -188,7 +189,7 @@ test("stalled commits are explained by a partition only if it cuts off the major
   assert.equal(explainWriteObstacle(cutFrom("1"), m2), "has writes that do not commit");
   assert.equal(explainWriteObstacle(cutFrom("1", "3"), m2), "is cut off from the majority");
   assert.equal(
-    explainWriteObstacle(scene, { ...m2, routes: { 1: "down", 3: "down" } }),
+    explainWriteObstacle(scene, { ...m2, routes: { 1: down, 3: down } }),
     "is cut off from the majority",
   );
 });

@@ -50,7 +50,7 @@ export function explainWriteObstacle(scene: Scene, member: SceneMember): string 
 function reachesMajority(scene: Scene, { id, routes }: SceneMember): boolean {
   const voters = scene.members.filter(({ raft }) => raft?.role !== "learner");
   const reached = voters.filter((voter) => {
-    const route = routes?.[voter.id];
+    const route = routes?.[voter.id]?.state;
     if (voter.id === id || route === "relayed") return true;
 
     const hasCut =
