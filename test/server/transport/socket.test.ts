@@ -7,6 +7,7 @@ import { type TestContext, test } from "node:test";
 import { WebSocket, WebSocketServer } from "ws";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { MemberId } from "../../../src/base/brand.ts";
+import { PartCompactor } from "../../../src/base/memory/partCompactor.ts";
 import { type Log, silentLog } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { PeerStatus } from "../../../src/member/peer/link.ts";
@@ -490,4 +491,23 @@ test("a new member's refused connections cause a warning only after its time to 
   assert.ok(!levels.includes("warn"));
   nowMs = startMsMax;
   await turnsUntil(() => levels.includes("warn"), "a warning");
+});
+
+test("a peer's frame in fragments of one byte keeps little memory, and arrives", async (t) => {
+  const compact = t.mock.method(PartCompactor.prototype, "compact");
+  const { link, address } = await acceptor(t);
+  const received = new Promise<Uint8Array>((resolve) => {
+    link.onFrame = (_from, frame) => resolve(frame);
+  });
+  const socket = await dialRaw(address);
+  assert.ok(socket instanceof WebSocket);
+  t.after(() => socket.terminate());
+
+  for (let i = 0; i < 5_000; i++) socket.send(Uint8Array.of(7), { fin: false });
+  const results = (): number[] => compact.mock.calls.map(({ result }) => result ?? 0);
+  await turnsUntil(() => results().some((bytes) => bytes >= 5_000), "the fragments are measured");
+  socket.send(Uint8Array.of(7));
+
+  assert.deepEqual(Buffer.from(await received), Buffer.alloc(5_001, 7));
+  assert.ok(results().every((bytes) => bytes < 12_000));
 });
