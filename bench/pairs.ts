@@ -2,7 +2,13 @@
 import { classifyFailure } from "./failures.ts";
 import { computeSpread, pairedRatio, pairedRoundsMin, type Ratio, unpairedRatio } from "./ratio.ts";
 import { digits } from "./report/table.ts";
-import { type BenchResult, chooseMemoryFigure, type MemoryFigure, ranAtOnce } from "./result.ts";
+import {
+  type BenchResult,
+  chooseMemoryFigure,
+  type MemoryFigure,
+  ranAtOnce,
+  unitsOf,
+} from "./result.ts";
 import { type Difference, findDifferences } from "./settings.ts";
 import { isExistingCluster } from "./targets/setup.ts";
 
@@ -31,6 +37,7 @@ export interface RowComparison {
 export interface RowMedians {
   readonly name: string;
   readonly perSec: number | undefined;
+  readonly rateUnit: string;
   readonly p50: number | undefined;
   readonly p99: number | undefined;
   readonly cpuUs: number | undefined;
@@ -54,7 +61,7 @@ const mediansByRatio = {
 
 export function formatMedian(medians: RowMedians, ratio: RatioName): string {
   const [name, unit] = mediansByRatio[ratio];
-  return `${digits(medians[name])} ${unit}`;
+  return `${digits(medians[name])} ${ratio === "perSec" ? medians.rateUnit : unit}`;
 }
 
 type Figure = (result: BenchResult) => number | undefined;
@@ -173,6 +180,7 @@ export function computeMedians(
   return {
     name: results[0]?.name ?? "",
     perSec: median(figures.perSec),
+    rateUnit: unitsOf(results).rate,
     p50: median(figures.p50),
     p99: median(figures.p99),
     cpuUs: median(figures.cpuUs),

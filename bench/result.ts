@@ -111,6 +111,34 @@ export function offeredRate({ verb, options }: Pick<BenchResult, "verb" | "optio
   return verb.startsWith("watch") ? rate * watchers : rate;
 }
 
+/** A watch load counts the events of all watchers, although its rate is one of writes. */
+export const countsEvents = (runs: readonly Pick<BenchResult, "verb">[]): boolean =>
+  runs.length > 0 && runs.every(({ verb }) => verb.startsWith("watch"));
+
+/** The words for what `done` and `perSec` count in these runs. */
+export function unitsOf(runs: readonly Pick<BenchResult, "verb">[]): Units {
+  if (countsEvents(runs)) return { rate: "events/s", cpu: "CPU µs/event", plural: "events" };
+
+  const isMixed = runs.some((run) => countsEvents([run]));
+  return {
+    rate: "ops/s",
+    cpu: "CPU µs/op",
+    plural: isMixed ? "operations or events" : "operations",
+  };
+}
+
+interface Units {
+  readonly rate: string;
+  readonly cpu: string;
+  readonly plural: string;
+}
+
+/** The name of a row is its key in result files, so only titles spell out that of a watch load. */
+export const formatRowTitle = (row: string): string =>
+  row.startsWith("watch")
+    ? row.replace(/ (\d+)\/s/, ", $1 writes/s").replace(/ × (\d+)/, ", $1 writing clients")
+    : row;
+
 /** A fixed rate counts as reached from this share on. */
 export const rateShareMin = 0.95;
 

@@ -4,7 +4,7 @@ import type { ScenarioOptions, Thresholds } from "./options.ts";
 import { comparisons, formatMedian } from "./pairs.ts";
 import { decides } from "./ratio.ts";
 import { digits } from "./report/table.ts";
-import { type BenchResult, findCapacity } from "./result.ts";
+import { type BenchResult, findCapacity, unitsOf } from "./result.ts";
 import { findPeerPairs, groupByVariant } from "./sides.ts";
 import { counted } from "./targets/setup.ts";
 
@@ -23,11 +23,9 @@ export function violations(results: readonly BenchResult[], limits: Limits): rea
   );
 
   const loads = results.filter(({ section }) => section !== "cost");
-  const checkRate = (what: string, rate: number): void => {
+  const checkRate = (what: string, rate: number, unit = "operations"): void => {
     if (rate < minRate) {
-      found.push(
-        `${what}: ${Math.round(rate)} operations per second is below --min-rate ${minRate}`,
-      );
+      found.push(`${what}: ${Math.round(rate)} ${unit} per second is below --min-rate ${minRate}`);
     }
   };
 
@@ -40,7 +38,7 @@ export function violations(results: readonly BenchResult[], limits: Limits): rea
     } else {
       for (const result of own) {
         for (const violation of latencyViolations(result, limits)) found.push(side + violation);
-        checkRate(side + result.row, result.perSec);
+        checkRate(side + result.row, result.perSec, unitsOf([result]).plural);
       }
     }
   }

@@ -8,6 +8,7 @@ import type { BenchOptions } from "./options.ts";
 import { wrap } from "./report/table.ts";
 import {
   type BenchResult,
+  countsEvents,
   generatorBusyMax,
   operationsPerClientMin,
   rateShareMin,
@@ -117,10 +118,11 @@ export function findWarnings(
     );
   }
 
-  if (rate > 0 && result.perSec < rateShareMin * rate) {
-    warnings.push(
-      `the rate of ${rate} per second was not reached with --clients ${result.clients}`,
-    );
+  const { watchers = 1 }: Partial<BenchOptions> = result.options;
+  const isWatch = countsEvents([result]);
+  if (rate > 0 && result.perSec / (isWatch ? watchers : 1) < rateShareMin * rate) {
+    const unit = isWatch ? "writes per second" : "per second";
+    warnings.push(`the rate of ${rate} ${unit} was not reached with --clients ${result.clients}`);
   }
   if (lateP99Ms > 5 && lateP99Ms > result.latencyMs.p99 / 2) {
     warnings.push(`the generator sent 1% of the requests at least ${lateP99Ms.toFixed(0)} ms late`);

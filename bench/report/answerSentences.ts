@@ -2,7 +2,7 @@
 // each peer. Every comparison names both points and both figures.
 import { formatPointSettings, type Point } from "../curve.ts";
 import { computeRatio, figures, formatMedian } from "../pairs.ts";
-import { offeredRate, reachedFixedRate } from "../result.ts";
+import { countsEvents, offeredRate, reachedFixedRate } from "../result.ts";
 import { groupBy, type Side, serverOf, unique } from "../sides.ts";
 import { boundRatio, describeTrends, isLoadAxis, writeSentence } from "../trend.ts";
 import { factorMin, listed } from "./conclusion.ts";
@@ -28,15 +28,16 @@ export function buildSentences(results: Side, question: Question): readonly stri
   return [sentences.filter(Boolean).join(" ")];
 }
 
-function speedText({ perSec = 0, p99 }: Point): string {
-  const rate = `${perSec < 1 ? digits(perSec) : integerText(perSec)} per second`;
+function speedText({ perSec = 0, p99, runs }: Point): string {
+  const unit = countsEvents(runs) ? "events per second" : "per second";
+  const rate = `${perSec < 1 ? digits(perSec) : integerText(perSec)} ${unit}`;
   return p99 === undefined ? rate : `${rate} at a p99 of ${digits(p99)} ms`;
 }
 
 function describePoint(point: Point): string {
   const { name, runs, hasFailed } = point;
   if (runs.every(({ done }) => done === 0)) return `${name} completed no operation.`;
-  return `${name} completed ${speedText(point)}${hasFailed ? ", but requests failed" : ""}.`;
+  return `${name} ${countsEvents(runs) ? "delivered" : "completed"} ${speedText(point)}${hasFailed ? ", but requests failed" : ""}.`;
 }
 
 interface Ranking {

@@ -7,7 +7,7 @@ import {
   type RowComparison,
   type RowMedians,
 } from "../pairs.ts";
-import { findCapacity } from "../result.ts";
+import { countsEvents, findCapacity, formatRowTitle, unitsOf } from "../result.ts";
 import { groupBySide, type Side, serverOf, unique } from "../sides.ts";
 import { counted, setupText } from "../targets/setup.ts";
 import { experimentTables } from "./figures.ts";
@@ -23,8 +23,6 @@ import {
   operationsTable,
 } from "./summaryTables.ts";
 import { digits, ratioText, type Table } from "./table.ts";
-
-const ratioHeadings = { perSec: "ops/s ratio", p99: "p99 ratio", cpu: "CPU ratio" };
 
 export function buildTables(results: Side, question: Question): readonly Table[] {
   const { loads, entries, pairs } = question;
@@ -55,7 +53,7 @@ export function buildTables(results: Side, question: Question): readonly Table[]
 
 function nameLoad({ entries, curve }: Question): string {
   const rows = unique(entries.map(({ point }) => point.row));
-  return curve?.load ?? (rows.length === 1 ? rows.join() : "Loads");
+  return formatRowTitle(curve?.load ?? (rows.length === 1 ? rows.join() : "Loads"));
 }
 
 function buildNote({ entries }: Question, hasRatios: boolean): string {
@@ -65,6 +63,9 @@ function buildNote({ entries }: Question, hasRatios: boolean): string {
   if (hasRatios && runs.length > entries.length) notes.push("Ratios have 95% intervals.");
   if (runs[0]?.verb === "apply") {
     notes.push(`Latency is per entry${runs[0].section ? " in the first two layers" : ""}.`);
+  }
+  if (!countsEvents(runs) && runs.some((run) => countsEvents([run]))) {
+    notes.push("Watch loads count events.");
   }
   if (entries.some(({ point }) => point.isDoubtful && !point.hasFailed)) {
     notes.push("! marks a warning.");
@@ -102,7 +103,7 @@ function pointsTable(question: Question, baseline: Entry | undefined): Table {
   const runs = entries.flatMap(({ point }) => point.runs);
   const hasSpread = !baseline && runs.length > entries.length;
 
-  const head = ["", "ops/s", "p50 ms", "p99 ms", "CPU µs"];
+  const head = ["", unitsOf(runs).rate, "p50 ms", "p99 ms", "CPU µs"];
   if (baseline) {
     const name = figure === "p99" ? "p99 ratio" : "ratio";
     head.push(`${name} to ${formatMedian(baseline.point, figure)} for ${baseline.label}`);
@@ -169,11 +170,13 @@ function peerTable(question: Question): Table {
   // Several servers are named in the lines instead.
   const own = ownNames.length === 1 ? ownNames.join() : "own";
   const peer = peerNames.length === 1 ? peerNames.join() : "peer";
-  const unit = figure === "cpu" ? "CPU µs" : "ops/s";
+  const { rate } = unitsOf(question.loads);
+  const unit = figure === "cpu" ? "CPU µs" : rate;
+  const compares = { perSec: rate, p99: "p99", cpu: "CPU" }[figure];
   const headings = [own, peer].flatMap((name) => [`${name} ${unit}`, `${name} p99 ms`]);
   return {
     title: `${nameLoad(question)}: ${ownNames.join(", ")} relative to ${peerNames.join(", ")}`,
-    head: ["", ...headings, `${ratioHeadings[figure]} of ${own} to ${peer}`],
+    head: ["", ...headings, `${compares} ratio of ${own} to ${peer}`],
     rows,
     note: buildNote(question, true),
   };
@@ -181,17 +184,18 @@ function peerTable(question: Question): Table {
 
 function pairTable(row: RowComparison, runs: Side): Table {
   const { first, second, pairs } = row;
+  const units = unitsOf(runs);
   // Each line has a heading, the name of its median, and the name of its ratio.
   const lines = [
-    ["ops/s", "perSec", "perSec"],
+    [units.rate, "perSec", "perSec"],
     ["p50 ms", "p50", "p50"],
     [`p99 ms${row.row.startsWith("apply") ? " per entry" : ""}`, "p99", "p99"],
-    ["CPU µs/op", "cpuUs", "cpu"],
+    [units.cpu, "cpuUs", "cpu"],
     ["memory MiB", "memoryMiB", "memory"],
   ] as const;
 
   return {
-    title: `${row.row}, ${counted(pairs, "run")} each${pairs > 1 ? ", with 95% intervals" : ""}`,
+    title: `${formatRowTitle(row.row)}, ${counted(pairs, "run")} each${pairs > 1 ? ", with 95% intervals" : ""}`,
     head: ["", first.name, second.name, `ratio of ${first.name} to ${second.name}`, ""],
     rows: lines
       .filter(([, , ratio]) => row[ratio] && (ratio !== "p50" || isRelevant(ratio, runs)))

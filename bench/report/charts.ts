@@ -7,7 +7,7 @@ import { coarseWidth, latencyMs, restore } from "../load/histogram.ts";
 import { findPeriods } from "../load/timeline.ts";
 import { comparisons } from "../pairs.ts";
 import { computeSpread } from "../ratio.ts";
-import { type BenchResult, offeredRate } from "../result.ts";
+import { type BenchResult, offeredRate, unitsOf } from "../result.ts";
 import { findOnlyPair, groupByRow, groupBySide, type Side, serverOf } from "../sides.ts";
 import { needsOverview } from "./overview.ts";
 import { byRate, caveatOf } from "./summaryTables.ts";
@@ -100,13 +100,14 @@ function curveCharts({ load, axis, lines }: Curve): readonly Chart[] {
     buildMark(positionOnAxis(point, axis), point, ({ perSec }) => perSec),
   ]);
   const rateAxis = linearAxis(collectValues(rates, "y"));
-  const title = `${load}: operations per second by ${listFlags[axis].title}, ${note(rates)}`;
+  const runs = all.flatMap((point) => point.runs);
+  const rateTitle = `${unitsOf(runs).plural} per second`;
+  const title = `${load}: ${rateTitle} by ${listFlags[axis].title}, ${note(rates)}`;
   const charts = [lineChart({ title, legend, series: rates, x, y: rateAxis, hasMarkers: true })];
 
   // At one fixed rate, all points would lie above each other on an axis of the rate.
-  const runs = all.flatMap((point) => point.runs);
   const isByRate = axis === "rate" || runs.some((run) => offeredRate(run) === 0);
-  const xTitle = isByRate ? "operations per second" : listFlags[axis].title;
+  const xTitle = isByRate ? rateTitle : listFlags[axis].title;
   for (const percentile of ["p50", "p99"] as const) {
     const series = buildSeries((point) => {
       if (point[percentile] === undefined) return [];
@@ -121,8 +122,9 @@ function curveCharts({ load, axis, lines }: Curve): readonly Chart[] {
 
 /** A chart for each figure, with a bar for each point. */
 function overviewCharts(results: Side): readonly Chart[] {
+  const rateTitle = `${unitsOf(results).plural} per second`;
   const figures: readonly (readonly [string, (run: BenchResult) => number])[] = [
-    ["Operations per second", ({ perSec }) => perSec],
+    [rateTitle.replace(/^./, (letter) => letter.toUpperCase()), ({ perSec }) => perSec],
     [`p50 ${latencyName(results)}, ms`, (run) => run.latencyMs.p50],
     [`p99 ${latencyName(results)}, ms`, (run) => run.latencyMs.p99],
     ["CPU per operation, µs", ({ server }) => server?.cpuUs ?? 0],

@@ -9,6 +9,8 @@ export interface Measure {
   readonly ratios: readonly CaseRatio[];
   /** Whether the comparison has further cases, to which this measure does not apply. */
   readonly omitsCases?: boolean;
+  /** Whether it is stated together with the first measure if both are ties. */
+  readonly isSpeed?: boolean;
 }
 
 export interface CaseRatio {
@@ -28,6 +30,7 @@ export interface CaseRatio {
 export interface Comparison {
   readonly first: string;
   readonly second: string;
+  /** The first one with a ratio is what the command was asked to measure. */
   readonly measures: readonly Measure[];
   /** The cases in which a side failed. */
   readonly failures: readonly { readonly side: string; readonly name: string }[];
@@ -44,7 +47,10 @@ const namedCasesMax = 2;
 export const listed = (parts: readonly string[]): string =>
   new Intl.ListFormat("en-GB").format(parts);
 
-/** The wins and the losses, followed by any inconclusive differences, failures and doubts. */
+/**
+ * The wins and the losses, followed by any inconclusive differences, failures and doubts. It begins
+ * with the first measure, whatever its outcome.
+ */
 export function formatConclusion({
   first,
   second,
@@ -54,14 +60,30 @@ export function formatConclusion({
 }: Comparison): string {
   const wins = listed(measures.flatMap(describeWins));
   const losses = listed(measures.flatMap(describeLosses));
+  const describeAll = (some: readonly Measure[]): string =>
+    listed(some.flatMap((measure) => describeLargest(measure, measure.ratios)));
+  const all = describeAll(measures);
+
+  const main = measures.find(({ ratios }) => ratios.length > 0);
+  const outcome = main && summarize(main);
+  const others = measures.filter((measure) => measure !== main);
   const open = listed(
-    measures.flatMap((measure) => describeLargest(measure, selectCases(measure, "open"))),
+    (outcome === "open" ? others : measures).flatMap((measure) =>
+      describeLargest(measure, selectCases(measure, "open")),
+    ),
   );
-  const all = listed(measures.flatMap((measure) => describeLargest(measure, measure.ratios)));
 
   const claims: string[] = [];
   if (wins) claims.push(`won in ${wins}`);
   if (losses) claims.push(`lost in ${losses}`);
+  if (outcome === "loss") claims.reverse();
+  if (main && claims.length > 0 && outcome === "open") {
+    claims.unshift(`measured ${describeAll([main])}, but that is inconclusive`);
+  }
+  if (main && claims.length > 0 && outcome === "equal") {
+    const ties = others.filter((measure) => measure.isSpeed && summarize(measure) === "equal");
+    claims.unshift(`had no clear difference in ${describeAll([main, ...ties])}`);
+  }
 
   const sentences: string[] = [];
   if (!all) {
@@ -69,7 +91,7 @@ export function formatConclusion({
   } else if (claims.length > 0) {
     sentences.push(`Against ${second}, ${first} ${claims.join(". It ")}.`);
     if (open) sentences.push(`Inconclusive: ${open}.`);
-  } else if (open) {
+  } else if (open || outcome === "open") {
     sentences.push(`Against ${second}, ${first} measured ${all}, but that is inconclusive.`);
   } else {
     sentences.push(`Against ${second}, ${first} had no clear difference in ${all}.`);
@@ -104,6 +126,9 @@ function classifyCase({ better }: Measure, one: CaseRatio): Outcome {
 
 const selectCases = (measure: Measure, outcome: Outcome): readonly CaseRatio[] =>
   measure.ratios.filter((one) => classifyCase(measure, one) === outcome);
+
+const summarize = (measure: Measure): Outcome =>
+  (["win", "loss", "open"] as const).find((one) => selectCases(measure, one).length > 0) ?? "equal";
 
 function sortLargestFirst(cases: readonly CaseRatio[]): readonly CaseRatio[] {
   const distance = ({ ratio }: CaseRatio): number => Math.max(ratio, 1 / ratio);

@@ -3,7 +3,7 @@
 import { buildCurve } from "../curve.ts";
 import type { MachineFacts } from "../measure/machine.ts";
 import type { BenchOptions } from "../options.ts";
-import type { BenchResult } from "../result.ts";
+import { type BenchResult, countsEvents } from "../result.ts";
 import { groupByRow, groupBySide, serverOf, unique } from "../sides.ts";
 import { counted } from "../targets/setup.ts";
 import { inconclusivePasses, type Limits, violations } from "../thresholds.ts";
@@ -143,8 +143,9 @@ function loadText([run]: readonly BenchResult[]): string {
 
   const parts = [
     `${counted(run.clients, "client")} on ${counted(Math.min(run.conns, run.clients), "connection")}`,
-    rate ? `${rate} operations per second` : "no rate limit",
+    rate ? `${rate} ${countsEvents([run]) ? "writes" : "operations"} per second` : "no rate limit",
   ];
+  if (countsEvents([run])) parts.push("the results count the events of all watchers");
   if (workload?.description) parts.push(workload.description);
   if (usesKeySpace && keySpace) parts.push(keys);
   return parts.join("; ");

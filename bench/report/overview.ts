@@ -1,7 +1,7 @@
 // The medians of any number of sides, such as the layers of a put or the values of a list.
 import { collectPoints, type Point } from "../curve.ts";
 import { computeSpread } from "../ratio.ts";
-import { chooseMemoryFigure } from "../result.ts";
+import { chooseMemoryFigure, formatRowTitle, unitsOf } from "../result.ts";
 import { findOnlyPair, findPairs, groupBy, type Side } from "../sides.ts";
 import { counted } from "../targets/setup.ts";
 import { digits, integerText, percentText, type Table } from "./table.ts";
@@ -45,7 +45,8 @@ export function overviewTables(results: Side): readonly Table[] {
     }
     if (sides.some((side) => side.isDoubtful && !side.hasFailed)) notes.push("! marks a warning.");
 
-    const head = ["", "ops/s", "spread", "p50 ms", "p99 ms", "CPU µs/op"];
+    const units = unitsOf(sides.flatMap(({ runs }) => runs));
+    const head = ["", units.rate, "spread", "p50 ms", "p99 ms", units.cpu];
     if (!isLayers) head.push(memory);
 
     const rows = sides.map((side) => {
@@ -60,7 +61,7 @@ export function overviewTables(results: Side): readonly Table[] {
     });
 
     return {
-      title: `${isLayers ? "Layers of " : ""}${sides[0]?.row}`,
+      title: `${isLayers ? "Layers of " : ""}${formatRowTitle(sides[0]?.row ?? "")}`,
       head,
       rows,
       note: notes.join(" "),

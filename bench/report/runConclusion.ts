@@ -88,7 +88,7 @@ function compareRuns(first: Side, second: Side): Outcome {
       return isRelevant(figure, runs) ? buildCase(row, figure, runs) : [];
     });
     const omitsCases = ratios.length < rows.length;
-    return { name, better, ratios, omitsCases };
+    return { name, better, ratios, omitsCases, isSpeed: ["perSec", "p50", "p99"].includes(figure) };
   });
 
   const warned = all.filter((run) => run.warnings.length > 0 && !wasDisturbed(run)).length;

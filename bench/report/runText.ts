@@ -4,7 +4,7 @@ import { maxOf } from "../../src/base/collections/extremes.ts";
 import { sizeText } from "../../src/base/text/sizeText.ts";
 import { classifyFailure, describeFailures } from "../failures.ts";
 import { sharesText } from "../measure/profile.ts";
-import { type BenchResult, hasFinalWait, hasSizedClients } from "../result.ts";
+import { type BenchResult, countsEvents, hasFinalWait, hasSizedClients } from "../result.ts";
 import { counted } from "../targets/setup.ts";
 import { warmUpText } from "../warmUp.ts";
 import { wasDisturbed } from "../warnings.ts";
@@ -54,13 +54,16 @@ function timeAxis({ timeline: { everyMs, counts, errors = [] }, elapsedSec }: Be
   return lines;
 }
 
+const rateUnit = (result: BenchResult): string =>
+  countsEvents([result]) ? "events per second" : "per second";
+
 function formatMainFigures(result: BenchResult): string {
   const { figures, section, perSec, latencyMs, server } = result;
   if (figures) return figuresText(result);
   if (section === "cost") {
     return `CPU ${cpuText(result)}, ${integerText(server?.anonMiB ?? server?.rssMiB)} MiB`;
   }
-  return `${integerText(perSec)} per second, p99 ${digits(latencyMs.p99)} ms`;
+  return `${integerText(perSec)} ${rateUnit(result)}, p99 ${digits(latencyMs.p99)} ms`;
 }
 
 /** One line, for commands that end with a summary. */
@@ -92,7 +95,7 @@ export function detailLines(result: BenchResult): readonly string[] {
 
   const finalWait = hasFinalWait(result) ? ", which includes the final wait" : "";
   const figures = [
-    `${integerText(perSec)} per second (${done} in ${digits(elapsedSec)} s${finalWait})`,
+    `${integerText(perSec)} ${rateUnit(result)} (${done} in ${digits(elapsedSec)} s${finalWait})`,
     latencyLine(result),
     costLine(result),
     memoryLine(result),

@@ -16,6 +16,7 @@ import {
   findCapacity,
   type MemoryFigure,
   ratedSeconds,
+  unitsOf,
 } from "../result.ts";
 import { type Difference, findDifferences } from "../settings.ts";
 import { findOnlyPair, findPairs, groupByRow, groupBySide, type Pair } from "../sides.ts";
@@ -169,7 +170,14 @@ function warmUpTable(results: readonly BenchResult[]): Table {
 
   return {
     title: "First and last seconds of the warm-up, which the other figures exclude",
-    head: ["load × clients", "second", "ops/s", "p50 ms", "p99 ms", "CPU µs/op"],
+    head: [
+      "load × clients",
+      "second",
+      unitsOf(results).rate,
+      "p50 ms",
+      "p99 ms",
+      unitsOf(results).cpu,
+    ],
     rows: warmUps.flatMap(([name, { intervals }]) =>
       intervals
         .map(({ perSec, latencyMs: { p50, p99 }, cpuUs }, at) => [
@@ -258,7 +266,8 @@ function comparisonTables(
       ? "One run each, so the noise is unknown. Use --rounds for more."
       : `Medians of ${pairs} runs each, with the ratio's 95% confidence interval in parentheses.`;
   const note = `Each ratio is ${first?.name} divided by ${second?.name}. ${noise}`;
-  const throughput = (side: RowMedians) => integerText(side.perSec);
+  const throughput = ({ perSec, rateUnit }: RowMedians): string =>
+    rateUnit === "ops/s" ? integerText(perSec) : `${integerText(perSec)} events`;
 
   const tables: Table[] = [
     { ...table("Throughput, operations per second", "perSec", throughput), note },
@@ -295,10 +304,10 @@ export function runsTable(results: readonly BenchResult[]): Table {
     head: [
       "load × clients",
       "seconds",
-      "ops/s",
+      unitsOf(results).rate,
       "p50 ms",
       "p99 ms",
-      "CPU µs/op",
+      unitsOf(results).cpu,
       memory === "anonMiB" ? "anon. MiB" : "RSS MiB",
     ],
     rows: results.map((run) => [

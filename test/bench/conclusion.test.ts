@@ -1,14 +1,17 @@
 // The verdict of a comparison, grouped warnings, progress, and the figures of memory and disk
 // writes.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { concludeFromCells } from "../../bench/conditions/conclusion.ts";
+import { answerLines, buildAnswer } from "../../bench/report/answer.ts";
 import { htmlReport } from "../../bench/report/html.ts";
 import { runSteps } from "../../bench/report/progress.ts";
 import { concludeFromRuns } from "../../bench/report/runConclusion.ts";
 import { detailLines } from "../../bench/report/runText.ts";
 import { figureTables, warningTables } from "../../bench/report/summaryTables.ts";
 import type { BenchResult } from "../../bench/result.ts";
+import { findWarnings } from "../../bench/warnings.ts";
 import { resultOf } from "./support.ts";
 
 const runs = (row: string, a: readonly number[], b: readonly number[]): readonly BenchResult[] =>
@@ -97,5 +100,42 @@ test("the costs include the bytes written", () => {
   assert.deepEqual(
     tables.map(({ rows }) => rows),
     [[["light", "0.1%", "300"]], [["light", "200 KiB/s"]]],
+  );
+});
+
+const watchRun = (fields: Partial<BenchResult>): BenchResult =>
+  resultOf({
+    verb: "watch-latency",
+    row: "watch-latency 20 watchers 40/s × 100",
+    options: { rate: 40, watchers: 20 },
+    perSec: 800,
+    ...fields,
+  });
+
+test("a watch load counts events, and compares its rate with its writes", () => {
+  const warn = (perSec: number): string =>
+    findWarnings(watchRun({ perSec }), { rate: 40, total: 0, isColdStart: false }).join();
+  assert.match(warn(200), /the rate of 40 writes per second was not reached/);
+  assert.doesNotMatch(warn(800), /not reached/);
+
+  const results = [watchRun({})];
+  const answer = answerLines(buildAnswer(results)).join(" ");
+  assert.match(answer, /20 watchers, 40 writes\/s, 100 writing clients.* 800 events per second/);
+  assert.match(htmlReport(results), /40 writes per second/);
+  assert.doesNotMatch(answer + htmlReport(results), /ops\/s|operations per second/i);
+});
+
+test("the verdict begins with the measured quantity, even if it is a tie or a loss", () => {
+  const small = { ...server, anonMiB: 100 };
+  const other = watchRun({ name: "b", server });
+  const slower = { ...other.latencyMs, p50: 2 * other.latencyMs.p50 };
+
+  assert.match(
+    concludeFromRuns([watchRun({ name: "a", server: small }), other]).join(),
+    /^Against b, a had no clear difference in p50 latency .* and p99 latency .* It won in memory/,
+  );
+  assert.match(
+    concludeFromRuns([watchRun({ name: "a", server: small, latencyMs: slower }), other]).join(),
+    /^Against b, a lost in p50 latency .* It won in memory/,
   );
 });

@@ -146,7 +146,7 @@ test("the verdict of a curve names every clear loss", () => {
 
   assert.match(
     answer([...side("a", { p99: 50, cpuUs: 30, rssMiB: 200 }), ...peer]),
-    /a lost in p99 latency .*10.0×.* CPU time .*3.00×.* memory .*4.00×/,
+    /no clear difference in throughput .* It lost in p99 latency .*10.0×.* CPU time .*3.00×.* memory .*4.00×/,
   );
   assert.match(
     answer([...side("a", { p99: 5, cpuUs: 10, rssMiB: 50 }), ...peer]),
@@ -154,7 +154,7 @@ test("the verdict of a curve names every clear loss", () => {
   );
   assert.match(
     answer([...side("a", { p99: 5, cpuUs: 5, rssMiB: 50 }), ...peer]),
-    /a won in CPU time \(3 of 3 cases, [^)]*\)\. (?!It lost)/,
+    /It won in CPU time \(3 of 3 cases, [^)]*\)\. (?!It lost)/,
   );
 });
 

@@ -53,11 +53,33 @@ export function checkVerdict(experiment: Experiment, sides: Sides, text: string)
   const claims = body.slice(opening.length);
 
   if (select("win").length + select("loss").length > 0) {
-    const pattern = /^(?:won in (.+?))?(?:(?:^|\. It )lost in (.+?))?(?:\. Inconclusive: (.+))?$/;
-    const [wins, losses, open] = parse(claims, pattern);
-    check(wins, select("win"));
-    check(losses, select("loss"));
-    check(open, select("open"));
+    const [decided = "", open] = claims.split(". Inconclusive: ");
+    const sentences = decided.split(". It ");
+    const find = (pattern: RegExp): string | undefined =>
+      sentences.flatMap((one) => pattern.exec(one)?.[1] ?? [])[0];
+    check(find(/^won in (.+)$/), select("win"));
+    check(find(/^lost in (.+)$/), select("loss"));
+
+    // The verdict begins with the first figure, whatever its outcome.
+    const casesOf = (figure: Figure | undefined) => cases.filter((one) => one.figure === figure);
+    const main = allFigures.find((figure) => casesOf(figure).length > 0);
+    assert.match(
+      decided,
+      new RegExp(`^(won in|lost in|measured|had no clear difference in) ${main} `),
+    );
+
+    const outcomes = new Set(casesOf(main).map(({ outcome }) => outcome));
+    const isOpen = outcomes.has("open") && !outcomes.has("win") && !outcomes.has("loss");
+    check(find(/^measured (.+), but that is inconclusive$/), isOpen ? casesOf(main) : []);
+    check(
+      open,
+      select("open").filter(({ figure }) => !isOpen || figure !== main),
+    );
+
+    const isTie = (figure: Figure | undefined) =>
+      casesOf(figure).every((one) => one.outcome === "equal");
+    const ties = cases.filter(({ figure }) => /throughput|latency/.test(figure) && isTie(figure));
+    check(find(/^had no clear difference in (.+)$/), isTie(main) ? ties : []);
   } else if (select("open").length > 0) {
     check(parse(claims, /^measured (.+), but that is inconclusive$/)[0], cases);
   } else {
