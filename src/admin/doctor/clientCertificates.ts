@@ -1,6 +1,8 @@
 // Reports the clients that the members expect to lose access soon.
+
 import type { Problem } from "./comparison.ts";
 import type { MemberState } from "./memberState.ts";
+import { see } from "./runbooks.ts";
 
 /** Reads the expiry time of each such client from a page of metrics. */
 export function parseClientExpiries(
@@ -25,7 +27,7 @@ export function clientCertificateProblems(members: readonly MemberState[]): read
       : 'Run "quorlet credentials renew DIR" on its host, or issue a new certificate';
     return {
       problem: `The client ${user} ${hasExpired ? "lost" : "loses"} access at ${time}, with the expiry of its certificate or the end of a CA overlap.`,
-      remedy: `${step}. If the client no longer exists, revoke its certificate.`,
+      remedy: `${step}. If the client no longer exists, revoke its certificate. ${see("clientCertificates")}`,
     };
   });
 }

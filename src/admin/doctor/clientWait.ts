@@ -1,8 +1,10 @@
 // Recognizes a member that waits for the data of its cluster. It responds only to health checks.
+
 import { isConversionWait, parseClientWait } from "../../protocol/clientWaitText.ts";
 import { Failure } from "../failure.ts";
 import type { Problem } from "./comparison.ts";
 import type { Inquiry } from "./inquiry.ts";
+import { see } from "./runbooks.ts";
 
 /**
  * A member that serves clients has usually responded by then, so it receives no additional request.
@@ -55,8 +57,7 @@ export async function unlessWaiting<T>(
 
 const conversionRemedy =
   'Keep this member and its data, and convert the other voters. If they are converted already, check that they run, and that their peer URLs can be reached. To undo the conversion, follow "Return to etcd" in the migration guide.';
-const catchUpRemedy =
-  "Keep it running. If it does not catch up, check that a majority of the voters runs, that their peer URLs can be reached, and that it was configured for the same cluster. Its log gives the reason for each failed connection, such as a cluster ID mismatch.";
+const catchUpRemedy = `Keep it running. If it does not catch up, check that a majority of the voters runs, that their peer URLs can be reached, and that it was configured for the same cluster. Its log gives the reason for each failed connection, such as a cluster ID mismatch. ${see("peerErrors")}`;
 
 export const waitProblem = (name: string, reason: string): Problem => ({
   problem: `${name} is ${reason}.`,

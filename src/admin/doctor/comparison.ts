@@ -1,6 +1,8 @@
 // Finds the problems that only comparing members reveals: different settings, and running copies.
+
 import { settingTable } from "../../protocol/config/settings.ts";
 import type { MemberState, Status } from "./memberState.ts";
+import { see } from "./runbooks.ts";
 
 export type Problem = { readonly problem: string; readonly remedy: string };
 
@@ -18,7 +20,7 @@ export function* settingProblems(members: readonly MemberState[]): Generator<Pro
       : "";
     yield {
       problem: `--${flag} differs between the members: ${values}.`,
-      remedy: `Set the same value on all members, and restart them one at a time.${alternative}`,
+      remedy: `Set the same value on all members, and restart them one at a time.${alternative} ${see("settings")}`,
     };
   }
 }
@@ -44,8 +46,7 @@ export function* copyProblems(members: readonly MemberState[]): Generator<Proble
     if (evidence === undefined) continue;
     yield {
       problem: `Two copies of ${member.name} are running: ${evidence}.`,
-      remedy:
-        "Stop the copy now, since two copies can vote twice and lose writes. Look for a cloned host or a restored disk. A new member needs its own, empty data directory.",
+      remedy: `Stop the copy now, since two copies can vote twice and lose writes. Look for a cloned host or a restored disk. A new member needs its own, empty data directory. ${see("virtualMachines")}`,
     };
   }
 }

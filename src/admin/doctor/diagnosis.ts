@@ -20,6 +20,7 @@ import {
   observeAvailability,
 } from "./observations.ts";
 import { assessTolerance, quorumProblems, type Tolerance } from "./quorum.ts";
+import { type ClusterKind, describeAddition, describeReplacement, see } from "./runbooks.ts";
 import { tunnelProblems } from "./tunnels.ts";
 
 const syncMsMax = 100;
@@ -40,17 +41,15 @@ export type Diagnosis = Tolerance & {
   readonly problems: readonly Problem[];
 };
 
-interface Context {
+interface Context extends ClusterKind {
   /** What fills the fullest store, if that is known. */
   readonly space?: SpaceAdvice | undefined;
-  /** Whether `init` has set up the cluster. */
-  readonly isOfInit?: boolean;
 }
 
 export function diagnose(
   members: Members,
   unquoted: CommandText = (...words) => `quorlet ${words.join(" ")}`,
-  { space, isOfInit = false }: Context = {},
+  { space, ...kind }: Context = {},
 ): Diagnosis {
   const commandText: CommandText = (...words) => `"${unquoted(...words)}"`;
 
@@ -60,7 +59,7 @@ export function diagnose(
   // One compaction applies to all members, and repeating it fails, so it is suggested only once.
   let isSuggested = false;
   const freeSpace = (status: Status): string => {
-    if (isSuggested) return "Free space as described above.";
+    if (isSuggested) return `Free space as described above. ${see("freeSpace")}`;
     isSuggested = true;
     return freeSpaceRemedy(status, commandText, space);
   };
@@ -70,7 +69,7 @@ export function diagnose(
   const agreeing = members.filter((member) => !hasOtherHistory(member, members));
   const hasQuorum = tolerance.hasQuorum === "yes";
   const problems = agreeing.flatMap((member) => [
-    ...memberProblems(member, agreeing, { commandText, freeSpace, hasQuorum }),
+    ...memberProblems(member, agreeing, { commandText, freeSpace, hasQuorum, kind }),
     ...diskProblems(member),
     ...tunnelProblems(member),
     ...replicationProblems(member, members),
@@ -82,7 +81,7 @@ export function diagnose(
     ...copyProblems(members),
     ...quorumProblems(members, tolerance),
   );
-  problems.push(...recoveryProblems(voters, isOfInit), ...settingProblems(members));
+  problems.push(...recoveryProblems(voters, kind, commandText), ...settingProblems(members));
   problems.push(...memoryProblems(members), ...leaseProblems(members, commandText));
   problems.push(...clientCertificateProblems(members));
 
@@ -92,7 +91,7 @@ export function diagnose(
   if (versions.size > 1) {
     problems.push({
       problem: `The members run different versions: ${[...versions].join(", ")}.`,
-      remedy: "Finish the upgrade, one member at a time.",
+      remedy: `Finish the upgrade, one member at a time. ${see("upgrade")}`,
     });
   }
 
@@ -103,20 +102,43 @@ export function diagnose(
  * A recovery begins with one member, and is finished when the cluster can survive a failure again.
  * With etcd's flags, a restore names all of its members, so their number is intended.
  */
-function* recoveryProblems(voters: Members, isOfInit: boolean): Generator<Problem> {
+function isRecovering(voters: Members, { isOfInit = false }: ClusterKind): boolean {
   const methods = voters.map(({ status }) => status?.recoveryMethod);
   const beganAlone =
     methods.includes("force-new-cluster") || (isOfInit && methods.includes("restore"));
-  if (isDrill(voters) || !beganAlone || voters.length >= tolerantVotersMin) return;
+  return beganAlone && !isDrill(voters) && voters.length < tolerantVotersMin;
+}
+
+const addCommand = (commandText: CommandText): string =>
+  commandText("member add", "NAME", "--peer-urls=URL");
+
+function* recoveryProblems(
+  voters: Members,
+  kind: ClusterKind,
+  commandText: CommandText,
+): Generator<Problem> {
+  if (!isRecovering(voters, kind)) return;
 
   const count = voters.length === 1 ? "one voter" : `${voters.length} voters`;
-  const step = isOfInit
-    ? "Create a token, and run join on other hosts"
-    : "Add members with member add";
   yield {
     problem: `The cluster was recovered, but has only ${count}, so it cannot survive a failure.`,
-    remedy: `${step} until it has at least ${tolerantVotersMin} voters.`,
+    remedy: `Until it has at least ${tolerantVotersMin} voters, ${describeAddition(kind, addCommand(commandText))}.`,
   };
+}
+
+/** Two voters may be intended, so they are not a problem, and do not change the exit code. */
+export function voterNotes(
+  members: Members,
+  commandText: CommandText,
+  kind: ClusterKind,
+): readonly string[] {
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  if (voters.length !== 2 || isDrill(voters) || isRecovering(voters, kind)) return [];
+
+  const addition = describeAddition(kind, `"${addCommand(commandText)}"`);
+  return [
+    `With two voters, the failure of either stops the cluster. To add a third voter, ${addition}.`,
+  ];
 }
 
 export const isDrill = (members: Members): boolean => members.some(({ status }) => status?.isDrill);
@@ -154,8 +176,7 @@ function* replicationProblems(member: MemberState, members: Members): Generator<
   }
   yield {
     problem: `${member.name} is connected to the leader, but does not accept its entries.`,
-    remedy:
-      "Check its log, whether its disk is full or hung, and whether its link carries large packets.",
+    remedy: `Check its log, whether its disk is full or hung, and whether its link carries large packets. ${see("faults")}`,
   };
 }
 
@@ -164,13 +185,15 @@ interface RemedyContext {
   readonly freeSpace: (status: Status) => string;
   /** Whether the cluster is known to have a quorum. */
   readonly hasQuorum: boolean;
+  readonly kind: ClusterKind;
 }
 
 function* memberProblems(
   member: MemberState,
   members: Members,
-  { commandText, freeSpace, hasQuorum }: RemedyContext,
+  context: RemedyContext,
 ): Generator<Problem> {
+  const { commandText, freeSpace, hasQuorum } = context;
   const { name, status, error } = member;
   if (member.isWaiting) {
     yield waitProblem(name, error ?? "");
@@ -178,7 +201,7 @@ function* memberProblems(
   }
   if (status === undefined) {
     if (member.isUnchecked || member.isArbiter) return;
-    const remedy = unreachableRemedy(member, members, hasQuorum);
+    const remedy = unreachableRemedy(member, members, context);
     yield { problem: `${name} is unreachable: ${error}.`, remedy };
     return;
   }
@@ -190,37 +213,37 @@ function* memberProblems(
     [
       writeObstacle === "disk stalled",
       "has a disk that does not complete writes",
-      `Check the disk and the kernel log. ${hasQuorum ? "If the disk has failed, replace the member." : "Keep the disk, which may have the only copy of the latest writes."}`,
+      `Check the disk and the kernel log. ${hasQuorum ? "If the disk has failed, replace the member." : "Keep the disk, which may have the only copy of the latest writes."} ${see("faults")}`,
     ],
     [
       writeObstacle === "disk full",
       "has a full disk",
-      "Free space on the file system of its data directory.",
+      `Free space on the file system of its data directory. ${see("faults")}`,
     ],
     [
       writeObstacle === "store backlog full",
       "applies no writes until its store has caught up",
-      "Move its data to a faster disk, or give it as much memory as the other members.",
+      `Move its data to a faster disk, or give it as much memory as the other members. ${see("memory")}`,
     ],
     [
       writeObstacle === "commit stalled",
       "has writes that do not commit",
-      "Check the disks of the other voters, and whether their links carry large packets.",
+      `Check the disks of the other voters, and whether their links carry large packets. ${see("faults")}`,
     ],
     [
       hasSlowDisk(status) && !member.isArbiter,
       `needs ${Math.round(syncMs)} ms for a disk sync`,
-      "Move its data to a faster or dedicated disk.",
+      `Move its data to a faster or dedicated disk. ${see("faults")}`,
     ],
     [
       lag > lagEntriesMax,
       `is at least ${lag} entries behind`,
-      "If it does not catch up, check its disk, CPU and bandwidth.",
+      `If it does not catch up, check its disk, CPU and bandwidth. ${see("faults")}`,
     ],
     [
       skewMs > skewMsMax,
       `has a clock skew of at least ${skewMs} ms, compared with ${findReferenceClock(members)?.name}`,
-      "Synchronize the clocks with NTP.",
+      'Synchronize the clocks with NTP, for example with "timedatectl set-ntp true".',
     ],
   ];
   for (const [failed, problem, remedy] of checks) {
@@ -257,22 +280,33 @@ function* memberProblems(
   yield* expiryProblems(`The peer certificate of ${name}`, status.peerCertificateDays);
 }
 
-function unreachableRemedy(member: MemberState, members: Members, hasQuorum: boolean): string {
+function replacementRemedy(
+  { id, name, tunnel }: MemberState,
+  { kind, commandText }: RemedyContext,
+): string {
+  if (!kind.isOfInit) {
+    return `replace it: run ${commandText("member remove", id)}, and add a new member. ${see("replaceMember")}`;
+  }
+  if (tunnel) return `replace it. ${see("behindTunnel")}`;
+  return `${describeReplacement(kind, name)}. ${see("oneHost")}`;
+}
+
+function unreachableRemedy(member: MemberState, members: Members, context: RemedyContext): string {
   const remedy = connectionRemedy(member.error);
   if (remedy !== undefined) return remedy;
 
   if (isReachedByPeer(member, members)) {
     const addressRemedy = member.tunnel
-      ? "Check its --tunnel and the proxy."
-      : "Check --advertise-client-urls, or add a reachable address to --endpoints. If it is behind NAT, run doctor on its host.";
+      ? `Check its --tunnel and the proxy. ${see("proxyErrors")}`
+      : `Check --advertise-client-urls, or add a reachable address to --endpoints. If it is behind NAT, run doctor on its host. ${see("nat")}`;
     return `Its peers still reach it. ${addressRemedy}`;
   }
 
   const start = "Start the member if it is stopped, and check its log.";
-  if (hasQuorum && observeAvailability(member, members) === "no") {
-    return `The leader does not reach it either. ${start} If it is permanently lost, remove and replace it.`;
+  if (context.hasQuorum && observeAvailability(member, members) === "no") {
+    return `The leader does not reach it either. ${start} If it is permanently lost, ${replacementRemedy(member, context)}`;
   }
-  return `It is unknown whether it is running, so run doctor on its host. ${start} Keep its data directory, which may have the only copy of the latest writes.`;
+  return `It is unknown whether it is running, so run doctor on its host. ${start} Keep its data directory, which may have the only copy of the latest writes. ${see("restart")}`;
 }
 
 function freeSpaceRemedy(
@@ -302,15 +336,15 @@ function freeSpaceRemedy(
 function chooseRemedy(error: string, freeSpace: () => string, disarm: string): string {
   if (error.includes("NOSPACE")) return `${freeSpace()} Then run ${disarm}.`;
   if (error.includes("CORRUPT")) {
-    return `Save a snapshot of that member with "quorlet snapshot save", because it may have the only copy of some writes. Then replace it, and run ${disarm}.`;
+    return `Save a snapshot of that member with "quorlet snapshot save", because it may have the only copy of some writes. Then replace it, and run ${disarm}. ${see("differentData")}`;
   }
   if (isRepairError(error)) {
     const cause = error.startsWith("the store")
       ? "Then check its disk."
       : "Its log names the cause: a damaged disk, or a restored older copy of its data.";
-    return `Keep the other voters running until the leader has repaired it. ${cause}`;
+    return `Keep the other voters running until the leader has repaired it. ${cause} ${see("faults")}`;
   }
-  return "Check its log and its links to the other voters.";
+  return `Check its log and its links to the other voters. ${see("peerErrors")}`;
 }
 
 function* expiryProblems(subject: string, days: number | undefined): Generator<Problem> {
@@ -319,8 +353,7 @@ function* expiryProblems(subject: string, days: number | undefined): Generator<P
   const expiry = days < 0 ? "has expired" : `expires in ${days.toFixed(1)} days`;
   yield {
     problem: `${subject} ${expiry}.`,
-    remedy:
-      "Replace the certificate files. They are reloaded without a restart. With init or join, renewal is automatic: check the log, and keep --cert-ttl at 720h or more.",
+    remedy: `Replace the certificate files. They are reloaded without a restart. With init or join, renewal is automatic: check the log, and keep --cert-ttl at 720h or more. ${see("certificates")}`,
   };
 }
 
@@ -337,14 +370,12 @@ function* linkProblems(from: MemberState, members: Members): Generator<Problem> 
     if (broken) {
       yield {
         problem: `${subject} is ${broken.state}.`,
-        remedy:
-          "Open the peer port between them, and check both logs for certificate or proxy errors.",
+        remedy: `Open the peer port between them, and check both logs for certificate or proxy errors. ${see("peerErrors")}`,
       };
     } else if (ms > roundTripMsMax) {
       yield {
         problem: `${subject} has a round trip of ${Math.round(ms)} ms.`,
-        remedy:
-          "Check the network and CPU load, and keep --election-timeout above ten round trips.",
+        remedy: `Check the network and CPU load, and keep --election-timeout above ten round trips. ${see("timeouts")}`,
       };
     }
   }

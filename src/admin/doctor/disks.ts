@@ -1,8 +1,10 @@
 // Reports a disk that is nearly full.
+
 import { sizeText } from "../../base/text/sizeText.ts";
 import type { MetricValues } from "../metrics/metricValues.ts";
 import type { Problem } from "./comparison.ts";
 import type { DiskState, MemberState } from "./memberState.ts";
+import { see } from "./runbooks.ts";
 
 /** A disk is nearly full below both limits, as in the alert QuorletDiskNearlyFull. */
 const availableShareMin = 0.1;
@@ -29,6 +31,6 @@ export function* diskProblems({ name, status }: MemberState): Generator<Problem>
 
   yield {
     problem: `${name} has a nearly full disk: ${sizeText(disk.availableBytes)} of ${sizeText(disk.sizeBytes)} are free.`,
-    remedy: `Free space on the file system of its ${disk.directory === "log" ? "log" : "data directory"}, or enlarge it.`,
+    remedy: `Free space on the file system of its ${disk.directory === "log" ? "log" : "data directory"}, or enlarge it. ${see("faults")}`,
   };
 }

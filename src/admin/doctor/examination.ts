@@ -5,7 +5,7 @@ import { agreementNotes, isComparing } from "./agreement.ts";
 import { authenticationNotes } from "./authentication.ts";
 import { backupNotes } from "./backup.ts";
 import { waitProblems } from "./clientWait.ts";
-import { type Diagnosis, diagnose } from "./diagnosis.ts";
+import { type Diagnosis, diagnose, voterNotes } from "./diagnosis.ts";
 import type { Inquiry } from "./inquiry.ts";
 import type { MemberState } from "./memberState.ts";
 import { memoryNotes } from "./memory.ts";
@@ -21,6 +21,8 @@ export interface ExaminationOptions {
   readonly commandText: CommandText;
   /** Finds out whether `init` has created the cluster, which changes some remedies. */
   readonly isFromInit: () => Promise<boolean>;
+  /** The value of --data-dir, if it was given. */
+  readonly dataDir?: string | undefined;
 }
 
 export interface Examination {
@@ -44,7 +46,7 @@ export async function surveyAfterComparison(inquiry: Inquiry): Promise<readonly 
 export async function examineMembers(
   inquiry: Inquiry,
   members: readonly MemberState[],
-  { commandText, isFromInit }: ExaminationOptions,
+  { commandText, isFromInit, dataDir }: ExaminationOptions,
 ): Promise<Examination> {
   const [access, backup, space, policies] = await Promise.all([
     authenticationNotes(inquiry, members),
@@ -54,11 +56,12 @@ export async function examineMembers(
   ]);
   const isOfInit = await isFromInit();
 
-  const found = diagnose(members, commandText, { space, isOfInit });
+  const found = diagnose(members, commandText, { space, isOfInit, dataDir });
   const waits = waitProblems(inquiry.waitingEndpoints);
   const diagnosis = { ...found, problems: [...waits, ...found.problems, ...policies] };
 
   const notes = [
+    ...voterNotes(members, commandText, { isOfInit, dataDir }),
     ...drillNotes(members),
     ...agreementNotes(members, commandText),
     ...arbiterNotes(members),

@@ -9,6 +9,7 @@ import { labelValue, type MetricValues } from "../metrics/metricValues.ts";
 import type { CommandText } from "../text/commandText.ts";
 import type { Problem } from "./comparison.ts";
 import type { MemberState, MemoryState } from "./memberState.ts";
+import { see } from "./runbooks.ts";
 
 /** The threshold that the member's log also uses. */
 const nearlyFullShare = 0.8;
@@ -48,7 +49,7 @@ export function* memoryProblems(members: readonly MemberState[]): Generator<Prob
     if (responseWaitSec <= responseWaitSecMax) continue;
     yield {
       problem: `A client of ${name} has waited ${Math.round(responseWaitSec)} s for a large response, because slow clients use the memory for responses.`,
-      remedy: "Find them with quorlet top, or give the member more memory.",
+      remedy: `Find them with quorlet top, or give the member more memory. ${see("memory")}`,
     };
   }
 
@@ -73,7 +74,7 @@ export function* memoryProblems(members: readonly MemberState[]): Generator<Prob
     if (status?.errors.includes(reasonIndexFull)) effect = "It has raised the alarm NOSPACE.";
     yield {
       problem: `The keys and leases of ${name} use ${Math.floor((100 * indexBytes) / indexBytesMax)}% of the ${sizeText(indexBytesMax)} that its memory budget of ${sizeText(budgetBytes)} allows. ${effect}`,
-      remedy: "Give it more memory, or delete keys and leases and compact the history.",
+      remedy: `Give it more memory, or delete keys and leases and compact the history. ${see("memory")}`,
     };
   }
 }

@@ -23,6 +23,7 @@ import { nameText } from "../usage/nameText.ts";
 import type { Problem } from "./comparison.ts";
 import type { Inquiry } from "./inquiry.ts";
 import type { MemberState } from "./memberState.ts";
+import { see } from "./runbooks.ts";
 
 /** Works without a quorum. */
 export async function policyProblems(
@@ -83,7 +84,7 @@ function* quotaProblems(
   for (const warning of warnings) {
     yield {
       problem: `${warning.replace(/^./, (letter) => letter.toUpperCase())}.`,
-      remedy: "Lower the quotas with quota set, or provide that much space.",
+      remedy: `Lower the quotas with quota set, or provide that much space. ${see("quotas")}`,
     };
   }
 }
@@ -102,7 +103,7 @@ function* overrideProblems(members: readonly MemberConfig[]): Generator<Problem>
       problem: escapeControls(
         `The setting ${name} is ${text}, but a flag overrides it on ${overridesText(overrides)}.`,
       ),
-      remedy: `Remove --${flag} there, and restart those members one at a time.`,
+      remedy: `Remove --${flag} there, and restart those members one at a time. ${see("settings")}`,
     };
   }
 }
@@ -130,6 +131,6 @@ function* retentionProblems(members: readonly MemberConfig[]): Generator<Problem
     : `${historyRevisions} revisions`;
   yield {
     problem: `The retention of ${text} is not met: history was compacted early to fit a quota, and only ${kept} of it remain.`,
-    remedy: "The leader's log names the quota. Raise it, or lower retention with config set.",
+    remedy: `The leader's log names the quota. Raise it, or lower retention with config set. ${see("freeSpace")}`,
   };
 }

@@ -12,6 +12,7 @@ import {
   observeAvailability,
   observeDirectLink,
 } from "./observations.ts";
+import { see } from "./runbooks.ts";
 
 type Members = readonly MemberState[];
 
@@ -27,8 +28,8 @@ export type Tolerance = {
   readonly mayTolerateMore: boolean;
 };
 
-const resolveRemedy = "Resolve the problems of the voters below.";
-const reconnectRemedy = "First start or reconnect the other voters, which loses nothing.";
+const resolveRemedy = `Resolve the problems of the voters below. ${see("faults")}`;
+const reconnectRemedy = `First start or reconnect the other voters, which loses nothing. ${see("restart")}`;
 const lossCheck =
   'To check that the others are lost, run "quorlet doctor" on each of their hosts, or confirm that the host is off. If one of them has a leader, repair the network instead, because a recovery would split the cluster.';
 

@@ -12,26 +12,25 @@ import {
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { Failure } from "../failure.ts";
 import type { Problem } from "./comparison.ts";
+import { see } from "./runbooks.ts";
 
-const start = "Start it, unless you have stopped it for maintenance or a recovery.";
+const start = `Start it, unless you have stopped it for maintenance or a recovery. ${see("restart")}`;
 /** @param save a sentence that says how to save the data of the directory. */
 const remedies = (save: string): Readonly<Record<Phase, string>> => ({
-  empty: "Run init or join.",
-  creating: "Repeat the init command.",
-  joining: "Repeat the join command.",
-  restoring: "Repeat the command with --from-backup, or empty the directory to discard it.",
-  unconfigured: "Run its init command to store the configuration.",
-  restored: "Stop any members of the previous cluster, and then start this one.",
+  empty: `Run init or join. ${see("createCluster")}`,
+  creating: `Repeat the init command. ${see("createCluster")}`,
+  joining: `Repeat the join command. ${see("addHost")}`,
+  restoring: `Repeat the command with --from-backup, or empty the directory to discard it. ${see("recovery")}`,
+  unconfigured: `Run its init command to store the configuration. ${see("restart")}`,
+  restored: `Stop any members of the previous cluster, and then start this one. ${see("snapshot")}`,
   member: start,
   unmanaged: start,
-  dataLost:
-    "Mount its disk. If the data is lost, start the other members and use join --replace. Use init --from-backup only if no member has its data.",
-  keysLost: `Restore quorlet-pki. ${save} If the keys are lost, then run join --replace with an empty data directory.`,
-  removed: `${save} To add this host again, join with an empty data directory.`,
+  dataLost: `Mount its disk. If the data is lost, start the other members and use join --replace. Use init --from-backup only if no member has its data. ${see("recovery")}`,
+  keysLost: `Restore quorlet-pki. ${save} If the keys are lost, then run join --replace with an empty data directory. ${see("oneHost")}`,
+  removed: `${save} To add this host again, join with an empty data directory. ${see("addHost")}`,
 });
 
-const faultRemedy =
-  "Do not use --force-new-cluster on this member, and copy its data directory before you change it. While a majority of the others is running, start it so that the leader can repair it, or replace it. Otherwise continue with another member or a backup.";
+const faultRemedy = `Do not use --force-new-cluster on this member, and copy its data directory before you change it. While a majority of the others is running, start it so that the leader can repair it, or replace it. Otherwise continue with another member or a backup. ${see("recovery")}`;
 
 const comparisonNote =
   "To choose among stopped members with the same history ID, compare their last log entries. The highest term decides, and then the highest index.";
@@ -73,6 +72,6 @@ const faultProblems = ({ name, faults }: StoppedMember): readonly Problem[] =>
   faults.map(({ part, reason }) => ({
     problem: `The ${part} of ${name} cannot be used: ${reason}.`,
     remedy: reason.includes("log is missing")
-      ? "Mount its disk, or pass its current location in --wal-dir. If it is lost, move the data directory aside, and replace the member."
+      ? `Mount its disk, or pass its current location in --wal-dir. If it is lost, move the data directory aside, and replace the member. ${see("oneHost")}`
       : faultRemedy,
   }));

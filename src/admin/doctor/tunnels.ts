@@ -1,8 +1,10 @@
 // Findings about tunnels.
+
 import { tunnelErrorText } from "../../protocol/net/tunnelUrl.ts";
 import type { Problem } from "./comparison.ts";
 import type { Skipped } from "./inquiry.ts";
 import type { MemberState } from "./memberState.ts";
+import { see } from "./runbooks.ts";
 
 /**
  * Matches the errors that show a misconfigured tunnel. Any other failure may only mean a rate
@@ -16,7 +18,7 @@ export function* tunnelProblems({ name, tunnel }: MemberState): Generator<Proble
   if (tunnel?.error === undefined || !wrongResponse.test(tunnel.error)) return;
   yield {
     problem: `${name} is running, but its tunnel does not lead to it: ${tunnel.error}.`,
-    remedy: "Correct the proxy, or repeat the member's init or join with the correct --tunnel.",
+    remedy: `Correct the proxy, or repeat the member's init or join with the correct --tunnel. ${see("proxyErrors")}`,
   };
 }
 

@@ -73,6 +73,7 @@ async function checkCluster(call: Call, inquiry: Inquiry): Promise<void> {
   const { diagnosis, access, notes } = await examineMembers(inquiry, members, {
     commandText: call.commandText,
     isFromInit: () => isFromInit(call),
+    dataDir: call.line.given.get("data-dir"),
   });
 
   await call.print({

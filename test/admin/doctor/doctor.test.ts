@@ -1,8 +1,11 @@
 // The diagnosis and the report of doctor for given states.
+
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { diagnose } from "../../../src/admin/doctor/diagnosis.ts";
+import { diagnose, voterNotes } from "../../../src/admin/doctor/diagnosis.ts";
 import type { MemberState, Status } from "../../../src/admin/doctor/memberState.ts";
+import { runbooks } from "../../../src/admin/doctor/runbooks.ts";
 import { reportLines } from "../../../src/cli/doctor/report.ts";
 import {
   instanceHeader,
@@ -196,7 +199,12 @@ test("a voter under log repair is reported and does not count towards fault tole
 
 test("a recovery is unfinished until the cluster has three voters", () => {
   for (const { recoveryMethod, isOfInit, count, expected } of [
-    { recoveryMethod: "restore", isOfInit: true, count: 1, expected: /only one voter.*run join/ },
+    {
+      recoveryMethod: "restore",
+      isOfInit: true,
+      count: 1,
+      expected: /only one voter.*quorlet join/,
+    },
     { recoveryMethod: "restore", isOfInit: true, count: 2, expected: /only 2 voters/ },
     { recoveryMethod: "restore", isOfInit: true, count: 3, expected: /^$/ },
     { recoveryMethod: "restore", isOfInit: false, count: 1, expected: /^$/ },
@@ -266,4 +274,54 @@ test("the report fits 80 columns and escapes control characters", () => {
 test("a few delayed syncs of a new member are not reported as a slow disk", () => {
   const members = membersWith({ syncMs: 183, syncTotalMs: 1_464, fastSyncs: 4 });
   assert.deepEqual(diagnose(members).problems, []);
+});
+
+const command = (...words: readonly string[]): string => `quorlet ${words.join(" ")}`;
+
+test("two voters are no problem, but get the commands that add a third", () => {
+  const two = membersWith({}, 2);
+  const note = (isOfInit: boolean): string => voterNotes(two, command, { isOfInit }).join();
+
+  assert.deepEqual(diagnose(two).problems, []);
+  assert.match(note(true), /third voter, run "quorlet token create" .* "quorlet join TOKEN /);
+  assert.match(note(false), /third voter, run "quorlet member add NAME --peer-urls=URL"/);
+  for (const count of [1, 3]) assert.deepEqual(voterNotes(membersWith({}, count), command, {}), []);
+});
+
+test("the remedy for a lost host has the commands that replace it", () => {
+  const members = membersWith({}).map(({ status, ...member }) =>
+    member.id === "3" || !status
+      ? { ...member, error: "connection refused" }
+      : { ...member, status: { ...status, links: { 3: { state: "down" } } as const } },
+  );
+  const remedy = (isOfInit: boolean): string =>
+    diagnose(members, command, { isOfInit, dataDir: "/my data" }).problems[0]?.remedy ?? "";
+
+  assert.match(remedy(true), /"quorlet token create --data-dir '\/my data'"/);
+  assert.match(remedy(true), /"quorlet join TOKEN --advertise HOST --replace m3 --data-dir DIR"/);
+  assert.match(remedy(false), /"quorlet member remove 3".* "Replace a member"/);
+});
+
+test("each remedy has a command or names its runbook", () => {
+  const states: readonly Partial<Status>[] = [
+    ...(["disk stalled", "disk full", "store backlog full", "commit stalled"] as const).map(
+      (writeObstacle) => ({ writeObstacle }),
+    ),
+    { syncMs: 500, appliedIndex: 1, quotaPercent: 99, clockOffsetMs: [0, 10], version: "2.0.0" },
+    { errors: ["memberID:1 alarm:NOSPACE", "memberID:1 alarm:CORRUPT", "etcdserver: no leader"] },
+    { clientCertificateDays: 1, clientExpiries: [["app", 0]] },
+    { links: { 2: { state: "down" }, 3: { state: "direct", roundTripMs: 900 } } },
+  ];
+
+  for (const state of states) {
+    const { problems } = diagnose(membersWith(state));
+    assert.notEqual(problems.length, 0);
+    for (const { remedy } of problems) assert.match(remedy, /"(quorlet|timedatectl) |See "/);
+  }
+});
+
+test("each runbook is a section of the manual", () => {
+  for (const [page, heading] of Object.values(runbooks)) {
+    assert.match(readFileSync(`src/docs/${page}`, "utf8"), new RegExp(`^#+ ${heading}$`, "m"));
+  }
 });

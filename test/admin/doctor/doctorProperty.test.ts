@@ -82,7 +82,7 @@ const problemClaims: readonly Claim[] = [
       responding.some((peer) => truth.link(peer, truth.named(name)) !== "down"),
   ],
   [
-    /^(m\d) is unreachable: .* The leader does not reach it either.* remove and replace it/,
+    /^(m\d) is unreachable: .* The leader does not reach it either.* If it is permanently lost/,
     ({ truth }, name) => !truth.hasLeader(truth.named(name)) && truth.acceptsWrites,
   ],
   [
