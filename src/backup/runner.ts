@@ -287,7 +287,7 @@ export class BackupRunner {
   async #readHead(signal: AbortSignal): Promise<Head> {
     const head = await this.#source.head(signal);
     // Only root may take a snapshot. Other users fail here, before anything is stored.
-    await this.#source.auth(signal);
+    await this.#source.requireRoot(signal);
     return head;
   }
 

@@ -97,6 +97,11 @@ export class Source {
     }
   }
 
+  /** @throws unless the user has the role root, which a snapshot needs. Anyone may call `auth`. */
+  async requireRoot(signal?: AbortSignal): Promise<void> {
+    await this.#read("/etcdserverpb.Auth/RoleList", emptyBytes, signal);
+  }
+
   /** @returns the granted TTL in seconds; 0 if the lease no longer exists. */
   async leaseTtl(id: LeaseId): Promise<number> {
     const request = encodeLeaseTimeToLiveRequest(this.#writer, { id, keys: false });

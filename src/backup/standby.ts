@@ -123,6 +123,7 @@ export class Standby {
     try {
       const head = await source.head(signal);
       // Only root may take a snapshot. Other users fail here, before anything is stored.
+      await source.requireRoot(signal);
       const { version: authVersion } = await source.auth(signal);
       checkCluster(manifest, head);
 

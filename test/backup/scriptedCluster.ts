@@ -112,6 +112,7 @@ export class ScriptedCluster implements Channel {
       };
       return historyIdResponse.encode(new Writer(), header, this);
     }
+    if (path.endsWith("/RoleList")) return encode("etcdserverpb.AuthRoleListResponse", {});
     if (path.endsWith("/AuthStatus")) {
       return encode("etcdserverpb.AuthStatusResponse", { authRevision: this.authRevision });
     }
