@@ -34,7 +34,6 @@ export const local = new LocalMember(join(root, "data"));
 const host = new SetupHost();
 export const cluster = new LocalMember(host.dataDir);
 after(() => host.kill());
-mock.method(reporter, "info", () => {});
 mock.method(reporter, "warn", () => {});
 
 const [client, peer] = await freePorts(2);
@@ -45,8 +44,14 @@ const keyFile = join(files, "key.txt");
 export const snapshotFile = join(files, "snapshot.db");
 export const source = [`--from-backup=${backup}`, `--key-file=${keyFile}`];
 const address = "127.0.0.62";
-// While the peer port is taken, a recovery does not wait for the calls of an earlier cluster.
-createServer().listen(peer, address).unref();
+
+// While the peer port is taken, a recovery does not wait for the calls of an earlier cluster. The
+// checks of the host before and after the restore need it free.
+const occupant = createServer().unref();
+mock.method(reporter, "info", (text: string) => {
+  if (text.startsWith("Restoring from")) occupant.listen(peer, address);
+  if (text.startsWith("Restored ")) occupant.close();
+});
 
 async function quorlet(...args: readonly string[]): Promise<void> {
   const { code, stderr } = await ownCtl({ tool: "quorlet", args });
@@ -76,7 +81,10 @@ const token = await cluster.createToken(10 * timeoutMs);
 
 async function setUp(command: string, flags: readonly string[]): Promise<void> {
   const own = [`--data-dir=${local.dataDir}`, `--advertise=${address}`, ...ports];
-  await runSetup(command, [...own, ...flags]).finally(() => local.unlock());
+  await runSetup(command, [...own, ...flags]).finally(() => {
+    occupant.close();
+    return local.unlock();
+  });
 }
 
 export const init = (...flags: readonly string[]): Promise<void> => setUp("init", flags);

@@ -231,6 +231,9 @@ test("the member starts at the reported revision, and after a restore doctor ask
 
   await ready(host.quorlet(init));
   const { code, stdout } = await quorlet("doctor");
-  assert.match(stdout, /^Problem: The cluster was recovered, but has only one voter.*quorlet join/ms);
+  assert.match(
+    stdout,
+    /^Problem: The cluster was recovered, but has only one voter.*quorlet join/ms,
+  );
   assert.equal(code, 1);
 });

@@ -2,14 +2,13 @@
 // interface.
 
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import type { Child, Environment } from "../../../bench/harness/child.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { runSetup } from "../../../src/cli/setup/run.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";
 import { send } from "../../../src/setup/request.ts";
 import { noLoopbackReason } from "../../support/needs.ts";
@@ -67,11 +66,12 @@ async function voters(host: SetupHost): Promise<string> {
     .join("");
 }
 
-/** Stops a join after the cluster has accepted it, by occupying its client port. */
+/** Runs a join until the cluster has accepted it, without starting its server. */
 async function interrupt(host: SetupHost, line: string): Promise<void> {
-  const occupant = createServer().listen(portsOf(host)[0], "127.0.0.1");
-  await once(occupant, "listening");
-  await fails(start(host, line), /in use/).finally(() => occupant.close());
+  const [command = "", ...args] = `${line} ${flagsOf(host)}`.split(" ");
+  await runSetup(command, [...args, "--data-dir", host.dataDir]).finally(() =>
+    new LocalMember(host.dataDir).unlock(),
+  );
 }
 
 function deleteDataExceptKeys({ dataDir }: SetupHost): void {
