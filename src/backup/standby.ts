@@ -19,7 +19,7 @@ import { Timeline } from "./timeline.ts";
 const writeMsMax = 10_000;
 
 export interface StandbyOptions {
-  readonly source: Pick<Source, "head" | "auth">;
+  readonly source: Pick<Source, "head" | "auth" | "requireRoot">;
   /** Compares the cluster with the end of a period. @throws {EtcdError} */
   readonly findGap: (period: Period, signal: AbortSignal) => Promise<HistoryGap | undefined>;
   readonly destination: Destination;

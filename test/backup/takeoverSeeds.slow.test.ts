@@ -82,7 +82,11 @@ class Process {
 
   #newStandby(): Standby {
     return new Standby({
-      source: { head: this.#head, auth: async () => ({ revision: 1, version: "" }) },
+      source: {
+        head: this.#head,
+        auth: async () => ({ revision: 1, version: "" }),
+        requireRoot: async () => {},
+      },
       findGap: (period) => this.#ask(() => this.cluster.gapAfter(period)),
       destination: this.host.destination,
       runtime: this.host,
