@@ -96,6 +96,8 @@ function drawEpisode(random: Prng, scenario: Omit<Scenario, "episodes">): Episod
   // etcd exits on a full disk, and 0.13.0 does not report one to its clients.
   if (release === "current") faults.push("diskFull", "diskFullAndBehind");
   if (proxyStatus === undefined) faults.push("replaced");
+  // A client that has closed a silent connection has only its memory of the cluster.
+  if (scenario.hasStranger) faults.push("frozen", "frozen", "frozen", "frozen");
   // Only the gateway leaves a member that does not say that it cannot serve.
   if (route === "follow" && scenario.gatewayHasLogin) faults.push("behind");
 
