@@ -7,12 +7,25 @@ import { type TestContext, test } from "node:test";
 import { withConnection } from "../../../bench/targets/advertised.ts";
 import { leaderOnly, type Target } from "../../../bench/targets/target.ts";
 import { framed } from "../../../src/client/connection/grpcMessages.ts";
+import { healthDetails } from "../../../src/protocol/proto/healthCodec.ts";
 import { encode } from "../../../src/protocol/proto/message.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { ownCtl } from "../testEnvironment.ts";
 
 const denied = { "grpc-status": 7, "grpc-message": "etcdserver: permission denied" };
+
+/** The response to the health check with which a client begins each connection. */
+const health = healthDetails
+  .encode(new Writer(), {
+    status: 1,
+    clusterId: 1n,
+    memberId: 1n,
+    historyId: "",
+    isDiskFull: false,
+  })
+  .slice();
 
 /**
  * A gRPC server that records each method and token. If `respond` returns nothing, the call fails.
@@ -24,8 +37,9 @@ async function mockMember(
   const calls: string[] = [];
   const server = createServer().on("stream", (stream, headers) => {
     const method = headers[":path"]?.split("/")[2] ?? "";
-    calls.push(`${method} ${headers.token ?? ""}`.trim());
-    const response = respond(method, stream);
+    const isHealthCheck = method === "Check";
+    if (!isHealthCheck) calls.push(`${method} ${headers.token ?? ""}`.trim());
+    const response = isHealthCheck ? health : respond(method, stream);
     stream.on("error", () => {}).resume();
     stream.respond({ ":status": 200 }, { waitForTrailers: true });
     stream.on("wantTrailers", () => stream.sendTrailers(response ? { "grpc-status": 0 } : denied));
