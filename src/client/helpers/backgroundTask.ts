@@ -21,7 +21,8 @@ export interface HelperOptions {
    * Receives each error after which the helper continues, such as an outage, a full disk or a lost
    * lease. An error that stops the helper rejects `done` instead. If this function throws, that is
    * an uncaught exception. During an outage, it receives the same error only every ten seconds,
-   * however many helpers share it. Default: these errors are not shown anywhere.
+   * however many helpers share it. Default: these errors are not shown, except for one process
+   * warning if no member has ever been reached.
    */
   readonly onError?: (error: Error) => void;
   /** Closes the helper when it aborts. Default: none. */
