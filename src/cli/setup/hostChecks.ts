@@ -15,6 +15,7 @@ import { type Bound, bindEvery } from "../../server/host/listeners/bindEvery.ts"
 import { checkOpenFiles } from "../../server/host/openFiles.ts";
 import { readUserLimits } from "../../server/host/userLimitsFile.ts";
 import { logsIn } from "../../storage/directory/logPlace.ts";
+import { printWarning } from "../serve/print.ts";
 import type { ServeConfig } from "../serve/serve.ts";
 import type { SetupLine } from "./setupLine.ts";
 
@@ -34,12 +35,26 @@ export async function checkHost(
   isNew: boolean,
 ): Promise<void> {
   checkOpenFiles(1);
-  await checkPorts(listAddresses(config, line), config.clients.listeners.reusePort === true);
-  checkLogFiles(config);
-  await checkInputFiles(config).catch((cause) => {
-    throw new StartError(errorMessage(cause), { cause });
+  const addresses = listAddresses(config, line);
+  const ports = addresses.filter(({ at }) => at.path === undefined);
+  await checkPorts(ports, config.clients.listeners.reusePort === true);
+
+  const sockets = addresses.filter(({ at }) => at.path !== undefined);
+  await checkPaths(config, sockets).catch((cause) => {
+    const message = errorMessage(cause);
+    if (line.settings.isSet("data-dir")) throw new StartError(message, { cause });
+
+    // Paths from RuntimeDirectory=, LogsDirectory= or LoadCredential= appear when the unit starts.
+    printWarning(`${message}; the service will start only if systemd provides this path`);
   });
+
   if (isNew) await checkStorage(config);
+}
+
+async function checkPaths(config: ServeConfig, sockets: readonly Listening[]): Promise<void> {
+  await checkPorts(sockets, false);
+  checkLogFiles(config);
+  await checkInputFiles(config);
 }
 
 function listAddresses({ clients, listenPeers }: ServeConfig, { given }: SetupLine): Listening[] {
