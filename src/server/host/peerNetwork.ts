@@ -43,7 +43,7 @@ import { PortLink } from "../transport/port.ts";
 import { RejectionLog } from "../transport/rejectionLog.ts";
 import type { LinkConditions } from "../transport/slowLink.ts";
 import { reject, SocketLink } from "../transport/socket.ts";
-import { StartingPeers } from "../transport/startingPeers.ts";
+import { StartingPeers, startingReason } from "../transport/startingPeers.ts";
 import type { MeshEndpoint } from "./control.ts";
 import { linkUrl } from "./listeners/address.ts";
 import { bindEvery } from "./listeners/bindEvery.ts";
@@ -172,7 +172,7 @@ export class PeerNetwork {
       accept: (request, stream, head) => {
         this.instances.onHandshake(senderIn(request.headers), request.headers);
         if (this.#sockets !== undefined) this.#sockets.accept(request, stream, head);
-        else reject(stream, { status: 503, reason: "the member is starting" });
+        else reject(stream, { status: 503, reason: startingReason });
       },
       members: () => this.#members?.(),
       requiredLevel: () => this.#requiredLevel?.() ?? 0,

@@ -25,6 +25,7 @@ import {
   reportRejection,
 } from "./handshake.ts";
 import { outgoingHint } from "./setupHints.ts";
+import { startingReason } from "./startingPeers.ts";
 import { parseUnixUrl } from "./unixSocket.ts";
 
 export interface DialTarget {
@@ -187,8 +188,9 @@ export class PeerDialler {
     const { log, peer, isEnrolled, isStarting } = this.#target;
     const { connectionKind } = this.#options;
 
-    // A member is added before it listens.
-    const isExpected = reason.includes("ECONNREFUSED") && isStarting?.(peer) === true;
+    // A member is added before it listens, and listens before it accepts peers.
+    const isRefused = reason.includes("ECONNREFUSED") || reason.includes(startingReason);
+    const isExpected = isRefused && isStarting?.(peer) === true;
     // A peer may be down for days, so warn once per address and reason, not once per attempt.
     const level = isExpected || reason === this.#reasons.get(address) ? "debug" : "warn";
     log[level]("could not connect to a peer", {

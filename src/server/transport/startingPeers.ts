@@ -3,6 +3,8 @@ import type { MemberId } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
 
 export const startMsMax = 30_000;
+/** Why a member that already listens still refuses its peers. */
+export const startingReason = "the member is starting";
 
 export class StartingPeers {
   readonly #clock: Clock;

@@ -18,8 +18,12 @@ import {
   peerUrlLengthMax,
 } from "../../../src/server/transport/handshake.ts";
 import { listenForPeers } from "../../../src/server/transport/peerListener.ts";
-import { SocketLink, type SocketLinkLimits } from "../../../src/server/transport/socket.ts";
-import { StartingPeers, startMsMax } from "../../../src/server/transport/startingPeers.ts";
+import { reject, SocketLink, type SocketLinkLimits } from "../../../src/server/transport/socket.ts";
+import {
+  StartingPeers,
+  startingReason,
+  startMsMax,
+} from "../../../src/server/transport/startingPeers.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
 const clusterId = 0xabcn;
@@ -510,4 +514,25 @@ test("a peer's frame in fragments of one byte keeps little memory, and arrives",
 
   assert.deepEqual(Buffer.from(await received), Buffer.alloc(5_001, 7));
   assert.ok(results().every((bytes) => bytes < 12_000));
+});
+
+test("a new member that listens but is still starting causes no warning", async (t) => {
+  const server = createServer().on("upgrade", (_request, stream) =>
+    reject(stream, { status: 503, reason: startingReason }),
+  );
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  t.after(() => server.close());
+
+  const levels: string[] = [];
+  const record =
+    (level: string) =>
+    (message: string): void => {
+      if (message === "could not connect to a peer") levels.push(level);
+    };
+  const log = { ...silentLog, debug: record("debug"), warn: record("warn") };
+  const { port } = server.address() as AddressInfo;
+  linkOf(t, one, { log, isStarting: () => true }).setPeer(two, `http://127.0.0.1:${port}`);
+
+  await turnsUntil(() => levels.length >= 2, "two attempts");
+  assert.ok(!levels.includes("warn"));
 });
