@@ -27,6 +27,8 @@ export interface ExaminationOptions {
 
 export interface Examination {
   readonly diagnosis: Diagnosis;
+  /** The advice to add a third voter. */
+  readonly voters: readonly string[];
   /** The notes about authentication. */
   readonly access: readonly string[];
   readonly notes: readonly string[];
@@ -61,7 +63,6 @@ export async function examineMembers(
   const diagnosis = { ...found, problems: [...waits, ...found.problems, ...policies] };
 
   const notes = [
-    ...voterNotes(members, commandText, { isOfInit, dataDir }),
     ...drillNotes(members),
     ...agreementNotes(members, commandText),
     ...arbiterNotes(members),
@@ -72,5 +73,6 @@ export async function examineMembers(
   }
   for (const note of [...backup, ...memoryNotes(members)]) notes.push(note);
 
-  return { diagnosis, access, notes };
+  const voters = voterNotes(members, commandText, { isOfInit, dataDir });
+  return { diagnosis, voters, access, notes };
 }

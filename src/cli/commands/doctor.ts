@@ -70,15 +70,15 @@ async function checkCluster(call: Call, inquiry: Inquiry): Promise<void> {
   }
 
   const members = clusters.flatMap((one) => one.members);
-  const { diagnosis, access, notes } = await examineMembers(inquiry, members, {
+  const { diagnosis, voters, access, notes } = await examineMembers(inquiry, members, {
     commandText: call.commandText,
     isFromInit: () => isFromInit(call),
     dataDir: call.line.given.get("data-dir"),
   });
 
   await call.print({
-    simple: () => reportLines(diagnosis, [access, notes], skipped),
-    json: () => ({ ...diagnosis, notes: [...access, ...notes], skipped }),
+    simple: () => reportLines(diagnosis, [voters, access, notes], skipped),
+    json: () => ({ ...diagnosis, notes: [...access, ...voters, ...notes], skipped }),
   });
   failOn(diagnosis.problems);
 }
