@@ -4,7 +4,13 @@ import { maxOf } from "../../src/base/collections/extremes.ts";
 import { sizeText } from "../../src/base/text/sizeText.ts";
 import { classifyFailure, describeFailures } from "../failures.ts";
 import { sharesText } from "../measure/profile.ts";
-import { type BenchResult, countsEvents, hasFinalWait, hasSizedClients } from "../result.ts";
+import {
+  type BenchResult,
+  countsEvents,
+  hasFinalWait,
+  hasSizedClients,
+  unitsOf,
+} from "../result.ts";
 import { counted } from "../targets/setup.ts";
 import { warmUpText } from "../warmUp.ts";
 import { wasDisturbed } from "../warnings.ts";
@@ -121,14 +127,15 @@ function latencyLine({ verb, done, latencyMs }: BenchResult): string {
   return `${subject} in ms: p50 ${digits(p50)}, p90 ${digits(p90)}, p99 ${digits(p99)}, p99.9 ${digits(p999)}, max ${digits(max)}`;
 }
 
-function warmUpLines({ warmUp, round }: BenchResult): readonly string[] {
+function warmUpLines({ warmUp, round, verb }: BenchResult): readonly string[] {
   if (warmUp === undefined || round > 0) return [];
 
   const first = warmUp.intervals.slice(0, firstIntervals);
   const rates = first.map(({ perSec }) => integerText(perSec)).join(", ");
   const cpu = first.flatMap(({ cpuUs }) => (cpuUs ? digits(cpuUs) : [])).join(", ");
   const cost = cpu && `; ${cpu} µs each`;
-  return [`warm-up: ${warmUpText(warmUp)}`, `its first seconds: ${rates} operations/s${cost}`];
+  const unit = unitsOf([{ verb }]).plural;
+  return [`warm-up: ${warmUpText(warmUp)}`, `its first seconds: ${rates} ${unit}/s${cost}`];
 }
 
 function costLine({ server, load, verb }: BenchResult): string {
