@@ -1,7 +1,7 @@
 // `npm run figures`: repeats the published measurements, and replaces their result files.
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
-import { delimiter, join } from "node:path";
+import { join } from "node:path";
 import { projectRoot } from "../../support/paths.ts";
 import {
   isMeasurementName,
@@ -42,14 +42,14 @@ function main(args: readonly string[]): number {
 /** Returns the JSON lines of all runs, or undefined if one failed. */
 function measure(name: MeasurementName): string | undefined {
   const program = join(projectRoot, ".build/bench/main.js");
-  const { commands, etcdVariable = "QUORLET_ETCD_3_7" }: Measurement = measurements[name];
+  const { commands, etcdVariable = "QUORLET_ETCD" }: Measurement = measurements[name];
   const etcdFolder = process.env[etcdVariable];
   if (etcdFolder === undefined) {
     console.error(`${etcdVariable} must name the folder with etcd`);
     return undefined;
   }
 
-  const env = { ...process.env, PATH: `${etcdFolder}${delimiter}${process.env.PATH}` };
+  const env = { ...process.env, QUORLET_ETCD: etcdFolder };
   let lines = "";
 
   for (let repetition = 1; repetition <= repetitions; repetition++) {

@@ -8,7 +8,7 @@ export const repetitions = 5;
 export interface Measurement {
   /** The major version of Node with which the figures are published. */
   readonly node: number;
-  /** The variable that names the folder with `etcd`. Default: `QUORLET_ETCD_3_7`. */
+  /** The variable that names the folder with `etcd`. Default: `QUORLET_ETCD`. */
   readonly etcdVariable?: string;
   /** The arguments of `quorlet bench`. */
   readonly commands: readonly string[];
@@ -37,9 +37,9 @@ export const gatewayFaults = [
 export const measurements = {
   layers: { node: 26, commands: ["layers --rounds 1"] },
   headline: { node: 26, commands: ["headline --peer etcd --rounds 1 --duration 3s"] },
-  "headline-etcd-3.5": {
+  "headline-etcd-3.7": {
     node: 26,
-    etcdVariable: "QUORLET_ETCD",
+    etcdVariable: "QUORLET_ETCD_3_7",
     commands: ['headline --peer etcd --rounds 1 --duration 3s --only "× 100"'],
   },
   curve: {

@@ -105,8 +105,11 @@ function throughputTable(): string {
   return tabulate("Load × clients", loads, rateColumns);
 }
 
-function olderEtcdTable(): string {
-  return tabulate("Load × clients", read("headline-etcd-3.5"), rateColumns);
+function newerEtcdTable(): string {
+  return tabulate("Load × clients", read("headline-etcd-3.7"), {
+    ...rateColumns,
+    "Memory, MiB": (runs) => formatBoth(runs, ({ server }) => server?.anonMiB),
+  });
 }
 
 function lowRatesTable(): string {
@@ -230,7 +233,7 @@ function tunnelTable(): string {
 export const figureTables: Readonly<Record<string, () => string>> = {
   layers: layersTable,
   throughput: throughputTable,
-  "older-etcd": olderEtcdTable,
+  "newer-etcd": newerEtcdTable,
   "low-rates": lowRatesTable,
   cost: costTable,
   idle: idleTable,
