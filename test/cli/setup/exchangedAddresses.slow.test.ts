@@ -50,8 +50,8 @@ test("two members exchange their addresses one after the other", async () => {
   const first = await ready(run("b", "join", 2));
   await prints(first, /member c is still listed with it/);
 
-  await ready(run("c", "join", 1));
-  await moved(first);
+  const second = await ready(run("c", "join", 1));
+  await Promise.all([first, second].map(moved));
   assert.deepEqual(await listedUrls(), { a: peerUrl(0), b: peerUrl(2), c: peerUrl(1) });
 });
 
