@@ -34,7 +34,7 @@ import type {
 import { type BatchChannelLimits, defaultBatchChannelLimits } from "./channelLimits.ts";
 import { type ConnectionHooks, MemberConnection, type PendingCall } from "./memberConnection.ts";
 import { type Failover, MemberPool } from "./memberPool.ts";
-import { judgeCall, maySucceedElsewhere } from "./verdict.ts";
+import { classifyCall, maySucceedElsewhere } from "./verdict.ts";
 import { WaitingCalls } from "./waitingCalls.ts";
 import { WriteOrder } from "./writeOrder.ts";
 
@@ -482,7 +482,7 @@ export class BatchChannel implements Channel {
 
   /** An unhealthy member now has a lower rank, so a read is retried on another one. */
   #onFailure(call: PendingCall, error: EtcdError): void {
-    const finding = judgeCall(error, this.#paths[call.method]);
+    const finding = classifyCall(error, this.#paths[call.method]);
     const hasAlternative = maySucceedElsewhere(finding) && this.#pool.connections.size > 1;
     if (hasAlternative && this.#mayRepeat(call)) this.#send(call, call.repeat);
     else this.#fail(call, error);

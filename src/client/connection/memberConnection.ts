@@ -18,7 +18,7 @@ import { toError } from "./proxyErrors.ts";
 import type { ServerIds } from "./serverIdentity.ts";
 import { checkHealth } from "./serviceTest.ts";
 import type { Transport, TransportListener } from "./transport.ts";
-import { judgeCall, maySucceedElsewhere } from "./verdict.ts";
+import { classifyCall, maySucceedElsewhere } from "./verdict.ts";
 
 /** The connection counts as lost after this many of the member's heartbeats are missing. */
 export const missedHeartbeatsMax = 3;
@@ -469,7 +469,7 @@ export class MemberConnection implements TransportListener {
     const call = this.#take(this.#calls, id);
     const stream = this.#take(this.#streams, id);
     const method = (call ?? stream?.head)?.method;
-    const finding = judgeCall(failure, this.#hooks.paths[method ?? -1]);
+    const finding = classifyCall(failure, this.#hooks.paths[method ?? -1]);
 
     if (finding.cause === "no leader") this.#readiness = 0;
     if (maySucceedElsewhere(finding)) this.#onFault();

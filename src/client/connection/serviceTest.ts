@@ -7,7 +7,7 @@ import { Malformed } from "../../protocol/proto/reader.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import type { ProbeRequest, Probes } from "./probes.ts";
 import { fetchIdentity, type ServerIds } from "./serverIdentity.ts";
-import { type Finding, judge, type RequestKind, type Verdict } from "./verdict.ts";
+import { classify, type Finding, type RequestKind, type Verdict } from "./verdict.ts";
 
 interface TestedConnection {
   readonly probes: Probes;
@@ -33,8 +33,8 @@ const health: ProbeRequest = {
 const ask = (probes: Probes, probe: ProbeRequest, request: RequestKind): Promise<Finding> =>
   probes.request({ timeoutMs: testMsMax, ...probe }).then(
     (response) =>
-      judge({ request, reportsFullDisk: probe.path === healthPath && isDiskFull(response) }),
-    (failure: EtcdError) => judge({ request, failure }),
+      classify({ request, reportsFullDisk: probe.path === healthPath && isDiskFull(response) }),
+    (failure: EtcdError) => classify({ request, failure }),
   );
 
 function isDiskFull(response: Uint8Array): boolean {

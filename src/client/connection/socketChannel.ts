@@ -21,7 +21,7 @@ import { SameCluster } from "./sameCluster.ts";
 import type { ServerIds } from "./serverIdentity.ts";
 import { identify } from "./serviceTest.ts";
 import { type Dial, handshakeMsDefault } from "./transport.ts";
-import { judgeCall } from "./verdict.ts";
+import { classifyCall } from "./verdict.ts";
 
 export interface SocketOptions extends ClientOptions {
   /** The headers to send with every call, such as `{ token: "…" }`. Default: none. */
@@ -201,7 +201,7 @@ export class SocketChannel extends BatchChannel {
         : { ...options, timeoutMs: options.timeoutMs - (realTime.nowMs() - startMs) };
 
     return super.unary(path, kept, options).catch(async (error: EtcdError) => {
-      if (judgeCall(error, path).cause !== "no space") throw error;
+      if (classifyCall(error, path).cause !== "no space") throw error;
 
       const { timeoutMs = moveMsMax } = withRemainingTime();
       const limit = { ...options, timeoutMs: Math.min(timeoutMs, moveMsMax) };

@@ -102,7 +102,7 @@ const table: readonly Row[] = [
   { verdict: "unknown", cause: "denied", matches: isDenied },
 ];
 
-export function judge({ request, failure, reportsFullDisk }: Response): Finding {
+export function classify({ request, failure, reportsFullDisk }: Response): Finding {
   if (reportsFullDisk) return { verdict: "rejects", cause: "disk full" };
 
   if (failure === undefined) {
@@ -116,9 +116,9 @@ export function judge({ request, failure, reportsFullDisk }: Response): Finding 
   return row ?? { verdict: "unknown", cause: "other" };
 }
 
-/** Judges the failure of an application's call. A proxy may have routes only for etcd's services. */
-export const judgeCall = (failure: Failure, path = ""): Finding =>
-  judge({ request: path.startsWith("/etcdserverpb.") ? "other" : "local", failure });
+/** Classifies the failure of an application's call. A proxy may have routes only for etcd's services. */
+export const classifyCall = (failure: Failure, path = ""): Finding =>
+  classify({ request: path.startsWith("/etcdserverpb.") ? "other" : "local", failure });
 
 /** Whether the call has a better chance at another member, which costs nothing if one is connected. */
 export const maySucceedElsewhere = ({ verdict, cause }: Finding): boolean =>

@@ -13,7 +13,7 @@ import type { MemberConnection } from "../../client/connection/memberConnection.
 import type { ServerIds } from "../../client/connection/serverIdentity.ts";
 import { checkHealth, identify } from "../../client/connection/serviceTest.ts";
 import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
-import { type Finding, judge } from "../../client/connection/verdict.ts";
+import { classify, type Finding } from "../../client/connection/verdict.ts";
 import { parsed } from "../../client/kv/results.ts";
 import { timerMsMax } from "../../client/numbers.ts";
 import type { ProxyRules } from "../../protocol/net/proxyRules.ts";
@@ -160,7 +160,7 @@ export class MemberSession {
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
 
-      const finding = judge({ request: "quorumRead", failure: error });
+      const finding = classify({ request: "quorumRead", failure: error });
       if (finding.verdict === "rejects") return toRejection(finding);
       if (finding.cause === "timeout" || finding.cause === "cluster") {
         return { outcome: "inconclusive" };

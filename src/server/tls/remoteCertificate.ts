@@ -13,7 +13,7 @@ interface Fields {
 
 const fieldsBySocket = new WeakMap<TLSSocket, Fields>();
 
-/** Use this instead of `getPeerCertificate()`, with which a stranger can crash the process. */
+/** Use this instead of `getPeerCertificate()`, with which any caller can crash the process. */
 export const readRemoteCertificate = (socket: TLSSocket): Partial<PeerCertificate> =>
   socket.authorized ? (socket.getPeerCertificate() ?? {}) : readUnverifiedCertificate(socket);
 

@@ -15,7 +15,11 @@ import {
 } from "../../../src/base/errors.ts";
 import { deadlineExceeded } from "../../../src/client/callError.ts";
 import { proxyFailure } from "../../../src/client/connection/proxyErrors.ts";
-import { judge, type RequestKind, type Verdict } from "../../../src/client/connection/verdict.ts";
+import {
+  classify,
+  type RequestKind,
+  type Verdict,
+} from "../../../src/client/connection/verdict.ts";
 import type { Failure } from "../../../src/protocol/batch/callBatch.ts";
 
 const rows: readonly [RequestKind, Failure | undefined, Verdict][] = [
@@ -41,14 +45,14 @@ for (const [request, failure, verdict] of rows) {
   const outcome = failure ? `code ${failure.code}, "${failure.message}"` : "success";
 
   test(`${request} with ${outcome}: ${verdict}`, () => {
-    assert.equal(judge({ request, failure }).verdict, verdict);
+    assert.equal(classify({ request, failure }).verdict, verdict);
   });
 }
 
 test("no status of a proxy means that its member serves", () => {
   for (let status = 200; status < 600; status++) {
     for (const request of ["keyRead", "quorumRead"] as const) {
-      assert.equal(judge({ request, failure: proxyFailure(status) }).verdict, "rejects");
+      assert.equal(classify({ request, failure: proxyFailure(status) }).verdict, "rejects");
     }
   }
 });
@@ -56,5 +60,5 @@ test("no status of a proxy means that its member serves", () => {
 test("a proxy's error is not recognized by its text", () => {
   const failure = { code: StatusCode.permissionDenied, message: proxyFailure(403).message };
 
-  assert.equal(judge({ request: "keyRead", failure }).cause, "denied");
+  assert.equal(classify({ request: "keyRead", failure }).cause, "denied");
 });
