@@ -60,16 +60,24 @@ test("an unreachable endpoint gives etcdctl's error or the reason", async () => 
 
 test("a proxy's rejection ends a command, unless a member has responded before", async (t) => {
   let statuses: number[] = [];
-  const proxy = createHttp2Server().on("stream", (stream) => {
-    const status = statuses.shift() ?? 403;
-    stream.on("error", () => {});
-    if (status !== 200) return stream.respond({ ":status": status }, { endStream: true });
+  const respond = (stream: ServerHttp2Stream, request: Buffer): void => {
+    // The client's own requests, such as health checks, can arrive at any point of the sequence.
+    const status = request.includes("wanted") ? (statuses.shift() ?? 403) : 403;
+    if (stream.destroyed) return;
+    if (status !== 200) {
+      stream.respond({ ":status": status }, { endStream: true });
+      return;
+    }
 
     // The member is unavailable until the last response.
     const trailers = { "grpc-status": statuses.length > 0 ? 14 : 0, "grpc-message": "busy" };
     stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
     stream.on("wantTrailers", () => stream.sendTrailers(trailers));
     stream.end(framed(new Uint8Array()));
+  };
+  const proxy = createHttp2Server().on("stream", (stream) => {
+    stream.on("error", () => {});
+    stream.once("data", (request: Buffer) => respond(stream, request)).resume();
   });
   t.after(() => void proxy.close());
   await once(proxy.listen(0, "127.0.0.1"), "listening");
@@ -82,7 +90,7 @@ test("a proxy's rejection ends a command, unless a member has responded before",
   }
 
   statuses = [503, 200, 404, 403, 200];
-  const { stderr } = await ownCtl({ args: ["get", "k", "--command-timeout=1m", ...flags] });
+  const { stderr } = await ownCtl({ args: ["get", "wanted", "--command-timeout=1m", ...flags] });
   assert.deepEqual({ stderr, unusedStatuses: statuses }, { stderr: "", unusedStatuses: [] });
 });
 
