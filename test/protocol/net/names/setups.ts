@@ -46,6 +46,18 @@ export const setups: Readonly<Record<string, Setup>> = {
     services: "dns files",
     expected: right,
   },
+  "another service comes before DNS, and the name ends with .local": {
+    name: "db.local",
+    servers: [knows({ "db.local": right })],
+    services: "files other dns",
+    expected: right,
+  },
+  "an action in nsswitch.conf ends the search before DNS": {
+    name,
+    servers: [knows({ [name]: wrong })],
+    services: "files [NOTFOUND=return] dns",
+    expected: "ENOTFOUND",
+  },
   "the option no-tld-query is set": {
     name: "db",
     servers: [knows({ db: wrong })],
