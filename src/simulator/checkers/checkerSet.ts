@@ -178,6 +178,7 @@ export class CheckerSet {
     this.times.afterTurn(status.id, applier);
     this.locks.afterTurn(applier);
     this.#quotaLimits.afterTurn(status.id, applier);
+    this.lateWrites.afterTurn(status.id);
 
     if (isNewLeader) this.#onLeader(status.id);
   }

@@ -1,5 +1,5 @@
 // A write that has ended never takes effect after one that its client began later. A member never
-// sends a write to the leader a second time once it knows that the write was cancelled.
+// proposes a write a second time once it knows that the write was cancelled.
 import type { MemberId } from "../../base/brand.ts";
 import { toLatin1 } from "../../base/bytes.ts";
 import { decodeFrame, isRaftFrame } from "../../member/peer/frame.ts";
@@ -22,7 +22,8 @@ export interface OrderedWrite {
   /** Whether its error has promised that it has no effect. */
   hasFailed: boolean;
   isApplied: boolean;
-  isForwarded: boolean;
+  /** Whether it is cancelled, and its member has sent all copies that it had proposed before. */
+  isWithdrawn: boolean;
   /** Whether its member knows that it was cancelled. */
   isCancelled: () => boolean;
 }
@@ -32,6 +33,10 @@ export class LateWrites {
   readonly #writes = new Map<string, OrderedWrite>();
   /** For each client, the applied write that began last. */
   readonly #latest = new Map<number, OrderedWrite>();
+  /** For each member, the writes that it has forwarded and that are not withdrawn. */
+  readonly #forwarded = new Map<MemberId, Set<OrderedWrite>>();
+  /** The members that have sent Raft's messages in their current turn. */
+  readonly #senders = new Set<MemberId>();
   #eventCount = 0;
 
   owns(changes: readonly AppliedChange[]): boolean {
@@ -47,7 +52,7 @@ export class LateWrites {
       endedAt: Number.POSITIVE_INFINITY,
       hasFailed: false,
       isApplied: false,
-      isForwarded: false,
+      isWithdrawn: false,
       isCancelled: () => false,
     };
     this.#writes.set(write.value, write);
@@ -73,6 +78,7 @@ export class LateWrites {
     if (this.#writes.size === 0 || !isRaftFrame(bytes)) return;
     const frame = decodeFrame({ from, to, bytes });
     if (frame.kind !== "messages") return;
+    this.#senders.add(from);
 
     const batches = frame.messages.flatMap((each) => (each.kind === "forward" ? each.datas : []));
     const values = new Set(batches.flatMap((batch) => toLatin1(batch).match(valuePattern) ?? []));
@@ -80,9 +86,24 @@ export class LateWrites {
       const write = this.#writes.get(value);
       if (write === undefined) continue;
 
-      const isAllowed = !write.isForwarded || !write.isCancelled();
-      check(isAllowed, name, () => `m${from} proposes the cancelled ${value} again`);
-      write.isForwarded = true;
+      check(!write.isWithdrawn, name, () => `m${from} proposes the cancelled ${value} again`);
+      const forwarded = this.#forwarded.get(from) ?? new Set();
+      this.#forwarded.set(from, forwarded.add(write));
+    }
+  }
+
+  /**
+   * A tick can propose a copy just before the cancellation arrives. That copy waits in Raft, and
+   * leaves in the next turn that sends messages.
+   */
+  afterTurn(member: MemberId): void {
+    const hasSent = this.#senders.delete(member);
+    const forwarded = this.#forwarded.get(member);
+    if (!hasSent || forwarded === undefined) return;
+
+    for (const write of forwarded) {
+      write.isWithdrawn = write.isCancelled();
+      if (write.isWithdrawn) forwarded.delete(write);
     }
   }
 
