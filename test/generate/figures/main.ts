@@ -42,7 +42,7 @@ function main(args: readonly string[]): number {
 /** Returns the JSON lines of all runs, or undefined if one failed. */
 function measure(name: MeasurementName): string | undefined {
   const program = join(projectRoot, ".build/bench/main.js");
-  const { commands, etcdVariable = "QUORLET_ETCD" }: Measurement = measurements[name];
+  const { commands, etcdVariable = "QUORLET_ETCD_3_7" }: Measurement = measurements[name];
   const etcdFolder = process.env[etcdVariable];
   if (etcdFolder === undefined) {
     console.error(`${etcdVariable} must name the folder with etcd`);
@@ -55,7 +55,7 @@ function measure(name: MeasurementName): string | undefined {
   for (let repetition = 1; repetition <= repetitions; repetition++) {
     for (const command of commands) {
       console.log(`${name}, ${repetition} of ${repetitions}: ${command}`);
-      const run = spawnSync(process.execPath, [program, ...splitArguments(command), "--json"], {
+      const run = spawnSync(process.execPath, [program, ...command.split(" "), "--json"], {
         env,
         encoding: "utf8",
         maxBuffer: outputBytesMax,
@@ -67,11 +67,6 @@ function measure(name: MeasurementName): string | undefined {
   }
 
   return lines;
-}
-
-function splitArguments(command: string): readonly string[] {
-  const words = command.match(/"[^"]*"|\S+/g) ?? [];
-  return words.map((word) => word.replaceAll('"', ""));
 }
 
 function printUsage(): void {

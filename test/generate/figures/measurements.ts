@@ -8,12 +8,13 @@ export const repetitions = 5;
 export interface Measurement {
   /** The major version of Node with which the figures are published. */
   readonly node: number;
-  /** The variable that names the folder with `etcd`. Default: `QUORLET_ETCD`. */
+  /** The variable that names the folder with `etcd`. Default: `QUORLET_ETCD_3_7`. */
   readonly etcdVariable?: string;
   /** The arguments of `quorlet bench`. */
   readonly commands: readonly string[];
 }
 
+const headline = "headline --peer etcd --rounds 1 --duration 3s";
 const besideEtcd = "--peer etcd --transport ws --rounds 1";
 const goPuts = `put ${besideEtcd} --client go`;
 const goCommands = [
@@ -36,11 +37,11 @@ export const gatewayFaults = [
 
 export const measurements = {
   layers: { node: 26, commands: ["layers --rounds 1"] },
-  headline: { node: 26, commands: ["headline --peer etcd --rounds 1 --duration 3s"] },
-  "headline-etcd-3.7": {
+  headline: { node: 26, commands: [headline] },
+  "headline-etcd-3.5": {
     node: 26,
-    etcdVariable: "QUORLET_ETCD_3_7",
-    commands: ['headline --peer etcd --rounds 1 --duration 3s --only "× 100"'],
+    etcdVariable: "QUORLET_ETCD",
+    commands: [headline],
   },
   curve: {
     node: 26,

@@ -105,8 +105,9 @@ function throughputTable(): string {
   return tabulate("Load × clients", loads, rateColumns);
 }
 
-function newerEtcdTable(): string {
-  return tabulate("Load × clients", read("headline-etcd-3.7"), {
+function olderEtcdTable(): string {
+  const loads = read("headline-etcd-3.5").filter(({ row }) => row.endsWith("× 100"));
+  return tabulate("Load × clients", loads, {
     ...rateColumns,
     "Memory, MiB": (runs) => formatBoth(runs, ({ server }) => server?.anonMiB),
   });
@@ -233,7 +234,7 @@ function tunnelTable(): string {
 export const figureTables: Readonly<Record<string, () => string>> = {
   layers: layersTable,
   throughput: throughputTable,
-  "newer-etcd": newerEtcdTable,
+  "older-etcd": olderEtcdTable,
   "low-rates": lowRatesTable,
   cost: costTable,
   idle: idleTable,
