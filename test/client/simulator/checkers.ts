@@ -95,7 +95,7 @@ export class Checkers {
 
     for (const program of programs) {
       program.dialCount = 0;
-      program.onSuccess();
+      program.restartWait();
     }
   }
 
@@ -120,7 +120,7 @@ export class Checkers {
     this.#checkShortRequests();
     this.#episode = undefined;
     this.#movedFrom.clear();
-    for (const program of this.#programs) program.onSuccess();
+    for (const program of this.#programs) program.restartWait();
   }
 
   onError(program: Program, error: EtcdError): void {

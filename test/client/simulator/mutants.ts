@@ -1,9 +1,6 @@
 // Deliberate defects of the client and the gateway, which the simulator must detect.
-import { mkdtemp, rm } from "node:fs/promises";
-import { createRequire } from "node:module";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { bundleMutant, type Mutant } from "../../simulator/mutants/mutant.ts";
+import type { Mutant } from "../../simulator/mutants/mutant.ts";
+import { loadMutant } from "./otherVersions.ts";
 import { runSeed } from "./runSeed.ts";
 import type { Violation } from "./world.ts";
 
@@ -160,19 +157,12 @@ export async function findMutant(
   from: number,
   count: number,
 ): Promise<(Violation & { readonly seed: number }) | undefined> {
-  const folder = await mkdtemp(join(tmpdir(), "quorlet-mutant-"));
-  try {
-    const bundle = join(folder, "runSeed.cjs");
-    await bundleMutant(mutant, bundle, "test/client/simulator/runSeed.ts");
-    const mutated: { runSeed: typeof runSeed } = createRequire(import.meta.url)(bundle);
+  const runMutated = await loadMutant(mutant);
 
-    for (let seed = from; seed < from + count; seed++) {
-      const { violation } = await mutated.runSeed(seed);
-      if (violation === undefined || violation.property === "simulator") continue;
-      if ((await runSeed(seed)).violation === undefined) return { ...violation, seed };
-    }
-    return undefined;
-  } finally {
-    await rm(folder, { recursive: true });
+  for (let seed = from; seed < from + count; seed++) {
+    const { violation } = await runMutated(seed);
+    if (violation === undefined || violation.property === "simulator") continue;
+    if ((await runSeed(seed)).violation === undefined) return { ...violation, seed };
   }
+  return undefined;
 }

@@ -23,7 +23,9 @@ export function startShortRequests(
   world: World,
   report: (outcome: "served" | "rejected" | "unanswered") => void,
 ): void {
-  const { time, random } = world;
+  const { time } = world;
+  const random = world.createRandom();
+  const meter = world.createMeter("plain", "short requests");
 
   time.every(600, () => {
     const socket = connect(world, "script");
@@ -44,6 +46,8 @@ export function startShortRequests(
     });
     time.after(patienceMs, () => {
       socket.resetAndDestroy();
+      if (outcome === "served") meter.onSuccess();
+      else meter.onFailure();
       report(outcome);
     });
   });
@@ -53,15 +57,22 @@ export function startShortRequests(
 export function startStockClient(world: World, onSuccess: () => void): void {
   let socket: SimSocket | undefined;
   let id = 0;
+  const meter = world.createMeter("plain", "one connection");
   const listener = {
     onFailure: (_id, { code }) => {
       // The revocation of a lease that does not exist has passed through the log.
-      if (code === StatusCode.notFound) onSuccess();
+      if (code === StatusCode.notFound) {
+        meter.onSuccess();
+        onSuccess();
+      } else {
+        meter.onFailure();
+      }
     },
   } as TransportListener;
 
   world.time.every(100, () => {
     if (socket === undefined || socket.destroyed || socket.readableEnded) {
+      meter.onDial();
       socket = connect(world, "stock").on("data", ({ atClient }) => atClient?.(listener));
     }
 

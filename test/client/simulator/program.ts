@@ -12,6 +12,7 @@ import {
 } from "../../../src/client/connection/transport.ts";
 import { connectOver, type Platform } from "./clientSide.ts";
 import { leaseTtlSec, longBytes, longKey } from "./memberSide.ts";
+import type { Meter } from "./meter.ts";
 import { Link } from "./network.ts";
 import { credentials, type Dialler } from "./routes.ts";
 import type { Activity } from "./scenario.ts";
@@ -27,6 +28,7 @@ export class Program implements Dialler {
   readonly name: string;
   readonly platform: Platform;
   readonly link = new Link();
+  readonly routeRandom: Prng;
   activity: Activity = "idle";
   /** Since when the program has waited for a success that it can expect. */
   waitingSinceMs = 0;
@@ -43,9 +45,10 @@ export class Program implements Dialler {
 
   readonly #world: World;
   readonly #onError: ErrorListener;
-  readonly #random: Prng;
+  readonly #meter: Meter;
   readonly #client: Client;
   readonly #connections = new Set<MemberConnection>();
+  #random: Prng;
   #work = new AbortController();
   #running: Promise<void> = Promise.resolve();
   #lastPut = 0;
@@ -53,7 +56,9 @@ export class Program implements Dialler {
   constructor(world: World, name: string, platform: Platform, onError: ErrorListener) {
     this.#onError = onError;
     this.#world = world;
-    this.#random = world.random;
+    this.#random = world.createRandom();
+    this.#meter = world.createMeter(platform, "idle");
+    this.routeRandom = world.createRandom();
     this.name = name;
     this.platform = platform;
 
@@ -66,18 +71,25 @@ export class Program implements Dialler {
   }
 
   onMisrouted(): void {
-    this.onSuccess();
+    this.restartWait();
   }
 
   onSuccess(): void {
+    this.#meter.onSuccess();
+    this.restartWait();
+  }
+
+  restartWait(): void {
     this.waitingSinceMs = this.#world.time.nowMs;
   }
 
   begin(activity: Activity): void {
     this.#work.abort();
     this.#work = new AbortController();
+    this.#random = this.#world.createRandom();
+    this.#meter.split({ activity });
     this.activity = activity;
-    this.onSuccess();
+    this.restartWait();
 
     const { signal } = this.#work;
     this.#running = this.#running.then(() => this.#repeat(activity, signal));
@@ -86,6 +98,7 @@ export class Program implements Dialler {
   #dial(url: string, listener: TransportListener): void {
     const { time, routes } = this.#world;
     this.dialCount++;
+    this.#meter.onDial();
     this.#world.log(`${this.name} dials ${url}`);
 
     const connection = listener as MemberConnection;
@@ -119,6 +132,7 @@ export class Program implements Dialler {
         if (signal.aborted) return;
 
         world.log(`${this.name} (${activity}): ${error.message}`);
+        this.#meter.onFailure();
         this.#onError(this, error);
       }
       await world.time.sleep(world.pauseMs * (0.5 + this.#random.integer(100) / 100));

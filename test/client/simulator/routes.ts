@@ -7,6 +7,7 @@ import { parseUpstream } from "../../../src/gateway/upstreams.ts";
 import { connectOver } from "./clientSide.ts";
 import { ModelCluster, type ModelMember } from "./cluster.ts";
 import { MemberSide } from "./memberSide.ts";
+import type { Meter } from "./meter.ts";
 import { createConnection, Link, type SimSocket } from "./network.ts";
 import type { Scenario } from "./scenario.ts";
 import type { VirtualTime } from "./virtualTime.ts";
@@ -15,8 +16,17 @@ export const credentials = { user: "user", password: "password" };
 
 export interface Dialler {
   readonly link: Link;
+  /** A balancer chooses with these numbers. */
+  readonly routeRandom: Prng;
   /** Called when the route, and not the client, has chosen a member that cannot serve it. */
   onMisrouted(): void;
+}
+
+interface Surroundings {
+  readonly time: VirtualTime;
+  readonly scenario: Scenario;
+  createMeter(client: string, activity: string): Meter;
+  log(line: string): void;
 }
 
 export class Routes {
@@ -33,7 +43,6 @@ export class Routes {
   leadsToStranger = false;
 
   readonly #time: VirtualTime;
-  readonly #random: Prng;
   readonly #scenario: Scenario;
   readonly #localLink = new Link();
   readonly #accepted = new Set<SimSocket>();
@@ -41,10 +50,10 @@ export class Routes {
   readonly #server: { emit(event: "connection", socket: unknown): void } | undefined;
   #handshakesEndMs = 0;
 
-  constructor(time: VirtualTime, random: Prng, scenario: Scenario, log: (line: string) => void) {
+  constructor(world: Surroundings) {
+    const { time, scenario } = world;
     const { release, needsLogin, route, isStrangerAlike } = scenario;
     this.#time = time;
-    this.#random = random;
     this.#scenario = scenario;
 
     const options = { release, needsLogin, clusterId: 0xc1n, historyId: "a1" };
@@ -60,9 +69,10 @@ export class Routes {
     this.urls = route === "endpoints" ? memberUrls : ["http://front:2379"];
     if (route !== "gateway" && route !== "follow") return;
 
-    this.gateway = this.#startGateway(memberUrls, (line) => {
+    const meter = world.createMeter("gateway", "idle");
+    this.gateway = this.#startGateway(memberUrls, meter, (line) => {
       this.gatewayLog.push(line);
-      log(`gateway: ${line}`);
+      world.log(`gateway: ${line}`);
     });
     this.#server = this.gateway.createServer();
   }
@@ -113,7 +123,7 @@ export class Routes {
 
     const strangers = this.leadsToStranger ? this.stranger.members.slice(0, 1) : [];
     const choices = [...this.hosts, ...strangers].filter(accepts);
-    const member = choices[this.#random.integer(choices.length)];
+    const member = choices[dialler.routeRandom.integer(choices.length)];
     if (!member?.serves || member.cluster !== this.cluster) dialler.onMisrouted();
     return member;
   }
@@ -140,7 +150,7 @@ export class Routes {
     return socket;
   }
 
-  #startGateway(memberUrls: readonly string[], log: (line: string) => void): Gateway {
+  #startGateway(memberUrls: readonly string[], meter: Meter, log: (line: string) => void): Gateway {
     const { route, gatewayHasLogin, needsLogin, advertisesLoopback } = this.#scenario;
     const upstreams = memberUrls.map((url) => parseUpstream(url));
     for (const { members } of advertisesLoopback ? [this.cluster, this.localCopy] : []) {
@@ -172,6 +182,7 @@ export class Routes {
     const access: Access = {
       credentials: needsLogin && gatewayHasLogin ? credentials : undefined,
       dial: (url, listener, { onStep, timeoutMs = 0 } = {}) => {
+        meter.onDial();
         const socket = this.#connectFromGateway(url);
         if (socket === undefined) {
           this.#time.after(1, () => listener.onClose("connection refused"));

@@ -2,6 +2,7 @@
 import { Prng } from "../../../src/base/prng.ts";
 import { Checkers, progressMsMax } from "./checkers.ts";
 import { longBytes } from "./memberSide.ts";
+import type { Sample } from "./meter.ts";
 import { Program } from "./program.ts";
 import {
   activities,
@@ -10,28 +11,40 @@ import {
   type Network,
   pick,
   type Scenario,
+  splitRandom,
 } from "./scenario.ts";
 import { VirtualTime } from "./virtualTime.ts";
 import { type Trace, type Violation, World } from "./world.ts";
 
-interface SeedResult {
+export interface SeedResult {
   readonly scenario: Scenario;
   readonly violation: Violation | undefined;
+  readonly samples: readonly Sample[];
 }
 
-export async function runSeed(seed: number, trace?: Trace): Promise<SeedResult> {
+interface SeedOptions {
+  readonly trace?: Trace | undefined;
+  /** Changes the random numbers of the client and the gateway, and nothing else. */
+  readonly variant?: number;
+}
+
+export type RunSeed = typeof runSeed;
+
+export async function runSeed(seed: number, options: SeedOptions = {}): Promise<SeedResult> {
+  const { trace, variant = 0 } = options;
   const random = new Prng(seed);
   const scenario = drawScenario(random);
   const time = new VirtualTime();
-  const restoreTime = time.install(random);
+  const restoreTime = time.install(new Prng(random.bits32() + variant));
 
   // Capturing the stacks of errors would take most of the time.
   const { stackTraceLimit } = Error;
   if (trace === undefined) Error.stackTraceLimit = 0;
   try {
-    const world = new World(time, random, scenario, trace);
+    const world = new World(time, splitRandom(random), scenario, trace);
     await new Run(world).play();
-    return { scenario, violation: world.violation };
+    const samples = world.meters.flatMap((meter) => meter.samples);
+    return { scenario, violation: world.violation, samples };
   } finally {
     Error.stackTraceLimit = stackTraceLimit;
     restoreTime();
@@ -40,11 +53,13 @@ export async function runSeed(seed: number, trace?: Trace): Promise<SeedResult> 
 
 class Run {
   readonly #world: World;
+  readonly #random: Prng;
   readonly #programs: readonly Program[];
   readonly #checkers: Checkers;
 
   constructor(world: World) {
     this.#world = world;
+    this.#random = world.createRandom();
     this.#programs = world.scenario.platforms.map(
       (platform, i) =>
         new Program(world, `${platform}-${i}`, platform, (program, error) =>
@@ -56,7 +71,8 @@ class Run {
 
   async play(): Promise<void> {
     const world = this.#world;
-    const { time, random, scenario } = world;
+    const random = this.#random;
+    const { time, scenario } = world;
     const { cluster } = world.routes;
 
     time.every(world.pauseMs, () => {
@@ -66,8 +82,7 @@ class Run {
     time.every(500, () => this.#checkers.check());
     await time.pass(100);
 
-    for (const episode of scenario.episodes) {
-      if (world.violation !== undefined) return;
+    for (const [index, episode] of scenario.episodes.entries()) {
       this.#setNetwork(episode);
       for (const program of this.#programs) {
         if (program.activity === "idle" || random.oneIn(2)) this.#changeActivity(program);
@@ -75,11 +90,12 @@ class Run {
 
       await time.pass(1_000 + random.integer(2_000));
       await this.#playEpisode(episode);
+      for (const meter of world.meters) meter.split({ episode: index + 1 });
     }
   }
 
   #changeActivity(program: Program): void {
-    const activity = pick(this.#world.random, [...activities, "writing"] as const);
+    const activity = pick(this.#random, [...activities, "writing"] as const);
     this.#world.log(`${program.name} is ${activity}`);
     program.begin(activity);
   }
@@ -93,7 +109,8 @@ class Run {
 
   async #playEpisode(episode: Episode): Promise<void> {
     const world = this.#world;
-    const { time, random } = world;
+    const random = this.#random;
+    const { time } = world;
     const durationMs = episode.isLong ? progressMsMax + 5_000 : 200 + random.integer(5_000);
 
     world.log(`fault ${episode.fault} of member ${episode.victim + 1}`);

@@ -1,5 +1,5 @@
 // What a seed consists of: the clients, their route, and the faults.
-import type { Prng } from "../../../src/base/prng.ts";
+import { Prng } from "../../../src/base/prng.ts";
 import type { Platform } from "./clientSide.ts";
 import type { Condition, Release } from "./cluster.ts";
 
@@ -58,6 +58,27 @@ export const crowdSizeMin = 20;
 
 export const pick = <T>(random: Prng, values: readonly T[]): T =>
   values[random.integer(values.length)] as T;
+
+/** Unlike `Prng.fork`, it gives other numbers with each call. */
+export const splitRandom = (random: Prng): Prng => new Prng(random.bits32());
+
+/** Names what may explain the experience of a client in an episode. */
+export function describeEpisode(
+  scenario: Scenario,
+  index: number,
+): { readonly fault: string; readonly circumstances: readonly string[] } {
+  const episode = scenario.episodes[index];
+  const circumstances = [`route ${scenario.route}`, `members ${scenario.release}`];
+
+  if (scenario.proxyStatus !== undefined) circumstances.push("proxies");
+  if (scenario.needsLogin) circumstances.push("login");
+  if (scenario.hasStranger) circumstances.push("stray member");
+  if (scenario.platforms.length >= crowdSizeMin) circumstances.push("crowd");
+  if (episode?.delayMs !== 1) circumstances.push("slow link");
+  if (episode?.handshakeMs !== 0) circumstances.push("slow handshakes");
+  if (episode?.hasLongMessages) circumstances.push("long messages");
+  return { fault: `fault ${episode?.fault}`, circumstances };
+}
 
 export function drawScenario(random: Prng): Scenario {
   const release = pick<Release>(random, ["current", "current", "0.13.0", "etcd"]);

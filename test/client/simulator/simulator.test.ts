@@ -28,6 +28,17 @@ test("a seed has the same events in each run", () => {
   assert.equal(simulate("--seed", "43"), trace);
 });
 
+test("the faults and activities of a seed do not depend on the client's random numbers", () => {
+  const traces = ["0", "1"].map((variant) =>
+    simulate("--seeds", "10", "--trace", "--variant", variant),
+  );
+  const [first, second] = traces.map((trace) => trace.match(/^\S+ (fault .*|\S+ is \w+)$/gm));
+
+  assert.notEqual(traces[0], traces[1]);
+  assert.notEqual(first, null);
+  assert.deepEqual(first, second);
+});
+
 test("every mutant applies to the current source", async () => {
   for (const mutant of mutants) {
     await assert.doesNotReject(patched(mutant), mutant.name);

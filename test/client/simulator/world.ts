@@ -1,7 +1,8 @@
 // What the parts of one run share: the clock, the random numbers, the members and the result.
 import type { Prng } from "../../../src/base/prng.ts";
+import { Meter } from "./meter.ts";
 import { Routes } from "./routes.ts";
-import { crowdSizeMin, type Network, type Scenario } from "./scenario.ts";
+import { crowdSizeMin, type Network, type Scenario, splitRandom } from "./scenario.ts";
 import type { VirtualTime } from "./virtualTime.ts";
 
 export interface Violation {
@@ -14,23 +15,35 @@ export type Trace = (line: string) => void;
 
 export class World {
   readonly time: VirtualTime;
-  readonly random: Prng;
   readonly scenario: Scenario;
   readonly routes: Routes;
+  readonly meters: Meter[] = [];
   /** The average time between two requests of a program, and between two events. */
   readonly pauseMs: number;
   network: Network = { delayMs: 1, bytesPerMs: 100_000, handshakeMs: 0, hasLongMessages: false };
   violation: Violation | undefined;
 
+  readonly #random: Prng;
   readonly #trace: Trace | undefined;
 
   constructor(time: VirtualTime, random: Prng, scenario: Scenario, trace?: Trace) {
     this.time = time;
-    this.random = random;
+    this.#random = random;
     this.scenario = scenario;
     this.#trace = trace;
     this.pauseMs = scenario.platforms.length >= crowdSizeMin ? 2_000 : 500;
-    this.routes = new Routes(time, random, scenario, (line) => this.log(line));
+    this.routes = new Routes(this);
+  }
+
+  /** Each part of a run has its own numbers, so that the client's behaviour cannot shift them. */
+  createRandom(): Prng {
+    return splitRandom(this.#random);
+  }
+
+  createMeter(client: string, activity: string): Meter {
+    const meter = new Meter(this.time, client, activity);
+    this.meters.push(meter);
+    return meter;
   }
 
   log(line: string): void {
