@@ -197,7 +197,9 @@ async function lockByName(directory: string, isThisProcess = false): Promise<Dat
       const inUse = "code" in error && error.code === "EADDRINUSE";
       reject(inUse ? new DataDirError({ kind: "inUse", directory, isThisProcess }) : error);
     });
-    server.listen(isThisProcess ? `${name}-${process.pid}` : name, resolve);
+    // Without `exclusive`, the workers of Node's cluster module would share one socket.
+    const path = isThisProcess ? `${name}-${process.pid}` : name;
+    server.listen({ path, exclusive: true }, resolve);
   });
 
   // The lock must not keep the process alive.

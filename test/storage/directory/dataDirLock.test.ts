@@ -141,6 +141,15 @@ suite("locks of the kernel", { skip: process.platform !== "linux" && "they are L
     await lock.release();
   });
 
+  test("without flock, the workers of Node's cluster module exclude each other", () => {
+    const directory = freshDirectory();
+    const args = [...nodeArgs(new URL("./clusterWorkers.ts", import.meta.url)), directory];
+
+    const printed = execFileSync(process.execPath, args, { encoding: "utf8", timeout: 120_000 });
+
+    assert.equal(printed, `locked\n${directory} is in use by another process\n`);
+  });
+
   test("a member is told whether flock protects its log", async (t) => {
     const id = MemberId(1n);
     const marker = { clusterId: 1n, members: [{ name: "m1", id }] };
