@@ -40,10 +40,10 @@ export function withReflection(methods: MethodTable): MethodTable {
 
 class ReflectionService {
   readonly #writer: Writer;
-  /** The full names of the services, sorted. */
+  /** The full names of the services, sorted. Quorlet's own may have no description. */
   readonly #services: readonly string[];
 
-  /** @param services full names of the services to report. */
+  /** @param services full names of the services that are served. */
   constructor(writer: Writer, services: Iterable<string>) {
     this.#writer = writer;
     this.#services = [...services].sort();
@@ -82,7 +82,9 @@ class ReflectionService {
         return this.#files(request, fileWith(query.text), sent);
       case "services": {
         const mark = writer.mark();
-        for (const name of this.#services.toReversed()) {
+        // Clients such as k6 give up if a listed service cannot be described.
+        const described = this.#services.filter((name) => fileWith(name) !== undefined);
+        for (const name of described.toReversed()) {
           const inner = writer.mark();
           writer.string(0x0a, name);
           writer.message(0x0a, inner);

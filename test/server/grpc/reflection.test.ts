@@ -40,6 +40,7 @@ const served: MethodTable = {
     ["/etcdserverpb.KV/Put", () => {}],
     ["/etcdserverpb.KV/Range", () => {}],
     ["/grpc.health.v1.Health/Check", () => {}],
+    ["/quorlet.Inspect/Stages", () => {}],
   ]),
   stream: new Map(),
 };
@@ -84,7 +85,7 @@ function ask(version: string, ...requests: readonly object[]): readonly Asked[] 
 }
 
 for (const version of ["v1", "v1alpha"]) {
-  test(`${version}: reflection returns the services and their definitions`, () => {
+  test(`${version}: reflection lists the services that it can describe, and describes them`, () => {
     const [list, found] = ask(
       version,
       { host: "h", list_services: "*" },
