@@ -38,6 +38,8 @@ export interface HttpReply {
   begin(status: number, fields: Fields): void;
   /** @returns false if more than the limit is queued: stop until `onDrain`. */
   write(part: string): boolean;
+  /** Like `write`, but sends the part together with the next one if a limit allows that. */
+  hold?(part: string): boolean;
   readonly backlogBytes: number;
   end(): void;
   /** Closes early, so that the client notices the incomplete response. */
@@ -81,6 +83,8 @@ export interface GatewayLimits {
   readonly streamBacklogBytesMax: number;
   /** Queued bytes at which a client that does not read is disconnected. */
   readonly streamBacklogAbortBytes: number;
+  /** Longest message of a stream that is sent as one chunk of HTTP/1.1. */
+  readonly chunkBytesMax: number;
 }
 
 const kib = 1024;
@@ -99,6 +103,7 @@ export const defaultGatewayLimits: GatewayLimits = {
   responseStallMsMax: 600_000,
   streamBacklogBytesMax: mib,
   streamBacklogAbortBytes: 64 * mib,
+  chunkBytesMax: 16 * mib,
 };
 
 export const jsonType = ["Content-Type", "application/json"] as const;

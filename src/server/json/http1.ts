@@ -5,10 +5,12 @@ import { Socket } from "node:net";
 import { Duplex, Readable } from "node:stream";
 import { addressOf } from "../../base/addressOf.ts";
 import { immediateBytesMax } from "../../protocol/http2/limits.ts";
+import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import { certificateUsers } from "./clientCertificate.ts";
 import { badRequest } from "./errors.ts";
 import {
   type Fields,
+  type GatewayLimits,
   type HttpReply,
   type HttpRequest,
   headerValue,
@@ -281,7 +283,7 @@ export class Http1Server {
     const reply = new Http1Reply(response, {
       socket: incoming.socket,
       commonHeaders: this.#gateway.commonFields(request),
-      backlogBytesMax: this.#gateway.limits.streamBacklogBytesMax,
+      limits: this.#gateway.limits,
       memory: this.#memory.of(incoming.socket),
     });
 
@@ -392,7 +394,10 @@ class Http1Reply extends SocketReply implements HttpReply {
   readonly #response: ServerResponse;
   readonly #socket: Duplex;
   readonly #commonHeaders: Fields;
-  readonly #backlogBytesMax: number;
+  readonly #limits: GatewayLimits;
+  readonly #memory: SocketMemory;
+  /** The start of the next chunk. */
+  #held: { readonly parts: Buffer[]; bytes: number } | undefined;
   /** Whether `write` has returned false, and `onDrain` is still to come. */
   #isFull = false;
   #events: ReplyEvents | undefined;
@@ -402,7 +407,7 @@ class Http1Reply extends SocketReply implements HttpReply {
     options: {
       readonly socket: Duplex;
       readonly commonHeaders: Fields;
-      readonly backlogBytesMax: number;
+      readonly limits: GatewayLimits;
       readonly memory: SocketMemory;
     },
   ) {
@@ -411,7 +416,8 @@ class Http1Reply extends SocketReply implements HttpReply {
     this.#response = response;
     this.#socket = options.socket;
     this.#commonHeaders = options.commonHeaders;
-    this.#backlogBytesMax = options.backlogBytesMax;
+    this.#limits = options.limits;
+    this.#memory = options.memory;
   }
 
   get isOver(): boolean {
@@ -442,17 +448,42 @@ class Http1Reply extends SocketReply implements HttpReply {
 
   write(part: string): boolean {
     if (this.isOver) return false;
-    this.#response.write(forSocket(part), () => this.#onSent());
+    this.#response.write(this.#takeChunk(part), () => this.#onSent());
     this.countOutput();
-    this.#isFull ||= this.backlogBytes > this.#backlogBytesMax;
+    this.#isFull ||= this.backlogBytes > this.#limits.streamBacklogBytesMax;
     return !this.#isFull;
+  }
+
+  hold(part: string): boolean {
+    const bytes = Buffer.byteLength(part);
+    const fitsChunk = (this.#held?.bytes ?? 0) + bytes <= this.#limits.chunkBytesMax;
+    if (this.isOver || !fitsChunk || !this.#memory.tryReserve(bytes)) return this.write(part);
+
+    this.#held ??= { parts: [], bytes: 0 };
+    this.#held.parts.push(Buffer.from(part));
+    this.#held.bytes += bytes;
+    return !this.#isFull;
+  }
+
+  #takeChunk(lastPart: string): string | Buffer {
+    const held = this.#held;
+    if (held === undefined) return forSocket(lastPart);
+
+    this.#held = undefined;
+    this.reserve(0);
+    return Buffer.concat([...held.parts, Buffer.from(lastPart)]);
+  }
+
+  /** Held parts are released only if their message continues, so it must not wait for them. */
+  override mustWait(bytes: number, waiter: CapacityWaiter): boolean {
+    return this.#held === undefined && super.mustWait(bytes, waiter);
   }
 
   // Node emits `drain` only after its own threshold was exceeded, which can be higher than ours.
   #onSent(): void {
     this.countOutput();
     if (!this.#isFull || this.isOver || this.#socket.destroyed) return;
-    if (this.backlogBytes > this.#backlogBytesMax / 2) return;
+    if (this.backlogBytes > this.#limits.streamBacklogBytesMax / 2) return;
     this.#isFull = false;
     this.#events?.onDrain();
   }

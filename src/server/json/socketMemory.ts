@@ -141,6 +141,16 @@ export class SocketMemory {
     return !this.#isClosed;
   }
 
+  /**
+   * Adds output that is not written yet to the reserved bytes, unless more than half of the account
+   * would then be in use. So no other response has to wait for it.
+   */
+  tryReserve(bytes: number): boolean {
+    const { used, usedMax } = this.shared.responses.budget;
+    const costBytes = this.#copies * bytes;
+    return used + costBytes <= usedMax / 2 && this.update(this.#reservedBytes + costBytes);
+  }
+
   /** Like `UnaryCall.mustWait`. */
   mustWait(call: object, bytes: number, waiter: CapacityWaiter): boolean {
     if (this.#isClosed || !this.#responses.mustWait(call, bytes, waiter)) return false;

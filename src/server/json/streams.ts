@@ -165,7 +165,9 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   #writeText(text: string): boolean {
     const { reply, environment } = this.#parts;
     this.#begin();
-    const hasSpace = reply.write(text);
+    // etcd3gw takes each chunk for one message. Readers of server-sent events do not.
+    const isHeld = this.#lines?.isMidMessage === true && !this.#usesServerSentEvents;
+    const hasSpace = isHeld && reply.hold ? reply.hold(text) : reply.write(text);
 
     if (reply.backlogBytes > environment.limits.streamBacklogAbortBytes) {
       reply.abort();

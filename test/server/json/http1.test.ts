@@ -596,3 +596,65 @@ test("a long response is sent completely after its method has listened for a can
   const { kvs } = (await (await response).json()) as { kvs: unknown[] };
   assert.equal(kvs.length, 3);
 });
+
+const eventPart = encodeMessage("WatchResponse", {
+  events: [{ kv: { key: Buffer.from("key"), value: Buffer.alloc(30_000) } }],
+});
+
+/** Opens a watch, and sends all but the last part of a message with `eventCount` events. */
+async function beginLongMessage(
+  { port, streams, events }: TestListener,
+  eventCount: number,
+): Promise<{ readonly call: StreamCall; readonly finish: () => Promise<readonly string[]> }> {
+  const raw = new Raw(port);
+  raw.send(request("POST /v3/watch", "{}"));
+  await turnsUntil(() => events.includes("half-close"), "the watch has begun");
+  const [call = assert.fail("no call")] = streams;
+
+  call.writeInParts(new Array(eventCount - 1).fill(eventPart), eventPart.length);
+  await turnsUntil(() => events.includes("drain"), "the parts are converted");
+
+  const finish = async (): Promise<readonly string[]> => {
+    call.writeInParts([eventPart], 0);
+    await turnsUntil(() => raw.text.endsWith("}\n\r\n"), "the message has arrived");
+    raw.socket.destroy();
+
+    const body = raw.text.slice(raw.text.indexOf("\r\n\r\n") + 4);
+    const chunks = body.split("\r\n").filter((_, i) => i % 2 === 1);
+    assert.equal(JSON.parse(chunks.join("")).result.events.length, eventCount);
+    return chunks;
+  };
+  return { call, finish };
+}
+
+test("a long message of a stream is one chunk, and its text counts as an unread response", async (t) => {
+  const shared = clientMemory();
+  const listener = await openListener(t, { memory: new SocketMemories(shared) });
+  const { budget } = shared.responses;
+
+  const { finish } = await beginLongMessage(listener, 400);
+  assert.ok(budget.used > 399 * 40_000, `${budget.used} bytes are counted`);
+
+  assert.equal((await finish()).length, 1);
+  await turnsUntil(() => budget.used === 0, "the memory is released");
+});
+
+test("a message above the limit of a chunk arrives in several", async (t) => {
+  const listener = await openListener(t, { limits: { chunkBytesMax: 100_000 } });
+  const { finish } = await beginLongMessage(listener, 7);
+
+  assert.equal((await finish()).length, 3);
+});
+
+test("if memory is short, a message is split and never waits for its own text", async (t) => {
+  const shared = clientMemory({ responseBytes: 1_000_000 });
+  const listener = await openListener(t, { memory: new SocketMemories(shared) });
+
+  // The text of 12 events is just below half of the account, and is held again after a split.
+  const { call, finish } = await beginLongMessage(listener, 26);
+  await turnsUntil(() => call.backlogBytes === 0, "the first chunk is sent");
+  assert.ok(shared.responses.budget.used > 450_000);
+  assert.equal(call.mustPostpone?.(eventPart.length, { onCapacity() {} }), false);
+
+  assert.ok((await finish()).length > 1);
+});

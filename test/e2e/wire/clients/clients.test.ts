@@ -112,7 +112,7 @@ test("python3-etcd3gw can use keys, leases, locks and watches", {
     const secure =
       caFile === undefined ? "" : `, protocol="https", ca_cert=${JSON.stringify(caFile)}`;
     const script = `
-import etcd3gw, threading
+import base64, etcd3gw, threading
 client = etcd3gw.Etcd3Client(host="127.0.0.1", port=${port}, api_path="/v3/", timeout=30${secure})
 print(client.put("gw/a", "1"), client.get("gw/a")[0].decode())
 print(client.replace("gw/a", "1", "2"), client.replace("gw/a", "1", "3"), client.create("gw/a", "4"))
@@ -128,6 +128,13 @@ born = int(client.get("gw/a", metadata=True)[0][1]["create_revision"])
 events, cancel = client.watch("gw/a", start_revision=born)
 print([next(events)["kv"]["value"].decode() for _ in range(2)])
 cancel()
+for first in range(0, 1500, 100):
+    keys = [base64.b64encode(b"many/%d" % i).decode() for i in range(first, first + 100)]
+    filled = client.transaction({"success": [{"request_put": {"key": key}} for key in keys]})
+events, cancel = client.watch_prefix("many/", start_revision=int(filled["header"]["revision"]) + 1)
+client.delete_prefix("many/")
+print(sum(next(events)["type"] == "DELETE" for _ in range(1500)))
+cancel()
 print(client.delete("gw/a"), client.delete("gw/a"), "leader" in client.status(), len(client.members()))
 try: client.put("", "x")
 except etcd3gw.exceptions.Etcd3Exception as e: print(type(e).__name__, e.detail_text)
@@ -142,6 +149,7 @@ except etcd3gw.exceptions.Etcd3Exception as e: print(type(e).__name__, e.detail_
       "[]",
       "True True True",
       "['1', '2']",
+      "1500",
       "True False True 1",
     ]);
     assert.match(printed.at(-1) ?? "", /^Etcd3Exception .*etcdserver: key is not provided/);
