@@ -281,6 +281,11 @@ export class Cluster implements AsyncDisposable {
     return this.close();
   }
 
+  /** Ends the wait of the option `awaitsSeed`. @internal */
+  markSeeded(): void {
+    this.#group.markSeeded();
+  }
+
   /**
    * Makes calls that need no user.
    * @internal

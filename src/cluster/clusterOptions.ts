@@ -71,6 +71,8 @@ export interface ClusterOptions {
   readonly hostWhitelist?: readonly string[];
   /** The URL of a gateway, from which the members also admit the dashboard's page. @internal */
   readonly gatewayUrl?: string;
+  /** Makes clients on the network wait until `markSeeded` is called. @internal */
+  readonly awaitsSeed?: boolean;
   /**
    * Serves clients over TLS, with a certificate from files or a self-signed one that is created at
    * startup (see `Cluster.ca`). Default: no TLS.
@@ -225,6 +227,7 @@ export const clusterOptions: OptionsOf<ClusterOptions> = {
   cors: true,
   hostWhitelist: true,
   gatewayUrl: true,
+  awaitsSeed: true,
   ui: true,
   leaseReads: true,
   reuseThreads: true,

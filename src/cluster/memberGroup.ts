@@ -63,6 +63,7 @@ export class MemberGroup {
   #started = false;
   /** Whether the first start has succeeded. */
   #ready = false;
+  #isSeeded = false;
   #closing: Promise<void> | undefined;
 
   constructor(options: ClusterOptions, seed: ClusterSeed, onAction: ActionHandler) {
@@ -157,6 +158,11 @@ export class MemberGroup {
       const reason = this.#failures.get(supervisor.id);
       if (reason !== undefined) this.#notify(supervisor, "failed", reason);
     }
+  }
+
+  markSeeded(): void {
+    this.#isSeeded = true;
+    for (const supervisor of this.supervisors) supervisor.post({ kind: "seeded" });
   }
 
   /** Returns a name that no present or former member has. */
@@ -294,6 +300,7 @@ export class MemberGroup {
         clientUrls: [this.#urlOf(supervisor)],
         members: this.#memberInfos(),
         initialVoters: this.#seeds.get(supervisor.id)?.joined === true ? [] : this.#initialVoters(),
+        awaitsSeed: this.#options.awaitsSeed === true && !this.#isSeeded,
       }));
     } catch (error) {
       supervisor.giveUp(error);

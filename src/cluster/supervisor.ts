@@ -52,7 +52,7 @@ export interface SupervisorHooks {
 /** The parameters of a start that are not in `Boot`. */
 export type StartedIncarnation = Pick<
   Extract<ToMember, { kind: "start" }>,
-  "clientUrls" | "members" | "initialVoters" | "forceAlone" | "isForceConfigured"
+  "clientUrls" | "members" | "initialVoters" | "forceAlone" | "isForceConfigured" | "awaitsSeed"
 >;
 
 export class Supervisor {

@@ -2,12 +2,13 @@
 
 const start = "serving no clients until ";
 
-/** The keys are the steps of member/initialCatchUp.ts. */
+/** Except for `seed`, the keys are the steps of member/initialCatchUp.ts. */
 export const clientWaitTexts = {
   replay: `${start}it has applied its own log`,
   conversion: `${start}it has caught up with a leader that is converted from etcd`,
   repair: `${start}a leader has repaired its store`,
   join: `${start}it has received the cluster's data from a leader`,
+  seed: `${start}the keys of --seed are written`,
 } as const;
 
 export const conversionQuorumText = (quorum: number, voters: number): string =>

@@ -8,8 +8,11 @@ import {
   readKeyFile,
 } from "../../admin/import/keyFile.ts";
 import { withSnapshot } from "../../admin/import/snapshot.ts";
+import { defaultRequestLimits } from "../../base/requestLimits.ts";
 import { StartError } from "../../base/startError.ts";
 import { Client } from "../../client/client.ts";
+import { type ImportCounts, splitIntoRequestGroups } from "../../client/kv/transfer.ts";
+import { compare } from "../../client/kv/txn.ts";
 import { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
 import { isSnapshot } from "../../restore/snapshotKeys.ts";
@@ -20,7 +23,10 @@ interface Seed {
   readonly file: KeyFile;
 }
 
-/** All files are validated before the cluster starts. No existing key is overwritten. */
+/**
+ * All files are validated before the cluster starts, and clients wait until all are written. No
+ * existing key is overwritten.
+ */
 export async function startSeeded(
   options: ClusterOptions,
   { seedFiles, seedFormat: format }: DevScenario,
@@ -29,14 +35,13 @@ export async function startSeeded(
   let cluster: Cluster | undefined;
 
   async function startWith(seeds: readonly Seed[]): Promise<Cluster> {
-    cluster = await Cluster.start(options);
+    cluster = await Cluster.start({ ...options, awaitsSeed: true });
     // The first file to write a key determines its value.
     for (const { path, file } of seeds.toReversed()) {
-      const { written, kept } = await cluster.asOwner((channel) =>
-        importKeyFile(new Client(channel), file, { overwrites: false }),
-      );
+      const { written, kept } = await cluster.asOwner((channel) => seed(new Client(channel), file));
       print(`Seeded from ${path}: ${written} written, ${kept} skipped.`);
     }
+    cluster.markSeeded();
     return cluster;
   }
 
@@ -61,4 +66,36 @@ export async function startSeeded(
     await cluster?.close();
     throw cause instanceof Failure ? new StartError(cause.message, { cause }) : cause;
   }
+}
+
+async function seed(client: Client, file: KeyFile): Promise<ImportCounts> {
+  // The check only saves time, so its errors are left for the import to report.
+  const kept = await countIfAllExist(client, file).catch(() => undefined);
+  if (kept !== undefined) return { written: 0, kept };
+  return await importKeyFile(client, file, { overwrites: false });
+}
+
+/**
+ * After a restart, the keys usually exist. Transactions that only compare show that much sooner
+ * than an attempt to create each key, because they need no entry in the log.
+ */
+async function countIfAllExist(client: Client, { pairs }: KeyFile): Promise<number | undefined> {
+  const { txnOpsMax } = defaultRequestLimits;
+  let count = 0;
+  for (const group of splitIntoRequestGroups(pairs)) {
+    const conditions = group.map(({ key }) => compare(key).version(">", 0));
+    const checks = [];
+    while (conditions.length > 0) {
+      checks.push(
+        client
+          .txn()
+          .if(...conditions.splice(0, txnOpsMax))
+          .commit(),
+      );
+    }
+
+    if ((await Promise.all(checks)).some(({ succeeded }) => !succeeded)) return undefined;
+    count += group.length;
+  }
+  return count;
 }

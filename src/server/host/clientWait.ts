@@ -1,5 +1,5 @@
 // Reports why clients have to wait for a member that lacks the cluster's data
-// (member/initialCatchUp.ts).
+// (member/initialCatchUp.ts), or the keys of `dev --seed`.
 
 import type { Member } from "../../member/member.ts";
 import { clientWaitTexts, conversionQuorumText } from "../../protocol/clientWaitText.ts";
@@ -36,7 +36,7 @@ export function reportClientWait(
 
   const timer = setInterval(() => {
     const wait = findWait(member, host);
-    if (wait === undefined) return;
+    if (wait === undefined) return stop();
     if (reported === undefined) onLasting();
     if (wait.message === reported?.message && wait.absent === reported.absent) return;
 
@@ -47,13 +47,14 @@ export function reportClientWait(
   }, reportEveryMs);
 
   const stop = (): void => clearInterval(timer);
-  catchUp.whenDone(stop);
   return stop;
 }
 
 function findWait({ internals }: Member, host: HostResources): Wait | undefined {
   const { step } = internals.catchUp;
-  if (step === undefined) return undefined;
+  if (step === undefined) {
+    return host.seedWait.isWaiting ? { message: clientWaitTexts.seed } : undefined;
+  }
 
   const voters = internals.directory.links().filter(({ isLearner }) => !isLearner);
   const absent = voters.filter(({ id }) => id !== host.data.id && !host.peers.link.connected(id));

@@ -162,7 +162,10 @@ export type ToMember =
       readonly isForceConfigured?: boolean;
       /** Whether --from-etcd has created the data directory. */
       readonly isImported?: boolean;
+      /** Whether clients on the network must wait for the message "seeded". */
+      readonly awaitsSeed?: boolean;
     }
+  | { readonly kind: "seeded" }
   /** A channel to a peer; replaces an earlier one. */
   | { readonly kind: "peer"; readonly peer: bigint; readonly port: MessagePort }
   /** With `usesLoopback`: a peer has started at this address, or has ended. */

@@ -75,6 +75,9 @@ export class MemberHost implements Lifecycle {
         // After a delay by a slow disk, the start message of an earlier thread can arrive here.
         if (running === undefined && !this.isEnding) this.#start(message).catch(this.crash);
         break;
+      case "seeded":
+        this.#host.seedWait.end();
+        break;
       case "peer":
         peers.attach(MemberId(message.peer), message.port);
         break;

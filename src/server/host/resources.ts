@@ -25,6 +25,7 @@ import { GarbageLimit } from "./memory/garbageLimit.ts";
 import { MovableClock } from "./movableClock.ts";
 import { FileBudget } from "./openFiles.ts";
 import { PeerNetwork } from "./peerNetwork.ts";
+import { SeedWait } from "./seedWait.ts";
 
 /** The state of a client connection, and what the kernel usually keeps for it. */
 const bytesPerConnection = 32 << 10;
@@ -52,6 +53,7 @@ export class HostResources {
   readonly log: Log;
 
   readonly listener: Listener;
+  readonly seedWait = new SeedWait();
   readonly embedded: BatchServer;
   readonly sessions = new NamedSessions();
   readonly sockets: ClientSocketServer;

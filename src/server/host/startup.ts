@@ -111,6 +111,7 @@ export async function startMember(
     host.post({ kind: "progress", ...progress }),
   );
   const start = { host, message, lifecycle, reports };
+  host.seedWait.isWaiting = message.awaitsSeed === true;
 
   if (folders && !message.forceAlone) checkNotSuperseded(path.dirname(folders.store));
   const guard = folders && new IncarnationGuard(path.dirname(folders.store), incarnation);
@@ -437,9 +438,13 @@ function serveWhenReady(
     http = openHttpFrontend(frontend);
     host.listener.serveHealth(http);
   };
-  const serveClients = (): void => {
+  const serveNetwork = (): void => {
     if (lifecycle.isEnding) return;
     host.listener.serve(dashboard.withInspectMethods(methods), http ?? openHttpFrontend(frontend));
+  };
+  const serveClients = (): void => {
+    if (lifecycle.isEnding) return;
+    host.seedWait.whenDone(serveNetwork);
     host.embedded.serve(methods);
     host.post({ kind: "servesClients" });
   };
