@@ -28,7 +28,7 @@ export const runbooks = {
 
 export function see(runbook: keyof typeof runbooks): string {
   const [page, heading] = runbooks[runbook];
-  return `See "${heading}" in docs/${page}.`;
+  return `See "${heading}" in src/docs/${page}.`;
 }
 
 export interface ClusterKind {

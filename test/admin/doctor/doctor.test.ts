@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { diagnose, voterNotes } from "../../../src/admin/doctor/diagnosis.ts";
 import type { MemberState, Status } from "../../../src/admin/doctor/memberState.ts";
-import { runbooks } from "../../../src/admin/doctor/runbooks.ts";
+import { runbooks, see } from "../../../src/admin/doctor/runbooks.ts";
 import { reportLines } from "../../../src/cli/doctor/report.ts";
 import {
   instanceHeader,
@@ -320,8 +320,9 @@ test("each remedy has a command or names its runbook", () => {
   }
 });
 
-test("each runbook is a section of the manual", () => {
-  for (const [page, heading] of Object.values(runbooks)) {
-    assert.match(readFileSync(`src/docs/${page}`, "utf8"), new RegExp(`^#+ ${heading}$`, "m"));
+test("each runbook is named by its heading and its path in the checkout and the package", () => {
+  for (const name of Object.keys(runbooks) as (keyof typeof runbooks)[]) {
+    const [, heading, path = ""] = /^See "(.+)" in (\S+)\.$/.exec(see(name)) ?? assert.fail(name);
+    assert.match(readFileSync(path, "utf8"), new RegExp(`^#+ ${heading}$`, "m"));
   }
 });
