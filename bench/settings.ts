@@ -98,9 +98,9 @@ function collectSettings(
             false,
           ),
         };
-  const cluster = hasSetups
-    ? { topology: setup?.topology, settings: setup?.settings }
-    : clusterFromFlags();
+  // The settings of apply only describe --store, in words that differ between releases.
+  const settings = verb === "apply" ? undefined : setup?.settings;
+  const cluster = hasSetups ? { topology: setup?.topology, settings } : clusterFromFlags();
 
   // Only the first round has a timed warm-up, so its length is not compared.
   const givenWarmUp = warmupTime === undefined ? warmup : "timed";

@@ -65,8 +65,14 @@ function formatRowName({
   return `apply ${load}, store ${store}${wanted ? ", answered" : ""}`;
 }
 
+const storeTexts = {
+  none: "no store",
+  memory: "store in memory",
+  lmdb: "store on disk, whose commits are synced in the background",
+} as const;
+
 const describeSetup = ({ store }: ApplyOptions): Setup => ({
   version: `Quorlet ${ownVersion()}`,
   topology: "the state machine of 1 member, without log or network",
-  settings: { none: "no store", memory: "in memory", lmdb: "on disk with fsync" }[store],
+  settings: storeTexts[store],
 });

@@ -294,6 +294,12 @@ test("the apply benchmark runs on each store engine", async () => {
   await assertDone(rows.map((args) => ({ args: ["apply", ...args, ...small], done: 200 })));
 });
 
+test("the heading of apply says that only the store is synced", async () => {
+  const text = await bench("apply", "--store=lmdb", "--total=200", "--key-space=50");
+
+  assert.match(text.replace(/\s+/g, " "), /without log.*store on disk, whose commits are synced/);
+});
+
 test("lists compare their values, and each result records the settings that it used", async () => {
   const few = ["--clients=4", "--total=40", "--warmup=0", "--json"];
 

@@ -8,6 +8,7 @@ import { concludeFromRuns } from "../../bench/report/runConclusion.ts";
 import { summaryTables } from "../../bench/report/summaryTables.ts";
 import { textTable } from "../../bench/report/table.ts";
 import type { BenchResult } from "../../bench/result.ts";
+import { findDifferences } from "../../bench/settings.ts";
 import { buildLabel, findPairs, groupBySide, separateBySettings } from "../../bench/sides.ts";
 import { startedSetup } from "../../bench/targets/setup.ts";
 import { violations } from "../../bench/thresholds.ts";
@@ -196,6 +197,18 @@ test("a comparison says if the builds have different harnesses for apply", () =>
   );
   assert.match(concludeFromRuns([own, old]).join(), /inconclusive.*the harnesses differ/);
   assert.doesNotMatch(textOf([own, { ...own, name: "b" }]), /harness/);
+});
+
+test("results of apply differ by their store, but not by its description", () => {
+  const apply = (store: string, settings: string): BenchResult => {
+    const result = resultOf({ verb: "apply", setup: { ...setupOf(1), settings } });
+    return { ...result, options: Object.assign({ store }, result.options) };
+  };
+  const findNames = (other: BenchResult): string[] =>
+    findDifferences([apply("lmdb", "on disk with fsync")], [other]).map(({ name }) => name);
+
+  assert.deepEqual(findNames(apply("lmdb", "store on disk")), []);
+  assert.deepEqual(findNames(apply("memory", "store in memory")), ["--store"]);
 });
 
 test("the store's last write is no stall of apply, but a pause between entries is", () => {
