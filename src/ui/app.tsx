@@ -57,7 +57,7 @@ export function App() {
 
   const phase = view.isStandalone ? "open" : session.phase.value;
   const isLive = phase === "open" && !view.isStandalone;
-  const showsSampleLoad = isLive && view.name === "cluster";
+  const isClusterView = isLive && view.name === "cluster";
 
   function logOut(): void {
     if (discardEdit()) setCredentials(undefined);
@@ -95,10 +95,12 @@ export function App() {
         {phase === "needsLogin" && (
           <Login rejectedUser={credentials?.user} onLogIn={setCredentials} />
         )}
-        <div class="banners">
-          {isLive && <Banners session={session} />}
-          {!showsSampleLoad && <Problem text={session.sampleLoad.problem.value} />}
-        </div>
+        {!isClusterView && (
+          <div class="banners">
+            {isLive && <Banners session={session} />}
+            <Problem text={session.sampleLoad.problem.value} />
+          </div>
+        )}
       </main>
     </>
   );

@@ -63,7 +63,7 @@ describe("the dashboard shows a live cluster", { skip }, () => {
     }
   });
 
-  test("a banner is visible, and neither moves nor covers the fault buttons", async () => {
+  test("a banner is visible, moves no fault button, and covers neither them nor the events", async () => {
     await using cluster = await Cluster.start({ ui: "write" });
     const viewport = { width: 1366, height: 660 };
     await using tab = await Tab.open(browser, `http://${cluster.endpoints[0]}`, { viewport });
@@ -81,6 +81,19 @@ describe("the dashboard shows a live cluster", { skip }, () => {
     assert.deepEqual(await tab.button("Heal all").boundingBox(), before);
     assert.ok(box.y + box.height <= viewport.height, "the banner is on the screen");
     assert.ok(box.x >= card.x + card.width, "the banner is beside the buttons");
+
+    for (const width of [1366, 390]) {
+      for (const height of [660, 800, 900, 1000]) {
+        await tab.page.setViewportSize({ width, height });
+        await tab.page.evaluate("scrollTo(0, 0)");
+
+        const shown = (await banner.boundingBox()) ?? assert.fail("the banner is hidden");
+        const events = (await tab.card("Events").boundingBox()) ?? assert.fail("no events");
+        const bottom = shown.y + shown.height;
+        assert.ok(bottom <= height, `the banner is on a screen of ${width} × ${height}`);
+        assert.ok(bottom <= events.y, `the banner is above the events at ${width} × ${height}`);
+      }
+    }
   });
 
   test("the page of dev's gateway survives its member, and a member's page links to another", async () => {

@@ -34,6 +34,7 @@ test("the dashboard runs a sample load", { skip }, async (t) => {
     await tab.button("Start sample load").click();
     await tab.waitForText(/^revision \d+$/, "Changed keys");
     await tab.waitForText("Sample load latency");
+    await tab.waitForText(/^1 write$/, "Recent activity");
     assert.notEqual((await waitForPut()).lease, 0n);
   });
 

@@ -7,6 +7,7 @@ import { fromLatin1, toLatin1 } from "../../src/base/bytes.ts";
 import { KeyTree } from "../../src/ui/keys/keyTree.ts";
 import { parseLines } from "../../src/ui/keys/transfer.ts";
 import { escapeBytes, shownKey, unescapeBytes } from "../../src/ui/text/byteText.ts";
+import { counted } from "../../src/ui/text/numbers.ts";
 import { createDraft, encodeDraft, textIn } from "../../src/ui/text/valueText.ts";
 
 test("escaped keys and edited values convert back to their original bytes", () => {
@@ -85,4 +86,11 @@ test("reloading the key tree leaves no gaps", async () => {
   keys = [..."bcdeg"];
   assert.equal(await rowsAfter(""), "bc…");
   assert.equal(await rowsAfter("g"), "bc…");
+});
+
+test("a noun agrees with its number as that is shown", () => {
+  const texts = [0, 1, 1.04, 1.5, 1_001].map((count) => counted(count, "write"));
+
+  assert.deepEqual(texts, ["0 writes", "1 write", "1 write", "1.5 writes", "1,001 writes"]);
+  assert.equal(counted(2, "prefix", "prefixes"), "2 prefixes");
 });

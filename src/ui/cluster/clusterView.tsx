@@ -10,6 +10,7 @@ import { Timeline } from "../drawing/timeline.tsx";
 import { Card, Empty, KeyLink, Scroller } from "../kit/parts.tsx";
 import type { LiveScene } from "../live/history.ts";
 import type { ViewProps } from "../live/session.ts";
+import { Banners } from "../status.tsx";
 import { clockText, numberText } from "../text/numbers.ts";
 import { FaultButtons } from "./faultButtons.tsx";
 import { LinkMatrix } from "./linkMatrix.tsx";
@@ -92,19 +93,24 @@ export function ClusterView({ session }: ViewProps) {
           </p>
         )}
       </Card>
-      <Logs scene={scene} />
-      <Card title="Recent activity" class="activity" aside={clock}>
-        {session.isDevelopment && <SampleLoadButton load={session.sampleLoad} />}
-        <Timeline
-          span={span}
-          leaderTerms={collectLeaderTerms(scenes)}
-          atMs={scene.atMs}
-          atText={past ? clockText(scene.atMs) : "now"}
-          onSeek={(atMs) => goTo(positionAt(scenes, atMs))}
-          onStep={(by) => goTo(position + by)}
-        />
-        <Plots scenes={scenes} span={span} atMs={scene.atMs} />
-      </Card>
+      <div class="overview">
+        <Logs scene={scene} />
+        <Card title="Recent activity" class="activity" aside={clock}>
+          {session.isDevelopment && <SampleLoadButton load={session.sampleLoad} />}
+          <Timeline
+            span={span}
+            leaderTerms={collectLeaderTerms(scenes)}
+            atMs={scene.atMs}
+            atText={past ? clockText(scene.atMs) : "now"}
+            onSeek={(atMs) => goTo(positionAt(scenes, atMs))}
+            onStep={(by) => goTo(position + by)}
+          />
+          <Plots scenes={scenes} span={span} atMs={scene.atMs} />
+        </Card>
+        <div class="banners">
+          <Banners session={session} />
+        </div>
+      </div>
       <Events events={deriveClusterEvents(scenes)} timeText={clockText} onSeek={goTo} />
       <Changes changes={scene.changes} />
       <SlowedClients session={session} />

@@ -3,7 +3,7 @@ import { useMemo } from "preact/hooks";
 import type { Work } from "../../server/inspect/protocol.ts";
 import { percentInSpan, type TimeSpan } from "../drawing/timeline.tsx";
 import type { LiveScene } from "../live/history.ts";
-import { numberText } from "../text/numbers.ts";
+import { inflect, numberText } from "../text/numbers.ts";
 
 interface Second {
   readonly atMs: number;
@@ -15,6 +15,7 @@ interface Second {
 interface Measure {
   readonly title: string;
   readonly unit: string;
+  readonly plural?: string;
   /** Whether the plot is as wide as the timeline. */
   readonly isWide?: boolean;
   /** Returns the value for one second, or NaN if nothing was observed. */
@@ -28,7 +29,12 @@ const measures: readonly Measure[] = [
     of: ({ works, spanMs }) =>
       (1000 * works.reduce((all, work) => all + writesOf(work), 0)) / spanMs,
   },
-  { title: "Batch size", unit: "writes", of: (second) => mean(second, "batchCommands") },
+  {
+    title: "Batch size",
+    unit: "write",
+    plural: "writes",
+    of: (second) => mean(second, "batchCommands"),
+  },
   { title: "Write latency", unit: "ms", of: (second) => mean(second, "latencyMs") },
   { title: "Log sync", unit: "ms", of: (second) => mean(second, "syncMs") },
 ];
@@ -81,6 +87,7 @@ function Plot({ measure, seconds, span, atMs }: PlotProps) {
   const peak = Math.max(0, ...points.map(({ value }) => value || 0));
   const shown =
     points.findLast((point) => secondOf(point.atMs) <= secondOf(atMs))?.value ?? Number.NaN;
+  const unit = inflect(shown, measure.unit, measure.plural ?? measure.unit);
 
   // The line has gaps where nothing was observed. A lone point is a line of no length.
   const line = points.map((point, i) => {
@@ -96,7 +103,7 @@ function Plot({ measure, seconds, span, atMs }: PlotProps) {
         <span>{measure.title}</span>
         <span>{peak > 0 && `peak ${numberText(peak)}`}</span>
         <span>
-          <b>{Number.isNaN(shown) ? "–" : numberText(shown)}</b> {measure.unit}
+          <b>{Number.isNaN(shown) ? "–" : numberText(shown)}</b> {unit}
         </span>
       </figcaption>
       <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">

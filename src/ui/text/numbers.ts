@@ -11,8 +11,12 @@ const clock = new Intl.DateTimeFormat("en", { timeStyle: "medium", hourCycle: "h
 
 export const numberText = (value: number): string => (value < 10 ? small : whole).format(value);
 
-export const counted = (count: number, noun: string): string =>
-  `${numberText(count)} ${noun}${count === 1 ? "" : "s"}`;
+/** The noun agrees with the number as it is shown, so 1.04 takes the singular. */
+export const inflect = (count: number, singular: string, plural = `${singular}s`): string =>
+  numberText(count) === "1" ? singular : plural;
+
+export const counted = (count: number, singular: string, plural?: string): string =>
+  `${numberText(count)} ${inflect(count, singular, plural)}`;
 
 /** The time of day, with the date unless that is today. */
 export function clockText(atMs: number): string {

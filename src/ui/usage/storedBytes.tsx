@@ -16,7 +16,7 @@ import { formatHref } from "../kit/route.ts";
 import { useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
 import { shownKey, unescapeBytes } from "../text/byteText.ts";
-import { numberText } from "../text/numbers.ts";
+import { counted, numberText } from "../text/numbers.ts";
 import { FigureRow, Figures } from "./figures.tsx";
 import { Quotas } from "./quotas.tsx";
 
@@ -124,7 +124,7 @@ function Prefixes({ report }: { readonly report: UsageReport }) {
   if (rest.revisions > 0 && rows.length > 0) {
     rows.push(
       <PrefixRow counts={rest} total={total}>
-        Other keys{omittedPrefixes > 0 && `, with ${counted(omittedPrefixes)}`}
+        Other keys{omittedPrefixes > 0 && `, with ${countSmaller(omittedPrefixes)}`}
       </PrefixRow>,
     );
   }
@@ -147,8 +147,8 @@ function Prefixes({ report }: { readonly report: UsageReport }) {
   );
 }
 
-const counted = (prefixes: number): string =>
-  `${numberText(prefixes)} smaller ${prefixes === 1 ? "prefix" : "prefixes"}`;
+const countSmaller = (prefixes: number): string =>
+  counted(prefixes, "smaller prefix", "smaller prefixes");
 
 function PrefixRow({ counts, total, children }: Parent & Record<"counts" | "total", UsageCounts>) {
   const { keys, liveBytes, historyBytes, revisions } = counts;
