@@ -3,6 +3,7 @@
 import { LeaseId } from "../../base/brand.ts";
 import { errLeaseNotFound } from "../../base/errors.ts";
 import type { CallOptions } from "../connection/channel.ts";
+import { within } from "../connection/retry.ts";
 import { callOptions, timeToLiveOptions, waitOptions } from "../options.ts";
 import { checkWriteOptions, type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
 
@@ -156,10 +157,11 @@ export class Lease implements AsyncDisposable {
 
   /**
    * Revokes the lease unless it is lost. It waits for two seconds at most, and never fails, so it
-   * cannot replace the result of its block. A lease that it could not revoke expires.
+   * cannot replace the result of its block. The revocation continues until the lease is lost.
    */
   async [Symbol.asyncDispose](): Promise<void> {
-    if (!this.lost.aborted) await this.revoke({ timeoutMs: leaveMsMax }).catch(() => {});
+    if (this.lost.aborted) return;
+    await within(this.revoke({ signal: this.lost }), { timeoutMs: leaveMsMax }).catch(() => {});
   }
 }
 

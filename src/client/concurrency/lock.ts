@@ -204,8 +204,9 @@ async function enterUntilAcquired<T>(
     } catch (error) {
       const reason = explainByLeaseLoss(error, lease);
       await leaveQuietly(key);
+      // After a timeout or abort, the next attempt reports that at once.
       const canEnterAgain = key.owns || key.isShared;
-      if (!canEnterAgain || signal?.aborted || !isLeaseGone(reason)) throw reason;
+      if (!canEnterAgain || !isLeaseGone(reason)) throw reason;
     } finally {
       ended.dispose();
     }

@@ -118,7 +118,7 @@ export const mutants: readonly Mutant[] = [
     name: "the scope of a lease waits for its revocation",
     trap,
     file: "src/client/concurrency/lease.ts",
-    find: "this.revoke({ timeoutMs: leaveMsMax }).catch(() => {})",
+    find: "within(this.revoke({ signal: this.lost }), { timeoutMs: leaveMsMax }).catch(() => {})",
     replace: "this.revoke()",
   },
   {
