@@ -67,6 +67,10 @@ export const deadlineExceeded = (maybeApplied = false): CallError =>
     maybeApplied,
   });
 
+/** An error that the client has determined itself, such as the loss of a lock. */
+export const refused = (code: StatusCode, message: string, maybeApplied = false): CallError =>
+  new CallError(code, message, { reason: "refused", maybeApplied });
+
 /** Returns the error with `maybeApplied` set, because an earlier attempt may have succeeded. */
 export function asMaybeApplied(error: unknown): unknown {
   if (!(error instanceof CallError) || error.maybeApplied) return error;
@@ -105,12 +109,7 @@ export const mayHaveApplied = (error: EtcdError): boolean =>
  * @param operation description of the call.
  * @param isWrite whether the call may have changed something.
  */
-export function explainCallError(
-  error: unknown,
-  { operation, isWrite }: { readonly operation: string; readonly isWrite: boolean },
-): unknown {
-  if (!(error instanceof EtcdError)) return error;
-
+export function toCallError(error: EtcdError, operation = "", isWrite = false): CallError {
   const isOwn = error instanceof CallError;
   const detailed = new CallError(error.code, error.message, {
     reason: isOwn ? error.reason : classifyFailure(error),
@@ -121,8 +120,16 @@ export function explainCallError(
 
   // The first part of the stack is the message, which may have several lines. The frames follow it.
   const frames = /\n\s+at [\s\S]*/.exec(detailed.stack ?? "")?.[0] ?? "";
-  detailed.stack = `${detailed.name}: ${operation}: ${detailed.message}${frames}`;
+  if (operation) detailed.stack = `${detailed.name}: ${operation}: ${detailed.message}${frames}`;
   return detailed;
+}
+
+/** Like `toCallError`, but other errors, such as those of invalid arguments, pass through. */
+export function explainCallError(
+  error: unknown,
+  { operation, isWrite }: { readonly operation: string; readonly isWrite: boolean },
+): unknown {
+  return error instanceof EtcdError ? toCallError(error, operation, isWrite) : error;
 }
 
 function classifyFailure(error: EtcdError): FailureReason {

@@ -14,7 +14,7 @@ import { CoordinationClient } from "./coordinationClient.ts";
 import { CleanupTimeout } from "./helpers/cleanupTimeout.ts";
 import type { ClientParts } from "./keyClient.ts";
 import { allKeys } from "./kv/keyScope.ts";
-import { type Bytes, type KeyRange, toBytes } from "./kv/requests.ts";
+import { type Bytes, type KeyRange, snapshot, snapshotRange, toBytes } from "./kv/requests.ts";
 import { parsed, serializable } from "./kv/results.ts";
 import {
   type RevertOptions,
@@ -37,7 +37,7 @@ import { Maintenance } from "./maintenance.ts";
 import { describe } from "./numbers.ts";
 import { callOptions, rejectCondition } from "./options.ts";
 import { KeyTurns } from "./transaction/keyTurns.ts";
-import { unaryCall } from "./unaryCall.ts";
+import { named, unaryCall } from "./unaryCall.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 import { WatchPool } from "./watch/watchPool.ts";
 
@@ -81,7 +81,7 @@ export class Client extends CoordinationClient implements Disposable {
     warnUnknownOptions("client.namespace", options, {});
     return new Client(this.#channel, {
       ...this.#parts,
-      scope: this.#parts.scope.within(toBytes(prefix, "prefix")),
+      scope: this.#parts.scope.within(toBytes(snapshot(prefix, "prefix"))),
     });
   }
 
@@ -102,13 +102,15 @@ export class Client extends CoordinationClient implements Disposable {
     rejectCondition("client.revert", options);
     checkWriteOptions("client.revert", options, revertOptions);
 
-    return withTimeout(options, async (wait) => {
+    const keys = snapshotRange(range);
+    const reverted = withTimeout(options, async (wait) => {
       const resolved = await new TimeResolver(this.#channel).resolveWithRetries({
         ...options,
         ...wait,
       });
-      return revertRange(this, range, resolved as RevertOptions);
+      return revertRange(this, keys, resolved as RevertOptions);
     });
+    return await named({ name: "revert", keys }, reverted);
   }
 
   /**
@@ -120,10 +122,11 @@ export class Client extends CoordinationClient implements Disposable {
     warnUnknownOptions("client.usage", options, usageOptions);
     const request = usageRequest(this.#parts.scope.key(toBytes(prefix, "prefix")), options);
 
-    const report = await withTimeout(options, async (wait) => {
+    const counting = withTimeout(options, async (wait) => {
       const counted = await retryWithin(wait, () => requestUsage(this.#channel, request, wait));
       return counted ?? (await countUsage(new Client(this.#channel), request, wait));
     });
+    const report = await named({ name: "usage", keys: prefix }, counting);
     return toUsageResult(report, this.#parts.scope.key(emptyBytes).length);
   }
 

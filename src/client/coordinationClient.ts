@@ -28,6 +28,7 @@ import { type ClientParts, KeyClient } from "./keyClient.ts";
 import type { KeyScope } from "./kv/keyScope.ts";
 import { type Bytes, checkLeaseId } from "./kv/requests.ts";
 import { callOptions, timeToLiveOptions, waitOptions } from "./options.ts";
+import { named } from "./unaryCall.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 import type { WatchPool } from "./watch/watchPool.ts";
 
@@ -62,13 +63,13 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
 
   /**
    * Keeps an existing lease alive, such as one granted to another process.
-   * @throws {EtcdError} NOT_FOUND if the lease does not exist.
+   * @throws {CallError} NOT_FOUND if the lease does not exist.
    * @example
    * const lease = await client.keepLease(id);
    */
   async keepLease(id: bigint, options: CallOptions = {}): Promise<Lease> {
     warnUnknownOptions("client.keepLease", options, callOptions);
-    return this.#leases.adopt(checkLeaseId(id), options);
+    return await named({ name: "keepLease" }, this.#leases.adopt(checkLeaseId(id), options));
   }
 
   /**
@@ -79,7 +80,10 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    */
   async renewLease(id: bigint, options: WaitOptions = {}): Promise<number> {
     warnUnknownOptions("client.renewLease", options, waitOptions);
-    return withTimeout(options, ({ signal }) => this.#leases.renewOnce(checkLeaseId(id), signal));
+    const ttl = withTimeout(options, (wait) =>
+      this.#leases.renewOnce(checkLeaseId(id), wait.signal),
+    );
+    return await named({ name: "renewLease" }, ttl);
   }
 
   /**
@@ -139,7 +143,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    */
   lock(name: Bytes, options: LockOptions = {}): Promise<Lock> {
     warnUnknownOptions("client.lock", options, lockOptions);
-    return acquireLock(this, name, options);
+    return acquireLock(this, { name: "lock", keys: name }, options);
   }
 
   /**
@@ -155,7 +159,8 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
   ): Promise<T> {
     warnUnknownOptions("client.withLock", options, lockOptions);
     requireFunction("run", run);
-    return runLocked(await acquireLock(this, name, options), run);
+    const lock = await acquireLock(this, { name: "withLock", keys: name }, options);
+    return await runLocked(lock, run);
   }
 
   /**

@@ -17,6 +17,7 @@ import {
   type KeyRange,
   putRequest,
   type RangeOptions,
+  snapshot,
   toBytes,
   type WriteOptions,
 } from "./kv/requests.ts";
@@ -53,7 +54,7 @@ import {
   transactionOptions,
 } from "./transaction/runTransaction.ts";
 import type { Transaction } from "./transaction/transaction.ts";
-import { unaryCall } from "./unaryCall.ts";
+import { named, unaryCall } from "./unaryCall.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 import {
   type FollowBatch,
@@ -139,9 +140,7 @@ export abstract class KeyClient {
     rejectCondition("client.put", options);
     checkWriteOptions("client.put", options, putOptions);
 
-    if (options.ttl !== undefined) {
-      return writeWithTtl(this.#channel, options, (leased) => this.put(key, value, leased));
-    }
+    if (options.ttl !== undefined) return await this.#writeWithTtl("put", key, value, options);
     return await this.#kv.put(key, value, options);
   }
 
@@ -170,10 +169,9 @@ export abstract class KeyClient {
     rejectCondition("client.create", options);
     checkWriteOptions("client.create", options, putOptions);
 
-    if (options.ttl !== undefined) {
-      return writeWithTtl(this.#channel, options, (leased) => this.create(key, value, leased));
-    }
-    return this.#kv.putIf(
+    if (options.ttl !== undefined) return await this.#writeWithTtl("create", key, value, options);
+    return await this.#kv.putIf(
+      "create",
       compare(key).createRevision("=", 0),
       putRequest({ key, value }, options),
       options,
@@ -199,17 +197,28 @@ export abstract class KeyClient {
     rejectCondition("client.update", options);
     checkWriteOptions("client.update", options, updateOptions);
 
-    if (options?.ttl !== undefined) {
-      return writeWithTtl(this.#channel, options, (leased) =>
-        this.update(key, value, { ...leased, revision: options.revision }),
-      );
-    }
+    if (options?.ttl !== undefined) return await this.#writeWithTtl("update", key, value, options);
 
     const unchanged = compare(key).modRevision(
       "=",
       requiredInteger("options.revision", options?.revision),
     );
-    return this.#kv.putIf(unchanged, putRequest({ key, value }, options), options);
+    return await this.#kv.putIf("update", unchanged, putRequest({ key, value }, options), options);
+  }
+
+  /** Grants a lease, and calls the method again with that lease in place of `ttl`. */
+  #writeWithTtl<Name extends "put" | "create" | "update">(
+    name: Name,
+    key: Bytes,
+    value: Bytes,
+    options: Parameters<KeyClient[Name]>[2] & object,
+  ): ReturnType<KeyClient[Name]> {
+    const keys = snapshot(key);
+    const bytes = snapshot(value, "value");
+    const written = writeWithTtl(this.#channel, options, (leased) =>
+      this[name](keys, bytes, leased as never),
+    );
+    return named({ name, keys }, written) as ReturnType<KeyClient[Name]>;
   }
 
   /**
@@ -263,9 +272,10 @@ export abstract class KeyClient {
   history(key: Bytes, options: HistoryOptions = {}): Promise<readonly HistoryEvent[]> {
     warnUnknownOptions("client.history", options, historyOptions);
     const source = { channel: this.#channel, scope: this.#scope, store: this };
-    return withTimeout(options, (wait) =>
-      readHistory(source, toBytes(key, "key"), { ...options, ...wait }),
+    const events = withTimeout(options, (wait) =>
+      readHistory(source, toBytes(snapshot(key)), { ...options, ...wait }),
     );
+    return named({ name: "history", keys: key }, events);
   }
 
   /**
@@ -309,7 +319,8 @@ export abstract class KeyClient {
   ): Promise<T> {
     checkWriteOptions("client.transaction", options, transactionOptions);
     requireFunction("run", run);
-    return await runTransaction({ store: this, channel: this.#channel }, run, options);
+    const parts = { store: this, channel: this.#channel, call: { name: "transaction" } };
+    return await runTransaction(parts, run, options);
   }
 
   /**
@@ -353,10 +364,11 @@ export abstract class KeyClient {
   ): Promise<unknown> {
     checkWriteOptions("client.modify", options, modifyOptions);
 
+    const call = { name: "modify", keys: snapshot(key) };
     const turn = this.#turns.take(this.#scope.key(toBytes(key)));
     try {
-      const run = modification(key, change, options, turn);
-      return await runTransaction({ store: this, channel: this.#channel }, run, options);
+      const run = modification(call.keys, change, options, turn);
+      return await runTransaction({ store: this, channel: this.#channel, call }, run, options);
     } finally {
       turn.end();
     }

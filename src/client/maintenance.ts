@@ -26,7 +26,7 @@ import { parsed, serializable } from "./kv/results.ts";
 import { readServerStream } from "./messages.ts";
 import { checkOptionalInteger } from "./numbers.ts";
 import { addMemberOptions, callOptions, onlyCallOptions, waitOptions } from "./options.ts";
-import { unaryCall } from "./unaryCall.ts";
+import { nameFailure, unaryCall } from "./unaryCall.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 
 export interface Alarm {
@@ -141,8 +141,10 @@ export class Maintenance {
         options: { windowBytes: snapshotWindowBytes, ...wait },
       }),
     );
-    for await (const message of messages) {
-      yield parsed(decodeSnapshotResponse(message)).blob;
+    try {
+      for await (const message of messages) yield parsed(decodeSnapshotResponse(message)).blob;
+    } catch (error) {
+      throw nameFailure({ name: "snapshot" }, error);
     }
   }
 

@@ -1,6 +1,7 @@
 // Makes one call. The error names the operation, and its stack contains the caller's line.
 import { copyBytes } from "../base/bytes.ts";
-import { asMaybeApplied, CallError, explainCallError } from "./callError.ts";
+import { EtcdError } from "../base/errors.ts";
+import { asMaybeApplied, CallError, toCallError } from "./callError.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
 import { Backoff, pause } from "./connection/retry.ts";
 import { type KeyRange, parseKeyRange, quoteKey } from "./kv/requests.ts";
@@ -8,11 +9,14 @@ import { clampTimeoutMs } from "./numbers.ts";
 import { isObserved, observed } from "./observe.ts";
 import { realTime } from "./platform.ts";
 
-export interface CallInfo {
-  readonly path: string;
+export interface CallName {
   /** The method that the program called: "put". */
   readonly name: string;
   readonly keys?: KeyRange;
+}
+
+export interface CallInfo extends CallName {
+  readonly path: string;
   readonly isWrite?: boolean;
 }
 
@@ -34,6 +38,20 @@ export async function unaryCall(
   );
 }
 
+/** Makes a method that consists of several requests fail with a CallError that has its name. */
+export async function named<T>(call: CallName, work: Promise<T>): Promise<T> {
+  try {
+    return await work;
+  } catch (error) {
+    throw nameFailure(call, error);
+  }
+}
+
+export function nameFailure(call: CallName, error: unknown): unknown {
+  if (!(error instanceof EtcdError)) return error;
+  return toCallError(error, describeCall(call), error instanceof CallError);
+}
+
 async function callWithRetries(
   channel: Channel,
   info: CallInfo,
@@ -51,25 +69,26 @@ async function callWithRetries(
     try {
       return await channel.unary(info.path, kept, options);
     } catch (error) {
-      const { isWrite = false } = info;
-      const failure = explainCallError(error, { operation: describeCall(info), isWrite });
+      if (!(error instanceof EtcdError)) throw error;
+
+      const failure = toCallError(error, describeCall(info), info.isWrite);
       const mayRepeat =
         backoff !== undefined && isRetryable(failure, { repeatable }) && realTime.nowMs() < endMs;
       if (!mayRepeat || signal?.aborted) throw maybeApplied ? asMaybeApplied(failure) : failure;
 
-      maybeApplied ||= failure instanceof CallError && failure.maybeApplied;
+      maybeApplied ||= failure.maybeApplied;
       await pause(backoff.failed(), signal);
     }
   }
 }
 
 /** Whether another attempt may succeed and is safe. */
-function isRetryable(error: unknown, { repeatable }: { readonly repeatable: boolean }): boolean {
-  if (!(error instanceof CallError) || error.reason !== "unavailable") return false;
+function isRetryable(error: CallError, { repeatable }: { readonly repeatable: boolean }): boolean {
+  if (error.reason !== "unavailable") return false;
   return repeatable || !error.maybeApplied;
 }
 
-function describeCall({ name, keys }: CallInfo): string {
+function describeCall({ name, keys }: CallName): string {
   if (keys === undefined) return name;
   const { key, rangeEnd } = parseKeyRange(keys);
   const from = quoteKey(key);

@@ -10,6 +10,7 @@ import type { Channel, ClientOptions } from "../client/connection/channel.ts";
 import { type WaitOptions, within } from "../client/connection/retry.ts";
 import { parsed } from "../client/kv/results.ts";
 import { clientOptions, waitOptions } from "../client/options.ts";
+import { unaryCall } from "../client/unaryCall.ts";
 import { warnUnknownOptions } from "../client/unknownOptions.ts";
 import {
   decodeMemberAddResponse,
@@ -179,7 +180,7 @@ export class Cluster implements AsyncDisposable {
   /**
    * Adds a member in a new thread. Resolves when it serves clients. If it has not caught up five
    * seconds after it has found the leader, this resolves anyway, and requests to it wait.
-   * @throws {EtcdError} if the cluster has no healthy quorum or has too many learners.
+   * @throws {CallError} if the cluster has no healthy quorum or has too many learners.
    * @example
    * const learner = await cluster.addMember({ learner: true });
    */
@@ -204,7 +205,7 @@ export class Cluster implements AsyncDisposable {
 
   /**
    * Removes a member permanently and stops its thread.
-   * @throws {EtcdError} if the remaining members would have no quorum.
+   * @throws {CallError} if the remaining members would have no quorum.
    * @example
    * await cluster.removeMember(cluster.member(2).id);
    */
@@ -300,7 +301,8 @@ export class Cluster implements AsyncDisposable {
   }
 
   #changeMembers(method: string, request: Uint8Array): Promise<Uint8Array> {
-    return this.asOwner((channel) => channel.unary(`/etcdserverpb.Cluster/${method}`, request));
+    const info = { path: `/etcdserverpb.Cluster/${method}`, name: method, isWrite: true };
+    return this.asOwner((channel) => unaryCall(channel, info, request));
   }
 
   /** Waits for a linearizable read, at most for `settleMsMax`. */

@@ -13,10 +13,11 @@ import {
 } from "../connection/retry.ts";
 import type { HelperStore } from "../helpers/helperStore.ts";
 import { LeaderLoop, type LeaderTerm, type LeadOptions } from "../helpers/leaderLoop.ts";
-import { type Bytes, toBytes } from "../kv/requests.ts";
+import { type Bytes, snapshot, toBytes } from "../kv/requests.ts";
 import type { KeyValue } from "../kv/results.ts";
 import { op } from "../kv/txn.ts";
 import { callOptions, onlyCallOptions, waitOptions } from "../options.ts";
+import { named, nameFailure } from "../unaryCall.ts";
 import { checkWriteOptions, warnUnknownOptions } from "../unknownOptions.ts";
 import { CompactedError } from "../watch/watchEvent.ts";
 import type { KeyStore } from "./keyStore.ts";
@@ -39,7 +40,7 @@ export class Election {
    */
   constructor(client: KeyStore, name: Bytes, helperStore: HelperStore) {
     this.#client = client;
-    this.#name = name;
+    this.#name = snapshot(name, "name");
     this.#helperStore = helperStore;
   }
 
@@ -48,8 +49,10 @@ export class Election {
     warnUnknownOptions("election.campaign", options, lockOptions);
     const client = this.#client;
     const name = this.#name;
-    return await withQueueEntry(client, name, options, async (key, wait) => {
-      const entry = await key.enter(value, wait.signal);
+    const call = { name: "campaign", keys: name };
+    const published = snapshot(value, "value");
+    return await withQueueEntry(client, call, options, async (key, wait) => {
+      const entry = await key.enter(published, wait.signal);
       const first = await awaitFirst(client, name, { entry, ...wait });
       return new Leadership(client, await takeOwnership(client, key, { entry, first, ...wait }));
     });
@@ -166,22 +169,22 @@ export class Leadership implements AsyncDisposable {
 
   /**
    * Publishes a new value. After a timeout or abort, it may have been published.
-   * @throws {EtcdError} if this client is no longer the leader.
+   * @throws {CallError} FAILED_PRECONDITION if this client is no longer the leader.
    */
   async proclaim(value: Bytes, options: CallOptions = {}): Promise<void> {
     checkWriteOptions("leadership.proclaim", options, callOptions);
 
-    const { succeeded, header } = await retryWithin(options, (wait) =>
-      this.#client
-        .txn()
-        .if(this.held)
-        .then(op.put(this.key, value, { lease: this.lease.id }))
-        .commit({ ...onlyCallOptions(options), ...wait }),
-    );
+    const call = { name: "proclaim", keys: this.key };
+    const put = op.put(this.key, value, { lease: this.lease.id });
+    const txn = this.#client.txn().if(this.held).then(put);
+    const given = onlyCallOptions(options);
+    const committed = retryWithin(options, (wait) => txn.commit({ ...given, ...wait }));
+
+    const { succeeded, header } = await named(call, committed);
     if (succeeded) return this.#ownership.onWritten(header.revision);
 
     this.#ownership.verify(undefined);
-    throw errNotElected;
+    throw nameFailure(call, errNotElected);
   }
 
   /**
@@ -190,7 +193,7 @@ export class Leadership implements AsyncDisposable {
    */
   resign(options: WaitOptions = {}): Promise<void> {
     warnUnknownOptions("leadership.resign", options, waitOptions);
-    return this.#ownership.release(options);
+    return named({ name: "resign", keys: this.key }, this.#ownership.release(options));
   }
 
   /** Like `resign`, but it waits for two seconds at most, and never fails. */

@@ -16,7 +16,7 @@ import {
 } from "../../protocol/proto/leaseCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
-import { clientClosed } from "../callError.ts";
+import { clientClosed, toCallError } from "../callError.ts";
 import type { CallOptions, Channel, ClientStream, StreamReader } from "../connection/channel.ts";
 import { Backoff, errStreamEnded, retryTransient, retryWithin } from "../connection/retry.ts";
 import { checkLeaseId } from "../kv/requests.ts";
@@ -321,7 +321,7 @@ export class LeaseKeeper implements LeaseHost {
   #lose(lease: Lease): void {
     this.#forget(lease);
     this.#releasedLeases.delete(lease);
-    lease.onLost(errLeaseNotFound);
+    lease.onLost(toCallError(errLeaseNotFound));
   }
 
   #scheduleCheck(): void {

@@ -2,12 +2,13 @@
 
 import { errLeaseNotFound } from "../../base/errors.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
-import { CallError } from "../callError.ts";
+import { CallError, toCallError } from "../callError.ts";
 import { pause, type WaitOptions, withTimeout } from "../connection/retry.ts";
-import { type Bytes, quoteKey, toBytes } from "../kv/requests.ts";
+import { type Bytes, quoteKey, snapshot, toBytes } from "../kv/requests.ts";
 import { describe } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
 import { anyOf } from "../signals.ts";
+import { named, nameFailure } from "../unaryCall.ts";
 import { type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
 import type { KeyStore } from "./keyStore.ts";
 import { type Lease, leaveMsMax } from "./lease.ts";
@@ -86,7 +87,7 @@ export class Lock implements AsyncDisposable {
    */
   async unlock(options: WaitOptions = {}): Promise<void> {
     warnUnknownOptions("lock.unlock", options, waitOptions);
-    await this.#ownership.release(options);
+    await named({ name: "unlock", keys: this.key }, this.#ownership.release(options));
   }
 
   /** Like `unlock`, but it waits for two seconds at most, and never fails. */
@@ -96,10 +97,14 @@ export class Lock implements AsyncDisposable {
 }
 
 /** Waits in the queue until this client has the lock. */
-export function acquireLock(client: KeyStore, name: Bytes, options: LockOptions): Promise<Lock> {
-  return withQueueEntry(client, name, options, async (key, wait) => {
+export function acquireLock(
+  client: KeyStore,
+  call: QueueCall,
+  options: LockOptions,
+): Promise<Lock> {
+  return withQueueEntry(client, call, options, async (key, wait) => {
     const entry = await key.enter("", wait.signal);
-    const first = await awaitFirst(client, name, { entry, ...wait });
+    const first = await awaitFirst(client, key.name, { entry, ...wait });
     return new Lock(await takeOwnership(client, key, { entry, first, ...wait }));
   });
 }
@@ -108,8 +113,11 @@ export function acquireLock(client: KeyStore, name: Bytes, options: LockOptions)
 export async function runLocked<T>(lock: Lock, run: (lock: Lock) => T | Promise<T>): Promise<T> {
   try {
     const result = await run(lock);
-    lock.lost.throwIfAborted();
-    return result;
+    if (!lock.lost.aborted) return result;
+
+    // The reason was created where the loss was noticed, so its stack lacks the caller.
+    const { reason } = lock.lost;
+    throw Object.assign(reason, { stack: toCallError(reason, "withLock").stack });
   } finally {
     await lock[Symbol.asyncDispose]();
   }
@@ -127,11 +135,11 @@ export async function tryAcquireLock(
   try {
     return await withQueueEntry(
       client,
-      name,
+      { name: "tryLock", keys: name },
       { ...options, timeoutMs },
       async (key, { signal }) => {
         const entry = await key.enter("", signal);
-        const first = await readIfFirst(client, name, { entry, signal });
+        const first = await readIfFirst(client, key.name, { entry, signal });
         if (first === undefined) throw busy;
         return new Lock(await takeOwnership(client, key, { entry, first, signal }));
       },
@@ -145,6 +153,12 @@ export async function tryAcquireLock(
 /** This error makes `tryAcquireLock` leave the queue if the lock is not free. */
 class BusyError extends Error {}
 
+/** The method that the program called, with the name of the lock or election. */
+interface QueueCall {
+  readonly name: string;
+  readonly keys: Bytes;
+}
+
 type Acquire<T> = (key: QueueKey, wait: Omit<QueueWait, "entry">) => Promise<T>;
 
 /**
@@ -154,10 +168,11 @@ type Acquire<T> = (key: QueueKey, wait: Omit<QueueWait, "entry">) => Promise<T>;
  */
 export async function withQueueEntry<T>(
   client: KeyStore,
-  name: Bytes,
+  call: QueueCall,
   options: LockOptions,
   acquire: Acquire<T>,
 ): Promise<T> {
+  const name = snapshot(call.keys, "name");
   let blocker: Uint8Array | undefined;
   try {
     return await withTimeout(options, (wait) =>
@@ -170,10 +185,11 @@ export async function withQueueEntry<T>(
       }),
     );
   } catch (error) {
-    if (blocker === undefined || !isTimeout(error)) throw error;
+    const ownCall = { ...call, keys: name };
+    if (blocker === undefined || !isTimeout(error)) throw nameFailure(ownCall, error);
 
     const message = `${error.message} while waiting for the deletion of key ${quoteKey(blocker)}`;
-    throw new CallError(error.code, message, error);
+    throw nameFailure(ownCall, new CallError(error.code, message, error));
   }
 }
 

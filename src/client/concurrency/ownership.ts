@@ -1,7 +1,7 @@
 // Tracks whether this client still holds a lock or a leadership, and releases it.
-import { EtcdError, errLeaseNotFound, StatusCode } from "../../base/errors.ts";
+import { errLeaseNotFound, StatusCode } from "../../base/errors.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
-import { isClosed } from "../callError.ts";
+import { isClosed, refused, toCallError } from "../callError.ts";
 import { Backoff, isTransient, pause, type WaitOptions, within } from "../connection/retry.ts";
 import { quoteKey } from "../kv/requests.ts";
 import type { KeyValue } from "../kv/results.ts";
@@ -148,7 +148,7 @@ export class Ownership implements LeaseDependent {
 
     this.#isDetached = exists;
     const change = exists ? "overwritten without its lease" : "deleted";
-    this.onLost(new EtcdError(StatusCode.notFound, `key ${quoteKey(this.key)} was ${change}`));
+    this.onLost(refused(StatusCode.notFound, `key ${quoteKey(this.key)} was ${change}`));
     if (this.#queueKey.owns) void this.#abandonLease();
   }
 
@@ -199,6 +199,7 @@ export class Ownership implements LeaseDependent {
     this.lease.stopKeepAlive();
     // If this request fails, the lease is reported as lost when its TTL has elapsed.
     const remaining = await this.lease.timeToLive().catch(() => undefined);
-    if (remaining?.ttl === -1 && !this.#isReleased) this.lease.onLost(errLeaseNotFound);
+    if (remaining?.ttl !== -1 || this.#isReleased) return;
+    this.lease.onLost(toCallError(errLeaseNotFound));
   }
 }

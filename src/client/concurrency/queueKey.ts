@@ -56,6 +56,7 @@ const usages = new WeakMap<Lease, Map<string, KeyUsage>>();
 
 /** One call's use of the key. It lasts until `close`. */
 export class QueueKey implements QueueLease {
+  readonly name: Uint8Array;
   readonly key: Uint8Array;
   readonly lease: Lease;
   readonly owns: boolean;
@@ -64,7 +65,6 @@ export class QueueKey implements QueueLease {
   hasWaited = false;
 
   readonly #client: KeyStore;
-  readonly #name: Uint8Array;
   readonly #id: string;
   readonly #usages: Map<string, KeyUsage>;
   #lastWrite: Promise<unknown> | undefined;
@@ -75,7 +75,7 @@ export class QueueKey implements QueueLease {
     this.lease = lease;
     this.owns = owns;
     this.#client = client;
-    this.#name = name;
+    this.name = name;
 
     this.#id = toLatin1(client.fullKey(this.key));
     this.#usages = usages.get(lease) ?? new Map();
@@ -223,7 +223,7 @@ export class QueueKey implements QueueLease {
     let pair = await retryTransient(() => this.#client.get(key), signal);
     while (pair?.createRevision === revision) {
       const entry = { key, revision, modRevision: pair.modRevision };
-      const [ahead] = (await readPredecessor(this.#client, this.#name, { entry, signal })).pairs;
+      const [ahead] = (await readPredecessor(this.#client, this.name, { entry, signal })).pairs;
       if (ahead === undefined || !isLastCall()) return;
 
       const isAhead = compare(ahead.key).createRevision("=", ahead.createRevision);

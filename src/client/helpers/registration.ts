@@ -1,7 +1,8 @@
 // Keeps one key present, on a lease, while the process lives.
 import { noLease } from "../../base/brand.ts";
 import { copyBytes, toLatin1 } from "../../base/bytes.ts";
-import { EtcdError, StatusCode } from "../../base/errors.ts";
+import { StatusCode } from "../../base/errors.ts";
+import { refused } from "../callError.ts";
 import type { Lease } from "../concurrency/lease.ts";
 import { ttlDefault } from "../concurrency/lock.ts";
 import { explainByLeaseLoss, isLeaseGone } from "../concurrency/queue.ts";
@@ -12,6 +13,7 @@ import { compare, op } from "../kv/txn.ts";
 import { roundUpTtl } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
 import { anyOf } from "../signals.ts";
+import { nameFailure } from "../unaryCall.ts";
 import { checkWriteOptions, type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
 import {
   BackgroundTask,
@@ -183,12 +185,13 @@ export class Registration implements AsyncDisposable {
     const value = this.#wanted;
     let revision = pair?.modRevision ?? 0;
     if (pair?.lease !== lease.id || toLatin1(pair.value) !== toLatin1(value.bytes)) {
+      const call = { name: "register", keys: this.#key };
       const result = await this.#store
         .txn()
         .if(compare(this.#key).modRevision("=", revision))
         .then(op.put(this.#key, value.bytes, { lease: lease.id }))
         .commit({ signal })
-        .catch((error: unknown) => this.#onWriteFailed(error, value, lease));
+        .catch((error: unknown) => this.#onWriteFailed(nameFailure(call, error), value, lease));
       if (!result?.succeeded) return undefined;
       revision = result.header.revision;
     }
@@ -216,7 +219,7 @@ export class Registration implements AsyncDisposable {
     return undefined;
   }
 
-  /** @throws {EtcdError} if another client changes the key first. */
+  /** @throws {CallError} if another client changes the key first. */
   async #waitForUpdate(revision: number, signal: AbortSignal): Promise<void> {
     const updated = this.#updated.signal;
     if (updated.aborted) return;
@@ -226,14 +229,14 @@ export class Registration implements AsyncDisposable {
     for await (const { kind } of watch) {
       this.#isPresent = false;
       const change = kind === "delete" ? "deleted" : "overwritten";
-      throw new EtcdError(StatusCode.aborted, `key ${quoteKey(this.#key)} was ${change}`);
+      throw refused(StatusCode.aborted, `key ${quoteKey(this.#key)} was ${change}`);
     }
   }
 
   /** Overwriting the key would make its owner write it again, and so on without end. */
   async #waitForOwner(owner: bigint, revision: number, signal: AbortSignal): Promise<void> {
     const message = `key ${quoteKey(this.#key)} belongs to lease ${owner.toString(16)}; waiting until it is released`;
-    this.#task.report(new EtcdError(StatusCode.alreadyExists, message));
+    this.#task.report(refused(StatusCode.alreadyExists, message));
     for await (const { pair } of this.#store.watch(this.#key, { from: revision + 1, signal })) {
       if (pair.lease !== owner) return;
     }

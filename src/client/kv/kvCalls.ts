@@ -19,7 +19,7 @@ import { Writer } from "../../protocol/proto/writer.ts";
 import type { CallOptions, Channel } from "../connection/channel.ts";
 import { requiredInteger } from "../numbers.ts";
 import { onlyCallOptions } from "../options.ts";
-import { unaryCall } from "../unaryCall.ts";
+import { type CallName, unaryCall } from "../unaryCall.ts";
 import type { KeyScope } from "./keyScope.ts";
 import {
   type Bytes,
@@ -29,6 +29,8 @@ import {
   putRequest,
   type RangeOptions,
   rangeRequest,
+  snapshot,
+  snapshotRange,
   type WriteOptions,
 } from "./requests.ts";
 import {
@@ -71,7 +73,7 @@ export class KvCalls {
       this.#writer,
       this.#scope.put(putRequest({ key, value }, options)),
     );
-    const info = { path: "/etcdserverpb.KV/Put", name: "put", keys: key, isWrite: true };
+    const info = { path: "/etcdserverpb.KV/Put", name: "put", keys: snapshot(key), isWrite: true };
     const response = await unaryCall(this.#channel, info, request, options);
 
     const kept = options.previous === true ? ownResponse(response) : response;
@@ -80,11 +82,12 @@ export class KvCalls {
 
   /** @returns undefined if the condition does not hold. */
   async putIf(
+    name: string,
     condition: Compare,
     request: PutRequest,
     options: CallOptions,
   ): Promise<PutResult | undefined> {
-    const { header, succeeded, results } = await this.txn()
+    const { header, succeeded, results } = await this.txn({ name, keys: condition.key })
       .if(condition)
       .then({ kind: "put", request })
       .commit(onlyCallOptions(options));
@@ -95,22 +98,23 @@ export class KvCalls {
   }
 
   async delete(range: KeyRange, options: DeleteOptions & CallOptions): Promise<DeleteResult> {
+    const keys = snapshotRange(range);
     const request = encodeDeleteRangeRequest(
       this.#writer,
-      this.#scope.keys(deleteRequest(range, options)),
+      this.#scope.keys(deleteRequest(keys, options)),
     );
     const path = "/etcdserverpb.KV/DeleteRange";
-    const info = { path, name: "delete", keys: range, isWrite: true };
+    const info = { path, name: "delete", keys, isWrite: true };
     const response = await unaryCall(this.#channel, info, request, options);
 
     const kept = options.previous === true ? ownResponse(response) : response;
     return toDeleteResult(parsed(decodeDeleteRangeResponse(kept)), this.#scope);
   }
 
-  txn(): Txn {
+  txn(call: CallName = { name: "txn" }): Txn {
     return new Txn(async (request, options) => {
       const bytes = encodeTxnRequest(this.#writer, this.#scope.txn(request));
-      const info = { path: "/etcdserverpb.KV/Txn", name: "txn", isWrite: true };
+      const info = { path: "/etcdserverpb.KV/Txn", ...call, isWrite: true };
       const response = await unaryCall(this.#channel, info, bytes, options);
       return toTxnResult(parsed(decodeTxnResponse(ownResponse(response))), this.#scope);
     });

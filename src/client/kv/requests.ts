@@ -114,6 +114,18 @@ export function toBytes(input: Bytes, name = "key"): Uint8Array {
   throw new TypeError(`${name} must be a string or bytes; received ${describe(given)}`);
 }
 
+/** Copies bytes that are used after the call has returned, when the caller may have reused them. */
+export function snapshot(input: Bytes, name = "key"): Bytes {
+  return typeof input === "string" ? input : copyBytes(toBytes(input, name));
+}
+
+/** Like `snapshot`, for a range. */
+export function snapshotRange(range: KeyRange): KeyRange {
+  if (isBytes(range)) return snapshot(range);
+  const { key, rangeEnd } = parseKeyRange(range);
+  return { key: copyBytes(key), rangeEnd: copyBytes(rangeEnd) };
+}
+
 /** Longer keys are truncated in messages. */
 const quotedBytesMax = 80;
 

@@ -14,6 +14,7 @@ import type {
   ResponseOp,
   TxnResponse,
 } from "../../protocol/proto/responses.ts";
+import { type CallError, refused } from "../callError.ts";
 import type { Codec } from "../codecs/codec.ts";
 import type { KeyScope } from "./keyScope.ts";
 import { quoteKey } from "./requests.ts";
@@ -168,10 +169,16 @@ export function ownResponse(response: Uint8Array): Uint8Array {
   return response.length * 2 < response.buffer.byteLength ? copyBytes(response) : response;
 }
 
-/** @throws {EtcdError} INTERNAL if the response is invalid. */
+/** @throws {CallError} INTERNAL if the response is invalid. */
 export function parsed<T>(response: T | Malformed): T {
-  if (response instanceof Malformed) throw errMalformed(response.reason);
+  if (response instanceof Malformed) throw invalidResponse(response.reason);
   return response;
+}
+
+/** An invalid response does not show what its request has done. */
+function invalidResponse(reason: string): CallError {
+  const { code, message } = errMalformed(reason);
+  return refused(code, message, true);
 }
 
 export function toHeader({ clusterId, memberId, revision, raftTerm }: ResponseHeader): Header {
@@ -243,6 +250,6 @@ function toOpResult(op: ResponseOp, scope: KeyScope): TxnOpResult {
     case "txn":
       return { kind: "txn", ...toTxnResult(op.response, scope) };
     case "none":
-      throw errMalformed("a transaction operation has no result");
+      throw invalidResponse("a transaction operation has no result");
   }
 }

@@ -10,6 +10,7 @@ import type { Channel } from "../connection/channel.ts";
 import { Backoff, type IterationOptions, isTransient, pause } from "../connection/retry.ts";
 import { readServerStream } from "../messages.ts";
 import { readOptions, waitOptions } from "../options.ts";
+import { nameFailure } from "../unaryCall.ts";
 import type { OptionsOf } from "../unknownOptions.ts";
 import type { KeyScope } from "./keyScope.ts";
 import { readRangePages, rejectSorting } from "./pages.ts";
@@ -72,7 +73,8 @@ export async function* scanRange(
       }
 
       // Continue after the last pair, on another member.
-      if (!isTransient(error) || signal?.aborted) throw error;
+      const call = { name: "scan", keys: range };
+      if (!isTransient(error) || signal?.aborted) throw nameFailure(call, error);
       await pause(backoff.failed(), signal);
     }
   }

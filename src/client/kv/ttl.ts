@@ -1,5 +1,4 @@
 // Writes a key that expires, with a lease of its own.
-import { EtcdError } from "../../base/errors.ts";
 import {
   decodeLeaseTtlResponse,
   encodeLeaseGrantRequest,
@@ -51,9 +50,7 @@ export function writeWithTtl<T>(
       if (result === undefined && !options.repeatable) await discard();
       return result;
     } catch (error) {
-      // Any other `EtcdError` is an invalid response to the write. The rest are invalid arguments.
-      const maybeApplied =
-        error instanceof CallError ? error.maybeApplied : error instanceof EtcdError;
+      const maybeApplied = error instanceof CallError && error.maybeApplied;
       if (!maybeApplied) await discard();
       throw error;
     }

@@ -36,6 +36,8 @@ import {
   putRequest,
   type RangeOptions,
   rangeRequest,
+  snapshot,
+  snapshotRange,
   toBytes,
 } from "./requests.ts";
 import type { TxnResult } from "./results.ts";
@@ -67,12 +69,13 @@ export interface Comparison {
  * compare({ prefix: "jobs/" }).version("=", 0); // there are no jobs
  */
 export function compare(range: KeyRange): Comparison {
+  const keys = parseKeyRange(snapshotRange(range));
   const buildCompare = (
     target: keyof typeof CompareTarget,
     relation: Relation,
     operand: NonNullable<Compare["operand"]>,
   ): Compare => ({
-    ...parseKeyRange(range),
+    ...keys,
     target: CompareTarget[target],
     result: lookUpChoice("relation", results, relation),
     operand,
@@ -92,7 +95,7 @@ export function compare(range: KeyRange): Comparison {
     modRevision: (relation, value) =>
       buildCompare("mod", relation, { kind: "mod", value: requiredInteger("revision", value) }),
     value: (relation, value) =>
-      buildCompare("value", relation, { kind: "value", value: toBytes(value, "value") }),
+      buildCompare("value", relation, { kind: "value", value: toBytes(snapshot(value, "value")) }),
     lease: (relation, value) => {
       if (value === undefined) throw new TypeError("lease ID must be a bigint; received undefined");
       return buildCompare("lease", relation, { kind: "lease", value: checkLeaseId(value) });
@@ -107,18 +110,19 @@ export const op = {
       throw new TypeError("op.get has no option at; pass the revision from client.revisionAt");
     }
     warnUnknownOptions("op.get", options, getOpOptions);
-    return { kind: "range", request: rangeRequest(range, options) };
+    return { kind: "range", request: rangeRequest(snapshotRange(range), options) };
   },
   put: (key: Bytes, value: Bytes, options: PutOptions = {}): Op<"put"> => {
     if (!options.lease) {
       rejectOptions("op.put", options, ["ttl"], "pass a lease, or use client.transaction");
     }
     checkWriteOptions("op.put", options, putOpOptions);
-    return { kind: "put", request: putRequest({ key, value }, options) };
+    const pair = { key: snapshot(key), value: snapshot(value, "value") };
+    return { kind: "put", request: putRequest(pair, options) };
   },
   delete: (range: KeyRange, options: DeleteOptions = {}): Op<"delete"> => {
     checkDeleteOptions("op.delete", range, options, deleteOpOptions);
-    return { kind: "deleteRange", request: deleteRequest(range, options) };
+    return { kind: "deleteRange", request: deleteRequest(snapshotRange(range), options) };
   },
   txn: ((inner: Txn, options?: unknown): Op<"txn"> => {
     checkWriteOptions("op.txn", options, {});

@@ -1,9 +1,9 @@
 // Runs the function of a transaction and commits its writes, again and again until there is no
 // conflict. Only a commit that certainly had no effect is followed by another.
 import { fromLatin1 } from "../../base/bytes.ts";
-import { EtcdError, errTooManyOps, StatusCode } from "../../base/errors.ts";
+import { errTooManyOps, StatusCode } from "../../base/errors.ts";
 import type { Compare, RequestOp } from "../../protocol/proto/kv.ts";
-import { CallError, callAborted } from "../callError.ts";
+import { CallError, callAborted, refused } from "../callError.ts";
 import type { KeyStore } from "../concurrency/keyStore.ts";
 import type { Channel } from "../connection/channel.ts";
 import {
@@ -20,6 +20,7 @@ import type { TxnResult } from "../kv/results.ts";
 import { writeWithTtl } from "../kv/ttl.ts";
 import { checkCondition, op, type Txn } from "../kv/txn.ts";
 import { waitOptions } from "../options.ts";
+import { type CallName, nameFailure } from "../unaryCall.ts";
 import type { OptionsOf } from "../unknownOptions.ts";
 import { Transaction } from "./transaction.ts";
 
@@ -49,6 +50,7 @@ export const transactionOptions: OptionsOf<TransactionOptions> = {
 export interface TransactionParts {
   readonly store: Pick<KeyStore, "getAll" | "txn">;
   readonly channel: Channel;
+  readonly call: CallName;
 }
 
 const timeoutMsDefault = 30_000;
@@ -75,7 +77,9 @@ export async function runTransaction<T>(
         runs.onRun(transaction);
 
         const revision = outcome && (await new Commit(parts, transaction, required).send());
-        if (transaction.isIncomplete) throw notAwaited(typeof revision === "number");
+        if (transaction.isIncomplete) {
+          throw nameFailure(parts.call, notAwaited(typeof revision === "number"));
+        }
         if (revision === "conflict") runs.onConflict(transaction);
         if (outcome === undefined || typeof revision !== "number") continue;
 
@@ -88,7 +92,7 @@ export async function runTransaction<T>(
     }
     throw callAborted(signal);
   }).catch((error: unknown) => {
-    throw runs.explain(error);
+    throw runs.explain(error, parts.call);
   });
 }
 
@@ -120,7 +124,7 @@ function notAwaited(isCommitted: boolean): Error {
   const problem = "the function of a transaction must await all of its work";
   const message = `${problem}; it wrote to the transaction after it had returned`;
   return isCommitted
-    ? failure(StatusCode.aborted, `${message}, and only its earlier writes were committed`, true)
+    ? refused(StatusCode.aborted, `${message}, and only its earlier writes were committed`, true)
     : new TypeError(`${message}, so nothing was written`);
 }
 
@@ -142,15 +146,16 @@ class Runs {
     this.#conflicting = transaction;
   }
 
-  explain(error: unknown): unknown {
+  explain(error: unknown, call: CallName): unknown {
     const isEnded = error instanceof CallError && ["deadline", "aborted"].includes(error.reason);
-    if (!isEnded || this.#conflicts === 0) return error;
+    if (!isEnded) return error;
+    if (this.#conflicts === 0) return error.operation ? error : nameFailure(call, error);
 
     const key = this.#changedKey;
     const changed = key === undefined ? "a key that it read" : `key ${quoteKey(fromLatin1(key))}`;
     const runs = `${this.#count} ${this.#count === 1 ? "run" : "runs"} of the transaction`;
     const message = `${error.message} after ${runs}, ${this.#conflicts} with a conflict: ${changed} had changed`;
-    return new CallError(error.code, message, error);
+    return nameFailure(call, new CallError(error.code, message, error));
   }
 }
 
@@ -181,7 +186,7 @@ class Commit {
     } catch (error) {
       if (!(error instanceof CallError)) throw error;
       if (isTransient(error) && (isReadOnly || !error.maybeApplied)) return "unavailable";
-      throw error;
+      throw nameFailure(this.#parts.call, error);
     }
   }
 
@@ -212,7 +217,7 @@ class Commit {
     });
 
     if (isNested && !result.succeeded) {
-      throw failure(StatusCode.failedPrecondition, "a condition of the transaction is false");
+      throw refused(StatusCode.failedPrecondition, "a condition of the transaction is false");
     }
     const [nested] = result.results;
     const isCommitted = isNested ? nested?.kind === "txn" && nested.succeeded : result.succeeded;
@@ -234,16 +239,10 @@ function explain(
   operations: number,
   required: number,
 ): unknown {
-  if (!(error instanceof EtcdError)) return error;
-  // The response arrived, but could not be decoded.
-  if (!(error instanceof CallError)) return failure(error.code, error.message, true);
-  if (error.message !== errTooManyOps.message) return error;
+  if (!(error instanceof CallError) || error.message !== errTooManyOps.message) return error;
 
   const counts = `${conditions} comparisons, one for each key and range that was read, and ${operations} writes`;
   const reserved = required > 0 ? ` minus ${required} for the option "if"` : "";
   const limit = `neither may exceed the server's --max-txn-ops (default 128)${reserved}`;
-  return failure(error.code, `${error.message}: the commit has ${counts}; ${limit}`);
+  return refused(error.code, `${error.message}: the commit has ${counts}; ${limit}`);
 }
-
-const failure = (code: StatusCode, message: string, maybeApplied = false): CallError =>
-  new CallError(code, message, { reason: "refused", operation: "transaction", maybeApplied });

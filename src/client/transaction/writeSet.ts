@@ -4,7 +4,7 @@ import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
 import { contains } from "../../base/collections/intervals.ts";
 import type { Interval } from "../../base/collections/rangeTree.ts";
 import type { RequestOp } from "../../protocol/proto/kv.ts";
-import { type KeyRange, parseKeyRange } from "../kv/requests.ts";
+import { type KeyRange, parseKeyRange, putRequest } from "../kv/requests.ts";
 import type { KeyValue } from "../kv/results.ts";
 import { op } from "../kv/txn.ts";
 
@@ -68,9 +68,10 @@ export class WriteSet {
     const deletions = [...this.#deletions.values()].flatMap((range) => this.#withoutPuts(range));
     return [
       ...deletions.map((interval) => op.delete(intervalToRange(interval))),
-      ...Array.from(this.#puts.values(), ({ pair, ttl }) =>
-        op.put(pair.key, pair.value, { lease: leases.get(ttl) ?? pair.lease }),
-      ),
+      ...Array.from(this.#puts.values(), ({ pair, ttl }) => ({
+        kind: "put" as const,
+        request: putRequest(pair, { lease: leases.get(ttl) ?? pair.lease }),
+      })),
     ];
   }
 

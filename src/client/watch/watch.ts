@@ -10,10 +10,10 @@
 import { type EtcdError, StatusCode } from "../../base/errors.ts";
 import type { WatchCreateRequest, WatchEventMessage } from "../../protocol/proto/watch.ts";
 import { WatchFilter } from "../../protocol/proto/watch.ts";
-import { CallError, callAborted, deadlineExceeded } from "../callError.ts";
+import { CallError, callAborted, deadlineExceeded, toCallError } from "../callError.ts";
 import { type IterationOptions, type WaitOptions, within } from "../connection/retry.ts";
 import type { KeyScope } from "../kv/keyScope.ts";
-import { type KeyRange, parseKeyRange } from "../kv/requests.ts";
+import { type KeyRange, parseKeyRange, snapshotRange } from "../kv/requests.ts";
 import { checkBound, checkOptionalInteger, clampTimeoutMs, lookUpChoice } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
 import { timer } from "../platform.ts";
@@ -113,7 +113,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
   constructor(range: KeyRange, { scope, resumes, ...options }: WatchSettings, host: WatchHost) {
     this.resumes = resumes;
     this.#scope = scope;
-    this.#range = scope.keys(parseKeyRange(range));
+    this.#range = scope.keys(parseKeyRange(snapshotRange(range)));
     this.#filters = (options.filters ?? []).map((name) =>
       lookUpChoice("filters", WatchFilter, name),
     );
@@ -298,7 +298,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
    * @internal
    */
   onFailed(error: EtcdError): void {
-    this.#end(error, { drop: false });
+    this.#end(error instanceof CallError ? error : toCallError(error, "watch"), { drop: false });
   }
 
   #push(batch: WatchBatch): void {

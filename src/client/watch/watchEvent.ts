@@ -2,9 +2,10 @@
 
 import { noLease } from "../../base/brand.ts";
 import { emptyBytes } from "../../base/bytes.ts";
-import { EtcdError, errCompacted } from "../../base/errors.ts";
+import { errCompacted } from "../../base/errors.ts";
 import type { KeyValue as KeyValueMessage } from "../../protocol/proto/kv.ts";
 import { EventType, type WatchEventMessage } from "../../protocol/proto/watch.ts";
+import { CallError } from "../callError.ts";
 import type { KeyScope } from "../kv/keyScope.ts";
 import { KeyValue } from "../kv/results.ts";
 
@@ -24,14 +25,14 @@ export interface WatchBatch {
 }
 
 /** The events that a watch needs have been compacted. The status code is OUT_OF_RANGE. */
-export class CompactedError extends EtcdError {
+export class CompactedError extends CallError {
   /** The oldest available revision. */
   readonly compactRevision: number;
   /** @deprecated Use `compactRevision`. */
   readonly floor: number;
 
   constructor(compactRevision: number) {
-    super(errCompacted.code, errCompacted.message);
+    super(errCompacted.code, errCompacted.message, { reason: "compacted", operation: "watch" });
     this.compactRevision = compactRevision;
     this.floor = compactRevision;
   }
