@@ -18,7 +18,7 @@ const families = [
 export function writeQuotas(text: MetricsText, numbers: MemberNumbers): void {
   text.gauge(
     "quorlet_feature_level",
-    "Highest feature level that the cluster has used. Above 0, it cannot run 0.6.0 or earlier.",
+    "Highest feature level that the cluster has used. A release without that level cannot join it.",
     numbers.featureLevel,
   );
   text.counter(
