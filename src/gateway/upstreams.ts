@@ -54,6 +54,14 @@ export function namesOwnHost(upstream: Upstream): boolean {
   return isSocket || isLoopback(host) || isWildcard(host) || isAlias || isMapped;
 }
 
+/** The socket or address that is dialled. The usual names of the own host are equal. */
+export function dialledAddress({ url, route }: Upstream): string {
+  const { host } = route.tunnel?.url ?? url;
+  return (
+    route.socketPath ?? host.replace(/^(localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1?\])(:|$)/, ":")
+  );
+}
+
 export function isOnThisHost(upstream: Upstream): boolean {
   const host = dialledHost(upstream);
   return namesOwnHost(upstream) || host === hostname().toLowerCase() || isOwnAddress(host);

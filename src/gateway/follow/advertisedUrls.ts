@@ -2,7 +2,8 @@
 
 import { ConfigError } from "../../base/configError.ts";
 import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
-import { parseUpstream, type Upstream } from "../upstreams.ts";
+import { dialledAddress, parseUpstream, type Upstream } from "../upstreams.ts";
+import type { EndpointState } from "./endpointState.ts";
 import type { ListedMember } from "./observations.ts";
 
 export interface AdvertisedUrl {
@@ -33,6 +34,10 @@ export function selectAdvertisedUrls(
     return all.every((other) => other.memberId === memberId || routeKey(other.upstream) !== key);
   });
 }
+
+export const advertises = (member: ListedMember, { ids, upstream }: EndpointState): boolean =>
+  member.id === ids?.memberId &&
+  member.clientUrls.flatMap(parseIfValid).map(dialledAddress).includes(dialledAddress(upstream));
 
 const routeKey = ({ url, route }: Upstream): string =>
   [url.origin, route.socketPath, route.tunnel?.url].join();

@@ -9,7 +9,7 @@
 //    still shows a sign.
 import { type ClusterIds, differ, idsText } from "../../protocol/clusterIds.ts";
 import { namesOwnHost, type Upstream } from "../upstreams.ts";
-import { type AdvertisedUrl, selectAdvertisedUrls } from "./advertisedUrls.ts";
+import { type AdvertisedUrl, advertises, selectAdvertisedUrls } from "./advertisedUrls.ts";
 import { ClusterChoice } from "./clusterChoice.ts";
 import { EndpointState } from "./endpointState.ts";
 import type { CheckKind, CheckResult, ListedMember, Observation } from "./observations.ts";
@@ -116,7 +116,8 @@ export class ClusterView {
     if (this.#choice.doubt !== undefined) return true;
     return this.#all().some((endpoint) => {
       const isUsedBlindly = endpoint.isUnobservable && this.#stateOf(endpoint) !== "unused";
-      return isUsedBlindly || this.#serves(endpoint);
+      const servesReads = endpoint.hasLeader && endpoint.checks.quorum.servesReads;
+      return isUsedBlindly || (servesReads && this.#isMember(endpoint)) || this.#serves(endpoint);
     });
   }
 
@@ -205,9 +206,10 @@ export class ClusterView {
   }
 
   #selectUrls(members: readonly ListedMember[]): readonly AdvertisedUrl[] {
-    const isClusterLocal = this.#all().some(
-      (one) => one.isGiven && this.#isMember(one) && this.#ports.isOnThisHost(one.upstream),
-    );
+    // A local port may be forwarded to another host, so the member there must also advertise it.
+    const isClusterLocal = this.#all()
+      .filter((one) => one.isGiven && this.#isMember(one) && this.#ports.isOnThisHost(one.upstream))
+      .some((endpoint) => members.some((member) => advertises(member, endpoint)));
     return selectAdvertisedUrls(members, this.#given).filter(
       ({ upstream }) => isClusterLocal || !namesOwnHost(upstream),
     );

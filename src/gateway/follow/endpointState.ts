@@ -16,6 +16,7 @@ class Check {
   resultTick: number | undefined;
   /** Set if that result was a rejection. */
   rejection: string | undefined;
+  servesReads = false;
 
   get hasPassed(): boolean {
     return this.resultTick !== undefined && this.rejection === undefined;
@@ -35,6 +36,7 @@ class Check {
     this.waitingSinceTick = undefined;
     this.resultTick = undefined;
     this.rejection = undefined;
+    this.servesReads = false;
   }
 }
 
@@ -134,6 +136,7 @@ export class EndpointState {
     check.waitingSinceTick = undefined;
     check.resultTick = check.sentTick;
     check.rejection = result.outcome === "rejected" ? result.reason : undefined;
+    check.servesReads = result.outcome === "rejected" && result.servesReads === true;
 
     if (result.outcome === "passed" && result.term !== this.term) {
       this.term = result.term;

@@ -68,6 +68,7 @@ export class MemberSession {
   #hasReachedServer = false;
   /** The error to report if the dial does not end in time. */
   #timeoutMessage = "";
+  #servesReads = false;
 
   constructor(upstream: Upstream, access: Access, listener: SessionListener) {
     this.#upstream = upstream;
@@ -149,15 +150,17 @@ export class MemberSession {
     // A member with a full disk may never complete the read.
     listing.catch(() => {});
     const health = await checkHealth(this.#opened.probes);
-    return health.cause === "disk full" ? toRejection(health) : await listing;
+    return health.cause === "disk full" ? toRejection(health, this.#servesReads) : await listing;
   }
 
   async #list(kind: CheckKind): Promise<CheckResult> {
     try {
       const options = { timeoutMs: requestMsMax };
       const response = await this.#userChannel.unary(memberListPath, requests[kind], options);
+      if (kind === "quorum") this.#servesReads = true;
       return { outcome: "passed", ...parseMemberList(response) };
     } catch (error) {
+      if (kind === "quorum") this.#servesReads = false;
       if (!(error instanceof EtcdError)) throw error;
 
       const finding = classify({ request: "quorumRead", failure: error });
@@ -188,7 +191,8 @@ function parseMemberList(response: Uint8Array): { term: number; members: ListedM
   };
 }
 
-const toRejection = ({ cause }: Finding): CheckResult => ({
+const toRejection = ({ cause }: Finding, servesReads = false): CheckResult => ({
   outcome: "rejected",
   reason: rejectionReasons[cause] ?? "it rejects requests",
+  servesReads,
 });

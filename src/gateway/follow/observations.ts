@@ -17,8 +17,8 @@ export type CheckKind = "local" | "quorum";
 
 export type CheckResult =
   | { readonly outcome: "passed"; readonly term: number; readonly members: readonly ListedMember[] }
-  /** The member itself says that it cannot serve. */
-  | { readonly outcome: "rejected"; readonly reason: string }
+  /** The member itself says that it cannot serve. With a full disk, it may still complete reads. */
+  | { readonly outcome: "rejected"; readonly reason: string; readonly servesReads?: boolean }
   /** A timeout, or an error of the whole cluster, such as overload. */
   | { readonly outcome: "inconclusive" };
 

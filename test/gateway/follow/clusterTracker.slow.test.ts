@@ -95,6 +95,18 @@ test("it leaves a member whose disk is full, until it has space again", async (t
   await gateway.untilServing(3);
 });
 
+test("it stays ready while every disk is full and reads succeed", async (t) => {
+  await using cluster = await startCluster({ members: 1 });
+  const gateway = await follow(t, [`--endpoints=${cluster.endpoints}`]);
+  await gateway.untilServing(1);
+
+  cluster.faults.fillDisk(0);
+  await gateway.untilServing(0);
+
+  assert.equal((await gateway.fetchPage("/readyz")).status, 200);
+  cluster.faults.heal();
+});
+
 test("it observes as its user, which callers do not become, and forwards without one", async (t) => {
   const users = { root: { password: "secret" }, observer: { password: "watching" } };
   const run = await testCluster(t, { members: 1, users });

@@ -285,6 +285,21 @@ describe("members", () => {
     }
   });
 
+  test("are not learned at a loopback URL through a forwarded port", () => {
+    for (const clientUrls of [["http://a:2"], ["http://0.0.0.0:1"]]) {
+      const members = new FakeMembers("a");
+      members.isOnThisHost = true;
+      members.list = [
+        listed("a", { clientUrls }),
+        listed("b", { clientUrls: ["http://localhost:2"] }),
+      ];
+
+      members.run(10);
+
+      assert.equal(members.usable, "a");
+    }
+  });
+
   test("that cannot be observed are preferred to one that has no leader", () => {
     const members = new FakeMembers();
     members.set([members.a, members.b], { rejectsGateway: true });
@@ -404,4 +419,17 @@ describe("the intended cluster", () => {
     assert.equal(fake.preferred, "abc");
     assert.equal(countLines(fake, /following the members of cluster c2/), 1);
   });
+});
+
+test("with every disk full, the gateway is ready only while reads succeed", () => {
+  const fake = started();
+
+  fake.set(fake.voters, { isDiskFull: true });
+  fake.run(minuteTicks);
+  assert.equal(fake.view.isReady, true);
+  assert.deepEqual(fake.closed, []);
+
+  fake.set(fake.voters, { hasQuorum: false });
+  fake.run(20);
+  assert.equal(fake.view.isReady, false);
 });

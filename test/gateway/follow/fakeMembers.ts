@@ -22,6 +22,7 @@ export class FakeMember {
   hasQuorum = true;
   isRunning = true;
   isFrozen = false;
+  isDiskFull = false;
   rejectsGateway = false;
   delayTicks = 0;
   connections = 1;
@@ -166,6 +167,9 @@ export class FakeMembers {
   #findResult(member: FakeMember, kind: CheckKind, waitedTicks: number): CheckResult | undefined {
     if (waitedTicks < member.delayTicks) return undefined;
     if (!member.hasLeader) return { outcome: "rejected", reason: "it has no leader" };
+    if (kind === "quorum" && member.isDiskFull) {
+      return { outcome: "rejected", reason: "its disk is full", servesReads: member.hasQuorum };
+    }
     if (kind === "local" || member.hasQuorum) {
       return { outcome: "passed", term: member.term, members: this.list };
     }
