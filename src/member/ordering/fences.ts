@@ -32,7 +32,8 @@ const ignoreOutcome: ProposalCompletion = { onOutcome() {}, onRejected() {} };
 interface OpenFence {
   readonly completion: Completion<void>;
   readonly index: number;
-  readonly appliedTick: number;
+  /** When the acknowledgements are expected, if commits take as long as that of the fence. */
+  readonly dueTick: number;
   /** The members whose earlier batches may still be applied, and the stamps that void those. */
   readonly members: Map<MemberId, BatchStamp>;
 }
@@ -57,14 +58,21 @@ export class Fences {
 
   /** See `MemberService.fence`. */
   request(fence: Fence, completion: Completion<void> & Requester): void {
-    if (!this.#limit.admits(clientOf(completion).connection, this.#context.turns.tickCount)) {
+    const { raft, turns } = this.#context;
+    if (!this.#limit.admits(clientOf(completion).connection, turns.tickCount)) {
       completion.onRejected(errTooManyRequests);
       return;
     }
 
+    // The wait for an election says nothing about the speed of commits.
+    const { leader, term } = raft;
+    const startTick = turns.tickCount;
+    const measureCommit = (): number =>
+      raft.leader === leader && raft.term === term ? turns.tickCount - startTick : 0;
+
     // The command has no call, so it does not wait behind the writes of other clients.
     this.#admission.propose(CommandKind.fence, fenceCodec.encode(this.#writer, fence), {
-      onOutcome: () => this.#onFenceApplied(fence, completion),
+      onOutcome: () => this.#onFenceApplied(fence, completion, measureCommit()),
       onRejected: (error) => completion.onRejected(error),
     });
   }
@@ -82,7 +90,7 @@ export class Fences {
 
     const { settings, turns } = this.#context;
     for (const fence of this.#open.splice(0)) {
-      const waitedTicks = turns.tickCount - fence.appliedTick;
+      const waitedTicks = turns.tickCount - fence.dueTick;
       this.#checkMembers(fence, waitedTicks >= settings.timing.electionTicks);
 
       if (fence.members.size === 0) fence.completion.onResult();
@@ -102,7 +110,7 @@ export class Fences {
     for (const { completion } of this.#open.splice(0)) completion.onRejected(error);
   }
 
-  #onFenceApplied({ member }: Fence, completion: Completion<void>): void {
+  #onFenceApplied({ member }: Fence, completion: Completion<void>, commitTicks: number): void {
     const { state, turns } = this.#context;
     const { members: table, applied: index } = state.current;
     const ids = [...table.all().map(({ id }) => id), ...table.removedIds()];
@@ -113,7 +121,9 @@ export class Fences {
       const last = state.current.lastBatchOf(id);
       if (isVoidable(last)) members.set(id, voidAfter(last));
     }
-    this.#open.push({ completion, index, appliedTick: turns.tickCount, members });
+
+    // A member must apply the fence, and then commit its acknowledgement.
+    this.#open.push({ completion, index, dueTick: turns.tickCount + 2 * commitTicks, members });
   }
 
   #runCommands({ index, data }: Entry): void {
