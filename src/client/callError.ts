@@ -79,6 +79,19 @@ export function asMaybeApplied(error: unknown): unknown {
   return Object.assign(new CallError(code, message, details), { stack });
 }
 
+/** Extends the message of an outage or a timeout. Programs match the messages of other errors. */
+export function appendToError(error: EtcdError, text: string): EtcdError {
+  const { code, message, cause } = error;
+  const reason = error instanceof CallError ? error.reason : classifyFailure(error);
+  const isOutage = code === StatusCode.unavailable && reason === "unavailable";
+  if (text === "" || !(isOutage || reason === "deadline")) return error;
+  return new CallError(code, message + text, {
+    reason,
+    cause,
+    maybeApplied: mayHaveApplied(error),
+  });
+}
+
 export const isClosed = (error: unknown): boolean =>
   error instanceof CallError && error.reason === "closed";
 

@@ -12,7 +12,6 @@ import { decodeToken, encodePairRequest } from "../../protocol/proto/authCodec.t
 import { Writer } from "../../protocol/proto/writer.ts";
 import { explainCallError } from "../callError.ts";
 import { parsed } from "../kv/results.ts";
-import { clampTimeoutMs } from "../numbers.ts";
 import type { Tracer } from "../observe.ts";
 import { realTime } from "../platform.ts";
 import { UserStream } from "./authStream.ts";
@@ -26,7 +25,7 @@ import type {
   StreamOptions,
   StreamReader,
 } from "./channel.ts";
-import { Backoff, pause, within } from "./retry.ts";
+import { Backoff, countDown, pause, within } from "./retry.ts";
 
 /** A channel that can add a header to all later calls. */
 export interface ChannelWithHeaders extends Channel {
@@ -87,11 +86,7 @@ export class UserChannel implements Channel {
 
   async unary(path: string, message: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
     const kept = copyBytes(message);
-    const { timeoutMs } = options;
-    const endMs =
-      timeoutMs === undefined ? undefined : realTime.nowMs() + clampTimeoutMs(timeoutMs);
-    const withRemainingTime = (): CallOptions =>
-      endMs === undefined ? options : { ...options, timeoutMs: endMs - realTime.nowMs() };
+    const withRemainingTime = countDown(options);
 
     for (let triesLeft = triesMax; ; triesLeft--) {
       if (!this.#isLoggedIn) await within(this.logIn(), withRemainingTime());

@@ -14,7 +14,7 @@ import {
 } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
 import { repeatablePaths } from "../../protocol/methods.ts";
-import { orderedPaths } from "../../protocol/ordering/fence.ts";
+import { isOrderedCall } from "../../protocol/ordering/fence.ts";
 import { CallError, callAborted, clientClosed, deadlineExceeded } from "../callError.ts";
 import { checkBound, clampTimeoutMs } from "../numbers.ts";
 import type { Tracer } from "../observe.ts";
@@ -40,6 +40,8 @@ import { WriteOrder } from "./writeOrder.ts";
 
 /** A shorter timeout can expire on a healthy member, so it does not cause a failover. */
 const stalledMsMin = 500;
+/** This long before such a timeout, a quiet leader is probed. */
+const inquiryMs = stalledMsMin / 2;
 
 /** The maximum credit that members allow a stream. */
 const windowBytesMax = 16 << 20;
@@ -68,6 +70,8 @@ export interface BatchChannelOptions extends ClientOptions {
   onGoAway?(key: string): void;
   /** The error of calls while there is no connection to any member. */
   connectionFailureReason?(): EtcdError;
+  /** Adds what is known about the endpoints to the error of a call. */
+  explain?(error: EtcdError): EtcdError;
 }
 
 export class BatchChannel implements Channel {
@@ -85,7 +89,6 @@ export class BatchChannel implements Channel {
   readonly #paths: string[] = [];
   readonly #waiting = new WaitingCalls();
   readonly #order = new WriteOrder({
-    paths: this.#paths,
     unary: (path, message, options) => this.#startCall(path, message, options, true),
     send: (call, message) => this.#send(call, message),
     fail: (call, error) => this.#fail(call, error),
@@ -99,7 +102,6 @@ export class BatchChannel implements Channel {
   #streamCount = 0;
 
   #flushRequested = false;
-  #isSendWaitingScheduled = false;
   #deadlineTimer: { stop(): void } | undefined;
   #nextDeadlineMs = Number.POSITIVE_INFINITY;
   #closed = false;
@@ -307,7 +309,8 @@ export class BatchChannel implements Channel {
         messageBytes: message.length,
         repeat: repeatablePaths.has(path) ? copyBytes(message) : undefined,
         attempts: 0,
-        isOrdered: orderedPaths.has(path),
+        isOrdered: isOrderedCall(path, message),
+        givenUpCount: this.#order.givenUp.count,
         sentOn: undefined,
         isInternal,
         resolve,
@@ -320,7 +323,7 @@ export class BatchChannel implements Channel {
         this.#callBytes += message.length;
       }
       if (options.signal !== undefined) this.#watchSignal(call, options.signal);
-      this.#armDeadline(call.deadlineMs);
+      this.#armDeadline(call.deadlineMs - inquiryMs);
       this.#send(call, message);
     });
   }
@@ -364,8 +367,8 @@ export class BatchChannel implements Channel {
     this.#options.onClose?.();
     this.#deadlineTimer?.stop();
     this.#pool.close();
-    const unsent = [...this.#waiting.takeAll(), ...this.#order.heldCalls()];
-    for (const call of unsent) this.#fail(call, clientClosed());
+    const unsent = [...this.#waiting.takeAll(), ...this.#order.held.takeAll()];
+    for (const { call } of unsent) this.#fail(call, clientClosed());
     for (const owner of this.#owners) owner.onClose();
   }
 
@@ -448,6 +451,8 @@ export class BatchChannel implements Channel {
     // Do not use a microtask: callers that one batch of responses resumes make new calls in the
     // same turn.
     afterTurn(() => {
+      // All failures of the turn have freed their capacity by now.
+      this.#sendWaiting();
       this.#flushRequested = false;
       for (const connection of this.#pool.connections.values()) connection.flush();
     });
@@ -465,19 +470,9 @@ export class BatchChannel implements Channel {
 
   #fail(call: PendingCall, error: EtcdError): void {
     this.#release(call);
-    if (call.isOrdered) this.#order.onFailed(call, error);
-    call.reject(error);
-    if (this.#waiting.count > 0) this.#scheduleSendWaiting();
-  }
-
-  /** Sends waiting calls once all failures of this turn have freed capacity. */
-  #scheduleSendWaiting(): void {
-    if (this.#isSendWaitingScheduled) return;
-    this.#isSendWaitingScheduled = true;
-    afterTurn(() => {
-      this.#isSendWaitingScheduled = false;
-      this.#sendWaiting();
-    });
+    this.#order.onFailed(call, error);
+    call.reject(call.isInternal ? error : (this.#options.explain?.(error) ?? error));
+    if (this.#waiting.count > 0) this.#requestFlush();
   }
 
   /** An unhealthy member now has a lower rank, so a read is retried on another one. */
@@ -506,7 +501,8 @@ export class BatchChannel implements Channel {
       ? unknownOutcome(errTimeoutConnectionLost)
       : this.#noConnection();
     const error = this.#closed ? clientClosed(true) : lost;
-    const tooLong = connection.wasBatchTooLarge ? findLargestCall(calls) : undefined;
+    const suspects = connection.wasBatchTooLarge ? calls : [];
+    const [tooLong] = suspects.toSorted((a, b) => b.messageBytes - a.messageBytes);
     for (const call of calls) {
       if (call === tooLong) this.#fail(call, errRequestTooLarge);
       else if (this.#mayRepeat(call)) this.#send(call, call.repeat);
@@ -517,7 +513,7 @@ export class BatchChannel implements Channel {
 
     if (!connection.wasOpen) this.#waiting.onRejected(connection.key);
     const usable = [...this.#pool.connections.values()].filter(({ isGoingAway }) => !isGoingAway);
-    for (const call of this.#waiting.takeRejectedByAll(usable.map(({ key }) => key))) {
+    for (const { call } of this.#waiting.takeRejectedByAll(usable.map(({ key }) => key))) {
       this.#fail(call, this.#noConnection());
     }
     this.#sendWaiting();
@@ -559,17 +555,23 @@ export class BatchChannel implements Channel {
     const nowMs = this.#clock.nowMs();
     let nextMs = Number.POSITIVE_INFINITY;
 
-    const isStalled = (call: PendingCall): boolean =>
-      call.deadlineMs <= nowMs && call.timeoutMs >= stalledMsMin;
-    const stalled = [...this.#pool.connections.values()].filter((connection) =>
-      [...connection.calls()].some(isStalled),
+    // While the leader responds, a call would be just as slow at any other member.
+    const connections = [...this.#pool.connections.values()];
+    const stalled = connections.filter(
+      (one) => (one.leaderQuietMs ?? stalledMsMin) >= stalledMsMin && stallsBy(one, nowMs),
     );
 
-    const groups = [...this.#pool.connections.values()].map((connection) => connection.calls());
-    for (const calls of [this.#order.heldCalls(), this.#waiting.calls(), ...groups]) {
+    const best = this.#pool.best();
+    const isQuietLeader = best !== undefined && (best.leaderQuietMs ?? 0) > inquiryMs / 2;
+    if (isQuietLeader && stallsBy(best, nowMs + inquiryMs)) void best.probe();
+
+    const groups = connections.map((connection) => connection.calls());
+    for (const calls of [this.#order.held.calls(), this.#waiting.calls(), ...groups]) {
       for (const call of calls) {
-        if (call.deadlineMs <= nowMs) this.#abandon(call, deadlineExceeded(call.attempts > 0));
-        else if (call.deadlineMs < nextMs) nextMs = call.deadlineMs;
+        const { deadlineMs } = call;
+        if (deadlineMs <= nowMs) this.#abandon(call, deadlineExceeded(call.attempts > 0));
+        else if (deadlineMs > nowMs + inquiryMs) nextMs = Math.min(nextMs, deadlineMs - inquiryMs);
+        else nextMs = Math.min(nextMs, deadlineMs);
       }
     }
 
@@ -578,17 +580,12 @@ export class BatchChannel implements Channel {
   }
 }
 
+const stallsBy = (connection: MemberConnection, atMs: number): boolean =>
+  [...connection.calls()].some((call) => call.deadlineMs <= atMs && call.timeoutMs >= stalledMsMin);
+
 /** The member may have performed the operation before the connection failed. */
 const unknownOutcome = ({ code, message }: EtcdError): CallError =>
   new CallError(code, message, { reason: "unavailable", maybeApplied: true });
-
-function findLargestCall(calls: readonly PendingCall[]): PendingCall | undefined {
-  let longest = calls[0];
-  for (const call of calls) {
-    if (longest === undefined || call.messageBytes > longest.messageBytes) longest = call;
-  }
-  return longest;
-}
 
 /** A stream that could not be opened. Its reader is notified after the call. */
 function endedStream(reader: StreamReader, error: EtcdError): ClientStream {

@@ -12,7 +12,7 @@ import type { FieldPair } from "../../protocol/http2/responseBlocks.ts";
 import { connectTimeoutMessage, type DialOptions, dial } from "../../protocol/net/dial.ts";
 import { quietTimer, realTime } from "../platform.ts";
 import { framed, MessageCollector } from "./grpcMessages.ts";
-import { finalIfUnrouted, type OutcomeFilter, proxyFailure } from "./proxyErrors.ts";
+import { finalIfUnrouted, type OutcomeFilter, proxyFailure, streamReset } from "./proxyErrors.ts";
 import {
   type CallHead,
   handshakeMsDefault,
@@ -96,6 +96,7 @@ interface HandshakeEvents {
 }
 
 class GrpcTransport implements Transport {
+  readonly isGrpc = true;
   cancelCount = 0;
   readonly #socket: Socket;
   readonly #url: URL;
@@ -269,7 +270,7 @@ class GrpcTransport implements Transport {
         // If the connection is lost, the channel decides which calls to retry.
         if (!this.#calls.delete(id) || this.#socket.destroyed) return;
 
-        if (outcome?.code !== StatusCode.ok) this.#listener.onFailure(id, outcome ?? reset);
+        if (outcome?.code !== StatusCode.ok) this.#listener.onFailure(id, outcome ?? streamReset);
         else if (isStream) this.#listener.onEnd(id);
         else if (response === undefined) this.#listener.onFailure(id, noMessage);
         else this.#listener.onResponse(id, response);
@@ -306,7 +307,6 @@ const systemErrors: Readonly<Record<string, string>> = {
 };
 
 const draining = { code: StatusCode.unavailable, message: "the connection is draining" };
-const reset = { code: StatusCode.unavailable, message: "the stream was reset" };
 const compressed = { code: StatusCode.internal, message: "compressed responses are not supported" };
 const noMessage = { code: StatusCode.internal, message: "the response contains no message" };
 

@@ -7,7 +7,7 @@
 import { quietTimer, realTime } from "../platform.ts";
 import type { MemberConnection } from "./memberConnection.ts";
 import type { MemberPool } from "./memberPool.ts";
-import { testService, tryIdentify } from "./serviceTest.ts";
+import { testService } from "./serviceTest.ts";
 import type { Verdict } from "./verdict.ts";
 
 /** Most elections and handshakes end within this time, and so cause no further connection. */
@@ -158,11 +158,7 @@ export class LeaderSearch<Endpoint extends SearchedEndpoint> {
 
     const serving = open.filter((_, i) => services[i] === "serves");
     const rejecting = open.filter((_, i) => services[i] === "rejects");
-    for (const connection of serving) {
-      // A proxy may have a new member, or the member its first history ID.
-      if (connection.isSuspect) void tryIdentify(connection);
-      connection.markServing();
-    }
+    for (const connection of serving) connection.markServing();
     if (serving.length > 0) {
       await Promise.all(rejecting.map((connection) => this.#leaveIfRejecting(connection)));
       return;
@@ -220,7 +216,7 @@ export class LeaderSearch<Endpoint extends SearchedEndpoint> {
   async #isBetter(candidate: MemberConnection, key: string): Promise<boolean> {
     if ((await testService(candidate)) !== "serves") return false;
     // If the client had no connection when the candidate opened, nothing has been compared yet.
-    if (candidate.ids === undefined) await candidate.examine?.();
+    if (!candidate.wasExamined) await candidate.examine?.();
 
     // After an election, the current member may have learned of the leader a moment later.
     const current = this.#pool.connections.get(key);

@@ -11,17 +11,16 @@ import {
   readResponses,
 } from "../../protocol/batch/callBatch.ts";
 import { allCancelled, type Fence, sessionHeader } from "../../protocol/ordering/fence.ts";
-import { createSecret, ProcessHold, quietTimer } from "../platform.ts";
+import { createSecret, ProcessHold, quietTimer, realTime } from "../platform.ts";
 import { BatchStream, type StreamSpec } from "./batchStream.ts";
 import { Probes } from "./probes.ts";
 import { toError } from "./proxyErrors.ts";
-import type { ServerIds } from "./serverIdentity.ts";
 import { checkHealth } from "./serviceTest.ts";
 import type { Transport, TransportListener } from "./transport.ts";
 import { classifyCall, maySucceedElsewhere } from "./verdict.ts";
 
 /** The connection counts as lost after this many of the member's heartbeats are missing. */
-export const missedHeartbeatsMax = 3;
+const missedHeartbeatsMax = 3;
 /** The close code "Message too big" of RFC 6455. */
 const tooBigCode = 1009;
 
@@ -43,7 +42,9 @@ export interface PendingCall {
   attempts: number;
   /** Whether it is a write that must not take effect after later ones once it is given up. */
   readonly isOrdered: boolean;
-  /** The connection that has carried such a write. */
+  /** The number of such writes that had been given up when the call began. */
+  readonly givenUpCount: number;
+  /** The connection that has last carried the call. */
   sentOn: MemberConnection | undefined;
   /** A call of the client itself counts for no limit, and does not keep the process alive. */
   readonly isInternal: boolean;
@@ -100,10 +101,9 @@ export class MemberConnection implements TransportListener {
   wasOutOfSpace = false;
   /** Whether it replaces a silent connection, which may only have been receiving a long message. */
   followsSilence = false;
-  /** The server, as it has last identified itself. */
-  ids: ServerIds | undefined;
   /** If this returns a promise, the transport carries nothing but probes until that resolves. */
   examine: (() => Promise<void> | undefined) | undefined;
+  wasExamined = false;
   firstAddress = 0;
   /** Why the connection has ended; empty if that is unknown. */
   closeReason = "";
@@ -144,6 +144,7 @@ export class MemberConnection implements TransportListener {
 
   /** Checks since the last activity, while calls or streams are open. */
   #checksSinceActivity = 0;
+  #activityMs = 0;
   #progress = 0;
   #retired = false;
   #isGoingAway = false;
@@ -177,6 +178,12 @@ export class MemberConnection implements TransportListener {
     return this.#lastLeaderChange?.leader === 0n;
   }
 
+  /** How long a member that announces itself as the leader has been quiet; else undefined. */
+  get leaderQuietMs(): number | undefined {
+    const leads = this.#member !== undefined && this.#member === this.#lastLeaderChange?.leader;
+    return leads ? realTime.nowMs() - this.#activityMs : undefined;
+  }
+
   /** Whether the connection has ever opened. If not, the member has received none of the calls. */
   get wasOpen(): boolean {
     return this.#transport !== undefined;
@@ -199,6 +206,10 @@ export class MemberConnection implements TransportListener {
   /** Whether the member has not even responded to a probe while calls or streams are open. */
   get isSilent(): boolean {
     return this.#wasSilent || this.#checksSinceActivity > 2 * quietChecksMax;
+  }
+
+  get isGrpc(): boolean {
+    return (this.#transport ?? this.#examined)?.isGrpc === true;
   }
 
   get hidesProgress(): boolean {
@@ -262,14 +273,14 @@ export class MemberConnection implements TransportListener {
     else if (!mayBeReceiving) this.#checksSinceActivity++;
     this.#progress = progress;
 
-    if (this.#checksSinceActivity === quietChecksMax) void this.#probe();
+    if (this.#checksSinceActivity === quietChecksMax) void this.probe();
 
     if (this.#checksSinceActivity !== 2 * quietChecksMax + 1) return false;
     for (const stream of [...this.#streams.values()]) stream.onSilent();
     return true;
   }
 
-  async #probe(): Promise<void> {
+  async probe(): Promise<void> {
     const { verdict, cause } = await checkHealth(this.probes);
     if (verdict !== "rejects" || this.#closed) return;
 
@@ -312,10 +323,8 @@ export class MemberConnection implements TransportListener {
 
   /** Sends a call. The connection must have capacity for it. */
   add(call: PendingCall, message: Uint8Array): void {
-    if (call.isOrdered) {
-      call.sentOn = this;
-      if (this.#sessionName === "") this.#nameSession();
-    }
+    call.sentOn = this;
+    if (call.isOrdered && this.#sessionName === "") this.#nameSession();
 
     if (this.#transport !== undefined) this.#define(this.#transport, call.method);
     if (call.isInternal) this.#internalIds.add(call.id);
@@ -393,14 +402,18 @@ export class MemberConnection implements TransportListener {
   onOpen(transport: Transport): void {
     if (this.#closed) return;
     this.#examined = transport;
+    transport.hold(false);
 
     const examination = this.examine?.();
-    if (examination === undefined) this.#begin(transport);
-    else void examination.then(() => this.#begin(transport));
+    this.wasExamined = examination !== undefined;
+    if (examination === undefined) this.endExamination();
+    else void examination.then(() => this.endExamination());
   }
 
-  #begin(transport: Transport): void {
-    if (this.#closed) return;
+  endExamination(): void {
+    const transport = this.#examined;
+    if (this.#closed || transport === undefined) return;
+
     this.#examined = undefined;
     this.#transport = transport;
     this.#missedHeartbeats = 0;
@@ -412,6 +425,7 @@ export class MemberConnection implements TransportListener {
   }
 
   onActivity(): void {
+    this.#activityMs = realTime.nowMs();
     this.#checksSinceActivity = 0;
     this.#missedHeartbeats = 0;
   }

@@ -37,6 +37,12 @@ export const proxyFailure = (
   cause: new ProxyResponse(status, false),
 });
 
+export const streamReset = { code: StatusCode.unavailable, message: "the stream was reset" };
+
+/** A proxy can send any gRPC status, so only the text shows that an error is a member's. */
+export const isFromMember = ({ message }: Failure): boolean =>
+  /^(etcdserver|quorlet|grpc): /.test(message);
+
 /** Keeps the knowledge that a proxy has responded. */
 export const toError = ({ code, message, cause }: Failure): EtcdError =>
   new EtcdError(code, message, cause === undefined ? undefined : { cause });

@@ -94,6 +94,13 @@ export function pause(delayMs: number, signal: AbortSignal | undefined): Promise
   });
 }
 
+/** Returns a function that gives the options with the rest of their timeout. */
+export function countDown(options: CallOptions): () => CallOptions {
+  if (options.timeoutMs === undefined) return () => options;
+  const endMs = realTime.nowMs() + clampTimeoutMs(options.timeoutMs);
+  return () => ({ ...options, timeoutMs: endMs - realTime.nowMs() });
+}
+
 /** Waits for shared work, which continues for other callers after a timeout or abort. */
 export function within<T>(
   work: Promise<T>,
@@ -106,11 +113,9 @@ export function within<T>(
     if (signal?.aborted) abort();
     const stopListening = onAbort(signal, abort);
 
+    const onDeadline = (): void => reject(deadlineExceeded());
     const deadlineTimer =
       timeoutMs === undefined ? undefined : timer(onDeadline, Math.max(0, timeoutMs));
-    function onDeadline(): void {
-      reject(deadlineExceeded());
-    }
 
     const done = (): void => {
       deadlineTimer?.stop();

@@ -36,9 +36,10 @@ export const ifRejected =
     error instanceof EtcdError && rejections.includes(error.code) ? next() : Promise.reject(error);
 
 export const fetchIdentity = (server: IdentifiedServer): Promise<ServerIds> =>
-  fromHello(server)
-    .catch(ifRejected(() => fromStatus(server)))
-    .catch(ifRejected(() => fromWatch(server)));
+  fromHello(server).catch(ifRejected(() => fetchIdentityFromEtcd(server)));
+
+export const fetchIdentityFromEtcd = (server: IdentifiedServer): Promise<ServerIds> =>
+  fromStatus(server).catch(ifRejected(() => fromWatch(server)));
 
 async function fromHello(server: IdentifiedServer): Promise<ServerIds> {
   const response = await server.call("/quorlet.Inspect/Hello", utf8Bytes("{}"));

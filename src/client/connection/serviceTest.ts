@@ -2,17 +2,18 @@
 // to. `verdict.ts` interprets the responses.
 import { utf8Bytes } from "../../base/bytes.ts";
 import { type EtcdError, StatusCode } from "../../base/errors.ts";
+import { fencePath } from "../../protocol/ordering/fence.ts";
 import { detailsRequest, healthDetails } from "../../protocol/proto/healthCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import type { ProbeRequest, Probes } from "./probes.ts";
-import { fetchIdentity, type ServerIds } from "./serverIdentity.ts";
+import { isFromMember } from "./proxyErrors.ts";
+import { fetchIdentity, fetchIdentityFromEtcd, type ServerIds } from "./serverIdentity.ts";
 import { classify, type Finding, type RequestKind, type Verdict } from "./verdict.ts";
 
 interface TestedConnection {
   readonly probes: Probes;
   readonly announcesNoLeader: boolean;
-  ids: ServerIds | undefined;
 }
 
 /** Every member responds to this call, even if it does not implement it. */
@@ -25,7 +26,7 @@ const keyRead: ProbeRequest = {
   // The key "health", and count_only.
   message: Uint8Array.of(0x0a, 6, ...utf8Bytes("health"), 0x48, 1),
 };
-const health: ProbeRequest = {
+const health = {
   path: healthPath,
   message: detailsRequest.encode(new Writer(), { service: "", wantsDetails: true }),
 };
@@ -58,34 +59,41 @@ export async function testService(connection: TestedConnection): Promise<Verdict
   return (await ask(connection.probes, keyRead, "keyRead")).verdict;
 }
 
+/** Unlike `testService`, it uses only etcd's services, and waits through a short election. */
+export const completesRead = async (probes: Probes, timeoutMs: number): Promise<boolean> =>
+  (await ask(probes, { ...keyRead, timeoutMs }, "keyRead")).verdict === "serves";
+
+/** Whether a proxy passes on etcd's calls, but no fence. A member rejects an empty one at once. */
+export async function blocksFences({ probes }: TestedConnection): Promise<boolean> {
+  if (!(await completesRead(probes, testMsMax))) return false;
+  return !(await probes.request({ path: fencePath }).then(() => true, isFromMember));
+}
+
 /**
- * Sets `connection.ids`. The requests omit the token. If it is newer than the member's data, the
- * member would need a quorum to check it.
+ * The requests omit the token. If it is newer than the member's data, the member would need a quorum
+ * to check it.
  *
  * @throws if the server does not report its IDs.
  */
 export async function identify(
-  connection: TestedConnection,
-  timeoutMs?: number,
+  { probes }: TestedConnection,
+  { timeoutMs, usesOnlyEtcd }: { readonly timeoutMs?: number; readonly usesOnlyEtcd?: boolean },
 ): Promise<ServerIds> {
-  const request = (probe: ProbeRequest): Promise<Uint8Array> =>
-    connection.probes.request({ ...probe, omitsToken: true, timeoutMs });
+  const call = (path: string, message: Uint8Array, isStream = false): Promise<Uint8Array> =>
+    probes.request({ path, message, isStream, omitsToken: true, timeoutMs });
+  async function* download(path: string, message: Uint8Array): AsyncGenerator<Uint8Array> {
+    yield await call(path, message, true);
+  }
 
-  const askOtherwise = (): Promise<ServerIds> =>
-    fetchIdentity({
-      call: (path, message) => request({ path, message }),
-      download: async function* (path, message) {
-        yield await request({ path, message, isStream: true });
-      },
-    });
+  const fromEtcd = (): Promise<ServerIds> => fetchIdentityFromEtcd({ call, download });
+  if (usesOnlyEtcd) return await fromEtcd();
 
-  const ids = await request(health).then(
-    (response) => readIds(response) ?? askOtherwise(),
+  // Every release responds to the health check, unless a proxy admits only etcd's services.
+  return await call(healthPath, health.message).then(
+    (response) => readIds(response) ?? fetchIdentity({ call, download }),
     (error: EtcdError) =>
-      error.code === StatusCode.deadlineExceeded ? Promise.reject(error) : askOtherwise(),
+      error.code === StatusCode.deadlineExceeded ? Promise.reject(error) : fromEtcd(),
   );
-  connection.ids = ids;
-  return ids;
 }
 
 function readIds(response: Uint8Array): ServerIds | undefined {
@@ -99,7 +107,3 @@ function readIds(response: Uint8Array): ServerIds | undefined {
     memberId: memberId.toString(16),
   };
 }
-
-/** If the server does not report its IDs, the connection keeps those that it has. */
-export const tryIdentify = (connection: TestedConnection): Promise<ServerIds | undefined> =>
-  identify(connection).catch(() => undefined);

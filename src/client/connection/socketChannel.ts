@@ -7,7 +7,7 @@ import { copyBytes } from "../../base/bytes.ts";
 import { type EtcdError, StatusCode } from "../../base/errors.ts";
 import { heartbeatMs } from "../../protocol/batch/callBatch.ts";
 import { methodProperties } from "../../protocol/methods.ts";
-import { CallError } from "../callError.ts";
+import { appendToError, CallError } from "../callError.ts";
 import { quietTimer, realTime } from "../platform.ts";
 import { warnOnce } from "../unknownOptions.ts";
 import { BatchChannel } from "./batchChannel.ts";
@@ -16,8 +16,8 @@ import type { BatchChannelLimits } from "./channelLimits.ts";
 import { graceMs, LeaderSearch, type SearchedEndpoint } from "./leaderSearch.ts";
 import type { MemberConnection } from "./memberConnection.ts";
 import { keyAddress } from "./memberPool.ts";
-import { Backoff, within } from "./retry.ts";
-import { SameCluster } from "./sameCluster.ts";
+import { Backoff, countDown, within } from "./retry.ts";
+import { findRefusal } from "./sameCluster.ts";
 import type { ServerIds } from "./serverIdentity.ts";
 import { identify } from "./serviceTest.ts";
 import { type Dial, handshakeMsDefault } from "./transport.ts";
@@ -42,7 +42,7 @@ export interface RoutingOptions {
   readonly warnsIfUnreached?: boolean;
   /**
    * Decides for each connection whether its server may receive any call or header. By default, a
-   * client that is not pinned accepts the cluster of its open connections.
+   * client that is not pinned keeps to a cluster while that serves it.
    */
   readonly accepts?: (ids: ServerIds) => boolean;
 }
@@ -81,7 +81,8 @@ export class SocketChannel extends BatchChannel {
   readonly #accepts: RoutingOptions["accepts"];
   readonly #endpoints: readonly Endpoint[];
   readonly #search: LeaderSearch<Endpoint> | undefined;
-  readonly #cluster: SameCluster | undefined;
+  /** For each URL whose last new connection led to another cluster, the explanation. */
+  readonly #refusals = new Map<string, string>();
   /** From this time on, the client warns if no endpoint has been reached. */
   readonly #warningMs: number;
   #lastError = "";
@@ -100,7 +101,7 @@ export class SocketChannel extends BatchChannel {
     const { retryForMs, tracer, limits, headers } = options;
     const failover = {
       abandonMsMin,
-      onSuspect: () => this.#search?.start(),
+      onSuspect: () => this.#onSuspect(),
       confirm: async (connection: MemberConnection) =>
         (await this.#search?.test(connection)) === "serves",
     };
@@ -123,6 +124,7 @@ export class SocketChannel extends BatchChannel {
         this.#pauseTimer?.stop();
         for (const { timer } of this.#endpoints) timer?.stop();
       },
+      explain: (error) => appendToError(error, [...this.#refusals.values()].join("")),
       connectionFailureReason: () =>
         new CallError(StatusCode.unavailable, `no connection: ${this.#lastError}`, {
           reason: "unavailable",
@@ -148,7 +150,6 @@ export class SocketChannel extends BatchChannel {
     }));
 
     if (!isPinned) {
-      this.#cluster = new SameCluster(this.pool);
       this.#search = new LeaderSearch(this.pool, this.#endpoints, {
         isBusy: () => this.isBusy,
         dial: (endpoint, onSettled) => this.#dialCandidate(endpoint, onSettled),
@@ -194,11 +195,7 @@ export class SocketChannel extends BatchChannel {
     if (!mayRepeat) return super.unary(path, message, options);
 
     const kept = copyBytes(message);
-    const startMs = realTime.nowMs();
-    const withRemainingTime = (): CallOptions =>
-      options.timeoutMs === undefined
-        ? options
-        : { ...options, timeoutMs: options.timeoutMs - (realTime.nowMs() - startMs) };
+    const withRemainingTime = countDown(options);
 
     return super.unary(path, kept, options).catch(async (error: EtcdError) => {
       if (classifyCall(error, path).cause !== "no space") throw error;
@@ -261,9 +258,6 @@ export class SocketChannel extends BatchChannel {
     const endpoint = this.#endpoints.find((endpoint) => endpoint.key === key);
     if (endpoint === undefined) return;
 
-    const connection = this.pool.connections.get(key);
-    if (connection !== undefined) this.#cluster?.onOpen(connection);
-
     endpoint.hasConnected = true;
     endpoint.wasSilent = false;
     endpoint.backoff.succeeded();
@@ -274,7 +268,7 @@ export class SocketChannel extends BatchChannel {
     const dial = (connection: MemberConnection): void => {
       connection.firstAddress = endpoint.firstAddress;
       connection.followsSilence = endpoint.wasSilent;
-      connection.examine = () => this.#examine(connection);
+      connection.examine = () => this.#examine(endpoint, connection);
       this.#dial(endpoint.url, connection);
     };
     endpoint.dialledMs = realTime.nowMs();
@@ -284,13 +278,11 @@ export class SocketChannel extends BatchChannel {
     if (endpoint.hasConnected) this.#search?.start();
   }
 
-  #examine(connection: MemberConnection): Promise<void> | undefined {
+  #examine(endpoint: Endpoint, connection: MemberConnection): Promise<void> | undefined {
     const accepts = this.#accepts;
-    if (accepts === undefined) {
-      return this.#cluster?.examine(connection, { needsProof: false });
-    }
+    if (accepts === undefined) return this.#search && this.#compare(endpoint, connection, false);
 
-    return identify(connection).then(
+    return identify(connection, {}).then(
       (ids) => {
         if (!accepts(ids)) connection.onClose("it leads to another cluster");
       },
@@ -298,10 +290,32 @@ export class SocketChannel extends BatchChannel {
     );
   }
 
+  #compare({ url }: Endpoint, connection: MemberConnection, isCandidate: boolean) {
+    this.#refusals.delete(url);
+    const current = this.pool.best();
+    if (!current?.wasOpen || current.isSilent) return undefined;
+
+    return findRefusal(connection, current, isCandidate).then((reason) => {
+      if (reason === "" || connection.signal.aborted) return;
+      this.#refusals.set(url, `; the client has refused ${url}: ${reason}`);
+      connection.onClose(reason);
+    });
+  }
+
+  #onSuspect(): void {
+    this.#search?.start();
+
+    // A client that needs its other endpoints does not wait for their comparison.
+    const best = this.pool.best();
+    const isServed = best?.failedAtMs === undefined && !best?.isSuspect && !best?.isSilent;
+    if (isServed || this.#accepts !== undefined) return;
+    for (const connection of [...this.pool.connections.values()]) connection.endExamination();
+  }
+
   #dialCandidate(endpoint: Endpoint, onSettled: () => void): MemberConnection {
     const candidate = this.createCandidate(this.#createKey(endpoint), onSettled);
     candidate.followsSilence = endpoint.wasSilent;
-    candidate.examine = () => this.#cluster?.examine(candidate, { needsProof: true });
+    candidate.examine = () => this.#compare(endpoint, candidate, true);
     endpoint.candidateCount++;
     candidate.firstAddress = endpoint.firstAddress + endpoint.candidateCount;
     this.#dial(endpoint.url, candidate);
@@ -339,7 +353,7 @@ export class SocketChannel extends BatchChannel {
     const connection = this.pool.connections.get(key);
     if (connection?.isSilent) {
       endpoint.wasSilent = true;
-      this.#cluster?.onSilent(connection);
+      this.#onSuspect();
       if (this.#search) endpoint.firstAddress++;
     }
 

@@ -36,6 +36,8 @@ export interface Transport {
   progress(): number;
   /** Whether a long message that is arriving looks like silence, as in a browser. */
   readonly hidesProgress?: boolean | undefined;
+  /** A proxy may then respond to single calls, which it cannot do within a WebSocket. */
+  readonly isGrpc?: boolean;
   /** Makes a member that sends no heartbeats respond. */
   ping?(): void;
   /** The maximum number of concurrent calls, which is 0 while the member drains. */

@@ -14,7 +14,7 @@ import {
   StatusCode,
 } from "../../base/errors.ts";
 import type { Failure } from "../../protocol/batch/callBatch.ts";
-import { cameFromProxy } from "./proxyErrors.ts";
+import { cameFromProxy, streamReset } from "./proxyErrors.ts";
 
 /** Nobody leaves a member for "unknown", so that overload moves no client. */
 export type Verdict = "serves" | "rejects" | "unknown";
@@ -69,7 +69,7 @@ const isOneOf =
     errors.some((error) => error.message === message);
 
 const isUnrouted = (failure: Failure): boolean =>
-  cameFromProxy(failure) && failure.code !== StatusCode.unavailable;
+  cameFromProxy(failure) ? failure.code !== StatusCode.unavailable : isOneOf(streamReset)(failure);
 const isDenied = hasCode(
   StatusCode.invalidArgument,
   StatusCode.permissionDenied,

@@ -60,24 +60,18 @@ export class WaitingCalls {
    * Removes and returns the calls during whose wait all these connections failed, since further
    * attempts are unlikely to help.
    */
-  takeRejectedByAll(keys: readonly string[]): readonly PendingCall[] {
+  takeRejectedByAll(keys: readonly string[]): readonly Waiting[] {
     const since = Math.min(...keys.map((key) => this.#rejected.get(key) ?? 0));
     return this.#take((waiting) => waiting.rejections < since || keys.length === 0);
   }
 
-  takeAll(): readonly PendingCall[] {
+  takeAll(): readonly Waiting[] {
     return this.#take(() => true);
   }
 
-  takeWithMessages(): readonly Waiting[] {
-    const taken = [...this.#calls.values()];
-    this.takeAll();
-    return taken;
-  }
-
-  #take(isWanted: (waiting: Waiting) => boolean): readonly PendingCall[] {
-    const taken = [...this.#calls.values()].filter(isWanted).map(({ call }) => call);
-    for (const { id } of taken) this.delete(id);
+  #take(isWanted: (waiting: Waiting) => boolean): readonly Waiting[] {
+    const taken = [...this.#calls.values()].filter(isWanted);
+    for (const { call } of taken) this.delete(call.id);
     return taken;
   }
 }

@@ -1,16 +1,15 @@
 // Keeps a write that was given up from taking effect after a later one. A write for another
 // connection is held until the former one is fenced (src/docs/internals/write-order.md).
-import { EtcdError } from "../../base/errors.ts";
-import { type Fence, fenceCodec, fencePath } from "../../protocol/ordering/fence.ts";
-import { GivenUpWrites } from "../../protocol/ordering/givenUpWrites.ts";
-import { decodeTxnRequest } from "../../protocol/proto/decodeRequests.ts";
-import { isReadOnlyTxn } from "../../protocol/proto/kv.ts";
-import { Malformed } from "../../protocol/proto/reader.ts";
+import { type EtcdError, errTooManyRequests } from "../../base/errors.ts";
+import { fenceCodec, fencePath, fencesPerSecMax } from "../../protocol/ordering/fence.ts";
+import { type CountedFence, GivenUpWrites } from "../../protocol/ordering/givenUpWrites.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { explainCallError, isUnimplemented, mayHaveApplied } from "../callError.ts";
+import { quietTimer } from "../platform.ts";
 import type { CallOptions } from "./channel.ts";
 import type { MemberConnection, PendingCall } from "./memberConnection.ts";
-import { cameFromProxy } from "./proxyErrors.ts";
+import { cameFromProxy, isFromMember } from "./proxyErrors.ts";
+import { blocksFences } from "./serviceTest.ts";
 import { WaitingCalls } from "./waitingCalls.ts";
 
 /**
@@ -20,7 +19,6 @@ import { WaitingCalls } from "./waitingCalls.ts";
 const fenceTimeoutMs = 30_000;
 
 interface WriteOrderHooks {
-  readonly paths: readonly string[];
   /** Starts an internal call. */
   unary(path: string, message: Uint8Array, options: CallOptions): Promise<Uint8Array>;
   /** Sends a write that was held. */
@@ -29,76 +27,98 @@ interface WriteOrderHooks {
 }
 
 export class WriteOrder {
+  readonly givenUp = new GivenUpWrites();
+  /** The writes that wait for a fence. They have not been sent. */
+  readonly held = new WaitingCalls();
   readonly #hooks: WriteOrderHooks;
-  readonly #givenUp = new GivenUpWrites();
-  readonly #held = new WaitingCalls();
+  /** The connections to etcd and to earlier releases. */
+  readonly #withoutFences = new WeakSet<MemberConnection>();
   #isFencing = false;
+  /** Whether a proxy may have caused the failure of the last fence. */
+  #isRouteInDoubt = false;
+  #wasRouteBlocked = false;
 
   constructor(hooks: WriteOrderHooks) {
     this.#hooks = hooks;
   }
 
-  /** The writes that wait for a fence. They have not been sent. */
-  heldCalls(): Iterable<PendingCall> {
-    return this.#held.calls();
-  }
-
   /** @returns whether the write is held. It is sent again or failed when the fences have ended. */
   holds(connection: MemberConnection, call: PendingCall, message: Uint8Array): boolean {
-    if (this.#givenUp.isEmpty && this.#held.count === 0) return false;
+    if (this.held.count === 0) {
+      if (this.givenUp.isEmpty) return false;
 
-    const fences = this.#givenUp.fencesBefore(connection.sessionName);
-    if (fences.length === 0 && this.#held.count === 0) return false;
-    if (this.#onlyReads(call, message)) return false;
+      const fences = this.givenUp.fencesBefore(connection.sessionName, call.givenUpCount);
+      if (fences.length === 0) return false;
+      if (this.#withoutFences.has(connection)) {
+        this.givenUp.onFenced(...fences);
+        return false;
+      }
+    }
 
-    this.#held.add(call, message);
-    if (!this.#isFencing) void this.#fenceAll(fences);
+    this.held.add(call, message);
+    if (!this.#isFencing) void this.#runRound(connection);
     return true;
   }
 
-  /** Called for each write that fails, before its caller is notified. */
-  onFailed(call: PendingCall, error: EtcdError): void {
-    if (call.sentOn !== undefined && mayHaveApplied(error)) {
-      this.#givenUp.add(call.sentOn.createFence());
-    }
+  /** Called for each call that fails, before its caller is notified. */
+  onFailed({ id, isOrdered, isInternal, sentOn }: PendingCall, error: EtcdError): void {
+    this.held.delete(id);
+    if (sentOn === undefined) return;
 
-    this.#held.delete(call.id);
+    if (isOrdered && mayHaveApplied(error)) this.givenUp.add(sentOn.createFence());
+    const lacksFences = isInternal && isUnimplemented(error) && !cameFromProxy(error);
+    if (lacksFences) this.#withoutFences.add(sentOn);
   }
 
-  /** Such a transaction may be serializable, and must then succeed without a quorum. */
-  #onlyReads({ method }: PendingCall, message: Uint8Array): boolean {
-    if (this.#hooks.paths[method] !== "/etcdserverpb.KV/Txn") return false;
-    const request = decodeTxnRequest(message);
-    return !(request instanceof Malformed) && isReadOnlyTxn(request);
-  }
-
-  async #fenceAll(fences: readonly Fence[]): Promise<void> {
+  async #runRound(connection: MemberConnection): Promise<void> {
     this.#isFencing = true;
-    const errors = await Promise.all(fences.map((fence) => this.#fence(fence)));
-    this.#isFencing = false;
+    const fences = this.givenUp.fencesBefore(connection.sessionName);
 
+    // A connection can be lost during one test by chance, so it takes two in a row.
+    const isBlocked = this.#isRouteInDoubt && connection.isGrpc && (await blocksFences(connection));
+    if (!isBlocked) await this.#fenceAll(fences, connection);
+    else if (this.#wasRouteBlocked) this.givenUp.onFenced(...fences);
+    this.#wasRouteBlocked = isBlocked;
+
+    // The pause keeps to the members' limit, and lets a connection that a proxy has closed reopen.
+    const pauseMs = (fences.length * 1_100) / fencesPerSecMax;
+    await new Promise<void>((resolve) => quietTimer(resolve, pauseMs));
+    this.#isFencing = false;
+    this.#release(undefined);
+  }
+
+  async #fenceAll(fences: readonly CountedFence[], { isGrpc }: MemberConnection): Promise<void> {
+    const errors = await Promise.all(fences.map((fence) => this.#fence(fence)));
     const error = errors.find((each) => each !== undefined);
-    for (const { call, message } of this.#held.takeWithMessages()) {
-      if (error === undefined) this.#hooks.send(call, message);
-      else this.#hooks.fail(call, error);
-    }
+
+    const wasTested = this.#isRouteInDoubt;
+    this.#isRouteInDoubt = isGrpc && error !== undefined && !isFromMember(error);
+    if (wasTested || !this.#isRouteInDoubt) this.#release(error);
   }
 
   /** @returns the error for the held writes, which promises that they had no effect. */
-  async #fence(fence: Fence): Promise<EtcdError | undefined> {
+  async #fence(fence: CountedFence): Promise<EtcdError | undefined> {
     try {
       const request = fenceCodec.encode(new Writer(), fence);
       await this.#hooks.unary(fencePath, request, { timeoutMs: fenceTimeoutMs });
-    } catch (error) {
-      if (!(error instanceof EtcdError)) throw error;
-      // etcd and earlier releases have no fences, and a proxy may have no route for them.
-      const isUnsupported = isUnimplemented(error) || cameFromProxy(error);
-      if (!isUnsupported) {
+    } catch (caught) {
+      const error = caught as EtcdError;
+      // All clients share a limit. The writes stay held, and the next round repeats the fence.
+      if (error.message === errTooManyRequests.message) return undefined;
+      if (!isUnimplemented(error) && !cameFromProxy(error)) {
         return explainCallError(error, { operation: "fence", isWrite: false }) as EtcdError;
       }
     }
 
-    this.#givenUp.onFenced(fence);
+    this.givenUp.onFenced(fence);
     return undefined;
+  }
+
+  /** A write that needs a further fence is held again. */
+  #release(error: EtcdError | undefined): void {
+    for (const { call, message } of this.held.takeAll()) {
+      if (error === undefined) this.#hooks.send(call, message);
+      else this.#hooks.fail(call, error);
+    }
   }
 }

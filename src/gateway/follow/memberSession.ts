@@ -120,7 +120,7 @@ export class MemberSession {
 
   /** @throws {EtcdError} */
   identify(): Promise<ServerIds> {
-    return identify(this.#opened, dialMsMax);
+    return identify(this.#opened, { timeoutMs: dialMsMax });
   }
 
   get #opened(): MemberConnection {

@@ -1,8 +1,7 @@
 // Limits the fences that a member accepts, since each takes several entries in the log.
 import type { ClientKey } from "../../base/collections/fairQueue.ts";
+import { fencesPerSecMax } from "../../protocol/ordering/fence.ts";
 
-/** A client needs one fence for each connection that it leaves after an unknown outcome. */
-export const fencesPerConnectionPerSecMax = 16;
 /** The first fence of a connection does not count, so a flood cannot keep others from recovering. */
 export const repeatedFencesPerSecMax = 256;
 
@@ -26,7 +25,7 @@ export class FenceLimit {
     }
 
     const count = this.#counts.get(connection) ?? 0;
-    if (count >= fencesPerConnectionPerSecMax) return false;
+    if (count >= fencesPerSecMax) return false;
     if (count > 0 && this.#repeatedCount >= repeatedFencesPerSecMax) return false;
 
     if (count > 0) this.#repeatedCount++;

@@ -1,8 +1,7 @@
 // A client that orders its writes as the typed client does. It pipelines puts, gives them up,
 // repeats them at other members, and fences the sessions that it leaves.
 import { type EtcdError, errCanceled, isOutcomeUnknown } from "../../base/errors.ts";
-import type { Fence } from "../../protocol/ordering/fence.ts";
-import { GivenUpWrites } from "../../protocol/ordering/givenUpWrites.ts";
+import { type CountedFence, GivenUpWrites } from "../../protocol/ordering/givenUpWrites.ts";
 import type { LateWrites, OrderedWrite } from "../checkers/lateWrites.ts";
 import type { SimMember } from "../simMember.ts";
 import { anyOf, type World } from "../world.ts";
@@ -82,7 +81,7 @@ export class OrderedClient {
     }
   }
 
-  #fence(fence: Fence, { member, name }: OrderedConnection, attempt: Attempt): void {
+  #fence(fence: CountedFence, { member, name }: OrderedConnection, attempt: Attempt): void {
     const { queue, sites } = this.#world;
     const completion = {
       call: { cancelled: false, address: name },

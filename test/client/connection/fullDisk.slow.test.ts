@@ -67,7 +67,10 @@ test("the health check reports the IDs and a full disk to a client without a use
   t.after(() => hold.set(false));
   const root = cluster.client({ user: "root", password: "secret" });
 
-  assert.equal((await identify(connection, 60_000)).historyId, await root.historyId());
+  assert.equal(
+    (await identify(connection, { timeoutMs: 60_000 })).historyId,
+    await root.historyId(),
+  );
   assert.equal((await checkHealth(connection.probes)).verdict, "unknown");
 
   cluster.faults.fillDisk(0);

@@ -189,14 +189,13 @@ test("an idle client adds no dial to a stalled one, so that its process can exit
   assert.equal(await writeFor(500), "c");
 });
 
-test("after silence, a client does not continue with another cluster", async (t) => {
+test("after silence, a client continues with the cluster that its address now leads to", async (t) => {
   const { a, b, writeFor } = await start(t);
   b.historyId = "h2";
 
   a.isFrozen = true;
 
-  assert.equal(await writeFor(6_000), "c");
-  assert.deepEqual(b.requests, []);
+  assert.equal(await writeFor(6_000), "b");
 });
 
 test("after it has lost its only connection, a client accepts a restored cluster", async (t) => {
@@ -221,14 +220,13 @@ test("a server that is not accepted receives no header, and so no token", async 
   assert.deepEqual(b.headerValues, []);
 });
 
-test("a client leaves a proxy that has lost its member, but not for another history", async (t) => {
+test("a client leaves a proxy that has lost its member, also for a restored cluster", async (t) => {
   const { a, b, writeFor } = await start(t, { announcesLeader: false });
   b.historyId = "h2";
 
   a.proxyStatus = 502;
 
-  assert.equal(await writeFor(2_000), "c");
-  assert.deepEqual(b.requests, []);
+  assert.equal(await writeFor(2_000), "b");
 });
 
 test("a proxy that responds to the health check with 503 causes no dial", async (t) => {

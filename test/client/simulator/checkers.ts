@@ -249,7 +249,9 @@ export class Checkers {
     const program = this.#find(owner);
     if (program === undefined || program.hasLeft) return;
 
-    if (program.hasLostAll && !this.#isObserved) program.hasLeft = true;
+    // A frozen member cannot name its cluster, and neither can a proxy without its member.
+    const isUnnamed = this.#hadFrozenMember || this.#world.scenario.proxyStatus !== undefined;
+    if ((program.hasLostAll || isUnnamed) && !this.#isObserved) program.hasLeft = true;
     else this.#world.fail("Identity", `${owner} has been moved to another cluster`);
   }
 

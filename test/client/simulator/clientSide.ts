@@ -49,6 +49,7 @@ function createTransport(socket: SimSocket, platform: Platform): Transport {
   const transport = {
     callsMax: 2_000,
     cancelCount: 0,
+    isGrpc: platform === "grpc",
     hidesProgress: platform === "browser",
     define: (method, path) => {
       paths[method] = path;

@@ -42,7 +42,7 @@ export const mutants: readonly Mutant[] = [
     file: `${connection}/leaderSearch.ts`,
     find: "    return !current?.wasOpen ||",
     replace:
-      "if (current?.wasOpen && !(await tryIdentify(current))) return false;\nreturn !current?.wasOpen ||",
+      "if (current?.wasOpen && !(await current.probes.request({ path: '/grpc.health.v1.Health/Check' }).catch(() => {}))) return false;\nreturn !current?.wasOpen ||",
   },
   {
     name: "a proxy's status is judged like a member's error",
@@ -52,25 +52,11 @@ export const mutants: readonly Mutant[] = [
     replace: `cause: "proxy", matches: () => false`,
   },
   {
-    name: "a connection does not remember its cluster",
-    trap,
-    file: `${connection}/sameCluster.ts`,
-    find: "void tryIdentify(connection);",
-    replace: "{}",
-  },
-  {
     name: "a new connection may lead to another cluster",
     trap,
     file: `${connection}/sameCluster.ts`,
-    find: "expected !== undefined && !isKnown()",
-    replace: "false",
-  },
-  {
-    name: "a client forgets its cluster when it closes a silent connection",
-    trap,
-    file: `${connection}/sameCluster.ts`,
-    find: "if (this.#silent === undefined) return open;",
-    replace: "return open;",
+    find: "!differ(expected, found)",
+    replace: "true",
   },
   {
     name: "a slow handshake causes further dials",

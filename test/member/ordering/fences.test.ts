@@ -5,14 +5,10 @@ import { MemberId, Term } from "../../../src/base/brand.ts";
 import { errTooManyRequests } from "../../../src/base/errors.ts";
 import { defaultTiming } from "../../../src/member/events.ts";
 import type { Member } from "../../../src/member/member.ts";
-import {
-  FenceLimit,
-  fencesPerConnectionPerSecMax,
-  repeatedFencesPerSecMax,
-} from "../../../src/member/ordering/fenceLimit.ts";
+import { FenceLimit, repeatedFencesPerSecMax } from "../../../src/member/ordering/fenceLimit.ts";
 import { createEmptyBatch, firstSequence, voidAfter } from "../../../src/member/ordering/stamps.ts";
 import { FrameWriter } from "../../../src/member/peer/frame.ts";
-import { allCancelled } from "../../../src/protocol/ordering/fence.ts";
+import { allCancelled, fencesPerSecMax } from "../../../src/protocol/ordering/fence.ts";
 import { supportKeyOf } from "../../../src/state/apply/originRecords/memberSupport.ts";
 import { isNewer } from "../../../src/state/apply/origins.ts";
 import { LocalCluster } from "../../support/localCluster.ts";
@@ -145,7 +141,7 @@ test("a connection that floods a member with fences is rejected", () => {
   const requests = Array.from({ length: 100 }, () => fence(other, follower.id));
   cluster.tick(2);
   const results = requests.map(({ result }) => result);
-  assert.equal(results.lastIndexOf("complete"), fencesPerConnectionPerSecMax - 1);
+  assert.equal(results.lastIndexOf("complete"), fencesPerSecMax - 1);
   assert.equal(results.at(-1), errTooManyRequests.message);
 });
 
