@@ -30,8 +30,8 @@ interface CallErrorDetails {
 }
 
 /**
- * `code` and `message` are etcd's, except for the message of an abort, whose `cause` is the reason
- * of the signal. The first line of `stack` also names the operation.
+ * The error of a failed call, and a subclass of `EtcdError`. `code` and `message` are etcd's,
+ * except for the message of an abort, whose `cause` is the reason of the signal.
  */
 export class CallError extends EtcdError {
   readonly reason: FailureReason;

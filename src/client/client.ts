@@ -41,10 +41,7 @@ import { named, unaryCall } from "./unaryCall.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 import { WatchPool } from "./watch/watchPool.ts";
 
-/**
- * A client. Every call may reject with a CallError, which has etcd's code and message, or with a
- * TypeError or RangeError if its arguments are invalid.
- */
+/** A client. A call fails with a `CallError`, or a TypeError or RangeError for a bad argument. */
 export class Client extends CoordinationClient implements Disposable {
   readonly #channel: Channel;
   readonly #parts: ClientParts;

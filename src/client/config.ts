@@ -92,7 +92,7 @@ function createSender<Action extends string>(
   };
 }
 
-/** With authentication, every call needs the role root. */
+/** The settings of the cluster, as `client.config`. With authentication, they need the role root. */
 export class Config {
   readonly #send: Send<keyof typeof configPaths>;
 
@@ -107,14 +107,14 @@ export class Config {
     return parsed(configListResponse.decode(response)).settings.map(toSetting);
   }
 
-  /** @throws {RangeError} for an unknown name. */
+  /** Returns the value of a setting as text. An unknown name causes a RangeError. */
   async get(name: SettingName, options?: CallOptions): Promise<string> {
     const found = (await this.list(options)).find((setting) => setting.name === name);
     return found?.value ?? requireSetting(name).fallback;
   }
 
   /**
-   * After the first change, releases before 0.7.0 can no longer run in the cluster.
+   * Changes a setting of the whole cluster.
    * @example
    * await client.config.set("retention", "72h");
    */
@@ -126,7 +126,7 @@ export class Config {
     return this.#change("set", { name, text: `${value}` }, options);
   }
 
-  /** Restores the default. */
+  /** Restores the default of a setting. */
   unset(name: SettingName, options?: CallOptions): Promise<Setting> {
     return this.#change("unset", { name, text: "" }, options);
   }
@@ -144,7 +144,8 @@ export class Config {
 }
 
 /**
- * Prefixes are relative to the client's namespace. With authentication, changes need the role root.
+ * The quotas, as `client.quotas`. Prefixes are relative to the client's namespace. With
+ * authentication, changes need the role root.
  */
 export class Quotas {
   readonly #send: Send<keyof typeof quotaPaths>;
@@ -165,7 +166,7 @@ export class Quotas {
   }
 
   /**
-   * After the first change, releases before 0.7.0 can no longer run in the cluster.
+   * Creates or changes the quota of a prefix.
    * @example
    * await client.quotas.set("/team-a/", { bytes: "500MB", keys: 100_000 });
    */
@@ -177,7 +178,7 @@ export class Quotas {
     );
   }
 
-  /** Rejects if the prefix has no quota. */
+  /** Removes the quota of a prefix. It rejects if there is none. */
   async remove(prefix: Bytes, options?: CallOptions): Promise<void> {
     await this.#change(
       "remove",

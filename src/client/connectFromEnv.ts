@@ -10,9 +10,8 @@ type Variables = Readonly<Record<string, string | undefined>>;
  * Like `connect`, with `ETCDCTL_ENDPOINTS`, `ETCDCTL_CACERT`, `ETCDCTL_CERT`, `ETCDCTL_KEY`,
  * `ETCDCTL_USER` and `ETCDCTL_PASSWORD`, as `quorlet credentials` and `quorlet dev` print them.
  * `ETCDCTL_HTTP_PROXY` sets `httpProxy`. Only the endpoints are required. Without a user, the
- * client certificate identifies the user. The client uses renewed files without a restart.
- *
- * @param options take precedence over the variables.
+ * client certificate identifies the user. The client uses renewed files without a restart. The
+ * options take precedence over the variables.
  * @param env replaces `process.env`.
  * @throws {TypeError} if a required variable is missing; an Error if a file cannot be read.
  */

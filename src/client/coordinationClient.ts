@@ -125,7 +125,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
 
   /**
    * Acquires a lock without waiting for its holder. The default timeout is five seconds.
-   * @returns undefined if the lock is held.
+   * @returns undefined if another call holds the lock or waits for it.
    * @example
    * await using lock = await client.tryLock("job");
    * if (lock) await runJob({ signal: lock.lost });
@@ -148,6 +148,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
 
   /**
    * Waits for a lock, calls `run` and releases the lock, even if `run` throws.
+   * @returns the result of `run`.
    * @throws the reason of `lock.lost` if the lock was lost before `run` finished.
    * @example
    * const report = await client.withLock("job", (lock) => runJob({ signal: lock.lost }));

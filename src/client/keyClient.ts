@@ -111,7 +111,7 @@ export abstract class KeyClient {
   }
 
   /**
-   * Reads a range in one request. Use `scan` or `pages` for large ranges.
+   * Reads a range in one request, by default in key order. Use `scan` or `pages` for large ranges.
    * @example
    * const { pairs, count } = await client.getAll({ prefix: "web/" }, { limit: 10 });
    */
@@ -324,7 +324,8 @@ export abstract class KeyClient {
   }
 
   /**
-   * Replaces the value of one key in a `transaction`. The key keeps its lease.
+   * Replaces the value of one key in a `transaction`. The key keeps its lease. `change` receives
+   * text, unless there is a `codec`, or undefined for a missing key.
    * @returns the result of `change`. If that is undefined, nothing was written.
    * @example
    * const visits = await client.modify("visits", (n = 0) => n + 1, { codec: json<number>() });
@@ -375,7 +376,7 @@ export abstract class KeyClient {
   }
 
   /**
-   * Discards the history before `revision`. With `physical`, waits until it is removed from disk.
+   * Discards the history before `revision`.
    * @example
    * await client.compact((await client.status()).header.revision);
    */
@@ -402,8 +403,7 @@ export abstract class KeyClient {
 
   /**
    * Returns the random ID of the cluster's data, which changes when the cluster is restored or
-   * starts empty. It is undefined for etcd, and until a member of release 0.5.0 has led the
-   * cluster. The read is linearizable.
+   * starts empty. It is undefined if the cluster has none, as with etcd. The read is linearizable.
    * @example
    * const historyId = await client.historyId();
    */

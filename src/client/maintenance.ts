@@ -45,8 +45,8 @@ export interface HashResult {
 const snapshotWindowBytes = 4 << 20;
 
 /**
- * Calls about one member (`defragment`, `hash`, `snapshot`) go to the member that the client is
- * using. To select a member, connect to its address alone.
+ * The calls for operators, as `client.maintenance`. `defragment`, `hash` and `snapshot` go to the
+ * member that the client is using. To select a member, connect to its address alone.
  */
 export class Maintenance {
   readonly #channel: Channel;
@@ -57,7 +57,7 @@ export class Maintenance {
     this.#channel = channel;
   }
 
-  /** @returns all members, including the new one. */
+  /** Adds a member, and returns all members, including the new one. */
   async addMember(
     peerUrls: readonly string[],
     given: {
@@ -74,12 +74,12 @@ export class Maintenance {
     return serializable(parsed(decodeMemberAddResponse(response)).members);
   }
 
-  /** Removes a member permanently. */
+  /** Removes a member permanently, and returns the remaining ones. */
   async removeMember(id: bigint, options?: CallOptions): Promise<readonly ClusterMember[]> {
     return await this.#changeMembers("MemberRemove", { id, peerUrls: [] }, options);
   }
 
-  /** Changes the peer URLs of a member. */
+  /** Changes the peer URLs of a member, and returns all members. */
   async updateMember(
     id: bigint,
     peerUrls: readonly string[],
@@ -88,7 +88,7 @@ export class Maintenance {
     return await this.#changeMembers("MemberUpdate", { id, peerUrls }, options);
   }
 
-  /** Makes a learner that has caught up a voter. */
+  /** Makes a learner that has caught up a voter, and returns all members. */
   async promoteMember(id: bigint, options?: CallOptions): Promise<readonly ClusterMember[]> {
     return await this.#changeMembers("MemberPromote", { id, peerUrls: [] }, options);
   }
@@ -118,7 +118,7 @@ export class Maintenance {
     return this.#alarm({ action: AlarmAction.get, memberId: 0n, alarm: AlarmKind.none }, options);
   }
 
-  /** Clears an alarm. Writes are accepted again if there is free space. */
+  /** Clears an alarm from `alarms`. Writes are accepted again if there is free space. */
   async disarm({ memberId, kind }: Alarm, options?: CallOptions): Promise<void> {
     await this.#alarm(
       { action: AlarmAction.deactivate, memberId, alarm: AlarmKind[kind] },

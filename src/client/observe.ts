@@ -5,7 +5,7 @@ import { isError } from "../base/builtins.ts";
 import type { CallError } from "./callError.ts";
 import { realTime } from "./platform.ts";
 
-/** One call. All its events contain the same object. */
+/** One request, as `tracingChannel("quorlet.call")` reports it. All its events share the object. */
 export interface ObservedCall {
   /** The method that the program called: "put". */
   readonly name: string;
@@ -27,6 +27,7 @@ export interface Tracer {
   ): Span;
 }
 
+/** The part of OpenTelemetry's Span that is used. */
 export interface Span {
   setAttribute(name: string, value: string): unknown;
   setStatus(status: { readonly code: number; readonly message?: string }): unknown;

@@ -63,11 +63,8 @@ export class Cluster implements AsyncDisposable {
   /**
    * Starts a cluster in this process and resolves when it accepts writes. Startup times out only
    * after two minutes without progress. An unknown option causes a process warning.
-   *
-   * On Node 25 and later, run the program with `node --no-turbo-fast-api-calls`. Without it, a
-   * defect of Node can, rarely, abort a busy process.
    * @throws {RangeError} if an option has an invalid value.
-   * @throws {StartError} or DataDirError if a port or directory cannot be used. All threads are
+   * @throws {StartError} or `DataDirError` if a port or directory cannot be used. All threads are
    * stopped in that case.
    * @example
    * await using cluster = await Cluster.start({ members: 3, dataDir: "data" });

@@ -45,9 +45,7 @@ export interface ClusterOptions {
    */
   readonly walDir?: string;
 
-  /**
-   * The client port of each member, where 0 or no entry means any free port. Default: free ports.
-   */
+  /** The client port of each member, where 0 or no entry means a free one. Default: free ports. */
   readonly clientPorts?: readonly number[];
   /** The address on which the members listen for clients. Default: "127.0.0.1". */
   readonly host?: string;
@@ -171,9 +169,7 @@ export interface ClusterOptions {
    */
   readonly onLog?: (line: string) => void;
 
-  /**
-   * Called when a member goes down, serves again, fails permanently or is removed. Default: none.
-   */
+  /** Called when a member goes down, serves again, fails for good or is removed. Default: none. */
   readonly onMember?: (event: MemberNotice) => void;
   /** Called with a progress message every 10 seconds of a slow startup. Default: none. */
   readonly onWaiting?: (awaited: string) => void;

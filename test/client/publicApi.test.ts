@@ -47,7 +47,7 @@ const types: readonly [type: string, file: string, instance?: string][] = [
 const method = /(\/\*\*(?:(?!\*\/).)*\*\/)?\n {2}(?:private |static |async |\*)*(get )?(\w+)[(<]/gs;
 
 test("every public method is in the reference, and those of Client and Cluster have examples", async () => {
-  const reference = ["client", "cluster", "options"]
+  const reference = ["client-api", "admin-api", "cluster-api"]
     .map((page) => read(`docs/reference/${page}.md`))
     .join("");
   const optionsSource = read("cluster/clusterOptions.ts");
@@ -57,7 +57,7 @@ test("every public method is in the reference, and those of Client and Cluster h
   const testingNames = Object.keys(await import("../../src/testing.ts"));
   const expected = [
     ...Object.keys(op).map((name) => `op.${name}`),
-    ...[...publicOptions, ...testingNames].map((name) => `\`${name}`),
+    ...[...publicOptions, ...testingNames].map((name) => `[\` .]${name}`),
   ];
 
   for (const [type, file, instance = type] of types) {

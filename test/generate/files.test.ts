@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { projectRoot } from "../support/paths.ts";
 import { generatedFiles } from "./files.ts";
-import { formatOptions } from "./optionReference.ts";
 
 for (const [path, generate] of Object.entries(generatedFiles)) {
   test(`${path} is up to date`, async () => {
@@ -29,13 +28,5 @@ test("the metrics reference has every metric that the source names, also conditi
     names.filter((name) => !page.includes(`\`${name}`)),
     [],
     "make the member in fullMetricsPages.ts report them",
-  );
-});
-
-test("an option without a description fails the generator", () => {
-  const options = [{ name: "tls.caFile", type: "string", isRequired: false, description: "" }];
-  assert.throws(
-    () => formatOptions([{ entry: "src/client.ts", name: "connect", options }]),
-    /need a doc comment:\nconnect: tls\.caFile/,
   );
 });

@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { projectRoot } from "../support/paths.ts";
+import { adminReference, clientReference, clusterReference } from "./api/apiReference.ts";
 import { benchReference } from "./benchReference.ts";
 import { capacityReference } from "./capacityReference.ts";
 import { commandReference } from "./commandReference.ts";
@@ -9,7 +10,6 @@ import { describeProtos } from "./descriptors.ts";
 import { figureFiles } from "./figures/pages.ts";
 import { flagReference } from "./flagReference.ts";
 import { metricsReference } from "./metricsReference.ts";
-import { optionReference } from "./optionReference.ts";
 import { peerProtocolPage } from "./peerProtocolPage.ts";
 import { wrapProse } from "./wrap.ts";
 
@@ -30,7 +30,9 @@ export const generatedFiles: Readonly<Record<string, Generate>> = {
   "src/docs/reference/commands.md": wrapped(commandReference),
   "src/docs/reference/bench-commands.md": wrapped(benchReference),
   "src/docs/reference/capacity.md": wrapped(capacityReference),
-  "src/docs/reference/options.md": wrapped(optionReference),
+  "src/docs/reference/client-api.md": wrapped(clientReference),
+  "src/docs/reference/admin-api.md": wrapped(adminReference),
+  "src/docs/reference/cluster-api.md": wrapped(clusterReference),
   "src/docs/reference/metrics.md": wrapped(metricsReference),
   "src/docs/internals/peer-protocol.md": peerProtocolPage,
   ".deploy/helm/quorlet/files/alerts.yml": chartAlerts,

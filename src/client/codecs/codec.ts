@@ -8,8 +8,9 @@ import { warnIfConvertedTwice } from "./conversions.ts";
 import { attempt, checkLoss, isObject } from "./jsonFields.ts";
 
 export interface Codec<T, Input = T> {
+  /** Converts a value for a write. */
   encode(value: Input): Bytes;
-  /** @throws if the bytes are invalid. */
+  /** Converts stored bytes, and throws if they are invalid. */
   decode(bytes: Uint8Array): T;
 }
 

@@ -29,6 +29,7 @@ import { awaitFirst } from "./queue.ts";
 /** The message is the same as in etcd's Go client. */
 const errNotElected = new EtcdError(StatusCode.failedPrecondition, "election: not leader");
 
+/** An election by name. Its candidates lead one at a time, in the order of their campaigns. */
 export class Election {
   readonly #client: KeyStore;
   readonly #name: Bytes;
@@ -44,7 +45,7 @@ export class Election {
     this.#helperStore = helperStore;
   }
 
-  /** Waits until this client is the leader. `value` is published then. */
+  /** Waits until this client is the leader, and publishes `value` then. */
   async campaign(value: Bytes, options: LockOptions = {}): Promise<Leadership> {
     warnUnknownOptions("election.campaign", options, lockOptions);
     const client = this.#client;
@@ -196,7 +197,7 @@ export class Leadership implements AsyncDisposable {
     return named({ name: "resign", keys: this.key }, this.#ownership.release(options));
   }
 
-  /** Like `resign`, but it waits for two seconds at most, and never fails. */
+  /** The end of the block resigns. It waits for two seconds at most, and never fails. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.#ownership.releaseQuietly();
   }

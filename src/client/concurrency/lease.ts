@@ -19,9 +19,7 @@ export interface LeaseOptions {
    * the cluster chooses one.
    */
   readonly id?: bigint;
-  /**
-   * Limits the wait for the lease, including retries, in milliseconds. Default: no overall limit.
-   */
+  /** Limits the wait for the lease, including retries, in milliseconds. Default: no limit. */
   readonly timeoutMs?: number;
   /** Aborts only the wait. Unlike a helper's signal, it does not end the lease. Default: none. */
   readonly signal?: AbortSignal;
@@ -33,6 +31,7 @@ export interface TimeToLive {
   /** The seconds left, or -1 if the lease does not exist. */
   readonly ttl: number;
   readonly grantedTtl: number;
+  /** The attached keys, if requested. */
   readonly keys: readonly Uint8Array[];
 }
 
@@ -53,6 +52,7 @@ export interface LeaseDependent {
   onKeepAliveStopped(): void;
 }
 
+/** A lease that this client keeps alive. Its keys are deleted when it expires or is revoked. */
 export class Lease implements AsyncDisposable {
   readonly id: LeaseId;
   /** The granted TTL in seconds. */
@@ -123,7 +123,7 @@ export class Lease implements AsyncDisposable {
     for (const dependent of this.dependents) dependent.onKeepAliveStopped();
   }
 
-  /** The ID becomes a decimal string. */
+  /** Returns a form for logs, with the ID as a decimal string. */
   toJSON(): { readonly id: string; readonly ttl: number } {
     return { id: String(this.id), ttl: this.ttl };
   }
@@ -157,8 +157,8 @@ export class Lease implements AsyncDisposable {
   }
 
   /**
-   * Revokes the lease unless it is lost. It waits for two seconds at most, and never fails, so it
-   * cannot replace the result of its block. The revocation continues until the lease is lost.
+   * The end of the block revokes the lease. It waits for two seconds at most, and never fails. The
+   * revocation then continues until the lease is lost.
    */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.lost.aborted) return;

@@ -49,6 +49,7 @@ const tryTimeoutMsDefault = 5_000;
 /** The default TTL in seconds. */
 export const ttlDefault = 10;
 
+/** A lock that this client has acquired. It is held until `unlock`, or until `lost` aborts. */
 export class Lock implements AsyncDisposable {
   readonly key: Uint8Array;
   /**
@@ -90,7 +91,7 @@ export class Lock implements AsyncDisposable {
     await named({ name: "unlock", keys: this.key }, this.#ownership.release(options));
   }
 
-  /** Like `unlock`, but it waits for two seconds at most, and never fails. */
+  /** The end of the block unlocks. It waits for two seconds at most, and never fails. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.#ownership.releaseQuietly();
   }

@@ -58,7 +58,7 @@ const eventWaitMs = 100;
 /** After so many watches in a row have failed to deliver a change, the view reloads instead. */
 const failedWatchesMax = 3;
 
-/** Iterates in the byte order of its keys. */
+/** A read-only map that follows the keys below a prefix. It iterates in their byte order. */
 export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   readonly #store: HelperStore;
   readonly #prefix: Uint8Array;
@@ -123,11 +123,12 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
     return this.#contents.values.size;
   }
 
-  /** @param key the key without the view's prefix. */
+  /** Returns the value of a key, which is given without the view's prefix. */
   get(key: string): T | undefined {
     return this.#contents.values.get(key);
   }
 
+  /** Whether the view contains a key, which is given without the prefix. */
   has(key: string): boolean {
     return this.#contents.values.has(key);
   }
@@ -138,14 +139,17 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   }
 
   // The iterator types depend on the program's version of TypeScript and its `lib` setting.
+  /** Iterates over the keys. */
   keys(): ReturnType<ReadonlyMap<string, T>["keys"]> {
     return this.#contents.sorted().keys();
   }
 
+  /** Iterates over the values. */
   values(): ReturnType<ReadonlyMap<string, T>["values"]> {
     return this.#contents.sorted().values();
   }
 
+  /** Iterates over the keys with their values, as `for...of` does. */
   entries(): ReturnType<ReadonlyMap<string, T>["entries"]> {
     return this.#contents.sorted().entries();
   }
@@ -162,6 +166,7 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
     return this.#contents.sorted();
   }
 
+  /** Calls `visit` for each key. */
   forEach(
     visit: (value: T, key: string, map: ReadonlyMap<string, T>) => void,
     thisArg?: unknown,

@@ -38,12 +38,11 @@ export interface RangeOptions {
   readonly limit?: number;
   /** The revision to read. Default: 0, which means the current one. */
   readonly revision?: number;
-  /** The field to sort by: "key", "version", "create", "mod" or "value". Default: "key". */
+  /** The field to sort by. Default: "key". */
   readonly sortBy?: keyof typeof SortTarget;
   /**
-   * The sort order: "ascend", "descend" or "none". "none" also sorts in ascending order, but as in
-   * etcd it may apply `limit` first, so set an order to combine `sortBy` with `limit`.
-   * Default: "none".
+   * The sort order. "none" also ascends, but as in etcd it may apply `limit` first, so set an order
+   * to combine `sortBy` with `limit`. Default: "none".
    */
   readonly order?: keyof typeof SortOrder;
   /**
@@ -56,18 +55,18 @@ export interface RangeOptions {
   /** Whether to return only `count`, and no key-values. Default: false. */
   readonly countOnly?: boolean;
 
-  /** Selects the keys that were last modified at or after this revision. Default: no bound. */
+  /** Selects keys by an inclusive bound on their `modRevision`. Default: no bound. */
   readonly minModRevision?: number;
-  /** Selects the keys that were last modified at or before this revision. Default: no bound. */
+  /** Selects keys by an inclusive bound on their `modRevision`. Default: no bound. */
   readonly maxModRevision?: number;
-  /** Selects the keys that were created at or after this revision. Default: no bound. */
+  /** Selects keys by an inclusive bound on their `createRevision`. Default: no bound. */
   readonly minCreateRevision?: number;
-  /** Selects the keys that were created at or before this revision. Default: no bound. */
+  /** Selects keys by an inclusive bound on their `createRevision`. Default: no bound. */
   readonly maxCreateRevision?: number;
 }
 
 export interface PutOptions {
-  /** The ID of the lease to attach the key to. Default: none, which detaches any current lease. */
+  /** The `lease.id` to attach the key to. Default: none, which makes an expiring key permanent. */
   readonly lease?: bigint;
   /** Whether to return the previous key-value. Default: false. */
   readonly previous?: boolean;
@@ -85,9 +84,8 @@ export interface PutOptions {
 
 export interface WriteOptions extends PutOptions {
   /**
-   * The seconds until the key expires. It gets a new lease, which takes one extra request and is
-   * not kept alive. Writing the key again without `ttl` makes it permanent. This also works with
-   * etcd. It cannot be combined with `lease` or `ignoreLease`. Default: no expiry.
+   * The seconds until the key expires, with a new lease that is not kept alive. It takes one extra
+   * request, and cannot be combined with `lease` or `ignoreLease`. Default: no expiry.
    */
   readonly ttl?: number;
 }

@@ -27,6 +27,7 @@ export class KeyValue implements KeyValueMessage {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly createRevision: number;
+  /** The revision of the last write, as `client.update` takes it. */
   readonly modRevision: number;
   /** The number of writes since the key was created, which is 1 for a new key. */
   readonly version: number;
@@ -118,12 +119,12 @@ function toReadableField(name: string, bytes: Uint8Array): Readonly<Record<strin
   }
 }
 
-/** `JSON.stringify` writes the 64-bit IDs of all results as decimal strings. */
+/** Describes a response. `JSON.stringify` writes the IDs of all results as decimal strings. */
 export interface Header {
   readonly clusterId: bigint;
   /** The member that responded. */
   readonly memberId: bigint;
-  /** The revision of the whole store. */
+  /** The revision of the whole store. After a write, it is the revision of that write. */
   readonly revision: number;
   readonly term: number;
 }
@@ -145,11 +146,13 @@ export interface PutResult {
 
 export interface DeleteResult {
   readonly header: Header;
+  /** The number of deleted keys. */
   readonly deleted: number;
   /** The deleted pairs, if requested. */
   readonly previous: readonly KeyValue[];
 }
 
+/** The result of `op.get`, `op.put`, `op.delete` or `op.txn`. */
 export type TxnOpResult =
   | ({ readonly kind: "range" } & RangeResult)
   | ({ readonly kind: "put" } & PutResult)

@@ -21,13 +21,13 @@ import { compare, op } from "./txn.ts";
 export interface RevertToTimeOptions extends Omit<RevertOptions, "revision"> {
   /**
    * The time to restore: a `Date`, a timestamp, or an age such as "1h". etcd records no times, so
-   * this does not work with it. Required.
+   * this does not work with it. Required without `revision`.
    */
   readonly at: PointInTime;
 }
 
 export interface RevertOptions extends WaitOptions {
-  /** The revision to restore. It must not have been compacted. Required. */
+  /** The revision to restore. It must not have been compacted. Required without `at`. */
   readonly revision: number;
   /** Whether to write nothing, and only report what would change. Default: false. */
   readonly dryRun?: boolean;

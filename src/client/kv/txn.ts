@@ -1,11 +1,5 @@
 // Transactions: comparisons select one of two lists of operations, which are executed at one
 // revision.
-//
-//   await client.txn()
-//     .if(compare("lock").version("=", 0))
-//     .then(op.put("lock", "mine"))
-//     .else(op.get("lock"))
-//     .commit();
 
 import type { TxnRequest } from "../../protocol/proto/kv.ts";
 import {
@@ -53,11 +47,15 @@ export type Relation = keyof typeof results;
 
 /** The comparisons of a key. For a missing key, version, revisions and lease are 0. */
 export interface Comparison {
+  /** Compares the number of writes since the key was created. */
   version(relation: Relation, value: number): Compare;
+  /** Compares the revision that created the key. */
   createRevision(relation: Relation, value: number): Compare;
+  /** Compares the revision of the last write. */
   modRevision(relation: Relation, value: number): Compare;
-  /** This comparison is always false for a missing key. */
+  /** Compares the value in byte order. This is always false for a missing key. */
   value(relation: Relation, value: Bytes): Compare;
+  /** Compares the ID of the attached lease. */
   lease(relation: Relation, value: bigint): Compare;
 }
 
@@ -103,8 +101,9 @@ export function compare(range: KeyRange): Comparison {
   };
 }
 
-/** Operations of a transaction. */
+/** Creates the operations for `txn.then` and `txn.else`. They copy their arguments. */
 export const op = {
+  /** Reads a key or a range. Its result is a `RangeResult`, with the keys in `pairs`. */
   get: (range: KeyRange, options: RangeOptions = {}): Op<"range"> => {
     if (Object(options).at !== undefined) {
       throw new TypeError("op.get has no option at; pass the revision from client.revisionAt");
@@ -112,6 +111,7 @@ export const op = {
     warnUnknownOptions("op.get", options, getOpOptions);
     return { kind: "range", request: rangeRequest(snapshotRange(range), options) };
   },
+  /** Writes a key. Its result is a `PutResult`. */
   put: (key: Bytes, value: Bytes, options: PutOptions = {}): Op<"put"> => {
     if (!options.lease) {
       rejectOptions("op.put", options, ["ttl"], "pass a lease, or use client.transaction");
@@ -120,10 +120,12 @@ export const op = {
     const pair = { key: snapshot(key), value: snapshot(value, "value") };
     return { kind: "put", request: putRequest(pair, options) };
   },
+  /** Deletes a key or a range. Its result is a `DeleteResult`, with the count in `deleted`. */
   delete: (range: KeyRange, options: DeleteOptions = {}): Op<"delete"> => {
     checkDeleteOptions("op.delete", range, options, deleteOpOptions);
     return { kind: "deleteRange", request: deleteRequest(snapshotRange(range), options) };
   },
+  /** Nests an uncommitted `client.txn()`. Its result is a `TxnResult`. */
   txn: ((inner: Txn, options?: unknown): Op<"txn"> => {
     checkWriteOptions("op.txn", options, {});
     if (inner?.request !== undefined) return { kind: "txn", request: inner.request };
@@ -136,9 +138,7 @@ export const op = {
 /** Sends a complete transaction. */
 export type CommitTxn = (request: TxnRequest, options: CallOptions) => Promise<TxnResult>;
 
-/**
- * Builds a transaction, which `commit` sends. Repeated calls of a method add to the earlier ones.
- */
+/** Builds a transaction, which `commit` sends. Repeated calls of a method add to earlier ones. */
 export class Txn {
   readonly #commit: CommitTxn;
   readonly #compare: Compare[] = [];
@@ -161,6 +161,7 @@ export class Txn {
     return this as With<this, "~if", true>;
   }
 
+  /** Adds operations to execute if all conditions are true. */
   // biome-ignore lint/suspicious/noThenProperty: etcd's own word for it; see the check within.
   then<Ops extends readonly RequestOp[]>(...ops: Ops): With<this, "~then", Ops> {
     // `await` without `commit` calls this method with two functions and would never end.

@@ -37,9 +37,7 @@ export interface UsageOptions extends WaitOptions {
   readonly limit?: number;
   /** The text or bytes that end each level of a key. Default: "/". */
   readonly separator?: Bytes;
-  /**
-   * Whether to read the member's own state, which needs no quorum but may be stale. Default: false.
-   */
+  /** Whether to read without a quorum. The result may then be stale. Default: false. */
   readonly serializable?: boolean;
 }
 
@@ -51,7 +49,7 @@ export const usageOptions: OptionsOf<UsageOptions> = {
   ...waitOptions,
 };
 
-/** Bytes are those of keys and values. The history is unknown for etcd and before 0.4.0. */
+/** Bytes are those of keys and values. The history is unknown if the server is etcd. */
 export interface UsageTotal {
   readonly keys: number;
   readonly liveBytes: number;

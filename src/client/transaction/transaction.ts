@@ -69,7 +69,7 @@ export class Transaction {
     return (await this.getAll(toBytes(key)))[0];
   }
 
-  /** Reads a range in key order. With a `limit`, keys after the last result cause no conflict. */
+  /** Returns a range as an array in key order. Keys beyond the `limit` cause no conflict. */
   async getAll(
     range: KeyRange,
     options: {
@@ -112,13 +112,9 @@ export class Transaction {
     key: Bytes,
     value: Bytes,
     options: {
-      /**
-       * The ID of the lease to attach the key to. Default: none, which detaches any current lease.
-       */
+      /** The `lease.id` to attach the key to. Default: none, which detaches any current lease. */
       readonly lease?: bigint;
-      /**
-       * The seconds until the key expires. It cannot be combined with `lease`. Default: no expiry.
-       */
+      /** The seconds until the key expires, in place of `lease`. Default: no expiry. */
       readonly ttl?: number;
     } = {},
   ): void {

@@ -79,6 +79,7 @@ interface Waiter {
   reject(error: EtcdError): void;
 }
 
+/** Read it with `for await`, which yields each `WatchEvent`. Leaving the loop closes the watch. */
 export class Watch implements AsyncIterable<WatchEvent> {
   /** @internal */
   readonly resumes: boolean;
@@ -182,9 +183,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
     this.#end(undefined, { drop: true });
   }
 
-  /**
-   * Yields one batch per revision. If a watch has several readers, each batch goes to one of them.
-   */
+  /** Yields one batch per revision. With several readers, each batch goes to one of them. */
   batches(): AsyncIterableIterator<WatchBatch>;
   batches(options?: unknown): AsyncIterableIterator<WatchBatch> {
     warnUnknownOptions("watch.batches", options, {});

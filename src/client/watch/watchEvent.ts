@@ -24,7 +24,7 @@ export interface WatchBatch {
   readonly events: readonly WatchEvent[];
 }
 
-/** The events that a watch needs have been compacted. The status code is OUT_OF_RANGE. */
+/** The `CallError` of a watch whose events have been compacted. Its code is OUT_OF_RANGE. */
 export class CompactedError extends CallError {
   /** The oldest available revision. */
   readonly compactRevision: number;

@@ -65,9 +65,7 @@ export class Faults {
     });
   }
 
-  /**
-   * Crashes the member's thread, even if it is paused. It stays down until `MemberHandle.restart`.
-   */
+  /** Crashes the member's thread, even if it is paused. It stays down until `member.restart`. */
   async kill(member: MemberSelector): Promise<void> {
     const supervisor = this.#find(member);
     this.#resume(supervisor.id);

@@ -89,10 +89,9 @@ export function inKeySpace(
 
 const clearMsMax = 5_000;
 
-/**
- * Fixtures for Vitest's `test.extend`, which reads their dependencies from their parameters.
- */
+/** Fixtures for Vitest's `test.extend`, which reads their dependencies from their parameters. */
 export const fixtures = {
+  /** Gives each test the `client` of its own key space. */
   client: async (
     { task }: Required<Pick<TestContext, "task">>,
     use: (client: Client) => Promise<void>,

@@ -1,18 +1,19 @@
-// Set-up of one cluster for a whole test run. node:test (from Node 24 on) uses the named functions,
-// Vitest and Jest the default export. Vitest calls it once for each project, and at the end calls
-// each function that it has returned.
+// Set-up of one cluster for a whole test run.
 import { startTestCluster, type TestCluster } from "./testCluster.ts";
 
 const openClusters = new Set<TestCluster>();
 
+/** Starts the shared cluster for node:test, from Node 24 on. `quorlet/testing/setup` exports it. */
 export async function globalSetup(): Promise<void> {
   await setup();
 }
 
+/** Closes the clusters that the set-up has started. `quorlet/testing/setup` exports it. */
 export async function globalTeardown(): Promise<void> {
   for (const cluster of [...openClusters].reverse()) await close(cluster);
 }
 
+/** Starts the shared cluster for Jest, or for each project of Vitest, which calls the result. */
 // biome-ignore lint/style/noDefaultExport: Vitest and Jest look for it.
 export default async function setup(): Promise<() => Promise<void>> {
   const cluster = await startTestCluster();

@@ -79,6 +79,7 @@ export interface TestCluster extends AsyncDisposable {
   injectFault(name: FaultName | LegacyFaultName): Promise<Fault>;
   /** @deprecated Use `injectFault`. */
   harm(name: FaultName | LegacyFaultName): Promise<Fault>;
+  /** Closes the cluster with its clients and proxies. */
   close(): Promise<void>;
 }
 
@@ -88,7 +89,7 @@ const closedHandles = new Set<string>();
 /**
  * Starts the cluster of a test run in a global set-up; `keySpace` then uses it. Test processes find
  * it through an environment variable. If `close` is not called, the process still ends, with a
- * warning. On Node 25 and later, it needs the flag that `Cluster.start` describes.
+ * warning.
  */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const started = await startCluster(options);
@@ -109,8 +110,8 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
 
 /**
  * Starts a cluster for a single test, which may inject faults and advance the clock. The cluster
- * closes with the test; without a context, use `close` or `await using`. On Node 25 and later, it
- * needs the flag that `Cluster.start` describes.
+ * closes with the test; without a context, use `close` or `await using`. By default, it has one
+ * member and keeps its data in memory.
  */
 export async function testCluster(
   context: TestContext | undefined = undefined,

@@ -47,6 +47,7 @@ export interface DeleteRangeRequest {
   readonly prevKv: boolean;
 }
 
+/** An operation of a transaction. Programs create it with `op`. */
 export type RequestOp =
   | { readonly kind: "range"; readonly request: RangeRequest }
   | { readonly kind: "put"; readonly request: PutRequest }
@@ -58,6 +59,7 @@ export type RequestOp =
 export const CompareResult = { equal: 0, greater: 1, less: 2, notEqual: 3 } as const;
 export const CompareTarget = { version: 0, create: 1, mod: 2, value: 3, lease: 4 } as const;
 
+/** A condition of a transaction. Programs get it from `compare`, or as `held` from a lock. */
 export interface Compare {
   readonly result: number;
   readonly target: number;

@@ -36,6 +36,7 @@ export type DataDirFailure =
   | { readonly kind: "damaged"; readonly file: string; readonly isMissing?: true }
   | { readonly kind: "io"; readonly directory: string; readonly why: string };
 
+/** A data directory cannot be used. The message is one line for the user. */
 export class DataDirError extends Error {
   override readonly name = "DataDirError";
   readonly failure: DataDirFailure;

@@ -32,6 +32,7 @@ const project = tempDir();
 let files: readonly string[] = [];
 const guide = "src/docs/guide/local-development.md";
 const reference = "src/docs/reference/client.md";
+const clusterReference = "src/docs/reference/cluster.md";
 
 before(async () => {
   files = await installPacked(project);
@@ -343,7 +344,7 @@ test("quorlet/client works without any dependency, and as a small bundle", async
 });
 
 test("the examples in the README and the manual run unchanged", async () => {
-  const examples = ["README.md", guide, reference].flatMap(examplesIn);
+  const examples = ["README.md", guide, reference, clusterReference].flatMap(examplesIn);
   // Their cluster has the ports of `npm start`, which others may have here.
   await using cluster = await Cluster.start();
   const ports = ["127.0.0.1:2379", "127.0.0.1:22379", "127.0.0.1:32379"];

@@ -1,0 +1,133 @@
+// The reference pages of the TypeScript API.
+import { blocks, code, codeList, plain, table } from "../markdown.ts";
+import { anchorOf, Catalog, calleeOf, instanceOf } from "./catalog.ts";
+import { type Declaration, type Field, readDeclarations } from "./declarations.ts";
+import { type DocComment, tagsOf } from "./docComment.ts";
+import { adminPage, type Chapter, clientPage, clusterPage, type Page } from "./layout.ts";
+import { isCurrent, SectionWriter } from "./sections.ts";
+
+const pages = [clientPage, adminPage, clusterPage];
+let declarations: readonly Declaration[] | undefined;
+
+/** Reading the declarations takes seconds, so the pages share the result. */
+export function loadDeclarations(): readonly Declaration[] {
+  declarations ??= readDeclarations();
+  return declarations;
+}
+
+export const clientReference = (): string => formatPage(clientPage, loadDeclarations());
+export const adminReference = (): string => formatPage(adminPage, loadDeclarations());
+export const clusterReference = (): string => formatPage(clusterPage, loadDeclarations());
+
+/** @throws if a declaration lacks its description, or its place in the layout. */
+export function formatPage(page: Page, all: readonly Declaration[]): string {
+  const catalog = new Catalog(all, pages);
+  requireNone("these need a doc comment", all.flatMap(listUndescribed));
+  requireNone("these need a place in layout.ts", listUnplaced(catalog));
+
+  const own = all.filter((declaration) => findHome(catalog, declaration) === page);
+  const optionTypes = own.filter((type) => !catalog.findPage(type.name) && isOptionType(type));
+  const contents = page.chapters.map(({ title }) => `[${title}](#${anchorOf(title)})`);
+
+  return blocks(
+    page.introduction,
+    `**Contents:** ${contents.join(", ")}.`,
+    ...page.chapters.map((chapter) => formatChapter(catalog, page, chapter)),
+    formatOptionTypes(optionTypes),
+    formatFormerNames(own),
+  );
+}
+
+function formatChapter(catalog: Catalog, page: Page, { title, names }: Chapter): string {
+  const writer = new SectionWriter(catalog, page);
+  const sections = names.map((key) => {
+    const [name = "", method] = key.split(".");
+    const declaration = catalog.find(name);
+    const callable = declaration?.callables.find((candidate) => candidate.name === method);
+
+    if (declaration && callable) return writer.formatCallable(declaration, callable);
+    if (declaration && method === undefined) return writer.formatDeclaration(declaration);
+    throw new Error(`layout.ts lists ${key}, which the package does not export`);
+  });
+  return blocks(`## ${title}`, ...sections);
+}
+
+function formatOptionTypes(types: readonly Declaration[]): string {
+  if (types.length === 0) return "";
+
+  const names = types.filter(({ entry }) => entry !== "quorlet/browser").map(({ name }) => name);
+  return blocks(
+    "## Other types of options",
+    `For annotations, these types of options are also exported: ${codeList(names.toSorted())}.`,
+  );
+}
+
+function formatFormerNames(own: readonly Declaration[]): string {
+  const seen = new Set<string>();
+  const advise = (doc: DocComment): string => plain(tagsOf(doc, "deprecated").join(" "));
+  const listFields = (prefix: string, fields: readonly Field[]): string[][] =>
+    fields.flatMap((field) => {
+      // Other types of options may inherit the field.
+      if (seen.has(field.id)) return [];
+      seen.add(field.id);
+
+      const name = `${prefix}.${field.name}`;
+      return isCurrent(field) ? listFields(name, field.fields) : [[code(name), advise(field.doc)]];
+    });
+
+  const rows = own.flatMap((type) => [
+    ...type.aliases.map((alias) => [code(alias), `Use ${code(type.name)}.`]),
+    ...(isCurrent(type) ? [] : [[code(type.name), advise(type.doc)]]),
+    ...listFields(type.callables.length > 0 ? instanceOf(type) : type.name, type.fields),
+    ...type.callables
+      .filter((callable) => !isCurrent(callable))
+      .map((callable) => [code(calleeOf(type, callable)), advise(callable.doc)]),
+  ]);
+  if (rows.length === 0) return "";
+
+  return blocks("## Deprecated names", "These names still work.", table(["Name", "Advice"], rows));
+}
+
+/** A type without a section belongs to the page of its source file. */
+function findHome(catalog: Catalog, { name, file }: Declaration): Page {
+  return catalog.findPage(name) ?? (/\/src\/cluster\//.test(file) ? clusterPage : clientPage);
+}
+
+const isOptionType = ({ name }: Declaration): boolean =>
+  /Options$|^(Credentials|QuotaLimits|TestUser)$/.test(name);
+
+/** Methods show their options and the fields of their results, so those types need no section. */
+function listUnplaced(catalog: Catalog): string[] {
+  const signatures = catalog.declarations
+    .flatMap(({ callables }) => callables)
+    .flatMap((callable) => callable.signatures);
+  const results = catalog.findTypes(signatures.map((text) => text.split("): ").at(-1)).join());
+  const isShownAsResult = (type: Declaration): boolean =>
+    results.includes(type) && type.fields.length > 0 && type.callables.length === 0;
+
+  const exports = catalog.declarations
+    .filter((one) => isCurrent(one) && !isOptionType(one) && !isShownAsResult(one))
+    .filter((one) => catalog.find(one.name) !== one || !catalog.findPage(one.name))
+    .map(({ entry, name }) => `${entry}:${name}`);
+  const methods = catalog.find("Client")?.callables.map(({ name }) => `Client.${name}`) ?? [];
+  return [...exports, ...methods].filter((key) => !catalog.findPage(key));
+}
+
+/** Every function, method and option needs a description. The name of a field may be enough. */
+function listUndescribed(owner: Declaration): string[] {
+  const listOptions = (prefix: string, fields: readonly Field[]): string[] =>
+    fields.filter(isCurrent).flatMap(({ name, doc, fields: nested }) => {
+      const missing = doc.text === "" ? [prefix + name] : [];
+      return [...missing, ...listOptions(`${prefix}${name}.`, nested)];
+    });
+
+  return owner.callables.filter(isCurrent).flatMap((callable) => {
+    const callee = calleeOf(owner, callable);
+    const options = callable.options.flatMap(([, fields]) => listOptions(`${callee}: `, fields));
+    return callable.doc.text === "" ? [callee, ...options] : options;
+  });
+}
+
+function requireNone(problem: string, names: readonly string[]): void {
+  if (names.length > 0) throw new Error(`${problem}:\n${names.join("\n")}`);
+}

@@ -1,0 +1,235 @@
+// Formats the section of one function, method or type.
+import { blocks, code, codeList, groupsOf, plain } from "../markdown.ts";
+import { type Catalog, calleeOf, headingOf, instanceOf } from "./catalog.ts";
+import type { Callable, Declaration, Field } from "./declarations.ts";
+import { type DocComment, hasTag, tagsOf } from "./docComment.ts";
+import {
+  itemTypes,
+  optionsWithoutEffect,
+  type Page,
+  plainSignatures,
+  sharedOptionTypes,
+} from "./layout.ts";
+
+const columnsMax = 100;
+/** The introduction of each page states these defaults once. */
+const obviousDefault = / Default: (none|false|no bound)\.$/;
+
+export const isCurrent = ({ doc }: { readonly doc: DocComment }): boolean =>
+  !hasTag(doc, "deprecated");
+
+const codeBlock = (lines: readonly string[]): string =>
+  lines.length === 0 ? "" : ["```ts", ...lines, "```"].join("\n");
+
+const indent = (lines: readonly string[]): string[] => lines.map((line) => `  ${line}`);
+
+export class SectionWriter {
+  readonly #catalog: Catalog;
+  readonly #page: Page;
+
+  constructor(catalog: Catalog, page: Page) {
+    this.#catalog = catalog;
+    this.#page = page;
+  }
+
+  /** Formats an export, and those of its methods that the layout does not place elsewhere. */
+  formatDeclaration(declaration: Declaration): string {
+    const { kind, name, doc, definition, fields } = declaration;
+    const callables = declaration.callables
+      .filter(isCurrent)
+      .filter((callable) => !this.#catalog.findPage(`${name}.${callable.name}`));
+    if (kind === "function") {
+      const heading = headingOf(declaration);
+      return blocks(...callables.map((one) => this.formatCallable(declaration, one, heading)));
+    }
+
+    // Without options, a method needs no more than one item of the list.
+    const hasSections = declaration.callables.some(({ options }) => options.length > 0);
+    const hasMethods = declaration.callables.length > 0;
+    const isEnumeration = kind === "constant" && !hasMethods;
+    const prefix = hasMethods ? `${instanceOf(declaration)}.` : "";
+    const items = isEnumeration
+      ? [`${fields.map((field) => `${code(field.name)} (${field.type})`).join(", ")}.`]
+      : this.#listFields(fields, { prefix, areOptions: /(Options|Tls)$/.test(name) });
+    if (!hasSections) items.push(...callables.map((one) => this.#formatItem(declaration, one)));
+
+    return blocks(
+      `### ${headingOf(declaration)}`,
+      this.#formatText(doc.text),
+      codeBlock(definition === undefined ? [] : [definition]),
+      items.join("\n"),
+      this.#formatDisposal(declaration),
+      ...(hasSections ? callables.map((one) => this.formatCallable(declaration, one)) : []),
+    );
+  }
+
+  formatCallable(owner: Declaration, callable: Callable, heading?: string): string {
+    const callee = calleeOf(owner, callable);
+    const { doc } = callable;
+    const signatures = plainSignatures[callee] ?? callable.signatures;
+    const results = tagsOf(doc, "returns").map((text) => `Returns ${text}`);
+
+    const items = [
+      ...tagsOf(doc, "param").map((text) => this.#formatParameter(text)),
+      ...this.#listCallbackTypes(signatures),
+      ...callable.options.flatMap(([name, fields]) => this.#listOptions(callee, name, fields)),
+      ...this.#listResult(callee, signatures),
+      ...tagsOf(doc, "throws").map((text) => `- ${this.#formatError(text)}`),
+    ];
+    return blocks(
+      `### ${heading ?? callee}`,
+      codeBlock(signatures.map((signature) => wrapSignature(callee, signature))),
+      this.#formatText([doc.text, ...results].join(" ")),
+      items.join("\n"),
+      codeBlock(tagsOf(doc, "example")),
+    );
+  }
+
+  #formatItem(owner: Declaration, callable: Callable): string {
+    const callee = calleeOf(owner, callable);
+    const [signature = ""] = plainSignatures[callee] ?? callable.signatures;
+    const errors = tagsOf(callable.doc, "throws").map((text) => this.#formatError(text));
+    const parameters = tagsOf(callable.doc, "param").map((text) => this.#formatParameter(text));
+
+    const description = [this.#formatLine(callable.doc.text), ...errors].join(" ").trim();
+    const item = `- ${code(callee + signature)}${description && `: ${description}`}`;
+    return [item, ...indent(parameters)].join("\n");
+  }
+
+  #formatParameter(text: string): string {
+    const [name = ""] = text.split(" ", 1);
+    return `- ${code(name)}: ${capitalize(this.#formatLine(text.slice(name.length)))}`;
+  }
+
+  #formatError(text: string): string {
+    return `Throws ${this.#formatLine(text.replace(/^\{(\w+)\}/, "`$1`"))}`;
+  }
+
+  #formatDisposal({ protocols }: Declaration): string {
+    const doc = protocols.get("asyncDispose") ?? protocols.get("dispose");
+    if (doc === undefined) return "";
+
+    const syntax = code(protocols.has("asyncDispose") ? "await using" : "using");
+    return `It supports ${syntax}. ${this.#formatLine(doc.text)}`;
+  }
+
+  /** Lists the objects that a function of the caller receives. */
+  #listCallbackTypes(signatures: readonly string[]): string[] {
+    const callbacks = signatures.flatMap((text) => [...text.matchAll(/(\w+): \(\w+: (\w+)/g)]);
+    return callbacks.flatMap(([, parameter = "", name = ""]) => {
+      const type = this.#catalog.find(name);
+      return type ? [`- ${code(parameter)} receives ${this.#summarize(type)}`] : [];
+    });
+  }
+
+  #listOptions(callee: string, parameter: string, fields: readonly Field[]): string[] {
+    const hidden = optionsWithoutEffect[callee] ?? [];
+    const unknown = hidden.filter((name) => !fields.some((field) => field.name === name));
+    if (unknown.length > 0) throw new Error(`${callee} has no option ${unknown.join(", ")}`);
+
+    const shown = fields.filter(isCurrent).filter(({ name }) => !hidden.includes(name));
+    const own = shown.filter((field) => this.#findSharedType(field) === "");
+    own.sort((first, second) => Number(limitsWait(first)) - Number(limitsWait(second)));
+    const shared = groupsOf(shown, (field) => this.#findSharedType(field))
+      .filter(([type]) => type !== "")
+      .map(([type, group]) => this.#formatShared(type, group));
+
+    if (own.length === 0) return [`- ${code(parameter)}: ${shared.join(" ")}`];
+    const items = [
+      ...this.#listFields(own, { areOptions: true }),
+      ...shared.map((text) => `- ${text}`),
+    ];
+    return [`- ${code(parameter)}`, ...indent(items)];
+  }
+
+  #findSharedType({ id }: Field): string {
+    const hasField = (name: string) =>
+      this.#catalog.find(name)?.fields.some((one) => one.id === id);
+    return sharedOptionTypes.find(hasField) ?? "";
+  }
+
+  #formatShared(type: string, fields: readonly Field[]): string {
+    const link = this.#catalog.link(type, this.#page);
+    const namesMax = 10;
+    if (fields.length > namesMax) return `All of ${link}.`;
+    return `${codeList(fields.map(({ name }) => name))}, as in ${link}.`;
+  }
+
+  /** Lists the fields of a result, or only their names if its type has a section. */
+  #listResult(callee: string, signatures: readonly string[]): string[] {
+    const result = signatures[0]?.slice(signatures[0].lastIndexOf("): ")) ?? "";
+    const types = this.#catalog.findTypes(`${result} ${itemTypes[callee] ?? ""}`);
+    const items: string[] = [];
+
+    for (const type of types.filter(({ fields, callables }) => fields.length + callables.length)) {
+      const isItem = type.name === itemTypes[callee] || /\[\]|Generator|Iterator/.test(result);
+      const kind = isItem ? "Each item" : "Result";
+      if (type.callables.length > 0 || this.#catalog.findPage(type.name)) {
+        const isChained = callee.startsWith(`${instanceOf(type)}.`);
+        if (!isChained) items.push(`- ${kind}: ${this.#summarize(type)}`);
+        continue;
+      }
+
+      const label = `${kind}: ${this.#link(type.name)}`;
+      const text = this.#formatLine(type.doc.text);
+      items.push(`- ${label}${text && `. ${text}`}`, ...indent(this.#listFields(type.fields)));
+    }
+    return items;
+  }
+
+  /** Names the members of a type, unless they are too many to help. */
+  #summarize({ name, fields, callables }: Declaration): string {
+    const namesMax = 16;
+    const names = [
+      ...fields.filter(isCurrent).map((field) => field.name),
+      ...callables.filter((one) => isCurrent(one) && !one.isStatic).map((one) => `${one.name}()`),
+    ];
+    const isListed = names.length > 0 && names.length <= namesMax;
+    const members = isListed ? `, with ${codeList(names)}` : "";
+    return `${this.#link(name)}${members}.`;
+  }
+
+  /** Fields with the same description share an item. */
+  #listFields(fields: readonly Field[], { prefix = "", areOptions = false } = {}): string[] {
+    const groups = groupsOf(fields.filter(isCurrent), ({ name, doc }) => doc.text || name);
+    return groups.flatMap(([, group]) => {
+      const { name, type, isOptional, doc, fields: nested } = group[0] as Field;
+      const text = this.#formatLine(doc.text).replace(obviousDefault, "");
+      const description = text && `: ${text}`;
+      if (type === "") return [`- ${code(`"${name}"`)}${description}`];
+
+      const names = codeList(group.map((field) => prefix + field.name));
+      const mark = isOptional && !areOptions ? ", optional" : "";
+      const hasOneType = group.every((field) => field.type === type);
+      const label = hasOneType ? `${names} (${this.#link(type)}${mark})` : names;
+      return [`- ${label}${description}`, ...indent(this.#listFields(nested, { areOptions }))];
+    });
+  }
+
+  #link(type: string): string {
+    return this.#catalog.link(type, this.#page);
+  }
+
+  /** Links the names of types. */
+  #formatText(text: string): string {
+    return plain(text).replaceAll(/`([A-Z]\w+)`/g, (_, name: string) => this.#link(name));
+  }
+
+  #formatLine(text: string): string {
+    return this.#formatText(text.replaceAll(/\s+/g, " ").trim());
+  }
+}
+
+const limitsWait = ({ name }: Field): boolean => name === "timeoutMs" || name === "signal";
+
+const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+
+/** Gives each parameter of a long signature its own line. */
+function wrapSignature(callee: string, signature: string): string {
+  if (callee.length + signature.length <= columnsMax) return callee + signature;
+
+  const end = signature.lastIndexOf("): ");
+  const parameters = signature.slice(1, end).split(/, (?![^(<]*[)>])/);
+  const lines = parameters.map((parameter) => `  ${parameter},`);
+  return [`${callee}(`, ...lines, signature.slice(end)].join("\n");
+}
