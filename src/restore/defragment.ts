@@ -52,7 +52,9 @@ export async function defragmentDataDir(
 
 function rewrite(file: string, owner: StoreOwner, onConvert: OnProgress): void {
   const directory = path.dirname(file);
-  if (checkLmdbFile(file) !== undefined) throw new DataDirError({ kind: "damaged", file });
+  if (checkLmdbFile(file) !== undefined) {
+    throw new DataDirError({ kind: "io", directory, why: `${dataName} is damaged` });
+  }
 
   const found = readDataVersion(file);
   const addon = chooseAddon("auto", found);

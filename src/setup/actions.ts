@@ -25,7 +25,7 @@ const unfinishedRestore: Rejection = (dataDir) =>
 const unconfigured: Rejection = (dataDir) =>
   `${dataDir} has data, but no stored configuration: run its init or join command once to store it`;
 const dataLost: Rejection = (dataDir) =>
-  `${dataDir} has the keys of a cluster but not its data: if other members are running, use join --replace; otherwise use init --from-backup, run quorlet snapshot restore FILE --data-dir ${shellWord(dataDir)}, or remove ${keysIn(dataDir)} to create a new cluster`;
+  `${dataDir} has the keys of a cluster but not its data: if other members are running, use join --replace; otherwise use init --from-backup, run quorlet snapshot restore FILE --data-dir ${shellWord(dataDir)}, or remove ${keysIn(dataDir)} to create a new cluster. If its store still exists, snapshot save --store-only can read it`;
 export const keysLost: Rejection = (dataDir) =>
   `the data in ${dataDir} requires mutual TLS, but its keys are missing: restore ${keysIn(dataDir)}, or replace the member. ${saveFirst(dataDir)}. Then run join --replace with an empty data directory`;
 const removed: Rejection = (dataDir) =>

@@ -30,6 +30,7 @@ import { DataDirError, EtcdDataError } from "../storage/directory/dataDirError.t
 import type { DataDirLock } from "../storage/directory/dataDirLock.ts";
 import { lockWithRetry } from "../storage/directory/dataDirWait.ts";
 import { readJson, readTextFile, writeJsonFile } from "../storage/jsonFile.ts";
+import { remedies } from "../storage/remedies.ts";
 import { makeDirectoryDurably } from "../storage/syncDirectory.ts";
 import { type Action, actionFor, notSetUp, type SetupCommand } from "./actions.ts";
 import { formatToken, isHttpsUrl, newSecret } from "./joinToken.ts";
@@ -64,7 +65,7 @@ export class LocalMember {
     });
     if (json === undefined) return {};
     if (json.format === 1 && (json.config === undefined || isConfig(json.config))) return json;
-    throw new StartError(`${file} is damaged or has a newer format`);
+    throw new StartError(`${file} is damaged or has a newer format: ${remedies.keys}`);
   }
 
   get hasRecord(): boolean {

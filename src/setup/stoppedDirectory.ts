@@ -152,7 +152,7 @@ async function readMember(
 /** @throws if the store is missing, damaged or belongs to another member. */
 export function openStore(
   directory: string,
-  owner: StoreOwner,
+  owner: StoreOwner | undefined,
   log: ReadOnlyLog | undefined,
 ): Engine {
   const logBase = log?.base();

@@ -15,17 +15,28 @@ import { EntryKind } from "../raft/types.ts";
 import { flushState, unflushedBytesMax, writeRows } from "../restore/writeRows.ts";
 import { Applier } from "../state/apply/applier.ts";
 import { type ChangeContext, decodeContext } from "../state/apply/memberRecord.ts";
-import { memberDirectory, stateDirectory, storeIn } from "../storage/directory/dataDir.ts";
+import { decodeSavedState, freshState, savedStateKey } from "../state/mvcc/savedState.ts";
+import {
+  inspectDataDir,
+  isMemberName,
+  memberDirectory,
+  namesIn,
+  nestedName,
+  stateDirectory,
+  storeIn,
+} from "../storage/directory/dataDir.ts";
 import { DataDirError } from "../storage/directory/dataDirError.ts";
 import { isLocked } from "../storage/directory/dataDirLock.ts";
 import { readIdentity } from "../storage/directory/identityFile.ts";
-import type { DataMarker } from "../storage/directory/markerFile.ts";
+import { readMarker } from "../storage/directory/markerFile.ts";
 import { type Engine, Table, type TableRow } from "../storage/engine.ts";
+import { EngineFault } from "../storage/engineFault.ts";
+import { dataName } from "../storage/lmdb/lmdbBoot.ts";
 import { defaultMapBytes, LmdbEngine } from "../storage/lmdb/lmdbEngine.ts";
 import type { StoreOwner } from "../storage/lmdb/lmdbOwner.ts";
 import { LogFault } from "../storage/wal/log.ts";
 import { openReadOnlyLog, type ReadOnlyLog } from "../storage/wal/readOnlyLog.ts";
-import { openStore, readLastEntry } from "./stoppedDirectory.ts";
+import { IncompleteError, openStore, readLastEntry } from "./stoppedDirectory.ts";
 
 /** The most that is read from the store or the log at once. */
 const readBytesMax = 4 << 20;
@@ -35,9 +46,8 @@ const noContext: ChangeContext = { origin: undefined, members: [] };
 
 export interface SnapshotRequest {
   readonly dataDir: string;
-  readonly marker: DataMarker;
-  /** The location of the log, if it is not the one that the directory records. */
-  readonly walDir: string | undefined;
+  /** The newest of these is saved. */
+  readonly sources: readonly Source[];
   /** An empty directory for the temporary store. The caller removes it. */
   readonly scratch: string;
   /**
@@ -56,14 +66,14 @@ export interface SnapshotContents {
   readonly lastEntry: { readonly term: number; readonly index: number };
   /** The number of entries at the end of the log whose commitment the member had not recorded. */
   readonly unconfirmedCount: number;
+  readonly historyId: string | undefined;
 }
 
-interface Source {
-  readonly name: string;
-  readonly owner: StoreOwner;
-  readonly directory: string;
-  readonly logDirectory: string;
-}
+export type Source = { readonly name: string; readonly storeDirectory: string } & (
+  | { readonly logDirectory: string; readonly owner: StoreOwner }
+  /** A store alone. Its owner is unknown without the directory's marker. */
+  | { readonly logDirectory?: undefined; readonly owner: StoreOwner | undefined }
+);
 
 /**
  * Entries after the stored commit index are included, because a write is acknowledged before that
@@ -74,7 +84,7 @@ interface Source {
  *   usable.
  */
 export async function writeStoppedSnapshot(request: SnapshotRequest): Promise<SnapshotContents> {
-  const sources = await findSources(request);
+  const { sources } = request;
   const before = fileVersions(sources);
   const requireUnused = async (): Promise<void> => {
     // The files are compared too, because not every system shows a lock to other containers.
@@ -91,11 +101,11 @@ export async function writeStoppedSnapshot(request: SnapshotRequest): Promise<Sn
 }
 
 /** A directory of `dev` has several members. Removed ones are used only if there is no other. */
-async function findSources({
-  dataDir,
-  marker,
-  walDir,
-}: SnapshotRequest): Promise<readonly Source[]> {
+export async function findSources(dataDir: string, walDir?: string): Promise<readonly Source[]> {
+  const found = await inspectDataDir(dataDir);
+  if (found.kind !== "ours" || !found.complete) return [];
+
+  const { marker } = found;
   const root = stateDirectory(dataDir);
   const present = marker.members.filter(({ removed }) => !removed);
   const sources: Source[] = [];
@@ -104,7 +114,8 @@ async function findSources({
     const { started, log } = await readIdentity(directory);
     const recorded = log === undefined ? path.join(directory, "log") : path.resolve(root, log);
     const owner = { clusterId: marker.clusterId, memberId: id };
-    if (started) sources.push({ name, owner, directory, logDirectory: walDir ?? recorded });
+    const storeDirectory = storeIn(directory);
+    if (started) sources.push({ name, owner, storeDirectory, logDirectory: walDir ?? recorded });
   }
 
   const reject = (why: string): DataDirError =>
@@ -116,10 +127,35 @@ async function findSources({
   return sources;
 }
 
+/** Needs none of the directory's other files. `dataDir` may also be the folder of one store. */
+export async function findStores(dataDir: string): Promise<readonly Source[]> {
+  if ((await namesIn(dataDir)).includes(dataName)) {
+    return [{ name: dataDir, owner: undefined, storeDirectory: dataDir }];
+  }
+
+  const marker = await readMarker(stateDirectory(dataDir)).then(
+    (found) => found.marker,
+    (error) => (error.failure?.kind === "damaged" ? undefined : Promise.reject(error)),
+  );
+  const sources: Source[] = [];
+  for (const root of [dataDir, path.join(dataDir, nestedName)]) {
+    for (const name of (await namesIn(root)).filter(isMemberName)) {
+      const memberId = BigInt(name.replace("member-", "0x"));
+      const owner = marker && { clusterId: marker.clusterId, memberId };
+      sources.push({ name, owner, storeDirectory: storeIn(path.join(root, name)) });
+    }
+  }
+  return sources;
+}
+
 /** A text that changes with every start of a member, and with every write to its log or store. */
 function fileVersions(sources: readonly Source[]): string {
   const versions = sources
-    .flatMap(({ directory, logDirectory }) => [directory, storeIn(directory), logDirectory])
+    .flatMap(({ storeDirectory, logDirectory }) =>
+      logDirectory === undefined
+        ? [storeDirectory]
+        : [storeDirectory, path.dirname(storeDirectory), logDirectory],
+    )
     .filter((directory) => fs.existsSync(directory))
     .flatMap((directory) => fs.readdirSync(directory).map((name) => path.join(directory, name)))
     .map((file) => `${file} ${fs.statSync(file, { throwIfNoEntry: false })?.mtimeMs}`);
@@ -130,8 +166,9 @@ function fileVersions(sources: readonly Source[]): string {
  * Of all logs of a cluster, the most up-to-date one has every committed entry (Raft thesis 3.6.1).
  */
 function pickNewest(sources: readonly Source[]): Source {
-  const readLogEnd = ({ logDirectory, owner }: Source): SnapshotContents["lastEntry"] => {
-    const log = openReadOnlyLog(logDirectory, owner);
+  const readEnd = (source: Source): SnapshotContents["lastEntry"] => {
+    if (source.logDirectory === undefined) return readStoreEnd(source);
+    const log = openReadOnlyLog(source.logDirectory, source.owner);
     try {
       return readLastEntry(log, undefined);
     } finally {
@@ -140,33 +177,59 @@ function pickNewest(sources: readonly Source[]): Source {
   };
 
   return sources.reduce((newest, source) => {
-    const a = readLogEnd(newest);
-    const b = readLogEnd(source);
+    const a = readEnd(newest);
+    const b = readEnd(source);
     return (b.term - a.term || b.index - a.index) > 0 ? source : newest;
   });
 }
 
+/** A store that cannot be used ranks last, so its error is reported only if all have one. */
+function readStoreEnd({ storeDirectory, owner }: Source): SnapshotContents["lastEntry"] {
+  let store: Engine | undefined;
+  try {
+    store = openStore(storeDirectory, owner, undefined);
+    const saved = store.get(Table.meta, savedStateKey);
+    return (saved === undefined ? freshState : decodeSavedState(saved)).applied;
+  } catch (error) {
+    if (!(error instanceof IncompleteError || error instanceof EngineFault)) throw error;
+    return { term: -1, index: -1 };
+  } finally {
+    void store?.close();
+  }
+}
+
 async function writeSnapshot(source: Source, request: SnapshotRequest): Promise<SnapshotContents> {
   const { owner } = source;
-  const log = openReadOnlyLog(source.logDirectory, owner);
+  const log =
+    source.logDirectory === undefined
+      ? undefined
+      : openReadOnlyLog(source.logDirectory, source.owner);
   let copy: Engine | undefined;
   try {
     copy = new LmdbEngine({ directory: request.scratch, mapBytes: defaultMapBytes, noSync: true });
-    const store = openStore(storeIn(source.directory), owner, log);
+    const store = openStore(source.storeDirectory, owner, log);
     const progress = { fileBytes: store.size().inUseBytes, onProgress: request.onProgress };
     await writeRows(copy, scanRows(store), progress).finally(() => store.close());
 
     const state = Applier.open(copy, { hasDigest: false });
-    const lastEntry = readLastEntry(log, state);
-    const committed = Math.max(state.applied, log.initialState().hardState.commit);
-    await applyRest(log, { state, copy, onProgress: request.onProgress });
+    const lastEntry = log ? readLastEntry(log, state) : state.store.savedApplied;
+    const committed = Math.max(state.applied, log?.initialState().hardState.commit ?? 0);
+    if (log) await applyRest(log, { state, copy, onProgress: request.onProgress });
+    // This also removes the rows of a long change that the store has only in part.
+    await flushState(state, copy);
 
     await writeFile(copy, request);
-    const name = state.members.get(MemberId(owner.memberId))?.name || source.name;
+    const name = (owner && state.members.get(MemberId(owner.memberId))?.name) || source.name;
     const unconfirmedCount = Math.max(0, lastEntry.index - committed);
-    return { name, revision: state.revision, lastEntry, unconfirmedCount };
+    return {
+      name,
+      revision: state.revision,
+      lastEntry,
+      unconfirmedCount,
+      historyId: state.historyId,
+    };
   } finally {
-    log.close();
+    log?.close();
     await copy?.close();
   }
 }
@@ -222,8 +285,6 @@ async function applyRest(
     }
     onProgress(doneBytes, 0);
   }
-
-  await flushState(state, copy);
 }
 
 async function writeFile(engine: Engine, { write, onProgress }: SnapshotRequest): Promise<void> {

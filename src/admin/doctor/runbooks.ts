@@ -7,6 +7,7 @@ export const runbooks = {
   replaceMember: ["guide/recovery.md", "Replace a member"],
   recovery: ["guide/recovery.md", "Recovery"],
   snapshot: ["guide/recovery.md", "From a snapshot file"],
+  withoutLog: ["guide/recovery.md", "A store without its log"],
   differentData: ["guide/recovery.md", "Members with different data"],
   virtualMachines: ["guide/recovery.md", "Virtual machines"],
   upgrade: ["guide/operations.md", "Upgrade"],

@@ -30,7 +30,7 @@ const remedies = (save: string): Readonly<Record<Phase, string>> => ({
   removed: `${save} To add this host again, join with an empty data directory. ${see("addHost")}`,
 });
 
-const faultRemedy = `Do not use --force-new-cluster on this member, and copy its data directory before you change it. While a majority of the others is running, start it so that the leader can repair it, or replace it. Otherwise continue with another member or a backup. ${see("recovery")}`;
+const faultRemedy = `Do not use --force-new-cluster on this member, and copy its data directory before you change it. While a majority of the others is running, start it so that the leader can repair it, or replace it. Otherwise continue with another member or a backup, or save an intact store with "snapshot save --store-only". ${see("withoutLog")}`;
 
 const comparisonNote =
   "To choose among stopped members with the same history ID, compare their last log entries. The highest term decides, and then the highest index.";
@@ -72,6 +72,6 @@ const faultProblems = ({ name, faults }: StoppedMember): readonly Problem[] =>
   faults.map(({ part, reason }) => ({
     problem: `The ${part} of ${name} cannot be used: ${reason}.`,
     remedy: reason.includes("log is missing")
-      ? `Mount its disk, or pass its current location in --wal-dir. If it is lost, move the data directory aside, and replace the member. ${see("oneHost")}`
+      ? `Mount its disk, or pass its current location in --wal-dir. If it is lost, move the data directory aside, and replace the member. If no other member has its data, save its store with "snapshot save --store-only". ${see("withoutLog")}`
       : faultRemedy,
   }));

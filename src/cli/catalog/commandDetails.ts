@@ -157,6 +157,7 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
   ],
   "snapshot save": [
     "If the member in --data-dir is stopped, its files are read instead of connecting, unless --endpoints is given. This needs no quorum, keys or password, and changes nothing in the directory. The snapshot includes the whole log, also the last entries, which the member did not know to be committed: clients may have received an acknowledgement for them. Other members may have later writes. Of a directory of dev, the member with the newest log is saved. A damaged log or store is an error. The command temporarily needs twice the size of the data beside the file.",
+    "--store-only needs no file but the store, and checks it as a start does. The snapshot lacks the writes that only the log has, even acknowledged ones. Of a directory of dev, the newest intact store is saved. snapshot restore --skip-hash-check reads a store's file data.mdb in the same way.",
     "An existing file is replaced only by a later snapshot of the same data. If the revision went back, the history differs, the cluster was restored, or the file is not a snapshot, it is kept as FILE.previous, followed by a number if that name is taken. A compaction can hide the difference between two clusters with the same members.",
   ],
   top: [

@@ -33,6 +33,10 @@ const saveFlags = {
     kind: "text",
     help: "with --data-dir: the log of a stopped member, if it was moved",
   },
+  "store-only": {
+    kind: "bool",
+    help: "with --data-dir: save the store without the log, which may have later writes",
+  },
 } as const satisfies FlagTable;
 
 export const save = command(saveFlags, async ({ words, io, ...call }) => {
@@ -42,10 +46,14 @@ export const save = command(saveFlags, async ({ words, io, ...call }) => {
   const dataDir = connectionFlags.some((flag) => given.has(flag)) ? "" : given.get("data-dir");
   const walDir = call.flags["wal-dir"] || undefined;
   if (walDir && !dataDir) throw badArguments("--wal-dir requires --data-dir, without --endpoints");
+  const isStoreOnly = call.flags["store-only"];
+  if (isStoreOnly && (!dataDir || walDir)) {
+    throw badArguments("--store-only requires --data-dir, without --endpoints or --wal-dir");
+  }
 
   if (dataDir) {
     const { saveStopped } = await import("./snapshotStopped.ts");
-    if (await saveStopped(path, { dataDir, walDir }, io)) return;
+    if (await saveStopped(path, { dataDir, walDir, isStoreOnly }, io)) return;
   }
 
   const cluster = await call.cluster();

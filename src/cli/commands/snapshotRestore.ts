@@ -1,6 +1,6 @@
 // The command snapshot restore: creates the data directory of a new cluster's member from a file.
-import { existsSync, readdirSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, readdirSync, rmSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
 import { badArguments, Failure, onlyArgument } from "../../admin/failure.ts";
 import { quoted } from "../../admin/text/goText.ts";
 import { isError } from "../../base/builtins.ts";
@@ -13,6 +13,8 @@ import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import { pkiName } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
+import { dataName } from "../../storage/lmdb/lmdbBoot.ts";
+import { makeDirectoryDurably } from "../../storage/syncDirectory.ts";
 import { type Call, command } from "../command.ts";
 import { type FlagTable, type FlagValues, UsageError } from "../flags/clientSyntax.ts";
 import { isImage, thisContainer } from "../image/container.ts";
@@ -22,6 +24,7 @@ import { systemText } from "../output/snapshotOutput.ts";
 import { initialMembers } from "../serve/initialMembers.ts";
 import { parseServerUrl, urlTexts } from "../serve/urls.ts";
 import { withStoredMember } from "../setup/restoreFlags.ts";
+import { saveStopped } from "./snapshotStopped.ts";
 
 const flags = {
   "data-dir": {
@@ -77,6 +80,9 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
   const walDir = wanted["wal-dir"] || undefined;
 
   const progress = new ProgressLine(io, "restore");
+  // As etcdutl accepts a member's database, this accepts its store, by way of a temporary snapshot.
+  const isStore = wanted["skip-hash-check"] && basename(file) === dataName;
+  const snapshot = isStore ? join(dataDir, ".from-store.db") : file;
   try {
     const hasKeys = existsSync(join(dataDir, pkiName));
     const stored = hasKeys ? await withStoredMember(dataDir, wanted, line.given) : undefined;
@@ -88,9 +94,15 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
       throw new Failure(`wal-dir ${quoted(walDir)} exists`);
     }
 
+    if (isStore) {
+      await makeDirectoryDurably(dataDir);
+      const store = { dataDir: dirname(file), isStoreOnly: true };
+      await saveStopped(snapshot, store, { ...io, write: () => {} });
+    }
+
     const revision = await restoreSnapshot({
       ...cluster,
-      file,
+      file: snapshot,
       dataDir,
       walDir,
       bumpRevision,
@@ -117,6 +129,8 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
   } catch (error) {
     progress.end();
     throw toFailure(error, dataDir);
+  } finally {
+    if (isStore) rmSync(snapshot, { force: true });
   }
 });
 

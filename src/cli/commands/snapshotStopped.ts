@@ -7,12 +7,14 @@ import { ExitCode, Failure } from "../../admin/failure.ts";
 import { escapeControls } from "../../base/text/controlCharacters.ts";
 import { IncompleteError } from "../../setup/stoppedDirectory.ts";
 import {
+  findSources,
+  findStores,
   type SnapshotContents,
   type SnapshotRequest,
   writeStoppedSnapshot,
 } from "../../setup/stoppedSnapshot.ts";
 import { RestoreMismatchError } from "../../state/apply/restoredState.ts";
-import { inspectDataDir, isInUse, pkiName } from "../../storage/directory/dataDir.ts";
+import { isInUse, pkiName } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { isLocked } from "../../storage/directory/dataDirLock.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
@@ -21,7 +23,12 @@ import type { CommandIo } from "../environment.ts";
 import { wrap } from "../flags/helpLayout.ts";
 import { type WriteSnapshot, writeSnapshotFile } from "../output/snapshotOutput.ts";
 
-type Location = Pick<SnapshotRequest, "dataDir" | "walDir">;
+interface Location {
+  readonly dataDir: string;
+  /** The location of the log, if it is not the one that the directory records. */
+  readonly walDir?: string | undefined;
+  readonly isStoreOnly: boolean;
+}
 
 /**
  * @returns false if the caller must connect with the directory's keys instead, because its member
@@ -30,29 +37,30 @@ type Location = Pick<SnapshotRequest, "dataDir" | "walDir">;
  */
 export async function saveStopped(
   path: string,
-  { dataDir, walDir }: Location,
+  { dataDir, walDir, isStoreOnly }: Location,
   io: CommandIo,
 ): Promise<boolean> {
-  const mayConnect = walDir === undefined && existsSync(join(dataDir, pkiName));
+  const mayConnect = !isStoreOnly && walDir === undefined && existsSync(join(dataDir, pkiName));
   // If the lock cannot be read, the keys may still be readable.
   if (mayConnect && (!isInUse(dataDir) || (await isLocked(dataDir).catch(() => true)))) {
     return false;
   }
 
   try {
-    const found = await inspectDataDir(dataDir);
-    if (found.kind !== "ours" || !found.complete) {
+    const sources = await (isStoreOnly ? findStores(dataDir) : findSources(dataDir, walDir));
+    if (sources.length === 0) {
       throw new Failure(`--data-dir must contain the data of a member; ${dataDir} has none`);
     }
     if (await isLocked(dataDir)) throw new DataDirError({ kind: "inUse", directory: dataDir });
 
-    const source = { dataDir, walDir, marker: found.marker };
+    const source = { dataDir, sources };
     const contents = await writeSnapshotFile(
       path,
       io,
       createSnapshotWriter(path, source, io.interrupted()),
     );
-    for (const text of describe(contents)) io.writeError(wrap(escapeControls(text)));
+    const texts = isStoreOnly ? describeStore(contents) : describe(contents);
+    for (const text of texts) io.writeError(wrap(escapeControls(text)));
     return true;
   } catch (error) {
     const isRunning = error instanceof DataDirError && error.failure.kind === "inUse";
@@ -67,7 +75,7 @@ export async function saveStopped(
 const createSnapshotWriter =
   (
     path: string,
-    source: Location & Pick<SnapshotRequest, "marker">,
+    source: Pick<SnapshotRequest, "dataDir" | "sources">,
     signal: AbortSignal,
   ): WriteSnapshot<SnapshotContents> =>
   async (file: FileHandle, progress) => {
@@ -98,6 +106,12 @@ function* describe(contents: SnapshotContents): Generator<string> {
   yield `The member had not recorded whether the ${subject} committed. Such writes are included, because clients may have received an acknowledgement.`;
 }
 
+function* describeStore(contents: SnapshotContents): Generator<string> {
+  const { name, revision, lastEntry, historyId = "none" } = contents;
+  yield `The store of ${name} has revision ${revision}, history ID ${historyId}, and the entries up to index ${lastEntry.index}.`;
+  yield "Warning: the log was not read, so later writes are missing, even acknowledged ones.";
+}
+
 function toFailure(cause: unknown, dataDir: string): unknown {
   if (cause instanceof DataDirError) {
     const hint = cause.message.includes("EACCES") ? "; run this as root or as its owner" : "";
@@ -112,6 +126,7 @@ function toFailure(cause: unknown, dataDir: string): unknown {
   if (!isFileError) return cause;
 
   const isLogMissing = cause instanceof LogFault && cause.failure.kind === "missing";
-  const hint = isLogMissing ? "; mount its disk, or pass its location in --wal-dir" : "";
+  let hint = isLogMissing ? "; mount its disk, or pass its location in --wal-dir" : "";
+  if (cause instanceof LogFault) hint += ". To save the store without the log, add --store-only";
   return new Failure(`cannot save ${dataDir}: ${cause.message}${hint}`, undefined, { cause });
 }

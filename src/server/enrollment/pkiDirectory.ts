@@ -4,8 +4,10 @@ import { createHash, createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import path from "node:path";
+import { isSystemError } from "../../base/fileError.ts";
 import { StartError } from "../../base/startError.ts";
 import { readTextFile, writeFileDurably } from "../../storage/jsonFile.ts";
+import { remedies } from "../../storage/remedies.ts";
 import { makeDirectoryDurably } from "../../storage/syncDirectory.ts";
 import type { CertificatePair } from "../tls/certificateFiles.ts";
 import { type CertificateRequest, issueCertificate, yearMs } from "../tls/issue.ts";
@@ -43,6 +45,17 @@ export const authorityRequest = (name: AuthorityName, generation = 1): Certifica
 export const computeFingerprint = (certificate: string): string =>
   createHash("sha256").update(new X509Certificate(certificate).raw).digest("base64url");
 
+/** Only the files of the CAs need a remedy, because every start replaces the others. */
+function parseFile<T>(file: string, parse: (pem: Buffer) => T): T {
+  try {
+    return parse(readFileSync(file));
+  } catch (cause) {
+    const isLost = !isSystemError(cause) || !existsSync(file);
+    const remedy = isLost && /-ca\.\w+$/.test(file) ? `; ${remedies.sharedKeys}` : "";
+    throw new StartError(`cannot read ${file}: ${errorReason(cause)}${remedy}`, { cause });
+  }
+}
+
 export class PkiDirectory {
   readonly path: string;
 
@@ -66,14 +79,10 @@ export class PkiDirectory {
   }
 
   read(name: PairName): CertificatePair {
-    const file = this.file(`${name}.pem`);
-    try {
-      const pem = readFileSync(file);
+    return parseFile(this.file(`${name}.pem`), (pem) => {
       const key = createPrivateKey(pem).export({ type: "pkcs8", format: "pem" });
       return { cert: new X509Certificate(pem).toString(), key: `${key}` };
-    } catch (error) {
-      throw new StartError(`cannot read ${file}: ${errorReason(error)}`, { cause: error });
-    }
+    });
   }
 
   async createAuthorities(): Promise<void> {
@@ -158,6 +167,7 @@ export class PkiDirectory {
     ] as const) {
       const issuer = this.issuer(ca, rotation);
       if (rotation) await this.saveAuthority(ca, issuer, acceptedAuthorities(rotation, ca));
+      else parseFile(this.file(`${ca}.crt`), (pem) => new X509Certificate(pem));
 
       const { cert, key } = issueCertificate({ ...subject, purposes, issuer });
       const needsCrossCertificate =

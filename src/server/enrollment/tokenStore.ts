@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { StartError } from "../../base/startError.ts";
 import { readTextFile, writeJsonFile } from "../../storage/jsonFile.ts";
+import { remedies } from "../../storage/remedies.ts";
 import { fieldsOf, parseFields } from "./protocol.ts";
 
 export interface TokenRecord {
@@ -54,7 +55,7 @@ export class TokenStore {
     const { format, tokens } = parseFields(readTextFile(file));
     const records = format === 1 ? parseRecords(tokens) : undefined;
     if (records === undefined) {
-      throw new StartError(`${file} is damaged or has a newer format: copy it from another member`);
+      throw new StartError(`${file} is damaged or has a newer format: ${remedies.sharedKeys}`);
     }
     for (const record of records) this.#records.set(record.hash, record);
   }

@@ -10,6 +10,7 @@ import { errorCode } from "../../base/builtins.ts";
 import { namingFile } from "../../base/fileError.ts";
 import { StartError } from "../../base/startError.ts";
 import { readTextFile, writeFileDurably } from "../../storage/jsonFile.ts";
+import { remedies } from "../../storage/remedies.ts";
 import { syncDirectoryAsync, syncHandle } from "../../storage/syncDirectory.ts";
 import { familyOf } from "./clientCertificate.ts";
 import { parseFields } from "./protocol.ts";
@@ -35,7 +36,7 @@ export function readTrust(file: string): TrustState {
 
   const { format, ...state } = parseFields(readTextFile(file));
   if (format !== 1 || !isTrustState(state)) {
-    throw new StartError(`${file} is damaged or has a newer format: copy it from another member`);
+    throw new StartError(`${file} is damaged or has a newer format: ${remedies.sharedKeys}`);
   }
   if (renewals.length === 0) return state;
 

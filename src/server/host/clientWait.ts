@@ -52,9 +52,7 @@ export function reportClientWait(
 
 function findWait({ internals }: Member, host: HostResources): Wait | undefined {
   const { step } = internals.catchUp;
-  if (step === undefined) {
-    return host.seedWait.isWaiting ? { message: clientWaitTexts.seed } : undefined;
-  }
+  if (step === undefined) return host.awaitsSeed ? { message: clientWaitTexts.seed } : undefined;
 
   const voters = internals.directory.links().filter(({ isLearner }) => !isLearner);
   const absent = voters.filter(({ id }) => id !== host.data.id && !host.peers.link.connected(id));

@@ -1,11 +1,13 @@
 import { isError } from "../../base/builtins.ts";
 import { UnsupportedFeatureError } from "../../base/features.ts";
+import { StartError } from "../../base/startError.ts";
 import { ExcludedError } from "../../member/agreement/handshakes.ts";
 import { NotForcedError } from "../../member/membership/forceAlone.ts";
 import { DataDifferError } from "../../member/store/dataChecks.ts";
 import { RestoreMismatchError } from "../../state/apply/restoredState.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
+import { remedies } from "../../storage/remedies.ts";
 import { LogFault } from "../../storage/wal/log.ts";
 import { AccessFileError } from "./accessFile.ts";
 import { AuthKeyError } from "./authOptions.ts";
@@ -27,6 +29,7 @@ export function describeMemberFailure(error: unknown, data: MemberThreadData): s
 
   const isSelfExplanatory =
     isEnvironmentError(error) ||
+    error instanceof StartError ||
     error instanceof NotForcedError ||
     error instanceof RestoreMismatchError ||
     error instanceof AuthKeyError ||
@@ -45,4 +48,15 @@ export function describeMemberFailure(error: unknown, data: MemberThreadData): s
   if (needsMemberName) return `${data.name}: ${error.message}`;
 
   return error.stack ?? error.message;
+}
+
+/** @returns undefined unless the error is about a damaged, missing or misplaced log or store. */
+export function findRemedy(error: unknown): string | undefined {
+  if (!(error instanceof LogFault || error instanceof EngineFault)) return undefined;
+  const { kind } = error.failure;
+  if (kind === "noSpace" || kind === "noEngine") return undefined;
+
+  const remedy = error instanceof LogFault ? remedies.log : remedies.store;
+  if (kind === "io") return `check the disk and the file's permissions, or ${remedy}`;
+  return kind === "formatVersion" ? `use a newer version, or ${remedy}` : remedy;
 }

@@ -9,7 +9,7 @@ import { tryChooseEngine } from "../../storage/lmdb/engineChoice.ts";
 import { overMessagePort } from "../listener/sessionPort.ts";
 import type { FromMember, MemberThreadData, ToMember } from "./control.ts";
 import { DiskFaults } from "./diskFaults.ts";
-import { describeMemberFailure, isEnvironmentError } from "./failure.ts";
+import { describeMemberFailure, findRemedy, isEnvironmentError } from "./failure.ts";
 import { MemberProxy } from "./listeners/memberProxy.ts";
 import { blockOn } from "./pauseGate.ts";
 import { isPermanent } from "./permanent.ts";
@@ -76,7 +76,8 @@ export class MemberHost implements Lifecycle {
         if (running === undefined && !this.isEnding) this.#start(message).catch(this.crash);
         break;
       case "seeded":
-        this.#host.seedWait.end();
+        this.#host.awaitsSeed = false;
+        this.#host.onSeeded?.();
         break;
       case "peer":
         peers.attach(MemberId(message.peer), message.port);
@@ -160,7 +161,10 @@ export class MemberHost implements Lifecycle {
 
   fail(error: unknown, options: { permanent: boolean }): void {
     if (this.#isClosed) return;
-    const message = describeMemberFailure(error, this.#host.data);
+    const failure = describeMemberFailure(error, this.#host.data);
+    // After any other failure, the next start may repair the file.
+    const remedy = options.permanent ? findRemedy(error) : undefined;
+    const message = remedy === undefined ? failure : `${failure}; ${remedy}`;
     // The main thread prints errors that the user has to fix outside of the server.
     const level = isEnvironmentError(error) ? "debug" : "error";
     this.#host.log[level]("member is stopping", { why: message });

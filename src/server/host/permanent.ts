@@ -2,6 +2,7 @@
 
 import { errorCode } from "../../base/builtins.ts";
 import { UnsupportedFeatureError } from "../../base/features.ts";
+import { StartError } from "../../base/startError.ts";
 import { ExcludedError } from "../../member/agreement/handshakes.ts";
 import { NotForcedError } from "../../member/membership/forceAlone.ts";
 import { DataDifferError } from "../../member/store/dataChecks.ts";
@@ -34,6 +35,7 @@ export function isPermanent(error: unknown, phase: "start" | "run"): boolean {
   ];
   if (operatorErrors.some((kind) => error instanceof kind)) return true;
 
+  if (error instanceof StartError) return phase === "start" && !isOutOfFiles(error.cause);
   if (error instanceof DataDirError) return phase === "start" || error.failure.kind === "inUse";
   if (!(error instanceof LogFault) && !(error instanceof EngineFault)) return false;
   if (isOutOfFiles(error.cause)) return false;

@@ -25,7 +25,6 @@ import { GarbageLimit } from "./memory/garbageLimit.ts";
 import { MovableClock } from "./movableClock.ts";
 import { FileBudget } from "./openFiles.ts";
 import { PeerNetwork } from "./peerNetwork.ts";
-import { SeedWait } from "./seedWait.ts";
 
 /** The state of a client connection, and what the kernel usually keeps for it. */
 const bytesPerConnection = 32 << 10;
@@ -53,7 +52,6 @@ export class HostResources {
   readonly log: Log;
 
   readonly listener: Listener;
-  readonly seedWait = new SeedWait();
   readonly embedded: BatchServer;
   readonly sessions = new NamedSessions();
   readonly sockets: ClientSocketServer;
@@ -63,6 +61,10 @@ export class HostResources {
   readonly pages: MemberPages;
   /** Clock for leases, compactions and the member's own measurements. */
   readonly clock = new MovableClock(systemClock);
+
+  /** While this is set, clients on the network wait for the keys of `dev --seed`. */
+  awaitsSeed = false;
+  onSeeded: (() => void) | undefined;
 
   constructor(data: MemberThreadData, { post, turn, onInternalError }: ResourceHooks) {
     const { settings } = data;

@@ -111,7 +111,7 @@ export async function startMember(
     host.post({ kind: "progress", ...progress }),
   );
   const start = { host, message, lifecycle, reports };
-  host.seedWait.isWaiting = message.awaitsSeed === true;
+  host.awaitsSeed = message.awaitsSeed === true;
 
   if (folders && !message.forceAlone) checkNotSuperseded(path.dirname(folders.store));
   const guard = folders && new IncarnationGuard(path.dirname(folders.store), incarnation);
@@ -444,7 +444,8 @@ function serveWhenReady(
   };
   const serveClients = (): void => {
     if (lifecycle.isEnding) return;
-    host.seedWait.whenDone(serveNetwork);
+    if (host.awaitsSeed) host.onSeeded = serveNetwork;
+    else serveNetwork();
     host.embedded.serve(methods);
     host.post({ kind: "servesClients" });
   };

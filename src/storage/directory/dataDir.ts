@@ -16,6 +16,7 @@ import path from "node:path";
 import type { MemberId } from "../../base/brand.ts";
 import { errorCode } from "../../base/builtins.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
+import { remedies } from "../remedies.ts";
 import { DataDirError, EtcdDataError } from "./dataDirError.ts";
 import { type DataMarker, formatId, markerName, readMarker } from "./markerFile.ts";
 
@@ -81,16 +82,18 @@ export async function inspectDataDir(directory: string): Promise<DataDirState> {
     const found = "etcd's snap and wal; use --from-etcd to import them into another directory";
     throw new EtcdDataError(directory, found);
   }
-  const orphan = names.find((name) => /^member-[0-9a-f]{16}$/.test(name));
-  if (orphan !== undefined) throw foreign(`${orphan}, but no ${markerName}`);
+  const orphan = names.find(isMemberName);
+  if (orphan !== undefined) throw foreign(`${orphan}, but no ${markerName}; ${remedies.log}`);
 
-  const inner = (await namesIn(path.join(directory, nestedName))).find((name) => !isIgnored(name));
+  const innerNames = await namesIn(path.join(directory, nestedName));
+  const inner = innerNames.find((name) => !isIgnored(name));
   if (inner === undefined) return { kind: "empty" };
   if (["snap", "wal"].includes(inner)) {
     const found = `member, which holds etcd data; to convert it in place, add --from-etcd=${shellWord(directory)}, or set from-etcd in the configuration file`;
     throw new EtcdDataError(directory, found);
   }
-  throw foreign(`${nestedName}/${inner}, but no ${nestedName}/${markerName}`);
+  const remedy = innerNames.some(isMemberName) ? `; ${remedies.log}` : "";
+  throw foreign(`${nestedName}/${inner}, but no ${nestedName}/${markerName}${remedy}`);
 }
 
 /** The database in a data directory of etcd. */
@@ -109,5 +112,7 @@ export async function namesIn(directory: string): Promise<readonly string[]> {
 /** The directory with a member's files. */
 export const memberDirectory = (directory: string, id: MemberId): string =>
   path.join(directory, `member-${formatId(id)}`);
+
+export const isMemberName = (name: string): boolean => /^member-[0-9a-f]{16}$/.test(name);
 
 export const storeIn = (member: string): string => path.join(member, "store");

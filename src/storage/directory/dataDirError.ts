@@ -1,5 +1,6 @@
 // The reasons why a data directory cannot be used, each with one line for the user.
 import { errorMessage } from "../../base/builtins.ts";
+import { remedies } from "../remedies.ts";
 
 export type DataDirFailure =
   | { readonly kind: "foreign"; readonly directory: string; readonly found: string }
@@ -64,6 +65,8 @@ export class EtcdDataError extends DataDirError {
   }
 }
 
+const ifLost = `If the log is lost, keep a copy of the data directory, and ${remedies.log}`;
+
 function describeFailure(failure: DataDirFailure): string {
   switch (failure.kind) {
     case "foreign":
@@ -81,13 +84,13 @@ function describeFailure(failure: DataDirFailure): string {
     case "otherMembers":
       return `${failure.directory} belongs to members ${failure.found}, not to ${failure.want}`;
     case "noLog":
-      return `the log of ${failure.member} is missing in ${failure.directory}: mount its disk, or set --wal-dir to its current location. If it is lost, move the data directory aside to keep a copy, remove the member from the cluster and add it again`;
+      return `the log of ${failure.member} is missing in ${failure.directory}: mount its disk, or set --wal-dir to its current location. ${ifLost}`;
     case "oldLog":
-      return `${failure.directory} holds an old copy of the log of ${failure.member}: set --wal-dir to the directory that the member last used`;
+      return `${failure.directory} holds an old copy of the log of ${failure.member}: set --wal-dir to the directory that the member last used. ${ifLost}`;
     case "foreignLog":
       return `${failure.directory} holds ${failure.found}: each member needs a separate log directory, and a new member needs an empty one`;
     case "damaged":
-      return `${failure.file} is ${failure.isMissing ? "missing" : "damaged"}`;
+      return `${failure.file} is ${failure.isMissing ? "missing" : "damaged"}: ${remedies.log}`;
     case "io":
       return `${failure.directory} cannot be used: ${failure.why}`;
   }

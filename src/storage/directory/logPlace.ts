@@ -77,6 +77,10 @@ async function hasLog(
 
   await lock(directory);
   const note = await readOwnerFile(directory);
+  if (note === undefined) {
+    const file = path.join(directory, ownerFileName);
+    throw new DataDirError({ kind: "damaged", file, isMissing: true });
+  }
   if (!isOwn(note, owner)) throw foreignLogError(directory, note);
   return true;
 }

@@ -14,12 +14,12 @@ export class ReadOnlyEngine implements Engine {
   readonly #trees: LmdbTrees;
 
   /** @throws {EngineFault} if the store belongs to another member. */
-  constructor(file: string, owner: StoreOwner) {
+  constructor(file: string, owner: StoreOwner | undefined) {
     this.#fd = fs.openSync(file, "r");
     try {
       this.#trees = new LmdbTrees(new PageReader(this.#fd));
       this.#trees.ownerRows().next((key, value) => {
-        checkOwnerRow(key, value, owner);
+        if (owner) checkOwnerRow(key, value, owner);
         return true;
       });
     } catch (error) {

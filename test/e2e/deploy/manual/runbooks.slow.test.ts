@@ -195,8 +195,12 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
     hasAllParts ? part(title, run) : Promise.resolve();
 
   /** Also checks that the last write before the loss survives it. */
-  const recovers = async (lost: readonly string[], section: string): Promise<string> => {
-    const before = await operator.asClient("get /app/check");
+  const recovers = async (
+    lost: readonly string[],
+    section: string,
+    lastWrite?: string,
+  ): Promise<string> => {
+    const before = lastWrite ?? (await operator.asClient("get /app/check"));
     const steps = stepsOf(section);
     const checkAt = steps.findIndex((step) => step.section === checkSection);
     assert.ok(checkAt > 0, `${section} ends with the check`);
@@ -334,6 +338,34 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
     );
     assert.equal((await list()).match(/held:/g)?.length, 1);
   });
+
+  await localPart(
+    "the logs of all members are deleted, and the newest store is restored",
+    async () => {
+      const before = await operator.asClient("get /app/check");
+      await hosts.run("host3", "systemctl stop quorlet-backup quorlet");
+      await hosts.run("host1", `quorlet put /app/later value ${local}`);
+      const findInStore = "grep -ra --include data.mdb -l /app/later /var/lib/quorlet";
+      await retryTransient(() => hosts.run("host1", findInStore), "the store has the last write");
+      for (const host of members.toReversed()) {
+        await hosts.run(host, "systemctl stop quorlet-backup quorlet");
+        await hosts.run(host, "find /var/lib/quorlet -name '*.log' -delete");
+      }
+
+      const saved = await follow("recovery.md#a-store-without-its-log");
+      const indexes = [...saved.matchAll(/up\sto\sindex\s(\d+)/g)].map(([, index]) =>
+        Number(index),
+      );
+      const [onHost1 = 0, , onHost3 = 0] = indexes;
+      assert.ok(onHost1 > onHost3, saved);
+
+      await recovers([], "recovery.md#from-a-snapshot-file", before);
+      assert.match(await operator.asClient("get /app/later"), /^value$/m);
+      await Promise.all(
+        members.map((host) => hosts.run(host, "rm -r /var/lib/quorlet.old state.db")),
+      );
+    },
+  );
 
   await part("a snapshot file is restored, with and without the CAs", async () => {
     await hosts.run("host1", `quorlet snapshot save state.db ${local}`);
