@@ -172,10 +172,9 @@ suite("the packed package", { skip }, () => {
   }
 
   test("runs the guide's examples in Vitest with the guide's configuration", async () => {
-    const [config, setup] = guide.match(/(?<=```ts\n).*?(?=```)/gs) ?? [];
-    assert.ok(config !== undefined && setup !== undefined);
+    const [config] = guide.match(/(?<=```ts\n).*?(?=```)/gs) ?? [];
+    assert.ok(config !== undefined);
     writeFileSync(join(project, "vitest.config.ts"), config);
-    writeFileSync(join(project, "vitest.setup.ts"), setup);
 
     await expectVitestPasses("node", []);
   });
