@@ -159,7 +159,7 @@ export function readConfigFile(path: string, readFile: (path: string) => Uint8Ar
 
 /**
  * @returns the exact names; undefined for a text, which is split like a flag's value.
- * @throws {ConfigError} for a list with only an empty name, which must not mean "any name".
+ * @throws {ConfigError} for only an empty name, which must not mean "any name".
  */
 function listNames(
   setting: FileSetting,
@@ -167,12 +167,15 @@ function listNames(
   path: string,
   warnings: string[],
 ): readonly string[] | undefined {
-  if (!Array.isArray(value)) return isGoField(setting) ? [setting.text] : undefined;
-  if (value.length > 0 && setting.text === "") {
+  // etcd starts with an empty text under the other keys.
+  const isEmptyText = value === "" && setting.key.includes("-transport-security.");
+  if (isEmptyText || (Array.isArray(value) && value.length > 0 && setting.text === "")) {
     throw new ConfigError(`${path}: ${setting.key} must list a name that is not empty`);
   }
+  if (value === null) return [];
+  if (!Array.isArray(value)) return isGoField(setting) ? [setting.text] : undefined;
 
-  const names = value.map(String);
+  const names = value.map((name) => String(name ?? ""));
   if (isGoField(setting) || Object.hasOwn(fileOnlySettings, setting.flag)) return names;
 
   // Earlier releases split the items of these keys, and an upgrade must not lock out their peers.
@@ -205,6 +208,9 @@ const tolerated: Partial<Record<YAMLError["code"], string>> = {
   MULTIPLE_DOCS: "a new document starts here; it is ignored",
 };
 
+/** Tells a key without a value, as in etcd's sample file, from one with an empty text in quotes. */
+const noValue = { tag: "tag:yaml.org,2002:null", default: true, test: /^$/, resolve: () => null };
+
 /** Reads all values as strings, so that a member named 007 or 1.10 keeps its name. */
 function parseYaml(
   path: string,
@@ -213,7 +219,11 @@ function parseYaml(
   const { parseDocument, YAMLError } = loadYaml();
   try {
     const text = plainText(decodeText(readFile(path)));
-    const document = parseDocument(text, { schema: "failsafe", merge: true });
+    const document = parseDocument(text, {
+      schema: "failsafe",
+      customTags: [noValue],
+      merge: true,
+    });
     const error = document.errors.find(({ code }) => tolerated[code] === undefined);
     if (error !== undefined) throw error;
     return { errors: document.errors, root: document.toJS() };
@@ -238,7 +248,7 @@ const lineOf = ({ linePos }: YAMLError): number => linePos?.[0].line ?? 1;
 /** @param subject the file and the key, for messages. */
 function toFlagText(value: unknown, flag: string, subject: string): string {
   if (isNothing(value)) return "";
-  if (Array.isArray(value) && !value.some(isRecord)) return value.map(String).join(",");
+  if (Array.isArray(value) && !value.some(isRecord)) return value.join(",");
   if (typeof value !== "string") throw new ConfigError(`${subject} must be one value`);
 
   // A duration without a unit is in nanoseconds, as in Go.

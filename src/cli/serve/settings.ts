@@ -140,7 +140,11 @@ export class Settings {
    * without a value.
    */
   set(name: string, given: Setting): void {
-    if (given.text !== "") this.#given.set(name, given);
+    if (given.text !== "") {
+      this.#given.set(name, given);
+    } else if (name.includes("-allowed-") && given.items?.length !== 0) {
+      this.warnings.push(`${given.source} is empty, so it does not restrict certificates`);
+    }
   }
 
   /**
@@ -236,10 +240,12 @@ interface Variable {
   readonly flag: string | undefined;
 }
 
-/** Variables that start with ETCD_ and have a value. */
+/** Variables that start with ETCD_ and have a value, or whose lack of one causes a warning. */
 function findEtcdVariables(environment: SettingSources["environment"]): readonly Variable[] {
   return Object.entries(environment).flatMap(([name, text = ""]) =>
-    variablePattern.test(name) && text !== "" ? [{ name, text, flag: flagOfVariable(name) }] : [],
+    variablePattern.test(name) && (text !== "" || name.includes("_CERT_ALLOWED_"))
+      ? [{ name, text, flag: flagOfVariable(name) }]
+      : [],
   );
 }
 

@@ -83,6 +83,37 @@ test("allowed names reach the listeners, and those of a list stay exact", () => 
   assert.match(rejection(fileWith('  allowed-cn: [""]')).message, /must list a name/);
 });
 
+test("an empty text in place of allowed names is an error, but a key without a value is not", () => {
+  for (const key of ["allowed-cn", "allowed-hostname"]) {
+    for (const lines of [
+      `  ${key}: ""`,
+      `peer-transport-security: {${key}: ''}`,
+      `  ${key}:\n  -`,
+    ]) {
+      assert.match(rejection(fileWith(lines)).message, /allowed-\w+ must list a name/);
+    }
+    for (const lines of [`  ${key}:`, `  ${key}: []`]) {
+      assert.doesNotMatch(configWith(lines).warnings.join("\n"), /allowed/);
+    }
+  }
+});
+
+test("an empty flag, variable or Go field for allowed names is a warning", () => {
+  for (const [given, source] of [
+    [{ args: ["--peer-cert-allowed-cn="] }, "--peer-cert-allowed-cn"],
+    [{ args: ["--client-cert-allowed-hostname", ""] }, "--client-cert-allowed-hostname"],
+    [{ environment: { ETCD_PEER_CERT_ALLOWED_CN: "" } }, "ETCD_PEER_CERT_ALLOWED_CN"],
+    [fileWith('PeerTLSInfo: {AllowedCN: ""}'), "peertlsinfo.AllowedCN in etcd.yml"],
+  ] as const) {
+    const { peerTls, warnings } = config(given);
+    assert.equal(peerTls, undefined);
+    assert.ok(
+      warnings.includes(`${source} is empty, so it does not restrict certificates`),
+      source,
+    );
+  }
+});
+
 test("items of the lists that earlier releases enforced are also split, with a warning", () => {
   const { peerTls, warnings } = configWith('peer-transport-security: {allowed-cn: ["a, b", c]}');
 
