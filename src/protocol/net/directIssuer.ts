@@ -171,7 +171,7 @@ function checkFields(
   }
 }
 
-const permits = (
-  { extendedUsages = [anyPurposeId] }: CertificateFields,
+export const permits = (
+  { extendedUsages = [anyPurposeId] }: Pick<CertificateFields, "extendedUsages">,
   purpose: Purpose,
 ): boolean => extendedUsages.includes(purposeIds[purpose]) || extendedUsages.includes(anyPurposeId);

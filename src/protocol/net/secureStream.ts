@@ -23,7 +23,12 @@ import { readUnverifiedCertificate } from "./peerCertificate.ts";
 export interface OutgoingTls extends ConnectionOptions {
   /** The CAs in `secureContext`, which cannot be read from it. The second check needs them. */
   readonly listIssuers?: () => readonly X509Certificate[];
+  /** Further rules for a verified server. @returns why it is rejected. */
+  readonly admit?: (socket: TLSSocket, needsSecondCheck: boolean) => string | undefined;
 }
+
+/** The server is verified, but `admit` has rejected it. */
+export class NotAdmittedError extends Error {}
 
 /** The part of Node's TLS handle that reports OpenSSL's verdict. */
 interface Verifier {
@@ -74,7 +79,11 @@ export function secureStream(
   if (tls.rejectUnauthorized !== false) secure.prependListener("secure", applySecondCheck);
 
   return new Promise((resolve, reject) => {
-    secure.on("secureConnect", () => resolve(secure));
+    secure.once("secureConnect", () => {
+      const reason = tls.admit?.(secure, hasPassedSecondCheck || !secure.authorized);
+      if (reason === undefined) resolve(secure);
+      else reject(new NotAdmittedError(reason));
+    });
     secure.on("error", (error) => {
       if (fault !== undefined) error.message += describeFault(fault, error.code);
       if (/has expired|not yet valid/.test(error.message)) error.message += dates;

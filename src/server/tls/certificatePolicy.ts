@@ -1,4 +1,4 @@
-// Which callers a server accepts by their certificate: the same rules for clients and peers.
+// Which certificates a member accepts: the same rules for clients, and for peers in each direction.
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import type { TLSSocket } from "node:tls";
@@ -8,21 +8,17 @@ import {
   checkEachLink,
   describeFault,
   isValidNow,
+  type Purpose,
   signersOf,
 } from "../../protocol/net/directIssuer.ts";
 import { coversHost } from "../../protocol/net/hostNames.ts";
-import {
-  commonNameOf,
-  readRemoteCertificate,
-  remoteChain,
-  remoteFields,
-} from "./remoteCertificate.ts";
+import { commonNameOf, remoteChain, remoteFields } from "./remoteCertificate.ts";
 import type { TlsFiles } from "./tlsFiles.ts";
 
 /** A list of exact names, or a text in which commas separate them. */
 export type AllowedNames = string | readonly string[];
 
-/** Rules for the certificates of callers. */
+/** Rules for the certificates of callers, and of the peers that a member calls. */
 export interface CertificatePolicy {
   /**
    * The file of trusted issuers. With it, callers must show a certificate. Without it, the system's
@@ -38,9 +34,12 @@ export interface CertificatePolicy {
   readonly allowedHostname?: AllowedNames;
 }
 
-/** Extended key usages of callers: clientAuth and any. */
-const clientUsages: readonly string[] = ["1.3.6.1.5.5.7.3.2", "2.5.29.37.0"];
-const invalidPurpose = "INVALID_PURPOSE";
+/** The remote end of a completed handshake. */
+export interface RemoteEnd {
+  readonly purpose: Purpose;
+  /** Whether OpenSSL has rejected its chain. */
+  readonly needsSecondCheck: boolean;
+}
 
 /** Whether callers must show a certificate: any rule about certificates implies it. */
 export function requiresClientCert(rules: CertificatePolicy): boolean {
@@ -48,26 +47,30 @@ export function requiresClientCert(rules: CertificatePolicy): boolean {
   return clientCertAuth === true || Boolean(trustedCaFile || allowedCn || allowedHostname);
 }
 
-/** @returns why the caller must be rejected; undefined if it may connect. */
+/** @returns why the remote end, by default a caller, must be rejected; otherwise undefined. */
 export function certificateError(
   socket: TLSSocket,
   files: Pick<TlsFiles, "issuers" | "revocationFault">,
   { allowedCn, allowedHostname, crlFile }: CertificatePolicy,
+  remote: RemoteEnd = { purpose: "clientAuth", needsSecondCheck: !socket.authorized },
 ): string | undefined {
+  const { purpose, needsSecondCheck } = remote;
+  const role = purpose === "clientAuth" ? "client" : "server";
   // `authorized` is also true for a resumed TLS 1.3 session that never had a certificate.
   const fields = remoteFields(socket);
-  if (fields === undefined) return "client didn't provide a certificate";
+  if (fields === undefined) return `${role} didn't provide a certificate`;
 
   // Parsing is expensive, and most connections do not need it.
   const parsed = (): X509Certificate => new X509Certificate(fields.raw);
-  const needsSecondCheck = !socket.authorized && !isTolerated(socket, parsed(), files.issuers);
-  const fault = needsSecondCheck && checkDirectIssuer(parsed(), files.issuers, "clientAuth");
+  const fault = needsSecondCheck && checkDirectIssuer(parsed(), files.issuers, purpose);
+  const dates = validityDetail(fields);
   if (fault) {
     const cause = describeFault(fault, `${socket.authorizationError}`);
     const reason = cause ? `${socket.authorizationError}` : describeAuthorizationError(socket);
-    const dates = validityDetail(readRemoteCertificate(socket));
-    return `failed to verify client certificate: ${reason}${cause}${dates}`;
+    return `failed to verify ${role} certificate: ${reason}${cause}${dates}`;
   }
+  // A resumed session has the verdict of its first handshake.
+  if (dates !== "") return `failed to verify ${role} certificate: CERT_HAS_EXPIRED${dates}`;
 
   if (crlFile !== undefined) {
     const revocationFault = needsSecondCheck
@@ -76,8 +79,15 @@ export function certificateError(
     if (revocationFault !== undefined) return revocationFault;
   }
 
-  const notAllowed = "client certificate authentication failed";
-  if (allowedCn !== undefined && !hasCommonName(socket, splitNames(allowedCn))) return notAllowed;
+  // A caller receives its error, and must not learn the allowed names.
+  const notAllowed = (found: string | undefined, allowed: AllowedNames): string =>
+    role === "client"
+      ? "client certificate authentication failed"
+      : `server certificate authentication failed: it must have one of the names "${allowed}", but has "${found ?? ""}"`;
+  const name = commonNameOf(fields.subject);
+  if (allowedCn !== undefined && !splitNames(allowedCn).some((one) => one === name)) {
+    return notAllowed(name, allowedCn);
+  }
   if (allowedHostname === undefined) return undefined;
 
   // OpenSSL's rules for names apply only to its chains, and Go's only to chains that Go accepts.
@@ -86,10 +96,11 @@ export function certificateError(
   if (!needsSecondCheck && hosts.some((host) => matchesInOpenssl(certificate, host))) {
     return undefined;
   }
-  if (!hosts.some((host) => coversHost(certificate.subjectAltName, host))) return notAllowed;
+  const error = notAllowed(certificate.subjectAltName, allowedHostname);
+  if (!hosts.some((host) => coversHost(certificate.subjectAltName, host))) return error;
 
-  const linkFault = checkEachLink(remoteChain(socket), files.issuers, "clientAuth");
-  return linkFault && notAllowed + describeFault(linkFault);
+  const linkFault = checkEachLink(remoteChain(socket), files.issuers, purpose);
+  return linkFault && error + describeFault(linkFault);
 }
 
 /** The certificate, the trusted CAs whose keys have signed it, and so on for each of those. */
@@ -114,7 +125,7 @@ function checkRevocation(
 ): string | undefined {
   const chain = remoteChain(socket);
   if (!leadsToIssuer(chain, files.issuers)) {
-    return "cannot check revocation: the client's certificates must form one chain to a trusted CA";
+    return "cannot check revocation: the certificates must form one chain to a trusted CA";
   }
 
   return files.revocationFault(withoutRoots(chain));
@@ -138,28 +149,6 @@ function leadsToIssuer(
   return false;
 }
 
-/**
- * Accepts two kinds of certificates that Go accepts and OpenSSL rejects: one that the file of
- * issuers contains itself, without its issuer; and one whose key usage lacks digitalSignature, as
- * the openssl recipe in the manual of Kubernetes makes them.
- */
-function isTolerated(
-  { authorizationError }: TLSSocket,
-  certificate: X509Certificate,
-  issuers: readonly X509Certificate[],
-): boolean {
-  const { keyUsage: extendedUsages = clientUsages } = certificate;
-  if (!isValidNow(certificate) || !extendedUsages.some((id) => clientUsages.includes(id))) {
-    return false;
-  }
-
-  const isOnlyPurpose = `${authorizationError}` === invalidPurpose;
-  return issuers.some(
-    (issuer) =>
-      issuer.raw.equals(certificate.raw) || (isOnlyPurpose && isSignedBy(certificate, issuer)),
-  );
-}
-
 const isSignedBy = (certificate: X509Certificate, issuer: X509Certificate): boolean =>
   issuer.ca &&
   isValidNow(issuer) &&
@@ -167,14 +156,9 @@ const isSignedBy = (certificate: X509Certificate, issuer: X509Certificate): bool
   certificate.verify(issuer.publicKey);
 
 function describeAuthorizationError({ authorizationError }: TLSSocket): string {
-  return `${authorizationError}` === invalidPurpose
+  return `${authorizationError}` === "INVALID_PURPOSE"
     ? "INVALID_PURPOSE: the extended key usage must include clientAuth; if the key usage omits digitalSignature, or nsCertType omits client, the trusted CA file must contain the direct issuer"
     : `${authorizationError}`;
-}
-
-function hasCommonName(socket: TLSSocket, allowed: readonly string[]): boolean {
-  const name = commonNameOf(remoteFields(socket)?.subject);
-  return name !== undefined && allowed.includes(name);
 }
 
 /** The common name does not count as a host name, and `*` matches a whole label. */

@@ -1,5 +1,6 @@
 // The trusted issuers of certificates in a file.
 import type { X509Certificate } from "node:crypto";
+import { isValidNow, permits } from "../../protocol/net/directIssuer.ts";
 import { readCertificates } from "./certificateFiles.ts";
 
 /** @throws {CertificateFileError} for an unusable file. */
@@ -7,19 +8,30 @@ export function issuersOfFile(path: string): readonly X509Certificate[] {
   return readCertificates(path);
 }
 
-/** `SEQUENCE { SEQUENCE { serverAuth, clientAuth } }`: OpenSSL's trust settings. */
-const trustedForTls = Buffer.from("3016301406082b0601050507030106082b06010505070302", "hex");
+/** The object identifiers of the purposes, in DER. */
+const encodedPurposes = [
+  ["serverAuth", "06082b06010505070301"],
+  ["clientAuth", "06082b06010505070302"],
+] as const;
 
 /**
  * PEM in which each certificate may end a chain, even if another authority signed it. Otherwise
  * OpenSSL requires a root at the end, and Node's servers have no option for that.
+ *
+ * OpenSSL then checks neither the dates nor the purposes of that certificate. The list therefore
+ * has only those that are valid now, each trusted for its own purposes. Unlike an empty text, an
+ * empty list does not make Node.js use its own roots.
  */
-export function asAnchors(issuers: readonly X509Certificate[]): string {
-  return issuers.map(formatAnchor).join("");
+export function asAnchors(issuers: readonly X509Certificate[]): string[] {
+  return issuers.filter(isValidNow).map(formatAnchor);
 }
 
-function formatAnchor({ raw }: X509Certificate): string {
-  const base64 = Buffer.concat([raw, trustedForTls]).toString("base64");
+function formatAnchor({ raw, keyUsage: extendedUsages }: X509Certificate): string {
+  const purposes = encodedPurposes.filter(([purpose]) => permits({ extendedUsages }, purpose));
+  const ids = Buffer.from(purposes.map(([, id]) => id).join(""), "hex");
+  // OpenSSL's trust settings follow the certificate, as `SEQUENCE { SEQUENCE { purposes } }`.
+  const header = Buffer.of(0x30, ids.length + 2, 0x30, ids.length);
+  const base64 = Buffer.concat([raw, header, ids]).toString("base64");
   const lines = base64.match(/.{1,64}/g) ?? [];
   return [
     "-----BEGIN TRUSTED CERTIFICATE-----",

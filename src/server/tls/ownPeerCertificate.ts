@@ -8,8 +8,12 @@ import { silentLog } from "../../base/ports.ts";
 import { isValidNow, signersOf } from "../../protocol/net/directIssuer.ts";
 import { coversHost } from "../../protocol/net/hostNames.ts";
 import { hostOf } from "../../protocol/net/proxyRules.ts";
-import { type OutgoingTls, secureStream } from "../../protocol/net/secureStream.ts";
-import { outgoingHint } from "../transport/setupHints.ts";
+import {
+  NotAdmittedError,
+  type OutgoingTls,
+  secureStream,
+} from "../../protocol/net/secureStream.ts";
+import { outgoingHint, shortKey } from "../transport/setupHints.ts";
 import { readCertificates } from "./certificateFiles.ts";
 import { PeerTls, type PeerTlsSettings } from "./peerTls.ts";
 
@@ -47,11 +51,12 @@ export async function checkOwnPeerCertificate(
   const tls = new PeerTls(settings, silentLog);
   const rejections: Rejection[] = [];
   await shakeHands(tls, host, tls.callOptions(), "client").catch((error) => {
-    const isOfChain = errorCode(error) !== "ERR_TLS_CERT_ALTNAME_INVALID";
+    const isOfChain =
+      !(error instanceof NotAdmittedError) && errorCode(error) !== "ERR_TLS_CERT_ALTNAME_INVALID";
     rejections.push({ file: certFile, reason: errorMessage(error), isOfChain });
   });
   // The server's certificate has been checked, and must not hide a fault of the client's.
-  const unverified = { ...tls.callOptions(), rejectUnauthorized: false };
+  const unverified = { ...tls.callOptions(), rejectUnauthorized: false, admit: () => undefined };
   await shakeHands(tls, host, unverified, "server").catch((error) => {
     const reason = errorMessage(error);
     rejections.push({
@@ -67,26 +72,31 @@ export async function checkOwnPeerCertificate(
   const certain = rejections.filter(
     ({ file, isOfChain }) => isOfChain && leadsToTrusted(readCertificates(file), trusted),
   );
+  // A short key ends the handshake itself, so the other side's error says nothing.
+  const ofShortKey = rejections.find(({ reason }) => shortKey.test(reason));
+  const isFatal =
+    ofShortKey !== undefined || failsForAll(certain.length, tls.gate.certificate, urls);
   return {
-    message: rejections.map(describeRejection).join(". Also, "),
-    preventsQuorum: preventsQuorum(certain.length, tls.gate.certificate, urls),
+    message: (ofShortKey ? [ofShortKey] : rejections).map(describeRejection).join(". Also, "),
+    preventsQuorum: isFatal && needsCertificates(urls),
   };
+}
+
+function needsCertificates({ own, otherVoters, isVoter }: PeerUrls): boolean {
+  const usesOnlyTls = (urls: readonly string[]): boolean => tlsHostsOf(urls).length === urls.length;
+  return isVoter && otherVoters.length > 0 && [own, ...otherVoters].every(usesOnlyTls);
 }
 
 /**
  * One direction suffices to connect two members, unless both have the same fault. That is assumed
  * only of a certificate that also names the other's host, and has not merely expired.
  */
-function preventsQuorum(
+function failsForAll(
   failedDirections: number,
   certificate: X509Certificate | undefined,
-  { own, otherVoters, isVoter }: PeerUrls,
+  { own, otherVoters }: PeerUrls,
 ): boolean {
-  const usesOnlyTls = [own, ...otherVoters].every(
-    (urls) => tlsHostsOf(urls).length === urls.length,
-  );
-  if (failedDirections === 0 || certificate === undefined || !isVoter || !usesOnlyTls) return false;
-  if (otherVoters.length === 0) return false;
+  if (failedDirections === 0 || certificate === undefined) return false;
   if (otherVoters.length === 1 && failedDirections === 2) return true;
 
   const ownHosts = tlsHostsOf(own);
@@ -138,7 +148,7 @@ function leadsToTrusted(
 
 function describeRejection({ file, reason }: Rejection): string {
   const { hint } = outgoingHint("", reason);
-  const text = `a peer with this member's settings would reject ${file}: ${reason}`;
+  const text = `a peer with this member's settings would reject ${file}: ${reason.trim()}`;
   return hint === undefined ? text : `${text} (${hint})`;
 }
 

@@ -25,9 +25,8 @@ export interface PeerTlsSettings extends ServerTlsSettings {
 const skipFlag = "--experimental-peer-skip-client-san-verification";
 
 export class PeerTls {
-  /** The acceptor of incoming connections. */
+  /** Accepts incoming connections, and decides about the certificates of outgoing ones too. */
   readonly gate: TlsAcceptor;
-  readonly #connections: OpenConnections | undefined;
   readonly #isAuto: boolean;
   readonly #skipAddressCheck: boolean;
   readonly #hasTrustedCa: boolean;
@@ -36,7 +35,6 @@ export class PeerTls {
 
   /** @throws {CertificateFileError} for unusable files; OpenSSL's error for cipher suites. */
   constructor(settings: PeerTlsSettings | AutoTls, log: Log, connections?: OpenConnections) {
-    this.#connections = connections;
     this.#isAuto = "auto" in settings;
     this.#skipAddressCheck = "skipAddressCheck" in settings && settings.skipAddressCheck === true;
     this.#hasTrustedCa = "trustedCaFile" in settings && settings.trustedCaFile !== undefined;
@@ -77,13 +75,6 @@ export class PeerTls {
     });
   }
 
-  /**
-   * @returns why an outgoing connection must be closed. It is also closed if its CA is replaced.
-   */
-  admitOutgoing(socket: Socket): string | undefined {
-    return socket instanceof TLSSocket ? this.#connections?.admit(socket) : undefined;
-  }
-
   /** Options for one outgoing connection, with the present certificates. */
   callOptions(): OutgoingTls {
     this.#files.refresh();
@@ -91,6 +82,10 @@ export class PeerTls {
     return {
       secureContext: context,
       listIssuers: () => issuers,
+      admit: (socket, needsSecondCheck) => {
+        this.gate.refresh();
+        return this.gate.admit(socket, { purpose: "serverAuth", needsSecondCheck });
+      },
       // The option is explicit, so that NODE_TLS_REJECT_UNAUTHORIZED has no effect.
       ...(this.#hasTrustedCa && { rejectUnauthorized: true }),
       ...(this.#isAuto && { rejectUnauthorized: false }),
@@ -101,6 +96,6 @@ export class PeerTls {
 function outgoingTlsSource(settings: PeerTlsSettings | AutoTls): TlsSource {
   if ("auto" in settings) return { ...settings, verifiesRemote: false };
   const { clientCertFile = settings.certFile, clientKeyFile = settings.keyFile } = settings;
-  const { crlFile: _callersOnly, ...both } = settings;
+  const { crlFile: _readByTheGate, ...both } = settings;
   return { ...both, certFile: clientCertFile, keyFile: clientKeyFile, verifiesRemote: true };
 }

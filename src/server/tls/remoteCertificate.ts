@@ -2,14 +2,12 @@
 // Node.js 20 it leaks the chain of every connection.
 import { X509Certificate } from "node:crypto";
 import type { PeerCertificate, TLSSocket } from "node:tls";
+import { isValidNow } from "../../protocol/net/directIssuer.ts";
 import { readUnverifiedCertificate } from "../../protocol/net/peerCertificate.ts";
 import { listChain } from "../../protocol/net/secureStream.ts";
 
-interface Fields {
-  readonly raw: Buffer;
-  readonly subject: PeerCertificate["subject"] | undefined;
-  readonly serialNumber: string | undefined;
-}
+type FieldName = "raw" | "subject" | "issuer" | "serialNumber" | "valid_from" | "valid_to";
+type Fields = Pick<PeerCertificate, FieldName>;
 
 const fieldsBySocket = new WeakMap<TLSSocket, Fields>();
 
@@ -22,8 +20,10 @@ export const readRemoteCertificate = (socket: TLSSocket): Partial<PeerCertificat
  */
 export function remoteFields(socket: TLSSocket): Fields | undefined {
   if (!fieldsBySocket.has(socket)) {
-    const { raw, subject, serialNumber } = readRemoteCertificate(socket);
-    if (raw !== undefined) fieldsBySocket.set(socket, { raw, subject, serialNumber });
+    const all = readRemoteCertificate(socket) as Fields;
+    const { raw, subject, issuer, serialNumber, valid_from, valid_to } = all;
+    const fields = { raw, subject, issuer, serialNumber, valid_from, valid_to };
+    if (raw !== undefined) fieldsBySocket.set(socket, fields);
   }
   return fieldsBySocket.get(socket);
 }
@@ -36,6 +36,20 @@ export function remoteCertificate(socket: TLSSocket): X509Certificate | undefine
 /** The remote certificate, then its issuers. Node.js links them by name, without verifying them. */
 export const remoteChain = (socket: TLSSocket): readonly X509Certificate[] =>
   listChain(socket.getPeerCertificate(true));
+
+/** Node.js 24.18 can crash when it describes a chain (see `peerCertificate.ts`); 24.24 cannot. */
+const mayCrashOnChains = /^24\.(1[89]|2[0-3])\./.test(process.versions.node);
+
+/** The CAs of a verified remote end, unless its certificate names a trusted one as its issuer. */
+export function presentedIssuers(
+  socket: TLSSocket,
+  trustedNames: ReadonlySet<string>,
+): readonly X509Certificate[] {
+  const parts = Object.entries(remoteFields(socket)?.issuer ?? {});
+  const issuer = parts.map((part) => part.join("=")).join("\n");
+  if (!socket.authorized || trustedNames.has(issuer) || mayCrashOnChains) return [];
+  return remoteChain(socket).slice(1).filter(isValidNow);
+}
 
 /** As in Go, the last of several common names counts. */
 export const commonNameOf = (name: PeerCertificate["subject"] | undefined): string | undefined =>

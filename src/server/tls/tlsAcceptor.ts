@@ -1,5 +1,5 @@
 // The TLS side of a server, for clients and peers alike: reloads certificates while it runs, and
-// checks those of callers.
+// checks those of callers, and of the peers that the member calls.
 
 import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
@@ -12,6 +12,7 @@ import type { CertificatePair } from "./certificateFiles.ts";
 import {
   type CertificatePolicy,
   certificateError,
+  type RemoteEnd,
   requiresClientCert,
 } from "./certificatePolicy.ts";
 import type { TlsLimits } from "./cipherSuites.ts";
@@ -63,6 +64,11 @@ export class TlsAcceptor {
     return this.#rules !== undefined;
   }
 
+  /** Whether a certificate must have an allowed name, or be absent from a CRL. */
+  get hasLists(): boolean {
+    return Boolean(this.#rules?.allowedCn ?? this.#rules?.allowedHostname ?? this.#rules?.crlFile);
+  }
+
   /** The certificate that callers currently receive. */
   get certificate(): X509Certificate | undefined {
     const { cert } = this.#files.settings;
@@ -110,9 +116,7 @@ export class TlsAcceptor {
     const listeners = server.listeners("secureConnection");
     server.removeAllListeners("secureConnection");
     server.on("secureConnection", (socket: TLSSocket) => {
-      const rules = isExempt?.(socket) ? undefined : this.#rules;
-      const fault =
-        rules && (certificateError(socket, this.#files, rules) ?? this.#connections?.admit(socket));
+      const fault = isExempt?.(socket) ? undefined : this.admit(socket);
       if (fault === undefined) {
         for (const listener of listeners) listener.call(server, socket);
         return;
@@ -121,6 +125,19 @@ export class TlsAcceptor {
       this.warn(socket, fault);
       close(socket, fault);
     });
+  }
+
+  /**
+   * The one decision about the remote certificate, whichever side has opened the connection.
+   * @returns why the socket must be closed. It is also closed later if `connections` rejects it.
+   */
+  admit(socket: TLSSocket, remote?: RemoteEnd): string | undefined {
+    if (this.#rules === undefined) return undefined;
+    const error = certificateError(socket, this.#files, this.#rules, remote);
+    if (error !== undefined) return error;
+
+    this.#files.limitSessions(socket);
+    return this.#connections?.admit(socket);
   }
 
   /** Logs a rejected connection. The log is rate-limited, since any caller can cause one. */

@@ -1,13 +1,16 @@
-// A TLS context from files, rebuilt when they change.
+// A TLS context from files, rebuilt when they change, or when a CA expires or becomes valid.
 import { constants, type X509Certificate } from "node:crypto";
 import { statSync } from "node:fs";
-import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
+import type { SecureContext, SecureContextOptions, TLSSocket } from "node:tls";
+import { createSecureContext } from "node:tls";
 import { errorMessage } from "../../base/builtins.ts";
 import type { Log } from "../../base/ports.ts";
+import { isValidNow } from "../../protocol/net/directIssuer.ts";
 import { issuersOfSystem } from "../../protocol/net/systemIssuers.ts";
 import { CertificateFileError, type CertificatePair, readPair } from "./certificateFiles.ts";
 import { opensslCiphers, type TlsLimits } from "./cipherSuites.ts";
 import { asAnchors, issuersOfFile } from "./issuers.ts";
+import { presentedIssuers } from "./remoteCertificate.ts";
 import { RevocationLists } from "./revocation.ts";
 
 export interface TlsSource extends TlsLimits {
@@ -25,10 +28,18 @@ export interface TlsSource extends TlsLimits {
   readonly allowedHostname?: string | readonly string[] | undefined;
 }
 
+type Certificates = Pick<Contents, "pair" | "issuers">;
+
 interface Contents {
+  readonly pair: CertificatePair | undefined;
+  readonly issuers: readonly X509Certificate[];
   readonly settings: SecureContextOptions;
   readonly context: SecureContext;
-  readonly issuers: readonly X509Certificate[];
+  /** The subjects of the issuers that are valid. */
+  readonly validNames: ReadonlySet<string>;
+  /** The period in which none of the known CAs expires or becomes valid. */
+  readonly sinceMs: number;
+  untilMs: number;
 }
 
 export class TlsFiles {
@@ -44,7 +55,7 @@ export class TlsFiles {
     this.#source = source;
     this.#log = log;
     this.#stamp = readStamp(source);
-    this.#contents = read(source);
+    this.#contents = build(source, read(source), log);
     this.#revoked = readRevocationLists(source);
     if (this.#revoked instanceof CertificateFileError) throw this.#revoked;
   }
@@ -78,8 +89,21 @@ export class TlsFiles {
     return revoked && `transport: certificate serial ${revoked.serialNumber.toLowerCase()} revoked`;
   }
 
+  /** A resumed session has no chain to check, so all sessions end when a presented CA expires. */
+  limitSessions(socket: TLSSocket): void {
+    for (const { validTo } of presentedIssuers(socket, this.#contents.validNames)) {
+      this.#contents.untilMs = Math.min(this.#contents.untilMs, Date.parse(validTo) + 1);
+    }
+  }
+
   /** Reads changed files. Checking a few timestamps costs nothing beside a handshake. */
   refresh(): void {
+    const nowMs = Date.now();
+    if (nowMs < this.#contents.sinceMs || nowMs >= this.#contents.untilMs) {
+      this.#contents = build(this.#source, this.#contents, this.#log);
+      this.#generation++;
+    }
+
     const stamp = readStamp(this.#source);
     if (stamp === this.#stamp) return;
     this.#stamp = stamp;
@@ -95,7 +119,7 @@ export class TlsFiles {
     }
 
     try {
-      this.#contents = read(this.#source);
+      this.#contents = build(this.#source, read(this.#source), this.#log);
       this.#log.info("reloaded TLS certificates");
     } catch (error) {
       // A certificate may be replaced some moments before its key.
@@ -118,10 +142,24 @@ function readRevocationLists({
   }
 }
 
-function read(source: TlsSource): Contents {
-  const { certFile, keyFile, own, verifiesRemote, trustedCaFile, cipherSuites = [] } = source;
+function read({ certFile, keyFile, own, verifiesRemote, trustedCaFile }: TlsSource): Certificates {
   const pair = certFile !== undefined && keyFile !== undefined ? readPair(certFile, keyFile) : own;
-  const issuers = verifiesRemote ? readIssuers(trustedCaFile) : [];
+  return { pair, issuers: verifiesRemote ? readIssuers(trustedCaFile) : [] };
+}
+
+function build(source: TlsSource, { pair, issuers }: Certificates, log: Log): Contents {
+  const nowMs = Date.now();
+  const changesMs = issuers.flatMap((ca) => [Date.parse(ca.validFrom), Date.parse(ca.validTo) + 1]);
+  const sinceMs = Math.max(...changesMs.filter((ms) => ms <= nowMs));
+  const untilMs = Math.min(...changesMs.filter((ms) => ms > nowMs));
+
+  const { trustedCaFile: file, cipherSuites = [] } = source;
+  const validNames = new Set(issuers.filter(isValidNow).map(({ subject }) => subject));
+  for (const { subject, validFrom: from, validTo: to } of issuers) {
+    if (file === undefined || validNames.has(subject)) continue;
+    log.warn("ignoring a CA that has expired or is not yet valid", { file, subject, from, to });
+  }
+
   // A resumed session has no chain, so a revoked intermediate would go unnoticed, and a wildcard
   // such as *.service could not be accepted.
   const needsChain = source.crlFile !== undefined || source.allowedHostname !== undefined;
@@ -139,7 +177,8 @@ function read(source: TlsSource): Contents {
     minVersion: source.minVersion ?? "TLSv1.2",
     ...(source.maxVersion !== undefined && { maxVersion: source.maxVersion }),
   };
-  return { settings, context: createSecureContext(settings), issuers };
+  const context = createSecureContext(settings);
+  return { pair, issuers, settings, context, validNames, sinceMs, untilMs };
 }
 
 function readIssuers(trustedCaFile: string | undefined): readonly X509Certificate[] {

@@ -9,9 +9,11 @@ import type { Log, Random } from "../../base/ports.ts";
 import { viaDial } from "../../protocol/net/httpRequest.ts";
 import { obeyRetryAfter } from "../../protocol/net/proxyBackoff.ts";
 import { usesTls } from "../../protocol/net/proxyRules.ts";
+import { NotAdmittedError } from "../../protocol/net/secureStream.ts";
 import { innerUrl, tunnelTo } from "../../protocol/net/tunnelUrl.ts";
 import { userAgentHeader } from "../../protocol/net/userAgent.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
+import { fetchMembers } from "./fetchMembers.ts";
 import {
   checkResponse,
   type DecidePeerStatus,
@@ -132,8 +134,7 @@ export class PeerDialler {
     socket.on("upgrade", (response) => {
       upgradeResponse = response;
       onResponse(response);
-      const tlsFault = usesTls(url) ? tls?.admitOutgoing(response.socket) : undefined;
-      reason = tlsFault ?? checkResponse(response.headers, self, { peer, peerStatus });
+      reason = checkResponse(response.headers, self, { peer, peerStatus });
       if (reason !== undefined) socket.terminate();
     });
     socket.on("unexpected-response", (_request, response) => {
@@ -175,6 +176,21 @@ export class PeerDialler {
     this.#failures = 0;
     this.#refusedAttempts = 0;
     this.#reasons.clear();
+  }
+
+  /**
+   * A peer's own connection hides that this member rejects its server's certificate. The link is
+   * lost once the peer rejects this member's too, so the operator must learn of it before.
+   */
+  checkServerCertificates(): void {
+    const { addresses, log, peer, tls } = this.#target;
+    for (const address of tls?.gate.hasLists ? addresses : []) {
+      fetchMembers(address, tls).catch((error) => {
+        if (!(error instanceof NotAdmittedError) || this.#closed) return;
+        const fields = { peer, address, why: error.message, ...outgoingHint("", error.message) };
+        log.warn("a peer has connected, but this member cannot connect to it", fields);
+      });
+    }
   }
 
   close(): void {

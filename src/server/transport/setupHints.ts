@@ -6,6 +6,7 @@ import { tunnelErrorText } from "../../protocol/net/tunnelUrl.ts";
 type Hints = readonly (readonly [error: RegExp, hint: string])[];
 
 const untrusted = /unable.to.(verify|get)|self.signed|signature.failure/i;
+export const shortKey = /key too (small|weak)/;
 const outOfDate = /has.expired|not.yet.valid/i;
 /** OpenSSL rejects some valid chains, and the second check needs the certificate's own issuer. */
 const orIntermediate = "; if its root is there already, add the intermediate CA";
@@ -25,6 +26,7 @@ const atBothEnds: Hints = [
     "a proxy dropped the WebSocket upgrade: it must use HTTP/1.1 and forward the Upgrade and Connection headers",
   ],
   [outOfDate, renewal],
+  [shortKey, "a key of the certificate or its CAs is too short: RSA keys need 2,048 bits"],
   [
     new RegExp(signedByTrustedCa),
     "the CA file has the right CA: issue the certificate or the CA again, without the fault that the error names",
@@ -45,6 +47,10 @@ const enrolled: Hints = [
 ];
 
 const outgoing: Hints = [
+  [
+    /server certificate authentication failed/,
+    "if this is the peer's or its proxy's certificate, add its name to --peer-cert-allowed-cn or --peer-cert-allowed-hostname on every member",
+  ],
   [
     /client certificate: INVALID_PURPOSE/,
     "this member's certificate is only valid for servers: add the extended key usage clientAuth, or set --peer-client-cert-file; if it has that usage, add its direct issuer to --peer-trusted-ca-file on the peer",

@@ -108,6 +108,7 @@ export class SocketPeer {
     const slot = this[kind];
     const older = slot.connection;
     this.#listen(slot, connection);
+    if (slot === this.main && !connection.isOutgoing) slot.dialler.checkServerCertificates();
 
     // The side that dialled has abandoned its older connection.
     if (older?.isOutgoing === connection.isOutgoing) {

@@ -235,6 +235,41 @@ test("a separate client certificate is used for outgoing connections", { skip },
   await turnsUntil(() => called.connected(one), "it is let in by that name");
 });
 
+test("a server without an allowed name is logged although its member has connected", {
+  skip,
+}, async (t) => {
+  using folder = new CertificateFolder();
+  const trustedCaFile = folder.ca.cert;
+  const member = folder.issue("member");
+  const lines: string[] = [];
+  const start = async (id: MemberId, settings: PeerTlsSettings, log: Log) => {
+    const tls = new PeerTls({ ...settings, trustedCaFile }, log);
+    const link = new SocketLink({ self: { clusterId: 9n, id }, random: new Prng(1), log, tls });
+    const { port, close } = await listenForPeers(link, { host: "127.0.0.1", port: 0, tls });
+    t.after(() => {
+      link.close();
+      return close();
+    });
+    return { link, url: `https://127.0.0.1:${port}` };
+  };
+
+  const strict = await start(
+    one,
+    { ...files(member), allowedCn: "member" },
+    recordingLogger(lines),
+  );
+  const separate = { clientCertFile: member.cert, clientKeyFile: member.key };
+  const other = await start(two, { ...files(folder.issue("server")), ...separate }, silentLog);
+  other.link.setPeer(one, strict.url);
+  strict.link.setPeer(two, other.url);
+
+  const warning = (): string | undefined =>
+    lines.find((line) => /^a peer has connected/.test(line));
+  await turnsUntil(() => warning() !== undefined, "the warning");
+  assert.match(`${warning()}`, /names "member", but has "server".*--peer-cert-allowed-cn/);
+  assert.equal(strict.link.connected(two), true);
+});
+
 test("automatic self-signed certificates encrypt traffic but are not verified", async (t) => {
   const auto = (): AutoTls => ({
     auto: true,

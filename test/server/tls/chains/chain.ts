@@ -235,6 +235,17 @@ export const chainChanges: Readonly<Record<string, (plan: Plan) => void>> = {
 
 export const certificateChangeNames = Object.keys(certificateChanges);
 
+/** OpenSSL cannot even load some chains with this key, so random chains leave it out. */
+const shortKeyChange = {
+  "short key": (draft: Draft): void => {
+    draft.key = generateKeyPairSync("rsa", { modulusLength: 768 });
+  },
+};
+const allCertificateChanges: typeof certificateChanges = {
+  ...certificateChanges,
+  ...shortKeyChange,
+};
+
 /** @param changes are applied in order. One of a certificate is written as "ca: expired". */
 export function buildChain(...changes: readonly string[]): Chain {
   const ca = draftCa("ca", "02");
@@ -258,7 +269,7 @@ export function buildChain(...changes: readonly string[]): Chain {
     const isApplied =
       name === undefined
         ? applyTo(plan, goOnlyChanges[role] ?? chainChanges[role])
-        : applyTo(plan[role], certificateChanges[name]);
+        : applyTo(plan[role], allCertificateChanges[name]);
     if (!isApplied) throw new Error(`cannot apply the change ${change}`);
   }
 

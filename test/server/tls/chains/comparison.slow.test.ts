@@ -70,7 +70,7 @@ async function askGo(chains: readonly Chain[]): Promise<readonly Verdicts[]> {
   return JSON.parse((await withoutHangDetection(running)).stdout);
 }
 
-/** Release 0.13.0 left servers to Node.js. */
+/** The verdict of Node.js alone on a server. */
 async function acceptedServerBefore(chain: Chain): Promise<boolean> {
   const { host, trusted } = chain;
   return await withServer(pairOf(chain), (socket) =>
@@ -84,24 +84,12 @@ async function acceptedServerBefore(chain: Chain): Promise<boolean> {
   );
 }
 
-/** The rules of release 0.13.0 for callers. */
+/** The verdict of OpenSSL alone on a caller. */
 function acceptedCallerBefore(
-  socket: TLSSocket,
-  { presented: [leaf], trusted, host }: Chain,
+  { authorized: client }: TLSSocket,
+  { presented: [leaf], host }: Chain,
 ): Omit<Verdicts, "server"> {
   assert.ok(leaf);
-  const isCurrent = ({ validFrom, validTo } = leaf): boolean =>
-    Date.parse(validFrom) <= Date.now() && Date.now() <= Date.parse(validTo);
-  const isForClients =
-    leaf.keyUsage?.some((id) => ["1.3.6.1.5.5.7.3.2", "2.5.29.37.0"].includes(id)) ?? true;
-  const isListed = trusted.some(({ raw }) => raw.equals(leaf.raw));
-  const isSigned = trusted.some(
-    (ca) => ca.ca && isCurrent(ca) && leaf.checkIssued(ca) && leaf.verify(ca.publicKey),
-  );
-  const isTolerated =
-    isListed || (isSigned && `${socket.authorizationError}` === "INVALID_PURPOSE");
-
-  const client = socket.authorized || (isCurrent() && isForClients && isTolerated);
   const match = isIP(host)
     ? leaf.checkIP(host)
     : leaf.checkHost(host, { subject: "never", partialWildcards: false });

@@ -65,3 +65,15 @@ test("a fault of one of two voters, or of a certificate for all, prevents a quor
     assert.equal((await check(changes, others))?.preventsQuorum, true, `${changes}`);
   }
 });
+
+test("a CA whose key is too short prevents a quorum of any size", async () => {
+  for (const changes of [["ca: short key"], ["intermediate", "root: short key"]]) {
+    for (const others of [["b.store.test"], two]) {
+      const fault = await check(changes, others);
+      assert.match(`${fault?.message}`, /RSA keys need 2,048 bits/);
+      assert.equal(fault?.preventsQuorum, true, `${changes}`);
+    }
+  }
+
+  assert.equal((await check(["ca: short key"], []))?.preventsQuorum, false);
+});

@@ -81,6 +81,14 @@ test("the second check names the fault of a certificate that a trusted CA has si
   }
 });
 
+test("a key usage or a type that Go ignores hides no other fault of a caller", async () => {
+  for (const ignored of ["type for servers", "leaf: only keyEncipherment"]) {
+    for (const fault of ["leaf: unknown critical extension", "ca: permits another name"]) {
+      assert.match(`${await callWith(buildChain(ignored, fault))}`, /^failed to verify/, fault);
+    }
+  }
+});
+
 test("the second check needs the signature of a trusted CA itself", async () => {
   for (const change of [
     "wrong signer",
