@@ -1,12 +1,6 @@
-// The trusted issuers of certificates in a file.
+// The trusted issuers of certificates, in the form that OpenSSL needs.
 import type { X509Certificate } from "node:crypto";
 import { isValidNow, permits } from "../../protocol/net/directIssuer.ts";
-import { readCertificates } from "./certificateFiles.ts";
-
-/** @throws {CertificateFileError} for an unusable file. */
-export function issuersOfFile(path: string): readonly X509Certificate[] {
-  return readCertificates(path);
-}
 
 /** The object identifiers of the purposes, in DER. */
 const encodedPurposes = [

@@ -111,7 +111,10 @@ export class TlsAcceptor {
       generation = this.#files.generation;
       server.setSecureContext(this.#files.settings);
     });
-    server.on("tlsClientError", (error, socket) => this.#reject(socket, error.message));
+    server.on("tlsClientError", (error, socket) => {
+      this.warn(socket, error.message);
+      socket.destroy();
+    });
 
     const listeners = server.listeners("secureConnection");
     server.removeAllListeners("secureConnection");
@@ -155,11 +158,6 @@ export class TlsAcceptor {
         serial: serialNumber,
       }),
     });
-  }
-
-  #reject(socket: TLSSocket, error: string): void {
-    this.warn(socket, error);
-    socket.destroy();
   }
 }
 

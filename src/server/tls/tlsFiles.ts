@@ -7,9 +7,14 @@ import { errorMessage } from "../../base/builtins.ts";
 import type { Log } from "../../base/ports.ts";
 import { isValidNow } from "../../protocol/net/directIssuer.ts";
 import { issuersOfSystem } from "../../protocol/net/systemIssuers.ts";
-import { CertificateFileError, type CertificatePair, readPair } from "./certificateFiles.ts";
+import {
+  CertificateFileError,
+  type CertificatePair,
+  readCertificates,
+  readPair,
+} from "./certificateFiles.ts";
 import { opensslCiphers, type TlsLimits } from "./cipherSuites.ts";
-import { asAnchors, issuersOfFile } from "./issuers.ts";
+import { asAnchors } from "./issuers.ts";
 import { presentedIssuers } from "./remoteCertificate.ts";
 import { RevocationLists } from "./revocation.ts";
 
@@ -144,7 +149,9 @@ function readRevocationLists({
 
 function read({ certFile, keyFile, own, verifiesRemote, trustedCaFile }: TlsSource): Certificates {
   const pair = certFile !== undefined && keyFile !== undefined ? readPair(certFile, keyFile) : own;
-  return { pair, issuers: verifiesRemote ? readIssuers(trustedCaFile) : [] };
+  if (!verifiesRemote) return { pair, issuers: [] };
+  if (trustedCaFile === undefined) return { pair, issuers: issuersOfSystem(process.env) };
+  return { pair, issuers: readCertificates(trustedCaFile) };
 }
 
 function build(source: TlsSource, { pair, issuers }: Certificates, log: Log): Contents {
@@ -179,10 +186,6 @@ function build(source: TlsSource, { pair, issuers }: Certificates, log: Log): Co
   };
   const context = createSecureContext(settings);
   return { pair, issuers, settings, context, validNames, sinceMs, untilMs };
-}
-
-function readIssuers(trustedCaFile: string | undefined): readonly X509Certificate[] {
-  return trustedCaFile === undefined ? issuersOfSystem(process.env) : issuersOfFile(trustedCaFile);
 }
 
 // Identifies the files' present state; "missing" for an absent one.

@@ -78,33 +78,44 @@ test("a trusted CA counts only while it is valid, without a restart", async (t) 
   }
 });
 
+/** @returns a check of whether the member still accepts a new session when it is resumed. */
+async function openSession(url: string, pair: CertificatePair): Promise<() => Promise<boolean>> {
+  const { session } = await call(url, pair);
+  const resumes = async (): Promise<boolean> => {
+    const { isAccepted, isResumed } = await call(url, pair, { session });
+    return isAccepted && isResumed;
+  };
+  assert.equal(await resumes(), true);
+  return resumes;
+}
+
+const noChains =
+  /^24\.(1[89]|2[0-3])\./.test(process.versions.node) && "this Node.js cannot read chains safely";
+
 for (const port of ["clientUrl", "peerUrl"] as const) {
-  test(`${port}: a session resumes only while its certificate and its CAs are valid`, async (t) => {
+  test(`${port}: a session ends with its certificate or its trusted CA`, async (t) => {
     const setDay = mockDays(t);
     const { [port]: url } = await startParts(t, overTime.settings);
-    const openSession = async (pair: CertificatePair): Promise<() => Promise<boolean>> => {
-      const { session } = await call(url, pair);
-      const resumes = async (): Promise<boolean> => {
-        const { isAccepted, isResumed } = await call(url, pair, { session });
-        return isAccepted && isResumed;
-      };
-      assert.equal(await resumes(), true);
-      return resumes;
-    };
+    const lasting = await openSession(url, overTime.lasting);
+    const ownDates = await openSession(url, overTime.endsOnDay1);
+    const trustedCa = await openSession(url, overTime.caEndsOnDay2);
 
-    const lasting = await openSession(overTime.lasting);
-    const ownDates = await openSession(overTime.endsOnDay1);
-    const trustedCa = await openSession(overTime.caEndsOnDay2);
     setDay(1.5);
     assert.equal(await ownDates(), false);
     assert.equal(await lasting(), true);
 
     setDay(3);
     assert.equal(await trustedCa(), false);
+  });
 
-    const presentedCa = await openSession(overTime.presentedCaEndsOnDay4);
+  test(`${port}: a session ends with a presented CA`, { skip: noChains }, async (t) => {
+    const setDay = mockDays(t);
+    setDay(3);
+    const { [port]: url } = await startParts(t, overTime.settings);
+    const presentedCa = await openSession(url, overTime.presentedCaEndsOnDay4);
+
     setDay(5);
     assert.equal(await presentedCa(), false);
-    await openSession(overTime.lasting);
+    await openSession(url, overTime.lasting);
   });
 }
