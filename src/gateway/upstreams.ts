@@ -56,10 +56,8 @@ export function namesOwnHost(upstream: Upstream): boolean {
 
 /** The socket or address that is dialled. The usual names of the own host are equal. */
 export function dialledAddress({ url, route }: Upstream): string {
-  const { host } = route.tunnel?.url ?? url;
-  return (
-    route.socketPath ?? host.replace(/^(localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1?\])(:|$)/, ":")
-  );
+  const ownHost = /^(localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1?\])(?=:|$)/;
+  return route.socketPath ?? (route.tunnel?.url ?? url).host.replace(ownHost, "");
 }
 
 export function isOnThisHost(upstream: Upstream): boolean {

@@ -12,7 +12,6 @@ import {
   errTimeoutLeaderFail,
   errTooManyRequests,
 } from "../../base/errors.ts";
-import type { Clock } from "../../base/ports.ts";
 import { repeatablePaths } from "../../protocol/methods.ts";
 import { isOrderedCall } from "../../protocol/ordering/fence.ts";
 import { CallError, callAborted, clientClosed, deadlineExceeded } from "../callError.ts";
@@ -47,7 +46,6 @@ const inquiryMs = stalledMsMin / 2;
 const windowBytesMax = 16 << 20;
 
 export interface BatchChannelOptions extends ClientOptions {
-  readonly clock?: Clock;
   readonly limits?: Partial<BatchChannelLimits>;
   /** Omitted if the channel only ever reaches the same members. */
   readonly failover?: Failover;
@@ -78,7 +76,6 @@ export class BatchChannel implements Channel {
   readonly retryForMs: number;
   readonly tracer?: Tracer;
 
-  readonly #clock: Clock;
   readonly #options: BatchChannelOptions;
   readonly #limits: BatchChannelLimits;
   readonly #hooks: ConnectionHooks;
@@ -109,7 +106,6 @@ export class BatchChannel implements Channel {
   constructor(options: BatchChannelOptions = {}) {
     this.retryForMs = clampTimeoutMs(options.retryForMs ?? 0, "retryForMs");
     if (options.tracer !== undefined) this.tracer = options.tracer;
-    this.#clock = options.clock ?? { nowMs: () => realTime.nowMs() };
     this.#options = options;
 
     this.#limits = { ...defaultBatchChannelLimits, ...options.limits };
@@ -305,7 +301,7 @@ export class BatchChannel implements Channel {
         id: this.#nextId(),
         method,
         timeoutMs,
-        deadlineMs: this.#clock.nowMs() + timeoutMs,
+        deadlineMs: realTime.nowMs() + timeoutMs,
         messageBytes: message.length,
         repeat: repeatablePaths.has(path) ? copyBytes(message) : undefined,
         attempts: 0,
@@ -546,13 +542,13 @@ export class BatchChannel implements Channel {
     if (deadlineMs >= this.#nextDeadlineMs || this.#closed) return;
     this.#nextDeadlineMs = deadlineMs;
     this.#deadlineTimer?.stop();
-    const delayMs = Math.max(1, Math.ceil(deadlineMs - this.#clock.nowMs()));
+    const delayMs = Math.max(1, Math.ceil(deadlineMs - realTime.nowMs()));
     this.#deadlineTimer = quietTimer(() => this.#onDeadline(), delayMs);
   }
 
   #onDeadline(): void {
     this.#nextDeadlineMs = Number.POSITIVE_INFINITY;
-    const nowMs = this.#clock.nowMs();
+    const nowMs = realTime.nowMs();
     let nextMs = Number.POSITIVE_INFINITY;
 
     // While the leader responds, a call would be just as slow at any other member.

@@ -15,7 +15,7 @@ import { createSecret, ProcessHold, quietTimer, realTime } from "../platform.ts"
 import { BatchStream, type StreamSpec } from "./batchStream.ts";
 import { Probes } from "./probes.ts";
 import { toError } from "./proxyErrors.ts";
-import { checkHealth } from "./serviceTest.ts";
+import { checkHealth, checkLeader } from "./serviceTest.ts";
 import type { Transport, TransportListener } from "./transport.ts";
 import { classifyCall, maySucceedElsewhere } from "./verdict.ts";
 
@@ -24,10 +24,10 @@ const missedHeartbeatsMax = 3;
 /** The close code "Message too big" of RFC 6455. */
 const tooBigCode = 1009;
 
-/**
- * A member is probed after this many checks without activity, and is silent after twice as many.
- */
+/** A member is probed after this many checks without activity. */
 const quietChecksMax = 2;
+/** It is silent after this many, which take `idleTimeoutMs`. */
+export const checksPerSilence = 5;
 
 /** An unanswered call. `id`, `method` and `timeoutMs` are as in protocol/batch/callBatch.ts. */
 export interface PendingCall {
@@ -95,6 +95,8 @@ export class MemberConnection implements TransportListener {
    * It is undefined unless this member reports no leader.
    */
   leaderlessChecks: number | undefined;
+  /** The checks since the last activity, while calls or streams were open. */
+  quietChecks = 0;
   /** Whether the member has shown a sign that it cannot serve, since it was last known to. */
   isSuspect = false;
   /** Whether that sign was a lack of space, which the whole cluster may share. */
@@ -103,7 +105,6 @@ export class MemberConnection implements TransportListener {
   followsSilence = false;
   /** If this returns a promise, the transport carries nothing but probes until that resolves. */
   examine: (() => Promise<void> | undefined) | undefined;
-  wasExamined = false;
   firstAddress = 0;
   /** Why the connection has ended; empty if that is unknown. */
   closeReason = "";
@@ -142,8 +143,9 @@ export class MemberConnection implements TransportListener {
   #readiness: Readiness = 1;
   #lastLeaderChange: LeaderChange | undefined;
 
-  /** Checks since the last activity, while calls or streams are open. */
-  #checksSinceActivity = 0;
+  /** An expired token must not be sent with every probe, since servers log it. */
+  #wasProbeDenied = false;
+  #checkCount = 0;
   #activityMs = 0;
   #progress = 0;
   #retired = false;
@@ -205,7 +207,7 @@ export class MemberConnection implements TransportListener {
 
   /** Whether the member has not even responded to a probe while calls or streams are open. */
   get isSilent(): boolean {
-    return this.#wasSilent || this.#checksSinceActivity > 2 * quietChecksMax;
+    return this.#wasSilent || this.quietChecks >= checksPerSilence;
   }
 
   get isGrpc(): boolean {
@@ -217,12 +219,7 @@ export class MemberConnection implements TransportListener {
   }
 
   get isProbeOverdue(): boolean {
-    return this.#checksSinceActivity > quietChecksMax;
-  }
-
-  /** The number of consecutive checks that have found no activity. */
-  get quietChecks(): number {
-    return this.#checksSinceActivity;
+    return this.quietChecks > quietChecksMax;
   }
 
   /**
@@ -267,21 +264,31 @@ export class MemberConnection implements TransportListener {
    */
   check(): boolean {
     const progress = this.#transport?.progress() ?? 0;
-    // The message would never arrive if each new connection were left too.
-    const mayBeReceiving = this.followsSilence && this.hidesProgress && this.isProbeOverdue;
-    if (!this.isBusy || !this.wasOpen || progress !== this.#progress) this.#checksSinceActivity = 0;
-    else if (!mayBeReceiving) this.#checksSinceActivity++;
+    const hasProgress = progress !== this.#progress;
     this.#progress = progress;
+    if (hasProgress || (this.isSilent && !this.isBusy)) this.quietChecks = 0;
+    // The silence adds up over calls that have short timeouts.
+    if (!this.isBusy || !this.wasOpen) return false;
 
-    if (this.#checksSinceActivity === quietChecksMax) void this.probe();
+    // A long message would never arrive if each new connection were left too.
+    this.#checkCount++;
+    const isLinkFree = this.quietChecks < quietChecksMax;
+    if (this.#checkCount === checksPerSilence && isLinkFree) this.followsSilence = false;
+    const mayBeReceiving = this.followsSilence && this.hidesProgress && this.isProbeOverdue;
+    if (!hasProgress && !mayBeReceiving) this.quietChecks++;
 
-    if (this.#checksSinceActivity !== 2 * quietChecksMax + 1) return false;
+    if (this.quietChecks === quietChecksMax) void this.probe();
+
+    if (this.quietChecks !== checksPerSilence) return false;
     for (const stream of [...this.#streams.values()]) stream.onSilent();
     return true;
   }
 
   async probe(): Promise<void> {
-    const { verdict, cause } = await checkHealth(this.probes);
+    // A quiet stream is no fault, so a proxy must see only etcd's services.
+    const usesOnlyEtcd = this.isGrpc && this.#calls.size === 0 && !this.#wasProbeDenied;
+    const { verdict, cause } = await (usesOnlyEtcd ? checkLeader : checkHealth)(this.probes);
+    if (cause === "denied") this.#wasProbeDenied = true;
     if (verdict !== "rejects" || this.#closed) return;
 
     // The other members may lack a leader or space too, so these alone must not end the streams.
@@ -324,7 +331,10 @@ export class MemberConnection implements TransportListener {
   /** Sends a call. The connection must have capacity for it. */
   add(call: PendingCall, message: Uint8Array): void {
     call.sentOn = this;
-    if (call.isOrdered && this.#sessionName === "") this.#nameSession();
+    if (call.isOrdered && this.#sessionName === "") {
+      this.#sessionName = createSecret();
+      this.header(sessionHeader, this.#sessionName);
+    }
 
     if (this.#transport !== undefined) this.#define(this.#transport, call.method);
     if (call.isInternal) this.#internalIds.add(call.id);
@@ -332,11 +342,6 @@ export class MemberConnection implements TransportListener {
     this.#calls.set(call.id, call);
     this.#transport?.call(call, message);
     this.#hooks.requestFlush();
-  }
-
-  #nameSession(): void {
-    this.#sessionName = createSecret();
-    this.header(sessionHeader, this.#sessionName);
   }
 
   /** Returns the fence for the writes that were given up on this connection so far. */
@@ -405,7 +410,6 @@ export class MemberConnection implements TransportListener {
     transport.hold(false);
 
     const examination = this.examine?.();
-    this.wasExamined = examination !== undefined;
     if (examination === undefined) this.endExamination();
     else void examination.then(() => this.endExamination());
   }
@@ -426,7 +430,7 @@ export class MemberConnection implements TransportListener {
 
   onActivity(): void {
     this.#activityMs = realTime.nowMs();
-    this.#checksSinceActivity = 0;
+    this.quietChecks = 0;
     this.#missedHeartbeats = 0;
   }
 

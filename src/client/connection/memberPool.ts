@@ -2,10 +2,8 @@
 // notices silence, and says which calls have to leave a connection.
 import type { MemberId } from "../../base/brand.ts";
 import { quietTimer, realTime } from "../platform.ts";
-import type { MemberConnection } from "./memberConnection.ts";
+import { checksPerSilence, type MemberConnection } from "./memberConnection.ts";
 
-/** The number of checks for silence within `silenceMsMax`. */
-const checksPerSilence = 5;
 /** Writes fail after this many checks: 8 s by default. Members respond to a write within 7 s. */
 const writeChecksMax = 4 * checksPerSilence;
 /** The same limit if another connection to the same address works: 3.2 s by default. */

@@ -55,7 +55,10 @@ export class Probes {
     return new Promise((resolve, reject) => {
       const { isStream = false, timeoutMs = handshakeMsDefault } = request;
       const { id, method } = this.#output.createHead(request.path);
-      const timer = quietTimer(() => this.#onTimeout(id), timeoutMs);
+      const timer = quietTimer(() => {
+        this.#cancel(id);
+        this.onFailure(id, deadlineExceeded());
+      }, timeoutMs);
       this.#pending.set(id, { resolve, reject, isStream, timer });
       this.#send(request, { id, method, timeoutMs });
     });
@@ -97,11 +100,6 @@ export class Probes {
   close(): void {
     this.#isClosed = true;
     for (const id of [...this.#pending.keys()]) this.onFailure(id, errClosed);
-  }
-
-  #onTimeout(id: number): void {
-    this.#cancel(id);
-    this.onFailure(id, deadlineExceeded());
   }
 
   #cancel(id: number): void {

@@ -10,7 +10,7 @@ import {
 } from "../callError.ts";
 import { clampTimeoutMs } from "../numbers.ts";
 import { realTime, timer } from "../platform.ts";
-import { onAbort } from "../signals.ts";
+import { anyOf, onAbort } from "../signals.ts";
 import type { CallOptions } from "./channel.ts";
 import { isFromProxy } from "./proxyErrors.ts";
 
@@ -117,11 +117,10 @@ export function within<T>(
     const deadlineTimer =
       timeoutMs === undefined ? undefined : timer(onDeadline, Math.max(0, timeoutMs));
 
-    const done = (): void => {
+    work.then(resolve, reject).finally(() => {
       deadlineTimer?.stop();
       stopListening();
-    };
-    work.then(resolve, reject).finally(done);
+    });
   });
 }
 
@@ -142,11 +141,9 @@ export async function withTimeout<T>(
 ): Promise<T> {
   if (timeoutMs === undefined) return await run(signal ? { signal } : {});
 
-  const ended = new AbortController();
-  const deadlineTimer = timer(() => ended.abort(), clampTimeoutMs(timeoutMs));
-  const abort = (): void => ended.abort(signal?.reason);
-  const stopListening = onAbort(signal, abort);
-  if (signal?.aborted) abort();
+  const deadline = new AbortController();
+  const deadlineTimer = timer(() => deadline.abort(), clampTimeoutMs(timeoutMs));
+  const ended = anyOf([signal, deadline.signal]);
 
   try {
     return await run({ signal: ended.signal });
@@ -156,7 +153,7 @@ export async function withTimeout<T>(
     throw isAborted && hasTimedOut ? deadlineExceeded(error.maybeApplied) : error;
   } finally {
     deadlineTimer.stop();
-    stopListening();
+    ended.dispose();
   }
 }
 
@@ -175,10 +172,9 @@ export function withItemTimeout<T>(
   open: (wait: Pick<WaitOptions, "signal">) => AsyncGenerator<T, void>,
 ): AsyncGenerator<T, void> {
   async function* limited(limitMs: number): AsyncGenerator<T, void> {
-    const ended = new AbortController();
-    const abort = (): void => ended.abort(signal?.reason);
-    const stopListening = onAbort(signal, abort);
-    if (signal?.aborted) abort();
+    const deadline = new AbortController();
+    const abort = (): void => deadline.abort();
+    const ended = anyOf([signal, deadline.signal]);
 
     let deadlineTimer = timer(abort, limitMs);
     try {
@@ -191,7 +187,7 @@ export function withItemTimeout<T>(
       throw ended.signal.aborted && !signal?.aborted ? deadlineExceeded() : error;
     } finally {
       deadlineTimer.stop();
-      stopListening();
+      ended.dispose();
     }
   }
 

@@ -47,6 +47,10 @@ function isDiskFull(response: Uint8Array): boolean {
 export const checkHealth = (probes: Probes): Promise<Finding> =>
   ask(probes, { ...health, requiresLeader: true }, "local");
 
+/** The same within etcd's services. It needs a user, and does not report a full disk. */
+export const checkLeader = (probes: Probes): Promise<Finding> =>
+  ask(probes, { path: "/etcdserverpb.Cluster/MemberList", requiresLeader: true }, "local");
+
 /** Needs no user, and works with etcd. */
 export async function testService(connection: TestedConnection): Promise<Verdict> {
   if (connection.announcesNoLeader) return "rejects";
@@ -56,7 +60,7 @@ export async function testService(connection: TestedConnection): Promise<Verdict
   if (verdict === "rejects" && cause !== "proxy") return verdict;
 
   // A learner, or a member under repair or with a hung disk, has a leader but rejects the read.
-  return (await ask(connection.probes, keyRead, "keyRead")).verdict;
+  return (await ask(connection.probes, { ...keyRead, requiresLeader: true }, "keyRead")).verdict;
 }
 
 /** Unlike `testService`, it uses only etcd's services, and waits through a short election. */

@@ -278,23 +278,22 @@ export class SocketChannel extends BatchChannel {
     if (endpoint.hasConnected) this.#search?.start();
   }
 
-  #examine(endpoint: Endpoint, connection: MemberConnection): Promise<void> | undefined {
+  #examine({ url }: Endpoint, connection: MemberConnection): Promise<void> | undefined {
     const accepts = this.#accepts;
-    if (accepts === undefined) return this.#search && this.#compare(endpoint, connection, false);
+    if (accepts !== undefined) {
+      return identify(connection, {}).then(
+        (ids) => {
+          if (!accepts(ids)) connection.onClose("it leads to another cluster");
+        },
+        (error) => connection.onClose(errorMessage(error)),
+      );
+    }
 
-    return identify(connection, {}).then(
-      (ids) => {
-        if (!accepts(ids)) connection.onClose("it leads to another cluster");
-      },
-      (error) => connection.onClose(errorMessage(error)),
-    );
-  }
-
-  #compare({ url }: Endpoint, connection: MemberConnection, isCandidate: boolean) {
     this.#refusals.delete(url);
     const current = this.pool.best();
-    if (!current?.wasOpen || current.isSilent) return undefined;
+    if (this.#search === undefined || !current?.wasOpen || current.isSilent) return undefined;
 
+    const isCandidate = !this.pool.connections.has(connection.key);
     return findRefusal(connection, current, isCandidate).then((reason) => {
       if (reason === "" || connection.signal.aborted) return;
       this.#refusals.set(url, `; the client has refused ${url}: ${reason}`);
@@ -307,15 +306,15 @@ export class SocketChannel extends BatchChannel {
 
     // A client that needs its other endpoints does not wait for their comparison.
     const best = this.pool.best();
-    const isServed = best?.failedAtMs === undefined && !best?.isSuspect && !best?.isSilent;
-    if (isServed || this.#accepts !== undefined) return;
+    const isServed = best?.wasOpen && !best.isSilent && !best.isSuspect;
+    if ((isServed && best.failedAtMs === undefined) || this.#accepts !== undefined) return;
     for (const connection of [...this.pool.connections.values()]) connection.endExamination();
   }
 
   #dialCandidate(endpoint: Endpoint, onSettled: () => void): MemberConnection {
     const candidate = this.createCandidate(this.#createKey(endpoint), onSettled);
     candidate.followsSilence = endpoint.wasSilent;
-    candidate.examine = () => this.#compare(endpoint, candidate, true);
+    candidate.examine = () => this.#examine(endpoint, candidate);
     endpoint.candidateCount++;
     candidate.firstAddress = endpoint.firstAddress + endpoint.candidateCount;
     this.#dial(endpoint.url, candidate);

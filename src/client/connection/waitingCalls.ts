@@ -35,11 +35,9 @@ export class WaitingCalls {
   }
 
   takeFirst(): Waiting | undefined {
-    for (const waiting of this.#calls.values()) {
-      this.delete(waiting.call.id);
-      return waiting;
-    }
-    return undefined;
+    const [first] = this.#calls.values();
+    if (first !== undefined) this.delete(first.call.id);
+    return first;
   }
 
   *calls(): Generator<PendingCall, void> {

@@ -4,7 +4,7 @@ import { type EtcdError, errTooManyRequests } from "../../base/errors.ts";
 import { fenceCodec, fencePath, fencesPerSecMax } from "../../protocol/ordering/fence.ts";
 import { type CountedFence, GivenUpWrites } from "../../protocol/ordering/givenUpWrites.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
-import { explainCallError, isUnimplemented, mayHaveApplied } from "../callError.ts";
+import { CallError, explainCallError, isUnimplemented, mayHaveApplied } from "../callError.ts";
 import { quietTimer } from "../platform.ts";
 import type { CallOptions } from "./channel.ts";
 import type { MemberConnection, PendingCall } from "./memberConnection.ts";
@@ -92,11 +92,12 @@ export class WriteOrder {
     const error = errors.find((each) => each !== undefined);
 
     const wasTested = this.#isRouteInDoubt;
-    this.#isRouteInDoubt = isGrpc && error !== undefined && !isFromMember(error);
+    const mayBeProxy = error !== undefined && (error instanceof CallError || !isFromMember(error));
+    this.#isRouteInDoubt = isGrpc && mayBeProxy;
     if (wasTested || !this.#isRouteInDoubt) this.#release(error);
   }
 
-  /** @returns the error for the held writes, which promises that they had no effect. */
+  /** @returns the error for the held writes. */
   async #fence(fence: CountedFence): Promise<EtcdError | undefined> {
     try {
       const request = fenceCodec.encode(new Writer(), fence);
@@ -105,20 +106,19 @@ export class WriteOrder {
       const error = caught as EtcdError;
       // All clients share a limit. The writes stay held, and the next round repeats the fence.
       if (error.message === errTooManyRequests.message) return undefined;
-      if (!isUnimplemented(error) && !cameFromProxy(error)) {
-        return explainCallError(error, { operation: "fence", isWrite: false }) as EtcdError;
-      }
+      if (!isUnimplemented(error) && !cameFromProxy(error)) return error;
     }
 
     this.givenUp.onFenced(fence);
     return undefined;
   }
 
-  /** A write that needs a further fence is held again. */
-  #release(error: EtcdError | undefined): void {
+  /** A write that needs a further fence is held again. One that fails has had no effect. */
+  #release(cause: EtcdError | undefined): void {
+    const error = cause && explainCallError(cause, { operation: "fence", isWrite: false });
     for (const { call, message } of this.held.takeAll()) {
       if (error === undefined) this.#hooks.send(call, message);
-      else this.#hooks.fail(call, error);
+      else this.#hooks.fail(call, error as EtcdError);
     }
   }
 }

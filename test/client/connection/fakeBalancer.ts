@@ -1,8 +1,14 @@
 // Fake members behind one address, and a virtual clock for the client that connects to them.
 import type { TestContext } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { emptyBytes } from "../../../src/base/bytes.ts";
-import { type EtcdError, errNoLeader } from "../../../src/base/errors.ts";
+import { copyBytes, emptyBytes } from "../../../src/base/bytes.ts";
+import {
+  type EtcdError,
+  errInvalidAuthToken,
+  errMalformed,
+  errNoLeader,
+  errTimeout,
+} from "../../../src/base/errors.ts";
 import { proxyFailure, toError } from "../../../src/client/connection/proxyErrors.ts";
 import { healthPath } from "../../../src/client/connection/serviceTest.ts";
 import type {
@@ -10,10 +16,22 @@ import type {
   Transport,
   TransportListener,
 } from "../../../src/client/connection/transport.ts";
+import { parsed } from "../../../src/client/kv/results.ts";
 import { realTime } from "../../../src/client/platform.ts";
+import { fencePath } from "../../../src/protocol/ordering/fence.ts";
+import { encodeHeaderIds } from "../../../src/protocol/proto/encodeResponses.ts";
+import {
+  decodeStatusResponse,
+  encodeStatusResponse,
+} from "../../../src/protocol/proto/maintenanceCodec.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
 import { bytes, range, text } from "../fakeMember.ts";
 
 const helloPath = "/quorlet.Inspect/Hello";
+const statusPath = "/etcdserverpb.Maintenance/Status";
+const memberListPath = "/etcdserverpb.Cluster/MemberList";
+
+type Outcome = Uint8Array | EtcdError | "closes" | undefined;
 
 /** Responds to a request with its own name. A request for "slow" stays open. */
 export class BalancedMember {
@@ -27,6 +45,8 @@ export class BalancedMember {
   isBehindTokens = false;
   clusterId = "c1";
   historyId = "h1";
+  /** If this is undefined, requests for its IDs stay open. */
+  namesCluster: boolean | undefined = true;
   hasLeader = true;
   /** Whether it announces its leader, as over a WebSocket. */
   announcesLeader = true;
@@ -35,6 +55,18 @@ export class BalancedMember {
   proxyStatus: number | undefined;
   /** If it is set, a proxy responds with this status to everything but etcd's services. */
   unroutedStatus: number | undefined;
+  /** What a proxy does with everything but etcd's services, instead of responding with a status. */
+  unrouted: EtcdError | "closes" | undefined;
+  /** The ID that it announces. The leader has the ID 9. */
+  id = 0n;
+  /** Whether the client is a browser. */
+  hidesProgress = false;
+  /** The response to the next fences, each of which takes the first. Further ones succeed. */
+  fenceErrors: EtcdError[] = [];
+  /** When each fence has arrived. */
+  readonly fenceTimesMs: number[] = [];
+  /** Whether a transport keeps the process alive, as it does until the client changes that. */
+  readonly holds = new Map<TransportListener, boolean>();
   /** The methods of all calls, including the client's own. */
   readonly paths = new Set<string>();
   readonly headerValues: string[] = [];
@@ -54,6 +86,7 @@ export class BalancedMember {
     if (this.isFrozen || listener.signal.aborted) return;
 
     this.connections.add(listener);
+    this.holds.set(listener, true);
     listener.signal.addEventListener("abort", () => this.connections.delete(listener));
     listener.onOpen(this.#createTransport(listener));
     this.#announce(listener);
@@ -61,7 +94,7 @@ export class BalancedMember {
 
   #announce(listener: TransportListener): void {
     if (!this.announcesLeader) return;
-    listener.onLeader({ leader: this.hasLeader ? 9n : 0n, term: 1, self: 0n });
+    listener.onLeader({ leader: this.hasLeader ? 9n : 0n, term: 1, self: this.id });
   }
 
   #createTransport(listener: TransportListener): Transport {
@@ -70,16 +103,19 @@ export class BalancedMember {
     const headers = new Map<string, string>();
     let pingCount = 0;
 
-    const respond = (id: number, outcome: Uint8Array | EtcdError | undefined): void => {
+    const respond = (id: number, outcome: Outcome): void => {
       if (this.isFrozen || outcome === undefined) return;
       listener.onActivity();
-      if (outcome instanceof Uint8Array) listener.onResponse(id, outcome);
+      if (outcome === "closes") listener.onClose("the server closed the connection");
+      else if (outcome instanceof Uint8Array) listener.onResponse(id, outcome);
       else listener.onFailure(id, outcome);
     };
 
     return {
       cancelCount: 0,
-      callsMax: 100,
+      callsMax: 1_000,
+      isGrpc: !this.announcesLeader,
+      hidesProgress: this.hidesProgress,
       define: (method, path) => {
         paths[method] = path;
       },
@@ -106,18 +142,26 @@ export class BalancedMember {
       end: ignore,
       credit: ignore,
       flush: ignore,
-      hold: ignore,
+      hold: (isHeld) => void this.holds.set(listener, isHeld),
     };
   }
 
-  #serve(path: string, request: string, requiresLeader: boolean, token: string) {
+  #serve(path: string, request: string, requiresLeader: boolean, token: string): Outcome {
     const { clusterId, historyId, name, hasLeader } = this;
     this.paths.add(path);
     const isRouted = path.startsWith("/etcdserverpb.");
     const status = this.proxyStatus ?? (isRouted ? undefined : this.unroutedStatus);
     if (status !== undefined) return toError(proxyFailure(status));
+    if (!isRouted && this.unrouted !== undefined) return this.unrouted;
 
-    if (path === healthPath) {
+    const asksForIds = path === statusPath || path === helloPath;
+    if (asksForIds && this.namesCluster === undefined) return undefined;
+    if (asksForIds && !this.namesCluster) return errTimeout;
+
+    if (path === fencePath) return this.#fence(request);
+    if (path === statusPath) return this.#reportStatus();
+    if (path === memberListPath && token === "expired") return errInvalidAuthToken;
+    if (path === healthPath || path === memberListPath) {
       return requiresLeader && !hasLeader && !this.announcesLeader ? errNoLeader : emptyBytes;
     }
 
@@ -134,12 +178,27 @@ export class BalancedMember {
     if (request === "serializable") return bytes(name);
     return this.rejection ?? (hasLeader ? bytes(name) : errNoLeader);
   }
+
+  #fence(request: string): Outcome {
+    if (request === "") return errMalformed("the session is missing");
+
+    this.fenceTimesMs.push(realTime.nowMs());
+    return this.fenceErrors.shift() ?? emptyBytes;
+  }
+
+  #reportStatus(): Uint8Array {
+    const ids = encodeHeaderIds(BigInt(`0x${this.clusterId}`), 1n);
+    const header = { ids, revision: 1, raftTerm: 1 };
+    const status = { ...parsed(decodeStatusResponse(emptyBytes)), historyId: this.historyId };
+    return copyBytes(encodeStatusResponse(new Writer(), header, status));
+  }
 }
 
-/** Passes each connection to the next member. */
+/** Passes each connection to the member that its URL names, or else to the next one. */
 export class FakeBalancer {
   /** The `firstAddress` of each connection so far. */
   readonly firstAddresses: number[] = [];
+  readonly listeners: TransportListener[] = [];
   readonly #members: readonly BalancedMember[];
 
   constructor(members: readonly BalancedMember[]) {
@@ -150,8 +209,10 @@ export class FakeBalancer {
     return this.firstAddresses.length;
   }
 
-  readonly dial: Dial = (_url, listener) => {
-    const member = this.#members[this.dialCount % this.#members.length];
+  readonly dial: Dial = (url, listener) => {
+    const named = this.#members.find(({ name }) => name === url);
+    const member = named ?? this.#members[this.dialCount % this.#members.length];
+    this.listeners.push(listener);
     this.firstAddresses.push(listener.firstAddress ?? 0);
     queueMicrotask(() => member?.accept(listener));
   };

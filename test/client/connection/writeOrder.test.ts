@@ -236,6 +236,46 @@ test("a transaction that only reads is not held", async (t) => {
   assert.deepEqual(next.fences, []);
 });
 
+test("a transaction that only reads needs no fence if its outcome is unknown", async (t) => {
+  const { client, former, next, slow, elect } = await start(t);
+  former.slowCall?.respond(emptyBytes);
+  await slow;
+
+  const patience = new AbortController();
+  const request = encodeTxnRequest(new Writer(), { compare: [], success: [], failure: [] });
+  const read = client.unary(txn, request, { signal: patience.signal });
+  patience.abort();
+  await assert.rejects(read);
+  await elect(second);
+
+  await client.unary(put, bytes("a"));
+  assert.deepEqual(next.fences, []);
+});
+
+test("a write waits only for the writes that were given up before it began", async (t) => {
+  const { client, former, next, elect, giveUp } = await start(t);
+  const patience = new AbortController();
+  const later = client.unary(put, bytes("slow"), { signal: patience.signal });
+  await turnsUntil(() => former.writes.length === 2, "the second put arrives");
+  await giveUp();
+  await elect(second);
+
+  const before = client.unary(put, bytes("before"));
+  const { call } = await next.awaitFence();
+  patience.abort();
+  await assert.rejects(later, { maybeApplied: true });
+  const after = client.unary(put, bytes("after"));
+
+  call.respond(emptyBytes);
+  await before;
+  const further = await next.awaitFence(2);
+  assert.deepEqual(next.writes, ["before"]);
+  assert.equal(further.fence.cancelCount, 2);
+
+  further.call.respond(emptyBytes);
+  await after;
+});
+
 test("a server without fences receives the write", async (t) => {
   const { client, next, elect, giveUp } = await start(t, { hasFences: false });
   await giveUp();

@@ -69,8 +69,8 @@ export const mutants: readonly Mutant[] = [
     name: "a browser leaves every connection that is receiving a long message",
     trap,
     file: `${connection}/memberConnection.ts`,
-    find: "else if (!mayBeReceiving)",
-    replace: "else",
+    find: " && !mayBeReceiving",
+    replace: "",
   },
   {
     name: "the gateway learns nothing from a client that resets its connection",

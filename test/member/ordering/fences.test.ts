@@ -97,6 +97,26 @@ test("a member that responds acknowledges a fence, and is not voided", () => {
   assert.equal(isVoided(), false);
 });
 
+test("a member is not voided if its acknowledgement is as slow as the commit of the fence", () => {
+  const { cluster, follower, other, isVoided } = start();
+  const delayTicks = 4;
+  const deliveries: (() => void)[][] = Array.from({ length: delayTicks }, () => []);
+  cluster.isLost = ({ from, to, bytes }) => {
+    deliveries.at(-1)?.push(() => cluster.member(to).handle({ kind: "frame", from, bytes }));
+    return true;
+  };
+
+  const request = fence(other, follower.id);
+  for (let tick = 0; tick < 6 * electionTicks; tick++) {
+    deliveries.push([]);
+    for (const deliver of deliveries.shift() ?? []) deliver();
+    cluster.tick(1);
+  }
+
+  assert.equal(request.result, "complete");
+  assert.equal(isVoided(), false);
+});
+
 test("a fence for a member that has crashed completes through a void", () => {
   const { cluster, follower, other, isVoided } = start();
   cluster.crash(follower.id);

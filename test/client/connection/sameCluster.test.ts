@@ -1,0 +1,96 @@
+// A client keeps to the cluster that serves it, and remembers no other.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { CallError } from "../../../src/client/callError.ts";
+import { start } from "./balancedClient.ts";
+
+for (const announcesLeader of [true, false]) {
+  const transport = announcesLeader ? "WebSocket" : "gRPC";
+  const setup = { announcesLeader, hasAllEndpoints: true };
+
+  test(`${transport}: a client that is served refuses another history`, async (t) => {
+    const { a, b, c, writeFor } = await start(t, { ...setup, changes: { b: { historyId: "h2" } } });
+    assert.equal(await writeFor(3_000), "a");
+    assert.equal(b.connections.size, 0);
+
+    a.isFrozen = true;
+
+    assert.equal(await writeFor(4_000), "c");
+    assert.deepEqual(b.requests, []);
+    assert.equal(c.connections.size, 1);
+  });
+
+  test(`${transport}: a former member without a quorum does not capture a new client`, async (t) => {
+    const changes = { a: { clusterId: "c0", hasLeader: false } };
+    const { writeFor } = await start(t, { ...setup, changes });
+
+    assert.match(await writeFor(200), /^[bc]$/);
+  });
+
+  test(`${transport}: a frozen member delays no other endpoint beyond its silence`, async (t) => {
+    const changes = { b: { isFrozen: true }, c: { isFrozen: true } };
+    const { a, b, balancer, pass, writeFor } = await start(t, { ...setup, changes });
+    await pass(0);
+    a.isFrozen = true;
+    b.isFrozen = false;
+
+    b.accept(balancer.listeners[1] ?? assert.fail());
+
+    assert.equal(await writeFor(2_600), "b");
+  });
+}
+
+test("a proxy without its former member does not keep a client from the new cluster", async (t) => {
+  const setup = { announcesLeader: false, hasAllEndpoints: true, order: ["a", "b"] as const };
+  const { a, b, writeFor } = await start(t, setup);
+  assert.equal(await writeFor(1_000), "a");
+
+  a.proxyStatus = 502;
+  b.clusterId = "c2";
+  for (const connection of b.connections) connection.onClose("reset");
+
+  assert.equal(await writeFor(500), "b");
+});
+
+test("a client accepts the cluster that has replaced its own behind a proxy", async (t) => {
+  const { a, b, writeFor } = await start(t, { announcesLeader: false, order: ["a", "b"] });
+  assert.equal(await writeFor(1_000), "a");
+  a.clusterId = "c2";
+  b.clusterId = "c2";
+  assert.equal(await writeFor(1_000), "a");
+
+  a.isFrozen = true;
+
+  assert.equal(await writeFor(3_000), "b");
+});
+
+test("the search does not move a client to a server that does not name its cluster", async (t) => {
+  const { a, b, writeFor } = await start(t);
+  b.namesCluster = false;
+
+  a.setLeader(false);
+
+  assert.equal(await writeFor(2_000), "c");
+  assert.deepEqual(b.requests, []);
+});
+
+test("the error of a call names the endpoint that the client has refused", async (t) => {
+  const { a, b, pass, call, writeFor } = await start(t, { order: ["a", "b", "b", "b"] });
+  b.clusterId = "c2";
+  a.setLeader(false);
+  await writeFor(1_000);
+
+  const write = call("write");
+  await pass(0);
+
+  const { message, reason, maybeApplied } = write.outcome as CallError;
+  assert.match(message, /^etcdserver: no leader; the client has refused balancer: .* cluster c2 /);
+  assert.deepEqual({ reason, maybeApplied }, { reason: "unavailable", maybeApplied: false });
+});
+
+test("a connection keeps no process alive while its cluster is compared", async (t) => {
+  const changes = { b: { namesCluster: undefined } };
+  const { b } = await start(t, { announcesLeader: false, hasAllEndpoints: true, changes });
+
+  assert.deepEqual([...b.holds.values()], [false]);
+});
