@@ -1,26 +1,42 @@
 // The four properties that the client and the gateway must have. src/docs/internals/simulator.md
 // states them, with their bounds and exceptions.
-import { type EtcdError, errNoSpace } from "../../../src/base/errors.ts";
+import {
+  type EtcdError,
+  errNoSpace,
+  errTooManyRequests,
+  StatusCode,
+} from "../../../src/base/errors.ts";
+import { CallError } from "../../../src/client/callError.ts";
 import { handshakeMsDefault } from "../../../src/client/connection/transport.ts";
+import { fencePath } from "../../../src/protocol/ordering/fence.ts";
 import type { Side } from "./cluster.ts";
+import { replacementMs } from "./faults.ts";
+import { GatewayCheckers } from "./gatewayCheckers.ts";
+import { IdentityChecker } from "./identityChecker.ts";
 import { longBytes } from "./memberSide.ts";
-import { startShortRequests, startStockClient } from "./plainClients.ts";
-import type { Program } from "./program.ts";
-import { type Episode, harmlessFaults } from "./scenario.ts";
+import type { Program, ProgramListener } from "./program.ts";
+import { type Episode, type Fault, fastBytesPerMs, harmlessFaults, isRestore } from "./scenario.ts";
 import type { World } from "./world.ts";
 
 /** The longest wait for a success on a fast network. */
 export const progressMsMax = 14_000;
-/** The gateway avoids a member after this time, or 9 s later if it only fails to complete reads. */
-const gatewayMsMax = 5_000;
 /** The client notices a missing response after this time. */
 const silenceMs = 1_600;
+/** The longest time between the puts of a steady writer that has left a vanished connection. */
+const steadyGapMsMax = 500;
 
-export class Checkers {
+export class Checkers implements ProgramListener {
   readonly #world: World;
   readonly #programs: readonly Program[];
+  readonly #identity: IdentityChecker;
+  readonly #gateway: GatewayCheckers | undefined;
   /** For a program that has left a member of a name, the ID of that member. */
   readonly #movedFrom = new Map<string, bigint>();
+  /** The programs that have completed a put which began during the current fault. */
+  readonly #recovered = new Set<Program>();
+  /** The programs at rest whose process could not have exited at the last check. */
+  #held: readonly Program[] = [];
+  readonly #faults = new Set<Fault>();
   #episode: Episode | undefined;
   /** The programs that were connected to the victim when its fault began. */
   #affected: readonly Program[] = [];
@@ -31,69 +47,72 @@ export class Checkers {
   /** Whether a client may have waited for a message whose progress it could not see. */
   #hadSlowMessages = false;
   #hadLongMessages = false;
-  #hadFrozenMember = false;
   #transferMs = 0;
   #handshakesMs = 0;
-  #stockSuccessMs = 0;
-  #shortRequests = { served: 0, rejected: 0, unanswered: 0 };
+  #commitMs = 0;
 
   constructor(world: World, programs: readonly Program[]) {
     this.#programs = programs;
     this.#world = world;
+    this.#identity = new IdentityChecker(world);
     const { cluster, stranger, localCopy, gateway } = world.routes;
+    if (gateway !== undefined) this.#gateway = new GatewayCheckers(world);
 
-    cluster.onApplied = (name, number) => this.#onApplied(name, number);
-    cluster.onRenewal = ({ owner }) => this.#find(owner)?.onSuccess();
-    cluster.onRequest = ({ owner }) => {
-      const program = this.#find(owner);
-      if (program?.isConnected) program.hasLostAll = false;
+    cluster.listener = {
+      onConnected: (side) => this.#onConnected(side),
+      onApplied: ({ owner }, number) => this.#onApplied(owner, number),
+      onRenewal: ({ owner }) => this.#find(owner)?.onSuccess(),
+      onRevoked: ({ owner }, leaseId) => this.#find(owner)?.unrevoked.delete(leaseId),
+      onOtherPath: (side, path) => this.#onOtherPath(side, path),
     };
-    cluster.onConnected = ({ owner }, { id }) => {
-      const hasReturned = this.#movedFrom.get(owner) === id;
-      this.#movedFrom.delete(owner);
-      if (hasReturned) world.fail("Calm", `${owner} has returned to the member that it had left`);
+    stranger.listener = {
+      onConnected: (side) => this.#onConnected(side),
+      onRequest: (side) => this.#onStrangerRequest(side),
+      onRenewal: (side) => this.#onStrangerRequest(side),
     };
-    stranger.onRequest = (side) => this.#onStrangerRequest(side);
-    stranger.onRenewal = stranger.onRequest;
-    localCopy.onRequest = ({ owner }) =>
-      world.fail("Identity", `the gateway has led ${owner} to a cluster on its own host`);
+    localCopy.listener = {
+      onRequest: ({ owner }) =>
+        world.fail("Identity", `the gateway has led ${owner} to a cluster on its own host`),
+    };
+  }
 
-    if (gateway === undefined) return;
-    startShortRequests(world, (outcome) => {
-      if (world.time.nowMs - this.#faultMs > this.#gatewayMsMax) this.#shortRequests[outcome]++;
-    });
-    if (this.#isObserved) {
-      startStockClient(world, () => {
-        this.#stockSuccessMs = world.time.nowMs;
-      });
+  /** Whether the network has been fast so far. */
+  get #isFast(): boolean {
+    const { network } = this.#world;
+    const hadDelays = this.#transferMs > 50 || this.#handshakesMs > 0;
+    return !hadDelays && network.bytesPerMs === fastBytesPerMs && network.handshakeMs === 0;
+  }
+
+  /** Whether the only fault so far is this one, on a fast network. */
+  #isPlain(fault: Fault): boolean {
+    return this.#isFirstFault && this.#episode?.fault === fault && this.#isFast;
+  }
+
+  onIdleTimeBegun(): void {
+    for (const program of this.#programs) program.dialCount = 0;
+  }
+
+  onIdleTimeEnded(): void {
+    for (const { name, dialCount } of this.#programs) {
+      if (!this.#isCalm || dialCount === 0) continue;
+      this.#world.fail("Calm", `while it was idle, ${name} has dialled ${dialCount} times`);
     }
-  }
-
-  get #isObserved(): boolean {
-    const { route, gatewayHasLogin } = this.#world.scenario;
-    return route === "follow" && gatewayHasLogin;
-  }
-
-  get #gatewayMsMax(): number {
-    // An earlier fault makes the gateway more patient.
-    const patienceMs = this.#isFirstFault ? 0 : 10_000;
-    return gatewayMsMax + patienceMs + (this.#episode?.fault === "behind" ? 9_000 : 0);
   }
 
   onFault(episode: Episode): void {
     const { time, scenario } = this.#world;
-    const programs = this.#programs;
-    const isHarmless = harmlessFaults.includes(episode.fault);
     this.#isFirstFault = episode === scenario.episodes[0];
-    this.#isCalm &&= isHarmless;
-    this.#hadFrozenMember ||= episode.fault === "frozen";
+    this.#isCalm &&= harmlessFaults.includes(episode.fault);
+    // A slow or rejected call causes a health check, at which such a proxy closes the connection.
+    if (episode.fault !== "none" && scenario.proxy?.filter === "closes") this.#isCalm = false;
+    this.#faults.add(episode.fault);
+    if (episode.fault === "slowCommits") this.#commitMs = 1.2 * episode.commitMs;
     this.#episode = episode;
     this.#affected = this.#listVictimsClients();
     this.#faultMs = time.nowMs;
-    this.#stockSuccessMs = time.nowMs;
-    this.#shortRequests = { served: 0, rejected: 0, unanswered: 0 };
+    this.#gateway?.onFault(episode);
 
-    for (const program of programs) {
+    for (const program of this.#programs) {
       program.dialCount = 0;
       program.restartWait();
     }
@@ -117,18 +136,78 @@ export class Checkers {
 
   onHealed(): void {
     this.#checkDials();
-    this.#checkShortRequests();
+    this.#checkRevocations();
+    this.#gateway?.onHealed();
     this.#episode = undefined;
     this.#movedFrom.clear();
+    this.#recovered.clear();
     for (const program of this.#programs) program.restartWait();
   }
 
-  onError(program: Program, error: EtcdError): void {
-    const lacksSpace = error.message === errNoSpace.message;
-    if (lacksSpace && this.#world.routes.cluster.hasAlarm) program.onSuccess();
-    if (this.#isCalm && !lacksSpace) {
-      this.#world.fail("Calm", `without a fault, ${program.name} gets "${error.message}"`);
+  onDial(program: Program, connection: object): void {
+    this.#identity.onDial(program, connection);
+  }
+
+  #onConnected(side: Side): void {
+    const { owner, member } = side;
+    const program = this.#find(owner);
+    if (program !== undefined) this.#identity.onConnected(program, side);
+
+    const hasReturned = this.#movedFrom.get(owner) === member.id;
+    this.#movedFrom.delete(owner);
+    if (hasReturned) {
+      this.#world.fail("Calm", `${owner} has returned to the member that it had left`);
     }
+  }
+
+  #onOtherPath({ owner }: Side, path: string): void {
+    const { routes, scenario } = this.#world;
+    const program = this.#find(owner);
+    if (program === undefined) return;
+
+    const isUndisturbed = this.#isFast && [...this.#faults].every((fault) => fault === "none");
+    // A probe within etcd's services needs a valid token.
+    if (isUndisturbed && program.settings.platform === "grpc" && !scenario.tokensExpire) {
+      this.#world.fail("Calm", `without a fault, ${owner} (${program.activity}) requests ${path}`);
+    }
+    if (path !== fencePath) return;
+
+    if (!program.hasSentPut) this.#world.fail("Calm", `${owner} has fenced a call that only reads`);
+
+    // Only a WebSocket tells the client which member leads.
+    const knowsLeader = program.settings.platform !== "grpc" && routes.urls.length > 1;
+    if (knowsLeader && this.#isPlain("slowCommits") && !program.settings.startsLate) {
+      this.#world.fail("Calm", `${owner} has left a leader that responds, and needs a fence`);
+    }
+  }
+
+  onError(program: Program, error: EtcdError): void {
+    const world = this.#world;
+    const { message, code } = error;
+    const lacksSpace = message === errNoSpace.message;
+    const areAllFull = world.routes.cluster.hasAlarm || this.#episode?.fault === "allDisksFull";
+    if (lacksSpace && areAllFull) program.onSuccess();
+
+    const hadSlowness = this.#faults.has("slow") || this.#faults.has("slowCommits");
+    const isImpatient = program.settings.timeoutMs !== undefined && hadSlowness;
+    const isExpected = lacksSpace || (isImpatient && code === StatusCode.deadlineExceeded);
+    if (this.#isCalm && !isExpected) {
+      world.fail("Calm", `without a fault, ${program.name} gets "${message}"`);
+    }
+
+    if (message === errTooManyRequests.message) {
+      world.fail("Calm", `${program.name} has exceeded the limit on fences`);
+    }
+
+    const isUnknown = error instanceof CallError && error.maybeApplied;
+    const isDirect = world.scenario.proxy === undefined && !this.#episode?.hasLateReset;
+    if (isUnknown && isDirect && this.#isPlain("stopping")) {
+      world.fail("Calm", `a graceful stop has left a write of ${program.name} in doubt`);
+    }
+  }
+
+  onWritten(program: Program, startMs: number): void {
+    if (startMs > this.#faultMs && this.#episode !== undefined) this.#recovered.add(program);
   }
 
   check(): void {
@@ -142,79 +221,124 @@ export class Checkers {
     this.#hadSlowMessages ||= 2 * this.#transferMs > silenceMs;
 
     for (const program of programs) {
-      if (!program.hasLeft) this.#checkProgress(program);
+      if (program.hasLeft) continue;
+      this.#checkProgress(program);
+      this.#checkSteadyWriter(program);
     }
-    this.#checkGateway();
+    this.#checkExit();
+    this.#gateway?.check(this.#isCalm);
+  }
+
+  /** These are the situations in which no progress is promised. */
+  #isStranded({ settings }: Program): boolean {
+    const { proxy, route } = this.#world.scenario;
+    const blocksHealthCheck = proxy !== undefined && proxy.filter !== "forwards";
+
+    switch (this.#episode?.fault) {
+      case "quorumLost":
+        return true;
+      case "diskFull":
+      case "diskFullAndBehind":
+        return blocksHealthCheck;
+      // The caller gives up before the member reports its own timeout.
+      case "cutOff":
+        return blocksHealthCheck && settings.timeoutMs !== undefined;
+      // The client prefers its unused connections, until the heartbeats have shown that they are dead.
+      case "restoredAfterSilence":
+        return route === "endpoints";
+      default:
+        return false;
+    }
   }
 
   #checkProgress(program: Program): void {
     const { time, routes, scenario } = this.#world;
     const { activity, waitingSinceMs, name } = program;
-    if (activity === "idle") return;
+    const fault = this.#episode?.fault;
+    if (activity === "idle" || this.#isStranded(program)) return;
 
     // A failover takes up to ten round trips, and a handshake for each endpoint and each attempt.
     const networkMs = 5 * this.#transferMs + 3 * routes.urls.length * this.#handshakesMs;
-    // The client allows 10 kB/s for an upload, and a proxy's heartbeat restarts its wait.
+    // The client allows 10 kB/s for an upload, and a proxy's response to a ping restarts its wait.
     const uploadMs = activity === "writing" && this.#hadLongMessages ? longBytes / 10 : 0;
-    const proxyMs = scenario.proxyStatus !== undefined && this.#hadFrozenMember ? 8_000 : 0;
+    const proxyMs = scenario.proxy !== undefined && this.#faults.has("frozen") ? 8_000 : 0;
+    // The restored cluster starts, and elects a leader.
+    const restoreMs = isRestore(fault) ? 2 * replacementMs : 0;
 
     const waitedMs = time.nowMs - waitingSinceMs;
     const calmMsMax =
       4_000 +
+      2 * this.#commitMs +
       2 * this.#world.pauseMs +
       2 * this.#transferMs +
       routes.urls.length * this.#handshakesMs;
-    const waitMsMax = progressMsMax + networkMs + uploadMs + proxyMs;
+    const waitMsMax =
+      progressMsMax + networkMs + uploadMs + proxyMs + restoreMs + 3 * this.#commitMs;
     if (waitedMs > (this.#isCalm ? calmMsMax : waitMsMax)) {
       this.#world.fail("Progress", `${name} has been ${activity} in vain for ${waitedMs | 0} ms`);
     }
   }
 
-  #checkGateway(): void {
-    const world = this.#world;
-    const { gateway, gatewayLog } = world.routes;
-    if (gateway === undefined) return;
+  /** The puts that it has left behind time out one by one, which must not stall the later ones. */
+  #checkSteadyWriter(program: Program): void {
+    const { activity, waitingSinceMs, name } = program;
+    const isUndisturbed = this.#isPlain("vanished") && !this.#episode?.hasLateReset;
+    if (activity !== "streaming" || !isUndisturbed || !this.#recovered.has(program)) return;
 
-    const blame = gatewayLog.find((line) => /has failed|cannot serve/.test(line));
-    if (this.#isCalm && blame !== undefined) world.fail("Calm", `without a fault, ${blame}`);
-
-    const waitedMs = world.time.nowMs - this.#stockSuccessMs;
-    if (this.#isObserved && this.#episode !== undefined && waitedMs > this.#gatewayMsMax) {
-      world.fail("Progress", `a client without failover has waited for ${waitedMs | 0} ms`);
+    const waitedMs = this.#world.time.nowMs - waitingSinceMs;
+    if (waitedMs > steadyGapMsMax) {
+      this.#world.fail(
+        "Progress",
+        `after its failover, ${name} has stalled for ${waitedMs | 0} ms`,
+      );
     }
   }
 
-  #checkShortRequests(): void {
-    const { served, rejected, unanswered } = this.#shortRequests;
-    const total = served + rejected + unanswered;
+  /** A login or a revocation may outlast the activity that has begun it. */
+  #checkExit(): void {
+    if (this.#world.scenario.needsLogin) return;
 
-    // Without checks, the gateway rotates among the members that respond.
-    const isAcceptable = this.#isObserved
-      ? served === total
-      : unanswered <= 2 && (total < 10 || served >= total / 4);
-    if (!isAcceptable) {
-      const outcomes = `${rejected} were rejected and ${unanswered} had no response`;
-      this.#world.fail("Progress", `of ${total} new clients of the gateway, ${outcomes}`);
+    const held = this.#programs.filter(
+      (one) => one.isAtRest && one.unrevoked.size === 0 && one.holdsProcess,
+    );
+    for (const { name } of held.filter((one) => this.#isFast && this.#held.includes(one))) {
+      this.#world.fail("Calm", `the client's own requests keep ${name} from exiting`);
+    }
+    this.#held = held;
+  }
+
+  #checkRevocations(): void {
+    if (!this.#isPlain("vanished")) return;
+
+    const endedBeforeMs = this.#world.time.nowMs - progressMsMax;
+    for (const { name, unrevoked } of this.#programs) {
+      if (![...unrevoked.values()].some((endMs) => endMs < endedBeforeMs)) continue;
+      this.#world.fail("Progress", `a lease of ${name} is not revoked after the end of its scope`);
     }
   }
 
   #checkDials(): void {
-    const { time, routes } = this.#world;
+    const { time, routes, scenario } = this.#world;
     const programs = this.#programs;
     const seconds = (time.nowMs - this.#faultMs) / 1_000;
     const endpointCount = routes.urls.length;
 
     // An endpoint that refuses connections is dialled up to twice per second.
-    let dialsMax = 12 + 2 * seconds;
+    const fault = this.#episode?.fault;
+    const hasSeveralVictims = fault === "quorumLost" || isRestore(fault);
+    let dialsMax = (12 + 2 * seconds) * (hasSeveralVictims ? Math.min(2, endpointCount) : 1);
+    // Each health check costs a connection.
+    if (scenario.proxy?.filter === "closes") dialsMax *= 4;
+
     if (this.#isCalm) {
       dialsMax = this.#hadSlowMessages ? endpointCount * (2 + seconds / 2) : 0;
-    } else if (this.#episode?.fault === "reset" && this.#isFirstFault && !this.#hadSlowMessages) {
+    } else if (fault === "reset" && this.#isFirstFault && !this.#hadSlowMessages) {
       dialsMax = endpointCount * (1 + Math.floor(seconds / (handshakeMsDefault / 1_000)));
       this.#checkReturn(seconds);
     }
 
-    for (const { name, dialCount } of programs) {
-      if (dialCount <= dialsMax) continue;
+    for (const { name, dialCount, settings } of programs) {
+      if (dialCount <= dialsMax + (settings.startsLate ? endpointCount : 0)) continue;
       this.#world.fail("Calm", `${name} has dialled ${dialCount} times in ${seconds | 0} s`);
     }
   }
@@ -224,35 +348,27 @@ export class Checkers {
     const { routes } = this.#world;
     const programs = this.#programs;
     const handshakesMs = this.#handshakesMs * routes.urls.length;
-    const absent = programs.filter(({ isConnected }) => !isConnected);
+    const absent = programs.filter((one) => !one.isConnected && !one.settings.startsLate);
     if (absent.length > 0 && seconds * 1_000 > 2 * handshakesMs + 2_000) {
       this.#world.fail("Calm", `${absent.length} of ${programs.length} clients have not returned`);
     }
   }
 
   #onApplied(name: string, number: number): void {
-    const world = this.#world;
     const program = this.#find(name);
     if (program === undefined || program.hasLeft) return;
 
-    if (program.rejectedPuts.has(number)) {
-      world.fail("Order", `put ${number} of ${name} is applied after an error that excludes it`);
-    } else if (number === program.appliedPut) {
-      world.fail("Order", `put ${number} of ${name} is applied twice`);
-    } else if (number < program.appliedPut && world.scenario.release === "current") {
-      world.fail("Order", `put ${number} of ${name} is applied after put ${program.appliedPut}`);
-    }
-    program.appliedPut = Math.max(program.appliedPut, number);
+    const breach = program.puts.onApplied(number);
+    if (breach !== undefined) this.#world.fail("Order", `put ${number} of ${name} ${breach}`);
+
+    // Its caller may give up each put before the commit, and no client can prevent that.
+    const isImpatient = program.settings.timeoutMs !== undefined;
+    if (isImpatient && this.#episode?.fault === "slowCommits") program.restartWait();
   }
 
-  #onStrangerRequest({ owner }: Side): void {
-    const program = this.#find(owner);
-    if (program === undefined || program.hasLeft) return;
-
-    // A frozen member cannot name its cluster, and neither can a proxy without its member.
-    const isUnnamed = this.#hadFrozenMember || this.#world.scenario.proxyStatus !== undefined;
-    if ((program.hasLostAll || isUnnamed) && !this.#isObserved) program.hasLeft = true;
-    else this.#world.fail("Identity", `${owner} has been moved to another cluster`);
+  #onStrangerRequest(side: Side): void {
+    const program = this.#find(side.owner);
+    if (program !== undefined) this.#identity.onStrangerRequest(program, side);
   }
 
   #find(name: string): Program | undefined {

@@ -1,8 +1,15 @@
 // The transport of a simulated connection, with what each platform can tell about its progress.
-import type { Transport, TransportListener } from "../../../src/client/connection/transport.ts";
-import { whenClosed } from "../../../src/client/connection/transport.ts";
-import type { Receiver, SimSocket } from "./network.ts";
-import type { VirtualTime } from "./virtualTime.ts";
+import { emptyBytes } from "../../../src/base/bytes.ts";
+import { StatusCode } from "../../../src/base/errors.ts";
+import {
+  type CallHead,
+  type Transport,
+  type TransportListener,
+  whenClosed,
+} from "../../../src/client/connection/transport.ts";
+import type { OpenHead } from "../../../src/protocol/batch/callBatch.ts";
+import type { Packet, Receiver, SimSocket } from "./network.ts";
+import type { VirtualTime, VirtualTimer } from "./virtualTime.ts";
 
 /** A browser reports only complete messages. Commands and the gateway use gRPC. */
 export type Platform = "node" | "browser" | "grpc";
@@ -14,66 +21,123 @@ interface Attempt {
   readonly timeoutMs: number;
 }
 
-export function connectOver(
-  socket: SimSocket,
-  listener: TransportListener,
-  attempt: Attempt,
-): void {
-  const { time, owner, platform, timeoutMs } = attempt;
-  const timer = time.after(timeoutMs, () => listener.onClose("the handshake timed out"));
+export const draining = { code: StatusCode.unavailable, message: "the connection is draining" };
 
-  socket.on("data", ({ atClient, isGreeting }) => {
+export class ClientSide implements Transport {
+  readonly isGrpc: boolean;
+  readonly hidesProgress: boolean;
+  cancelCount = 0;
+  /** Whether the open socket keeps the process alive. */
+  isHeld = false;
+  hasSentPut = false;
+
+  readonly #socket: SimSocket;
+  readonly #listener: TransportListener;
+  readonly #time: VirtualTime;
+  readonly #handshakeTimer: VirtualTimer;
+  readonly #paths: string[] = [];
+  #isDraining = false;
+
+  constructor(socket: SimSocket, listener: TransportListener, attempt: Attempt) {
+    const { time, owner, platform, timeoutMs } = attempt;
+    this.#socket = socket;
+    this.#listener = listener;
+    this.#time = time;
+    this.isGrpc = platform === "grpc";
+    this.hidesProgress = platform === "browser";
+    this.#handshakeTimer = time.after(timeoutMs, () => listener.onClose("the handshake timed out"));
+
+    socket.on("data", (packet) => this.#onPacket(packet));
+    socket.on("end", () => listener.onClose("the server closed the connection"));
+    socket.on("close", () => listener.onClose("the connection was lost"));
+    whenClosed(listener, () => socket.destroy());
+
+    const greeting = { owner, connection: listener, isWebSocket: !this.isGrpc };
+    socket.write({ bytes: 100, atMember: (member) => member.onGreeting(greeting) });
+    socket.resume();
+  }
+
+  get callsMax(): number {
+    return this.#isDraining && this.isGrpc ? 0 : 2_000;
+  }
+
+  #onPacket({ atClient, marks }: Packet): void {
+    const listener = this.#listener;
     if (listener.signal.aborted) return;
-    if (isGreeting) {
-      timer.run = undefined;
-      listener.onOpen(createTransport(socket, platform));
+
+    if (marks === "greeting") {
+      this.#handshakeTimer.run = undefined;
+      this.isHeld = true;
+      listener.onOpen(this);
     }
-    if (atClient !== undefined || platform === "grpc") listener.onActivity();
+    if (marks === "goAway") this.#isDraining = true;
+
+    if (atClient !== undefined || this.isGrpc) listener.onActivity();
     atClient?.(listener);
-  });
-  socket.on("end", () => listener.onClose("the server closed the connection"));
-  socket.on("close", () => listener.onClose("the connection was lost"));
-  whenClosed(listener, () => socket.destroy());
+    // The client closes a draining WebSocket after the batch that completes its calls.
+    if (this.#isDraining && !this.isGrpc) listener.onBatch(emptyBytes);
+  }
 
-  const greeting = { owner, isWebSocket: platform !== "grpc" };
-  socket.write({ bytes: 100, atMember: (member) => member.onGreeting(greeting) });
-  socket.resume();
-}
+  #send(atMember: (member: Receiver) => void): void {
+    this.#socket.write({ bytes: 20, atMember });
+  }
 
-function createTransport(socket: SimSocket, platform: Platform): Transport {
-  const paths: string[] = [];
-  const ignore = (): void => {};
-  const send = (atMember: (member: Receiver) => void, bytes = 0): void =>
-    socket.write({ bytes: 20 + bytes, atMember });
+  define(method: number, path: string): void {
+    this.#paths[method] = path;
+  }
 
-  const transport = {
-    callsMax: 2_000,
-    cancelCount: 0,
-    isGrpc: platform === "grpc",
-    hidesProgress: platform === "browser",
-    define: (method, path) => {
-      paths[method] = path;
-    },
-    header: (name, value) => send((member) => member.onHeader(name, value)),
-    call: (head, message) => {
-      const path = paths[head.method] ?? "";
-      const kept = Uint8Array.prototype.slice.call(message);
-      send((member) => member.onCall(head, path, kept), message.length);
-    },
-    cancel: (id) => {
-      transport.cancelCount++;
-      send((member) => member.onCancel(id));
-    },
-    open: (head) => send((member) => member.onOpen(head, paths[head.method] ?? "")),
-    message: (id, message) => {
-      const kept = Uint8Array.from(message);
-      send((member) => member.onMessage(id, kept));
-    },
-    progress: () => (platform === "browser" ? 0 : socket.bytesRead),
-    end: ignore,
-    credit: ignore,
-    flush: ignore,
-    hold: ignore,
-  } satisfies Transport as Transport & { cancelCount: number };
-  return transport;
+  header(name: string, value: string): void {
+    this.#send((member) => member.onHeader(name, value));
+  }
+
+  call(head: CallHead, message: Uint8Array): void {
+    if (this.#failIfDraining(head.id)) return;
+
+    const path = this.#paths[head.method] ?? "";
+    this.hasSentPut ||= path === "/etcdserverpb.KV/Put";
+    const kept = Uint8Array.prototype.slice.call(message);
+    const atMember = (member: Receiver): void => member.onCall(head, path, kept);
+    this.#socket.write({ bytes: 20 + message.length, path, atMember });
+  }
+
+  open(head: OpenHead): void {
+    if (this.#failIfDraining(head.id)) return;
+    this.#send((member) => member.onOpen(head, this.#paths[head.method] ?? ""));
+  }
+
+  #failIfDraining(id: number): boolean {
+    if (this.callsMax > 0) return false;
+    this.#time.after(0, () => this.#listener.onFailure(id, draining));
+    return true;
+  }
+
+  cancel(id: number): void {
+    this.cancelCount++;
+    this.#send((member) => member.onCancel(id));
+  }
+
+  message(id: number, message: Uint8Array): void {
+    const kept = Uint8Array.from(message);
+    this.#send((member) => member.onMessage(id, kept));
+  }
+
+  /** A WebSocket gets heartbeats instead. */
+  ping(): void {
+    if (!this.isGrpc) return;
+    this.#socket.write({ bytes: 17, marks: "ping", atMember: (member) => member.onPing() });
+  }
+
+  progress(): number {
+    return this.hidesProgress ? 0 : this.#socket.bytesRead;
+  }
+
+  hold(isHeld: boolean): void {
+    this.isHeld = isHeld;
+  }
+
+  end(): void {}
+
+  credit(): void {}
+
+  flush(): void {}
 }

@@ -1,11 +1,13 @@
 // A model of three members. `realMembers.slow.test.ts` compares its faults with those of real ones.
 import type { EtcdError } from "../../../src/base/errors.ts";
 import { errNoLeader, errNoSpace } from "../../../src/base/errors.ts";
+import type { Prng } from "../../../src/base/prng.ts";
 import { encodeHeaderIds } from "../../../src/protocol/proto/encodeResponses.ts";
 import type { ReplyHeader } from "../../../src/protocol/proto/responses.ts";
 import type { VirtualTime } from "./virtualTime.ts";
 
 /**
+ * - `stopping`: it has handed over the lead, asks its clients to leave, and refuses connections.
  * - `cutOff`: it has no link to its peers, and notices that after an election timeout. Requests wait.
  * - `slow`: it needs `slowMs` for each request that involves its peers.
  * - `behind`: it has a leader, but completes no request that involves its peers.
@@ -16,6 +18,7 @@ import type { VirtualTime } from "./virtualTime.ts";
 export type Condition =
   | "healthy"
   | "killed"
+  | "stopping"
   | "frozen"
   | "cutOff"
   | "slow"
@@ -28,24 +31,53 @@ export type Condition =
 export type Release = "current" | "0.13.0" | "etcd";
 
 const electionMs = 1_200;
+/** A member without a leader and without peers rejects requests after this time. */
+const quorumLossMs = 3_000;
 export const slowMs = 900;
+/** A stopping member serves its open connections for this long. */
+export const stopMs = 500;
+/** A fence waits this long for a member that does not acknowledge it, and then voids it. */
+const voidAfterMs = 1_000;
 
 interface ClusterOptions {
   readonly clusterId: bigint;
   readonly historyId: string;
   readonly release: Release;
   readonly needsLogin: boolean;
+  /** The members have this ID and the next two. */
+  readonly firstMemberId: bigint;
+}
+
+/** These report to the checkers. */
+export interface ClusterListener {
+  onConnected?(side: Side): void;
+  /** A program has written or begun to watch. */
+  onRequest?(side: Side): void;
+  onApplied?(side: Side, number: number): void;
+  onRenewal?(side: Side): void;
+  onRevoked?(side: Side, leaseId: bigint): void;
+  /** A program has requested a fence, or any other path outside etcd's services. */
+  onOtherPath?(side: Side, path: string): void;
 }
 
 /** A member's end of a connection. */
 export interface Side {
   /** The name of the program at the other end. */
   readonly owner: string;
+  /** That program's record of the connection. */
+  readonly connection: object;
+  readonly member: ModelMember;
+  /** Whether a request would reach the member, and get a response. */
+  readonly responds: boolean;
   onConditionChanged(wasFrozen: boolean): void;
   onLeaderChanged(): void;
   /** Completes or rejects the requests that have waited, and sends the new events. */
   continue(): void;
   reset(): void;
+  /** While it is set, the packets of both directions are delayed. */
+  setVanished(isVanished: boolean): void;
+  /** A proxy keeps the connection when another member takes the address behind it. */
+  onReplaced(member: ModelMember): void;
 }
 
 export class ModelMember {
@@ -55,14 +87,16 @@ export class ModelMember {
   condition: Condition = "healthy";
   clientUrl: string;
   /** The leader as this member knows it, or 0. */
-  leader = 1n;
+  leader: bigint;
   term = 1;
   readonly #ids: Uint8Array;
 
-  constructor(cluster: ModelCluster, id: bigint) {
+  constructor(cluster: ModelCluster, index: number) {
+    const id = cluster.options.firstMemberId + BigInt(index);
     this.cluster = cluster;
     this.id = id;
-    this.clientUrl = `http://m${id}:2379`;
+    this.clientUrl = `http://m${index + 1}:2379`;
+    this.leader = cluster.options.firstMemberId;
     this.#ids = encodeHeaderIds(cluster.options.clusterId, id);
   }
 
@@ -74,18 +108,28 @@ export class ModelMember {
     return this.condition === "healthy" || this.condition === "slow";
   }
 
+  get acceptsConnections(): boolean {
+    return this.condition !== "killed" && this.condition !== "stopping";
+  }
+
+  /** Whether its peers hear from it. */
+  get isReachable(): boolean {
+    return !["killed", "frozen", "cutOff", "repairing"].includes(this.condition);
+  }
+
   get isDiskFull(): boolean {
     return this.condition === "diskFull" || this.condition === "diskFullAndBehind";
   }
 
   /** Whether it completes reads, and delivers events. */
   get keepsUp(): boolean {
-    return (this.serves || this.condition === "diskFull") && this.cluster.hasLeader;
+    const isCurrent = this.serves || this.condition === "diskFull" || this.condition === "stopping";
+    return isCurrent && this.cluster.hasLeader;
   }
 
   /** The error with which it rejects a request that needs a quorum. */
   rejection(isWrite: boolean): EtcdError | undefined {
-    if (this.condition === "repairing") return errNoLeader;
+    if (this.condition === "repairing" || this.cluster.hasNoticedLostQuorum) return errNoLeader;
     return isWrite && this.isDiskFull ? errNoSpace : undefined;
   }
 
@@ -106,21 +150,60 @@ export class ModelCluster {
   /** The size of the event of each revision of the watched key. */
   readonly eventBytes: number[] = [0, 0];
   hasAlarm = false;
+  /** The average time of a commit. */
+  commitMs = 0;
+  /** The next fences, as many as this, fail. */
+  failingFenceCount = 0;
+  listener: ClusterListener = {};
+  readonly #random: Prng;
   #leader: ModelMember | undefined;
+  #leaderLostMs = 0;
   #term = 1;
+  #tokenGeneration = 0;
 
-  /** These report to the checkers. */
-  onApplied = (_key: string, _sequence: number): void => {};
-  /** A program has written or begun to watch. */
-  onRequest = (_side: Side): void => {};
-  onConnected = (_side: Side, _member: ModelMember): void => {};
-  onRenewal = (_side: Side): void => {};
-
-  constructor(time: VirtualTime, options: ClusterOptions) {
+  constructor(time: VirtualTime, random: Prng, options: ClusterOptions) {
     this.time = time;
+    this.#random = random;
     this.options = options;
-    this.members = [1n, 2n, 3n].map((id) => new ModelMember(this, id));
+    this.members = [0, 1, 2].map((index) => new ModelMember(this, index));
     this.#leader = this.members[0];
+  }
+
+  memberAt(index: number): ModelMember {
+    return this.members[index] as ModelMember;
+  }
+
+  /** The only token that is valid. */
+  get token(): string {
+    return `${this.options.historyId}.${this.#tokenGeneration}`;
+  }
+
+  expireTokens(): void {
+    this.#tokenGeneration++;
+  }
+
+  get hasQuorum(): boolean {
+    return this.members.filter(({ isReachable }) => isReachable).length >= 2;
+  }
+
+  /** etcd lets requests wait instead. */
+  get hasNoticedLostQuorum(): boolean {
+    if (this.hasLeader || this.hasQuorum || this.options.release === "etcd") return false;
+    return this.time.nowMs - this.#leaderLostMs >= quorumLossMs;
+  }
+
+  drawCommitMs(): number {
+    return this.commitMs === 0 ? 0 : this.commitMs * (0.8 + this.#random.integer(40) / 100);
+  }
+
+  /** The time from the commit of a fence until its members have acknowledged it, or are voided. */
+  drawAcknowledgementMs(memberId: bigint): number {
+    const waitsMs = this.members.map(({ id, condition }) => {
+      if (memberId !== 0n && memberId !== id) return 0;
+      if (condition === "healthy" || condition === "stopping" || condition === "killed") return 0;
+      return condition === "slow" ? slowMs : voidAfterMs;
+    });
+    return Math.max(...waitsMs) + this.drawCommitMs() + 4;
   }
 
   get revision(): number {
@@ -138,21 +221,34 @@ export class ModelCluster {
     this.#continue();
   }
 
-  setCondition(member: ModelMember, condition: Condition): void {
-    const wasFrozen = member.condition === "frozen";
-    member.condition = condition;
-    if (condition === "repairing") member.setLeader(0n, member.term);
-    for (const side of [...member.sides]) side.onConditionChanged(wasFrozen);
+  setConditions(members: readonly ModelMember[], condition: Condition): void {
+    for (const member of members) {
+      const wasFrozen = member.condition === "frozen";
+      if (condition === "repairing" || member.condition === "killed") {
+        member.setLeader(0n, member.term);
+      }
+      member.condition = condition;
+      for (const side of [...member.sides]) side.onConditionChanged(wasFrozen);
+    }
 
-    if (member === this.#leader && !member.serves) this.#leader = undefined;
-    this.time.after(member.serves ? 0 : electionMs / 2, () => this.#announce(false));
+    if (this.#leader !== undefined && !this.#canLead(this.#leader)) {
+      this.#leader = undefined;
+      this.#leaderLostMs = this.time.nowMs;
+    }
+    if (condition === "stopping") this.#announce(true);
+    this.time.after(members[0]?.serves ? 0 : electionMs / 2, () => this.#announce(false));
     this.time.after(electionMs, () => this.#announce(true));
+  }
+
+  #canLead(member: ModelMember): boolean {
+    const areAllFull = this.members.every(({ condition }) => condition === "diskFull");
+    return this.hasQuorum && (member.serves || areAllFull);
   }
 
   #announce(hasTimedOut: boolean): void {
     if (this.#leader === undefined && hasTimedOut) {
-      this.#leader = this.members.find(({ serves }) => serves);
-      this.#term++;
+      this.#leader = this.members.find((member) => this.#canLead(member));
+      if (this.#leader !== undefined) this.#term++;
     }
 
     for (const member of this.members) {

@@ -12,7 +12,7 @@ function compare(ours: Outage, theirs: Outage): readonly string[] {
 
   for (let seed = 1; seed <= 300; seed++) {
     const scenario = drawScenario(new Prng(seed));
-    const sample = { episode: 0, client: "node", activity: "reading", failedCalls: 0, dials: 0 };
+    const sample = { episode: 0, traits: [], activity: "reading", failedCalls: 0, dials: 0 };
     const createResult = (outageMs: number): SeedResult => ({
       scenario,
       violation: undefined,

@@ -35,9 +35,9 @@ const mean = (values: readonly number[]): number =>
   values.reduce((sum, value) => sum + value, 0) / values.length;
 
 /** A kind is a fault, a circumstance, or a fault under a circumstance. */
-function listKinds(scenario: Scenario, { episode, client, activity }: Sample): readonly string[] {
+function listKinds(scenario: Scenario, { episode, traits, activity }: Sample): readonly string[] {
   const { fault, circumstances } = describeEpisode(scenario, episode);
-  const all = [...circumstances, `client ${client}`, `activity ${activity}`];
+  const all = [...circumstances, ...traits, `activity ${activity}`];
   return [fault, ...all, ...all.map((circumstance) => `${fault}, ${circumstance}`)];
 }
 

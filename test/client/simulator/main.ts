@@ -59,7 +59,8 @@ function reportViolation(seed: number, { violation, scenario }: SeedResult): voi
 
   const { atMs, property, message } = violation;
   const faults = scenario.episodes.map(({ fault }) => fault).join(", ");
-  const summary = `${scenario.route}; ${scenario.release}; ${faults}`;
+  const proxy = scenario.proxy === undefined ? "" : `, proxy ${scenario.proxy.filter}`;
+  const summary = `${scenario.route}${proxy}; ${scenario.release}; ${faults}`;
   const at = (atMs / 1_000).toFixed(1);
   console.log(`seed ${seed} (${summary}) fails at ${at} s: ${property}: ${message}`);
 }

@@ -4,16 +4,21 @@ import { emptyBytes, utf8Bytes, utf8Text } from "../../../src/base/bytes.ts";
 import {
   errAuthNotEnabled,
   errCannotServe,
+  errInvalidAuthToken,
   errLeaseNotFound,
+  errMalformed,
   errNoLeader,
   errNoSpace,
   errServiceNotServed,
+  errStopped,
   errTimeout,
+  errTimeoutLeaderFail,
+  errTooManyRequests,
   errUserEmpty,
 } from "../../../src/base/errors.ts";
-import { finalIfUnrouted, proxyFailure } from "../../../src/client/connection/proxyErrors.ts";
 import type { CallHead, TransportListener } from "../../../src/client/connection/transport.ts";
 import { parsed } from "../../../src/client/kv/results.ts";
+import { FenceLimit } from "../../../src/member/ordering/fenceLimit.ts";
 import {
   type Failure,
   heartbeatMs,
@@ -50,8 +55,10 @@ import {
   encodeWatchResponse,
 } from "../../../src/protocol/proto/watchCodec.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
+import { draining } from "./clientSide.ts";
 import { type ModelMember, slowMs } from "./cluster.ts";
 import type { Greeting, Receiver, SimSocket } from "./network.ts";
+import { applyFilter, createStatusFailure, isEtcdPath, type ProxyOptions } from "./proxy.ts";
 import type { VirtualTimer } from "./virtualTime.ts";
 
 export const leaseTtlSec = 6;
@@ -61,6 +68,12 @@ export const longBytes = 250_000;
 const shortBytes = 100;
 const requestMsMax = 7_000;
 const watchPath = "/etcdserverpb.Watch/Watch";
+const errEmptyFence = errMalformed("session must have 1 to 32 characters, not 0");
+const txnResponse = encode("etcdserverpb.TxnResponse", {
+  header: {},
+  succeeded: true,
+  responses: [{ response_range: { header: {} } }],
+});
 
 const writer = new Writer();
 
@@ -68,6 +81,8 @@ const writer = new Writer();
 interface Waiting {
   readonly id: number;
   readonly sinceMs: number;
+  /** It completes no earlier than this. */
+  readonly dueMs: number;
   readonly complete: () => void;
 }
 
@@ -78,29 +93,36 @@ interface OpenStream {
 }
 
 export class MemberSide implements Receiver {
-  readonly member: ModelMember;
+  member: ModelMember;
   owner = "";
+  connection: object = this;
 
   readonly #socket: SimSocket;
-  /** If a proxy ends the connection, the status with which it responds for a dead member. */
-  readonly #proxyStatus: number | undefined;
+  /** The proxy that ends the connection. */
+  readonly #proxy: ProxyOptions | undefined;
   readonly #headers = new Map<string, string>();
   readonly #waiting = new Set<Waiting>();
   readonly #streams = new Map<number, OpenStream>();
   /** The requests that a proxy has passed to a frozen member. */
   readonly #unread: ((side: Receiver) => void)[] = [];
+  /** Its ticks are milliseconds. */
+  readonly #fenceLimit = new FenceLimit(1);
   #heartbeat: VirtualTimer | undefined;
+  #isGreeted = false;
+  #isVanished = false;
   #isWebSocket = false;
   #cancelCount = 0;
 
-  constructor(member: ModelMember, socket: SimSocket, proxyStatus?: number) {
+  constructor(member: ModelMember, socket: SimSocket, proxy?: ProxyOptions) {
     this.member = member;
     this.#socket = socket;
-    this.#proxyStatus = proxyStatus;
+    this.#proxy = proxy;
     member.sides.add(this);
 
-    socket.on("data", ({ atMember, bytes }) => {
-      const isHeld = member.condition === "frozen" && this.#heartbeat !== undefined;
+    socket.on("data", ({ atMember, bytes, marks, path }) => {
+      // A proxy responds to these itself.
+      const isForProxy = marks === "ping" || this.#applyFilter(path) !== undefined;
+      const isHeld = this.member.condition === "frozen" && this.#isGreeted && !isForProxy;
       if (atMember !== undefined && isHeld) this.#unread.push(atMember);
       else atMember?.(this);
       // HTTP/2 acknowledges long requests as they arrive.
@@ -108,7 +130,7 @@ export class MemberSide implements Receiver {
     });
     socket.on("end", () => socket.end());
     socket.on("close", () => {
-      member.sides.delete(this);
+      this.member.sides.delete(this);
       if (this.#heartbeat !== undefined) this.#heartbeat.run = undefined;
     });
     if (this.#isRunning) socket.resume();
@@ -116,28 +138,73 @@ export class MemberSide implements Receiver {
 
   /** Whether the process at this end of the connection runs. */
   get #isRunning(): boolean {
-    return this.member.condition !== "frozen" || this.#proxyStatus !== undefined;
+    return this.member.condition !== "frozen" || this.#proxy !== undefined;
+  }
+
+  get responds(): boolean {
+    const { acceptsConnections, condition } = this.member;
+    const isOpen = !this.#socket.destroyed && !this.#socket.writableEnded && !this.#isVanished;
+    return isOpen && acceptsConnections && condition !== "frozen";
   }
 
   reset(): void {
     this.#socket.resetAndDestroy();
   }
 
+  setVanished(isVanished: boolean): void {
+    this.#isVanished = isVanished;
+    for (const socket of [this.#socket, this.#socket.peer]) {
+      if (isVanished) socket.pause();
+      else socket.resume();
+    }
+  }
+
+  onReplaced(member: ModelMember): void {
+    if (this.#proxy === undefined) return;
+    this.member.sides.delete(this);
+    this.member = member;
+    member.sides.add(this);
+  }
+
   onConditionChanged(wasFrozen: boolean): void {
     const { condition } = this.member;
     const hasRestarted = condition === "killed" || condition === "repairing";
 
-    if (hasRestarted && this.#proxyStatus === undefined) {
+    if (hasRestarted && this.#proxy === undefined) {
       this.reset();
     } else if (hasRestarted) {
       const ids = [...this.#streams.keys(), ...[...this.#waiting].map(({ id }) => id)];
-      for (const id of ids) this.#fail(id, proxyFailure(502));
+      for (const id of ids) this.#fail(id, createStatusFailure(watchPath, 502));
+    } else if (condition === "stopping") {
+      this.#drain();
     } else if (!this.#isRunning) {
       this.#socket.pause();
     } else if (wasFrozen) {
       this.#socket.resume();
       for (const request of this.#unread.splice(0)) request(this);
     }
+  }
+
+  #drain(): void {
+    if (this.#proxy === undefined) {
+      const atClient = (listener: TransportListener): void => listener.onGoAway?.();
+      this.#socket.write({ bytes: 20, marks: "goAway", ...(this.#isWebSocket && { atClient }) });
+    }
+    // With gRPC, it is the client that ends its streams at the announcement.
+    const failure = this.#isWebSocket || this.#proxy !== undefined ? errStopped : draining;
+    for (const id of this.#streams.keys()) this.#fail(id, failure);
+    this.#closeIfDrained();
+  }
+
+  /** A gRPC connection ends with its last call. */
+  #closeIfDrained(): void {
+    const isDirectGrpc = !this.#isWebSocket && this.#proxy === undefined;
+    if (!isDirectGrpc || this.member.condition !== "stopping") return;
+
+    // Calls that were sent before the announcement arrived are still served.
+    this.member.cluster.time.after(2 * this.#socket.delayMs + 2, () => {
+      if (this.#waiting.size === 0) this.#socket.end();
+    });
   }
 
   onLeaderChanged(): void {
@@ -151,35 +218,42 @@ export class MemberSide implements Receiver {
     const { nowMs } = member.cluster.time;
 
     for (const waiting of this.#waiting) {
-      const waitedMs = nowMs - waiting.sinceMs;
-      const isReady = member.keepsUp && (member.condition !== "slow" || waitedMs >= slowMs);
-      if (isReady) {
+      if (member.keepsUp && nowMs >= waiting.dueMs) {
         this.#waiting.delete(waiting);
         waiting.complete();
-      } else if (waitedMs >= requestMsMax) {
+        this.#closeIfDrained();
+      } else if (nowMs - waiting.sinceMs >= requestMsMax) {
         this.#fail(waiting.id, errTimeout);
       }
     }
 
     for (const [id, stream] of this.#streams) {
-      const isAlone = member.condition === "cutOff" && member.leader === 0n;
-      if (stream.requiresLeader && isAlone) this.#fail(id, errNoLeader);
+      const isApart = member.condition === "cutOff" || !member.cluster.hasQuorum;
+      if (stream.requiresLeader && isApart && member.leader === 0n) this.#fail(id, errNoLeader);
       else if (member.keepsUp) this.#sendEvents(id, stream);
     }
   }
 
-  onGreeting({ owner, isWebSocket }: Greeting): void {
+  onGreeting({ owner, connection, isWebSocket }: Greeting): void {
     const { cluster } = this.member;
     this.owner = owner;
-    cluster.onConnected(this, this.member);
-    this.#isWebSocket =
-      isWebSocket && this.#proxyStatus === undefined && cluster.options.release !== "etcd";
+    this.connection = connection;
+    this.#isGreeted = true;
+    this.#isWebSocket = isWebSocket;
+    cluster.listener.onConnected?.(this);
 
-    this.#socket.write({ bytes: shortBytes, isGreeting: true });
+    this.#socket.write({ bytes: shortBytes, marks: "greeting" });
     this.onLeaderChanged();
+    if (this.member.condition === "stopping") this.#drain();
+    if (!isWebSocket) return;
+
     this.#heartbeat = cluster.time.every(heartbeatMs, () => {
       if (this.#isRunning) this.#send(() => {});
     });
+  }
+
+  onPing(): void {
+    this.#socket.write({ bytes: 17 });
   }
 
   onHeader(name: string, value: string): void {
@@ -199,17 +273,31 @@ export class MemberSide implements Receiver {
     const isUnknown =
       path.startsWith(isEtcd ? "/quorlet." : "/quorlet.Inspect/") && (isEtcd || this.#isWebSocket);
 
-    if (member.condition === "killed") this.#failAsProxy(id, path);
+    const filtered = this.#applyFilter(path);
+    if (!isEtcdPath(path)) member.cluster.listener.onOtherPath?.(this, path);
+
+    if (filtered === "close") this.#socket.destroy();
+    else if (filtered !== undefined) this.#fail(id, filtered);
+    else if (this.#isAnsweredByProxy) this.#failAsProxy(id, path);
     else if (isUnknown) this.#fail(id, errServiceNotServed(path));
     else if (needsLeader && member.leader === 0n) this.#fail(id, errNoLeader);
     else this.#serve(id, path, message);
+  }
+
+  #applyFilter(path: string | undefined): ReturnType<typeof applyFilter> {
+    return this.#proxy && path !== undefined ? applyFilter(this.#proxy, path) : undefined;
+  }
+
+  get #isAnsweredByProxy(): boolean {
+    return this.#proxy !== undefined && !this.member.acceptsConnections;
   }
 
   onOpen({ id, flags }: OpenHead, path: string): void {
     const requiresLeader = (flags & StreamFlag.requiresLeader) !== 0;
     const { condition, leader } = this.member;
 
-    if (condition === "killed") this.#failAsProxy(id, path);
+    if (this.#isAnsweredByProxy) this.#failAsProxy(id, path);
+    else if (condition === "stopping") this.#fail(id, errStopped);
     else if (requiresLeader && leader === 0n) this.#fail(id, errNoLeader);
     else if (condition === "repairing") this.#fail(id, errCannotServe);
     else this.#streams.set(id, { path, requiresLeader });
@@ -229,7 +317,7 @@ export class MemberSide implements Receiver {
     const request = parsed(decodeWatchRequest(message));
     if (request.kind !== "create") return;
     const { watchId, startRevision } = request.create;
-    if (stream.requiresLeader) member.cluster.onRequest(this);
+    if (stream.requiresLeader) member.cluster.listener.onRequest?.(this);
 
     const nextRevision = startRevision || member.cluster.revision + 1;
     stream.watch = { id: Number(watchId), nextRevision };
@@ -258,19 +346,24 @@ export class MemberSide implements Receiver {
       case "/etcdserverpb.KV/Range":
         this.#afterQuorum(id, false, () => this.#asUser(id, () => this.#read(id, message)));
         break;
+      // Only transactions that read are modelled.
+      case "/etcdserverpb.KV/Txn":
+        this.#afterQuorum(id, false, () => this.#asUser(id, () => this.#respond(id, txnResponse)));
+        break;
       case "/etcdserverpb.KV/Put":
-        cluster.onRequest(this);
-        this.#afterQuorum(id, true, () => this.#put(id, message));
+        cluster.listener.onRequest?.(this);
+        this.#write(id, () => this.#put(id, message));
         break;
       case "/etcdserverpb.Lease/LeaseGrant":
-        this.#afterQuorum(id, true, () => this.#renew(id, BigInt(id), "onResponse"));
+        this.#write(id, () => this.#commit(id, () => this.#renew(id, BigInt(id), "onResponse")));
         break;
       case "/etcdserverpb.Lease/LeaseRevoke":
-        this.#afterQuorum(id, true, () => this.#fail(id, errLeaseNotFound));
+        this.#afterQuorum(id, true, () => this.#revoke(id, message));
         break;
       case fencePath:
         if (cluster.options.release !== "current") this.#fail(id, errServiceNotServed(path));
-        else this.#afterQuorum(id, true, () => this.#fence(id, message));
+        else if (message.length > 0) this.#fence(id, message);
+        else this.#asUser(id, () => this.#fail(id, errEmptyFence));
         break;
       default:
         throw new Error(`the model lacks ${path}`);
@@ -279,7 +372,7 @@ export class MemberSide implements Receiver {
 
   #greet(id: number): void {
     const { clusterId, historyId } = this.member.cluster.options;
-    const hello = { clusterId: clusterId.toString(16), historyId, id: `${this.member.id}` };
+    const hello = { clusterId: clusterId.toString(16), historyId, id: this.member.id.toString(16) };
     this.#respond(id, utf8Bytes(JSON.stringify(hello)));
   }
 
@@ -292,10 +385,11 @@ export class MemberSide implements Receiver {
   }
 
   #logIn(id: number): void {
+    const { cluster } = this.member;
     const respond = (): void =>
-      this.#respond(id, encode("etcdserverpb.AuthenticateResponse", { token: "token" }));
+      this.#respond(id, encode("etcdserverpb.AuthenticateResponse", { token: cluster.token }));
 
-    if (this.member.cluster.options.needsLogin) this.#afterQuorum(id, false, respond);
+    if (cluster.options.needsLogin) this.#afterQuorum(id, false, respond);
     else this.#fail(id, errAuthNotEnabled);
   }
 
@@ -305,9 +399,29 @@ export class MemberSide implements Receiver {
   }
 
   #fence(id: number, message: Uint8Array): void {
-    const { session, cancelCount } = parsed(fenceCodec.decode(message));
-    this.member.cluster.fences.set(session, cancelCount);
-    this.#respond(id);
+    const { member, session, cancelCount } = parsed(fenceCodec.decode(message));
+    const { cluster } = this.member;
+
+    const apply = (): void => {
+      cluster.fences.set(session, Math.max(cancelCount, cluster.fences.get(session) ?? 0));
+      this.#wait(id, cluster.drawAcknowledgementMs(member), () => this.#respond(id));
+    };
+
+    this.#write(id, () => {
+      if (!this.#fenceLimit.admits(this, cluster.time.nowMs)) {
+        this.#fail(id, errTooManyRequests);
+      } else if (cluster.failingFenceCount > 0) {
+        cluster.failingFenceCount--;
+        this.#fail(id, errTimeoutLeaderFail);
+      } else {
+        this.#commit(id, apply);
+      }
+    });
+  }
+
+  #revoke(id: number, message: Uint8Array): void {
+    this.member.cluster.listener.onRevoked?.(this, parsed(decodeLeaseIdRequest(message)).id);
+    this.#commit(id, () => this.#fail(id, errLeaseNotFound));
   }
 
   #checkHealth(id: number): void {
@@ -345,7 +459,7 @@ export class MemberSide implements Receiver {
   /** The value of a put begins with its number. */
   #put(id: number, message: Uint8Array): void {
     const { cluster } = this.member;
-    const { key, value } = parsed(decodePutRequest(message));
+    const { value } = parsed(decodePutRequest(message));
     const isFenced =
       this.#cancelCount < (cluster.fences.get(this.#headers.get(sessionHeader) ?? "") ?? 0);
 
@@ -354,15 +468,16 @@ export class MemberSide implements Receiver {
     } else if (cluster.hasAlarm) {
       this.#fail(id, errNoSpace);
     } else {
-      cluster.onApplied(utf8Text(key), Number.parseInt(utf8Text(value.subarray(0, 10)), 10));
-      this.#respond(id);
+      // Its place in the log is certain from now on, even if it is cancelled.
+      cluster.listener.onApplied?.(this, Number.parseInt(utf8Text(value.subarray(0, 10)), 10));
+      this.#commit(id, () => this.#respond(id));
     }
   }
 
   #renew(id: number, leaseId: bigint, event: "onResponse" | "onMessage"): void {
     const reply = { id: LeaseId(leaseId), ttlSec: leaseTtlSec };
     const response = Uint8Array.from(encodeLeaseTtlResponse(writer, this.member.header, reply));
-    this.member.cluster.onRenewal(this);
+    this.member.cluster.listener.onRenewal?.(this);
     this.#send((listener) => listener[event](id, response));
   }
 
@@ -392,27 +507,41 @@ export class MemberSide implements Receiver {
   }
 
   #asUser(id: number, serve: () => void): void {
-    const isDenied = this.member.cluster.options.needsLogin && !this.#headers.get("token");
-    if (isDenied) this.#fail(id, errUserEmpty);
-    else serve();
+    const { options, token: validToken } = this.member.cluster;
+    const token = this.#headers.get("token");
+
+    if (!options.needsLogin || token === validToken) serve();
+    else this.#fail(id, token ? errInvalidAuthToken : errUserEmpty);
+  }
+
+  #write(id: number, propose: () => void): void {
+    this.#afterQuorum(id, true, () => this.#asUser(id, propose));
+  }
+
+  #commit(id: number, complete: () => void): void {
+    this.#wait(id, this.member.cluster.drawCommitMs(), complete);
   }
 
   #afterQuorum(id: number, isWrite: boolean, complete: () => void): void {
-    const { member } = this;
-    const { time } = member.cluster;
-    const rejection = member.rejection(isWrite);
+    const rejection = this.member.rejection(isWrite);
 
-    if (rejection !== undefined) {
-      this.#fail(id, rejection);
-    } else if (member.keepsUp && member.condition !== "slow") {
+    if (rejection !== undefined) this.#fail(id, rejection);
+    else this.#wait(id, this.member.condition === "slow" ? slowMs : 0, complete);
+  }
+
+  /** Waits for this time, and until the member keeps up with a quorum. */
+  #wait(id: number, delayMs: number, complete: () => void): void {
+    const { time } = this.member.cluster;
+    if (delayMs === 0 && this.member.keepsUp) {
       complete();
-    } else {
-      this.#waiting.add({ id, sinceMs: time.nowMs, complete });
-      if (member.condition !== "slow") return;
-      time.after(slowMs + 1, () => {
-        if (member.condition !== "frozen") this.continue();
-      });
+      return;
     }
+
+    this.#waiting.add({ id, sinceMs: time.nowMs, dueMs: time.nowMs + delayMs, complete });
+    if (delayMs === 0) return;
+    time.after(delayMs, () => {
+      if (this.member.condition !== "frozen" && !this.#socket.destroyed) this.continue();
+    });
   }
 
   #respond(id: number, message?: Uint8Array, bytes = shortBytes): void {
@@ -422,7 +551,7 @@ export class MemberSide implements Receiver {
   }
 
   #failAsProxy(id: number, path: string): void {
-    this.#fail(id, finalIfUnrouted(path, proxyFailure(this.#proxyStatus ?? 502)));
+    this.#fail(id, createStatusFailure(path, this.#proxy?.deadStatus ?? 502));
   }
 
   #fail(id: number, failure: Failure): void {

@@ -11,8 +11,8 @@ export interface Figures {
 /** The figures of one client, for one activity within one episode. */
 export interface Sample extends Figures {
   readonly episode: number;
-  /** The platform of a typed client, or the name of another client. */
-  readonly client: string;
+  /** The kind of client, and its settings. */
+  readonly traits: readonly string[];
   readonly activity: string;
 }
 
@@ -22,9 +22,9 @@ export class Meter {
   #sample: Sample;
   #successMs = 0;
 
-  constructor(time: VirtualTime, client: string, activity: string) {
+  constructor(time: VirtualTime, traits: readonly string[], activity: string) {
     this.#time = time;
-    this.#sample = { episode: 0, client, activity, outageMs: 0, failedCalls: 0, dials: 0 };
+    this.#sample = { episode: 0, traits, activity, outageMs: 0, failedCalls: 0, dials: 0 };
   }
 
   /** Completes the current sample, and begins the next. */

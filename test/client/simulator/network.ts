@@ -3,24 +3,25 @@ import { EventEmitter } from "node:events";
 import { Socket } from "node:net";
 import type { CallHead, TransportListener } from "../../../src/client/connection/transport.ts";
 import type { OpenHead } from "../../../src/protocol/batch/callBatch.ts";
-import type { ModelMember, Side } from "./cluster.ts";
+import type { Side } from "./cluster.ts";
 import type { VirtualTime } from "./virtualTime.ts";
 
 export interface Greeting {
   readonly owner: string;
+  /** The client's record of the connection. */
+  readonly connection: object;
   readonly isWebSocket: boolean;
 }
 
 /** What a client can send to a member. */
 export interface Receiver extends Side {
-  readonly member: ModelMember;
   onGreeting(greeting: Greeting): void;
   onHeader(name: string, value: string): void;
   onCall(head: CallHead, path: string, message: Uint8Array): void;
   onOpen(head: OpenHead, path: string): void;
   onMessage(id: number, message: Uint8Array): void;
   onCancel(id: number): void;
-  /** Requests /readyz/linearizable_read. */
+  onPing(): void;
 }
 
 /** A packet has an effect on its receiver, unless it is an early part of a long message. */
@@ -28,8 +29,10 @@ export interface Packet {
   readonly bytes: number;
   readonly atMember?: (side: Receiver) => void;
   readonly atClient?: (listener: TransportListener) => void;
-  /** Marks the member's first packet, which completes the handshake. */
-  readonly isGreeting?: boolean;
+  /** A member's first packet completes the handshake, and a later one may announce its stop. */
+  readonly marks?: "greeting" | "goAway" | "ping";
+  /** The path of a call, which a proxy may examine. */
+  readonly path?: string;
 }
 
 const packetBytesMax = 16_384;
@@ -77,6 +80,10 @@ export class SimSocket {
     this.#time = time;
     this.#link = link;
     this.#direction = direction;
+  }
+
+  get delayMs(): number {
+    return this.#link.delayMs;
   }
 
   get asSocket(): Socket {

@@ -12,7 +12,8 @@ const patienceMs = 500;
 
 function connect(world: World, owner: string): SimSocket {
   const socket = world.routes.connectToGateway(new Link());
-  const greet = (member: Receiver): void => member.onGreeting({ owner, isWebSocket: false });
+  const greet = (member: Receiver): void =>
+    member.onGreeting({ owner, connection: socket, isWebSocket: false });
   socket.write({ bytes: 100, atMember: greet });
   socket.resume();
   return socket;
@@ -25,7 +26,7 @@ export function startShortRequests(
 ): void {
   const { time } = world;
   const random = world.createRandom();
-  const meter = world.createMeter("plain", "short requests");
+  const meter = world.createMeter(["client plain"], "short requests");
 
   time.every(600, () => {
     const socket = connect(world, "script");
@@ -40,7 +41,7 @@ export function startShortRequests(
       bytes: 100,
       atMember: (side) => {
         const { member } = side;
-        member.cluster.onRequest(side);
+        member.cluster.listener.onRequest?.(side);
         outcome = member.serves && member.cluster === world.routes.cluster ? "served" : "rejected";
       },
     });
@@ -57,7 +58,7 @@ export function startShortRequests(
 export function startStockClient(world: World, onSuccess: () => void): void {
   let socket: SimSocket | undefined;
   let id = 0;
-  const meter = world.createMeter("plain", "one connection");
+  const meter = world.createMeter(["client plain"], "one connection");
   const listener = {
     onFailure: (_id, { code }) => {
       // The revocation of a lease that does not exist has passed through the log.

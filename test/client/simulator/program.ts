@@ -4,70 +4,111 @@ import type { Prng } from "../../../src/base/prng.ts";
 import { CallError } from "../../../src/client/callError.ts";
 import { Client } from "../../../src/client/client.ts";
 import { asUser } from "../../../src/client/connection/authChannel.ts";
+import type { CallOptions } from "../../../src/client/connection/channel.ts";
 import type { MemberConnection } from "../../../src/client/connection/memberConnection.ts";
 import { SocketChannel } from "../../../src/client/connection/socketChannel.ts";
 import {
   handshakeMsDefault,
   type TransportListener,
 } from "../../../src/client/connection/transport.ts";
-import { connectOver, type Platform } from "./clientSide.ts";
+import { op } from "../../../src/client/kv/txn.ts";
+import { ClientSide } from "./clientSide.ts";
 import { leaseTtlSec, longBytes, longKey } from "./memberSide.ts";
 import type { Meter } from "./meter.ts";
-import { Link } from "./network.ts";
+import { createConnection, Link } from "./network.ts";
+import { PutLog } from "./putLog.ts";
 import { credentials, type Dialler } from "./routes.ts";
-import type { Activity } from "./scenario.ts";
+import { type Activity, type ClientSettings, describeClient } from "./scenario.ts";
 import type { World } from "./world.ts";
 
 /** The end of an `await using` block waits this long for the cluster. */
 const scopeEndMsMax = 2_100;
 const padding = " ".repeat(longBytes);
+/** A command dials each further endpoint this much later. */
+const staggerMs = 100;
 
-type ErrorListener = (program: Program, error: EtcdError) => void;
+/** A client that dials without pause has failed already, and would only make its seed expensive. */
+const answeredDialsMax = 300;
+
+export interface ProgramListener {
+  onDial(program: Program, connection: object): void;
+  onError(program: Program, error: EtcdError): void;
+  /** A put that has begun at this time has succeeded. */
+  onWritten(program: Program, startMs: number): void;
+}
 
 export class Program implements Dialler {
   readonly name: string;
-  readonly platform: Platform;
+  readonly settings: ClientSettings;
   readonly link = new Link();
   readonly routeRandom: Prng;
+  readonly puts: PutLog;
+  /** The leases whose scopes have ended, and when, until they are revoked or lost. */
+  readonly unrevoked = new Map<bigint, number>();
   activity: Activity = "idle";
   /** Since when the program has waited for a success that it can expect. */
   waitingSinceMs = 0;
-  /** The dials since the episode began. */
+  /** The dials since the fault began. */
   dialCount = 0;
-  /** Whether it has lost its last connection, and so accepts any cluster. */
-  hasLostAll = false;
   /** Whether its route has led it to another cluster. It is not checked from then on. */
   hasLeft = false;
-  /** The numbers of the puts that must never be applied. */
-  readonly rejectedPuts = new Set<number>();
-  /** The highest number of an applied put. */
-  appliedPut = 0;
+  /** Whether it is idle, and its former activity has ended. */
+  isAtRest = true;
 
   readonly #world: World;
-  readonly #onError: ErrorListener;
+  readonly #listener: ProgramListener;
   readonly #meter: Meter;
-  readonly #client: Client;
-  readonly #connections = new Set<MemberConnection>();
+  readonly #connections = new Map<MemberConnection, ClientSide>();
+  #hadPutOnClosedConnection = false;
+  #client: Client | undefined;
   #random: Prng;
   #work = new AbortController();
   #running: Promise<void> = Promise.resolve();
-  #lastPut = 0;
 
-  constructor(world: World, name: string, platform: Platform, onError: ErrorListener) {
-    this.#onError = onError;
+  constructor(world: World, index: number, settings: ClientSettings, listener: ProgramListener) {
+    const { release, proxy } = world.scenario;
     this.#world = world;
+    this.#listener = listener;
     this.#random = world.createRandom();
-    this.#meter = world.createMeter(platform, "idle");
+    this.#meter = world.createMeter(describeClient(settings), "idle");
     this.routeRandom = world.createRandom();
-    this.name = name;
-    this.platform = platform;
+    this.name = `${settings.platform}-${index}`;
+    this.settings = settings;
 
-    const channel = new SocketChannel(world.routes.urls, (url, to) => this.#dial(url, to));
-    this.#client = new Client(asUser(channel, world.scenario.needsLogin ? credentials : {}));
+    const hasFences = release === "current" && (proxy?.filter ?? "forwards") === "forwards";
+    this.puts = new PutLog({ isRepeatable: settings.isRepeatable, isOrderPromised: hasFences });
+  }
+
+  get hasStarted(): boolean {
+    return this.#client !== undefined;
   }
 
   get isConnected(): boolean {
-    return [...this.#connections].some(({ wasOpen }) => wasOpen);
+    return this.listOpenConnections().length > 0;
+  }
+
+  /** Whether a connection keeps the process alive. */
+  get holdsProcess(): boolean {
+    return [...this.#connections.values()].some(({ isHeld }) => isHeld);
+  }
+
+  get hasSentPut(): boolean {
+    const sides = [...this.#connections.values()];
+    return this.#hadPutOnClosedConnection || sides.some(({ hasSentPut }) => hasSentPut);
+  }
+
+  listOpenConnections(): readonly MemberConnection[] {
+    return [...this.#connections.keys()].filter(({ wasOpen }) => wasOpen);
+  }
+
+  start(): void {
+    const { routes, scenario } = this.#world;
+    const { retryForMs, startsLate, platform } = this.settings;
+    const routing = startsLate && platform === "grpc" ? { staggerMs } : {};
+
+    const dial = (url: string, listener: TransportListener): void => this.#dial(url, listener);
+    const channel = new SocketChannel(routes.urls, dial, { retryForMs }, routing);
+    this.#client = new Client(asUser(channel, scenario.needsLogin ? credentials : {}));
   }
 
   onMisrouted(): void {
@@ -84,15 +125,20 @@ export class Program implements Dialler {
   }
 
   begin(activity: Activity): void {
+    const client = this.#client;
+    if (client === undefined) return;
+
+    this.#world.log(`${this.name} is ${activity}`);
     this.#work.abort();
     this.#work = new AbortController();
     this.#random = this.#world.createRandom();
     this.#meter.split({ activity });
     this.activity = activity;
+    this.isAtRest = false;
     this.restartWait();
 
     const { signal } = this.#work;
-    this.#running = this.#running.then(() => this.#repeat(activity, signal));
+    this.#running = this.#running.then(() => this.#repeat(client, activity, signal));
   }
 
   #dial(url: string, listener: TransportListener): void {
@@ -102,40 +148,59 @@ export class Program implements Dialler {
     this.#world.log(`${this.name} dials ${url}`);
 
     const connection = listener as MemberConnection;
-    const socket = routes.connect(url, connection.firstAddress, this);
-    this.#connections.add(connection);
-    connection.signal.addEventListener("abort", () => {
-      this.#connections.delete(connection);
-      const isLost = connection.wasOpen && connection.closeReason !== "";
-      const hasOther = routes.urls.length > 1 && this.isConnected;
-      if (isLost && !hasOther) this.hasLostAll = true;
-    });
+    this.#listener.onDial(this, connection);
+    const socket =
+      this.dialCount > answeredDialsMax
+        ? createConnection(time, this.link)
+        : routes.connect(url, connection.firstAddress, this);
+    const attempt = { time, owner: this.name, timeoutMs: handshakeMsDefault };
+    const { platform } = this.settings;
+    const side = new ClientSide(socket, listener, { ...attempt, platform });
+    this.#connections.set(connection, side);
 
-    const { name: owner, platform } = this;
-    connectOver(socket, listener, { time, owner, platform, timeoutMs: handshakeMsDefault });
+    connection.signal.addEventListener("abort", () => {
+      this.#hadPutOnClosedConnection ||= side.hasSentPut;
+      this.#connections.delete(connection);
+      this.#world.log(`${this.name} leaves ${url}: ${connection.closeReason || "closed"}`);
+    });
   }
 
-  async #repeat(activity: Activity, signal: AbortSignal): Promise<void> {
-    const world = this.#world;
+  async #repeat(client: Client, activity: Activity, signal: AbortSignal): Promise<void> {
+    const { time, pauseMs } = this.#world;
+    this.isAtRest = activity === "idle" && !signal.aborted;
+
+    if (activity === "streaming") {
+      this.#stream(client, signal);
+      return;
+    }
 
     while (!signal.aborted && activity !== "idle") {
       try {
-        if (activity === "reading") await this.#read(signal);
-        else if (activity === "writing") await this.#write(signal);
-        else if (activity === "watching") await this.#watch(signal);
-        else await this.#holdLease(signal);
+        if (activity === "reading") await this.#read(client, signal);
+        else if (activity === "writing") await this.#write(client, signal);
+        else if (activity === "watching") await this.#watch(client, signal);
+        else await this.#holdLease(client, signal);
       } catch (error) {
-        if (!(error instanceof EtcdError)) {
-          world.fail("simulator", `${error}`);
-          return;
-        }
-        if (signal.aborted) return;
-
-        world.log(`${this.name} (${activity}): ${error.message}`);
-        this.#meter.onFailure();
-        this.#onError(this, error);
+        this.#onError(error, signal);
       }
-      await world.time.sleep(world.pauseMs * (0.5 + this.#random.integer(100) / 100));
+      if (!signal.aborted) await time.sleep(pauseMs * (0.5 + this.#random.integer(100) / 100));
+    }
+  }
+
+  #stream(client: Client, signal: AbortSignal): void {
+    const timer = this.#world.time.every(this.settings.streamingMs ?? 0, () => {
+      if (signal.aborted) timer.run = undefined;
+      else this.#write(client, signal).catch((error) => this.#onError(error, signal));
+    });
+  }
+
+  #onError(error: unknown, signal: AbortSignal): void {
+    if (!(error instanceof EtcdError)) {
+      this.#world.fail("simulator", `${error}`);
+    } else if (!signal.aborted) {
+      this.#world.log(`${this.name} (${this.activity}): ${error.message}`);
+      this.#meter.onFailure();
+      this.#listener.onError(this, error);
     }
   }
 
@@ -143,32 +208,43 @@ export class Program implements Dialler {
     return this.#world.network.hasLongMessages && this.#random.oneIn(4);
   }
 
-  async #read(signal: AbortSignal): Promise<void> {
-    await this.#client.get(this.#isNextLong ? longKey : "short", { signal });
+  #createOptions(signal: AbortSignal): CallOptions {
+    const { timeoutMs, isRepeatable } = this.settings;
+    return { signal, repeatable: isRepeatable, ...(timeoutMs !== undefined && { timeoutMs }) };
+  }
+
+  async #read(client: Client, signal: AbortSignal): Promise<void> {
+    const options = this.#createOptions(signal);
+    if (this.#random.oneIn(4)) await client.txn().then(op.get("short")).commit(options);
+    else await client.get(this.#isNextLong ? longKey : "short", options);
     this.onSuccess();
   }
 
-  async #write(signal: AbortSignal): Promise<void> {
-    this.#lastPut++;
-    const number = this.#lastPut;
+  async #write(client: Client, signal: AbortSignal): Promise<void> {
+    const startMs = this.#world.time.nowMs;
+    const number = this.puts.begin();
+    let isExcluded = false;
 
     try {
       const value = this.#isNextLong ? `${number}${padding}` : `${number}`;
-      await this.#client.put(this.name, value, { signal });
+      await client.put(this.name, value, this.#createOptions(signal));
     } catch (error) {
-      if (error instanceof CallError && !error.maybeApplied) {
-        this.rejectedPuts.add(number);
-        if (this.appliedPut === number) this.#world.fail("Order", `${error.message}, but applied`);
-      }
+      isExcluded = error instanceof CallError && !error.maybeApplied;
       throw error;
+    } finally {
+      const breach = this.puts.onEnded(number, { isExcluded });
+      if (breach !== undefined) {
+        this.#world.fail("Order", `put ${number} of ${this.name} ${breach}`);
+      }
     }
+    this.#listener.onWritten(this, startMs);
     this.onSuccess();
   }
 
-  async #watch(signal: AbortSignal): Promise<void> {
+  async #watch(client: Client, signal: AbortSignal): Promise<void> {
     let expected = this.#world.routes.cluster.revision + 1;
 
-    for await (const { pair } of this.#client.watch("watched", { from: expected, signal })) {
+    for await (const { pair } of client.watch("watched", { from: expected, signal })) {
       if (pair.modRevision !== expected && !this.hasLeft) {
         this.#world.fail("Order", `${this.name} got ${pair.modRevision} instead of ${expected}`);
       }
@@ -177,10 +253,10 @@ export class Program implements Dialler {
     }
   }
 
-  /** The members report the renewals. */
-  async #holdLease(signal: AbortSignal): Promise<void> {
+  /** The members report the renewals and the revocation. */
+  async #holdLease(client: Client, signal: AbortSignal): Promise<void> {
     const { time } = this.#world;
-    const lease = await this.#client.lease({ ttl: leaseTtlSec, signal });
+    const lease = await client.lease({ ttl: leaseTtlSec, signal });
 
     await new Promise<void>((resolve) => {
       signal.addEventListener("abort", () => resolve());
@@ -192,6 +268,8 @@ export class Program implements Dialler {
     const fail = (reason: unknown): void =>
       this.#world.fail("Progress", `the scope of the lease of ${this.name} ${reason}`);
     const timer = time.after(scopeEndMsMax, () => fail("does not end"));
+    this.unrevoked.set(lease.id, time.nowMs);
+    lease.lost.addEventListener("abort", () => this.unrevoked.delete(lease.id));
     await lease[Symbol.asyncDispose]().catch((error) => fail(`ends with ${error}`));
     timer.run = undefined;
   }

@@ -4,7 +4,7 @@ import { ClusterTracker } from "../../../src/gateway/follow/clusterTracker.ts";
 import type { Access } from "../../../src/gateway/follow/memberSession.ts";
 import { Gateway } from "../../../src/gateway/gateway.ts";
 import { parseUpstream } from "../../../src/gateway/upstreams.ts";
-import { connectOver } from "./clientSide.ts";
+import { ClientSide } from "./clientSide.ts";
 import { ModelCluster, type ModelMember } from "./cluster.ts";
 import { MemberSide } from "./memberSide.ts";
 import type { Meter } from "./meter.ts";
@@ -13,6 +13,8 @@ import type { Scenario } from "./scenario.ts";
 import type { VirtualTime } from "./virtualTime.ts";
 
 export const credentials = { user: "user", password: "password" };
+
+const firstForwardedPort = 12_379;
 
 export interface Dialler {
   readonly link: Link;
@@ -25,25 +27,29 @@ export interface Dialler {
 interface Surroundings {
   readonly time: VirtualTime;
   readonly scenario: Scenario;
-  createMeter(client: string, activity: string): Meter;
+  createRandom(): Prng;
+  createMeter(traits: readonly string[], activity: string): Meter;
   log(line: string): void;
 }
 
 export class Routes {
-  readonly cluster: ModelCluster;
+  /** The cluster that the clients are meant to use. A restore replaces it. */
+  cluster: ModelCluster;
   readonly stranger: ModelCluster;
   /** It runs on the gateway's host, and has all the IDs of `cluster`. */
   readonly localCopy: ModelCluster;
-  /** The member at each of the three addresses. */
-  readonly hosts: ModelMember[];
   readonly urls: readonly string[];
   readonly gateway: Gateway | undefined;
   readonly gatewayLog: string[] = [];
+  tracker: ClusterTracker | undefined;
   handshakeMs = 0;
   leadsToStranger = false;
 
   readonly #time: VirtualTime;
   readonly #scenario: Scenario;
+  readonly #commitRandom: Prng;
+  /** The member at each of the three addresses. */
+  readonly #hosts: ModelMember[];
   readonly #localLink = new Link();
   readonly #accepted = new Set<SimSocket>();
   readonly #diallers = new Map<SimSocket, Dialler>();
@@ -56,20 +62,22 @@ export class Routes {
     this.#time = time;
     this.#scenario = scenario;
 
-    const options = { release, needsLogin, clusterId: 0xc1n, historyId: "a1" };
+    const options = { release, needsLogin, clusterId: 0xc1n, historyId: "a1", firstMemberId: 1n };
+    const random = world.createRandom();
+    this.#commitRandom = random;
     const clusterId = isStrangerAlike ? options.clusterId : 0xc2n;
-    this.cluster = new ModelCluster(time, options);
-    this.stranger = new ModelCluster(time, { ...options, clusterId, historyId: "a2" });
-    this.localCopy = new ModelCluster(time, options);
+    this.cluster = new ModelCluster(time, random, options);
+    this.stranger = new ModelCluster(time, random, { ...options, clusterId, historyId: "a2" });
+    this.localCopy = new ModelCluster(time, random, options);
     // A client that ignores the IDs prefers the leader with the highest term.
     for (const member of this.stranger.members) member.setLeader(member.id, 100);
-    this.hosts = [...this.cluster.members];
+    this.#hosts = [...this.cluster.members];
 
-    const memberUrls = this.hosts.map(({ clientUrl }) => clientUrl);
+    const memberUrls = this.#hosts.map(({ clientUrl }) => clientUrl);
     this.urls = route === "endpoints" ? memberUrls : ["http://front:2379"];
     if (route !== "gateway" && route !== "follow") return;
 
-    const meter = world.createMeter("gateway", "idle");
+    const meter = world.createMeter(["client gateway"], "idle");
     this.gateway = this.#startGateway(memberUrls, meter, (line) => {
       this.gatewayLog.push(line);
       world.log(`gateway: ${line}`);
@@ -110,40 +118,65 @@ export class Routes {
     for (const socket of [...this.#accepted]) socket.resetAndDestroy();
   }
 
+  resetStrangerConnections(index: number): void {
+    for (const side of [...this.stranger.memberAt(index).sides]) side.reset();
+  }
+
+  setHost(index: number, member: ModelMember): void {
+    const former = this.#hosts[index];
+    this.#hosts[index] = member;
+    if (former === undefined || former === member) return;
+    for (const side of [...former.sides]) side.onReplaced(member);
+  }
+
+  /** The new cluster has the revisions of the former one, and no addresses yet. */
+  restoreCluster(): ModelCluster {
+    const { options, eventBytes, listener } = this.cluster;
+    // The IDs follow from the cluster's token, which the operator may change.
+    const ids = this.#scenario.isStrangerAlike ? {} : { clusterId: 0xc3n, firstMemberId: 11n };
+    const restored = { ...options, ...ids, historyId: "a3" };
+
+    this.cluster = new ModelCluster(this.#time, this.#commitRandom, restored);
+    this.cluster.eventBytes.splice(0, Number.POSITIVE_INFINITY, ...eventBytes);
+    this.cluster.listener = listener;
+    return this.cluster;
+  }
+
   #choose(url: string, firstAddress: number, dialler: Dialler): ModelMember | undefined {
-    const { route, proxyStatus } = this.#scenario;
+    const { route, proxy } = this.#scenario;
     if (route === "endpoints") return this.#hostAt(url);
 
     // A dial tries the next address if one refuses, and so does a balancer.
-    const accepts = ({ condition }: ModelMember): boolean =>
-      condition !== "killed" || proxyStatus !== undefined;
+    const accepts = (member: ModelMember): boolean =>
+      member.acceptsConnections || proxy !== undefined;
     if (route === "name") {
-      return [0, 1, 2].flatMap((i) => this.hosts[(firstAddress + i) % 3] ?? []).find(accepts);
+      return [0, 1, 2].flatMap((i) => this.#hosts[(firstAddress + i) % 3] ?? []).find(accepts);
     }
 
     const strangers = this.leadsToStranger ? this.stranger.members.slice(0, 1) : [];
-    const choices = [...this.hosts, ...strangers].filter(accepts);
+    const choices = [...this.#hosts, ...strangers].filter(accepts);
     const member = choices[dialler.routeRandom.integer(choices.length)];
     if (!member?.serves || member.cluster !== this.cluster) dialler.onMisrouted();
     return member;
   }
 
   #hostAt(url: string): ModelMember | undefined {
-    const { hostname } = new URL(url);
-    if (hostname === "localhost") return this.localCopy.members[2];
-    return this.hosts[Number(hostname.slice(1)) - 1];
+    const { hostname, port } = new URL(url);
+    if (hostname === this.#scenario.advertisedHost) return this.localCopy.members[2];
+    if (hostname === "127.0.0.1") return this.#hosts[Number(port) - firstForwardedPort];
+    return this.#hosts[Number(hostname.slice(1)) - 1];
   }
 
   #accept(member: ModelMember | undefined, socket: SimSocket): void {
-    const { proxyStatus } = this.#scenario;
-    const isRefused = member?.condition === "killed" && proxyStatus === undefined;
+    const { proxy } = this.#scenario;
+    const isRefused = !member?.acceptsConnections && proxy === undefined;
     if (member === undefined || isRefused) socket.resetAndDestroy();
-    else new MemberSide(member, socket, proxyStatus);
+    else new MemberSide(member, socket, proxy);
   }
 
   #connectFromGateway(url: string): SimSocket | undefined {
     const member = this.#hostAt(url);
-    if (member === undefined || member.condition === "killed") return undefined;
+    if (!member?.acceptsConnections) return undefined;
 
     const socket = createConnection(this.#time, this.#localLink);
     this.#accept(member, socket.peer);
@@ -151,10 +184,12 @@ export class Routes {
   }
 
   #startGateway(memberUrls: readonly string[], meter: Meter, log: (line: string) => void): Gateway {
-    const { route, gatewayHasLogin, needsLogin, advertisesLoopback } = this.#scenario;
-    const upstreams = memberUrls.map((url) => parseUpstream(url));
-    for (const { members } of advertisesLoopback ? [this.cluster, this.localCopy] : []) {
-      Object.assign(members[2] ?? {}, { clientUrl: "http://localhost:2379" });
+    const { route, gatewayHasLogin, needsLogin, advertisedHost } = this.#scenario;
+    const upstreams = memberUrls.map((url, i) =>
+      parseUpstream(advertisedHost === "0.0.0.0" ? `127.0.0.1:${firstForwardedPort + i}` : url),
+    );
+    for (const cluster of advertisedHost === undefined ? [] : [this.cluster, this.localCopy]) {
+      cluster.memberAt(2).clientUrl = `http://${advertisedHost}:2379`;
     }
 
     const gateway = new Gateway({
@@ -191,10 +226,10 @@ export class Routes {
 
         onStep?.("", true);
         const attempt = { time: this.#time, owner: "gateway", timeoutMs };
-        connectOver(socket, listener, { ...attempt, platform: "grpc" });
+        new ClientSide(socket, listener, { ...attempt, platform: "grpc" });
       },
     };
-    new ClusterTracker(gateway, { upstreams, access, listeners: [], log });
+    this.tracker = new ClusterTracker(gateway, { upstreams, access, listeners: [], log });
     return gateway;
   }
 }

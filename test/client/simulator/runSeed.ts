@@ -1,12 +1,13 @@
 // One run of the simulator: it plays the episodes of a seed, and tells the checkers what happens.
 import { Prng } from "../../../src/base/prng.ts";
 import { Checkers, progressMsMax } from "./checkers.ts";
+import { injectFault } from "./faults.ts";
 import { longBytes } from "./memberSide.ts";
 import type { Sample } from "./meter.ts";
 import { Program } from "./program.ts";
+import { drawScenarioOfSeed } from "./rareSituations.ts";
 import {
   activities,
-  drawScenario,
   type Episode,
   type Network,
   pick,
@@ -15,6 +16,11 @@ import {
 } from "./scenario.ts";
 import { VirtualTime } from "./virtualTime.ts";
 import { type Trace, type Violation, World } from "./world.ts";
+
+/** Tokens also expire when a fault begins. */
+const tokenTtlMs = 12_000;
+/** The effects of an earlier activity or fault have ended after this time. */
+const idleSettlingMs = 15_000;
 
 export interface SeedResult {
   readonly scenario: Scenario;
@@ -33,7 +39,7 @@ export type RunSeed = typeof runSeed;
 export async function runSeed(seed: number, options: SeedOptions = {}): Promise<SeedResult> {
   const { trace, variant = 0 } = options;
   const random = new Prng(seed);
-  const scenario = drawScenario(random);
+  const scenario = drawScenarioOfSeed(seed, random);
   const time = new VirtualTime();
   const restoreTime = time.install(new Prng(random.bits32() + variant));
 
@@ -54,50 +60,45 @@ export async function runSeed(seed: number, options: SeedOptions = {}): Promise<
 class Run {
   readonly #world: World;
   readonly #random: Prng;
-  readonly #programs: readonly Program[];
   readonly #checkers: Checkers;
+  readonly #programs: readonly Program[];
 
   constructor(world: World) {
+    const programs: Program[] = [];
     this.#world = world;
     this.#random = world.createRandom();
-    this.#programs = world.scenario.platforms.map(
-      (platform, i) =>
-        new Program(world, `${platform}-${i}`, platform, (program, error) =>
-          this.#checkers.onError(program, error),
-        ),
-    );
-    this.#checkers = new Checkers(world, this.#programs);
+    this.#checkers = new Checkers(world, programs);
+    this.#programs = programs;
+
+    for (const [index, settings] of world.scenario.clients.entries()) {
+      const program = new Program(world, index, settings, this.#checkers);
+      programs.push(program);
+      if (!settings.startsLate) program.start();
+    }
   }
 
   async play(): Promise<void> {
     const world = this.#world;
-    const random = this.#random;
-    const { time, scenario } = world;
-    const { cluster } = world.routes;
+    const { time, scenario, routes } = world;
 
     time.every(world.pauseMs, () => {
-      const isLong = world.network.hasLongMessages && cluster.revision % 20 === 0;
-      cluster.publish(isLong ? longBytes : 0);
+      const isLong = world.network.hasLongMessages && routes.cluster.revision % 20 === 0;
+      routes.cluster.publish(isLong ? longBytes : 0);
     });
+    if (scenario.tokensExpire) time.every(tokenTtlMs, () => routes.cluster.expireTokens());
     time.every(500, () => this.#checkers.check());
     await time.pass(100);
 
     for (const [index, episode] of scenario.episodes.entries()) {
-      this.#setNetwork(episode);
-      for (const program of this.#programs) {
-        if (program.activity === "idle" || random.oneIn(2)) this.#changeActivity(program);
-      }
-
-      await time.pass(1_000 + random.integer(2_000));
-      await this.#playEpisode(episode);
+      await this.#prepare(episode);
+      await this.#playFault(episode);
       for (const meter of world.meters) meter.split({ episode: index + 1 });
     }
   }
 
   #changeActivity(program: Program): void {
     const activity = pick(this.#random, [...activities, "writing"] as const);
-    this.#world.log(`${program.name} is ${activity}`);
-    program.begin(activity);
+    program.begin(program.settings.streamingMs === undefined ? activity : "streaming");
   }
 
   #setNetwork(network: Network): void {
@@ -107,21 +108,55 @@ class Run {
     for (const { link } of this.#programs) Object.assign(link, { delayMs, bytesPerMs });
   }
 
-  async #playEpisode(episode: Episode): Promise<void> {
+  async #prepare(episode: Episode): Promise<void> {
+    const { time } = this.#world;
+    const random = this.#random;
+    this.#setNetwork(episode);
+
+    if (episode.hasLongIdleTime) {
+      for (const program of this.#programs) program.begin("idle");
+      await time.pass(idleSettlingMs);
+      this.#checkers.onIdleTimeBegun();
+      await time.pass(45_000 + random.integer(30_000));
+      this.#checkers.onIdleTimeEnded();
+    }
+
+    for (const program of this.#programs) {
+      if (program.activity === "idle" || random.oneIn(2)) this.#changeActivity(program);
+    }
+    await time.pass(1_000 + random.integer(2_000));
+  }
+
+  async #playFault(episode: Episode): Promise<void> {
     const world = this.#world;
     const random = this.#random;
-    const { time } = world;
+    const { time, routes, scenario } = world;
     const durationMs = episode.isLong ? progressMsMax + 5_000 : 200 + random.integer(5_000);
 
     world.log(`fault ${episode.fault} of member ${episode.victim + 1}`);
     this.#checkers.onFault(episode);
-    const heal = this.#inject(episode);
+    if (scenario.tokensExpire) routes.cluster.expireTokens();
+    const heal = injectFault(world, episode);
+    routes.cluster.failingFenceCount = episode.failingFenceCount;
+
+    // Most happens before the clients have left the faulty member.
+    const drawDelayMs = (): number =>
+      random.integer(Math.min(durationMs, pick(random, [1_000, 4_000, durationMs])));
     const changing = pick(random, this.#programs);
-    time.after(random.integer(durationMs), () => this.#changeActivity(changing));
+    time.after(drawDelayMs(), () => this.#changeActivity(changing));
+
+    for (const program of this.#programs) {
+      if (program.hasStarted || episode !== scenario.episodes.at(-1)) continue;
+      time.after(drawDelayMs(), () => {
+        program.start();
+        this.#changeActivity(program);
+      });
+    }
+
     if (episode.hasLateReset) {
       time.after(durationMs - 4_000, () => {
         this.#checkers.onLateReset();
-        world.routes.resetConnections();
+        routes.resetConnections();
       });
     }
     await time.pass(durationMs);
@@ -129,43 +164,7 @@ class Run {
     world.log("the fault ends");
     this.#checkers.onHealed();
     heal();
-    await time.pass(3_000);
-  }
-
-  /** @returns a function that ends the fault. */
-  #inject({ fault, victim }: Episode): () => void {
-    const { routes, time, scenario } = this.#world;
-    const { cluster, stranger, hosts } = routes;
-    const member = cluster.members[victim];
-    const other = stranger.members[victim];
-    if (fault === "none" || member === undefined || other === undefined) return () => {};
-
-    if (fault === "reset") {
-      routes.resetConnections();
-      return () => {};
-    }
-
-    if (fault === "alarm") {
-      cluster.hasAlarm = true;
-      return () => {
-        cluster.hasAlarm = false;
-      };
-    }
-
-    routes.leadsToStranger = scenario.hasStranger;
-    cluster.setCondition(member, fault === "replaced" ? "killed" : fault);
-    const replacement = time.after(1_500, () => {
-      if (fault === "replaced") hosts[victim] = other;
-    });
-
-    return () => {
-      replacement.run = undefined;
-      routes.leadsToStranger = false;
-      if (hosts[victim] === other) {
-        for (const side of [...other.sides]) side.reset();
-      }
-      hosts[victim] = member;
-      cluster.setCondition(member, "healthy");
-    };
+    // Without a quorum, the clients' progress can only be checked afterwards.
+    await time.pass(episode.fault === "quorumLost" ? progressMsMax + 1_000 : 3_000);
   }
 }

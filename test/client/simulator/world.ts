@@ -2,7 +2,13 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import { Meter } from "./meter.ts";
 import { Routes } from "./routes.ts";
-import { crowdSizeMin, type Network, type Scenario, splitRandom } from "./scenario.ts";
+import {
+  crowdSizeMin,
+  fastBytesPerMs,
+  type Network,
+  type Scenario,
+  splitRandom,
+} from "./scenario.ts";
 import type { VirtualTime } from "./virtualTime.ts";
 
 export interface Violation {
@@ -20,7 +26,12 @@ export class World {
   readonly meters: Meter[] = [];
   /** The average time between two requests of a program, and between two events. */
   readonly pauseMs: number;
-  network: Network = { delayMs: 1, bytesPerMs: 100_000, handshakeMs: 0, hasLongMessages: false };
+  network: Network = {
+    delayMs: 1,
+    bytesPerMs: fastBytesPerMs,
+    handshakeMs: 0,
+    hasLongMessages: false,
+  };
   violation: Violation | undefined;
 
   readonly #random: Prng;
@@ -31,8 +42,18 @@ export class World {
     this.#random = random;
     this.scenario = scenario;
     this.#trace = trace;
-    this.pauseMs = scenario.platforms.length >= crowdSizeMin ? 2_000 : 500;
+    this.pauseMs = scenario.clients.length >= crowdSizeMin ? 2_000 : 500;
     this.routes = new Routes(this);
+  }
+
+  /** Whether the route is a gateway that can check the members. */
+  get isObserved(): boolean {
+    return this.scenario.route === "follow" && this.scenario.gatewayHasLogin;
+  }
+
+  /** The names of programs end with their index. */
+  isProgram(owner: string): boolean {
+    return /-\d+$/.test(owner);
   }
 
   /** Each part of a run has its own numbers, so that the client's behaviour cannot shift them. */
@@ -40,8 +61,8 @@ export class World {
     return splitRandom(this.#random);
   }
 
-  createMeter(client: string, activity: string): Meter {
-    const meter = new Meter(this.time, client, activity);
+  createMeter(traits: readonly string[], activity: string): Meter {
+    const meter = new Meter(this.time, traits, activity);
     this.meters.push(meter);
     return meter;
   }

@@ -1,0 +1,47 @@
+// Situations that have hurt users, and that too few seeds would contain by chance.
+import type { Prng } from "../../../src/base/prng.ts";
+import { drawScenario, fastBytesPerMs, type Scenario } from "./scenario.ts";
+
+const listFaults = ({ episodes }: Scenario): string =>
+  episodes.map(({ fault, isLong }) => (isLong ? fault : "short")).join();
+
+const isFast = ({ episodes }: Scenario): boolean =>
+  episodes.every((one) => one.bytesPerMs === fastBytesPerMs && one.handshakeMs === 0);
+
+const hasProxyEndpoints = ({ route, proxy }: Scenario): boolean =>
+  route === "endpoints" && proxy !== undefined;
+
+const situations: readonly ((scenario: Scenario) => boolean)[] = [
+  // A write has an unknown outcome behind a proxy that passes no fence.
+  (scenario) =>
+    ["denies", "resets"].includes(scenario.proxy?.filter ?? "") &&
+    /^(vanished|frozen)/.test(listFaults(scenario)),
+
+  // The proxy of a former member outlasts a restore.
+  (scenario) => hasProxyEndpoints(scenario) && /restoredInPart/.test(listFaults(scenario)),
+
+  // A connection that a proxy has kept through a restore becomes silent.
+  (scenario) => scenario.proxy !== undefined && listFaults(scenario) === "restored,vanished",
+
+  // A script starts while one of its endpoints is the proxy of a frozen member.
+  (scenario) =>
+    hasProxyEndpoints(scenario) &&
+    scenario.clients.some(({ startsLate }) => startsLate) &&
+    scenario.episodes.at(-1)?.fault === "frozen",
+
+  // The scope of a lease may end, or a steady writer continue, on a silent connection.
+  (scenario) => isFast(scenario) && listFaults(scenario) === "vanished",
+
+  // The search of a client whose member cannot serve meets another cluster.
+  (scenario) => scenario.hasStranger && /^(cutOff|repairing)/.test(listFaults(scenario)),
+];
+
+/** Every tenth seed draws scenarios until one contains the situation whose turn it is. */
+export function drawScenarioOfSeed(seed: number, random: Prng): Scenario {
+  const isWanted = seed % 10 === 0 ? situations[(seed / 10) % situations.length] : undefined;
+
+  for (;;) {
+    const scenario = drawScenario(random);
+    if (isWanted?.(scenario) !== false) return scenario;
+  }
+}
