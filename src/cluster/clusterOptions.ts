@@ -351,5 +351,7 @@ export function toServerSettings(
     requests: resolveRequestLimits(options.requests ?? {}),
     compaction: { snapshotEntries, catchUpEntries },
     placement: { arbiter },
+    // `startMembers` begins the election, also with lease reads or without a member that failed.
+    electsEarly: false,
   });
 }

@@ -172,6 +172,7 @@ function bootRaft(
       preVote: settings.preVote,
       checkQuorum: true,
       isArbiter: settings.placement.arbiter,
+      electsEarly: settings.electsEarly,
       readMode: settings.leaseReads ? "lease" : "readIndex",
       applied,
       configurations: members.configurations,

@@ -15,6 +15,8 @@ export interface MemberSettings {
   readonly timing: MemberTiming;
   /** Whether a member asks for pre-votes before it campaigns. */
   readonly preVote: boolean;
+  /** Whether the first election begins as soon as all voters have compared their histories. */
+  readonly electsEarly: boolean;
   /** Whether the leader serves linearizable reads under its lease, without a quorum round. */
   readonly leaseReads: boolean;
   readonly placement: Placement;
@@ -54,6 +56,7 @@ export interface MemberSettings {
 export const defaultMemberSettings: MemberSettings = {
   timing: defaultTiming,
   preVote: true,
+  electsEarly: true,
   leaseReads: false,
   placement: { leaderPriority: 0, readReplica: false, arbiter: false },
   changePolicy: { strict: true, learnersMax: 1, promoteLearners: false },

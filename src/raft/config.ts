@@ -37,6 +37,8 @@ export interface RaftConfig {
   readonly readMode: "readIndex" | "lease";
   /** This voter campaigns only after the others have had their chance; see failover.ts. */
   readonly isArbiter?: boolean;
+  /** The first election after the boot need not wait for a timeout; see failover.ts. */
+  readonly electsEarly?: boolean;
 
   /** Last index that the state machine has applied at boot. */
   readonly applied: LogIndex;

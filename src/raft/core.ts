@@ -126,6 +126,8 @@ export class Core {
   readonly arbiterReports = new Map<MemberId, number>();
   /** The latest pre-vote request that was ignored since the leader's last message. */
   deferredPreVote: VoteMessage | undefined;
+  /** The peers that were found not to lead. It exists until this member has a leader or votes. */
+  peersAtBoot: Set<MemberId> | undefined = new Set();
 
   constructor(config: RaftConfig, reader: LogReader, random: Random) {
     const { hardState, membership, repair } = reader.initialState();
@@ -213,6 +215,7 @@ export class Core {
   resetElectionTimer(): void {
     this.electionElapsed = 0;
     this.deferredPreVote = undefined;
+    this.peersAtBoot = undefined;
     if (this.failover !== "none") this.drawElectionTicks();
   }
 

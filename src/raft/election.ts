@@ -5,6 +5,7 @@ import type { Core } from "./core.ts";
 import {
   advanceRank,
   hasLeaderTimedOut,
+  mayElectEarly,
   mayFailOverEarly,
   scheduleByRank,
   waitsAsArbiter,
@@ -27,6 +28,16 @@ export function onPeerExited(core: Core, peer: MemberId): void {
   if (!mayFailOverEarly(core, peer)) return;
   beginFailover(core);
   core.setLeader(noMember);
+  campaignIfDue(core);
+}
+
+/** Called when a peer has shown that it has this member's history, and does not lead. */
+export function onPeerNotLeading(core: Core, peer: MemberId): void {
+  core.peersAtBoot?.add(peer);
+  if (!mayElectEarly(core)) return;
+
+  core.peersAtBoot = undefined;
+  scheduleByRank(core);
   campaignIfDue(core);
 }
 
@@ -82,6 +93,7 @@ function beginVote(core: Core, { transfer }: { transfer: boolean }): void {
   core.role = "candidate";
   core.enterTerm(Term(core.term + 1));
   core.vote = core.id;
+  core.peersAtBoot = undefined;
   core.setLeader(noMember);
   core.votes.clear();
   requestVotes(core, { pre: false, transfer });

@@ -1,5 +1,6 @@
-// Orders the first election after a leader is lost, so that it needs no random delay. These rules
-// decide only when pre-votes are sent; safety does not depend on them (docs/internals/failover.md).
+// Orders the first election after a leader is lost or a whole cluster starts, so that it needs no
+// random delay. These rules decide only when pre-votes are sent; safety does not depend on them
+// (docs/internals/failover.md).
 //
 // When their leader stickiness ends, the voters start a pre-vote in order of their IDs, and the
 // first starts immediately. Four rules, here and in election.ts, help this attempt to succeed:
@@ -15,6 +16,7 @@
 // place in the order, unless it can grant another pre-vote before.
 import { type MemberId, noMember } from "../base/brand.ts";
 import type { Core } from "./core.ts";
+import { everyVoter } from "./membership.ts";
 import type { VoteMessage } from "./message.ts";
 
 /** The ticks of two members are not aligned, so two ticks keep them at least one tick apart. */
@@ -30,6 +32,17 @@ const arbiterDelayTimeouts = 2;
 export function mayFailOverEarly(core: Core, peer: MemberId): boolean {
   if (core.role !== "follower" || core.leader !== peer) return false;
   return core.config.preVote && core.config.readMode !== "lease";
+}
+
+/**
+ * Whether a member that has just started may skip its election timeout. A majority is not enough:
+ * the missing voter could be the leader, or the one that knows that this member has the wrong data.
+ * With lease reads, the member may have granted a lease before it restarted.
+ */
+export function mayElectEarly({ config, id, membership, peersAtBoot }: Core): boolean {
+  if (peersAtBoot === undefined || !config.electsEarly || !config.preVote) return false;
+  if (config.readMode === "lease") return false;
+  return everyVoter(membership).every((voter) => voter === id || peersAtBoot.has(voter));
 }
 
 /** Whether the leader has now been silent for exactly one election timeout. */

@@ -8,7 +8,14 @@ import { checkConfig, committedBytesMaxDefault, type RaftConfig } from "./config
 import type { ChangedConfiguration } from "./configurations.ts";
 import { Core, type LeaderState, RaftOutbox } from "./core.ts";
 import { noteClients, releaseDeferred } from "./deferral.ts";
-import { campaign, countOwnVote, mayCampaign, onPeerExited, tickElection } from "./election.ts";
+import {
+  campaign,
+  countOwnVote,
+  mayCampaign,
+  onPeerExited,
+  onPeerNotLeading,
+  tickElection,
+} from "./election.ts";
 import { requestEntries } from "./follower.ts";
 import {
   acceptsEntries,
@@ -259,6 +266,11 @@ export class RaftNode {
   reportExited(peer: MemberId): void {
     this.reportUnreachable(peer);
     onPeerExited(this.#core, peer);
+  }
+
+  /** `peer` has this member's history, and does not lead. A false report does not affect safety. */
+  reportNotLeading(peer: MemberId): void {
+    onPeerNotLeading(this.#core, peer);
   }
 
   /** Starts or ends quorum-first replication. At its end, a leader sends what it has deferred. */

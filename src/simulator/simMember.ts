@@ -72,6 +72,8 @@ interface Incarnation {
   /** When the requested turn is due; infinite without a request. */
   nextTurnAtUs: number;
   readonly hub: WatchHub;
+  /** `ticks` at its start. */
+  readonly firstTick: number;
 }
 
 export class SimMember implements EventOwner {
@@ -211,6 +213,7 @@ export class SimMember implements EventOwner {
       turnDue: false,
       nextTurnAtUs: Number.POSITIVE_INFINITY,
       hub: member.internals.hub,
+      firstTick: this.#ticks,
     };
     this.#incarnation = incarnation;
 
@@ -532,6 +535,20 @@ export class SimMember implements EventOwner {
     checkers.servedData.poll(member);
     this.coverage.afterTurn(incarnation.applier, incarnation.hub);
     checkers.afterTurn(member.service.status(), incarnation.log, incarnation.applier);
+    if (this.#ticks - incarnation.firstTick < defaultTiming.electionTicks) this.#checkWait(member);
+  }
+
+  /** Called during the first election timeout of an incarnation. */
+  #checkWait(member: Member): void {
+    if (member.internals.raftStatus.role !== "preCandidate") return;
+
+    const { config, sites } = this.#world;
+    sites.count("election.early");
+    check(
+      config.leaseReads === 0,
+      "firstElection",
+      () => `m${this.id} campaigns while a lease that it has granted may hold`,
+    );
   }
 
   /** A snapshot was installed. */

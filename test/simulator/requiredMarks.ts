@@ -26,6 +26,7 @@ export const coverageMarks: readonly string[] = [
   "compaction.early",
   "config.changed",
   "corruptionCheck.hashed",
+  "election.early",
   "fairness.verified",
   "faultPair",
   "fence.complete",

@@ -46,6 +46,11 @@ const clustering = {
   "initial-cluster-token": flag("etcd-cluster", "distinguishes clusters that use the same URLs"),
   "heartbeat-interval": flag(100, "milliseconds between leader heartbeats", [1, electionMsMax]),
   "election-timeout": flag(1000, "milliseconds without a leader before an election", [1, 2 ** 53]),
+  "initial-election-tick-advance": setting(
+    true,
+    "at a start, elect a leader as soon as all voters are connected",
+    (electsEarly) => ({ electsEarly }),
+  ),
   "strict-reconfig-check": setting(
     true,
     "reject membership changes that could cause quorum loss",
@@ -250,7 +255,6 @@ const fixedTimeouts = "discovery uses built-in timeouts";
 const ignored = marked(
   { status: "ignored" },
   {
-    "initial-election-tick-advance": flag(true, "members use the normal timeout at startup"),
     "warm-up": flag(false, "members have no warm-up"),
     "pre-vote": flag(true, "pre-vote is always enabled"),
     "max-snapshots": flag(5, "members keep no snapshot files"),

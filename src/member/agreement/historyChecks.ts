@@ -265,6 +265,7 @@ export class HistoryChecks {
       if (theirs.leaderTerm > 0 && hasCommittedEntries(own, { ...theirs, last })) {
         this.#follow(peer, theirs.leaderTerm);
       }
+      if (theirs.leaderTerm === 0) raft.reportNotLeading(peer.id);
       return;
     }
 

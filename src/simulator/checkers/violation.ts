@@ -10,6 +10,7 @@
 //   ticking it anyway.
 // - fairness: a put does not wait behind the queued puts of a greedy client, and a client that is
 //   alone gets its burst served, unless the memory budget is small.
+// - firstElection: with lease reads, a member does not campaign in its first election timeout.
 // - operator: the rules for an operator's mistakes; see operator/sequence.ts.
 // - encoding: a member of an earlier release receives only frames that it can read.
 // - membership: only removed members leave, and they never return.

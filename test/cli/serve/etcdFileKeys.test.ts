@@ -18,8 +18,7 @@ const keys = readFileSync(join(projectRoot, "test/cli/serve/etcdFileKeys.txt"), 
 const harmless: Readonly<Record<string, RegExp>> = {
   "tunes storage":
     /^(max-(snapshots|wals)|backend-.*|compaction-.*|bootstrap-defrag-.*|unsafe-no-fsync|memory-mlock)$/,
-  "tunes timing":
-    /^(initial-election-tick-advance|pre-vote|grpc-keepalive-min-time|downgrade-check-time)$/,
+  "tunes timing": /^(pre-vote|grpc-keepalive-min-time|downgrade-check-time)$/,
   "belongs to a missing feature": /^(enable-pprof|logger|v2-deprecation)$/,
   "applies to calls to the discovery service":
     /^discovery-config\.client\.(.*-time(out)?|max-.*-bytes|secure\.server-name|auth\.token)$/,

@@ -129,7 +129,7 @@ test("leases survive the crash of all members", () => {
 
   for (const id of cluster.ids) cluster.crash(id);
   for (const id of cluster.ids) cluster.start(id);
-  cluster.tick(30);
+  cluster.tick(10);
 
   const left = timeToLive(followerOf(cluster));
   cluster.settle();

@@ -1,7 +1,7 @@
 // Deliberate bugs in fast failover and in the rules that transfer leadership.
 import type { Focus } from "../../../src/simulator/focus.ts";
 import type { LastingFault, ScenarioName } from "../../../src/simulator/seedConfig.ts";
-import { only } from "./focuses.ts";
+import { leasedReads, only } from "./focuses.ts";
 import type { Mutant } from "./mutant.ts";
 
 /** Skips the random faults and runs this scenario. */
@@ -92,6 +92,14 @@ export const failoverMutants: readonly Mutant[] = [
     find: ' && core.config.readMode !== "lease"',
     replace: "",
     focus: falseExitsWithLeaseReads,
+  },
+  {
+    name: "the first election ignores lease reads",
+    trap: "own",
+    file: "src/raft/failover.ts",
+    find: '  if (config.readMode === "lease") return false;\n',
+    replace: "",
+    focus: leasedReads,
   },
   {
     name: "a member with a hung disk counts towards the quorum of large probes",
