@@ -12,26 +12,34 @@ import { fillKeys } from "./fill.ts";
 import type { Measure } from "./scaleRun.ts";
 
 const valueBytes = 4_096;
+const smallValueBytes = 300;
+const meanValueBytes = (valueBytes + smallValueBytes) / 2;
 const listsPerRow = 5;
 const streamPath = "/etcdserverpb.KV/RangeStream";
 
 /** The streams come last, since etcd has them only from 3.7 on. */
 const forms = [
-  { row: "Range", isStream: false, keysOnly: false },
-  { row: "Range, keys only", isStream: false, keysOnly: true },
-  { row: "RangeStream", isStream: true, keysOnly: false },
+  { row: "Range" },
+  { row: "Range, keys only", keysOnly: true },
+  { row: "Range, small values in random order", isSmall: true },
+  { row: "RangeStream", isStream: true },
   { row: "RangeStream, keys only", isStream: true, keysOnly: true },
 ];
 
 export const largeLists: Measure = async ({ experiment, target, callers }, { count }) => {
   const { prefix } = target.scope;
-  const footprint = footprintOfPuts(count, count, prefix, valueBytes);
+  const smallPrefix = `${prefix}small/`;
+  const footprint = footprintOfPuts(2 * count, 2 * count, prefix, meanValueBytes);
   await target.admit?.({ footprint, isOpenEnded: false });
+
+  const small = Buffer.alloc(smallValueBytes, 7);
+  await fillKeys(callers, { keys: count, prefix: smallPrefix, value: small, shuffled: true });
   await fillKeys(callers, { keys: count, prefix, value: Buffer.alloc(valueBytes, 7) });
 
   using connection = await GrpcConnection.open(target.endpoints[0] ?? "", await target.access());
-  for (const { row, isStream, keysOnly } of forms) {
-    const message = Buffer.from(encodeRangeRequest(writer, { ...allKeys(prefix), keysOnly }));
+  for (const { row, isStream, isSmall, keysOnly = false } of forms) {
+    const keys = allKeys(isSmall ? smallPrefix : prefix);
+    const message = Buffer.from(encodeRangeRequest(writer, { ...keys, keysOnly }));
     const list = (): Promise<number> =>
       isStream
         ? fetchStreamSize(connection, message)

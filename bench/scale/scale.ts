@@ -55,5 +55,5 @@ export function addScale(add: AddExperiment): void {
   addCommand("compaction", "puts during a large compaction", 1_000_000, "clients ms", compaction);
   addCommand("emptied", "memory after deleting many keys", 300_000, "ms", emptied);
   addCommand("range", "puts during large range reads", 100_000, "", longRanges);
-  addCommand("list", "lists and streams of 4 KiB values, or of their keys", 40_000, "", largeLists);
+  addCommand("list", "lists of large values, small values or keys", 40_000, "", largeLists);
 }

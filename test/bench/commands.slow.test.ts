@@ -114,6 +114,7 @@ test("each command measures an existing cluster and leaves its keys, leases and 
     "response, MB",
   );
   assertFigures(results, "RangeStream, keys only, 30 keys", "duration of a list, ms");
+  assertFigures(results, "Range, small values in random order, 30 keys", "duration of a list, ms");
   assertFigures(results, "30 watchers", "created per second");
   assertFigures(results, "deleted, without --compact", "duration, s");
 
