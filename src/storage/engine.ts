@@ -85,9 +85,9 @@ export interface Engine {
   get(table: Table, key: Uint8Array): Uint8Array | undefined;
   /**
    * A faster way to an existing row of the key table, for reads of many rows.
-   * @param isScattered also peeks at rows that are far apart, which pays off if they are not
-   *   copied.
-   * @returns bytes that are valid until the next call; undefined if `get` must be used.
+   * @param isScattered expects no neighbouring row next, and never waits for a page fault.
+   * @returns bytes that are valid until the next read or batch; undefined if `get` must be used.
+   * @throws {EngineFault} as `get`.
    */
   peekKeyRow?(key: Uint8Array, isScattered?: boolean): Uint8Array | undefined;
   /** Number of rows in a table after the last completed batch. */

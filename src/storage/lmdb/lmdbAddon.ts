@@ -62,6 +62,8 @@ export interface LmdbWriter {
 export interface LmdbReader {
   /** Returns a copy of the value. */
   get(table: number, key: Uint8Array): Buffer | undefined;
+  /** Like `get`, but allocates nothing, so the value is valid only until the next read. */
+  peek?(table: number, key: Uint8Array): Buffer | undefined;
   stat(table: number): TableStat;
   /** Starts at the first row at or above `from`, or at the first row of the table. */
   cursor(table: number, from?: Uint8Array): LmdbCursor;

@@ -34,7 +34,7 @@ import { planBatch } from "./lmdbAppend.ts";
 import { storeFileIn } from "./lmdbBoot.ts";
 import { freeBytes, fullBelowBytes, toEngineFault } from "./lmdbFault.ts";
 import { LmdbFile } from "./lmdbFile.ts";
-import { LmdbLookup } from "./lmdbLookup.ts";
+import { LmdbLookup, longValueBytesMax } from "./lmdbLookup.ts";
 import { checkOwner, type StoreOwner } from "./lmdbOwner.ts";
 import { readDataVersion } from "./lmdbPages.ts";
 import { LmdbPin } from "./lmdbPin.ts";
@@ -136,8 +136,19 @@ export class LmdbEngine implements Engine {
   peekKeyRow(key: Uint8Array, isScattered = false): Uint8Array | undefined {
     if (this.#closed) return undefined;
     this.#lookup ??= LmdbLookup.open(this.#file, Table.key);
-    if (this.cold.skipsTiming(ReadWeight.peek)) return this.#lookup?.find(key, isScattered);
-    return this.#timedFind(key, isScattered);
+
+    // For a scattered row, LMDB's map is faster than reading a page, unless the addon allocates.
+    const usesMap = !isScattered && !this.cold.isCold && this.#reader.peek !== undefined;
+    const row = this.cold.skipsTiming(ReadWeight.peek)
+      ? this.#lookup?.find(key, !usesMap)
+      : this.#timedFind(key, !usesMap);
+    if (row !== undefined || !usesMap) return row;
+
+    const framed = this.cold.skipsTiming(ReadWeight.get)
+      ? this.#reader.peek?.(Table.key, key)
+      : this.#timedPeek(key);
+    const isShort = framed !== undefined && framed.length <= longValueBytesMax;
+    return isShort ? unframeValue(Table.key, key, framed) : undefined;
   }
 
   rowCount(table: Table): number {
@@ -294,9 +305,13 @@ export class LmdbEngine implements Engine {
     return this.cold.timed(() => this.#reader.get(table, key));
   }
 
+  #timedPeek(key: Uint8Array): Buffer | undefined {
+    return this.cold.timed(() => this.#reader.peek?.(Table.key, key));
+  }
+
   #timedFind(key: Uint8Array, isScattered: boolean): Uint8Array | undefined {
     const row = this.cold.timed(() => this.#lookup?.find(key, isScattered));
-    // The `get` that follows takes this sample's place.
+    // The read that follows takes this sample's place.
     if (row === undefined) this.cold.timeNextRead();
     return row;
   }

@@ -38,6 +38,8 @@ interface Row {
 interface Database {
   /** Returns a copy of the value. */
   getBinary(key: Uint8Array, options: ReadOptions): Uint8Array | undefined;
+  /** The next call overwrites the result, which may be longer than its property `length`. */
+  getBinaryFast(key: Uint8Array, options: ReadOptions): Uint8Array | undefined;
   getRange(options: ReadOptions & { readonly start?: Uint8Array }): Iterable<Row>;
   /** Call it within `batch` or `transactionSync`, and keep the value unchanged until that ends. */
   put(key: Uint8Array, value: Uint8Array): unknown;
@@ -223,6 +225,11 @@ class LmdbJsReader implements LmdbReader {
   get(table: number, key: Uint8Array): Buffer | undefined {
     const value = this.#table(table).database.getBinary(key, this.#options);
     return value && asBuffer(value);
+  }
+
+  peek(table: number, key: Uint8Array): Buffer | undefined {
+    const value = this.#table(table).database.getBinaryFast(key, this.#options);
+    return value && asBuffer(value.subarray(0, value.length));
   }
 
   // The package reports these numbers only for the newest state.

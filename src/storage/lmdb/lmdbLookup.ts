@@ -1,5 +1,6 @@
-// Finds rows in the pages of an LMDB file, for reads of many neighbouring rows. The addon allocates
-// memory outside the heap for every row, which costs several times as much.
+// Finds rows in the pages of an LMDB file, for reads of many rows. An addon's `get` allocates memory
+// outside the heap for every row, which costs more. Its `peek` is faster for scattered rows, but
+// would keep the pages of a whole list resident.
 //
 // A row is returned only if its key and checksum match. In every other case the caller asks LMDB.
 import fs from "node:fs";
@@ -18,7 +19,7 @@ const branchSlots = 1_024;
 const pageCost = 3;
 const creditMax = 64;
 /** Longer values are left to LMDB, because the caller caches them. */
-const longValueBytesMax = 65_536;
+export const longValueBytesMax = 65_536;
 /** Lookups that are left to LMDB when the credit is spent, because rows are scattered or large. */
 const skippedLookups = 2_048;
 

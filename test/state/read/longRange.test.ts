@@ -207,7 +207,10 @@ test("reads of few keys and small rows complete in one step", () => {
     { countOnly: true },
   ];
   for (const fields of short) {
-    assert.deepEqual(begin(fields), range(harness.store, ask(fields)), JSON.stringify(fields));
+    // A row is a Buffer or a Uint8Array, depending on whether it was copied. Clones do not differ.
+    const actual = structuredClone(begin(fields));
+    const expected = structuredClone(range(harness.store, ask(fields)));
+    assert.deepEqual(actual, expected, JSON.stringify(fields));
   }
 
   const long: readonly Partial<RangeRequest>[] = [

@@ -1,4 +1,4 @@
-// Rows that are found in the file's pages equal LMDB's, and damaged ones are left to LMDB.
+// Rows that are found without a copy equal LMDB's, and damaged ones are never returned.
 
 import assert from "node:assert/strict";
 import fs from "node:fs";
@@ -49,11 +49,14 @@ onEachEngine("a page lookup returns the stored value or nothing", async (name) =
   assert.equal(found(small), 10_000);
   assert.equal(found(small.toReversed()), 10_000);
   assert.equal(found(large), 0);
-  assert.equal(found([...damaged, ...damagedLong]), 0);
+  for (const row of [...damaged, ...damagedLong]) {
+    if (name === "lmdb") assert.throws(() => found([row]), { name: "EngineFault" });
+    else assert.equal(found([row]), 0);
+  }
   assert.equal(found(long.flatMap((_, i) => long[(i * 131) % long.length] ?? [])), 300);
 
   const scattered = small.flatMap((_, i) => small[(i * 3_571) % small.length] ?? []);
-  assert.ok(found(scattered) < 1_000, "scattered rows are left to LMDB");
+  assert.equal(found([...scattered, ...long, ...large]), 10_300);
   assert.equal(found([...scattered, ...large, ...damaged], { isScattered: true }), 10_000);
 
   await submit(engine, { puts: [], deletes: small.slice(0, 10) });

@@ -221,6 +221,15 @@ export class RecentRows {
     return slab.read(this.#startOffsets[slot] ?? 0, this.#lengths[slot] ?? 0);
   }
 
+  /** Like `get`, but the row is valid only until the next write of the store. */
+  peek(main: number, sub: number): Uint8Array | undefined {
+    const slot = this.#findSlot(main, sub);
+    if (slot === undefined) return undefined;
+    const slab = this.#slabs[slot] ?? noSlab;
+    if (slab instanceof RowCopy) return rowAt(slab.build());
+    return slab.peek(this.#startOffsets[slot] ?? 0, this.#lengths[slot] ?? 0);
+  }
+
   /**
    * Visits views of rows with their flags, from (main, sub) on, in the order of revisions, until
    * `visit` returns false.

@@ -34,6 +34,8 @@ interface RowCache {
   readonly rows: (Uint8Array | undefined)[];
   readonly mainRevisions: Float64Array;
   readonly subRevisions: Float64Array;
+  /** For each slot, a hash of the last row that a long read did not find there. */
+  readonly missed: Int32Array;
   bytes: number;
 }
 
@@ -41,6 +43,7 @@ const newCache = (): RowCache => ({
   rows: new Array<Uint8Array | undefined>(cachedRows).fill(undefined),
   mainRevisions: new Float64Array(cachedRows),
   subRevisions: new Float64Array(cachedRows),
+  missed: new Int32Array(cachedRows),
   bytes: 0,
 });
 
@@ -193,14 +196,23 @@ export class Rows {
     return new Uint8Array(this.#slabMemory, from + 1, stored.length - 1);
   }
 
-  /** Like `readInBulk`, but the row is valid only until the next read or write of the store. */
+  /**
+   * Like `read`, but the row is valid only until the next read or write of the store. It enters the
+   * cache when it is missed twice in a row, so a list that is polled is cached only if it fits.
+   */
   peekInBulk(main: number, sub: number): Uint8Array {
-    const recent = this.recent.get(main, sub);
-    if (recent !== undefined) return recent;
+    const known = this.recent.peek(main, sub) ?? this.#cachedSmall(main, sub);
+    if (known !== undefined) return known;
 
     writeRevisionKey(this.#key, 0, main, sub);
     const stored = this.#engine.peekKeyRow?.(this.#key);
-    return stored === undefined ? this.#readWritten(main, sub) : rowOfStored(stored);
+    if (stored === undefined) return this.#readWritten(main, sub);
+
+    const row = rowOfStored(stored);
+    if (row.length <= cachedRowBytesMax && this.#isMissedAgain(main, sub)) {
+      this.#addToCache(main, sub, copyBytes(row));
+    }
+    return row;
   }
 
   /** The length of a row's value. The row is neither copied nor cached, if that can be avoided. */
@@ -227,7 +239,7 @@ export class Rows {
 
   /** The result is valid until the next read. */
   #peek(main: number, sub: number): Uint8Array {
-    const recent = this.recent.get(main, sub);
+    const recent = this.recent.peek(main, sub);
     if (recent !== undefined) return recent;
     writeRevisionKey(this.#key, 0, main, sub);
     return rowOfStored(this.#engine.peekKeyRow?.(this.#key, true) ?? this.#get(main, sub));
@@ -244,11 +256,15 @@ export class Rows {
   }
 
   #cached(main: number, sub: number): Uint8Array | undefined {
+    return this.#cachedSmall(main, sub) ?? this.largeRows.get(main, sub);
+  }
+
+  #cachedSmall(main: number, sub: number): Uint8Array | undefined {
     this.#cache ??= newCache();
     const { rows, mainRevisions: mains, subRevisions: subs } = this.#cache;
     const slot = hashToSlot(main, sub);
     const isHit = mains[slot] === main && subs[slot] === sub;
-    return (isHit ? rows[slot] : undefined) ?? this.largeRows.get(main, sub);
+    return isHit ? rows[slot] : undefined;
   }
 
   #readWritten(main: number, sub: number, cachesSmall = true): Uint8Array {
@@ -256,19 +272,31 @@ export class Rows {
     if (cached !== undefined) return cached;
 
     const row = rowOfStored(this.#get(main, sub));
-    if (cachesSmall && row.length <= cachedRowBytesMax && this.#cache !== undefined) {
-      const slot = hashToSlot(main, sub);
-      // A full cache empties the slot, which makes space for later rows.
-      this.#cache.bytes -= this.#cache.rows[slot]?.length ?? 0;
-      const fits = this.#cache.bytes + row.length <= this.#cacheBytesMax;
-      if (fits) this.#cache.bytes += row.length;
-      this.#cache.rows[slot] = fits ? row : undefined;
-      this.#cache.mainRevisions[slot] = main;
-      this.#cache.subRevisions[slot] = sub;
-    } else if (row.length >= largeRowBytesMin) {
-      this.largeRows.add(main, sub, row);
-    }
+    if (cachesSmall && row.length <= cachedRowBytesMax) this.#addToCache(main, sub, row);
+    else if (row.length >= largeRowBytesMin) this.largeRows.add(main, sub, row);
     return row;
+  }
+
+  #addToCache(main: number, sub: number, row: Uint8Array): void {
+    const cache = this.#cache ?? unreachable("a row is looked up before it is cached");
+    const slot = hashToSlot(main, sub);
+
+    // A full cache empties the slot, which makes space for later rows.
+    cache.bytes -= cache.rows[slot]?.length ?? 0;
+    const fits = cache.bytes + row.length <= this.#cacheBytesMax;
+    if (fits) cache.bytes += row.length;
+    cache.rows[slot] = fits ? row : undefined;
+    cache.mainRevisions[slot] = main;
+    cache.subRevisions[slot] = sub;
+  }
+
+  #isMissedAgain(main: number, sub: number): boolean {
+    const { missed } = this.#cache ?? unreachable("a row is looked up before it is missed");
+    const slot = hashToSlot(main, sub);
+    const hash = main ^ (sub << 20);
+    const wasMissed = missed[slot] === hash;
+    missed[slot] = hash;
+    return wasMissed;
   }
 }
 

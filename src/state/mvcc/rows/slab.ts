@@ -13,19 +13,22 @@ import type { RowMemory } from "../../../storage/packedRow.ts";
 const spareBuffersMax = 16;
 /** A row that takes this share of its slab has one of its own. */
 const viewedShareMin = 1 / 4;
+/** Copies of this many times its size cost more than leaving a slab to the garbage collector. */
+const copiesMax = 4;
 const noBytes = Buffer.allocUnsafeSlow(0);
 
 /** Unused buffers of one length. They are held weakly, so that an idle member gives them back. */
 export type SpareBuffers = WeakRef<Buffer>[];
 
 export class Slab implements RowMemory {
-  /** The bytes of a row are valid until it is evicted. Readers must use `view` or `read`. */
+  /** The bytes of a row are valid until it is evicted. Readers must use the methods. */
   bytes: Buffer = noBytes;
   buffer: ArrayBufferLike = noBytes.buffer;
   readonly #spares: SpareBuffers | undefined;
   /** The end of the last row; unknown while rows can be added. */
   #end = -1;
   #hasViews = false;
+  #copiedBytes = 0;
 
   constructor(lengthBytes: number, spares?: SpareBuffers) {
     this.#spares = spares;
@@ -39,17 +42,25 @@ export class Slab implements RowMemory {
     return new Uint8Array(this.buffer, from, length);
   }
 
+  /** Returns a view that is valid only until the row is evicted. */
+  peek(from: number, length: number): Uint8Array {
+    assert(from + length <= this.bytes.length, "a row is read before its eviction");
+    return new Uint8Array(this.buffer, from, length);
+  }
+
   /**
    * Returns bytes that stay valid, without keeping the slab from being freed. They are a view only
    * if a copy would save nothing.
    */
   read(from: number, length: number): Uint8Array {
-    assert(from + length <= this.bytes.length, "a row is read before its eviction");
+    const row = this.peek(from, length);
     const isLarge = length > this.bytes.length * viewedShareMin;
-    if (this.#hasViews || isLarge) return this.view(from, length);
+    this.#hasViews ||= isLarge || this.#copiedBytes >= copiesMax * this.bytes.length;
+    if (this.#hasViews) return row;
 
+    this.#copiedBytes += length;
     const copy = Buffer.allocUnsafe(length);
-    copy.set(new Uint8Array(this.buffer, from, length));
+    copy.set(row);
     return copy;
   }
 

@@ -75,6 +75,37 @@ test("reads and events of small rows do not keep their slab, and never see a fre
   assert.throws(() => change.row, /a row is read before its eviction/);
 });
 
+test("a row that is read again and again is no longer copied, and stays valid", () => {
+  const recent = new RecentRows(2, 0);
+  const writer = new RowWriter(2_048);
+  put(recent, writer, 2);
+  const { slab } = writer;
+  const rows = Array.from({ length: 100 }, () => recent.get(2, 0) ?? assert.fail());
+
+  const copies = rows.filter(({ buffer }) => buffer !== slab.buffer);
+  assert.equal(copies.length, Math.ceil((4 * 2_048) / (rows[0]?.length ?? 0)));
+
+  for (let main = 3; main < 100; main++) put(recent, writer, main);
+  recent.take(Number.POSITIVE_INFINITY, () => {});
+  recent.flushed();
+
+  for (const row of rows) assert.deepEqual(Buffer.from(rowValue(row)), valueAt(2));
+});
+
+test("a peek neither copies a row nor keeps its slab", () => {
+  const recent = new RecentRows(2, 0);
+  const writer = new RowWriter(2_048);
+  put(recent, writer, 2);
+  const { slab } = writer;
+  for (let i = 0; i < 100; i++) assert.equal(recent.peek(2, 0)?.buffer, slab.buffer);
+
+  for (let main = 3; main < 100; main++) put(recent, writer, main);
+  recent.take(Number.POSITIVE_INFINITY, () => {});
+  recent.flushed();
+
+  assert.equal(slab.bytes.length, 0);
+});
+
 test(`rows stay intact for their batch, and for readers after their eviction, seed ${seed}`, () => {
   const random = new Prng(seed);
   const recent = new RecentRows(2, 3_000);
