@@ -2,14 +2,22 @@
 // The V8 check that aborts is still present in Node 26.15, so the flag has no upper version limit.
 // It has no measurable cost.
 
-const hasFastApiDefect = Number.parseInt(process.versions.node, 10) >= 25;
+const { node, bun, deno } = process.versions;
+const hasFastApiDefect = Number.parseInt(node, 10) >= 25 && !bun && !deno;
+
+/** Unlike a variable, environment data reaches other bundles and later threads. */
+const isDisabledKey = "quorlet:fastApiCallsDisabled";
 
 /**
  * V8 14 aborts if a garbage collection during a fast API call, such as that of `Buffer.byteLength`,
- * invalidates the optimized caller. Call this before any code is optimized. V8 has no such setting
- * for one thread: the flag applies to the whole process, so the library must not call it.
+ * invalidates the optimized caller. Call this before a member's code is optimized. V8 has no such
+ * setting for one thread: the flag applies to the whole process, so a client must not call it.
  */
 export function disableFastApiCalls(): void {
   if (!hasFastApiDefect) return;
+
+  const threads = process.getBuiltinModule("node:worker_threads");
+  if (threads.getEnvironmentData(isDisabledKey) === true) return;
+  threads.setEnvironmentData(isDisabledKey, true);
   process.getBuiltinModule("node:v8").setFlagsFromString("--no-turbo-fast-api-calls");
 }

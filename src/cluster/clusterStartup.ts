@@ -1,5 +1,6 @@
 // The first start of a cluster in this process, from spawning its threads until it accepts writes.
 
+import { disableFastApiCalls } from "../base/fastApiCalls.ts";
 import { StartError } from "../base/startError.ts";
 import { openFilesMax } from "../base/system.ts";
 import { Client } from "../client/client.ts";
@@ -17,6 +18,7 @@ export async function startMembers(group: MemberGroup, options: ClusterOptions):
   const usesSockets = options.transport === "ws";
   checkOpenFiles(supervisors.length, openFilesMax(), usesSockets);
 
+  disableFastApiCalls();
   for (const supervisor of supervisors) supervisor.spawn();
   await group.until(() => supervisors.every(({ state }) => state === "bound"));
 

@@ -37,6 +37,7 @@ const program = `
   const before = state();
   const { Cluster, connect } = await import(${urlOf("quorlet.ts")});
   const { startTestCluster } = await import(${urlOf("cluster/testing/testCluster.ts")});
+  assert.equal(v8.cachedDataVersionTag(), before.v8Flags, "importing sets no flag");
   const cluster = await Cluster.start({ members: 1, dataDir: process.argv[1], tls: "self-signed" });
   for (const scheme of ["wss", "https"]) {
     const client = connect(scheme + "://" + cluster.endpoints[0], { tls: { ca: cluster.ca } });
@@ -46,10 +47,14 @@ const program = `
   await cluster.close();
   await (await startTestCluster()).close();
   await new Promise(setImmediate);
+  if (Number.parseInt(process.versions.node, 10) >= 25) {
+    assert.notEqual(v8.cachedDataVersionTag(), before.v8Flags);
+    v8.setFlagsFromString("--turbo-fast-api-calls");
+  }
   assert.deepEqual(state(), before);
 `;
 
-test("clusters and clients change no process-wide state", async () => {
+test("clusters and clients change no process-wide state, except one flag from Node 25 on", async () => {
   const child = new Child({
     command: process.execPath,
     args: [
