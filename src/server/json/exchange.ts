@@ -38,8 +38,8 @@ export interface HttpReply {
   begin(status: number, fields: Fields): void;
   /** @returns false if more than the limit is queued: stop until `onDrain`. */
   write(part: string): boolean;
-  /** Like `write`, but sends the part together with the next one if a limit allows that. */
-  hold?(part: string): boolean;
+  /** Like `write`, but sends the part with the following `restBytes` or so, if the limits allow. */
+  hold?(part: string, restBytes: number): boolean;
   readonly backlogBytes: number;
   end(): void;
   /** Closes early, so that the client notices the incomplete response. */

@@ -390,6 +390,12 @@ class Http1Request implements HttpRequest {
   }
 }
 
+/**
+ * A chunk reserves up to this much for its rest. Otherwise, many streams could each hold a part, and
+ * none complete its chunk.
+ */
+const aheadBytesMax = 1 << 20;
+
 class Http1Reply extends SocketReply implements HttpReply {
   readonly #response: ServerResponse;
   readonly #socket: Duplex;
@@ -397,7 +403,9 @@ class Http1Reply extends SocketReply implements HttpReply {
   readonly #limits: GatewayLimits;
   readonly #memory: SocketMemory;
   /** The start of the next chunk. */
-  #held: { readonly parts: Buffer[]; bytes: number } | undefined;
+  #held: { parts: Buffer[]; bytes: number; reservedBytes: number } | undefined;
+  /** Whether a part of the current message was sent, so that holding the rest would be useless. */
+  #isSplit = false;
   /** Whether `write` has returned false, and `onDrain` is still to come. */
   #isFull = false;
   #events: ReplyEvents | undefined;
@@ -448,20 +456,29 @@ class Http1Reply extends SocketReply implements HttpReply {
 
   write(part: string): boolean {
     if (this.isOver) return false;
+    this.#isSplit = false;
     this.#response.write(this.#takeChunk(part), () => this.#onSent());
     this.countOutput();
     this.#isFull ||= this.backlogBytes > this.#limits.streamBacklogBytesMax;
     return !this.#isFull;
   }
 
-  hold(part: string): boolean {
-    const bytes = Buffer.byteLength(part);
-    const fitsChunk = (this.#held?.bytes ?? 0) + bytes <= this.#limits.chunkBytesMax;
-    if (this.isOver || !fitsChunk || !this.#memory.tryReserve(bytes)) return this.write(part);
+  hold(part: string, restBytes: number): boolean {
+    const { chunkBytesMax } = this.#limits;
+    const held = this.#held ?? { parts: [], bytes: 0, reservedBytes: 0 };
+    const bytes = held.bytes + Buffer.byteLength(part);
+    const wantedBytes = Math.min(chunkBytesMax, bytes + Math.min(restBytes, aheadBytesMax));
+    const moreBytes = Math.max(0, wantedBytes - held.reservedBytes);
 
-    this.#held ??= { parts: [], bytes: 0 };
-    this.#held.parts.push(Buffer.from(part));
-    this.#held.bytes += bytes;
+    const mayHold = !this.isOver && !this.#isSplit && bytes <= chunkBytesMax;
+    if (!mayHold || (moreBytes > 0 && !this.#memory.tryReserve(moreBytes))) {
+      const hasSpace = this.write(part);
+      this.#isSplit = true;
+      return hasSpace;
+    }
+
+    held.parts.push(Buffer.from(part));
+    this.#held = { parts: held.parts, bytes, reservedBytes: held.reservedBytes + moreBytes };
     return !this.#isFull;
   }
 

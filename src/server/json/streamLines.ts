@@ -13,6 +13,8 @@ export interface LinesHost {
   newJson(): JsonParts;
   /** The text around each message. */
   readonly frame: { readonly before: string; readonly after: string };
+  /** Whether memory is too short to convert more now. The host then calls `resume`. */
+  mustWait(queuedBytes: number): boolean;
   /** @returns false to stop until `resume`. */
   write(text: string): boolean;
   /** Called when everything has been written and the client accepts more. */
@@ -65,6 +67,8 @@ export class StreamLines {
 
   #step(): void {
     this.#scheduled = undefined;
+    this.#isPaused = this.#bytes > 0 && this.#host.mustWait(this.#bytes);
+    if (this.#isPaused) return;
 
     const untilBytes = this.#bytes - stepBytesMin;
     for (let part = this.#parts.shift(); part !== undefined; part = this.#parts.shift()) {

@@ -48,6 +48,8 @@ const noBody = Buffer.alloc(0);
  * this, a turn's chunks are therefore collected up to this length.
  */
 const collectedBytesMax = 8_192;
+/** The JSON of short events is up to this much longer than their protobuf. */
+const textBytesPerByte = 5;
 
 /** Reads the request's body as it arrives. */
 export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expiring {
@@ -63,6 +65,8 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   #collected: MessageParts | undefined;
   /** The queue of unconverted messages, which exists only while a long message is sent. */
   #lines: StreamLines | undefined;
+  /** The bytes of the last message that `#lines` has not received yet. */
+  #laterBytes = 0;
   #endsAfterLines = false;
 
   #hasStarted = false;
@@ -82,10 +86,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
 
   start(method: StreamMethod): void {
     this.#parts.reply.listen({
-      onDrain: () => {
-        if (this.#lines) this.#lines.resume();
-        else this.#onDrain();
-      },
+      onDrain: () => this.onCapacity(),
       onClose: () => this.#cancel(),
       // End a watch, which would otherwise continue without a reader. Streams that end by
       // themselves may finish.
@@ -103,8 +104,14 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     return this.#cancelled;
   }
 
-  mustPostpone(bytes: number, sender: { onCapacity(): void }): boolean {
-    return this.#parts.reply.mustWait?.(bytes, sender) === true;
+  /** A call has only one waiter, so the method continues by its `onDrain`, after the lines. */
+  mustPostpone(bytes: number): boolean {
+    return this.#parts.reply.mustWait?.(bytes, this) === true;
+  }
+
+  onCapacity(): void {
+    if (this.#lines) this.#lines.resume();
+    else this.#onDrain();
   }
 
   get backlogBytes(): number {
@@ -136,9 +143,11 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     this.#lines ??= new StreamLines({
       newJson: () => new JsonParts(messages.response, { utf8 }),
       frame: this.#frame,
+      mustWait: (bytes) => this.mustPostpone(Math.min(bytes, singlePartBytesMax)),
       write: (text) => this.#writeText(text),
       onEmpty: () => this.#onDrain(),
     });
+    this.#laterBytes = laterBytes;
     this.#lines.add(parts, laterBytes === 0);
 
     const { bytes } = this.#lines;
@@ -167,7 +176,8 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     this.#begin();
     // etcd3gw takes each chunk for one message. Readers of server-sent events do not.
     const isHeld = this.#lines?.isMidMessage === true && !this.#usesServerSentEvents;
-    const hasSpace = isHeld && reply.hold ? reply.hold(text) : reply.write(text);
+    const restBytes = textBytesPerByte * (this.#laterBytes + (this.#lines?.bytes ?? 0));
+    const hasSpace = isHeld && reply.hold ? reply.hold(text, restBytes) : reply.write(text);
 
     if (reply.backlogBytes > environment.limits.streamBacklogAbortBytes) {
       reply.abort();

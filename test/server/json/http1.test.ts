@@ -3,6 +3,10 @@
 import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { type TestContext, test } from "node:test";
+import { fullMemoryLimits } from "../../../src/base/memory/memoryLimits.ts";
+import { ClientMemory } from "../../../src/protocol/http2/clientMemory.ts";
+import { defaultHttp2Limits } from "../../../src/protocol/http2/limits.ts";
+import { ResponseCapacity } from "../../../src/protocol/http2/responseCapacity.ts";
 import type {
   MethodTable,
   StreamCall,
@@ -639,22 +643,50 @@ test("a long message of a stream is one chunk, and its text counts as an unread 
   await turnsUntil(() => budget.used === 0, "the memory is released");
 });
 
-test("a message above the limit of a chunk arrives in several", async (t) => {
+test("from the limit of a chunk on, the parts of a message are sent as they are converted", async (t) => {
   const listener = await openListener(t, { limits: { chunkBytesMax: 100_000 } });
   const { finish } = await beginLongMessage(listener, 7);
 
-  assert.equal((await finish()).length, 3);
+  // Three events, each of the other four, and the end.
+  assert.equal((await finish()).length, 6);
 });
 
-test("if memory is short, a message is split and never waits for its own text", async (t) => {
-  const shared = clientMemory({ responseBytes: 1_000_000 });
+test("a message never waits for the memory that its own text holds", async (t) => {
+  const accounts = { ...fullMemoryLimits };
+  const shared = new ClientMemory(defaultHttp2Limits, { accounts });
   const listener = await openListener(t, { memory: new SocketMemories(shared) });
 
-  // The text of 12 events is just below half of the account, and is held again after a split.
-  const { call, finish } = await beginLongMessage(listener, 26);
-  await turnsUntil(() => call.backlogBytes === 0, "the first chunk is sent");
-  assert.ok(shared.responses.budget.used > 450_000);
+  const { call, finish } = await beginLongMessage(listener, 25);
+  assert.ok(shared.responses.budget.used > 0);
+
+  // The limit falls, as when the index grows.
+  accounts.responseBytes = shared.responses.budget.used + 1;
   assert.equal(call.mustPostpone?.(eventPart.length, { onCapacity() {} }), false);
+  accounts.responseBytes = 10_000_000;
+  assert.equal((await finish()).length, 1);
+});
+
+test("a message is split if half of the memory for responses cannot hold it", async (t) => {
+  const memory = new SocketMemories(clientMemory({ responseBytes: 1_000_000 }));
+  const { finish } = await beginLongMessage(await openListener(t, { memory }), 13);
 
   assert.ok((await finish()).length > 1);
+});
+
+test("a long message is converted only when there is memory for its text", async (t) => {
+  const shared = clientMemory({ responseBytes: 1_000_000 });
+  const { port, streams, events } = await openListener(t, { memory: new SocketMemories(shared) });
+  const raw = new Raw(port);
+  t.after(() => raw.socket.destroy());
+  raw.send(request("POST /v3/watch", "{}"));
+  await turnsUntil(() => events.includes("half-close"), "the watch has begun");
+
+  const other = new ResponseCapacity(shared.responses, { group: "", bytesMax: 1e6, drop() {} });
+  assert.ok(other.take(990_000));
+  streams[0]?.writeInParts([eventPart, eventPart], 0);
+  await turnsUntil(() => shared.responses.waiting.size === 1, "the watch waits");
+  assert.equal(shared.responses.budget.used, 990_000);
+
+  other.close();
+  await raw.until(/}\n\r\n$/);
 });
