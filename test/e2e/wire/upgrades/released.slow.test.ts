@@ -131,6 +131,7 @@ const withHistoryIds = [
   "f62fbd5d",
   "e5a11a82",
   "983661f0",
+  "c709fce4",
 ];
 const archives = ["5093567", "14dae34", "46d0862f", "6301f553", ...withHistoryIds].flatMap(
   (release) => ["dev-stopped", "dev-killed", "serve"].map((name) => `${release}/${name}`),

@@ -40,6 +40,7 @@ const rows = [
   { version: "0.11.0", commit: "f62fbd5d", isRestored: false },
   { version: "0.12.0", commit: "e5a11a82", isRestored: false },
   { version: "0.13.0", commit: "983661f0", isRestored: false },
+  { version: "0.14.0", commit: "c709fce4", isRestored: false },
 ];
 
 const releases = new Map<string, string | undefined>();
