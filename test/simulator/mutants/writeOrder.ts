@@ -43,8 +43,8 @@ export const writeOrderMutants: readonly Mutant[] = [
     name: "a fence also counts for a write that was given up while it was in progress",
     trap,
     file: "src/protocol/ordering/givenUpWrites.ts",
-    find: "if (this.#fences.get(fence.session) === fence) ",
-    replace: "",
+    find: "session?.fence === fence",
+    replace: "true",
     focus: lateFrames,
   },
   {
