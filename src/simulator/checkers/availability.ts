@@ -187,7 +187,10 @@ function write(cluster: SimCluster, member: SimMember, recoveredUs: number): voi
   // With a small budget, one large entry fills the window of a member whose log is slow.
   const waitsForOwnLog = member.disk.isLogSlow && config.features.memoryBytes > 0;
   if (!Number.isFinite(recoveredUs) || waitsForOwnLog) return;
-  queue.after(Math.max(normalLatencyUs, recoveredUs - queue.nowUs), () =>
+
+  // If a voter of the chosen quorum stalls, the others get the entry only after the deferral.
+  const latencyUs = normalLatencyUs + 1_000 * config.features.timers;
+  queue.after(Math.max(latencyUs, recoveredUs - queue.nowUs), () =>
     check(isSettled, "liveness", () => `${config.scenario}: a write at m${member.id} is overdue`),
   );
 }
