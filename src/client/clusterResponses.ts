@@ -1,6 +1,7 @@
 // The results of the member list and status requests.
 import type { Header } from "./kv/results.ts";
 
+/** A member, as the membership of the cluster records it. */
 export interface ClusterMember {
   readonly id: bigint;
   /** The member's name, which is empty until the member has started. */
@@ -10,6 +11,7 @@ export interface ClusterMember {
   readonly isLearner: boolean;
 }
 
+/** The membership of the cluster, including members that are down. */
 export interface MemberListResult {
   readonly header: Header;
   readonly members: readonly ClusterMember[];
@@ -22,6 +24,7 @@ export interface StatusResult {
 
   /** The leader's ID, or 0n if the member knows no leader. */
   readonly leader: bigint;
+  /** The index of the last log entry that the member knows to be committed. */
   readonly raftIndex: number;
   readonly raftTerm: number;
   readonly raftAppliedIndex: number;
@@ -35,6 +38,7 @@ export interface StatusResult {
 
   /** The ID of the cluster's data, or undefined if the member has none yet or is etcd. */
   readonly historyId: string | undefined;
+  /** The active alarms and the member's problems, such as a missing leader. */
   readonly errors: readonly string[];
   readonly isLearner: boolean;
 }

@@ -28,6 +28,7 @@ import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 
 export type { SettingName };
 
+/** A setting of the cluster with its current value. */
 export type Setting = {
   readonly name: string;
   /** The value as text, such as "72h", "2GiB" or "off". */
@@ -35,6 +36,7 @@ export type Setting = {
   readonly isDefault: boolean;
 };
 
+/** The warnings about a change that was made. */
 export type ConfigWarnings = {
   /** Why the change may not have the intended effect. */
   readonly warnings: readonly string[];
@@ -51,6 +53,7 @@ export interface QuotaLimits {
   readonly keys?: number | string;
 }
 
+/** The limits of a prefix, and its current usage. */
 export type Quota = {
   readonly prefix: string;
   /** The exact prefix, if it is not UTF-8. */

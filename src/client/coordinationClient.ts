@@ -126,6 +126,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
   /**
    * Acquires a lock without waiting for its holder. The default timeout is five seconds.
    * @returns undefined if another call holds the lock or waits for it.
+   * @throws {CallError} with the reason "deadline" if the cluster does not respond in time.
    * @example
    * await using lock = await client.tryLock("job");
    * if (lock) await runJob({ signal: lock.lost });
@@ -149,7 +150,8 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
   /**
    * Waits for a lock, calls `run` and releases the lock, even if `run` throws.
    * @returns the result of `run`.
-   * @throws the reason of `lock.lost` if the lock was lost before `run` finished.
+   * @throws the reason of `lock.lost` if the lock was lost before `run` finished. The writes
+   * that `run` has already committed remain.
    * @example
    * const report = await client.withLock("job", (lock) => runJob({ signal: lock.lost }));
    */

@@ -29,11 +29,13 @@ import { addMemberOptions, callOptions, onlyCallOptions, waitOptions } from "./o
 import { nameFailure, unaryCall } from "./unaryCall.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 
+/** An alarm for a member whose store is full or corrupt. */
 export interface Alarm {
   readonly memberId: bigint;
   readonly kind: "noSpace" | "corrupt";
 }
 
+/** The hash of one member's store. */
 export interface HashResult {
   /** Hash of all keys up to the revision. It is equal on members with the same content. */
   readonly hash: number;
@@ -93,7 +95,7 @@ export class Maintenance {
     return await this.#changeMembers("MemberPromote", { id, peerUrls: [] }, options);
   }
 
-  /** Transfers the leadership to this member. */
+  /** Transfers the leadership to the member with this ID. */
   async moveLeader(id: bigint, options?: CallOptions): Promise<void> {
     await this.#call("MoveLeader", encodeMoveLeaderRequest(this.#writer, { target: id }), options);
   }

@@ -35,6 +35,7 @@ import type { Supervisor } from "./supervisor.ts";
 /** The longest wait for a leader. An election takes a second or two. */
 const settleMsMax = 10_000;
 
+/** A cluster in this process, with one thread per member. `Cluster.start` creates it. */
 export class Cluster implements AsyncDisposable {
   /** Injects faults: crashed or paused threads and lost connections. */
   readonly faults: Faults;

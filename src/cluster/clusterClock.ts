@@ -24,6 +24,7 @@ export interface ClusterClockParts {
   readonly settled: () => Promise<void>;
 }
 
+/** The clocks of all members, as `cluster.clock`. */
 export class ClusterClock {
   readonly #parts: ClusterClockParts;
 

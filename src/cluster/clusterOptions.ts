@@ -197,6 +197,7 @@ export interface MemberHandle {
   readonly endpoint: string;
   /** With `transport: "ws"`, the URL at which the member's current thread accepts its peers. */
   readonly peerUrl?: string | undefined;
+  /** A member that starts is "binding", then "bound" to its ports, and then "serving". */
   readonly state: MemberState;
   readonly role: "leader" | "follower";
 

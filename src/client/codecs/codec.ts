@@ -7,6 +7,7 @@ import { describe } from "../numbers.ts";
 import { warnIfConvertedTwice } from "./conversions.ts";
 import { attempt, checkLoss, isObject } from "./jsonFields.ts";
 
+/** Converts between the values of a program and stored bytes. `json` creates one. */
 export interface Codec<T, Input = T> {
   /** Converts a value for a write. */
   encode(value: Input): Bytes;

@@ -27,6 +27,7 @@ export interface LeaseOptions {
 
 export const leaseOptions: OptionsOf<LeaseOptions> = { ttl: true, id: true, ...waitOptions };
 
+/** The state of a lease in the cluster. */
 export interface TimeToLive {
   /** The seconds left, or -1 if the lease does not exist. */
   readonly ttl: number;
@@ -96,7 +97,8 @@ export class Lease implements AsyncDisposable {
   /**
    * Aborts if the lease has expired, was revoked by another client, may have expired because no
    * response came in time, or is no longer kept alive because the client was closed. `revoke` does
-   * not abort it.
+   * not abort it. Its `reason` is a `CallError`, whose code is NOT_FOUND unless the client was
+   * closed.
    */
   get lost(): AbortSignal {
     this.#host.checkDeadline(this);

@@ -36,8 +36,8 @@ export interface LockOptions extends WaitOptions {
    */
   readonly ttl?: number;
   /**
-   * An existing lease to use, which is not revoked with the lock. Default: a new lease, which is
-   * revoked with the lock.
+   * An existing lease to use, which is not revoked at the release. Calls with the same lease and
+   * name do not exclude each other. Default: a new lease, which is revoked at the release.
    */
   readonly lease?: Lease;
 }
@@ -51,6 +51,7 @@ export const ttlDefault = 10;
 
 /** A lock that this client has acquired. It is held until `unlock`, or until `lost` aborts. */
 export class Lock implements AsyncDisposable {
+  /** The key that the lock has written: its name, a slash and the lease's ID in hexadecimal. */
   readonly key: Uint8Array;
   /**
    * A fencing token that increases with each holder. An external system can store it and reject

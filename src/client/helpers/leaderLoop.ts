@@ -58,6 +58,7 @@ interface LoopParts {
   readonly run: (term: LeaderTerm) => unknown;
 }
 
+/** The repeated campaigns of `election.lead`. */
 export class LeaderLoop implements AsyncDisposable {
   readonly #parts: LoopParts;
   readonly #ttl: number;

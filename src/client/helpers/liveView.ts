@@ -175,7 +175,8 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   }
 
   /**
-   * Adds a listener. If it throws, that is an uncaught exception, as with an `EventTarget`.
+   * Adds a listener for one of the `ViewEvents`. If it throws, that is an uncaught exception, as
+   * with an `EventTarget`.
    * @returns a function that removes the listener.
    */
   on<E extends keyof ViewEvents<T>>(

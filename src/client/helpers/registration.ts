@@ -46,6 +46,7 @@ interface Value {
   readonly sequence: number;
 }
 
+/** A key that `client.register` keeps present. */
 export class Registration implements AsyncDisposable {
   readonly #store: HelperStore;
   readonly #key: Uint8Array;

@@ -5,6 +5,7 @@ import { quoteKey } from "../kv/requests.ts";
 import type { KeyValue } from "../kv/results.ts";
 import type { WatchEvent } from "../watch/watchEvent.ts";
 
+/** The change of one key of a view. */
 export interface ViewChange<T> {
   /** The key without the view's prefix. */
   readonly key: string;

@@ -20,6 +20,7 @@ export interface HistoryOptions extends WaitOptions {
   readonly limit?: number;
 }
 
+/** A past put or deletion of the key. */
 export interface HistoryEvent extends WatchEvent {
   /** When the change was written, to within a second; undefined if the server does not know. */
   readonly time: Date | undefined;

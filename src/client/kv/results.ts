@@ -129,21 +129,24 @@ export interface Header {
   readonly term: number;
 }
 
+/** The key-values that a read has found. */
 export interface RangeResult {
   readonly header: Header;
   readonly pairs: readonly KeyValue[];
-  /** Whether `limit` has left out some pairs. */
+  /** Whether `limit`, or the `size` of a page, has left out some pairs. */
   readonly more: boolean;
-  /** The number of keys in the range, regardless of `limit`. */
+  /** The number of keys in the range, regardless of `limit`. A page counts from its first key. */
   readonly count: number;
 }
 
+/** The outcome of a write, whose revision is `header.revision`. */
 export interface PutResult {
   readonly header: Header;
   /** The previous pair, if requested. */
   readonly previous: KeyValue | undefined;
 }
 
+/** The outcome of a deletion, which also succeeds if no key matches. */
 export interface DeleteResult {
   readonly header: Header;
   /** The number of deleted keys. */
@@ -159,6 +162,7 @@ export type TxnOpResult =
   | ({ readonly kind: "delete" } & DeleteResult)
   | ({ readonly kind: "txn" } & TxnResult);
 
+/** The outcome of a transaction. A false condition is not an error. */
 export interface TxnResult {
   readonly header: Header;
   /** True if the `then` branch was executed. */

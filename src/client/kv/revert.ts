@@ -55,6 +55,7 @@ export const revertOptions: OptionsOf<RevertOptions & RevertToTimeOptions> = {
   ...waitOptions,
 };
 
+/** The outcome of a revert for one key, as `onChange` receives it. */
 export type RevertChange =
   | {
       /** The key has its old value again. */

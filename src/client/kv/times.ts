@@ -27,6 +27,7 @@ export interface TimeOptions {
   readonly at?: PointInTime;
 }
 
+/** A revision with its time. */
 export interface TimedRevision {
   readonly revision: number;
   /** When the revision was written, to within a second. */

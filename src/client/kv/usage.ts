@@ -59,6 +59,7 @@ export interface UsageTotal {
   readonly revisions?: number;
 }
 
+/** The usage of one prefix or key. */
 export interface UsageEntry extends UsageTotal {
   /** The prefix or key. */
   readonly name: string;
@@ -66,6 +67,7 @@ export interface UsageEntry extends UsageTotal {
   readonly nameBase64?: string;
 }
 
+/** The usage of one key. */
 export interface KeyUsageEntry extends UsageEntry {
   /** The number of puts since the key was created, or 0 for a deleted key. */
   readonly version: number;
@@ -73,6 +75,7 @@ export interface KeyUsageEntry extends UsageEntry {
   readonly isTruncated: boolean;
 }
 
+/** The usage of a prefix at one revision. */
 export interface UsageResult {
   readonly revision: number;
   /** Whether the user may read only a part of the prefix, and only that part was counted. */

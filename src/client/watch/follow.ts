@@ -20,6 +20,7 @@ export interface FollowOptions extends IterationOptions {
 
 export const followOptions: OptionsOf<FollowOptions> = { from: true, ...waitOptions };
 
+/** A snapshot of the range, or the changes that follow the previous batch. */
 export interface FollowBatch extends WatchBatch {
   /**
    * Whether `events` contains the entire range, which replaces any local copy. This is true for the

@@ -9,6 +9,7 @@ import { CallError } from "../callError.ts";
 import type { KeyScope } from "../kv/keyScope.ts";
 import { KeyValue } from "../kv/results.ts";
 
+/** A put or deletion of one key. */
 export interface WatchEvent {
   readonly kind: "put" | "delete";
   /** The new pair. For a deleted key, it contains only the key and the revision of the deletion. */

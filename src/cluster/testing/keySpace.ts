@@ -28,6 +28,7 @@ export interface KeySpaceOptions {
 
 const keySpaceOptions: OptionsOf<KeySpaceOptions> = { seed: true, cluster: true };
 
+/** The keys of one test, below a prefix of their own in a shared cluster. */
 export interface KeySpace extends AsyncDisposable {
   /** A client that can access only this key space. */
   readonly client: Client;

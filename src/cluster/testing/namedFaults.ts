@@ -80,6 +80,7 @@ const faults = {
   },
 } as const;
 
+/** The faults that `run.injectFault` accepts. */
 export type FaultName = keyof typeof faults;
 
 const linkFaults: readonly FaultName[] = ["leaderPartition", "leaderFlap", "slowNetwork"];
@@ -98,6 +99,7 @@ export type LegacyFaultName = keyof typeof aliases;
 
 const isAlias = (name: string): name is LegacyFaultName => Object.hasOwn(aliases, name);
 
+/** A fault that a test has injected. */
 export interface Fault extends AsyncDisposable {
   /** Ends the fault. Resolves when the cluster works again. */
   heal(): Promise<void>;

@@ -50,6 +50,7 @@ export interface TestClusterHandle {
   readonly log?: string;
 }
 
+/** A cluster for tests, from `testCluster` or `startTestCluster`. */
 export interface TestCluster extends AsyncDisposable {
   /** The underlying cluster. Use `cluster.faults` to kill, pause or partition single members. */
   readonly cluster: Cluster;

@@ -64,6 +64,7 @@ export const settingTable = {
 
 type TableName = keyof typeof settingTable;
 type WithUser<Name> = Name extends `user.NAME.${infer Limit}` ? `user.${string}.${Limit}` : Name;
+/** The name of a cluster setting. The limits of a user contain the name of that user. */
 export type SettingName = WithUser<TableName>;
 
 /** A name is part of a key of the store, which has at most 511 bytes. */

@@ -2,9 +2,9 @@
 import { DelayQueue } from "./delayQueue.ts";
 
 export interface LinkConditions {
-  /** Delay of every message. */
+  /** The delay of every message, in milliseconds. */
   readonly latencyMs?: number;
-  /** Maximum additional random delay. */
+  /** The maximum additional random delay, in milliseconds. */
   readonly jitterMs?: number;
   /** The bandwidth limit. There is none by default, or if it is 0. */
   readonly bytesPerSecond?: number;

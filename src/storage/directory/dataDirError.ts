@@ -40,6 +40,7 @@ export type DataDirFailure =
 /** A data directory cannot be used. The message is one line for the user. */
 export class DataDirError extends Error {
   override readonly name = "DataDirError";
+  /** The cause. Its `kind` determines which other fields it has. */
   readonly failure: DataDirFailure;
   /** @deprecated Use `failure`. */
   readonly trouble: DataDirFailure;

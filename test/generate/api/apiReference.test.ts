@@ -50,6 +50,24 @@ test("a method omits the options that have no effect", () => {
   assert.doesNotMatch(findSection("client.get"), /limit|sortBy|repeatable/);
 });
 
+test("a method omits the fields that it never fills", () => {
+  assert.match(findSection("client.put"), /- `previous` \(\[`KeyValue/);
+  assert.doesNotMatch(findSection("client.create"), /previous/);
+  assert.doesNotMatch(findSection("client.history"), /previous/);
+});
+
+test("an operation links to the fields of its result", () => {
+  assert.ok(findSection("op.get").includes("[`RangeResult`](#clientgetall)"));
+});
+
+test("a result without a description fails the generator", () => {
+  const result = findDeclaration("RangeResult");
+  const doc = { text: "", tags: [] };
+  const all = loadDeclarations().map((one) => (one === result ? { ...result, doc } : one));
+
+  assert.throws(() => formatPage(clientPage, all), /need a doc comment:\nRangeResult$/);
+});
+
 test("a new export or method of the client fails the generator until the layout has it", () => {
   const added = { ...findDeclaration("compare"), name: "added" };
   assert.throws(

@@ -24,6 +24,7 @@ export function formatPage(page: Page, all: readonly Declaration[]): string {
   const catalog = new Catalog(all, pages);
   requireNone("these need a doc comment", all.flatMap(listUndescribed));
   requireNone("these need a place in layout.ts", listUnplaced(catalog));
+  requireNone("these results need a doc comment", listUndescribedResults(catalog));
 
   const own = all.filter((declaration) => findHome(catalog, declaration) === page);
   const optionTypes = own.filter((type) => !catalog.findPage(type.name) && isOptionType(type));
@@ -126,6 +127,14 @@ function listUndescribed(owner: Declaration): string[] {
     const options = callable.options.flatMap(([, fields]) => listOptions(`${callee}: `, fields));
     return callable.doc.text === "" ? [callee, ...options] : options;
   });
+}
+
+/** Apart from options, the current types without a section are the results that methods show. */
+function listUndescribedResults(catalog: Catalog): string[] {
+  return catalog.declarations
+    .filter((one) => one.kind === "type" && !catalog.findPage(one.name))
+    .filter((one) => isCurrent(one) && !isOptionType(one) && one.doc.text === "")
+    .map(({ name }) => name);
 }
 
 function requireNone(problem: string, names: readonly string[]): void {

@@ -168,6 +168,20 @@ export const optionsWithoutEffect: Readonly<Record<string, readonly string[]>> =
   "quotas.list": ofReads,
 };
 
+/** The fields of a result that a method never fills. */
+export const fieldsWithoutValue: Readonly<Record<string, readonly string[]>> = {
+  "client.create": ["previous"],
+  "client.history": ["previous"],
+};
+
+/** The section that lists the fields of a result, for the descriptions that only name its type. */
+export const resultSections: Readonly<Record<string, string>> = {
+  RangeResult: "client.getAll",
+  PutResult: "client.put",
+  DeleteResult: "client.delete",
+  TxnResult: "txn.commit",
+};
+
 /** Plain forms of the signatures whose types exist to guide the compiler's inference. */
 export const plainSignatures: Readonly<Record<string, readonly string[]>> = {
   "client.modify": [

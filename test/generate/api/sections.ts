@@ -1,13 +1,16 @@
 // Formats the section of one function, method or type.
 import { blocks, code, codeList, groupsOf, plain } from "../markdown.ts";
-import { type Catalog, calleeOf, headingOf, instanceOf } from "./catalog.ts";
+import { anchorOf, type Catalog, calleeOf, headingOf, instanceOf } from "./catalog.ts";
 import type { Callable, Declaration, Field } from "./declarations.ts";
 import { type DocComment, hasTag, tagsOf } from "./docComment.ts";
 import {
+  clientPage,
+  fieldsWithoutValue,
   itemTypes,
   optionsWithoutEffect,
   type Page,
   plainSignatures,
+  resultSections,
   sharedOptionTypes,
 } from "./layout.ts";
 
@@ -159,6 +162,7 @@ export class SectionWriter {
   #listResult(callee: string, signatures: readonly string[]): string[] {
     const result = signatures[0]?.slice(signatures[0].lastIndexOf("): ")) ?? "";
     const types = this.#catalog.findTypes(`${result} ${itemTypes[callee] ?? ""}`);
+    const hidden = fieldsWithoutValue[callee] ?? [];
     const items: string[] = [];
 
     for (const type of types.filter(({ fields, callables }) => fields.length + callables.length)) {
@@ -170,9 +174,11 @@ export class SectionWriter {
         continue;
       }
 
-      const label = `${kind}: ${this.#link(type.name)}`;
+      const isIntersected = result.includes(`& ${type.name}`);
+      const label = `${isIntersected ? "The result also has" : kind}: ${this.#link(type.name)}`;
       const text = this.#formatLine(type.doc.text);
-      items.push(`- ${label}${text && `. ${text}`}`, ...indent(this.#listFields(type.fields)));
+      const fields = type.fields.filter(({ name }) => !hidden.includes(name));
+      items.push(`- ${label}. ${text}`, ...indent(this.#listFields(fields)));
     }
     return items;
   }
@@ -212,7 +218,13 @@ export class SectionWriter {
 
   /** Links the names of types. */
   #formatText(text: string): string {
-    return plain(text).replaceAll(/`([A-Z]\w+)`/g, (_, name: string) => this.#link(name));
+    return plain(text).replaceAll(/`([A-Z]\w+)`/g, (_, name: string) => {
+      const section = resultSections[name];
+      if (section === undefined) return this.#link(name);
+
+      const file = this.#page === clientPage ? "" : clientPage.file;
+      return `[${code(name)}](${file}#${anchorOf(section)})`;
+    });
   }
 
   #formatLine(text: string): string {
