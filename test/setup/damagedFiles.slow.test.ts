@@ -170,6 +170,14 @@ test("snapshot restore accepts the file of a store only with --skip-hash-check",
   assert.equal((await cluster.client().get("first"))?.text(), "first-value");
 });
 
+test("snapshot restore does not take a snapshot for a store because of its name", async () => {
+  const file = join(tempDir(), "data.mdb");
+  assert.match(await saveStore(original, file), /^0 /);
+
+  const flags = ["--data-dir", join(tempDir(), "new"), "--skip-hash-check"];
+  assert.match(await quorlet("snapshot", "restore", file, ...flags), /^0 restored /);
+});
+
 test("each file of init that stops a start is reported with a remedy", async (t) => {
   const host = new SetupHost();
   t.after(() => host.kill());

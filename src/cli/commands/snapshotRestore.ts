@@ -9,6 +9,7 @@ import { StartError } from "../../base/startError.ts";
 import { type ClusterSeed, type MemberSeed, seedMembers } from "../../cluster/identity.ts";
 import { restoreSnapshot } from "../../restore/restore.ts";
 import { SnapshotFileError } from "../../restore/snapshotFile.ts";
+import { isSnapshot } from "../../restore/snapshotKeys.ts";
 import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import { pkiName } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
@@ -81,7 +82,7 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
 
   const progress = new ProgressLine(io, "restore");
   // As etcdutl accepts a member's database, this accepts its store, by way of a temporary snapshot.
-  const isStore = wanted["skip-hash-check"] && basename(file) === dataName;
+  const isStore = wanted["skip-hash-check"] && basename(file) === dataName && !isSnapshot(file);
   const snapshot = isStore ? join(dataDir, ".from-store.db") : file;
   try {
     const hasKeys = existsSync(join(dataDir, pkiName));
