@@ -71,11 +71,6 @@ export class Progress {
     this.#window = new Window(bounds);
   }
 
-  /** Index of the snapshot under way; 0 in other states. */
-  get snapshotIndex(): LogIndex {
-    return this.#snapshotIndex;
-  }
-
   get mayAppend(): boolean {
     if (this.state === "probe") return !this.#probeSent && !this.backoff.isPaused;
     return this.state === "replicate" && !this.#window.full;

@@ -89,10 +89,6 @@ export class DynamicTable {
   #bytes = 0;
   #bytesMax = headerTableBytes;
 
-  get count(): number {
-    return this.#count;
-  }
-
   /** Size in bytes, counted as in RFC 7541, 4.1. */
   get bytes(): number {
     return this.#bytes;

@@ -50,8 +50,6 @@ export interface MessageDescriptor {
   readonly byNumber: ReadonlyMap<number, FieldDescriptor>;
   /** The fields by both `name` and `jsonName`. */
   readonly byName: ReadonlyMap<string, FieldDescriptor>;
-  /** Whether this is an entry of a map, with the fields key and value. */
-  readonly isMapEntry: boolean;
 }
 
 export interface MethodDescriptor {
@@ -107,7 +105,6 @@ interface MutableMessage extends MessageDescriptor {
   readonly fields: MutableField[];
   readonly byNumber: Map<number, FieldDescriptor>;
   readonly byName: Map<string, FieldDescriptor>;
-  isMapEntry: boolean;
 }
 
 /** The fields of a descriptor message: all values by field number, in their order. */
@@ -192,7 +189,6 @@ function readMessage(raw: Raw, scope: Scope): void {
     fields: raw.parts(2).map((part, index) => readField(part, { index, oneofs, scope })),
     byNumber: new Map(),
     byName: new Map(),
-    isMapEntry: raw.parts(7)[0]?.integer(7) === 1,
   };
 
   for (const field of message.fields) {

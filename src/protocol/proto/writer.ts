@@ -85,11 +85,6 @@ export class Writer {
     this.bytesPresent(tag, utf8Bytes(value));
   }
 
-  /** Writes a repeated field; `values` are in their normal order. */
-  strings(tag: number, values: readonly string[]): void {
-    for (const value of values.toReversed()) this.stringPresent(tag, value);
-  }
-
   bool(tag: number, value: boolean): void {
     if (!value) return;
     this.#reserve(1);

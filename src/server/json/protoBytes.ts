@@ -81,12 +81,6 @@ export class ProtoBytes {
     this.#length += this.#buffer.write(text, this.#length, "utf8");
   }
 
-  raw(bytes: Uint8Array): void {
-    this.#reserve(bytes.length);
-    this.#buffer.set(bytes, this.#length);
-    this.#length += bytes.length;
-  }
-
   #reserve(count: number): void {
     const needed = this.#length + count;
     if (needed <= this.#buffer.length) return;

@@ -119,11 +119,6 @@ export class LogFile {
     return this.#segments;
   }
 
-  /** Offset of the next batch in the active segment. */
-  get offset(): number {
-    return this.#offset;
-  }
-
   /** Whether a batch of `batchBytes`, without padding, fits into the active segment. */
   fits(batchBytes: number): boolean {
     return this.#offset + padToSector(batchBytes) <= this.#active.file.bytes;
