@@ -11,7 +11,7 @@
 // belong to this one.
 import { assert } from "../../base/assert.ts";
 import { copyBytes } from "../../base/bytes.ts";
-import { uint32LeAt } from "../../base/integers.ts";
+import { setUint32Le, uint32LeAt } from "../../base/integers.ts";
 
 export const pageBytes = 4096;
 export const pageHeadBytes = 16;
@@ -80,10 +80,10 @@ export class PageDraft {
 
     const at = this.#addEntry(key.length + value.length);
     const entries = this.#entries;
-    writeU32(entries, at, flag);
-    writeU32(entries, at + 4, this.#dataBytes);
-    writeU32(entries, at + 8, key.length);
-    writeU32(entries, at + 12, value.length);
+    setUint32Le(entries, at, flag);
+    setUint32Le(entries, at + 4, this.#dataBytes);
+    setUint32Le(entries, at + 8, key.length);
+    setUint32Le(entries, at + 12, value.length);
     this.#append(key);
     this.#append(value);
   }
@@ -97,8 +97,8 @@ export class PageDraft {
   /** Adds a child page and its first key to a branch. */
   addChild({ key, page }: Child): void {
     const at = this.#addEntry(key.length);
-    writeU32(this.#entries, at, this.#dataBytes);
-    writeU32(this.#entries, at + 4, key.length);
+    setUint32Le(this.#entries, at, this.#dataBytes);
+    setUint32Le(this.#entries, at + 4, key.length);
     writeU64(this.#entries, at + 8, page);
     this.#append(key);
   }
@@ -146,7 +146,7 @@ export class PageDraft {
     // The entry of a leaf begins with its flags.
     const fromAt = this.#flag === BoltPageFlag.leaf ? 4 : 0;
     for (let at = pageHeadBytes; at < dataAt; at += entryBytes) {
-      writeU32(page, at + fromAt, uint32LeAt(page, at + fromAt) + dataAt - at);
+      setUint32Le(page, at + fromAt, uint32LeAt(page, at + fromAt) + dataAt - at);
     }
   }
 
@@ -189,7 +189,7 @@ function writePageHead(page: Buffer, { id, flag, count, overflow }: PageHead): v
   writeU64(page, 0, id);
   page.writeUInt16LE(flag, 8);
   page.writeUInt16LE(count, 10);
-  writeU32(page, 12, overflow);
+  setUint32Le(page, 12, overflow);
 }
 
 /** Content of a meta page. Its transaction equals the page's number, so page 1 is the newer one. */
@@ -237,16 +237,8 @@ export function fnv1a(bytes: Uint8Array): bigint {
 }
 
 export function writeU64(target: Buffer, at: number, value: number): void {
-  writeU32(target, at, value >>> 0);
-  writeU32(target, at + 4, Math.floor(value / two32));
-}
-
-// Buffer's own method checks its arguments first, which costs more than the write.
-function writeU32(target: Buffer, at: number, value: number): void {
-  target[at] = value;
-  target[at + 1] = value >>> 8;
-  target[at + 2] = value >>> 16;
-  target[at + 3] = value >>> 24;
+  setUint32Le(target, at, value >>> 0);
+  setUint32Le(target, at + 4, Math.floor(value / two32));
 }
 
 function readU64(bytes: Buffer, at: number): number {
