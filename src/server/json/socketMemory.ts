@@ -10,20 +10,18 @@ import { ClientMemory } from "../../protocol/http2/clientMemory.ts";
 import { defaultHttp2Limits } from "../../protocol/http2/limits.ts";
 import { ResponseCapacity } from "../../protocol/http2/responseCapacity.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
-import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
+import { systemTimers } from "../../protocol/http2/timers.ts";
 import { compactUnfinishedMessages } from "../../protocol/net/webSocketParts.ts";
 
 const sweepEveryMs = 1_000;
 
 export class SocketMemories {
   readonly shared: ClientMemory;
-  readonly #timers: Timers;
   readonly #open = new Map<Socket, SocketMemory>();
   #cancelSweep: (() => void) | undefined;
 
-  constructor(shared = new ClientMemory(defaultHttp2Limits), timers = systemTimers) {
+  constructor(shared = new ClientMemory(defaultHttp2Limits)) {
     this.shared = shared;
-    this.#timers = timers;
   }
 
   of(socket: Socket): SocketMemory {
@@ -51,9 +49,9 @@ export class SocketMemories {
 
   #planSweep(): void {
     if (this.#cancelSweep !== undefined || this.#open.size === 0) return;
-    this.#cancelSweep = this.#timers.after(sweepEveryMs, () => {
+    this.#cancelSweep = systemTimers.after(sweepEveryMs, () => {
       this.#cancelSweep = undefined;
-      this.shared.sweep(this.#timers.nowMs());
+      this.shared.sweep(systemTimers.nowMs());
       for (const memory of this.#open.values()) memory.sweep(sweepEveryMs);
       this.#planSweep();
     });
