@@ -200,7 +200,7 @@ function applyRest(log: ReadOnlyLog, state: Applier): number {
   return state.revision;
 }
 
-const mismatch = (log: ReadOnlyLog, { applied }: Applier): LogFault =>
+export const mismatch = (log: ReadOnlyLog, { applied }: Applier): LogFault =>
   new LogFault({
     kind: "unlikeStore",
     firstIndex: log.base().index + 1,

@@ -34,9 +34,8 @@ import { EngineFault } from "../storage/engineFault.ts";
 import { dataName } from "../storage/lmdb/lmdbBoot.ts";
 import { defaultMapBytes, LmdbEngine } from "../storage/lmdb/lmdbEngine.ts";
 import type { StoreOwner } from "../storage/lmdb/lmdbOwner.ts";
-import { LogFault } from "../storage/wal/log.ts";
 import { openReadOnlyLog, type ReadOnlyLog } from "../storage/wal/readOnlyLog.ts";
-import { IncompleteError, openStore, readLastEntry } from "./stoppedDirectory.ts";
+import { IncompleteError, mismatch, openStore, readLastEntry } from "./stoppedDirectory.ts";
 
 /** The most that is read from the store or the log at once. */
 const readBytesMax = 4 << 20;
@@ -258,10 +257,7 @@ async function applyRest(
 ): Promise<void> {
   const base = log.base();
   const lastIndex = log.lastIndex();
-  if (state.applied < base.index) {
-    const { applied } = state;
-    throw new LogFault({ kind: "unlikeStore", firstIndex: base.index + 1, lastIndex, applied });
-  }
+  if (state.applied < base.index) throw mismatch(log, state);
 
   const { members } = state;
   const configurations = new Configurations(members.known ? members.configurations : [base]);
