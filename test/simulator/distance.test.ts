@@ -43,6 +43,8 @@ for (const gapMs of [70, 470, 5_030]) {
     mesh.writeFor(11, gapMs);
     assert.ok(hasProbes());
 
+    // The leader's commits before the links were delayed count until the first reports expire.
+    mesh.writeFor(75, gapMs);
     mock.resetCalls();
     assert.ok(mesh.writeFor(10, gapMs));
     assert.ok(!hasProbes());

@@ -50,9 +50,7 @@ export function checkProgress(cluster: SimCluster): void {
     members.every(({ member }) => member?.service.status().isRepairing === false),
   );
   // A membership change that is still in a log could remove a member during the checks below.
-  waitFor(cluster, serveUs, "no leader commits its whole log", () =>
-    hasLeaderCommittedAll(members),
-  );
+  waitFor(cluster, serveUs, "no leader applies its whole log", () => hasLeaderAppliedAll(members));
   // Lost messages must be sent again even without new requests.
   waitFor(cluster, serveUs, "an idle member does not catch up", () =>
     haveEqualAppliedIndex(members),
@@ -201,12 +199,12 @@ export const highestTerm = (members: readonly SimMember[]): number =>
   Math.max(...members.map(({ member }) => member?.service.term ?? 0));
 
 /** Once this is true, no uncommitted entry of an earlier term can still be committed. */
-function hasLeaderCommittedAll(members: readonly SimMember[]): boolean {
+function hasLeaderAppliedAll(members: readonly SimMember[]): boolean {
   const term = highestTerm(members);
   return members.some(({ member }) => {
     if (member?.service.term !== term) return false;
-    const { role, commit } = member.service.status();
-    return role === "leader" && commit === member.internals.raftLog.lastIndex();
+    const { role, applied } = member.service.status();
+    return role === "leader" && applied === member.internals.raftLog.lastIndex();
   });
 }
 
