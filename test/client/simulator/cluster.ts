@@ -150,6 +150,8 @@ export class ModelCluster {
   /** The size of the event of each revision of the watched key. */
   readonly eventBytes: number[] = [0, 0];
   hasAlarm = false;
+  /** Whether its members deny all requests for their IDs. */
+  isAnonymous = false;
   /** The average time of a commit. */
   commitMs = 0;
   /** The next fences, as many as this, fail. */

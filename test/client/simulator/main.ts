@@ -132,8 +132,7 @@ async function runMutants(only: string, from: number, count: number): Promise<nu
   for (const mutant of selected) {
     const found = await findMutant(mutant, from, count);
     if (found === undefined) survivorCount++;
-    const result = found ? `seed ${found.seed}: ${found.property}: ${found.message}` : "SURVIVES";
-    console.log(`${mutant.name}\n  ${result}`);
+    console.log(`${mutant.name}\n  ${found ?? "SURVIVES"}`);
   }
 
   console.log(`${selected.length - survivorCount} of ${selected.length} mutants were detected`);

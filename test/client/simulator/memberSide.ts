@@ -268,20 +268,23 @@ export class MemberSide implements Receiver {
   onCall({ id, requiresLeader }: CallHead, path: string, message: Uint8Array): void {
     const { member } = this;
     const needsLeader = requiresLeader || this.#headers.get("hasleader") === "true";
-    const isEtcd = member.cluster.options.release === "etcd";
-    // Only gRPC serves the methods of the dashboard.
-    const isUnknown =
-      path.startsWith(isEtcd ? "/quorlet." : "/quorlet.Inspect/") && (isEtcd || this.#isWebSocket);
-
     const filtered = this.#applyFilter(path);
     if (!isEtcdPath(path)) member.cluster.listener.onOtherPath?.(this, path);
 
     if (filtered === "close") this.#socket.destroy();
     else if (filtered !== undefined) this.#fail(id, filtered);
     else if (this.#isAnsweredByProxy) this.#failAsProxy(id, path);
-    else if (isUnknown) this.#fail(id, errServiceNotServed(path));
+    else if (this.#lacks(path)) this.#fail(id, errServiceNotServed(path));
     else if (needsLeader && member.leader === 0n) this.#fail(id, errNoLeader);
     else this.#serve(id, path, message);
+  }
+
+  #lacks(path: string): boolean {
+    const { options, isAnonymous } = this.member.cluster;
+    if (isAnonymous && /\/(Hello|Status|Check)$/.test(path)) return true;
+    if (options.release === "etcd") return path.startsWith("/quorlet.");
+    // Only gRPC serves the methods of the dashboard.
+    return this.#isWebSocket && path.startsWith("/quorlet.Inspect/");
   }
 
   #applyFilter(path: string | undefined): ReturnType<typeof applyFilter> {
@@ -294,10 +297,12 @@ export class MemberSide implements Receiver {
 
   onOpen({ id, flags }: OpenHead, path: string): void {
     const requiresLeader = (flags & StreamFlag.requiresLeader) !== 0;
-    const { condition, leader } = this.member;
+    const { condition, leader, cluster } = this.member;
+    const asksForIds = path === watchPath && !requiresLeader;
 
     if (this.#isAnsweredByProxy) this.#failAsProxy(id, path);
     else if (condition === "stopping") this.#fail(id, errStopped);
+    else if (asksForIds && cluster.isAnonymous) this.#fail(id, errServiceNotServed(path));
     else if (requiresLeader && leader === 0n) this.#fail(id, errNoLeader);
     else if (condition === "repairing") this.#fail(id, errCannotServe);
     else this.#streams.set(id, { path, requiresLeader });

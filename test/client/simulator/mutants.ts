@@ -1,13 +1,18 @@
 // Deliberate defects of the client and the gateway, which the simulator must detect.
 import type { Mutant } from "../../simulator/mutants/mutant.ts";
+import { Comparison, formatDifference, isLoss } from "./comparison.ts";
 import { loadMutant } from "./otherVersions.ts";
 import { runSeed } from "./runSeed.ts";
-import type { Violation } from "./world.ts";
 
 const connection = "src/client/connection";
 const trap = "own";
 
-export const mutants: readonly Mutant[] = [
+interface ClientMutant extends Mutant {
+  /** It keeps the four properties, and shows only as a loss against the unchanged code. */
+  readonly needsComparison?: boolean;
+}
+
+export const mutants: readonly ClientMutant[] = [
   {
     name: "the client does not notice that a write lacks space",
     trap,
@@ -135,20 +140,210 @@ export const mutants: readonly Mutant[] = [
     find: "bytes += client.bytesWritten;",
     replace: "bytes += client.bytesRead;",
   },
+  {
+    name: "an idle gRPC connection is not pinged",
+    trap,
+    file: `${connection}/memberConnection.ts`,
+    find: "this.#transport?.ping?.();",
+    replace: "",
+  },
+  {
+    name: "silence does not add up over calls with short timeouts",
+    trap,
+    file: `${connection}/memberConnection.ts`,
+    find: "(this.isSilent && !this.isBusy)",
+    replace: "!this.isBusy",
+  },
+  {
+    name: "a quiet gRPC stream causes a request outside etcd's services",
+    trap,
+    file: `${connection}/memberConnection.ts`,
+    find: "usesOnlyEtcd ? checkLeader : checkHealth",
+    replace: "checkHealth",
+  },
+  {
+    name: "a comparison of clusters keeps the process alive",
+    trap,
+    file: `${connection}/memberConnection.ts`,
+    find: "transport.hold(false);",
+    replace: "",
+  },
+  {
+    name: "a comparison of clusters uses a path outside etcd's services",
+    trap,
+    file: `${connection}/sameCluster.ts`,
+    find: "connection.isGrpc || current.isGrpc",
+    replace: "false",
+  },
+  {
+    name: "a member without a quorum keeps the client from another cluster",
+    trap,
+    file: `${connection}/sameCluster.ts`,
+    find: "isCandidate || (await completesRead(current.probes, patienceMs))",
+    replace: "true",
+  },
+  {
+    name: "the search may move to another cluster",
+    trap,
+    file: `${connection}/sameCluster.ts`,
+    find: "isCandidate || (await",
+    replace: "(await",
+  },
+  {
+    name: "the search adopts a server that does not name its cluster",
+    trap,
+    file: `${connection}/sameCluster.ts`,
+    find: 'isCandidate ? "it does not report its cluster ID" : ""',
+    replace: '""',
+  },
+  {
+    name: "a connection remembers the cluster that it first led to",
+    trap,
+    file: `${connection}/sameCluster.ts`,
+    find: "await identify(current, options).catch(() => undefined)",
+    replace: "(current.ids ??= await identify(current, options).catch(() => undefined))",
+    needsComparison: true,
+  },
+  {
+    name: "a member that cannot name its cluster keeps the client from any other",
+    trap,
+    file: `${connection}/sameCluster.ts`,
+    find: 'if (expected === undefined) return "";',
+    replace: 'if (expected === undefined) return "the cluster is unknown";',
+  },
+  {
+    name: "a new connection waits for the IDs of a silent one",
+    trap,
+    file: `${connection}/socketChannel.ts`,
+    find: "!current?.wasOpen || current.isSilent",
+    replace: "!current?.wasOpen",
+    needsComparison: true,
+  },
+  {
+    name: "a proxy that blocks fences holds the writes",
+    trap,
+    file: `${connection}/writeOrder.ts`,
+    find: "else if (this.#wasRouteBlocked)",
+    replace: "else if (false)",
+  },
+  {
+    name: "a write waits for what was given up after it began",
+    trap,
+    file: `${connection}/writeOrder.ts`,
+    find: ", call.givenUpCount)",
+    replace: ")",
+  },
+  {
+    name: "fences follow each other without a pause",
+    trap,
+    file: `${connection}/writeOrder.ts`,
+    find: "(fences.length * 1_100)",
+    replace: "0",
+    needsComparison: true,
+  },
+  {
+    name: "with etcd, every write that follows an unknown outcome waits for a fence",
+    trap,
+    file: `${connection}/writeOrder.ts`,
+    find: "if (lacksFences)",
+    replace: "if (false)",
+    needsComparison: true,
+  },
+  {
+    name: "a member's failure to fence releases the writes",
+    trap,
+    file: `${connection}/writeOrder.ts`,
+    find: "if (!isUnimplemented(error) && !cameFromProxy(error)) return error;",
+    replace: "if (error.code === 16) return error;",
+  },
+  {
+    name: "an expired token counts as a proxy's denial of a fence",
+    trap,
+    file: `${connection}/writeOrder.ts`,
+    find: "&& !cameFromProxy(error)) return error;",
+    replace: "&& !cameFromProxy(error) && error.code !== 16) return error;",
+  },
+  {
+    name: "a transaction that only reads needs a fence",
+    trap,
+    file: "src/protocol/ordering/fence.ts",
+    find: "mayWrite(new Reader(request))",
+    replace: "true",
+  },
+  {
+    name: "a caller's timeout moves the client from a leader that responds",
+    trap,
+    file: `${connection}/batchChannel.ts`,
+    find: "(one.leaderQuietMs ?? stalledMsMin) >= stalledMsMin && ",
+    replace: "",
+  },
+  {
+    name: "a caller's timeout does not move the client from a frozen leader",
+    trap,
+    file: `${connection}/batchChannel.ts`,
+    find: "(one.leaderQuietMs ?? stalledMsMin) >= stalledMsMin",
+    replace: "one.leaderQuietMs === undefined",
+    needsComparison: true,
+  },
+  {
+    name: "the writes on a silent connection are given up at once",
+    trap,
+    file: `${connection}/memberPool.ts`,
+    find: "isProven ? replacedWriteChecksMax : writeChecksMax",
+    replace: "0",
+    needsComparison: true,
+  },
+  {
+    name: "the end of a lease's scope cancels its revocation",
+    trap,
+    file: "src/client/concurrency/lease.ts",
+    find: "this.revoke({ signal: this.lost })",
+    replace: "this.revoke({ timeoutMs: leaveMsMax })",
+  },
+  {
+    name: "the gateway is not ready while every disk is full",
+    trap,
+    file: "src/gateway/follow/clusterView.ts",
+    find: "(servesReads && this.#isMember(endpoint))",
+    replace: "false",
+  },
+  {
+    name: "the gateway takes a forwarded port for a cluster on its own host",
+    trap,
+    file: "src/gateway/follow/clusterView.ts",
+    find: "advertises(member, endpoint)",
+    replace: "true",
+  },
 ];
 
-/** @returns the first violation that the unchanged code does not have. */
+/** A comparison is evaluated after each group of this many seeds. */
+const seedsPerGroup = 500;
+
+/** @returns the first violation that the unchanged code does not have, or else a loss. */
 export async function findMutant(
-  mutant: Mutant,
+  mutant: ClientMutant,
   from: number,
   count: number,
-): Promise<(Violation & { readonly seed: number }) | undefined> {
+): Promise<string | undefined> {
   const runMutated = await loadMutant(mutant);
+  const comparison = new Comparison();
 
   for (let seed = from; seed < from + count; seed++) {
-    const { violation } = await runMutated(seed);
-    if (violation === undefined || violation.property === "simulator") continue;
-    if ((await runSeed(seed)).violation === undefined) return { ...violation, seed };
+    const result = await runMutated(seed);
+    const { violation } = result;
+    const isViolated = violation !== undefined && violation.property !== "simulator";
+    if (!isViolated && !mutant.needsComparison) continue;
+
+    const unchanged = await runSeed(seed);
+    if (isViolated && unchanged.violation === undefined) {
+      return `seed ${seed}: ${violation.property}: ${violation.message}`;
+    }
+    if (!mutant.needsComparison) continue;
+
+    comparison.add(seed, result, unchanged);
+    if ((seed - from + 1) % seedsPerGroup !== 0) continue;
+    const loss = comparison.listDifferences().find(isLoss);
+    if (loss !== undefined) return `seeds ${from} to ${seed}: ${formatDifference(loss)}`;
   }
   return undefined;
 }

@@ -69,6 +69,7 @@ export class Routes {
     this.cluster = new ModelCluster(time, random, options);
     this.stranger = new ModelCluster(time, random, { ...options, clusterId, historyId: "a2" });
     this.localCopy = new ModelCluster(time, random, options);
+    this.stranger.isAnonymous = scenario.isStrangerAnonymous;
     // A client that ignores the IDs prefers the leader with the highest term.
     for (const member of this.stranger.members) member.setLeader(member.id, 100);
     this.#hosts = [...this.cluster.members];

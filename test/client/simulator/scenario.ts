@@ -99,6 +99,8 @@ export interface Scenario {
   readonly hasStranger: boolean;
   /** Whether the other cluster, and a restored one, differ only in their history. */
   readonly isStrangerAlike: boolean;
+  /** Whether the other cluster denies all requests for its IDs. */
+  readonly isStrangerAnonymous: boolean;
   readonly gatewayHasLogin: boolean;
   /**
    * The victim advertises this host, at which the gateway would reach a copy of the cluster. With
@@ -152,6 +154,7 @@ export function drawScenario(random: Prng): Scenario {
   const route = pick<RouteKind>(random, [...routeKinds, "balancer", "endpoints"]);
   const hasProxies = (route === "balancer" || route === "endpoints") && random.oneIn(3);
   const needsLogin = random.oneIn(3);
+  const hasStranger = route === "balancer" && random.oneIn(3);
   const advertisesOwnHost = route === "follow" && random.oneIn(3);
 
   const usable: readonly Platform[] =
@@ -164,7 +167,8 @@ export function drawScenario(random: Prng): Scenario {
     tokensExpire: needsLogin && random.oneIn(2),
     route,
     proxy: hasProxies ? drawProxy(random) : undefined,
-    hasStranger: route === "balancer" && random.oneIn(3),
+    hasStranger,
+    isStrangerAnonymous: hasStranger && random.oneIn(4),
     // etcd has no history ID, and the WebSocket of 0.13.0 reports it only to users.
     isStrangerAlike:
       (release === "current" || (release === "0.13.0" && !needsLogin)) && random.oneIn(2),
