@@ -34,11 +34,27 @@ const situations: readonly ((scenario: Scenario) => boolean)[] = [
 
   // The search of a client whose member cannot serve meets another cluster.
   (scenario) => scenario.hasStranger && /^(cutOff|repairing)/.test(listFaults(scenario)),
+
+  // A browser receives messages that take longer than its idle timeout.
+  ({ clients, episodes: [first] }) =>
+    clients.every(({ platform }) => platform === "browser") &&
+    first?.bytesPerMs === 50 &&
+    first.hasLongMessages,
+
+  // A gateway that cannot check the members has one that rejects requests.
+  (scenario) =>
+    scenario.route === "follow" &&
+    !scenario.gatewayHasLogin &&
+    /^(cutOff|repairing)/.test(listFaults(scenario)),
+
+  // The clients of a name lose their connections after they have left a member.
+  ({ route, episodes: [first] }) =>
+    route === "name" && first?.fault === "cutOff" && first.hasLateReset,
 ];
 
-/** Every tenth seed draws scenarios until one contains the situation whose turn it is. */
+/** Every fifth seed draws scenarios until one contains the situation whose turn it is. */
 export function drawScenarioOfSeed(seed: number, random: Prng): Scenario {
-  const isWanted = seed % 10 === 0 ? situations[(seed / 10) % situations.length] : undefined;
+  const isWanted = seed % 5 === 0 ? situations[(seed / 5) % situations.length] : undefined;
 
   for (;;) {
     const scenario = drawScenario(random);

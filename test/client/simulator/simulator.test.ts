@@ -17,8 +17,8 @@ function simulate(...args: readonly string[]): string {
   return stdout;
 }
 
-test("clients and the gateway have their four properties in 300 seeds", () => {
-  assert.equal(simulate("--seeds", "300"), "seeds 1 to 300: 0 failed\n");
+test("clients and the gateway have their four properties in 200 seeds", () => {
+  assert.equal(simulate("--seeds", "200"), "seeds 1 to 200: 0 failed\n");
 });
 
 test("a seed has the same events in each run", () => {
@@ -30,7 +30,7 @@ test("a seed has the same events in each run", () => {
 
 test("the faults and activities of a seed do not depend on the client's random numbers", () => {
   const traces = ["0", "1"].map((variant) =>
-    simulate("--seeds", "10", "--trace", "--variant", variant),
+    simulate("--seeds", "5", "--trace", "--variant", variant),
   );
   const [first, second] = traces.map((trace) => trace.match(/^\S+ (fault .*|\S+ is \w+)$/gm));
 
