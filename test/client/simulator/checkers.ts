@@ -7,6 +7,7 @@ import {
   StatusCode,
 } from "../../../src/base/errors.ts";
 import { CallError } from "../../../src/client/callError.ts";
+import type { MemberConnection } from "../../../src/client/connection/memberConnection.ts";
 import { handshakeMsDefault } from "../../../src/client/connection/transport.ts";
 import { fencePath } from "../../../src/protocol/ordering/fence.ts";
 import type { Side } from "./cluster.ts";
@@ -36,6 +37,7 @@ export class Checkers implements ProgramListener {
   readonly #recovered = new Set<Program>();
   /** The programs at rest whose process could not have exited at the last check. */
   #held: readonly Program[] = [];
+  readonly #firstFencesMs = new WeakMap<Side, number>();
   readonly #faults = new Set<Fault>();
   #episode: Episode | undefined;
   /** The programs that were connected to the victim when its fault began. */
@@ -148,6 +150,13 @@ export class Checkers implements ProgramListener {
     this.#identity.onDial(program, connection);
   }
 
+  /** A comparison that overlaps with a restore may see both clusters. */
+  onClosed(program: Program, connection: MemberConnection): void {
+    const isRefused = connection.closeReason.startsWith("it leads to");
+    if (!isRefused || isRestore(this.#episode?.fault)) return;
+    this.#identity.onRefused(program, connection);
+  }
+
   #onConnected(side: Side): void {
     const { owner, member } = side;
     const program = this.#find(owner);
@@ -160,7 +169,8 @@ export class Checkers implements ProgramListener {
     }
   }
 
-  #onOtherPath({ owner }: Side, path: string): void {
+  #onOtherPath(side: Side, path: string): void {
+    const { owner } = side;
     const { routes, scenario } = this.#world;
     const program = this.#find(owner);
     if (program === undefined) return;
@@ -174,10 +184,25 @@ export class Checkers implements ProgramListener {
 
     if (!program.hasSentPut) this.#world.fail("Calm", `${owner} has fenced a call that only reads`);
 
+    if (scenario.release !== "current" && scenario.proxy === undefined) {
+      this.#checkFutileFence(side);
+    }
+
     // Only a WebSocket tells the client which member leads.
     const knowsLeader = program.settings.platform !== "grpc" && routes.urls.length > 1;
     if (knowsLeader && this.#isPlain("slowCommits") && !program.settings.startsLate) {
       this.#world.fail("Calm", `${owner} has left a leader that responds, and needs a fence`);
+    }
+  }
+
+  /** After one round trip, the client knows that the member has no fences. */
+  #checkFutileFence(side: Side): void {
+    const { nowMs } = this.#world.time;
+    const firstMs = this.#firstFencesMs.get(side) ?? nowMs;
+    this.#firstFencesMs.set(side, firstMs);
+
+    if (this.#isFast && nowMs - firstMs > 500) {
+      this.#world.fail("Calm", `${side.owner} repeats fences at a member that has none`);
     }
   }
 

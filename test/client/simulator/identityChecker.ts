@@ -26,6 +26,15 @@ export class IdentityChecker {
     }
   }
 
+  onRefused(program: Program, refused: object): void {
+    const isOwn = (connection: object): boolean =>
+      this.#ownSides.get(connection)?.member.cluster === this.#world.routes.cluster;
+
+    if (!program.hasLeft && isOwn(refused) && program.listOpenConnections().every(isOwn)) {
+      this.#world.fail("Identity", `${program.name} has refused the cluster that it uses`);
+    }
+  }
+
   onStrangerRequest(program: Program, { connection }: Side): void {
     if (program.hasLeft) return;
 

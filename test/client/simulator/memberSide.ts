@@ -41,6 +41,7 @@ import {
   ServingStatus,
 } from "../../../src/protocol/proto/healthCodec.ts";
 import {
+  decodeLeaseGrantRequest,
   decodeLeaseIdRequest,
   encodeLeaseTtlResponse,
 } from "../../../src/protocol/proto/leaseCodec.ts";
@@ -61,6 +62,7 @@ import type { Greeting, Receiver, SimSocket } from "./network.ts";
 import { applyFilter, createStatusFailure, isEtcdPath, type ProxyOptions } from "./proxy.ts";
 import type { VirtualTimer } from "./virtualTime.ts";
 
+/** Only leases of this TTL are held for long enough to be renewed. */
 export const leaseTtlSec = 6;
 /** A read of this key returns a long value. */
 export const longKey = "long";
@@ -84,6 +86,11 @@ interface Waiting {
   /** It completes no earlier than this. */
   readonly dueMs: number;
   readonly complete: () => void;
+}
+
+interface LeaseReply {
+  readonly id: LeaseId;
+  readonly ttlSec: number;
 }
 
 interface OpenStream {
@@ -315,7 +322,9 @@ export class MemberSide implements Receiver {
 
     if (stream.path !== watchPath) {
       const lease = parsed(decodeLeaseIdRequest(message));
-      this.#afterQuorum(id, false, () => this.#renew(id, lease.id, "onMessage"));
+      this.#afterQuorum(id, false, () =>
+        this.#renew(id, { id: lease.id, ttlSec: leaseTtlSec }, "onMessage"),
+      );
       return;
     }
 
@@ -360,7 +369,7 @@ export class MemberSide implements Receiver {
         this.#write(id, () => this.#put(id, message));
         break;
       case "/etcdserverpb.Lease/LeaseGrant":
-        this.#write(id, () => this.#commit(id, () => this.#renew(id, BigInt(id), "onResponse")));
+        this.#write(id, () => this.#grant(id, message));
         break;
       case "/etcdserverpb.Lease/LeaseRevoke":
         this.#afterQuorum(id, true, () => this.#revoke(id, message));
@@ -479,8 +488,12 @@ export class MemberSide implements Receiver {
     }
   }
 
-  #renew(id: number, leaseId: bigint, event: "onResponse" | "onMessage"): void {
-    const reply = { id: LeaseId(leaseId), ttlSec: leaseTtlSec };
+  #grant(id: number, message: Uint8Array): void {
+    const { ttlSec } = parsed(decodeLeaseGrantRequest(message));
+    this.#commit(id, () => this.#renew(id, { id: LeaseId(BigInt(id)), ttlSec }, "onResponse"));
+  }
+
+  #renew(id: number, reply: LeaseReply, event: "onResponse" | "onMessage"): void {
     const response = Uint8Array.from(encodeLeaseTtlResponse(writer, this.member.header, reply));
     this.member.cluster.listener.onRenewal?.(this);
     this.#send((listener) => listener[event](id, response));

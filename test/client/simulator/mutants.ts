@@ -76,6 +76,7 @@ export const mutants: readonly ClientMutant[] = [
     file: `${connection}/memberConnection.ts`,
     find: " && !mayBeReceiving",
     replace: "",
+    needsComparison: true,
   },
   {
     name: "the gateway learns nothing from a client that resets its connection",
@@ -202,7 +203,6 @@ export const mutants: readonly ClientMutant[] = [
     file: `${connection}/sameCluster.ts`,
     find: "await identify(current, options).catch(() => undefined)",
     replace: "(current.ids ??= await identify(current, options).catch(() => undefined))",
-    needsComparison: true,
   },
   {
     name: "a member that cannot name its cluster keeps the client from any other",
@@ -212,12 +212,15 @@ export const mutants: readonly ClientMutant[] = [
     replace: 'if (expected === undefined) return "the cluster is unknown";',
   },
   {
-    name: "a new connection waits for the IDs of a silent one",
+    name: "the client refuses a restored cluster for ever",
     trap,
     file: `${connection}/socketChannel.ts`,
-    find: "!current?.wasOpen || current.isSilent",
-    replace: "!current?.wasOpen",
-    needsComparison: true,
+    find: "this.#refusals.delete(url);",
+    replace: `this.#refusals.delete(url);
+      identify(connection, { usesOnlyEtcd: true }).then(({ clusterId }) => {
+        this.firstClusterId ??= clusterId;
+        if (clusterId !== this.firstClusterId) connection.onClose("it leads to another cluster");
+      }, () => {});`,
   },
   {
     name: "a proxy that blocks fences holds the writes",
@@ -239,7 +242,6 @@ export const mutants: readonly ClientMutant[] = [
     file: `${connection}/writeOrder.ts`,
     find: "(fences.length * 1_100)",
     replace: "0",
-    needsComparison: true,
   },
   {
     name: "with etcd, every write that follows an unknown outcome waits for a fence",
@@ -247,7 +249,6 @@ export const mutants: readonly ClientMutant[] = [
     file: `${connection}/writeOrder.ts`,
     find: "if (lacksFences)",
     replace: "if (false)",
-    needsComparison: true,
   },
   {
     name: "a member's failure to fence releases the writes",
@@ -257,11 +258,12 @@ export const mutants: readonly ClientMutant[] = [
     replace: "if (error.code === 16) return error;",
   },
   {
-    name: "an expired token counts as a proxy's denial of a fence",
+    name: "a fence that fails for an expired token causes no login",
     trap,
     file: `${connection}/writeOrder.ts`,
     find: "&& !cameFromProxy(error)) return error;",
-    replace: "&& !cameFromProxy(error) && error.code !== 16) return error;",
+    replace:
+      '&& !cameFromProxy(error)) return Object.assign(error, { message: "etcdserver: failed" });',
   },
   {
     name: "a transaction that only reads needs a fence",

@@ -32,6 +32,7 @@ const answeredDialsMax = 300;
 
 export interface ProgramListener {
   onDial(program: Program, connection: object): void;
+  onClosed(program: Program, connection: MemberConnection): void;
   onError(program: Program, error: EtcdError): void;
   /** A put that has begun at this time has succeeded. */
   onWritten(program: Program, startMs: number): void;
@@ -162,6 +163,7 @@ export class Program implements Dialler {
       this.#hadPutOnClosedConnection ||= side.hasSentPut;
       this.#connections.delete(connection);
       this.#world.log(`${this.name} leaves ${url}: ${connection.closeReason || "closed"}`);
+      this.#listener.onClosed(this, connection);
     });
   }
 
@@ -256,12 +258,13 @@ export class Program implements Dialler {
   /** The members report the renewals and the revocation. */
   async #holdLease(client: Client, signal: AbortSignal): Promise<void> {
     const { time } = this.#world;
-    const lease = await client.lease({ ttl: leaseTtlSec, signal });
+    const isBrief = this.#random.oneIn(2);
+    const lease = await client.lease({ ttl: isBrief ? 300 : leaseTtlSec, signal });
 
     await new Promise<void>((resolve) => {
       signal.addEventListener("abort", () => resolve());
       lease.lost.addEventListener("abort", () => resolve());
-      time.after(signal.aborted ? 0 : this.#random.integer(30_000), resolve);
+      time.after(signal.aborted ? 0 : this.#random.integer(isBrief ? 3_000 : 30_000), resolve);
     });
     if (lease.lost.aborted) throw lease.lost.reason;
 

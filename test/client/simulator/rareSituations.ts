@@ -50,6 +50,13 @@ const situations: readonly ((scenario: Scenario) => boolean)[] = [
   // The clients of a name lose their connections after they have left a member.
   ({ route, episodes: [first] }) =>
     route === "name" && first?.fault === "cutOff" && first.hasLateReset,
+
+  // Callers that know the leader give up near the time of a commit.
+  ({ route, release, clients, episodes: [first] }) =>
+    route === "endpoints" &&
+    release === "current" &&
+    first?.fault === "slowCommits" &&
+    clients.some(({ platform, timeoutMs }) => platform !== "grpc" && timeoutMs === first.commitMs),
 ];
 
 /** Every fifth seed draws scenarios until one contains the situation whose turn it is. */
