@@ -90,7 +90,7 @@ for (const { name: release, binary, skip } of [findEtcdRelease("3.5"), findEtcdR
 
       for (const given of inputForms({ [name]: describedDefaults[text] ?? text })) {
         const found = config(given);
-        const warnings = found.warnings.filter((warning) => !/ is empty /.test(warning));
+        const warnings = found.warnings.filter((warning) => !/ is empty\b/.test(warning));
         assert.deepEqual({ ...found, warnings }, config({}), JSON.stringify(given));
       }
     }
