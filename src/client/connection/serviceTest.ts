@@ -3,7 +3,7 @@
 import { utf8Bytes } from "../../base/bytes.ts";
 import { type EtcdError, StatusCode } from "../../base/errors.ts";
 import { fencePath } from "../../protocol/ordering/fence.ts";
-import { detailsRequest, healthDetails } from "../../protocol/proto/healthCodec.ts";
+import { detailsRequest, diskDetails, healthDetails } from "../../protocol/proto/healthCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import type { ProbeRequest, Probes } from "./probes.ts";
@@ -18,6 +18,7 @@ interface TestedConnection {
 
 /** Every member responds to this call, even if it does not implement it. */
 export const healthPath = "/grpc.health.v1.Health/Check";
+const memberListPath = "/etcdserverpb.Cluster/MemberList";
 
 const testMsMax = 2_000;
 
@@ -34,12 +35,12 @@ const health = {
 const ask = (probes: Probes, probe: ProbeRequest, request: RequestKind): Promise<Finding> =>
   probes.request({ timeoutMs: testMsMax, ...probe }).then(
     (response) =>
-      classify({ request, reportsFullDisk: probe.path === healthPath && isDiskFull(response) }),
+      classify({ request, reportsFullDisk: request === "local" && isDiskFull(response) }),
     (failure: EtcdError) => classify({ request, failure }),
   );
 
 function isDiskFull(response: Uint8Array): boolean {
-  const details = healthDetails.decode(response);
+  const details = diskDetails.decode(response);
   return !(details instanceof Malformed) && details.isDiskFull;
 }
 
@@ -47,9 +48,9 @@ function isDiskFull(response: Uint8Array): boolean {
 export const checkHealth = (probes: Probes): Promise<Finding> =>
   ask(probes, { ...health, requiresLeader: true }, "local");
 
-/** The same within etcd's services. It needs a user, and does not report a full disk. */
+/** The same within etcd's services. It needs a user. */
 export const checkLeader = (probes: Probes): Promise<Finding> =>
-  ask(probes, { path: "/etcdserverpb.Cluster/MemberList", requiresLeader: true }, "local");
+  ask(probes, { ...health, path: memberListPath, requiresLeader: true }, "local");
 
 /** Needs no user, and works with etcd. */
 export async function testService(connection: TestedConnection): Promise<Verdict> {

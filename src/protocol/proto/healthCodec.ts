@@ -34,6 +34,10 @@ export const healthDetails = message(
   ]),
 );
 
+/** The member list has the same two fields, for clients that must keep to etcd's services. */
+export const diskRequest = message({ wantsDetails: bool }, new Map([[1_000, "wantsDetails"]]));
+export const diskDetails = message({ isDiskFull: bool }, new Map([[1_000, "isDiskFull"]]));
+
 export const encodeHealthCheckResponse = (writer: Writer, status: ServingStatus): Uint8Array =>
   check.encode(writer, { status });
 export const encodeHealthListResponse = (writer: Writer, service: string, status: ServingStatus) =>

@@ -12,6 +12,7 @@ import {
   encodeMemberAddResponse,
   encodeMemberListResponse,
 } from "../../protocol/proto/clusterCodec.ts";
+import { diskDetails, diskRequest } from "../../protocol/proto/healthCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
 import type { UnaryCall, UnaryMethod } from "./call.ts";
@@ -33,7 +34,7 @@ export class ClusterService {
   readonly memberList: UnaryMethod = (call, message) => {
     const request = decodeMemberListRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-    if (!request.linearizable) return this.#respond(call, this.#member.members());
+    if (!request.linearizable) return this.#listLocally(call, message);
 
     const completion: ReadCompletion = {
       onReady: () => this.#respond(call, this.#member.members()),
@@ -84,6 +85,18 @@ export class ClusterService {
       onRejected: (error: EtcdError) => call.fail(error),
     };
     this.#member.changeMembership(request, completion);
+  }
+
+  /** A probe learns of a full disk, because the member's watches may receive no further events. */
+  #listLocally(call: UnaryCall, message: Uint8Array): void {
+    const request = diskRequest.decode(message);
+    const isProbe = !(request instanceof Malformed) && request.wantsDetails;
+
+    if (isProbe && this.#member.status().isDiskFull) {
+      call.respond(diskDetails.encode(this.#writer, { isDiskFull: true }));
+    } else {
+      this.#respond(call, this.#member.members());
+    }
   }
 
   #respond(call: UnaryCall, members: readonly MemberInfo[]): void {

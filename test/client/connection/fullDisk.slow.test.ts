@@ -1,17 +1,20 @@
 // Commands and the typed client leave a real member whose disk is full.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errNoSpace } from "../../../src/base/errors.ts";
+import { errLeaderChanged, errNoSpace } from "../../../src/base/errors.ts";
+import { dialGrpc } from "../../../src/client/connection/grpcTransport.ts";
 import type { MemberConnection } from "../../../src/client/connection/memberConnection.ts";
 import { dialNode } from "../../../src/client/connection/nodeSocket.ts";
 import { checkHealth, identify } from "../../../src/client/connection/serviceTest.ts";
 import { SocketChannel } from "../../../src/client/connection/socketChannel.ts";
+import type { Dial } from "../../../src/client/connection/transport.ts";
 import { ProcessHold } from "../../../src/client/platform.ts";
 import type { Cluster } from "../../../src/cluster/cluster.ts";
 import { testCluster } from "../../../src/testing.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
 import { startCluster } from "../../support/servers/pooledCluster.ts";
 import { retryTransient } from "../../support/turns.ts";
+import { watchPath } from "../fakeMember.ts";
 
 /** Fills the disk of a follower. @returns the endpoints, beginning with that member's. */
 async function fillOneDisk(cluster: Cluster): Promise<readonly string[]> {
@@ -50,6 +53,21 @@ test("a command reports the lack of space if no other member serves", async () =
 
   assert.equal(code, 1);
   assert.ok(stderr.includes(errNoSpace.message), stderr);
+});
+
+test("a gRPC client that only holds a stream leaves a member whose disk is full", async (t) => {
+  await using cluster = await startCluster({ members: 3 });
+  const urls = (await fillOneDisk(cluster)).map((endpoint) => `http://${endpoint}`);
+  const dial: Dial = (url, listener) => dialGrpc(url, listener, {});
+  const channel = new SocketChannel(urls, dial);
+  t.after(() => channel.close());
+
+  // A stream that opens before any connection does is given to the first endpoint.
+  const error = await new Promise((onEnd) => {
+    channel.stream(watchPath, { onMessage: () => {}, onEnd }, { followsLeader: true });
+  });
+
+  assert.equal(error, errLeaderChanged);
 });
 
 test("the health check reports the IDs and a full disk to a client without a user", async (t) => {

@@ -19,6 +19,8 @@ import {
 } from "../../../src/base/errors.ts";
 import { methodProperties } from "../../../src/protocol/methods.ts";
 import { methodDescriptors } from "../../../src/protocol/proto/descriptors.ts";
+import { diskDetails, diskRequest } from "../../../src/protocol/proto/healthCodec.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
 import type { StreamCall } from "../../../src/server/api/call.ts";
 import { bindMethods } from "../../../src/server/api/methods.ts";
 import { CommandKind } from "../../../src/state/apply/command.ts";
@@ -77,6 +79,21 @@ test("MemberList: a linearizable request waits for the read index", () => {
   const rejected = run(member, "/etcdserverpb.Cluster/MemberList", message);
   member.reads[1]?.onRejected(errStopped);
   assert.deepEqual(rejected.responses, [errStopped]);
+});
+
+test("MemberList: only a request for details is told of a full disk", () => {
+  const path = "/etcdserverpb.Cluster/MemberList";
+  const probe = diskRequest.encode(new Writer(), { wantsDetails: true });
+  const list = { header: { ...ids, raft_term: "7" } };
+  const member = new FakeMember();
+  assert.deepEqual(responseOf(run(member, path, probe), "MemberListResponse"), list);
+
+  const status = member.status();
+  member.status = () => ({ ...status, isDiskFull: true });
+
+  const [details] = run(member, path, probe).responses;
+  assert.deepEqual(diskDetails.decode(details as Uint8Array), { isDiskFull: true });
+  assert.deepEqual(responseOf(run(member, path, new Uint8Array(0)), "MemberListResponse"), list);
 });
 
 test("Status: is served locally, and reports a missing leader", () => {
