@@ -267,13 +267,14 @@ export class MemberConnection implements TransportListener {
     const hasProgress = progress !== this.#progress;
     this.#progress = progress;
     if (hasProgress || (this.isSilent && !this.isBusy)) this.quietChecks = 0;
+
+    if (this.wasOpen) this.#checkCount++;
+    const isLinkFree = this.quietChecks < quietChecksMax;
+    if (this.#checkCount === checksPerSilence && isLinkFree) this.followsSilence = false;
     // The silence adds up over calls that have short timeouts.
     if (!this.isBusy || !this.wasOpen) return false;
 
     // A long message would never arrive if each new connection were left too.
-    this.#checkCount++;
-    const isLinkFree = this.quietChecks < quietChecksMax;
-    if (this.#checkCount === checksPerSilence && isLinkFree) this.followsSilence = false;
     const mayBeReceiving = this.followsSilence && this.hidesProgress && this.isProbeOverdue;
     if (!hasProgress && !mayBeReceiving) this.quietChecks++;
 

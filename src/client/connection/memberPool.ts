@@ -3,6 +3,7 @@
 import type { MemberId } from "../../base/brand.ts";
 import { quietTimer, realTime } from "../platform.ts";
 import { checksPerSilence, type MemberConnection } from "./memberConnection.ts";
+import { completesRead } from "./serviceTest.ts";
 
 /** Writes fail after this many checks: 8 s by default. Members respond to a write within 7 s. */
 const writeChecksMax = 4 * checksPerSilence;
@@ -20,8 +21,6 @@ export interface Failover {
   readonly abandonMsMin: number;
   /** A member has shown a sign that it cannot serve. */
   onSuspect(): void;
-  /** Resolves to true if the member completes a request that needs a quorum. */
-  confirm(connection: MemberConnection): Promise<boolean>;
 }
 
 export interface MemberPoolHooks {
@@ -178,12 +177,12 @@ export class MemberPool {
    * Fails the writes of a connection that has been silent for too long, if another one serves. This
    * covers the clients that have no connection to the leader, or cannot tell which one it is.
    */
-  async #leaveDeadConnections(failover: Failover): Promise<void> {
+  async #leaveDeadConnections(): Promise<void> {
     const best = this.best();
     if (best === undefined || !best.wasOpen || best.isSilent) return;
 
     const dead = [...this.#connections.values()].filter((one) => this.#isDead(one, best));
-    if (dead.length === 0 || !(await failover.confirm(best))) return;
+    if (dead.length === 0 || !(await completesRead(best.probes))) return;
 
     for (const connection of dead) {
       if (this.#isDead(connection, best)) this.leave(connection);
@@ -243,9 +242,8 @@ export class MemberPool {
       isAnySilent ||= connection.isSilent;
     }
 
-    const { failover } = this.#hooks;
     if (isAnySilent) this.leaveSilentMembers();
-    if (isAnySilent && failover !== undefined) void this.#leaveDeadConnections(failover);
+    if (isAnySilent && this.#hooks.failover !== undefined) void this.#leaveDeadConnections();
     this.#leavePartitionedMembers();
 
     if ([...this.#connections.values()].some(({ isBusy, isRetired }) => isBusy || isRetired)) {

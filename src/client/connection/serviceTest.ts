@@ -65,12 +65,12 @@ export async function testService(connection: TestedConnection): Promise<Verdict
 }
 
 /** Unlike `testService`, it uses only etcd's services, and waits through a short election. */
-export const completesRead = async (probes: Probes, timeoutMs: number): Promise<boolean> =>
+export const completesRead = async (probes: Probes, timeoutMs = testMsMax): Promise<boolean> =>
   (await ask(probes, { ...keyRead, timeoutMs }, "keyRead")).verdict === "serves";
 
 /** Whether a proxy passes on etcd's calls, but no fence. A member rejects an empty one at once. */
 export async function blocksFences({ probes }: TestedConnection): Promise<boolean> {
-  if (!(await completesRead(probes, testMsMax))) return false;
+  if (!(await completesRead(probes))) return false;
   return !(await probes.request({ path: fencePath }).then(() => true, isFromMember));
 }
 

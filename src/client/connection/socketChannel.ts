@@ -99,12 +99,7 @@ export class SocketChannel extends BatchChannel {
   ) {
     const { staggerMs = 0, isPinned = false, abandonMsMin = 0, accepts } = routing;
     const { retryForMs, tracer, limits, headers } = options;
-    const failover = {
-      abandonMsMin,
-      onSuspect: () => this.#onSuspect(),
-      confirm: async (connection: MemberConnection) =>
-        (await this.#search?.test(connection)) === "serves",
-    };
+    const failover = { abandonMsMin, onSuspect: () => this.#onSuspect() };
     super({
       ...(!isPinned && { failover }),
       retryForMs: retryForMs ?? 0,
@@ -294,10 +289,16 @@ export class SocketChannel extends BatchChannel {
     if (this.#search === undefined || !current?.wasOpen || current.isSilent) return undefined;
 
     const isCandidate = !this.pool.connections.has(connection.key);
-    return findRefusal(connection, current, isCandidate).then((reason) => {
-      if (reason === "" || connection.signal.aborted) return;
-      this.#refusals.set(url, `; the client has refused ${url}: ${reason}`);
-      connection.onClose(reason);
+    return findRefusal(connection, current, isCandidate).then(async (reason) => {
+      if (connection.signal.aborted) return;
+
+      if (reason !== "") {
+        this.#refusals.set(url, `; the client has refused ${url}: ${reason}`);
+        connection.onClose(reason);
+      } else if (current.signal.aborted) {
+        // Another connection may still serve the client.
+        await connection.examine?.();
+      }
     });
   }
 

@@ -87,13 +87,15 @@ export class WriteOrder {
     this.#release(undefined);
   }
 
-  async #fenceAll(fences: readonly CountedFence[], { isGrpc }: MemberConnection): Promise<void> {
+  async #fenceAll(fences: readonly CountedFence[], connection: MemberConnection): Promise<void> {
     const errors = await Promise.all(fences.map((fence) => this.#fence(fence)));
     const error = errors.find((each) => each !== undefined);
 
     const wasTested = this.#isRouteInDoubt;
     const mayBeProxy = error !== undefined && (error instanceof CallError || !isFromMember(error));
-    this.#isRouteInDoubt = isGrpc && mayBeProxy;
+    this.#isRouteInDoubt = connection.isGrpc && mayBeProxy;
+    // No held write reaches the member, so only a probe can show that it does not serve.
+    if (this.#isRouteInDoubt) void connection.probe();
     if (wasTested || !this.#isRouteInDoubt) this.#release(error);
   }
 
