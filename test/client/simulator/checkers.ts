@@ -56,7 +56,7 @@ export class Checkers implements ProgramListener {
   constructor(world: World, programs: readonly Program[]) {
     this.#programs = programs;
     this.#world = world;
-    this.#identity = new IdentityChecker(world);
+    this.#identity = new IdentityChecker(world, () => this.#hadSlowMessages);
     const { cluster, stranger, localCopy, gateway } = world.routes;
     if (gateway !== undefined) this.#gateway = new GatewayCheckers(world);
 
@@ -64,7 +64,7 @@ export class Checkers implements ProgramListener {
       onConnected: (side) => this.#onConnected(side),
       onApplied: ({ owner }, number) => this.#onApplied(owner, number),
       onRenewal: ({ owner }) => this.#find(owner)?.onSuccess(),
-      onRevoked: ({ owner }, leaseId) => this.#find(owner)?.unrevoked.delete(leaseId),
+      onRevoked: ({ owner }, leaseId) => this.#find(owner)?.onRevoked(leaseId),
       onOtherPath: (side, path) => this.#onOtherPath(side, path),
     };
     stranger.listener = {

@@ -1,4 +1,5 @@
 // Checks that a client reaches another cluster only if its own one has ceased to serve it.
+import type { MemberConnection } from "../../../src/client/connection/memberConnection.ts";
 import type { ModelMember, Side } from "./cluster.ts";
 import type { Program } from "./program.ts";
 import type { World } from "./world.ts";
@@ -9,13 +10,21 @@ export class IdentityChecker {
   readonly #ownSides = new WeakMap<object, Side>();
   /** The connections that a program has dialled, opened or used while it was not served. */
   readonly #excused = new WeakSet<object>();
+  /** Whether the client may have taken a long message for silence. */
+  readonly #hadSlowMessages: () => boolean;
 
-  constructor(world: World) {
+  constructor(world: World, hadSlowMessages: () => boolean) {
     this.#world = world;
+    this.#hadSlowMessages = hadSlowMessages;
   }
 
   onDial(program: Program, connection: object): void {
     if (!this.#isServed(program)) this.#excused.add(connection);
+
+    // The client dials at a silence, and has just stopped waiting for its pending comparisons.
+    const open = program.listOpenConnections();
+    if (!open.some((one) => this.#mayBeTransferring(one))) return;
+    for (const one of open) this.#excused.add(one);
   }
 
   onConnected(program: Program, side: Side): void {
@@ -43,6 +52,11 @@ export class IdentityChecker {
     else this.#world.fail("Identity", `${program.name} has been moved to another cluster`);
   }
 
+  /** The client cannot tell such a connection to its own cluster from one to a frozen member. */
+  #mayBeTransferring(connection: MemberConnection): boolean {
+    return connection.isSilent && this.#ownSides.has(connection) && this.#hadSlowMessages();
+  }
+
   /**
    * With one address, only the client's own search dials while its member responds. That search
    * must keep to the cluster even if the member has no quorum.
@@ -52,16 +66,22 @@ export class IdentityChecker {
 
     return program.listOpenConnections().some((connection) => {
       const side = this.#ownSides.get(connection);
-      if (side === undefined || !side.responds) return false;
+      if (side === undefined || !side.responds || this.#mayBeTransferring(connection)) return false;
+
       const { member } = side;
-      return hasOneAddress ? this.#namesCluster(member) : member.serves && member.keepsUp;
+      return hasOneAddress ? this.#namesCluster(member, program) : member.serves && member.keepsUp;
     });
   }
 
-  /** Without a user, only a watch reports the IDs within etcd's services. */
-  #namesCluster({ condition }: ModelMember): boolean {
-    const { needsLogin, proxy } = this.#world.scenario;
-    const needsWatch = needsLogin && proxy !== undefined && proxy.filter !== "forwards";
+  /**
+   * Without a user, only a watch reports the IDs within etcd's services, or on the WebSocket of an
+   * earlier release.
+   */
+  #namesCluster({ condition }: ModelMember, { settings }: Program): boolean {
+    const { needsLogin, proxy, release } = this.#world.scenario;
+    const blocksOtherPaths = proxy !== undefined && proxy.filter !== "forwards";
+    const isEarlierWebSocket = release !== "current" && settings.platform !== "grpc";
+    const needsWatch = needsLogin && (blocksOtherPaths || isEarlierWebSocket);
     return !needsWatch || condition !== "repairing";
   }
 }

@@ -121,6 +121,12 @@ export class Program implements Dialler {
     this.restartWait();
   }
 
+  /** A program that holds one lease after another has not waited during the scope of the last. */
+  onRevoked(leaseId: bigint): void {
+    this.unrevoked.delete(leaseId);
+    if (this.activity === "leasing") this.restartWait();
+  }
+
   restartWait(): void {
     this.waitingSinceMs = this.#world.time.nowMs;
   }

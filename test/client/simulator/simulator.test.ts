@@ -21,6 +21,18 @@ test("clients and the gateway have their four properties in 200 seeds", () => {
   assert.equal(simulate("--seeds", "200"), "seeds 1 to 200: 0 failed\n");
 });
 
+/** Few seeds contain these situations. */
+const rareSeeds = {
+  "a comparison of clusters is repeated if the current connection ends during it": 100_780,
+  "a write leaves a silent connection behind a proxy that closes at other paths": 101_512,
+  "a browser with short calls notices a second silence soon after its reconnection": 102_439,
+  "a writer whose fences a proxy resets leaves a member without a quorum": 102_791,
+};
+
+for (const [title, seed] of Object.entries(rareSeeds)) {
+  test(title, () => assert.match(simulate("--seed", `${seed}`), /: 0 failed\n$/));
+}
+
 test("a seed has the same events in each run", () => {
   const trace = simulate("--seed", "43");
 
