@@ -113,7 +113,6 @@ export class MemberPool {
   onUnhealthy(connection: MemberConnection): void {
     const wasBest = this.best() === connection;
     connection.failedAtMs = realTime.nowMs();
-    this.#hooks.failover?.onSuspect();
     if (!wasBest || this.best() === connection) return;
     connection.endStreams({ all: false });
     this.#hooks.moveReads(connection);

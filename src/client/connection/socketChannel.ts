@@ -308,7 +308,7 @@ export class SocketChannel extends BatchChannel {
     // A client that needs its other endpoints does not wait for their comparison.
     const best = this.pool.best();
     const isServed = best?.wasOpen && !best.isSilent && !best.isSuspect;
-    if ((isServed && best.failedAtMs === undefined) || this.#accepts !== undefined) return;
+    if (isServed || this.#accepts !== undefined) return;
     for (const connection of [...this.pool.connections.values()]) connection.endExamination();
   }
 

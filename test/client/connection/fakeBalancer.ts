@@ -51,6 +51,8 @@ export class BalancedMember {
   /** Whether it announces its leader, as over a WebSocket. */
   announcesLeader = true;
   isFrozen = false;
+  /** Whether the client's test read stays open. */
+  isSlow = false;
   /** If it is set, a proxy responds to everything with this status. */
   proxyStatus: number | undefined;
   /** If it is set, a proxy responds with this status to everything but etcd's services. */
@@ -174,7 +176,7 @@ export class BalancedMember {
       this.lastToken = token;
     }
 
-    if (request === "slow") return undefined;
+    if (request === "slow" || (isTest && this.isSlow)) return undefined;
     if (request === "serializable") return bytes(name);
     return this.rejection ?? (hasLeader ? bytes(name) : errNoLeader);
   }

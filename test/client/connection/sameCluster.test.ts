@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CallError } from "../../../src/client/callError.ts";
+import { put } from "../fakeMember.ts";
 import { start } from "./balancedClient.ts";
 
 for (const announcesLeader of [true, false]) {
@@ -18,6 +19,17 @@ for (const announcesLeader of [true, false]) {
     assert.equal(await writeFor(4_000), "c");
     assert.deepEqual(b.requests, []);
     assert.equal(c.connections.size, 1);
+  });
+
+  test(`${transport}: a caller's timeout does not admit another cluster`, async (t) => {
+    const changes = { a: { isSlow: true }, b: { clusterId: "c2" } };
+    const { b, call, pass, writeFor } = await start(t, { ...setup, order: ["a", "b"], changes });
+
+    call("slow", put, { timeoutMs: 1_000 });
+    await pass(1_100);
+
+    assert.equal(await writeFor(300), "a");
+    assert.deepEqual(b.requests, []);
   });
 
   test(`${transport}: a former member without a quorum does not capture a new client`, async (t) => {
