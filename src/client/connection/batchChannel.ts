@@ -319,7 +319,7 @@ export class BatchChannel implements Channel {
         this.#callBytes += message.length;
       }
       if (options.signal !== undefined) this.#watchSignal(call, options.signal);
-      this.#armDeadline(call.deadlineMs - inquiryMs);
+      this.#armDeadline(timeoutMs < stalledMsMin ? call.deadlineMs : call.deadlineMs - inquiryMs);
       this.#send(call, message);
     });
   }
