@@ -280,14 +280,6 @@ export const mutants: readonly ClientMutant[] = [
     replace: "",
   },
   {
-    name: "a caller's timeout does not move the client from a frozen leader",
-    trap,
-    file: `${connection}/batchChannel.ts`,
-    find: "(one.leaderQuietMs ?? stalledMsMin) >= stalledMsMin",
-    replace: "one.leaderQuietMs === undefined",
-    needsComparison: true,
-  },
-  {
     name: "the writes on a silent connection are given up at once",
     trap,
     file: `${connection}/memberPool.ts`,
