@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EtcdProgram } from "../../bench/harness/programs.ts";
 import { findEtcdRelease } from "../support/servers/etcd.ts";
+import { retryTransient } from "../support/turns.ts";
 import { type Host, MixedCluster } from "./mixedCluster.ts";
 
 const [etcd35, etcd36, etcd37] = (["3.5", "3.6", "3.7"] as const).map(findEtcdRelease);
@@ -24,6 +25,16 @@ async function startWithUpdatedLearners(cluster: MixedCluster, etcd: string): Pr
     const learner = await cluster.add({ etcd, voters: 1, flags }, { isLearner: true });
     const update = { ID: await learner.id(), peerURLs: [learner.peerUrl] };
     await cluster.voters[0]?.call("Cluster/MemberUpdate", update);
+  }
+
+  // An update that a learner applied only under etcd 3.6 would not have that effect.
+  const key = Buffer.from("updated");
+  await cluster.voters[0]?.call("KV/Put", { key });
+  for (const host of cluster.hosts) {
+    await retryTransient(async () => {
+      const { count } = await host.call("KV/Range", { key, serializable: true });
+      assert.equal(`${count}`, "1");
+    }, `${host.name} has applied the updates`);
   }
 
   await restartWith(cluster.hosts, etcd36?.binary);
