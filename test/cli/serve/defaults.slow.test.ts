@@ -97,6 +97,12 @@ for (const { name: release, binary, skip } of [findEtcdRelease("3.5"), findEtcdR
   });
 }
 
+/** An empty list of allowed names restricts nothing, but causes a warning. */
+function withoutNameWarnings(found: ReturnType<typeof config>): ReturnType<typeof config> {
+  const warnings = found.warnings.filter((warning) => !/.allowed..* is empty,/i.test(warning));
+  return { ...found, warnings };
+}
+
 test("a configuration file may list every setting with its default, like etcd's sample file", () => {
   const tls = ["cert-file:", "key-file:", "client-cert-auth: false", "trusted-ca-file: ''"];
   const file = [
@@ -107,7 +113,7 @@ test("a configuration file may list every setting with its default, like etcd's 
     ]),
   ];
 
-  assert.deepEqual(config({ file: file.join("\n") }), config({}));
+  assert.deepEqual(withoutNameWarnings(config({ file: file.join("\n") })), config({}));
 });
 
 test("every flag accepts an empty value, and empty variables and file values count as unset", () => {
@@ -116,13 +122,13 @@ test("every flag accepts an empty value, and empty variables and file values cou
     const [line, variable, file] = inputForms({ [name]: "" });
     for (const given of [variable, file, { file: `${name}:\n` }, { file: `${name}: ~\n` }]) {
       assert.ok(given);
-      assert.deepEqual(config(given), usual, JSON.stringify(given));
+      assert.deepEqual(withoutNameWarnings(config(given)), usual, JSON.stringify(given));
     }
 
     // etcd rejects most of these. One that is left out by accident is reported.
     if (name === "initial-cluster") continue;
     const warnings = kind === "text" || kind === "list" ? [] : [`--${name} is empty and ignored`];
-    assert.deepEqual(config(line ?? {}), { ...usual, warnings }, name);
+    assert.deepEqual(withoutNameWarnings(config(line ?? {})), { ...usual, warnings }, name);
   }
 });
 
