@@ -38,6 +38,7 @@ export const gatewayFaults = [
 export const measurements = {
   layers: { node: 26, commands: ["layers --rounds 1"] },
   headline: { node: 26, commands: [headline] },
+  start: { node: 26, commands: [`${headline} --only cost`] },
   "headline-etcd-3.5": {
     node: 26,
     etcdVariable: "QUORLET_ETCD",
