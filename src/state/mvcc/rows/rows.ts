@@ -16,6 +16,8 @@ import { type ListRow, RowCursor } from "./rowCursor.ts";
 /** The number of slots in the cache. The hash of a revision selects one. */
 const cachedRows = 4096;
 const cachedRowBytesMax = 4096;
+/** In a list, a longer row would take more memory in the cache than its lookup is worth. */
+const listedRowBytesMax = 2_048;
 const largeRowBytesMin = 65_536;
 
 const slabBytes = 65_536;
@@ -209,7 +211,7 @@ export class Rows {
     if (stored === undefined) return this.#readWritten(main, sub);
 
     const row = rowOfStored(stored);
-    if (row.length <= cachedRowBytesMax && this.#isMissedAgain(main, sub)) {
+    if (row.length <= listedRowBytesMax && this.#isMissedAgain(main, sub)) {
       this.#addToCache(main, sub, copyBytes(row));
     }
     return row;
