@@ -2,19 +2,9 @@
 // request.
 import assert from "node:assert/strict";
 import { connect } from "node:net";
-import { type TestContext, test } from "node:test";
-import { fullMemoryLimits } from "../../../src/base/memory/memoryLimits.ts";
-import { ClientMemory } from "../../../src/protocol/http2/clientMemory.ts";
-import { defaultHttp2Limits } from "../../../src/protocol/http2/limits.ts";
-import { ResponseCapacity } from "../../../src/protocol/http2/responseCapacity.ts";
-import type {
-  MethodTable,
-  StreamCall,
-  StreamHandler,
-  UnaryCall,
-} from "../../../src/server/api/call.ts";
-import type { AccessRules } from "../../../src/server/json/access.ts";
-import { defaultGatewayLimits, type GatewayLimits } from "../../../src/server/json/exchange.ts";
+import { test } from "node:test";
+import type { MethodTable } from "../../../src/server/api/call.ts";
+import { defaultGatewayLimits } from "../../../src/server/json/exchange.ts";
 import type { UpgradeHandler } from "../../../src/server/json/http1.ts";
 import { textPage } from "../../../src/server/json/pages.ts";
 import { SocketMemories } from "../../../src/server/json/socketMemory.ts";
@@ -24,70 +14,9 @@ import { clientMemory } from "../../protocol/http2/memoryHost.ts";
 import { Raw } from "../../support/clients/rawConnection.ts";
 import { encodeMessage } from "../../support/messages.ts";
 import { turnsUntil } from "../../support/turns.ts";
+import { openListener, putResponse, request } from "./testListener.ts";
 
-interface TestListener {
-  readonly port: number;
-  /** Calls of Range, answered by the test. */
-  readonly hung: UnaryCall[];
-  /** Calls of Watch and LeaseKeepAlive. */
-  readonly streams: StreamCall[];
-  readonly events: string[];
-}
-
-async function openListener(
-  t: TestContext,
-  options: {
-    readonly limits?: Partial<GatewayLimits>;
-    readonly memory?: SocketMemories;
-    readonly access?: AccessRules;
-    readonly upgrades?: ReadonlyMap<string, UpgradeHandler>;
-  } = {},
-): Promise<TestListener> {
-  const hung: UnaryCall[] = [];
-  const streams: StreamCall[] = [];
-  const events: string[] = [];
-  const listen = (call: StreamCall): StreamHandler => {
-    streams.push(call);
-    return {
-      onMessage: () => void events.push("message"),
-      onHalfClose: () => void events.push("half-close"),
-      onDrain: () => void events.push("drain"),
-      onCancel: () => void events.push("cancel"),
-    };
-  };
-  const methods: MethodTable = {
-    unary: new Map<string, (call: UnaryCall, message: Uint8Array) => void>([
-      // Responds with the message that it got: its fields are those of a PutResponse by number.
-      [
-        "/etcdserverpb.KV/Put",
-        (call) => {
-          events.push("put");
-          call.respond(putResponse);
-        },
-      ],
-      ["/etcdserverpb.KV/Range", (call) => void hung.push(call)],
-    ]),
-    stream: new Map([
-      ["/etcdserverpb.Watch/Watch", listen],
-      ["/etcdserverpb.Lease/LeaseKeepAlive", listen],
-    ]),
-  };
-
-  const onInternalError = (error: unknown): void => assert.fail(`${error}`);
-  const listener = new Listener({ onInternalError });
-  const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
-  listener.serve(methods, openHttpFrontend({ methods, onInternalError, ...options }));
-  t.after(() => listener.close({ graceMs: 0 }));
-  return { port, hung, streams, events };
-}
-
-const putResponse = encodeMessage("PutResponse", { header: { revision: 5 } });
 const put = request("POST /v3/kv/put", '{"key":"YQ=="}');
-
-function request(line: string, body: string, headers = ""): string {
-  const length = Buffer.byteLength(body);
-  return `${line} HTTP/1.1\r\nhost: a\r\n${headers}content-length: ${length}\r\n\r\n${body}`;
-}
 
 test("requests are parsed at any chunk boundary, and pipelined requests keep their order", async (t) => {
   const { port } = await openListener(t);
@@ -599,94 +528,4 @@ test("a long response is sent completely after its method has listened for a can
   hung[0]?.respondInParts([part, part, part]);
   const { kvs } = (await (await response).json()) as { kvs: unknown[] };
   assert.equal(kvs.length, 3);
-});
-
-const eventPart = encodeMessage("WatchResponse", {
-  events: [{ kv: { key: Buffer.from("key"), value: Buffer.alloc(30_000) } }],
-});
-
-/** Opens a watch, and sends all but the last part of a message with `eventCount` events. */
-async function beginLongMessage(
-  { port, streams, events }: TestListener,
-  eventCount: number,
-): Promise<{ readonly call: StreamCall; readonly finish: () => Promise<readonly string[]> }> {
-  const raw = new Raw(port);
-  raw.send(request("POST /v3/watch", "{}"));
-  await turnsUntil(() => events.includes("half-close"), "the watch has begun");
-  const [call = assert.fail("no call")] = streams;
-
-  call.writeInParts(new Array(eventCount - 1).fill(eventPart), eventPart.length);
-  await turnsUntil(() => events.includes("drain"), "the parts are converted");
-
-  const finish = async (): Promise<readonly string[]> => {
-    call.writeInParts([eventPart], 0);
-    await turnsUntil(() => raw.text.endsWith("}\n\r\n"), "the message has arrived");
-    raw.socket.destroy();
-
-    const body = raw.text.slice(raw.text.indexOf("\r\n\r\n") + 4);
-    const chunks = body.split("\r\n").filter((_, i) => i % 2 === 1);
-    assert.equal(JSON.parse(chunks.join("")).result.events.length, eventCount);
-    return chunks;
-  };
-  return { call, finish };
-}
-
-test("a long message of a stream is one chunk, and its text counts as an unread response", async (t) => {
-  const shared = clientMemory();
-  const listener = await openListener(t, { memory: new SocketMemories(shared) });
-  const { budget } = shared.responses;
-
-  const { finish } = await beginLongMessage(listener, 400);
-  assert.ok(budget.used > 399 * 40_000, `${budget.used} bytes are counted`);
-
-  assert.equal((await finish()).length, 1);
-  await turnsUntil(() => budget.used === 0, "the memory is released");
-});
-
-test("from the limit of a chunk on, the parts of a message are sent as they are converted", async (t) => {
-  const listener = await openListener(t, { limits: { chunkBytesMax: 100_000 } });
-  const { finish } = await beginLongMessage(listener, 7);
-
-  // Three events, each of the other four, and the end.
-  assert.equal((await finish()).length, 6);
-});
-
-test("a message never waits for the memory that its own text holds", async (t) => {
-  const accounts = { ...fullMemoryLimits };
-  const shared = new ClientMemory(defaultHttp2Limits, { accounts });
-  const listener = await openListener(t, { memory: new SocketMemories(shared) });
-
-  const { call, finish } = await beginLongMessage(listener, 25);
-  assert.ok(shared.responses.budget.used > 0);
-
-  // The limit falls, as when the index grows.
-  accounts.responseBytes = shared.responses.budget.used + 1;
-  assert.equal(call.mustPostpone?.(eventPart.length, { onCapacity() {} }), false);
-  accounts.responseBytes = 10_000_000;
-  assert.equal((await finish()).length, 1);
-});
-
-test("a message is split if half of the memory for responses cannot hold it", async (t) => {
-  const memory = new SocketMemories(clientMemory({ responseBytes: 1_000_000 }));
-  const { finish } = await beginLongMessage(await openListener(t, { memory }), 13);
-
-  assert.ok((await finish()).length > 1);
-});
-
-test("a long message is converted only when there is memory for its text", async (t) => {
-  const shared = clientMemory({ responseBytes: 1_000_000 });
-  const { port, streams, events } = await openListener(t, { memory: new SocketMemories(shared) });
-  const raw = new Raw(port);
-  t.after(() => raw.socket.destroy());
-  raw.send(request("POST /v3/watch", "{}"));
-  await turnsUntil(() => events.includes("half-close"), "the watch has begun");
-
-  const other = new ResponseCapacity(shared.responses, { group: "", bytesMax: 1e6, drop() {} });
-  assert.ok(other.take(990_000));
-  streams[0]?.writeInParts([eventPart, eventPart], 0);
-  await turnsUntil(() => shared.responses.waiting.size === 1, "the watch waits");
-  assert.equal(shared.responses.budget.used, 990_000);
-
-  other.close();
-  await raw.until(/}\n\r\n$/);
 });
