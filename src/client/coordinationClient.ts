@@ -162,8 +162,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
   ): Promise<T> {
     warnUnknownOptions("client.withLock", options, lockOptions);
     requireFunction("run", run);
-    const lock = await acquireLock(this, { name: "withLock", keys: name }, options);
-    return await runLocked(lock, run);
+    return await runLocked(this, name, run, options);
   }
 
   /**

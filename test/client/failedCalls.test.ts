@@ -1,10 +1,11 @@
 // Every public method that fails with valid arguments rejects with a CallError.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { test } from "node:test";
 import { errLeaseNotFound, errPermissionDenied, StatusCode } from "../../src/base/errors.ts";
-import { CallError, Client, CompactedError, op } from "../../src/quorlet.ts";
+import { CallError, Client, CompactedError, type Lock, op } from "../../src/quorlet.ts";
 import { startCluster } from "../support/servers/pooledCluster.ts";
-import { retryTransient } from "../support/turns.ts";
+import { retryTransient, turnsUntil } from "../support/turns.ts";
 import { world } from "./fakeMember.ts";
 import { interceptClient } from "./interceptedClient.ts";
 
@@ -214,6 +215,28 @@ test("after the loss of a lease, calls reject with a CallError that has the call
     assert.ok(lost.reason instanceof CallError);
     assert.equal(lost.reason.code, StatusCode.notFound);
   }
+});
+
+test("withLock rejects with the reason of its own lost lock, and names that lock", async () => {
+  await using cluster = await startCluster({ members: 1 });
+  const client = cluster.client();
+  const lease = await client.lease({ ttl });
+  const locks: Lock[] = [];
+  const holdUntilLost = async (lock: Lock): Promise<void> => {
+    locks.push(lock);
+    await once(lock.lost, "abort");
+  };
+
+  const calls = ["a", "b"].map((name) => client.withLock(name, holdUntilLost, { lease }));
+  const failures = Promise.all(calls.map((call) => failureOf(call)));
+  await turnsUntil(() => locks.length === 2, "both locks are held");
+  await cluster.clock.advance("2h");
+
+  const errors = await failures;
+  const operations = errors.map(({ operation }) => operation);
+  assert.deepEqual(operations, ['withLock "a"', 'withLock "b"']);
+  assert.ok(locks.every(({ lost }) => errors.includes(lost.reason)));
+  assert.equal(lease.lost.reason.operation, "");
 });
 
 test("a compacted watch and a rejected change of the members are CallErrors", async () => {

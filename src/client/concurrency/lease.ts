@@ -2,7 +2,6 @@
 
 import { LeaseId } from "../../base/brand.ts";
 import { errLeaseNotFound } from "../../base/errors.ts";
-import { toCallError } from "../callError.ts";
 import type { CallOptions } from "../connection/channel.ts";
 import { within } from "../connection/retry.ts";
 import { callOptions, timeToLiveOptions, waitOptions } from "../options.ts";
@@ -112,7 +111,7 @@ export class Lease implements AsyncDisposable {
   revoke(options: CallOptions = {}): Promise<void> {
     checkWriteOptions("lease.revoke", options, callOptions);
     this.isRevoked = true;
-    for (const dependent of this.dependents) dependent.onLost(toCallError(errLeaseNotFound));
+    for (const dependent of this.dependents) dependent.onLost(errLeaseNotFound);
     return this.#host.revoke(this, options);
   }
 

@@ -2,7 +2,7 @@
 
 import { errLeaseNotFound } from "../../base/errors.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
-import { CallError, toCallError } from "../callError.ts";
+import { CallError } from "../callError.ts";
 import { pause, type WaitOptions, withTimeout } from "../connection/retry.ts";
 import { type Bytes, quoteKey, snapshot, toBytes } from "../kv/requests.ts";
 import { describe } from "../numbers.ts";
@@ -112,14 +112,21 @@ export function acquireLock(
 }
 
 /** Calls `run` and then releases the lock. Fails if the lock was lost before `run` finished. */
-export async function runLocked<T>(lock: Lock, run: (lock: Lock) => T | Promise<T>): Promise<T> {
+export async function runLocked<T>(
+  client: KeyStore,
+  name: Bytes,
+  run: (lock: Lock) => T | Promise<T>,
+  options: LockOptions,
+): Promise<T> {
+  const call = { name: "withLock", keys: snapshot(name, "name") };
+  const lock = await acquireLock(client, call, options);
   try {
     const result = await run(lock);
     if (!lock.lost.aborted) return result;
 
-    // The reason was created where the loss was noticed, so its stack lacks the caller.
-    const { reason } = lock.lost;
-    throw Object.assign(reason, { stack: toCallError(reason, "withLock").stack });
+    // The reason was created where the loss was noticed, so it names neither call nor caller.
+    const { operation, stack } = nameFailure(call, lock.lost.reason) as CallError;
+    throw Object.assign(lock.lost.reason, { operation, stack });
   } finally {
     await lock[Symbol.asyncDispose]();
   }

@@ -1,5 +1,5 @@
 // Tracks whether this client still holds a lock or a leadership, and releases it.
-import { errLeaseNotFound, StatusCode } from "../../base/errors.ts";
+import { EtcdError, errLeaseNotFound, StatusCode } from "../../base/errors.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import { isClosed, refused, toCallError } from "../callError.ts";
 import { Backoff, isTransient, pause, type WaitOptions, within } from "../connection/retry.ts";
@@ -128,9 +128,10 @@ export class Ownership implements LeaseDependent {
     if (!this.#isReleased) this.#modRevision = Math.max(this.#modRevision, modRevision);
   }
 
+  /** Each lock of a lease gets its own error, to which `withLock` adds the name of that lock. */
   onLost(reason: unknown): void {
     this.#stop();
-    this.#lost.abort(reason);
+    this.#lost.abort(reason instanceof EtcdError ? toCallError(reason) : reason);
   }
 
   /** An open watch would keep the process alive. The expiry of the lease is still reported. */
