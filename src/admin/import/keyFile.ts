@@ -36,6 +36,10 @@ interface ReadOptions {
   readonly prefix?: Uint8Array;
 }
 
+/** The pairs of a file are kept if they fit into this much memory, and otherwise parsed again. */
+const keptBytesMax = 8 << 20;
+const pairOverheadBytes = 400;
+
 const sizeOf = ({ key, value }: FilePair): number => key.length + value.length;
 const describeError = (error: unknown): string => escapeControls(fileErrorReason(error));
 
@@ -46,7 +50,8 @@ export async function readKeyFile(
 ): Promise<KeyFile> {
   const path = typeof source === "string" ? source : undefined;
   try {
-    const { pairs, defect, warning = defect } = parseFile(await openText(source), format, path);
+    const parsed = parseFile(await openText(source), format, path);
+    const { defect, warning = defect } = parsed;
     if (defect !== undefined && !force) {
       throw new SyntaxError(`${defect} (quorlet import --force accepts it)`);
     }
@@ -55,13 +60,19 @@ export async function readKeyFile(
     let largest: FilePair | undefined;
     let leased = 0;
     let prefixed = 0;
-    for (const pair of pairs) {
+    const kept: FilePair[] = [];
+    let totalBytes = 0;
+    for (const pair of parsed.pairs) {
+      totalBytes += sizeOf(pair) + pairOverheadBytes;
+      if (totalBytes <= keptBytesMax) kept.push(pair);
       hashes.add(pair.key);
       if (prefix.length > 0 && equalBytes(pair.key.subarray(0, prefix.length), prefix)) prefixed++;
       if (pair.isLeased) leased++;
       if (pair.isLeased && skipLeased) continue;
       if (largest === undefined || sizeOf(pair) > sizeOf(largest)) largest = pair;
     }
+
+    const pairs = totalBytes <= keptBytesMax ? kept : parsed.pairs;
     const duplicate = hashes.findDuplicate(pairs);
     if (duplicate) throw new SyntaxError(`key ${quoteKey(duplicate)} must appear only once`);
 

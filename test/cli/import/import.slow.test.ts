@@ -26,6 +26,19 @@ async function read(text: string): Promise<readonly string[][]> {
   return Array.from(pairs, ({ key, value }) => [utf8Text(key), utf8Text(value)]);
 }
 
+test("a small file is parsed only once, and a large one is not kept in memory", async () => {
+  const path = join(tempDir(), "keys.jsonl");
+  const readAfterChange = async (value: string): Promise<readonly string[]> => {
+    writeFileSync(path, JSON.stringify({ key: "first", value }));
+    const { pairs } = await readKeyFile(path);
+    writeFileSync(path, JSON.stringify({ key: "second", value }));
+    return Array.from(pairs, ({ key }) => utf8Text(key));
+  };
+
+  assert.deepEqual(await readAfterChange("small"), ["first"]);
+  assert.deepEqual(await readAfterChange("x".repeat(8 << 20)), ["second"]);
+});
+
 const values = [
   "",
   "007",
