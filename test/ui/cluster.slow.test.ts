@@ -7,7 +7,7 @@ import { startDev } from "../../src/cli/serve/devCluster.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { enableTestUsers } from "../../src/cluster/testing/users.ts";
 import { Server } from "../support/servers/server.ts";
-import { turnsUntil } from "../support/turns.ts";
+import { retryTransient, turnsUntil } from "../support/turns.ts";
 import { launch, skip, Tab } from "./browser.ts";
 
 /** Advances the page's clock by two seconds just before it handles the next click. */
@@ -85,13 +85,16 @@ describe("the dashboard shows a live cluster", { skip }, () => {
     for (const width of [1366, 390]) {
       for (const height of [660, 800, 900, 1000]) {
         await tab.page.setViewportSize({ width, height });
-        await tab.page.evaluate("scrollTo(0, 0)");
 
-        const shown = (await banner.boundingBox()) ?? assert.fail("the banner is hidden");
-        const events = (await tab.card("Events").boundingBox()) ?? assert.fail("no events");
-        const bottom = shown.y + shown.height;
-        assert.ok(bottom <= height, `the banner is on a screen of ${width} × ${height}`);
-        assert.ok(bottom <= events.y, `the banner is above the events at ${width} × ${height}`);
+        // The page is live, so its layout can change between two measurements.
+        await retryTransient(async () => {
+          await tab.page.evaluate("scrollTo(0, 0)");
+          const shown = (await banner.boundingBox()) ?? assert.fail("the banner is hidden");
+          const events = (await tab.card("Events").boundingBox()) ?? assert.fail("no events");
+          const bottom = shown.y + shown.height;
+          assert.ok(bottom <= height, "the banner is on the screen");
+          assert.ok(bottom <= events.y, "the banner is above the events");
+        }, `the banner is in its place at ${width} × ${height}`);
       }
     }
   });

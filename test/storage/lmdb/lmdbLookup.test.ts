@@ -10,7 +10,9 @@ import { backendOptions, numbered, onEachEngine, submit } from "./storeFixture.t
 
 onEachEngine("a page lookup returns the stored value or nothing", async (name) => {
   const directory = path.join(tempDir(), "store");
-  const backend = openLmdbBackend(backendOptions(directory, { engine: name }));
+  // A store that has waited for the disk takes other paths.
+  const cold = { mode: "never", memoryBytes: 0 } as const;
+  const backend = openLmdbBackend(backendOptions(directory, { engine: name, cold }));
   const { engine } = backend;
 
   const found = (rows: ReturnType<typeof numbered>, options: { isScattered?: true } = {}): number =>
