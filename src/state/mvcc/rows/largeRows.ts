@@ -2,9 +2,12 @@
 // and a few dozen such copies cause a full garbage collection.
 import { fullMemoryLimits } from "../../../base/memory/memoryLimits.ts";
 
+/** Every row of a list is looked up, and a number is much cheaper for that than a string. */
+const toKey = (main: number, sub: number): number | string => (sub === 0 ? main : `${main}.${sub}`);
+
 export class LargeRows {
   /** The rows by revision, with the least recently used one first. */
-  readonly #rows = new Map<string, Uint8Array>();
+  readonly #rows = new Map<number | string, Uint8Array>();
   ownBytes: number;
   #bytesMax: number;
   #bytes = 0;
@@ -23,7 +26,7 @@ export class LargeRows {
   get(main: number, sub: number): Uint8Array | undefined {
     if (this.#bytes === 0) return undefined;
 
-    const revision = `${main}.${sub}`;
+    const revision = toKey(main, sub);
     const row = this.#rows.get(revision);
     if (row !== undefined) {
       this.#rows.delete(revision);
@@ -35,7 +38,7 @@ export class LargeRows {
   /** Adds a row that `get` did not find. */
   add(main: number, sub: number, row: Uint8Array): void {
     if (row.length > this.#bytesMax) return;
-    this.#rows.set(`${main}.${sub}`, row);
+    this.#rows.set(toKey(main, sub), row);
     this.#bytes += row.length;
     this.#evict();
   }

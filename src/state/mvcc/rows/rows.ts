@@ -175,10 +175,10 @@ export class Rows {
     return this.recent.get(main, sub) ?? this.#readWritten(main, sub, false);
   }
 
-  /** Like `read`, but bypasses the cache, which a read of very many rows would only flush. */
+  /** Like `read`, but bypasses the cache of small rows, which a long read would only flush. */
   readInBulk(main: number, sub: number): Uint8Array {
-    const recent = this.recent.get(main, sub);
-    if (recent !== undefined) return recent;
+    const known = this.recent.get(main, sub) ?? this.largeRows.get(main, sub);
+    if (known !== undefined) return known;
 
     writeRevisionKey(this.#key, 0, main, sub);
     const stored = this.#engine.peekKeyRow?.(this.#key);
@@ -203,7 +203,7 @@ export class Rows {
    * cache when it is missed twice in a row, so a list that is polled is cached only if it fits.
    */
   peekInBulk(main: number, sub: number): Uint8Array {
-    const known = this.recent.peek(main, sub) ?? this.#cachedSmall(main, sub);
+    const known = this.recent.peek(main, sub) ?? this.#cached(main, sub);
     if (known !== undefined) return known;
 
     writeRevisionKey(this.#key, 0, main, sub);
@@ -258,15 +258,11 @@ export class Rows {
   }
 
   #cached(main: number, sub: number): Uint8Array | undefined {
-    return this.#cachedSmall(main, sub) ?? this.largeRows.get(main, sub);
-  }
-
-  #cachedSmall(main: number, sub: number): Uint8Array | undefined {
     this.#cache ??= newCache();
     const { rows, mainRevisions: mains, subRevisions: subs } = this.#cache;
     const slot = hashToSlot(main, sub);
     const isHit = mains[slot] === main && subs[slot] === sub;
-    return isHit ? rows[slot] : undefined;
+    return (isHit ? rows[slot] : undefined) ?? this.largeRows.get(main, sub);
   }
 
   #readWritten(main: number, sub: number, cachesSmall = true): Uint8Array {
