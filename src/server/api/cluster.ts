@@ -1,10 +1,10 @@
 // The Cluster service: lists and changes the members.
 import { createHash } from "node:crypto";
 import { MemberId } from "../../base/brand.ts";
-import { type EtcdError, errMalformed, errMemberBadUrls } from "../../base/errors.ts";
+import { type EtcdError, errMemberBadUrls } from "../../base/errors.ts";
 import type { ChangeRequest } from "../../member/membership/changeRequest.ts";
 import type { MemberInfo } from "../../member/membership/memberInfo.ts";
-import type { Completion, MemberService, ReadCompletion } from "../../member/service.ts";
+import type { Completion, MemberService } from "../../member/service.ts";
 import {
   decodeMemberAddRequest,
   decodeMemberIdRequest,
@@ -15,7 +15,8 @@ import {
 import { diskDetails, diskRequest } from "../../protocol/proto/healthCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
-import type { UnaryCall, UnaryMethod } from "./call.ts";
+import type { UnaryCall } from "./call.ts";
+import { unaryMethod, whenCurrent } from "./handlers.ts";
 import type { Headers } from "./header.ts";
 import { checkPeerUrls } from "./peerUrls.ts";
 
@@ -31,21 +32,13 @@ export class ClusterService {
   }
 
   /** Responds from the local state, unless the caller requests a linearizable list. */
-  readonly memberList: UnaryMethod = (call, message) => {
-    const request = decodeMemberListRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+  readonly memberList = unaryMethod(decodeMemberListRequest, (call, request, message) => {
     if (!request.linearizable) return this.#listLocally(call, message);
 
-    const completion: ReadCompletion = {
-      onReady: () => this.#respond(call, this.#member.members()),
-      onRejected: (error: EtcdError) => call.fail(error),
-    };
-    this.#member.readIndex(completion);
-  };
+    whenCurrent(this.#member, call, () => this.#respond(call, this.#member.members()));
+  });
 
-  readonly memberAdd: UnaryMethod = (call, message) => {
-    const request = decodeMemberAddRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+  readonly memberAdd = unaryMethod(decodeMemberAddRequest, (call, request) => {
     const peerUrls = checkPeerUrls(request.peerUrls);
     if (peerUrls === undefined) return call.fail(errMemberBadUrls);
 
@@ -58,26 +51,19 @@ export class ClusterService {
         onRejected: (error: EtcdError) => call.fail(error),
       },
     );
-  };
+  });
 
-  readonly memberRemove: UnaryMethod = (call, message) => {
-    const request = decodeMemberIdRequest(message);
-    if (request instanceof Malformed) call.fail(errMalformed(request.reason));
-    else this.#change(call, { kind: "remove", id: MemberId(request.id) });
-  };
+  readonly memberRemove = unaryMethod(decodeMemberIdRequest, (call, request) => {
+    this.#change(call, { kind: "remove", id: MemberId(request.id) });
+  });
 
-  readonly memberPromote: UnaryMethod = (call, message) => {
-    const request = decodeMemberIdRequest(message);
-    if (request instanceof Malformed) call.fail(errMalformed(request.reason));
-    else this.#change(call, { kind: "promote", id: MemberId(request.id) });
-  };
+  readonly memberPromote = unaryMethod(decodeMemberIdRequest, (call, request) => {
+    this.#change(call, { kind: "promote", id: MemberId(request.id) });
+  });
 
-  readonly memberUpdate: UnaryMethod = (call, message) => {
-    const request = decodeMemberIdRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-    const { peerUrls } = request;
-    this.#change(call, { kind: "update", id: MemberId(request.id), peerUrls });
-  };
+  readonly memberUpdate = unaryMethod(decodeMemberIdRequest, (call, { id, peerUrls }) => {
+    this.#change(call, { kind: "update", id: MemberId(id), peerUrls });
+  });
 
   #change(call: UnaryCall, request: ChangeRequest): void {
     const completion: Completion<readonly MemberInfo[]> = {

@@ -2,7 +2,7 @@
 import { isRangeError } from "../../base/builtins.ts";
 import { copyBytes } from "../../base/bytes.ts";
 import { withPrefix } from "../../base/collections/intervals.ts";
-import { EtcdError, errLearnerRejects, errMalformed, StatusCode } from "../../base/errors.ts";
+import { EtcdError, errLearnerRejects, StatusCode } from "../../base/errors.ts";
 import type { FeatureName } from "../../base/features.ts";
 import type { MemberService } from "../../member/service.ts";
 import {
@@ -23,13 +23,13 @@ import {
   settingRequest,
   settingResponse,
 } from "../../protocol/proto/configCodec.ts";
-import { Malformed } from "../../protocol/proto/reader.ts";
 import type { MessageType } from "../../protocol/proto/schema.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
 import { CommandKind } from "../../state/apply/command.ts";
 import { errNoLimit, errNoQuota } from "../../state/config/clusterConfig.ts";
 import { prefixText } from "../../state/config/quotaChecks.ts";
 import type { UnaryCall, UnaryMethod } from "./call.ts";
+import { unaryMethod, whenCurrent } from "./handlers.ts";
 import { Headers } from "./header.ts";
 import { shortageWarnings } from "./quotaWarnings.ts";
 
@@ -128,7 +128,7 @@ export class ConfigService {
   #read(call: UnaryCall, serializable: boolean, onReady: () => void): void {
     if (serializable) onReady();
     else if (this.#member.rejectsClients) call.fail(errLearnerRejects);
-    else this.#member.readIndex({ onReady, onRejected: (error) => call.fail(error) });
+    else whenCurrent(this.#member, call, onReady);
   }
 
   #withFeature(call: UnaryCall, feature: FeatureName, onResult: () => void): void {
@@ -222,17 +222,14 @@ function unary<T>(
   type: MessageType<T>,
   handle: (call: UnaryCall, request: T) => void,
 ): UnaryMethod {
-  return (call, message) => {
-    const request = type.decode(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-
+  return unaryMethod(type.decode, (call, request) => {
     try {
       handle(call, request);
     } catch (error) {
       if (!isRangeError(error)) throw error;
       call.fail(new EtcdError(StatusCode.invalidArgument, `quorlet: ${error.message}`));
     }
-  };
+  });
 }
 
 /** @throws {RangeError} if the prefix or a limit is invalid. */

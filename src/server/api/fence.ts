@@ -3,14 +3,11 @@ import { emptyBytes } from "../../base/bytes.ts";
 import { errMalformed } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
 import { fenceCodec, sessionNameLengthMax } from "../../protocol/ordering/fence.ts";
-import { Malformed } from "../../protocol/proto/reader.ts";
 import type { UnaryMethod } from "./call.ts";
+import { unaryMethod } from "./handlers.ts";
 
 export function createFenceMethod(member: MemberService): UnaryMethod {
-  return (call, message) => {
-    const fence = fenceCodec.decode(message);
-    if (fence instanceof Malformed) return call.fail(errMalformed(fence.reason));
-
+  return unaryMethod(fenceCodec.decode, (call, fence) => {
     const { length } = fence.session;
     if (length === 0 || length > sessionNameLengthMax) {
       const reason = `session must have 1 to ${sessionNameLengthMax} characters, not ${length}`;
@@ -22,5 +19,5 @@ export function createFenceMethod(member: MemberService): UnaryMethod {
       onResult: () => call.respond(emptyBytes),
       onRejected: (error) => call.fail(error),
     });
-  };
+  });
 }

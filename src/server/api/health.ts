@@ -13,6 +13,7 @@ import {
 import { Malformed } from "../../protocol/proto/reader.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
 import type { StreamCall, StreamMethod, UnaryMethod } from "./call.ts";
+import { unaryMethod } from "./handlers.ts";
 
 const overallService = "";
 
@@ -25,13 +26,11 @@ export class HealthService {
     this.#writer = writer;
   }
 
-  readonly check: UnaryMethod = (call, message) => {
-    const request = detailsRequest.decode(message);
-    if (request instanceof Malformed) call.fail(errMalformed(request.reason));
-    else if (request.service !== overallService) call.fail(errUnknownService);
+  readonly check = unaryMethod(detailsRequest.decode, (call, request) => {
+    if (request.service !== overallService) call.fail(errUnknownService);
     else if (request.wantsDetails) call.respond(this.#encodeDetails());
     else call.respond(encodeHealthCheckResponse(this.#writer, ServingStatus.serving));
-  };
+  });
 
   readonly list: UnaryMethod = (call) => {
     call.respond(encodeHealthListResponse(this.#writer, overallService, ServingStatus.serving));

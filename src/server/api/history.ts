@@ -1,10 +1,9 @@
 // The service quorlet.History, which identifies the history and converts between revisions and
 // times. Its methods are linearizable reads.
-import { EtcdError, errCompacted, errMalformed, StatusCode } from "../../base/errors.ts";
+import { EtcdError, errCompacted, StatusCode } from "../../base/errors.ts";
 import { formatUtc } from "../../base/time/pointInTime.ts";
 import type { MemberService } from "../../member/service.ts";
 import { historyIdRequest, historyIdResponse } from "../../protocol/proto/historyCodec.ts";
-import { Malformed } from "../../protocol/proto/reader.ts";
 import {
   revisionAtRequest,
   revisionTimesRequest,
@@ -14,7 +13,7 @@ import {
 } from "../../protocol/proto/timeCodec.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
 import type { TimeLookup } from "../../state/apply/revisionTimes.ts";
-import type { UnaryCall, UnaryMethod } from "./call.ts";
+import { unaryMethod, whenCurrent } from "./handlers.ts";
 import { Headers } from "./header.ts";
 
 export class HistoryService {
@@ -28,52 +27,39 @@ export class HistoryService {
     this.#writer = writer;
   }
 
-  readonly identity: UnaryMethod = (call, message) => {
-    const request = historyIdRequest.decode(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-
+  readonly identity = unaryMethod(historyIdRequest.decode, (call, request) => {
     const respond = (): void => {
       const { historyId = "", revision } = this.#member.status();
       const identity = { historyId, configVersion: this.#member.config.replicated.version };
       call.respond(historyIdResponse.encode(this.#writer, this.#headers.at(revision), identity));
     };
     if (request.serializable) respond();
-    else this.#whenCurrent(call, respond);
-  };
+    else whenCurrent(this.#member, call, respond);
+  });
 
-  readonly revisionAt: UnaryMethod = (call, message) => {
-    const request = revisionAtRequest.decode(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-
-    this.#whenCurrent(call, () => {
+  readonly revisionAt = unaryMethod(revisionAtRequest.decode, (call, request) => {
+    whenCurrent(this.#member, call, () => {
       const nowMs = Date.now();
       const lookup = this.#member.lookUpTime(request.timeMs, nowMs);
       if (lookup.kind === "found") call.respond(timedRevision.encode(this.#writer, lookup));
       else call.fail(createLookupError(lookup, nowMs));
     });
-  };
+  });
 
-  readonly times: UnaryMethod = (call, message) => {
-    const request = revisionTimesRequest.decode(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-    const { revisions } = request;
+  readonly times = unaryMethod(revisionTimesRequest.decode, (call, { revisions }) => {
     if (revisions.length > timedRevisionsMax) {
       const reason = `a request must have at most ${timedRevisionsMax} revisions, not ${revisions.length}`;
       return call.fail(new EtcdError(StatusCode.invalidArgument, reason));
     }
 
-    this.#whenCurrent(call, () => {
+    whenCurrent(this.#member, call, () => {
       const times = revisions.flatMap((revision) => {
         const timeMs = this.#member.timeOf(revision);
         return timeMs === undefined ? [] : { revision, timeMs };
       });
       call.respond(revisionTimesResponse.encode(this.#writer, { times }));
     });
-  };
-
-  #whenCurrent(call: UnaryCall, onReady: () => void): void {
-    this.#member.readIndex({ onReady, onRejected: (error) => call.fail(error) });
-  }
+  });
 }
 
 function createLookupError(

@@ -8,7 +8,6 @@ import {
   errDowngradeAction,
   errDowngradeTarget,
   errDowngradeVersionFormat,
-  errMalformed,
   errNoDowngrade,
   errNoLeader,
   errUnknownAlarm,
@@ -34,10 +33,10 @@ import {
   type HashKvReply,
   isKnownAlarm,
 } from "../../protocol/proto/maintenanceCodec.ts";
-import { Malformed } from "../../protocol/proto/reader.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
 import { CommandKind } from "../../state/apply/command.ts";
-import type { StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
+import type { StreamMethod, UnaryCall } from "./call.ts";
+import { unaryMethod, whenCurrent } from "./handlers.ts";
 import type { Headers } from "./header.ts";
 import { SnapshotCall } from "./snapshot.ts";
 
@@ -70,10 +69,7 @@ export class MaintenanceService {
   }
 
   /** Responds from the local state, even without a leader. */
-  readonly status: UnaryMethod = (call, message) => {
-    const fault = decodeEmptyRequest(message);
-    if (fault !== undefined) return call.fail(errMalformed(fault.reason));
-
+  readonly status = unaryMethod(decodeEmptyRequest, (call) => {
     // A client that asks for the size often compares it with a later one.
     this.#member.keepStoreCurrent();
     const status = this.#member.status();
@@ -94,12 +90,10 @@ export class MaintenanceService {
       historyId: status.historyId,
     };
     call.respond(encodeStatusResponse(this.#writer, this.#headers.current(), response));
-  };
+  });
 
   /** Unlike in etcd, a query does not enter the log, so it works on a full disk. */
-  readonly alarm: UnaryMethod = (call, message) => {
-    const request = decodeAlarmRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+  readonly alarm = unaryMethod(decodeAlarmRequest, (call, request, message) => {
     if (!isKnownAlarm(request)) return call.fail(errUnknownAlarm);
     if (request.action === AlarmAction.get) return this.#listAlarms(call, request.alarm);
 
@@ -112,43 +106,33 @@ export class MaintenanceService {
       },
       onRejected: (error) => call.fail(error),
     });
-  };
+  });
 
   /** Works only on the leader. As in etcd, the response is empty and has no header. */
-  readonly moveLeader: UnaryMethod = (call, message) => {
-    const target = decodeMoveLeaderRequest(message);
-    if (target instanceof Malformed) return call.fail(errMalformed(target.reason));
-
+  readonly moveLeader = unaryMethod(decodeMoveLeaderRequest, (call, target) => {
     this.#member.transferLeadership(MemberId(target), {
       onResult: () => call.respond(emptyBytes),
       onRejected: (error: EtcdError) => call.fail(error),
     });
-  };
+  });
 
   /** Affects only this member. As in etcd, the response is empty and has no header. */
-  readonly defragment: UnaryMethod = (call, message) => {
-    const fault = decodeEmptyRequest(message);
-    if (fault !== undefined) return call.fail(errMalformed(fault.reason));
-
+  readonly defragment = unaryMethod(decodeEmptyRequest, (call) => {
     this.#member.defragment({
       onResult: () => call.respond(emptyBytes),
       onRejected: (error: EtcdError) => call.fail(error),
     });
-  };
+  });
 
-  readonly hashKv: UnaryMethod = (call, message) => {
-    const request = decodeHashKvRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+  readonly hashKv = unaryMethod(decodeHashKvRequest, (call, request) => {
     // As in etcd, a negative revision means the current one.
     this.#hash(call, Math.max(0, request.revision), (result) => result);
-  };
+  });
 
   /** Hashes all keys and their history. etcd hashes its database file, which differs by member. */
-  readonly hash: UnaryMethod = (call, message) => {
-    const fault = decodeEmptyRequest(message);
-    if (fault !== undefined) return call.fail(errMalformed(fault.reason));
+  readonly hash = unaryMethod(decodeEmptyRequest, (call) => {
     this.#hash(call, 0, ({ hash }) => ({ hash, compactRevision: 0, hashRevision: 0 }));
-  };
+  });
 
   /** Responds from the local state, even without a leader or on a learner. */
   readonly snapshot: StreamMethod = (call) =>
@@ -157,9 +141,7 @@ export class MaintenanceService {
   /**
    * Queries for downgrades also enter the log, so the response reflects that position of the log.
    */
-  readonly downgrade: UnaryMethod = (call, message) => {
-    const request = decodeDowngradeRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+  readonly downgrade = unaryMethod(decodeDowngradeRequest, (call, request, message) => {
     const { target, clusterVersion, isCancelIdempotent } = downgradeRules[this.#version];
     const rejection = checkDowngrade(request, target);
     if (rejection !== undefined) return call.fail(rejection);
@@ -176,7 +158,7 @@ export class MaintenanceService {
       },
       onRejected: (error) => call.fail(error),
     });
-  };
+  });
 
   #listAlarms(call: UnaryCall, kind: number): void {
     const member = this.#member;
@@ -190,7 +172,7 @@ export class MaintenanceService {
     // A member with a full disk may be unable to catch up, so it responds from its own state.
     const { isDiskFull, isRepairing } = member.status();
     if (isDiskFull && !isRepairing) respond();
-    else member.readIndex({ onReady: respond, onRejected: (error) => call.fail(error) });
+    else whenCurrent(member, call, respond);
   }
 
   #hash(

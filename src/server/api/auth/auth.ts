@@ -41,6 +41,7 @@ import {
 import { byBytes, type Edit, nothingToDo, rootName } from "../../../state/auth/edit.ts";
 import type { UnaryCall, UnaryMethod } from "../call.ts";
 import { loginWaitsForLeader } from "../clientKinds.ts";
+import { unaryMethod, whenCurrent } from "../handlers.ts";
 import type { Headers } from "../header.ts";
 import { isBcryptHash, type Passwords } from "./passwords.ts";
 import type { Tokens } from "./tokens.ts";
@@ -75,10 +76,7 @@ export class AuthService {
     this.#parts = parts;
   }
 
-  readonly status: UnaryMethod = (call, message) => {
-    const fault = decodeEmptyRequest(message);
-    if (fault !== undefined) return call.fail(errMalformed(fault.reason));
-
+  readonly status = unaryMethod(decodeEmptyRequest, (call) => {
     this.#read(call, () => {
       const { isEnabled, revision } = this.#member.auth;
       const response = { enabled: isEnabled, authRevision: revision };
@@ -86,18 +84,17 @@ export class AuthService {
       // As in etcd 3.7, it needs no user, so that a client can ask whether it must log in.
       return this.#access.rejection ?? encodeAuthStatusResponse(this.#writer, header, response);
     });
-  };
+  });
 
-  readonly userList: UnaryMethod = (call, message) =>
-    this.#list(call, message, () => this.#member.auth.users.keys());
+  readonly userList = unaryMethod(decodeEmptyRequest, (call) => {
+    this.#list(call, () => this.#member.auth.users.keys());
+  });
 
-  readonly roleList: UnaryMethod = (call, message) =>
-    this.#list(call, message, () => this.#member.auth.roles.keys());
+  readonly roleList = unaryMethod(decodeEmptyRequest, (call) => {
+    this.#list(call, () => this.#member.auth.roles.keys());
+  });
 
-  readonly userGet: UnaryMethod = (call, message) => {
-    const name = decodeNameRequest(message);
-    if (name instanceof Malformed) return call.fail(errMalformed(name.reason));
-
+  readonly userGet = unaryMethod(decodeNameRequest, (call, name) => {
     this.#read(call, () => {
       const rejection = this.#access.user(name);
       if (rejection !== undefined) return rejection;
@@ -105,12 +102,9 @@ export class AuthService {
       if (user === undefined) return errUserNotFound;
       return encodeUserGetResponse(this.#writer, this.#headers.current(), user);
     });
-  };
+  });
 
-  readonly roleGet: UnaryMethod = (call, message) => {
-    const name = decodeNameRequest(message);
-    if (name instanceof Malformed) return call.fail(errMalformed(name.reason));
-
+  readonly roleGet = unaryMethod(decodeNameRequest, (call, name) => {
     this.#read(call, () => {
       const rejection = this.#access.role(name);
       if (rejection !== undefined) return rejection;
@@ -120,7 +114,7 @@ export class AuthService {
       const permissions = name === rootName ? [fullAccess] : role.permissions;
       return encodeRoleGetResponse(this.#writer, this.#headers.current(), permissions);
     });
-  };
+  });
 
   /** Creates the method for a request that enters the log unchanged. */
   change(action: AuthAction): UnaryMethod {
@@ -152,10 +146,7 @@ export class AuthService {
     });
   };
 
-  readonly userChangePassword: UnaryMethod = (call, message) => {
-    const request = decodePasswordRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-
+  readonly userChangePassword = unaryMethod(decodePasswordRequest, (call, request) => {
     const { name, password, passwordHash: encodedHash } = request;
     const store = (hash: string): void => {
       const body = encodePairRequest(this.#writer, [name, hash]);
@@ -172,13 +163,11 @@ export class AuthService {
         store("");
       }
     });
-  };
+  });
 
-  readonly authenticate: UnaryMethod = (call, message) => {
-    const request = decodePairRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+  readonly authenticate = unaryMethod(decodePairRequest, (call, request) => {
     this.#logIn(call, request, loginAttemptsMax);
-  };
+  });
 
   get #access(): MemberService["access"] {
     return this.#member.access;
@@ -231,15 +220,12 @@ export class AuthService {
    * Calls `proceed` if the change is allowed and would have an effect. Otherwise it ends the call.
    */
   #ifAllowed(call: UnaryCall, change: AuthChange, proceed: () => void): void {
-    this.#member.readIndex({
-      onReady: () => {
-        const edit = this.#access.root() ?? this.#member.auth.prepare(change);
-        if (edit instanceof EtcdError) call.fail(edit);
-        else if (edit === nothingToDo) call.respond(this.#encodeHeader());
-        else if (!this.#fits(edit)) call.fail(errAuthTooLarge(this.#member.limits.authBytes));
-        else proceed();
-      },
-      onRejected: (error) => call.fail(error),
+    whenCurrent(this.#member, call, () => {
+      const edit = this.#access.root() ?? this.#member.auth.prepare(change);
+      if (edit instanceof EtcdError) call.fail(edit);
+      else if (edit === nothingToDo) call.respond(this.#encodeHeader());
+      else if (!this.#fits(edit)) call.fail(errAuthTooLarge(this.#member.limits.authBytes));
+      else proceed();
     });
   }
 
@@ -263,23 +249,16 @@ export class AuthService {
     });
   }
 
-  #list(call: UnaryCall, message: Uint8Array, names: () => Iterable<string>): void {
-    const fault = decodeEmptyRequest(message);
-    const buildResponse = (): Uint8Array | EtcdError =>
-      this.#access.root() ?? this.#encodeNames([...names()].sort(byBytes));
-    if (fault !== undefined) call.fail(errMalformed(fault.reason));
-    else this.#read(call, buildResponse);
+  #list(call: UnaryCall, names: () => Iterable<string>): void {
+    this.#read(call, () => this.#access.root() ?? this.#encodeNames([...names()].sort(byBytes)));
   }
 
   /** Responds from a state that is at least as new as the call. */
   #read(call: UnaryCall, buildResponse: () => Uint8Array | EtcdError): void {
-    this.#member.readIndex({
-      onReady: () => {
-        const response = buildResponse();
-        if (response instanceof EtcdError) call.fail(response);
-        else call.respond(response);
-      },
-      onRejected: (error) => call.fail(error),
+    whenCurrent(this.#member, call, () => {
+      const response = buildResponse();
+      if (response instanceof EtcdError) call.fail(response);
+      else call.respond(response);
     });
   }
 

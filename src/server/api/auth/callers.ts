@@ -20,9 +20,9 @@ import {
   type StreamHandler,
   type StreamMethod,
   tokenOf,
-  type UnaryCall,
   type UnaryMethod,
 } from "../call.ts";
+import { whenCurrent } from "../handlers.ts";
 import type { CallObservers } from "../observers/callObservers.ts";
 import { BufferedStream } from "./bufferedStream.ts";
 import { ConfirmingCall, ConfirmingStream } from "./denials.ts";
@@ -90,7 +90,7 @@ export class Callers {
       if (table !== "later") return (table?.unary.get(path) ?? anonymousMethod)(call, message);
 
       const kept = Buffer.from(message);
-      this.#whenCurrent(call, () => {
+      whenCurrent(this.#member, call, () => {
         // The client may have sent its next request already.
         if (call.cancelled) call.fail(errCanceled);
         else (this.#selectTableOrReject(call)?.unary.get(path) ?? anonymousMethod)(call, kept);
@@ -118,7 +118,9 @@ export class Callers {
       if (table !== "later") return start(table);
 
       const buffer = new BufferedStream(call, errInvalidAuthToken);
-      this.#whenCurrent(call, () => buffer.start(() => start(this.#selectTableOrReject(call))));
+      whenCurrent(this.#member, call, () =>
+        buffer.start(() => start(this.#selectTableOrReject(call))),
+      );
       return buffer;
     };
 
@@ -194,10 +196,6 @@ export class Callers {
    * Calls back when a quorum round has shown that this member has applied everything that was
    * answered before the call.
    */
-  #whenCurrent(call: UnaryCall | StreamCall, onReady: () => void): void {
-    this.#member.readIndex({ onReady, onRejected: (error) => call.fail(error) });
-  }
-
   #selectTableOrReject(call: CallMetadata): MethodTable | undefined {
     const table = this.#selectTable(call);
     if (table !== "later") return table;

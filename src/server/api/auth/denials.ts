@@ -26,6 +26,7 @@ import {
   type UnaryMethod,
 } from "../call.ts";
 import { CallWrapper, ForwardingCall } from "../callWrappers.ts";
+import { whenCurrent } from "../handlers.ts";
 import { BufferedStream } from "./bufferedStream.ts";
 
 /** Whether a denial needs a quorum round. Without a leader, missing credentials need none. */
@@ -81,12 +82,9 @@ export class ConfirmingCall extends ForwardingCall {
       return;
     }
 
-    this.#member.readIndex({
-      onReady: () => {
-        if (hasChanged() && !call.cancelled) this.#method(call, this.#message);
-        else call.fail(error);
-      },
-      onRejected: (rejection) => call.fail(rejection),
+    whenCurrent(this.#member, call, () => {
+      if (hasChanged() && !call.cancelled) this.#method(call, this.#message);
+      else call.fail(error);
     });
   }
 }
@@ -150,15 +148,13 @@ export class ConfirmingStream extends CallWrapper<StreamCall> implements StreamC
     if (this.#request !== undefined) buffer.onMessage(this.#request);
     if (this.#isHalfClosed) buffer.onHalfClose();
 
-    this.#member.readIndex({
-      onReady: () =>
-        buffer.start(() => {
-          this.#buffer = undefined;
-          this.#handler = this.#method(this);
-          return this.#handler;
-        }),
-      onRejected: (rejection) => call.fail(rejection),
-    });
+    whenCurrent(this.#member, call, () =>
+      buffer.start(() => {
+        this.#buffer = undefined;
+        this.#handler = this.#method(this);
+        return this.#handler;
+      }),
+    );
   }
 
   onMessage(message: Uint8Array): void {

@@ -28,8 +28,8 @@ import {
   type StreamHandler,
   type StreamMethod,
   type UnaryCall,
-  type UnaryMethod,
 } from "../call.ts";
+import { unaryMethod } from "../handlers.ts";
 import type { Headers } from "../header.ts";
 import { type CallObservers, identifyClient } from "../observers/callObservers.ts";
 import type { ClientId } from "../observers/clientId.ts";
@@ -51,28 +51,20 @@ export class LeaseService {
     this.#readContext = { member, headers, writer };
   }
 
-  readonly grant: UnaryMethod = (call, message) => {
-    const request = decodeLeaseGrantRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-
+  readonly grant = unaryMethod(decodeLeaseGrantRequest, (call, request) => {
     const { leases } = this.#member;
     // Record the chosen id and the raised TTL in the log, so that all members use the same ones.
     const id = request.id === noLease ? leases.pickId() : request.id;
     const ttlSec = Math.max(request.ttlSec, leases.ttlSecMin);
     const body = encodeLeaseGrantRequest(this.#writer, { id, ttlSec });
     this.#propose(call, CommandKind.leaseGrant, body);
-  };
+  });
 
-  readonly revoke: UnaryMethod = (call, message) => {
-    const request = decodeLeaseIdRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+  readonly revoke = unaryMethod(decodeLeaseIdRequest, (call, request) => {
     this.#propose(call, CommandKind.leaseRevoke, encodeLeaseIdRequest(this.#writer, request));
-  };
+  });
 
-  readonly timeToLive: UnaryMethod = (call, message) => {
-    const request = decodeLeaseTimeToLiveRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-
+  readonly timeToLive = unaryMethod(decodeLeaseTimeToLiveRequest, (call, request) => {
     const { id, keys } = request;
     const { access, leases } = this.#readContext.member;
     const onRejected = (error: EtcdError): void => call.fail(error);
@@ -98,13 +90,10 @@ export class LeaseService {
     const denied = keys && !leases.hasManyKeys(id) ? access.readLease(id) : undefined;
     if (denied !== undefined) call.fail(denied);
     else leases.timeToLive(id, { keys }, { onResponse, onRejected });
-  };
+  });
 
   /** Responds from the local state even without a leader, as etcd does. */
-  readonly leases: UnaryMethod = (call, message) => {
-    const fault = decodeEmptyRequest(message);
-    if (fault !== undefined) return call.fail(errMalformed(fault.reason));
-
+  readonly leases = unaryMethod(decodeEmptyRequest, (call) => {
     const { access, leases } = this.#readContext.member;
     const many = leases.longList();
     if (many !== undefined) {
@@ -117,7 +106,7 @@ export class LeaseService {
       requireReadableLeases(access, ids);
       return encodeLeaseLeasesResponse(this.#writer, this.#headers.current(), ids);
     });
-  };
+  });
 
   readonly keepAlive: StreamMethod = (call) => {
     if (!this.#member.rejectsClients) {

@@ -1,0 +1,26 @@
+// The steps that the handlers of several services have in common.
+import { errMalformed } from "../../base/errors.ts";
+import type { MemberService } from "../../member/service.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
+import type { StreamCall, UnaryCall, UnaryMethod } from "./call.ts";
+
+/** Creates a method that decodes its request, and fails the call if the request is malformed. */
+export function unaryMethod<Request>(
+  decode: (message: Uint8Array) => Request | Malformed,
+  handle: (call: UnaryCall, request: Request, message: Uint8Array) => void,
+): UnaryMethod {
+  return (call, message) => {
+    const request = decode(message);
+    if (request instanceof Malformed) call.fail(errMalformed(request.reason));
+    else handle(call, request, message);
+  };
+}
+
+/** Calls `onReady` when the state is at least as new as the call, or else fails the call. */
+export function whenCurrent(
+  member: MemberService,
+  call: UnaryCall | StreamCall,
+  onReady: () => void,
+): void {
+  member.readIndex({ onReady, onRejected: (error) => call.fail(error) });
+}
