@@ -9,74 +9,8 @@ import { SocketChannel, type SocketOptions } from "./client/connection/socketCha
 import { socketOptions } from "./client/options.ts";
 import { warnUnknownOptions } from "./client/unknownOptions.ts";
 
-export { EtcdError, StatusCode } from "./base/errors.ts";
-export { CallError, type FailureReason } from "./client/callError.ts";
-export { Client } from "./client/client.ts";
-export type { ClusterMember, MemberListResult, StatusResult } from "./client/clusterResponses.ts";
-export { type Codec, json, type StandardSchema } from "./client/codecs/codec.ts";
-export type { Election, Leadership } from "./client/concurrency/election.ts";
-export type { Lease, LeaseOptions, TimeToLive } from "./client/concurrency/lease.ts";
-export type { Lock, LockOptions, LockOptions as HoldOptions } from "./client/concurrency/lock.ts";
-export type {
-  Config,
-  ConfigWarnings,
-  Quota,
-  QuotaLimits,
-  Quotas,
-  Setting,
-  SettingName,
-} from "./client/config.ts";
-export type {
-  CallOptions,
-  ClientOptions,
-  ConnectionEvent,
-  Credentials,
-} from "./client/connection/channel.ts";
-export type { WaitOptions } from "./client/connection/retry.ts";
 export type { SocketOptions as ConnectOptions } from "./client/connection/socketChannel.ts";
-export type { HelperOptions } from "./client/helpers/backgroundTask.ts";
-export type { LeaderLoop, LeaderTerm, LeadOptions } from "./client/helpers/leaderLoop.ts";
-export type { LiveView, ViewEvents, ViewOptions } from "./client/helpers/liveView.ts";
-export type { RegisterOptions, Registration } from "./client/helpers/registration.ts";
-export type { ViewChange } from "./client/helpers/viewContents.ts";
-export type { HistoryEvent, HistoryOptions } from "./client/kv/history.ts";
-export type { PageOptions } from "./client/kv/pages.ts";
-export type {
-  Bytes,
-  DeleteOptions,
-  KeyRange,
-  PutOptions,
-  RangeOptions,
-  WriteOptions,
-} from "./client/kv/requests.ts";
-export {
-  type DeleteResult,
-  type Header,
-  KeyValue,
-  Pair,
-  type PutResult,
-  type RangeResult,
-  type TxnOpResult,
-  type TxnResult,
-} from "./client/kv/results.ts";
-export type {
-  RevertChange,
-  RevertOptions,
-  RevertResult,
-  RevertToTimeOptions,
-} from "./client/kv/revert.ts";
-export type { ScanOptions } from "./client/kv/scan.ts";
-export type { PointInTime, TimedRevision, TimeOptions } from "./client/kv/times.ts";
-export { type Comparison, compare, op, type Txn } from "./client/kv/txn.ts";
-export type { Alarm, HashResult, Maintenance } from "./client/maintenance.ts";
-export type { ObservedCall, Span, Tracer } from "./client/observe.ts";
-export type { ModifyOptions } from "./client/transaction/modify.ts";
-export type { TransactionOptions } from "./client/transaction/runTransaction.ts";
-export type { Transaction } from "./client/transaction/transaction.ts";
-export type { FollowBatch, FollowOptions } from "./client/watch/follow.ts";
-export type { Watch, WatchOptions } from "./client/watch/watch.ts";
-export { CompactedError, type WatchBatch, type WatchEvent } from "./client/watch/watchEvent.ts";
-export type { Compare as Condition, RequestOp as Operation } from "./protocol/proto/kv.ts";
+export * from "./client/publicApi.ts";
 
 /**
  * Connects to members of Quorlet over WebSockets. An address is `host:port` or a URL. Lost
