@@ -144,7 +144,7 @@ export class MemberGroup {
     this.#throwIfClosedOrRemoved([]);
 
     for (const supervisor of this.supervisors) await this.#boot(supervisor);
-    this.#mesh.connect(this.supervisors.map((supervisor) => supervisor.id));
+    for (const { id } of this.supervisors) this.#mesh.connect(id);
     this.#started = true;
   }
 
@@ -367,7 +367,7 @@ export class MemberGroup {
     this.#proxiesBound.set(supervisor, Promise.all(this.faults.proxies.all.map(bind)));
 
     this.faults.onBound(supervisor);
-    this.#mesh.reconnect(supervisor.id);
+    this.#mesh.connect(supervisor.id);
     this.clients.attach(supervisor);
   }
 

@@ -20,13 +20,8 @@ export class Mesh {
     this.#deliver = deliver;
   }
 
-  /** Connects the members with each other and with all earlier ones. */
-  connect(members: readonly MemberId[]): void {
-    for (const member of members) this.reconnect(member);
-  }
-
   /** Creates new channels between a member that has just started and all others. */
-  reconnect(member: MemberId): void {
+  connect(member: MemberId): void {
     this.#members.add(member);
     for (const peer of this.#members) {
       if (peer === member) continue;

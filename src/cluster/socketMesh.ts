@@ -10,13 +10,8 @@ export class SocketMesh {
     this.#supervisorOf = supervisorOf;
   }
 
-  /** Connects the members with each other and with all earlier ones. */
-  connect(members: readonly MemberId[]): void {
-    for (const member of members) this.reconnect(member);
-  }
-
   /** Exchanges the addresses of a member that has just started and of all others. */
-  reconnect(member: MemberId): void {
+  connect(member: MemberId): void {
     const started = this.#supervisorOf(member);
     this.#members.delete(member);
     for (const other of this.#members.values()) {

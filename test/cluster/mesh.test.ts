@@ -32,7 +32,7 @@ test("every member can reach every other member, including restarted ones", asyn
   };
 
   ids.forEach(listen);
-  mesh.connect(ids);
+  for (const id of ids) mesh.connect(id);
   await talk();
 
   const second = MemberId(2n);
@@ -42,6 +42,6 @@ test("every member can reach every other member, including restarted ones", asyn
 
   links.set(second, new PortLink());
   listen(second);
-  mesh.reconnect(second);
+  mesh.connect(second);
   await talk();
 });
