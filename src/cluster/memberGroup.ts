@@ -329,9 +329,7 @@ export class MemberGroup {
         this.#logEnds.set(supervisor.id, end);
         this.#notify(supervisor, "serving", "");
       },
-      onServesClients: () => this.#waiters.wake(),
-      onLeader: () => this.#waiters.wake(),
-      onConnected: () => this.#waiters.wake(),
+      onChange: () => this.#waiters.wake(),
       onDown: (supervisor, reason) => {
         // During the first start, report an error at once instead of retrying: a person is waiting.
         if (!this.#ready) this.#failures.set(supervisor.id, reason);

@@ -266,9 +266,7 @@ export class SoloMember {
         this.#notify("serving", "");
         this.#waiters.wake();
       },
-      onAcceptsClients: () => this.#waiters.wake(),
-      onServesClients: () => this.#waiters.wake(),
-      onLeader: () => this.#waiters.wake(),
+      onChange: () => this.#waiters.wake(),
       onDown: (_supervisor, reason) => {
         // During the first start, report an error at once instead of retrying: a person is waiting.
         if (!this.#served) this.#failure ??= reason;

@@ -33,11 +33,8 @@ export interface SupervisorHooks {
   /** A thread has bound its port, and now needs its incarnation, peers and clients. */
   onBound(supervisor: Supervisor): void;
   onServing(supervisor: Supervisor, log: { lastIndex: number; lastTerm: number }): void;
-  onAcceptsClients?(): void;
-  onServesClients?(): void;
-  onLeader(supervisor: Supervisor): void;
-  /** `connectedPeers` has changed. */
-  onConnected?(): void;
+  /** The member has reported its leader, a connected peer, or that it accepts or serves clients. */
+  onChange(): void;
   onDown(supervisor: Supervisor, reason: string): void;
   /** The member is down, and a restart cannot help. */
   onFailed(supervisor: Supervisor, reason: string): void;
@@ -304,21 +301,21 @@ export class Supervisor {
         break;
       case "acceptsClients":
         this.acceptsClients = true;
-        this.#hooks.onAcceptsClients?.();
+        this.#hooks.onChange();
         break;
       case "servesClients":
         this.servesClients = true;
-        this.#hooks.onServesClients?.();
+        this.#hooks.onChange();
         break;
       case "leader":
         this.role = message.role;
         this.leader = message.leader;
         this.term = message.term;
-        this.#hooks.onLeader(this);
+        this.#hooks.onChange();
         break;
       case "connected":
         this.connectedPeers.add(message.peer);
-        this.#hooks.onConnected?.();
+        this.#hooks.onChange();
         break;
       case "advanced":
         this.#advanceCallbacks.shift()?.(message.isBehind);

@@ -162,7 +162,7 @@ test("a restarting member reports its startup progress", async () => {
         bound.boot(location, () => incarnation).catch(reject);
       },
       onServing: resolve,
-      onLeader: () => undefined,
+      onChange: () => undefined,
       onDown: fail,
       onFailed: fail,
       onRemoved: fail,
