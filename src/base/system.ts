@@ -2,6 +2,7 @@
 // pure module.
 import { randomInt } from "node:crypto";
 import { readFileSync, writeSync } from "node:fs";
+import { attempt } from "./attempt.ts";
 import { lineWriter } from "./lineWriter.ts";
 import type { Clock, Log, LogFields, Random } from "./ports.ts";
 import { escapeLine } from "./text/controlCharacters.ts";
@@ -18,28 +19,22 @@ export const systemClock: Clock =
 
 export const systemRandom: Random = { integer: (below) => randomInt(below) };
 
+/** Reads a file such as those in /proc; empty if this system lacks it or forbids the read. */
+export const readSystemFile = (path: string): string =>
+  attempt(() => readFileSync(path, "latin1")) ?? "";
+
 /** Limit of open files of this process; Infinity if the system does not report it. */
 export function openFilesMax(): number {
-  try {
-    const limits = readFileSync("/proc/self/limits", "utf8");
-    const [, soft] = /^Max open files +(\d+)/m.exec(limits) ?? [];
-    return soft === undefined ? Number.POSITIVE_INFINITY : Number(soft);
-  } catch {
-    return Number.POSITIVE_INFINITY;
-  }
+  const [, soft] = /^Max open files +(\d+)/m.exec(readSystemFile("/proc/self/limits")) ?? [];
+  return soft === undefined ? Number.POSITIVE_INFINITY : Number(soft);
 }
 
 /**
  * The resident memory of a process without its mapped files; 0 if the system does not report it.
  */
 export function anonymousBytes(pid: number | "self" = "self"): number {
-  try {
-    const status = readFileSync(`/proc/${pid}/status`, "utf8");
-    const [, kib = 0] = /^RssAnon:\s+(\d+)/m.exec(status) ?? [];
-    return 1024 * Number(kib);
-  } catch {
-    return 0;
-  }
+  const [, kib = 0] = /^RssAnon:\s+(\d+)/m.exec(readSystemFile(`/proc/${pid}/status`)) ?? [];
+  return 1024 * Number(kib);
 }
 
 /** Whether this version of Node allows several processes to listen on one port. */

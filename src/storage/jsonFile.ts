@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
+import { attempt } from "../base/attempt.ts";
 import { errorCode } from "../base/builtins.ts";
 import { namingFile } from "../base/fileError.ts";
 import { syncDirectoryAsync, syncHandle } from "./syncDirectory.ts";
@@ -22,12 +23,8 @@ export async function readJson(
     throw error;
   }
 
-  try {
-    const json: unknown = JSON.parse(text);
-    return typeof json === "object" && json !== null ? { ...json } : {};
-  } catch {
-    return {};
-  }
+  const json: unknown = attempt(() => JSON.parse(text));
+  return typeof json === "object" && json !== null ? { ...json } : {};
 }
 
 export async function writeJsonFile(

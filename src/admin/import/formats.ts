@@ -1,5 +1,6 @@
 // Recognizes and parses the file formats that can be imported.
 
+import { attempt } from "../../base/attempt.ts";
 import { type FilePair, parseFilePair } from "../../client/kv/transfer.ts";
 import { describe } from "../../client/numbers.ts";
 import { parseEnv, parseProperties } from "./assignments.ts";
@@ -119,12 +120,8 @@ function parseConsul(text: string): ParsedFile {
 }
 
 function jsonFields(text: string): Readonly<Record<string, unknown>> {
-  try {
-    const value = JSON.parse(text);
-    return value?.constructor === Object ? value : {};
-  } catch {
-    return {};
-  }
+  const value = attempt(() => JSON.parse(text));
+  return value?.constructor === Object ? value : {};
 }
 
 function isExport(lines: Iterable<string>): boolean {

@@ -5,6 +5,7 @@
 // there.
 import { accessSync, constants, existsSync, readdirSync } from "node:fs";
 import { dirname, isAbsolute, join, resolve } from "node:path";
+import { attempt } from "../../base/attempt.ts";
 import { errorCode } from "../../base/builtins.ts";
 import { ConfigError } from "../../base/configError.ts";
 import { inspectDataDir, isInUse, pkiName } from "../../storage/directory/dataDir.ts";
@@ -162,11 +163,8 @@ async function holdsMember(directory: string): Promise<boolean> {
 
 /** Returns false for an unreadable directory, since those of the image are private to one user. */
 function holdsFiles(directory: string): boolean {
-  try {
-    return readdirSync(directory).some((name) => name !== "lost+found");
-  } catch {
-    return false;
-  }
+  const names = attempt(() => readdirSync(directory)) ?? [];
+  return names.some((name) => name !== "lost+found");
 }
 
 async function filter(

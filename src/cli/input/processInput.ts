@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { badArguments } from "../../admin/failure.ts";
 import { bytesToString, stringToBytes } from "../../admin/text/byteStrings.ts";
+import { attempt } from "../../base/attempt.ts";
 import { utf8Text } from "../../base/bytes.ts";
 
 /** Windows passes UTF-16, which Node.js does not need to decode. */
@@ -44,13 +45,8 @@ export function exactVariables(): Record<string, string> {
 /** Returns nothing without /proc, and under npx, which has already replaced the bytes itself. */
 function readOriginals(file: "cmdline" | "environ"): readonly string[] {
   if (process.env.npm_lifecycle_event === "npx") return [];
-  try {
-    return bytesToString(readFileSync(`/proc/self/${file}`))
-      .split("\0")
-      .slice(0, -1);
-  } catch {
-    return [];
-  }
+  const bytes = attempt(() => readFileSync(`/proc/self/${file}`));
+  return bytes ? bytesToString(bytes).split("\0").slice(0, -1) : [];
 }
 
 function requireOriginal(name: string, decoded: string, original: string | undefined): string {

@@ -1,6 +1,7 @@
 // Standard output of the process. Most commands print once, and opening Node's stream for that
 // would take a tenth of their own time.
 import { writeSync } from "node:fs";
+import { attempt } from "../../base/attempt.ts";
 
 export class StandardOutput {
   #stream: NodeJS.WriteStream | undefined;
@@ -37,10 +38,4 @@ export class StandardOutput {
 }
 
 /** @returns the bytes written. The stream deals with a pipe that is full or closed. */
-function tryWrite(bytes: Uint8Array): number {
-  try {
-    return writeSync(1, bytes);
-  } catch {
-    return 0;
-  }
-}
+const tryWrite = (bytes: Uint8Array): number => attempt(() => writeSync(1, bytes)) ?? 0;

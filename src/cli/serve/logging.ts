@@ -1,5 +1,6 @@
 // etcd's flags for logging: the outputs, and when a log file is replaced.
 
+import { attempt } from "../../base/attempt.ts";
 import { ConfigError } from "../../base/configError.ts";
 import type { LogOutputs, LogRotation, LogTarget } from "../../server/logging/outputs.ts";
 import type { Settings } from "./settings.ts";
@@ -79,11 +80,7 @@ function readRotation(settings: Settings): LogRotation {
 }
 
 function parseRecord(text: string): Readonly<Record<string, unknown>> | undefined {
-  try {
-    const value: unknown = JSON.parse(text);
-    const isRecord = typeof value === "object" && value !== null && !Array.isArray(value);
-    return isRecord ? (value as Readonly<Record<string, unknown>>) : undefined;
-  } catch {
-    return undefined;
-  }
+  const value: unknown = attempt(() => JSON.parse(text));
+  const isRecord = typeof value === "object" && value !== null && !Array.isArray(value);
+  return isRecord ? (value as Readonly<Record<string, unknown>>) : undefined;
 }

@@ -1,11 +1,12 @@
 // Codecs convert values of a program's own types to bytes and back.
 
+import { attempt } from "../../base/attempt.ts";
 import { isDate, tagOf } from "../../base/builtins.ts";
 import { utf8Text } from "../../base/bytes.ts";
 import type { Bytes } from "../kv/requests.ts";
 import { describe } from "../numbers.ts";
 import { warnIfConvertedTwice } from "./conversions.ts";
-import { attempt, checkLoss, isObject } from "./jsonFields.ts";
+import { checkLoss, isObject } from "./jsonFields.ts";
 
 /** Converts between the values of a program and stored bytes. `json` creates one. */
 export interface Codec<T, Input = T> {

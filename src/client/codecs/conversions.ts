@@ -3,8 +3,9 @@
 // changes the field to 5,000,000. The program may also intend a new input of 5000, so the write is
 // not rejected.
 
+import { attempt } from "../../base/attempt.ts";
 import { warnOnce } from "../unknownOptions.ts";
-import { attempt, fieldAt, isObject, type Path } from "./jsonFields.ts";
+import { fieldAt, isObject, type Path } from "./jsonFields.ts";
 
 interface Rewrite {
   /** The text that was read. */

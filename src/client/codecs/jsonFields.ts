@@ -1,5 +1,6 @@
 // Inspects the fields of values that are stored as JSON, and rejects those that JSON would damage.
 
+import { attempt } from "../../base/attempt.ts";
 import { tagOf } from "../../base/builtins.ts";
 import { quoteKey } from "../kv/requests.ts";
 import { describe } from "../numbers.ts";
@@ -88,14 +89,5 @@ export function checkRounding(key: Uint8Array, before: string, after: string): v
 
     const problem = `the integer ${integer} would be rounded to ${rounded}`;
     throw new TypeError(`cannot write key ${quoteKey(key)}: ${problem}; use a codec that keeps it`);
-  }
-}
-
-/** @returns undefined if `run` throws. */
-export function attempt<T>(run: () => T): T | undefined {
-  try {
-    return run();
-  } catch {
-    return undefined;
   }
 }

@@ -10,6 +10,7 @@ import {
   type PeerCertificate,
   type TLSSocket,
 } from "node:tls";
+import { attempt } from "../../base/attempt.ts";
 import { validityDetail } from "./certificateDates.ts";
 import {
   type CertificateFault,
@@ -131,13 +132,7 @@ export function certificatesIn(ca: ConnectionOptions["ca"]): readonly X509Certif
     .map((part) => Buffer.from(part).toString("latin1"))
     .join("\n");
   const blocks = text.match(/^-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/gm) ?? [];
-  return blocks.flatMap((block) => {
-    try {
-      return [new X509Certificate(block)];
-    } catch {
-      return [];
-    }
-  });
+  return blocks.flatMap((block) => attempt(() => new X509Certificate(block)) ?? []);
 }
 
 /** A certificate, then the issuers that Node.js has linked to it. */

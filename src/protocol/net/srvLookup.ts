@@ -2,6 +2,7 @@
 // list and the timeouts of resolv.conf(5), so they are applied here, as Go applies them for etcd.
 import type { SrvRecord } from "node:dns";
 import { readFileSync } from "node:fs";
+import { attempt } from "../../base/attempt.ts";
 import { startIoTimer } from "./ioTimer.ts";
 
 /** The longest name in DNS, without its final dot. */
@@ -54,13 +55,7 @@ async function querySrv(name: string, { timeoutMs, attempts }: SearchPlan): Prom
 }
 
 /** Not every system has this file. */
-function readResolvConf(): string {
-  try {
-    return readFileSync("/etc/resolv.conf", "utf8");
-  } catch {
-    return "";
-  }
-}
+const readResolvConf = (): string => attempt(() => readFileSync("/etc/resolv.conf", "utf8")) ?? "";
 
 /** @param ownName the name of this host, whose domain is the default search list. */
 export function planSearch(name: string, resolvConf: string, ownName: string): SearchPlan {

@@ -2,6 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { attempt } from "../../base/attempt.ts";
 
 /** Where distributions keep their lists; only the first existing one is read. */
 const systemFiles = [
@@ -23,7 +24,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
  * @returns an empty list on systems that keep theirs elsewhere.
  */
 export const issuersOfSystem = (environment: Environment): readonly X509Certificate[] =>
-  unparsedIssuers(environment).flatMap((der) => parseCertificate(der) ?? []);
+  unparsedIssuers(environment).flatMap((der) => attempt(() => new X509Certificate(der)) ?? []);
 
 /**
  * The same issuers in PEM, for a TLS context. They are not parsed, which is slow, since the context
@@ -56,7 +57,8 @@ function unparsedIssuers(environment: Environment): readonly Buffer[] {
     if (isReadable) break;
   }
   for (const folder of folders ? folders.split(":") : systemFolders) {
-    for (const name of namesIn(folder)) add(join(folder, name));
+    const names = attempt(() => readdirSync(folder)) ?? [];
+    for (const name of names) add(join(folder, name));
   }
   if (extra) add(extra);
   return [...found.values()];
@@ -68,22 +70,6 @@ function certificatesAt(path: string): readonly Buffer[] | undefined {
       /-----BEGIN CERTIFICATE-----([^-]*)-----END CERTIFICATE-----/g,
     );
     return [...blocks].map(([, base64 = ""]) => Buffer.from(base64, "base64"));
-  } catch {
-    return undefined;
-  }
-}
-
-function namesIn(folder: string): readonly string[] {
-  try {
-    return readdirSync(folder);
-  } catch {
-    return [];
-  }
-}
-
-function parseCertificate(der: Buffer): X509Certificate | undefined {
-  try {
-    return new X509Certificate(der);
   } catch {
     return undefined;
   }

@@ -6,6 +6,7 @@
 // All other operations require a peer certificate.
 
 import type { Readable } from "node:stream";
+import { attempt } from "../../base/attempt.ts";
 import { errorMessage, isAggregateError } from "../../base/builtins.ts";
 import { MessageParts } from "../../base/memory/partCompactor.ts";
 
@@ -64,13 +65,7 @@ export const fieldsOf = (value: unknown): Json => (typeof value === "object" ? {
 
 export const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : []);
 
-export function parseFields(text: string): Json {
-  try {
-    return fieldsOf(JSON.parse(text));
-  } catch {
-    return {};
-  }
-}
+export const parseFields = (text: string): Json => fieldsOf(attempt(() => JSON.parse(text)));
 
 export async function readBody(stream: Readable, lengthMax: number): Promise<Json> {
   const parts = new MessageParts();

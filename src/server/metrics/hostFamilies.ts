@@ -2,6 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { attempt } from "../../base/attempt.ts";
 import type { MetricsText } from "./text.ts";
 
 /** The release is read at startup, since an upgrade replaces the file before the restart. */
@@ -13,18 +14,10 @@ export function writeHost(text: MetricsText, peerCertFile: string | undefined): 
   text.gauge("quorlet_build_info", "Release of Quorlet.", 1, { version: ownRelease ?? "unknown" });
   text.gauge("quorlet_time_seconds", "The member's clock, in Unix time.", Date.now() / 1_000);
 
+  // A missing or partly written file must not fail the scrape.
   const expiry =
     peerCertFile && attempt(() => new X509Certificate(readFileSync(peerCertFile)).validTo);
   if (!expiry) return;
   const help = "Expiry of the peer certificate, in Unix time.";
   text.gauge("quorlet_peer_certificate_expiry_seconds", help, Date.parse(expiry) / 1_000);
-}
-
-/** A missing or partly written file must not fail the scrape. */
-function attempt(read: () => string): string | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
-  }
 }

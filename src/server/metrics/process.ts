@@ -1,6 +1,7 @@
 // The process as the system sees it, read from /proc for each scrape. Systems without /proc report
 // only the resident memory, which `check datascale` needs.
 import { readdirSync, readFileSync } from "node:fs";
+import { attempt } from "../../base/attempt.ts";
 import type { MetricsText } from "./text.ts";
 
 /** Linux uses this value on all platforms that Node supports. */
@@ -46,7 +47,8 @@ export function readProcess(): ProcessNumbers | undefined {
 }
 
 export function writeProcess(text: MetricsText, numbers: ProcessNumbers | undefined): void {
-  const residentBytes = readResidentBytes();
+  // On Linux, Node opens a file in /proc for this, which can fail.
+  const residentBytes = attempt(() => process.memoryUsage.rss());
   if (residentBytes !== undefined) {
     text.gauge("process_resident_memory_bytes", "Resident memory in bytes.", residentBytes);
   }
@@ -83,15 +85,6 @@ export function writeProcess(text: MetricsText, numbers: ProcessNumbers | undefi
   text.gauge("process_max_fds", "Limit of open file descriptors.", fdsMax);
   text.gauge("os_fd_used", "Open file descriptors.", openFds);
   text.gauge("os_fd_limit", "Limit of open file descriptors.", fdsMax);
-}
-
-/** On Linux, Node opens a file in /proc for this, which can fail. */
-function readResidentBytes(): number | undefined {
-  try {
-    return process.memoryUsage.rss();
-  } catch {
-    return undefined;
-  }
 }
 
 function bootSec(): number {

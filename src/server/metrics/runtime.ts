@@ -1,8 +1,6 @@
-// The metrics of Go's runtime that dashboards read, filled with the equivalent values of Node:
-// memory of this member's heap, pauses of its garbage collector, threads of the process.
-import { readFileSync } from "node:fs";
 import { type PerformanceEntry, PerformanceObserver } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
+import { readSystemFile } from "../../base/system.ts";
 import type { MetricsText } from "./text.ts";
 
 /** Number of recent pauses from which the quantiles are computed. */
@@ -82,10 +80,6 @@ export class Runtime {
 }
 
 function threadCount(): number {
-  try {
-    const status = readFileSync("/proc/self/status", "latin1");
-    return Number(/^Threads:\s+(\d+)$/m.exec(status)?.[1] ?? 0);
-  } catch {
-    return 0;
-  }
+  const status = readSystemFile("/proc/self/status");
+  return Number(/^Threads:\s+(\d+)$/m.exec(status)?.[1] ?? 0);
 }

@@ -1,9 +1,9 @@
 // How the calling thread has spent its time, from Node and from Linux's /proc.
 
-import { readFileSync } from "node:fs";
+import { readSystemFile } from "../../base/system.ts";
 import type { ThreadTotals } from "../../protocol/stages.ts";
 
-export function threadTotals(read: (path: string) => string = readOrEmpty): ThreadTotals {
+export function threadTotals(read: (path: string) => string = readSystemFile): ThreadTotals {
   const [cpuNs, runQueueNs] = parseNumbers(read("/proc/thread-self/schedstat"));
   // The name in parentheses may contain spaces. Major faults are field 12.
   const stat = read("/proc/thread-self/stat");
@@ -44,11 +44,3 @@ function readThrottling(
 }
 
 const parseNumbers = (text: string): readonly number[] => text.match(/\S+/g)?.map(Number) ?? [];
-
-function readOrEmpty(path: string): string {
-  try {
-    return readFileSync(path, "latin1");
-  } catch {
-    return "";
-  }
-}

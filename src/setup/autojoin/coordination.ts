@@ -3,6 +3,7 @@
 // after the CAs are replaced. A request is one line, and the response is JSON.
 import { createHash } from "node:crypto";
 import { createServer, type TLSSocket } from "node:tls";
+import { attempt } from "../../base/attempt.ts";
 import { StartError } from "../../base/startError.ts";
 import { dial } from "../../protocol/net/dial.ts";
 import { listenOn } from "../../protocol/net/listen.ts";
@@ -43,13 +44,7 @@ export class Coordination {
 
   /** Listens until the process exits. */
   async listen(host: string, respond: (question: string) => Promise<Json>): Promise<void> {
-    const pskCallback = (): Buffer | null => {
-      try {
-        return this.readKey();
-      } catch {
-        return null;
-      }
-    };
+    const pskCallback = (): Buffer | null => attempt(() => this.readKey()) ?? null;
 
     const serve = (socket: TLSSocket): void => {
       let text = "";

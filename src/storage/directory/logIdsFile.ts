@@ -3,6 +3,7 @@
 // restart.
 import fs from "node:fs";
 import path from "node:path";
+import { attempt } from "../../base/attempt.ts";
 import { MemberId } from "../../base/brand.ts";
 import { errorCode } from "../../base/builtins.ts";
 import { syncDirectory } from "../syncDirectory.ts";
@@ -66,12 +67,7 @@ function read(file: string): Map<MemberId, number> {
 }
 
 function parse(text: string): Map<MemberId, number> | undefined {
-  let json: unknown;
-  try {
-    json = JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  const json: unknown = attempt(() => JSON.parse(text));
   if (typeof json !== "object" || json === null) return undefined;
 
   const peerLogIds = new Map<MemberId, number>();

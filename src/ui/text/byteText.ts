@@ -1,5 +1,7 @@
 // Converts bytes to text that a person can read and type, and back without loss. Invalid UTF-8 and
 // invisible characters are written as \xNN.
+
+import { attempt } from "../../base/attempt.ts";
 import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
 import { withPrefix } from "../../base/collections/intervals.ts";
 import type { Interval } from "../../base/collections/rangeTree.ts";
@@ -9,13 +11,8 @@ const encoder = new TextEncoder();
 const shownCharsMax = 500;
 
 /** @returns undefined unless the bytes are UTF-8. */
-export function decodeStrictUtf8(bytes: Uint8Array): string | undefined {
-  try {
-    return strictUtf8.decode(bytes);
-  } catch {
-    return undefined;
-  }
-}
+export const decodeStrictUtf8 = (bytes: Uint8Array): string | undefined =>
+  attempt(() => strictUtf8.decode(bytes));
 
 export const formatHexByte = (byte: number): string => byte.toString(16).padStart(2, "0");
 

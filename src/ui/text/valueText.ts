@@ -1,4 +1,6 @@
 // The forms in which a value is read and edited. None of them changes a byte or rounds a number.
+
+import { attempt } from "../../base/attempt.ts";
 import { fromLatin1, toLatin1, utf8Bytes } from "../../base/bytes.ts";
 import { decodeStrictUtf8, escapeBytes, formatHexByte, unescapeBytes } from "./byteText.ts";
 
@@ -39,12 +41,8 @@ export const encodeDraft = ({ text, isEscaped }: Draft): Uint8Array =>
 
 /** Whether the text is an object or an array in JSON. */
 export function isJson(text: string): boolean {
-  try {
-    const value: unknown = JSON.parse(text);
-    return typeof value === "object" && value !== null;
-  } catch {
-    return false;
-  }
+  const value: unknown = attempt(() => JSON.parse(text));
+  return typeof value === "object" && value !== null;
 }
 
 /** Moves only white space: parsing would round long numbers and drop repeated names. */

@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
+import { attempt } from "../../../base/attempt.ts";
 import type { MemoryBudget } from "../../../base/memory/memoryBudget.ts";
 import { computeMemoryLimits, supportedMemoryBytes } from "../../../base/memory/memoryLimits.ts";
 import type { Log } from "../../../base/ports.ts";
@@ -32,14 +33,8 @@ export function lastReadContents(): MemorySystem["read"] {
 
 const thisSystem: MemorySystem = {
   read: lastReadContents(),
-  machineBytes: () => {
-    try {
-      return totalmem();
-    } catch {
-      // Deno needs a permission for it.
-      return 0;
-    }
-  },
+  // Deno needs a permission for it.
+  machineBytes: () => attempt(totalmem) ?? 0,
   heapBytes: () => getHeapStatistics().heap_size_limit,
 };
 
