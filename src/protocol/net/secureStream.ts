@@ -135,16 +135,20 @@ export function certificatesIn(ca: ConnectionOptions["ca"]): readonly X509Certif
   return blocks.flatMap((block) => attempt(() => new X509Certificate(block)) ?? []);
 }
 
+type LinkedCertificate = Partial<DetailedPeerCertificate> | null;
+
 /** A certificate, then the issuers that Node.js has linked to it. */
-export function listChain(
-  first: Partial<DetailedPeerCertificate> | null,
-): readonly X509Certificate[] {
-  const chain = new Map<unknown, X509Certificate>();
-  let next = first ?? undefined;
+export function listLinks(first: LinkedCertificate): readonly PeerCertificate[] {
+  const chain = new Set<PeerCertificate>();
+  let next = first as DetailedPeerCertificate | null;
   // A root is its own issuer.
   while (next?.raw !== undefined && !chain.has(next)) {
-    chain.set(next, new X509Certificate(next.raw));
+    chain.add(next);
     next = next.issuerCertificate;
   }
-  return [...chain.values()];
+  return [...chain];
 }
+
+/** Like `listLinks`, but parses each certificate, which is expensive. */
+export const listChain = (first: LinkedCertificate): readonly X509Certificate[] =>
+  listLinks(first).map(({ raw }) => new X509Certificate(raw));

@@ -2,9 +2,8 @@
 // Node.js 20 it leaks the chain of every connection.
 import { X509Certificate } from "node:crypto";
 import type { PeerCertificate, TLSSocket } from "node:tls";
-import { isValidNow } from "../../protocol/net/directIssuer.ts";
 import { readUnverifiedCertificate } from "../../protocol/net/peerCertificate.ts";
-import { listChain } from "../../protocol/net/secureStream.ts";
+import { listChain, listLinks } from "../../protocol/net/secureStream.ts";
 
 type FieldName = "raw" | "subject" | "issuer" | "serialNumber" | "valid_from" | "valid_to";
 type Fields = Pick<PeerCertificate, FieldName>;
@@ -44,11 +43,13 @@ const mayCrashOnChains = /^24\.(1[89]|2[0-3])\./.test(process.versions.node);
 export function presentedIssuers(
   socket: TLSSocket,
   trustedNames: ReadonlySet<string>,
-): readonly X509Certificate[] {
+): readonly PeerCertificate[] {
   const parts = Object.entries(remoteFields(socket)?.issuer ?? {});
   const issuer = parts.map((part) => part.join("=")).join("\n");
   if (!socket.authorized || trustedNames.has(issuer) || mayCrashOnChains) return [];
-  return remoteChain(socket).slice(1).filter(isValidNow);
+
+  const issuers = listLinks(socket.getPeerCertificate(true)).slice(1);
+  return issuers.filter((ca) => Date.parse(ca.valid_to) >= Date.now());
 }
 
 /** As in Go, the last of several common names counts. */

@@ -96,8 +96,8 @@ export class TlsFiles {
 
   /** A resumed session has no chain to check, so all sessions end when a presented CA expires. */
   limitSessions(socket: TLSSocket): void {
-    for (const { validTo } of presentedIssuers(socket, this.#contents.validNames)) {
-      this.#contents.untilMs = Math.min(this.#contents.untilMs, Date.parse(validTo) + 1);
+    for (const { valid_to } of presentedIssuers(socket, this.#contents.validNames)) {
+      this.#contents.untilMs = Math.min(this.#contents.untilMs, Date.parse(valid_to) + 1);
     }
   }
 
