@@ -178,6 +178,16 @@ test("snapshot restore does not take a snapshot for a store because of its name"
   assert.match(await quorlet("snapshot", "restore", file, ...flags), /^0 restored /);
 });
 
+test("snapshot restore reports a store that does not exist as a missing file", async () => {
+  const folder = tempDir();
+  const flags = ["--data-dir", join(folder, "new"), "--skip-hash-check"];
+
+  const output = await quorlet("snapshot", "restore", join(folder, "data.mdb"), ...flags);
+
+  assert.match(output, /^1 .*data\.mdb.*no such file/);
+  assert.deepEqual(readdirSync(folder), []);
+});
+
 test("each file of init that stops a start is reported with a remedy", async (t) => {
   const host = new SetupHost();
   t.after(() => host.kill());

@@ -82,7 +82,8 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
 
   const progress = new ProgressLine(io, "restore");
   // As etcdutl accepts a member's database, this accepts its store, by way of a temporary snapshot.
-  const isStore = wanted["skip-hash-check"] && basename(file) === dataName && !isSnapshot(file);
+  const mayBeStore = wanted["skip-hash-check"] && basename(file) === dataName;
+  const isStore = mayBeStore && existsSync(file) && !isSnapshot(file);
   const snapshot = isStore ? join(dataDir, ".from-store.db") : file;
   try {
     const hasKeys = existsSync(join(dataDir, pkiName));
@@ -131,7 +132,7 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
     progress.end();
     throw toFailure(error, dataDir);
   } finally {
-    if (isStore) rmSync(snapshot, { force: true });
+    if (isStore && existsSync(snapshot)) rmSync(snapshot);
   }
 });
 
