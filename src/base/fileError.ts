@@ -1,5 +1,7 @@
 // Errors of the file system that name their file. Node's own do so only for operations on a path:
 // a failed read or write says no more than "ENOSPC: no space left on device, write".
+
+import { convertingErrors } from "./attempt.ts";
 import { errorCode, errorMessage, isError } from "./builtins.ts";
 
 /** The system's description, such as "no space left on device (ENOSPC)", or else the message. */
@@ -26,18 +28,7 @@ export const isSystemError = (error: unknown): error is Error =>
   isError(error) && "syscall" in error;
 
 /** @throws {FileError} instead of a system error of `use`, which may be asynchronous. */
-export function namingFile<T>(action: string, path: string, use: () => T): T {
-  const fail = (error: unknown): never => {
-    throw isSystemError(error) ? new FileError(action, path, error) : error;
-  };
-
-  try {
-    const result = use();
-    return isPromise(result) ? (result.catch(fail) as T) : result;
-  } catch (error) {
-    return fail(error);
-  }
-}
-
-const isPromise = (value: unknown): value is Promise<unknown> =>
-  typeof Object(value).catch === "function";
+export const namingFile = <T>(action: string, path: string, use: () => T): T =>
+  convertingErrors(use, (error) =>
+    isSystemError(error) ? new FileError(action, path, error) : error,
+  );

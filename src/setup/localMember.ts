@@ -26,7 +26,7 @@ import {
   isInUse,
   pkiName,
 } from "../storage/directory/dataDir.ts";
-import { DataDirError, EtcdDataError } from "../storage/directory/dataDirError.ts";
+import { EtcdDataError, inDataDir } from "../storage/directory/dataDirError.ts";
 import type { DataDirLock } from "../storage/directory/dataDirLock.ts";
 import { lockWithRetry } from "../storage/directory/dataDirWait.ts";
 import { readJson, readTextFile, writeJsonFile } from "../storage/jsonFile.ts";
@@ -60,9 +60,7 @@ export class LocalMember {
 
   async record(): Promise<SetupRecord> {
     const file = this.pki.file("member.json");
-    const json = await readJson(file).catch((error) => {
-      throw DataDirError.from(this.pki.path, error);
-    });
+    const json = await inDataDir(this.pki.path, () => readJson(file));
     if (json === undefined) return {};
     if (json.format === 1 && (json.config === undefined || isConfig(json.config))) return json;
     throw new StartError(`${file} is damaged or has a newer format: ${remedies.keys}`);

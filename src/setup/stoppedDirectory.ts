@@ -8,7 +8,7 @@ import { isSecured } from "../cluster/securedDirectory.ts";
 import { EntryKind } from "../raft/types.ts";
 import { Applier } from "../state/apply/applier.ts";
 import { memberDirectory, stateDirectory, storeIn } from "../storage/directory/dataDir.ts";
-import { DataDirError } from "../storage/directory/dataDirError.ts";
+import { inDataDir } from "../storage/directory/dataDirError.ts";
 import { isLocked } from "../storage/directory/dataDirLock.ts";
 import { readIdentity } from "../storage/directory/identityFile.ts";
 import type { DataMember } from "../storage/directory/markerFile.ts";
@@ -70,8 +70,7 @@ export async function readStoppedDirectory(
   // This throws for the inner directory of another member.
   await isSecured(dataDir);
   const phase = await local.phase();
-  const isRunning = (): Promise<boolean> =>
-    isLocked(dataDir).catch((error) => Promise.reject(DataDirError.from(dataDir, error)));
+  const isRunning = (): Promise<boolean> => inDataDir(dataDir, () => isLocked(dataDir));
   if (phase === "empty" || (await isRunning())) return undefined;
 
   // The data of an unfinished restore cannot be inspected.

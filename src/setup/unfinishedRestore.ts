@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import path from "node:path";
 import { memberDirectory, nestedName, restoringName } from "../storage/directory/dataDir.ts";
-import { DataDirError } from "../storage/directory/dataDirError.ts";
+import { inDataDir } from "../storage/directory/dataDirError.ts";
 import { discardMemberLog, logsIn } from "../storage/directory/logPlace.ts";
 import { markerName, readMarker } from "../storage/directory/markerFile.ts";
 import { syncDirectoryAsync } from "../storage/syncDirectory.ts";
@@ -20,7 +20,7 @@ export async function discardUnfinishedRestore(
   const staging = path.join(dataDir, restoringName);
   const target = path.join(dataDir, nestedName);
 
-  try {
+  await inDataDir(dataDir, async () => {
     const isStaged = existsSync(path.join(staging, markerName));
     for (const { id } of isStaged ? (await readMarker(staging)).marker.members : []) {
       if (walDir !== undefined) await discardMemberLog(id, walDir);
@@ -32,9 +32,7 @@ export async function discardUnfinishedRestore(
     const isInside = walDir !== undefined && path.resolve(walDir, "..") === path.resolve(target);
     if (isInside && (await logsIn(walDir)).length === 0) await remove(walDir);
     await remove(staging);
-  } catch (error) {
-    throw DataDirError.from(dataDir, error);
-  }
+  });
 }
 
 async function remove(directory: string): Promise<void> {

@@ -8,7 +8,7 @@ import type { Address } from "../../server/host/listeners/address.ts";
 import type { CertificatePair } from "../../server/tls/certificateFiles.ts";
 import { makeCertificate } from "../../server/tls/selfSigned.ts";
 import type { AutoTls } from "../../server/tls/tlsAcceptor.ts";
-import { DataDirError } from "../../storage/directory/dataDirError.ts";
+import { inDataDir } from "../../storage/directory/dataDirError.ts";
 import { writeFileDurably } from "../../storage/jsonFile.ts";
 import { makeDirectoryDurably } from "../../storage/syncDirectory.ts";
 import type { ServeConfig } from "./serve.ts";
@@ -61,12 +61,10 @@ async function readUsable(
 }
 
 async function store(directory: string, pair: CertificatePair): Promise<CertificatePair> {
-  try {
+  return await inDataDir(directory, async () => {
     await makeDirectoryDurably(directory);
     await writeFileDurably(path.join(directory, "key.pem"), pair.key);
     await writeFileDurably(path.join(directory, "cert.pem"), pair.cert);
     return pair;
-  } catch (error) {
-    throw DataDirError.from(directory, error);
-  }
+  });
 }

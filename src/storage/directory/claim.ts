@@ -18,7 +18,7 @@ import {
   stateDirectory,
   storeIn,
 } from "./dataDir.ts";
-import { DataDirError } from "./dataDirError.ts";
+import { DataDirError, inDataDir } from "./dataDirError.ts";
 import type { DataDirLock } from "./dataDirLock.ts";
 import { type LockTimeout, lockWithRetry } from "./dataDirWait.ts";
 import { createMemberDirectory, initialIdentity, readIdentity } from "./identityFile.ts";
@@ -53,9 +53,7 @@ export async function claimDataDir(
     throw new DataDirError({ kind: "foreign", directory: absolute, found });
   }
 
-  await makeDirectoryDurably(absolute).catch((error: unknown) => {
-    throw DataDirError.from(absolute, error);
-  });
+  await inDataDir(absolute, () => makeDirectoryDurably(absolute));
 
   const names = marker.members.map(({ name }) => name).join(", ");
   const holder = `${names}, process ${process.pid} on ${os.hostname()}`;

@@ -4,7 +4,7 @@ import fs from "node:fs/promises";
 import path from "node:path";
 import type { MemberId } from "../../base/brand.ts";
 import { memberDirectory, storeIn } from "./dataDir.ts";
-import { DataDirError } from "./dataDirError.ts";
+import { inDataDir } from "./dataDirError.ts";
 import { type DataDirLock, lockDirectory } from "./dataDirLock.ts";
 import {
   createMemberDirectory,
@@ -132,7 +132,7 @@ export class ClaimedDataDir {
     const owner = { name, id, birth, incarnation };
     const lock = (directory: string): Promise<void> => this.#lockLog(directory);
 
-    try {
+    return await inDataDir(to, async () => {
       const move = { from, to, defaultDirectory, owner, lastIncarnation, isStarted, lock };
       const removeOldCopies = await placeLog(move);
       if (from !== to) {
@@ -141,9 +141,7 @@ export class ClaimedDataDir {
       }
       await removeOldCopies();
       return to;
-    } catch (error) {
-      throw DataDirError.from(to, error);
-    }
+    });
   }
 
   /** Relative for directories inside the data directory, so that it can be moved as a whole. */
@@ -162,12 +160,8 @@ export class ClaimedDataDir {
   /** Adds a member to this directory. */
   async addToMarker(member: DataMember): Promise<void> {
     const directory = memberDirectory(this.path, member.id);
-    try {
-      // As in a new directory, the identity comes first: if it is missing later, it was lost.
-      await createMemberDirectory(directory);
-    } catch (error) {
-      throw DataDirError.from(directory, error);
-    }
+    // As in a new directory, the identity comes first: if it is missing later, it was lost.
+    await inDataDir(directory, () => createMemberDirectory(directory));
     await this.#updateMarker({ members: [...this.#marker.members, member] });
   }
 
@@ -196,13 +190,8 @@ export class ClaimedDataDir {
 
   #updateMarker(change: Partial<DataMarker>): Promise<void> {
     this.#marker = { ...this.#marker, ...change };
-    const write = async (): Promise<void> => {
-      try {
-        await writeMarker(this.path, this.#marker, true);
-      } catch (error) {
-        throw DataDirError.from(this.path, error);
-      }
-    };
+    const write = (): Promise<void> =>
+      inDataDir(this.path, () => writeMarker(this.path, this.#marker, true));
     this.#markerWritten = this.#markerWritten.then(write, write);
     return this.#markerWritten;
   }
@@ -212,15 +201,12 @@ export class ClaimedDataDir {
   // twice.
   #change(id: MemberId, alter: (before: Identity) => Identity): Promise<Identity> {
     const directory = memberDirectory(this.path, id);
-    const change = async (): Promise<Identity> => {
-      try {
+    const change = (): Promise<Identity> =>
+      inDataDir(directory, async () => {
         const identity = alter(await readIdentity(directory));
         await writeIdentity(directory, identity);
         return identity;
-      } catch (error) {
-        throw DataDirError.from(directory, error);
-      }
-    };
+      });
 
     const changed = (this.#changes.get(id) ?? Promise.resolve()).then(change, change);
     this.#changes.set(id, changed);

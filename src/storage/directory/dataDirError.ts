@@ -1,4 +1,6 @@
 // The reasons why a data directory cannot be used, each with one line for the user.
+
+import { convertingErrors } from "../../base/attempt.ts";
 import { errorMessage } from "../../base/builtins.ts";
 import { remedies } from "../remedies.ts";
 
@@ -58,6 +60,10 @@ export class DataDirError extends Error {
     return new DataDirError({ kind: "io", directory, why: reason }, { cause: error });
   }
 }
+
+/** @throws {DataDirError} instead of any other error of `use`, which may be asynchronous. */
+export const inDataDir = <T>(directory: string, use: () => T): T =>
+  convertingErrors(use, (error) => DataDirError.from(directory, error));
 
 /** A foreign directory that holds the data of etcd. */
 export class EtcdDataError extends DataDirError {

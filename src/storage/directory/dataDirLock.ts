@@ -14,7 +14,7 @@ import fs from "node:fs/promises";
 import net from "node:net";
 import path from "node:path";
 import { errorCode } from "../../base/builtins.ts";
-import { DataDirError } from "./dataDirError.ts";
+import { DataDirError, inDataDir } from "./dataDirError.ts";
 
 export interface DataDirLock {
   /** Whether every process that can open the directory sees the lock, except release 0.1.0. */
@@ -39,13 +39,11 @@ export async function lockDirectory(
   directory: string,
   { holder = "", kind = hasKernelLocks ? "kernel" : "file" }: LockOptions = {},
 ): Promise<DataDirLock> {
-  try {
+  return await inDataDir(directory, async () => {
     if (kind === "file") return await lockByFile(directory);
     if (process.platform === "win32") return await lockByPipes(directory);
     return await lockByKernel(directory, holder);
-  } catch (error) {
-    throw DataDirError.from(directory, error);
-  }
+  });
 }
 
 /** Whether a process holds the lock of a directory. Creates and changes no file. */

@@ -2,7 +2,7 @@
 import fs from "node:fs";
 import path from "node:path";
 import { syncDirectory } from "../syncDirectory.ts";
-import { DataDirError } from "./dataDirError.ts";
+import { inDataDir } from "./dataDirError.ts";
 
 const fileIn = (directory: string): string => path.join(directory, "forced");
 
@@ -14,11 +14,9 @@ export const wasForced = (directory: string): boolean => fs.existsSync(fileIn(di
  */
 export function recordForced(directory: string, isForced: boolean): void {
   if (wasForced(directory) === isForced) return;
-  try {
+  inDataDir(directory, () => {
     if (isForced) fs.writeFileSync(fileIn(directory), "", { mode: 0o600 });
     else fs.rmSync(fileIn(directory));
     syncDirectory(directory);
-  } catch (error) {
-    throw DataDirError.from(directory, error);
-  }
+  });
 }

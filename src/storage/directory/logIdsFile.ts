@@ -7,7 +7,7 @@ import { attempt } from "../../base/attempt.ts";
 import { MemberId } from "../../base/brand.ts";
 import { errorCode } from "../../base/builtins.ts";
 import { syncDirectory } from "../syncDirectory.ts";
-import { DataDirError } from "./dataDirError.ts";
+import { DataDirError, inDataDir } from "./dataDirError.ts";
 
 export const logIdsFileName = "births.json";
 /** Each member that ever joined has a line; beyond this the oldest are removed. */
@@ -44,11 +44,8 @@ export class LogIdsFile {
 
   #save(peerLogIds: ReadonlyMap<MemberId, number>): void {
     const json = Object.fromEntries([...peerLogIds].map(([id, first]) => [id.toString(16), first]));
-    try {
-      write(this.#file, `${JSON.stringify(json, undefined, 2)}\n`);
-    } catch (error) {
-      throw DataDirError.from(path.dirname(this.#file), error);
-    }
+    const text = `${JSON.stringify(json, undefined, 2)}\n`;
+    inDataDir(path.dirname(this.#file), () => write(this.#file, text));
   }
 }
 

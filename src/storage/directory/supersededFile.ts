@@ -4,7 +4,7 @@ import fs from "node:fs";
 import path from "node:path";
 import { errorCode } from "../../base/builtins.ts";
 import { syncDirectory, syncFile } from "../syncDirectory.ts";
-import { DataDirError } from "./dataDirError.ts";
+import { DataDirError, inDataDir } from "./dataDirError.ts";
 
 export const supersededFileIn = (directory: string): string =>
   path.resolve(directory, "superseded");
@@ -31,7 +31,7 @@ export function recordSuperseded(directory: string, peer: string | undefined): v
   if (supersededBy(directory) === peer) return;
 
   const file = supersededFileIn(directory);
-  try {
+  inDataDir(directory, () => {
     if (peer === undefined) {
       fs.rmSync(file);
     } else {
@@ -39,7 +39,5 @@ export function recordSuperseded(directory: string, peer: string | undefined): v
       syncFile(file);
     }
     syncDirectory(directory);
-  } catch (error) {
-    throw DataDirError.from(directory, error);
-  }
+  });
 }
