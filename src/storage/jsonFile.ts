@@ -11,6 +11,16 @@ import { syncDirectoryAsync, syncHandle } from "./syncDirectory.ts";
 export const readTextFile = (file: string): string =>
   namingFile("read", file, () => readFileSync(file, "utf8"));
 
+/** @returns undefined if the file is missing. Other system errors are thrown unchanged. */
+export function readIfPresent(file: string): string | undefined {
+  try {
+    return readFileSync(file, "utf8");
+  } catch (error) {
+    if (errorCode(error) === "ENOENT") return undefined;
+    throw error;
+  }
+}
+
 /** @returns undefined if the file is missing; {} if it contains no JSON object. */
 export async function readJson(
   file: string,

@@ -3,13 +3,12 @@
 // `trust.json` always has the rotation, all revocations and a record of each family, which is all
 // that a revocation depends on. Releases before 0.8.0 read only this file. `renewals.jsonl` has
 // further records of those families, one per line, until `trust.json` is written again.
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
-import { errorCode } from "../../base/builtins.ts";
 import { namingFile } from "../../base/fileError.ts";
 import { StartError } from "../../base/startError.ts";
-import { readTextFile, writeFileDurably } from "../../storage/jsonFile.ts";
+import { readIfPresent, readTextFile, writeFileDurably } from "../../storage/jsonFile.ts";
 import { remedies } from "../../storage/remedies.ts";
 import { syncDirectoryAsync, syncHandle } from "../../storage/syncDirectory.ts";
 import { familyOf } from "./clientCertificate.ts";
@@ -48,14 +47,7 @@ export function readTrust(file: string): TrustState {
 
 /** A line that a crash left incomplete was never confirmed, and is skipped. */
 function readJournal(file: string): readonly CertificateRecord[] {
-  const text = namingFile("read", file, () => {
-    try {
-      return readFileSync(file, "utf8");
-    } catch (error) {
-      if (errorCode(error) === "ENOENT") return "";
-      throw error;
-    }
-  });
+  const text = namingFile("read", file, () => readIfPresent(file)) ?? "";
 
   return text
     .split("\n")

@@ -5,7 +5,7 @@ import fs from "node:fs";
 import path from "node:path";
 import { attempt } from "../../base/attempt.ts";
 import { MemberId } from "../../base/brand.ts";
-import { errorCode } from "../../base/builtins.ts";
+import { readIfPresent } from "../jsonFile.ts";
 import { syncDirectory } from "../syncDirectory.ts";
 import { DataDirError, inDataDir } from "./dataDirError.ts";
 
@@ -50,13 +50,8 @@ export class LogIdsFile {
 }
 
 function read(file: string): Map<MemberId, number> {
-  let text: string;
-  try {
-    text = fs.readFileSync(file, "utf8");
-  } catch (error) {
-    if (errorCode(error) === "ENOENT") return new Map();
-    throw DataDirError.from(path.dirname(file), error);
-  }
+  const text = inDataDir(path.dirname(file), () => readIfPresent(file));
+  if (text === undefined) return new Map();
 
   const peerLogIds = parse(text);
   if (peerLogIds === undefined) throw new DataDirError({ kind: "damaged", file });

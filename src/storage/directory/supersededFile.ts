@@ -2,9 +2,9 @@
 // its cluster. It contains the name of the peer that reported that history.
 import fs from "node:fs";
 import path from "node:path";
-import { errorCode } from "../../base/builtins.ts";
+import { readIfPresent } from "../jsonFile.ts";
 import { syncDirectory, syncFile } from "../syncDirectory.ts";
-import { DataDirError, inDataDir } from "./dataDirError.ts";
+import { inDataDir } from "./dataDirError.ts";
 
 export const supersededFileIn = (directory: string): string =>
   path.resolve(directory, "superseded");
@@ -13,14 +13,8 @@ export const supersededFileIn = (directory: string): string =>
  * @returns the name of the peer; undefined without the file.
  * @throws {DataDirError}
  */
-export function supersededBy(directory: string): string | undefined {
-  try {
-    return fs.readFileSync(supersededFileIn(directory), "utf8");
-  } catch (error) {
-    if (errorCode(error) === "ENOENT") return undefined;
-    throw DataDirError.from(directory, error);
-  }
-}
+export const supersededBy = (directory: string): string | undefined =>
+  inDataDir(directory, () => readIfPresent(supersededFileIn(directory)));
 
 /**
  * The change is durable on return.
