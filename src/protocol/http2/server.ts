@@ -49,10 +49,6 @@ export class Http2Server {
     };
   }
 
-  get connectionCount(): number {
-    return this.#connections.size;
-  }
-
   /** Bytes written to all connections so far. */
   get writtenBytes(): number {
     return this.#host.writtenBytes;

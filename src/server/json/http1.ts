@@ -111,10 +111,6 @@ export class Http1Server {
     this.#server.emit("listening");
   }
 
-  get connectionCount(): number {
-    return this.#sockets.size;
-  }
-
   /** Whether a WebSocket's client may still be reading. It confirms the end by closing. */
   get hasOutputInTransit(): boolean {
     return [...this.#sockets].some(

@@ -52,10 +52,6 @@ export class WebSockets {
     };
   }
 
-  get count(): number {
-    return this.#open.size;
-  }
-
   /** Handles an HTTP server's `upgrade` event, after Host and path were checked. */
   accept(
     request: IncomingMessage,

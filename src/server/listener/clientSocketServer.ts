@@ -103,10 +103,6 @@ export class ClientSocketServer {
     return new Map([["/v1/ws", (request, socket, head) => this.accept(request, socket, head)]]);
   }
 
-  get connectionCount(): number {
-    return this.#sockets.count;
-  }
-
   /** Handles an HTTP server's `upgrade` event. */
   accept(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     this.#sockets.accept(request, socket, head, (opened) => {
