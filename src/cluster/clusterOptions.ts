@@ -14,7 +14,7 @@ import type { AutoCompaction, ChangePolicy, QuotaSettings } from "../member/sett
 import { normalizeSetting } from "../protocol/config/settings.ts";
 import type { AuthSettings } from "../server/host/settings.ts";
 import { type ServerSettings, serverSettings } from "../server/host/settings.ts";
-import { findStoreEngine, type StoreEngine, storeEngines } from "../storage/engineNames.ts";
+import { type StoreEngine, storeEngines } from "../storage/engineNames.ts";
 import type { ClusterTls } from "./clusterTls.ts";
 import type { MemberState } from "./memberState.ts";
 
@@ -293,26 +293,14 @@ export function checkOptions(options: ClusterOptions): void {
     );
   }
 
-  if (findStoreEngine(storeEngine) === undefined) {
-    throw new RangeError(
-      `storeEngine must be one of ${storeEngines.join(", ")}; received ${describe(storeEngine)}`,
-    );
-  }
-  if (!transports.includes(options.transport ?? "port")) {
-    throw new RangeError(
-      `transport must be one of ${transports.join(", ")}; received ${describe(options.transport)}`,
-    );
-  }
+  checkChoice("storeEngine", storeEngine, storeEngines);
+  checkChoice("transport", options.transport ?? "port", transports);
   if (typeof (options.reuseThreads ?? false) !== "boolean") {
     throw new RangeError(
       `reuseThreads must be true or false; received ${describe(options.reuseThreads)}`,
     );
   }
-  if (!uiModes.includes(options.ui ?? "off")) {
-    throw new RangeError(
-      `ui must be one of ${uiModes.join(", ")}; received ${describe(options.ui)}`,
-    );
-  }
+  checkChoice("ui", options.ui ?? "off", uiModes);
 
   if (options.tls && options.tls !== "self-signed" && typeof options.tls !== "object") {
     throw new RangeError(
@@ -332,6 +320,11 @@ export function checkOptions(options: ClusterOptions): void {
   if (options.walDir !== undefined && options.dataDir === undefined) {
     throw new RangeError("walDir requires dataDir");
   }
+}
+
+function checkChoice(name: string, value: string, choices: readonly string[]): void {
+  if (choices.includes(value)) return;
+  throw new RangeError(`${name} must be one of ${choices.join(", ")}; received ${describe(value)}`);
 }
 
 /**
