@@ -1,7 +1,6 @@
 // Finds the members of a new cluster in a registry: keys in another cluster, as in etcd 3.6.
 import { readFileSync } from "node:fs";
-import { errorMessage } from "../base/builtins.ts";
-import { StartError } from "../base/startError.ts";
+import { orStartError, StartError } from "../base/startError.ts";
 import { isCompacted } from "../client/callError.ts";
 import type { Client } from "../client/client.ts";
 import { connect } from "../client/connect.ts";
@@ -94,16 +93,8 @@ async function register(
 
 /** @throws {StartError} if a file cannot be read. */
 function loadTls({ caFile, certFile, keyFile, isVerified }: RegistryTls): TlsOptions {
-  const read = (path: string): Buffer => {
-    try {
-      return readFileSync(path);
-    } catch (error) {
-      const reason = errorMessage(error);
-      throw new StartError(`cannot load the certificate for the discovery service: ${reason}`, {
-        cause: error,
-      });
-    }
-  };
+  const read = (path: string): Buffer =>
+    orStartError("cannot load the certificate for the discovery service", () => readFileSync(path));
 
   return {
     ...(caFile !== undefined && { ca: read(caFile) }),

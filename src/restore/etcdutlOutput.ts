@@ -3,8 +3,7 @@ import { existsSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
 import { MemberId } from "../base/brand.ts";
-import { errorMessage } from "../base/builtins.ts";
-import { StartError } from "../base/startError.ts";
+import { orStartError } from "../base/startError.ts";
 import { clusterId, type MemberSeed } from "../cluster/identity.ts";
 import { etcdDatabaseIn, nestedName } from "../storage/directory/dataDir.ts";
 import { parseEtcdMember } from "./etcdAttributes.ts";
@@ -29,9 +28,7 @@ const confChangeEntry = 1;
 export async function importEtcdutlOutput(options: InPlaceOptions): Promise<boolean> {
   const { dataDir } = options;
   const member = path.join(dataDir, nestedName);
-  const found = await restoredIdentity(member).catch((error: unknown) => {
-    throw new StartError(`cannot import ${member}: ${errorMessage(error)}`, { cause: error });
-  });
+  const found = await orStartError(`cannot import ${member}`, () => restoredIdentity(member));
   if (found === undefined && !isStaged(dataDir)) return false;
 
   await replaceInPlace(options, async (staging) => {

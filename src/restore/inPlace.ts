@@ -7,8 +7,7 @@
 import { existsSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
-import { errorMessage } from "../base/builtins.ts";
-import { StartError } from "../base/startError.ts";
+import { orStartError } from "../base/startError.ts";
 import { etcdDatabaseIn, importingName, nestedName } from "../storage/directory/dataDir.ts";
 import { lockDirectory, lockForReading } from "../storage/directory/dataDirLock.ts";
 import { logsIn } from "../storage/directory/logPlace.ts";
@@ -45,7 +44,7 @@ export async function replaceInPlace(options: InPlaceOptions, build: Build): Pro
   const member = path.join(dataDir, nestedName);
   const staging = path.join(dataDir, importingName);
 
-  try {
+  await orStartError(`cannot import ${member}`, async () => {
     const lock = await lockDirectory(dataDir);
     try {
       if (!isStaged(dataDir)) await stage(options, build);
@@ -56,9 +55,7 @@ export async function replaceInPlace(options: InPlaceOptions, build: Build): Pro
     } finally {
       await lock.release();
     }
-  } catch (error) {
-    throw new StartError(`cannot import ${member}: ${errorMessage(error)}`, { cause: error });
-  }
+  });
 }
 
 /** Performs steps 1 and 2. */

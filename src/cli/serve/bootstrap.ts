@@ -2,10 +2,9 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { errorMessage } from "../../base/builtins.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { silentLog } from "../../base/ports.ts";
-import { StartError } from "../../base/startError.ts";
+import { orStartError, StartError } from "../../base/startError.ts";
 import { systemClock } from "../../base/system.ts";
 import { type PlannedMember, planMember, type WantedMember } from "../../cluster/joining.ts";
 import type { ServiceManager } from "../../cluster/serviceManager.ts";
@@ -173,10 +172,9 @@ async function findInitialMembers(
 /** @throws {StartError} if the certificates cannot be used. */
 function tlsForCalls({ peerTls }: ServeConfig): { readonly tls?: PeerTls } {
   if (peerTls === undefined) return {};
-  try {
-    return { tls: new PeerTls(peerTls, silentLog) };
-  } catch (error) {
-    const reason = errorMessage(error);
-    throw new StartError(`cannot load the peer certificates: ${reason}`, { cause: error });
-  }
+  const tls = orStartError(
+    "cannot load the peer certificates",
+    () => new PeerTls(peerTls, silentLog),
+  );
+  return { tls };
 }

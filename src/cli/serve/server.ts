@@ -6,7 +6,7 @@ import { errorMessage } from "../../base/builtins.ts";
 import { ConfigError } from "../../base/configError.ts";
 import { defaultEtcdVersion, type EtcdVersion } from "../../base/etcdVersion.ts";
 import { FileError } from "../../base/fileError.ts";
-import { StartError } from "../../base/startError.ts";
+import { orStartError, StartError } from "../../base/startError.ts";
 import type { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions, MemberNotice } from "../../cluster/clusterOptions.ts";
 import { hasAllInitialMembers } from "../../cluster/identity.ts";
@@ -187,12 +187,9 @@ function logFeeds(
 
   for (const target of log.targets) {
     if (!("path" in target)) continue;
-    try {
-      RotatedFile.check(target.path, target.rotation);
-    } catch (error) {
-      const reason = errorMessage(error);
-      throw new StartError(`the log cannot be written: ${reason}`, { cause: error });
-    }
+    orStartError("the log cannot be written", () =>
+      RotatedFile.check(target.path, target.rotation),
+    );
   }
 
   const writer = new LogWriter(log);
