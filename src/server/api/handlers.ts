@@ -4,9 +4,11 @@ import type { MemberService } from "../../member/service.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import type { StreamCall, UnaryCall, UnaryMethod } from "./call.ts";
 
+type Decode<Request> = (message: Uint8Array) => Request | Malformed;
+
 /** Creates a method that decodes its request, and fails the call if the request is malformed. */
 export function unaryMethod<Request>(
-  decode: (message: Uint8Array) => Request | Malformed,
+  decode: Decode<Request>,
   handle: (call: UnaryCall, request: Request, message: Uint8Array) => void,
 ): UnaryMethod {
   return (call, message) => {
@@ -14,6 +16,11 @@ export function unaryMethod<Request>(
     if (request instanceof Malformed) call.fail(errMalformed(request.reason));
     else handle(call, request, message);
   };
+}
+
+/** Decodes a copy of the message, for a request that is still needed after the method returns. */
+export function fromCopy<Request>(decode: Decode<Request>): Decode<Request> {
+  return (message) => decode(Buffer.from(message));
 }
 
 /** Calls `onReady` when the state is at least as new as the call, or else fails the call. */

@@ -7,7 +7,6 @@ import {
   errElectionNoLeader,
   errElectionNotLeader,
   errLearnerRejects,
-  errMalformed,
   errNoLeaderKey,
 } from "../../../base/errors.ts";
 import type { MemberService } from "../../../member/service.ts";
@@ -21,9 +20,9 @@ import {
   type LeaderKey,
 } from "../../../protocol/proto/electionCodec.ts";
 import { encodeCompactionResponse as encodeHeaderOnly } from "../../../protocol/proto/encodeResponses.ts";
-import { Malformed } from "../../../protocol/proto/reader.ts";
 import type { Writer } from "../../../protocol/proto/writer.ts";
-import { noopStreamHandler, type StreamMethod, type UnaryCall, type UnaryMethod } from "../call.ts";
+import { noopStreamHandler, type StreamMethod, type UnaryCall } from "../call.ts";
+import { fromCopy, unaryMethod } from "../handlers.ts";
 import type { Headers } from "../header.ts";
 import { ObserveCall, readLeaderRow } from "./observe.ts";
 import { type KeyGeneration, toClientError } from "./queueCommands.ts";
@@ -42,12 +41,8 @@ export class ElectionService {
     this.#writer = writer;
   }
 
-  /** Responds when the caller is the leader. */
-  readonly campaign: UnaryMethod = (call, message) => {
-    // Copy the request, since name and value are needed while the call waits.
-    const request = decodeCampaignRequest(Buffer.from(message));
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-
+  /** Responds when the caller is the leader. Name and value are needed while the call waits. */
+  readonly campaign = unaryMethod(fromCopy(decodeCampaignRequest), (call, request) => {
     const { name } = request;
     this.#queue.enter(
       call,
@@ -62,14 +57,10 @@ export class ElectionService {
         onRejected: (error) => call.fail(error),
       },
     );
-  };
+  });
 
-  readonly proclaim: UnaryMethod = (call, message) => {
-    // Copy the request, since a lease may have to be granted first.
-    const request = decodeProclaimRequest(Buffer.from(message));
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-
-    const { leader, value } = request;
+  /** The request is copied, since a lease may have to be granted first. */
+  readonly proclaim = unaryMethod(fromCopy(decodeProclaimRequest), (call, { leader, value }) => {
     if (leader === undefined) return call.fail(errNoLeaderKey);
     if (leader.lease !== noLease) return this.#proclaim(call, leader, value);
 
@@ -78,12 +69,9 @@ export class ElectionService {
       onDone: ({ id: lease }) => this.#proclaim(call, { ...leader, lease }, value),
       onRejected: (error) => call.fail(toClientError(error)),
     });
-  };
+  });
 
-  readonly leader: UnaryMethod = (call, message) => {
-    const request = decodeLeaderRequest(Buffer.from(message));
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-
+  readonly leader = unaryMethod(fromCopy(decodeLeaderRequest), (call, request) => {
     this.#member.readIndex({
       onReady: () => {
         const first = readLeaderRow(this.#member.state, request.name);
@@ -92,12 +80,10 @@ export class ElectionService {
       },
       onRejected: (error) => call.fail(toClientError(error)),
     });
-  };
+  });
 
   /** Succeeds even if the caller is no longer the leader. */
-  readonly resign: UnaryMethod = (call, message) => {
-    const request = decodeResignRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+  readonly resign = unaryMethod(decodeResignRequest, (call, request) => {
     if (request.leader === undefined) return call.fail(errNoLeaderKey);
 
     this.#queue.commands.dequeue(generationOf(request.leader), {
@@ -105,7 +91,7 @@ export class ElectionService {
       onDone: ({ revision }) => this.#respondWithHeader(call, revision),
       onRejected: (error) => call.fail(toClientError(error)),
     });
-  };
+  });
 
   readonly observe: StreamMethod = (call) => {
     if (!this.#member.rejectsClients) {

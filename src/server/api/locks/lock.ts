@@ -1,14 +1,13 @@
 // etcd's Lock service. The first caller in the queue has the lock.
-import { errMalformed, errMutexExpired } from "../../../base/errors.ts";
+import { errMutexExpired } from "../../../base/errors.ts";
 import { encodeCompactionResponse as encodeHeaderOnly } from "../../../protocol/proto/encodeResponses.ts";
 import {
   decodeLockRequest,
   decodeUnlockRequest,
   encodeLockResponse,
 } from "../../../protocol/proto/lockCodec.ts";
-import { Malformed } from "../../../protocol/proto/reader.ts";
 import type { Writer } from "../../../protocol/proto/writer.ts";
-import type { UnaryMethod } from "../call.ts";
+import { fromCopy, unaryMethod } from "../handlers.ts";
 import type { Headers } from "../header.ts";
 import { toClientError } from "./queueCommands.ts";
 import type { WaitQueue } from "./waitQueue.ts";
@@ -26,34 +25,27 @@ export class LockService {
 
   /**
    * Responds when the caller has the lock. The header's revision increases from holder to holder,
-   * so it can be used for fencing.
+   * so it can be used for fencing. The request is copied, since the name is needed while the call
+   * waits.
    */
-  readonly lock: UnaryMethod = (call, message) => {
-    // Copy the request, since the name is needed while the call waits.
-    const request = decodeLockRequest(Buffer.from(message));
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-
-    const { name, lease } = request;
+  readonly lock = unaryMethod(fromCopy(decodeLockRequest), (call, { name, lease }) => {
     const spec = { name, lease, value: undefined, errExpired: errMutexExpired };
     this.#queue.enter(call, spec, {
       onFirst: ({ key }, revision) =>
         call.respond(encodeLockResponse(this.#writer, this.#headers.at(revision), key)),
       onRejected: (error) => call.fail(error),
     });
-  };
+  });
 
   /**
    * Deletes the key regardless of its owner. Succeeds even if the key does not exist, as in etcd.
    */
-  readonly unlock: UnaryMethod = (call, message) => {
-    const request = decodeUnlockRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-
+  readonly unlock = unaryMethod(decodeUnlockRequest, (call, request) => {
     this.#queue.commands.remove(request.key, {
       call,
       onDone: ({ revision }) =>
         call.respond(encodeHeaderOnly(this.#writer, this.#headers.at(revision))),
       onRejected: (error) => call.fail(toClientError(error)),
     });
-  };
+  });
 }
