@@ -15,12 +15,6 @@ export interface LeaseIdRequest {
   readonly id: LeaseId;
 }
 
-export interface LeaseTimeToLiveRequest {
-  readonly id: LeaseId;
-  /** Whether to list the attached keys. */
-  readonly keys: boolean;
-}
-
 /** LeaseGrantResponse and LeaseKeepAliveResponse, which have the same field numbers. */
 export interface LeaseTtlReply {
   readonly id: LeaseId;
@@ -38,13 +32,4 @@ export interface LeaseTimeToLiveReply {
 
 export interface LeaseTtlResponse extends LeaseTtlReply {
   readonly header: ResponseHeader;
-}
-
-export interface LeaseTimeToLiveResponse extends LeaseTimeToLiveReply {
-  readonly header: ResponseHeader;
-}
-
-export interface LeaseLeasesResponse {
-  readonly header: ResponseHeader;
-  readonly leases: readonly LeaseId[];
 }

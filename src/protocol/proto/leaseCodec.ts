@@ -1,24 +1,40 @@
 // Codec of the Lease messages, for both sides. The response to a revoke consists of a header (see
 // encodeCompactionResponse). All encoders return a view into the writer; decoded byte strings are
 // views into the input.
+
+import { unreachable } from "../../base/assert.ts";
 import { type LeaseId, noLease } from "../../base/brand.ts";
 import { readHeader } from "./decodeResponses.ts";
 import { writeHeader } from "./encodeResponses.ts";
 import type {
   LeaseGrantRequest,
   LeaseIdRequest,
-  LeaseLeasesResponse,
   LeaseTimeToLiveReply,
-  LeaseTimeToLiveRequest,
-  LeaseTimeToLiveResponse,
   LeaseTtlReply,
   LeaseTtlResponse,
 } from "./lease.ts";
-import { type Malformed, Reader } from "./reader.ts";
+import { type Malformed, Reader, WireType } from "./reader.ts";
 import type { ReplyHeader, ResponseHeader } from "./responses.ts";
+import {
+  bool,
+  bytes as bytesField,
+  type Field,
+  integer,
+  leaseId,
+  mapped,
+  message,
+  repeated,
+} from "./schema.ts";
 import type { Writer } from "./writer.ts";
 
 const noHeader: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
+
+const decodedHeader: Field<ResponseHeader> = {
+  wireType: WireType.bytes,
+  zero: noHeader,
+  read: readHeader,
+  write: () => unreachable("the responses have their own encoders"),
+};
 
 export function decodeLeaseGrantRequest(bytes: Uint8Array): LeaseGrantRequest | Malformed {
   const reader = new Reader(bytes);
@@ -41,7 +57,11 @@ export function encodeLeaseGrantRequest(writer: Writer, request: LeaseGrantReque
 /** Decodes a LeaseRevokeRequest or LeaseKeepAliveRequest. */
 export function decodeLeaseIdRequest(bytes: Uint8Array): LeaseIdRequest | Malformed {
   const reader = new Reader(bytes);
-  const id = readIdMessage(reader);
+  let id = noLease;
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === 0x08) id = reader.leaseId();
+    else reader.skip(tag, 1);
+  }
   return reader.fault ?? { id };
 }
 
@@ -50,29 +70,9 @@ export function encodeLeaseIdRequest(writer: Writer, request: LeaseIdRequest): U
   return writer.finish();
 }
 
-export function decodeLeaseTimeToLiveRequest(
-  bytes: Uint8Array,
-): LeaseTimeToLiveRequest | Malformed {
-  const reader = new Reader(bytes);
-  let id = noLease;
-  let keys = false;
-
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 0x08) id = reader.leaseId();
-    else if (tag === 0x10) keys = reader.bool();
-    else reader.skip(tag, 2);
-  }
-  return reader.fault ?? { id, keys };
-}
-
-export function encodeLeaseTimeToLiveRequest(
-  writer: Writer,
-  request: LeaseTimeToLiveRequest,
-): Uint8Array {
-  writer.bool(0x10, request.keys);
-  writer.id(0x08, request.id);
-  return writer.finish();
-}
+/** `keys` selects whether the attached keys are listed. */
+export const { decode: decodeLeaseTimeToLiveRequest, encode: encodeLeaseTimeToLiveRequest } =
+  message({ id: leaseId, keys: bool });
 
 /** Encodes a LeaseGrantResponse or LeaseKeepAliveResponse. */
 export function encodeLeaseTtlResponse(
@@ -128,26 +128,13 @@ function writeKeys(writer: Writer, keys: readonly Uint8Array[]): void {
   }
 }
 
-export function decodeLeaseTimeToLiveResponse(
-  bytes: Uint8Array,
-): LeaseTimeToLiveResponse | Malformed {
-  const reader = new Reader(bytes);
-  let header = noHeader;
-  let id = noLease;
-  let ttlSec = 0;
-  let grantedTtlSec = 0;
-  const keys: Uint8Array[] = [];
-
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 0x0a) header = readHeader(reader);
-    else if (tag === 0x10) id = reader.leaseId();
-    else if (tag === 0x18) ttlSec = reader.int64();
-    else if (tag === 0x20) grantedTtlSec = reader.int64();
-    else if (tag === 0x2a) keys.push(reader.bytes());
-    else reader.skip(tag, 5);
-  }
-  return reader.fault ?? { header, id, ttlSec, grantedTtlSec, keys };
-}
+export const { decode: decodeLeaseTimeToLiveResponse } = message({
+  header: decodedHeader,
+  id: leaseId,
+  ttlSec: integer,
+  grantedTtlSec: integer,
+  keys: repeated(bytesField),
+});
 
 export function encodeLeaseLeasesResponse(
   writer: Writer,
@@ -173,30 +160,13 @@ function writeLeases(writer: Writer, leases: readonly LeaseId[]): void {
   }
 }
 
-export function decodeLeaseLeasesResponse(bytes: Uint8Array): LeaseLeasesResponse | Malformed {
-  const reader = new Reader(bytes);
-  let header = noHeader;
-  const leases: LeaseId[] = [];
+const leaseStatus = mapped(
+  message({ id: leaseId }),
+  ({ id }) => id,
+  (id) => ({ id }),
+);
 
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 0x0a) {
-      header = readHeader(reader);
-    } else if (tag === 0x12) {
-      const outer = reader.enter();
-      leases.push(readIdMessage(reader));
-      reader.leave(outer);
-    } else {
-      reader.skip(tag, 2);
-    }
-  }
-  return reader.fault ?? { header, leases };
-}
-
-function readIdMessage(reader: Reader): LeaseId {
-  let id: LeaseId = noLease;
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 0x08) id = reader.leaseId();
-    else reader.skip(tag, 1);
-  }
-  return id;
-}
+export const { decode: decodeLeaseLeasesResponse } = message({
+  header: decodedHeader,
+  leases: repeated(leaseStatus),
+});
