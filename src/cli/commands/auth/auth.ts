@@ -8,6 +8,7 @@ import { escapeControls } from "../../../base/text/controlCharacters.ts";
 import { shellWord } from "../../../base/text/shellWord.ts";
 import { commonNameIn } from "../../../server/tls/remoteCertificate.ts";
 import { type Call, command } from "../../command.ts";
+import { callAuth } from "./changeAuth.ts";
 
 /**
  * Also grants the role root to the user root, who needs it before authentication can be enabled.
@@ -41,9 +42,7 @@ async function lockoutWarning(call: Omit<Call, "words" | "io">): Promise<string 
     .catch(() => undefined);
   if (name === undefined) return undefined;
 
-  const isMissing = await callMethod(await call.cluster(), "/etcdserverpb.Auth/UserGet", {
-    name,
-  }).then(
+  const isMissing = await callAuth(call, "UserGet", { name }).then(
     () => false,
     (error) => error instanceof EtcdError && error.message === errUserNotFound.message,
   );
@@ -61,17 +60,14 @@ async function lockoutWarning(call: Omit<Call, "words" | "io">): Promise<string 
 
 export const disable = command({}, async ({ words, io, ...call }) => {
   if (words.length > 0) throw badArguments("auth disable command does not accept any arguments");
-  await callMethod(await call.cluster(), "/etcdserverpb.Auth/AuthDisable");
+  await callAuth(call, "AuthDisable");
   io.write("Authentication Disabled\n");
 });
 
 export const status = command({}, async ({ words, ...call }) => {
   if (words.length > 0) throw badArguments("auth status command does not accept any arguments");
 
-  const { message, encoded } = await callMethod(
-    await call.cluster(),
-    "/etcdserverpb.Auth/AuthStatus",
-  );
+  const { message, encoded } = await callAuth(call, "AuthStatus");
 
   await call.print({
     encoded,

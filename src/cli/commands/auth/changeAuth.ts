@@ -5,6 +5,9 @@ import type { Fields } from "../../../protocol/proto/message.ts";
 import type { Call } from "../../command.ts";
 import { headerLines } from "../../output/fieldLines.ts";
 
+export const callAuth = async (call: Pick<Call, "cluster">, method: string, fields?: Fields) =>
+  await callMethod(await call.cluster(), `/etcdserverpb.Auth/${method}`, fields);
+
 /**
  * Calls a method of the Auth service whose response has only a header, and prints `confirmation`.
  */
@@ -14,7 +17,7 @@ export async function changeAuth(
   fields: Fields,
   confirmation: string,
 ): Promise<void> {
-  const result = await callMethod(await call.cluster(), `/etcdserverpb.Auth/${method}`, fields);
+  const result = await callAuth(call, method, fields);
   await call.print({
     encoded: result.encoded,
     simple: () => [confirmation],

@@ -1,6 +1,6 @@
 // The commands role add, delete, get, list, grant-permission and revoke-permission.
 
-import { callMethod, headerOf } from "../../../admin/connection/callMethod.ts";
+import { headerOf } from "../../../admin/connection/callMethod.ts";
 import { badArguments, onlyArgument } from "../../../admin/failure.ts";
 import { bytesToString, stringToBytes } from "../../../admin/text/byteStrings.ts";
 import { quoted } from "../../../admin/text/goText.ts";
@@ -10,7 +10,7 @@ import { command } from "../../command.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
 import { headerLines } from "../../output/fieldLines.ts";
 import { roleReport } from "../../output/roleReport.ts";
-import { changeAuth } from "./changeAuth.ts";
+import { callAuth, changeAuth } from "./changeAuth.ts";
 
 const rangeFlags = {
   "from-key": { kind: "bool", help: "select all keys greater than or equal to the given key" },
@@ -31,17 +31,14 @@ export const remove = command({}, async ({ words, ...call }) => {
 
 export const get = command({}, async ({ words, ...call }) => {
   const role = onlyArgument(words, "role get command requires role name as its argument");
-  const result = await callMethod(await call.cluster(), "/etcdserverpb.Auth/RoleGet", { role });
+  const result = await callAuth(call, "RoleGet", { role });
   await call.print(roleReport(role, result));
 });
 
 export const list = command({}, async ({ words, ...call }) => {
   if (words.length > 0) throw badArguments("role list command requires no arguments");
 
-  const { message, encoded } = await callMethod(
-    await call.cluster(),
-    "/etcdserverpb.Auth/RoleList",
-  );
+  const { message, encoded } = await callAuth(call, "RoleList");
 
   const roles = message.texts("roles");
   await call.print({

@@ -11,7 +11,7 @@ import type { CommandIo } from "../../environment.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
 import { requireUtf8 } from "../../input/words.ts";
 import { roleReport } from "../../output/roleReport.ts";
-import { changeAuth } from "./changeAuth.ts";
+import { callAuth, changeAuth } from "./changeAuth.ts";
 
 const passwordFlags = {
   interactive: {
@@ -54,9 +54,7 @@ export const passwd = command(passwordFlags, async ({ flags, words, io, ...call 
   const password = await readPassword(name, flags.interactive, io);
 
   // As in etcd, the request would succeed for such a user, and set no password.
-  const { encoded } = await callMethod(await call.cluster(), "/etcdserverpb.Auth/UserGet", {
-    name,
-  });
+  const { encoded } = await callAuth(call, "UserGet", { name });
   const { roles, hasNoPassword } = parsed(decodeUserGetResponse(encoded.bytes));
   if (hasNoPassword) {
     const explanation = explainNoPassword(name, roles, call.commandText);
@@ -147,10 +145,7 @@ export const get = command(getFlags, async ({ flags, words, io, ...call }) => {
 
 export const list = command({}, async ({ words, ...call }) => {
   if (words.length > 0) throw badArguments("user list command requires no arguments");
-  const { message, encoded } = await callMethod(
-    await call.cluster(),
-    "/etcdserverpb.Auth/UserList",
-  );
+  const { message, encoded } = await callAuth(call, "UserList");
   const users = message.texts("users");
   await call.print({ encoded, simple: () => users });
 });
