@@ -3,7 +3,7 @@
 // message.
 import { createHash } from "node:crypto";
 import { encodeBase64, hashSync } from "bcryptjs";
-import { LogIndex, MemberId, noLease, Term } from "../base/brand.ts";
+import { LogIndex, MemberId, Term } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
 import {
   decodePasswordRequest,
@@ -13,6 +13,7 @@ import {
 } from "../protocol/proto/authCodec.ts";
 import { decodeLeaseGrantRequest, encodeLeaseGrantRequest } from "../protocol/proto/leaseCodec.ts";
 import { Malformed, Reader } from "../protocol/proto/reader.ts";
+import { integer, leaseId, message as messageType } from "../protocol/proto/schema.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import { type Entry, EntryKind } from "../raft/types.ts";
 import { AuthenticatedCommandWriter } from "../state/apply/authenticatedCommand.ts";
@@ -182,16 +183,11 @@ function decodeEtcdCheckpoints(message: Uint8Array): readonly Checkpoint[] {
   return wellFormed(reader.fault ?? checkpoints);
 }
 
+const etcdCheckpoint = messageType({ id: leaseId, remainingSec: integer });
+
 function decodeEtcdCheckpoint(message: Uint8Array): Checkpoint {
-  const reader = new Reader(message);
-  let id = noLease;
-  let remainingSec = 0;
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 0x08) id = reader.leaseId();
-    else if (tag === 0x10) remainingSec = Math.max(0, reader.int64());
-    else reader.skip(tag, 2);
-  }
-  return wellFormed(reader.fault ?? { id, remainingSec });
+  const { id, remainingSec } = wellFormed(etcdCheckpoint.decode(message));
+  return { id, remainingSec: Math.max(0, remainingSec) };
 }
 
 function withMinimumTtl(message: Uint8Array, leaseTtlSecMin: number): Uint8Array {

@@ -5,7 +5,6 @@ import { noLease } from "../../base/brand.ts";
 import { emptyBytes } from "../../base/bytes.ts";
 import { compareResultsTag } from "./compareResults.ts";
 import type {
-  CompactionRequest,
   Compare,
   DeleteRangeRequest,
   PutRequest,
@@ -14,6 +13,7 @@ import type {
   TxnRequest,
 } from "./kv.ts";
 import { type Malformed, Reader } from "./reader.ts";
+import { bool, integer, message } from "./schema.ts";
 
 export function decodeRangeRequest(bytes: Uint8Array): RangeRequest | Malformed {
   const reader = new Reader(bytes);
@@ -40,17 +40,7 @@ export function decodeTxnRequest(bytes: Uint8Array): TxnRequest | Malformed {
   return reader.fault ?? request;
 }
 
-export function decodeCompactionRequest(bytes: Uint8Array): CompactionRequest | Malformed {
-  const reader = new Reader(bytes);
-  let revision = 0;
-  let physical = false;
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 0x08) revision = reader.int64();
-    else if (tag === 0x10) physical = reader.bool();
-    else reader.skip(tag, 2);
-  }
-  return reader.fault ?? { revision, physical };
-}
+export const { decode: decodeCompactionRequest } = message({ revision: integer, physical: bool });
 
 function readRange(reader: Reader): RangeRequest {
   let key = emptyBytes;
