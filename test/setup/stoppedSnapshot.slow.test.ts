@@ -123,7 +123,8 @@ test("after a partition, the snapshot comes from the log with the latest term, n
   for (const other of others) cluster.faults.partition(name, other.name);
   await cluster.faults.applied();
   const logDirectory = join(memberDirectory(stateDirectory(dataDir), MemberId(id)), "log");
-  for (let i = 0; i < 4; i++) {
+  // The others will append the write, and may still append some entries of the cluster's start.
+  for (let i = 0; i < 20; i++) {
     stale.put(`uncommitted${i}`, "value").catch(() => {});
     await untilLogged(logDirectory, `uncommitted${i}`);
   }
