@@ -32,14 +32,14 @@ import type {
 } from "./channel.ts";
 import { type BatchChannelLimits, defaultBatchChannelLimits } from "./channelLimits.ts";
 import { type ConnectionHooks, MemberConnection, type PendingCall } from "./memberConnection.ts";
-import { type Failover, MemberPool } from "./memberPool.ts";
+import { type Failover, keyAddress, MemberPool } from "./memberPool.ts";
 import { classifyCall, maySucceedElsewhere } from "./verdict.ts";
 import { WaitingCalls } from "./waitingCalls.ts";
 import { WriteOrder } from "./writeOrder.ts";
 
 /** A shorter timeout can expire on a healthy member, so it does not cause a failover. */
 const stalledMsMin = 500;
-/** This long before such a timeout, a quiet leader is probed. */
+/** This long before such a timeout, the member is asked whether it keeps up. */
 const inquiryMs = stalledMsMin / 2;
 
 /** The maximum credit that members allow a stream. */
@@ -197,13 +197,6 @@ export class BatchChannel implements Channel {
     this.#pool.armCheck();
   }
 
-  /** Gives a connection no further calls, and closes it when its calls and streams have ended. */
-  protected closeWhenIdle(key: string): void {
-    const connection = this.#pool.connections.get(key);
-    if (connection?.isBusy) connection.retire();
-    else connection?.close();
-  }
-
   /** Adds a connection to a member. Calls on an earlier connection with the same key are lost. */
   attach(
     key: string,
@@ -271,8 +264,8 @@ export class BatchChannel implements Channel {
     await Promise.all(this.#owners.map((owner) => owner.onTimePassed()));
   }
 
-  #emit(member: string, kind: ConnectionEvent["kind"], reason = ""): void {
-    const event = { member, kind, reason, why: reason };
+  #emit(key: string, kind: ConnectionEvent["kind"], reason = ""): void {
+    const event = { member: keyAddress(key), kind, reason, why: reason };
     // An error in a listener must not affect the callers that wait for responses.
     for (const { listener } of this.#listeners) queueMicrotask(() => listener(event));
   }
@@ -291,7 +284,9 @@ export class BatchChannel implements Channel {
       const method = this.#internMethod(path);
       const timeoutMs = clampTimeoutMs(options.timeoutMs ?? this.#limits.timeoutMsDefault);
       const late = timeoutMs === 0 ? deadlineExceeded() : undefined;
-      const rejection = this.#callRejection(method, message, options.signal, isInternal) ?? late;
+      const { callsMax, callBytesMax } = this.#limits;
+      const isFull = this.#callCount >= callsMax || this.#callBytes + message.length > callBytesMax;
+      const rejection = this.#rejection(method, isFull && !isInternal, options.signal) ?? late;
       if (rejection !== undefined) {
         reject(rejection);
         return;
@@ -327,13 +322,13 @@ export class BatchChannel implements Channel {
   stream(path: string, reader: StreamReader, options: StreamOptions = {}): ClientStream {
     const method = this.#internMethod(path);
     this.#options.onUse?.();
-    const rejection = this.#streamRejection(method, options.signal);
+    const { streamsMax, windowBytesDefault } = this.#limits;
+    const rejection = this.#rejection(method, this.#streamCount >= streamsMax, options.signal);
     const connection = this.#pool.best();
     if (rejection !== undefined || connection === undefined) {
       return endedStream(reader, rejection ?? this.#noConnection());
     }
 
-    const { windowBytesDefault } = this.#limits;
     const spec = {
       id: this.#nextId(),
       method,
@@ -363,7 +358,7 @@ export class BatchChannel implements Channel {
     this.#options.onClose?.();
     this.#deadlineTimer?.stop();
     this.#pool.close();
-    const unsent = [...this.#waiting.takeAll(), ...this.#order.held.takeAll()];
+    const unsent = [...this.#waiting.take(), ...this.#order.held.take()];
     for (const { call } of unsent) this.#fail(call, clientClosed());
     for (const owner of this.#owners) owner.onClose();
   }
@@ -375,25 +370,10 @@ export class BatchChannel implements Channel {
     }
   }
 
-  #streamRejection(method: number, signal: AbortSignal | undefined): EtcdError | undefined {
+  #rejection(method: number, isFull: boolean, signal?: AbortSignal): EtcdError | undefined {
     if (this.#closed) return clientClosed();
     if (signal?.aborted === true) return callAborted(signal);
-    const { streamsMax, methodsMax } = this.#limits;
-    const full = this.#streamCount >= streamsMax || method >= methodsMax;
-    return full ? errTooManyRequests : undefined;
-  }
-
-  #callRejection(
-    method: number,
-    message: Uint8Array,
-    signal: AbortSignal | undefined,
-    isInternal: boolean,
-  ): EtcdError | undefined {
-    if (this.#closed) return clientClosed();
-    if (signal?.aborted === true) return callAborted(signal);
-    const { callsMax, callBytesMax, methodsMax } = this.#limits;
-    const full = this.#callCount >= callsMax || this.#callBytes + message.length > callBytesMax;
-    return (full && !isInternal) || method >= methodsMax ? errTooManyRequests : undefined;
+    return isFull || method >= this.#limits.methodsMax ? errTooManyRequests : undefined;
   }
 
   #internMethod(path: string): number {
@@ -551,15 +531,15 @@ export class BatchChannel implements Channel {
     const nowMs = realTime.nowMs();
     let nextMs = Number.POSITIVE_INFINITY;
 
-    // While the leader responds, a call would be just as slow at any other member.
+    // While a member keeps up, a call would be just as slow at any other.
     const connections = [...this.#pool.connections.values()];
     const stalled = connections.filter(
-      (one) => (one.leaderQuietMs ?? stalledMsMin) >= stalledMsMin && stallsBy(one, nowMs),
+      (one) => nowMs - one.keptUpMs >= stalledMsMin && stallsBy(one, nowMs),
     );
 
-    const best = this.#pool.best();
-    const isQuietLeader = best !== undefined && (best.leaderQuietMs ?? 0) > inquiryMs / 2;
-    if (isQuietLeader && stallsBy(best, nowMs + inquiryMs)) void best.probe();
+    const best = connections.length > 1 ? this.#pool.best() : undefined;
+    const isInDoubt = best !== undefined && nowMs - best.keptUpMs > inquiryMs / 2;
+    if (isInDoubt && stallsBy(best, nowMs + inquiryMs)) void best.inquire();
 
     const groups = connections.map((connection) => connection.calls());
     for (const calls of [this.#order.held.calls(), this.#waiting.calls(), ...groups]) {

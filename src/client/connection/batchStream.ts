@@ -56,8 +56,7 @@ export class BatchStream implements ClientStream {
   }
 
   cancel(): void {
-    if (!this.#finish()) return;
-    this.#output.cancel();
+    if (this.#finish()) this.#output.cancel();
   }
 
   pause(): void {

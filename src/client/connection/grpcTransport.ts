@@ -1,5 +1,6 @@
 // The gRPC transport of the typed client and the command line: one HTTP/2 request for each call.
 import type { Socket } from "node:net";
+import { attempt } from "../../base/attempt.ts";
 import { StatusCode } from "../../base/errors.ts";
 import {
   type Failure,
@@ -333,10 +334,4 @@ function parseOutcome(headers: ReadonlyMap<string, string>): Failure | undefined
 const parseHttp1Status = (chunk: Buffer): string | undefined =>
   /^HTTP\/1\.\d (\d{3})/.exec(chunk.toString("latin1", 0, 12))?.[1];
 
-function percentDecode(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
-}
+const percentDecode = (text: string): string => attempt(() => decodeURIComponent(text)) ?? text;

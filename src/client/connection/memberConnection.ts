@@ -15,9 +15,9 @@ import { createSecret, ProcessHold, quietTimer, realTime } from "../platform.ts"
 import { BatchStream, type StreamSpec } from "./batchStream.ts";
 import { Probes } from "./probes.ts";
 import { toError } from "./proxyErrors.ts";
-import { checkHealth, checkLeader } from "./serviceTest.ts";
+import { checkMember, completesRead } from "./serviceTest.ts";
 import type { Transport, TransportListener } from "./transport.ts";
-import { classifyCall, maySucceedElsewhere } from "./verdict.ts";
+import { classifyCall, type Finding, maySucceedElsewhere } from "./verdict.ts";
 
 /** The connection counts as lost after this many of the member's heartbeats are missing. */
 const missedHeartbeatsMax = 3;
@@ -143,10 +143,12 @@ export class MemberConnection implements TransportListener {
   #readiness: Readiness = 1;
   #lastLeaderChange: LeaderChange | undefined;
 
-  /** An expired token must not be sent with every probe, since servers log it. */
-  #wasProbeDenied = false;
+  /** The checks since the program first used the connection. */
   #checkCount = 0;
+  #wasUsed = false;
   #activityMs = 0;
+  #lastReadMs = Number.NEGATIVE_INFINITY;
+  #isInquiring = false;
   #progress = 0;
   #retired = false;
   #isGoingAway = false;
@@ -180,10 +182,16 @@ export class MemberConnection implements TransportListener {
     return this.#lastLeaderChange?.leader === 0n;
   }
 
-  /** How long a member that announces itself as the leader has been quiet; else undefined. */
-  get leaderQuietMs(): number | undefined {
-    const leads = this.#member !== undefined && this.#member === this.#lastLeaderChange?.leader;
-    return leads ? realTime.nowMs() - this.#activityMs : undefined;
+  get #announcesLead(): boolean {
+    return this.#member !== undefined && this.#member === this.#lastLeaderChange?.leader;
+  }
+
+  /**
+   * When the member has last shown that no other one would be faster. A known leader shows it with
+   * any response, and another member with a linearizable read.
+   */
+  get keptUpMs(): number {
+    return this.#announcesLead ? this.#activityMs : this.#lastReadMs;
   }
 
   /** Whether the connection has ever opened. If not, the member has received none of the calls. */
@@ -268,7 +276,7 @@ export class MemberConnection implements TransportListener {
     this.#progress = progress;
     if (hasProgress || (this.isSilent && !this.isBusy)) this.quietChecks = 0;
 
-    if (this.wasOpen) this.#checkCount++;
+    if (this.wasOpen && this.#wasUsed) this.#checkCount++;
     const isLinkFree = this.quietChecks < quietChecksMax;
     if (this.#checkCount === checksPerSilence && isLinkFree) this.followsSilence = false;
     // The silence adds up over calls that have short timeouts.
@@ -278,23 +286,34 @@ export class MemberConnection implements TransportListener {
     const mayBeReceiving = this.followsSilence && this.hidesProgress && this.isProbeOverdue;
     if (!hasProgress && !mayBeReceiving) this.quietChecks++;
 
-    if (this.quietChecks === quietChecksMax) void this.probe();
+    if (this.quietChecks === quietChecksMax) void this.#probe();
 
     if (this.quietChecks !== checksPerSilence) return false;
     for (const stream of [...this.#streams.values()]) stream.onSilent();
     return true;
   }
 
-  async probe(): Promise<void> {
-    // A quiet stream is no fault, so a proxy must see only etcd's services.
-    const usesOnlyEtcd = this.isGrpc && this.#calls.size === 0 && !this.#wasProbeDenied;
-    const { verdict, cause } = await (usesOnlyEtcd ? checkLeader : checkHealth)(this.probes);
-    if (cause === "denied") this.#wasProbeDenied = true;
+  async #probe(): Promise<void> {
+    this.onProbed(await checkMember(this));
+  }
+
+  onProbed({ verdict, cause }: Finding): void {
     if (verdict !== "rejects" || this.#closed) return;
 
     // The other members may lack a leader or space too, so these alone must not end the streams.
     if (cause === "no leader" || cause === "disk full") this.#suspect();
     else this.#onFault();
+  }
+
+  /** Gives the member a chance to renew `keptUpMs`. */
+  async inquire(): Promise<void> {
+    if (this.#isInquiring) return;
+    this.#isInquiring = true;
+
+    const startMs = realTime.nowMs();
+    if (this.#announcesLead) await this.#probe();
+    else if (await completesRead(this.probes)) this.#lastReadMs = startMs;
+    this.#isInquiring = false;
   }
 
   #suspect(): void {
@@ -574,6 +593,7 @@ export class MemberConnection implements TransportListener {
 
   /** Only the program's open calls and streams keep the process alive. */
   #keepProcessAlive(isHeld: boolean): void {
+    this.#wasUsed ||= isHeld;
     if (this.#calls.size > this.#internalIds.size || this.#streams.size > 0) return;
 
     if (this.#transport === undefined) this.#holdUntilOpen.set(isHeld);

@@ -42,6 +42,8 @@ interface ProbeOutput {
 export class Probes {
   readonly #output: ProbeOutput;
   readonly #pending = new Map<number, PendingProbe>();
+  /** An expired token must not be sent with every probe, since servers log it. */
+  #expiredToken: string | undefined;
   #isClosed = false;
 
   constructor(output: ProbeOutput) {
@@ -69,7 +71,8 @@ export class Probes {
     const { id, method } = head;
 
     // A transport has only headers that apply to all later calls.
-    const token = request.omitsToken ? this.#output.token() : undefined;
+    const omitsToken = request.omitsToken || this.#output.token() === this.#expiredToken;
+    const token = omitsToken ? this.#output.token() : undefined;
     this.#output.write((transport) => {
       if (token !== undefined) transport.header("token", "");
 
@@ -93,8 +96,11 @@ export class Probes {
   /** @returns false if the ID is not that of a pending probe. */
   onFailure(id: number, failure: Failure): boolean {
     const probe = this.#take(id);
-    probe?.reject(toError(failure));
-    return probe !== undefined;
+    if (probe === undefined) return false;
+
+    if (failure.code === StatusCode.unauthenticated) this.#expiredToken = this.#output.token();
+    probe.reject(toError(failure));
+    return true;
   }
 
   close(): void {

@@ -1,9 +1,9 @@
 // The requests that show whether the member of a connection serves, and which cluster it belongs
 // to. `verdict.ts` interprets the responses.
-import { utf8Bytes } from "../../base/bytes.ts";
+import { emptyBytes, utf8Bytes } from "../../base/bytes.ts";
 import { type EtcdError, StatusCode } from "../../base/errors.ts";
 import { fencePath } from "../../protocol/ordering/fence.ts";
-import { detailsRequest, diskDetails, healthDetails } from "../../protocol/proto/healthCodec.ts";
+import { detailsRequest, healthDetails } from "../../protocol/proto/healthCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import type { ProbeRequest, Probes } from "./probes.ts";
@@ -13,12 +13,15 @@ import { classify, type Finding, type RequestKind, type Verdict } from "./verdic
 
 interface TestedConnection {
   readonly probes: Probes;
+  readonly isGrpc: boolean;
   readonly announcesNoLeader: boolean;
+  readonly wasOutOfSpace: boolean;
+  onProbed(finding: Finding): void;
 }
 
 /** Every member responds to this call, even if it does not implement it. */
 export const healthPath = "/grpc.health.v1.Health/Check";
-const memberListPath = "/etcdserverpb.Cluster/MemberList";
+export const memberListPath = "/etcdserverpb.Cluster/MemberList";
 
 const testMsMax = 2_000;
 
@@ -27,51 +30,58 @@ const keyRead: ProbeRequest = {
   // The key "health", and count_only.
   message: Uint8Array.of(0x0a, 6, ...utf8Bytes("health"), 0x48, 1),
 };
-const health = {
-  path: healthPath,
-  message: detailsRequest.encode(new Writer(), { service: "", wantsDetails: true }),
-};
+const details = detailsRequest.encode(new Writer(), { service: "", wantsDetails: true });
 
 const ask = (probes: Probes, probe: ProbeRequest, request: RequestKind): Promise<Finding> =>
-  probes.request({ timeoutMs: testMsMax, ...probe }).then(
+  probes.request({ timeoutMs: testMsMax, requiresLeader: true, ...probe }).then(
     (response) =>
       classify({ request, reportsFullDisk: request === "local" && isDiskFull(response) }),
     (failure: EtcdError) => classify({ request, failure }),
   );
 
 function isDiskFull(response: Uint8Array): boolean {
-  const details = diskDetails.decode(response);
-  return !(details instanceof Malformed) && details.isDiskFull;
+  const decoded = healthDetails.decode(response);
+  return !(decoded instanceof Malformed) && decoded.isDiskFull;
 }
 
 /** It needs neither a user nor a quorum, and fails at once without a leader. */
-export const checkHealth = (probes: Probes): Promise<Finding> =>
-  ask(probes, { ...health, requiresLeader: true }, "local");
+export const checkHealth = (probes: Probes, path = healthPath): Promise<Finding> =>
+  ask(probes, { path, message: details }, "local");
 
-/** The same within etcd's services. It needs a user. */
-export const checkLeader = (probes: Probes): Promise<Finding> =>
-  ask(probes, { ...health, path: memberListPath, requiresLeader: true }, "local");
+/** A proxy may close a gRPC connection for a path outside etcd's services. */
+export const checkMember = ({ probes, isGrpc }: TestedConnection): Promise<Finding> =>
+  checkHealth(probes, isGrpc ? memberListPath : healthPath);
 
 /** Needs no user, and works with etcd. */
 export async function testService(connection: TestedConnection): Promise<Verdict> {
+  const { probes, wasOutOfSpace } = connection;
   if (connection.announcesNoLeader) return "rejects";
 
-  // A proxy that has no route for the health check may respond with any status.
-  const { verdict, cause } = await checkHealth(connection.probes);
+  // A proxy that has no route for the check may respond with any status.
+  const { verdict, cause } = await checkMember(connection);
   if (verdict === "rejects" && cause !== "proxy") return verdict;
 
+  // Release 0.14.0 reports a full disk only to the health check.
+  if (wasOutOfSpace && (await checkHealth(probes)).cause === "disk full") return "rejects";
+
   // A learner, or a member under repair or with a hung disk, has a leader but rejects the read.
-  return (await ask(connection.probes, { ...keyRead, requiresLeader: true }, "keyRead")).verdict;
+  return (await ask(probes, keyRead, "keyRead")).verdict;
 }
 
-/** Unlike `testService`, it uses only etcd's services, and waits through a short election. */
-export const completesRead = async (probes: Probes, timeoutMs = testMsMax): Promise<boolean> =>
-  (await ask(probes, { ...keyRead, timeoutMs }, "keyRead")).verdict === "serves";
+/** Unlike `testService`, it waits through a short election. */
+export async function completesRead(probes: Probes, timeoutMs = testMsMax): Promise<boolean> {
+  const read = await ask(probes, { ...keyRead, requiresLeader: false, timeoutMs }, "keyRead");
+  return read.verdict === "serves";
+}
 
-/** Whether a proxy passes on etcd's calls, but no fence. A member rejects an empty one at once. */
-export async function blocksFences({ probes }: TestedConnection): Promise<boolean> {
-  if (!(await completesRead(probes))) return false;
-  return !(await probes.request({ path: fencePath }).then(() => true, isFromMember));
+/** Whether a proxy keeps fences from the member, which would reject an empty one at once. */
+export async function blocksFences(connection: TestedConnection): Promise<boolean> {
+  const read = await ask(connection.probes, keyRead, "keyRead");
+  // No held write reaches the member, so only this can show that it does not serve.
+  connection.onProbed(read);
+  if (read.verdict !== "serves") return read.cause === "proxy";
+
+  return !(await connection.probes.request({ path: fencePath }).then(() => true, isFromMember));
 }
 
 /**
@@ -90,18 +100,18 @@ export async function identify(
     yield await call(path, message, true);
   }
 
-  const fromEtcd = (): Promise<ServerIds> => fetchIdentityFromEtcd({ call, download });
-  if (usesOnlyEtcd) return await fromEtcd();
+  const fetchDetails = (path: string): Promise<Uint8Array | undefined> =>
+    call(path, details).catch((error: EtcdError) =>
+      error.code === StatusCode.deadlineExceeded ? Promise.reject(error) : undefined,
+    );
 
   // Every release responds to the health check, unless a proxy admits only etcd's services.
-  return await call(healthPath, health.message).then(
-    (response) => readIds(response) ?? fetchIdentity({ call, download }),
-    (error: EtcdError) =>
-      error.code === StatusCode.deadlineExceeded ? Promise.reject(error) : fromEtcd(),
-  );
+  const response = usesOnlyEtcd ? undefined : await fetchDetails(healthPath);
+  if (response !== undefined) return readIds(response) ?? fetchIdentity({ call, download });
+  return readIds(await fetchDetails(memberListPath)) ?? fetchIdentityFromEtcd({ call, download });
 }
 
-function readIds(response: Uint8Array): ServerIds | undefined {
+function readIds(response: Uint8Array = emptyBytes): ServerIds | undefined {
   const decoded = healthDetails.decode(response);
   if (decoded instanceof Malformed || decoded.clusterId === 0n) return undefined;
 

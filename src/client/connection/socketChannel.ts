@@ -11,11 +11,10 @@ import { appendToError, CallError } from "../callError.ts";
 import { quietTimer, realTime } from "../platform.ts";
 import { warnOnce } from "../unknownOptions.ts";
 import { BatchChannel } from "./batchChannel.ts";
-import type { CallOptions, ClientOptions, ConnectionEvent } from "./channel.ts";
+import type { CallOptions, ClientOptions } from "./channel.ts";
 import type { BatchChannelLimits } from "./channelLimits.ts";
 import { graceMs, LeaderSearch, type SearchedEndpoint } from "./leaderSearch.ts";
 import type { MemberConnection } from "./memberConnection.ts";
-import { keyAddress } from "./memberPool.ts";
 import { Backoff, countDown, within } from "./retry.ts";
 import { findRefusal } from "./sameCluster.ts";
 import type { ServerIds } from "./serverIdentity.ts";
@@ -159,11 +158,6 @@ export class SocketChannel extends BatchChannel {
     this.#watchForPauses();
   }
 
-  override onConnection(listener: (event: ConnectionEvent) => void): () => void {
-    // Remove the number of a renewed connection from the address.
-    return super.onConnection((event) => listener({ ...event, member: keyAddress(event.member) }));
-  }
-
   onUnreportedFailure(): void {
     const isReached = this.#endpoints.some(({ hasConnected }) => hasConnected);
     if (isReached || this.closed || realTime.nowMs() < this.#warningMs) return;
@@ -220,7 +214,6 @@ export class SocketChannel extends BatchChannel {
    */
   reconnect(): void {
     for (const endpoint of this.#endpoints) {
-      endpoint.timer?.stop();
       // Two keys are enough, because any older connection has ended when its certificate expired.
       endpoint.previousKeys = [...endpoint.previousKeys.slice(-1), endpoint.key];
       this.#connectAgain(endpoint);
@@ -243,9 +236,12 @@ export class SocketChannel extends BatchChannel {
 
     for (const endpoint of this.#endpoints) {
       const keys = [endpoint.key, ...endpoint.previousKeys];
-      endpoint.timer?.stop();
       this.#connectAgain(endpoint);
-      for (const key of keys) this.closeWhenIdle(key);
+
+      for (const connection of keys.map((key) => this.pool.connections.get(key))) {
+        if (connection?.isBusy) connection.retire();
+        else connection?.close();
+      }
     }
   }
 
@@ -362,6 +358,7 @@ export class SocketChannel extends BatchChannel {
   }
 
   #connectAgain(endpoint: Endpoint): void {
+    endpoint.timer?.stop();
     endpoint.key = this.#createKey(endpoint);
     this.#connect(endpoint);
   }

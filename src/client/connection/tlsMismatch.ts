@@ -2,6 +2,7 @@
 // to a client without TLS, and none to a client whose certificate it rejects.
 import { X509Certificate } from "node:crypto";
 import type { ConnectionOptions } from "node:tls";
+import { attempt } from "../../base/attempt.ts";
 import { type DialOptions, dial } from "../../protocol/net/dial.ts";
 
 const probeMsMax = 1_000;
@@ -45,10 +46,7 @@ export async function explainEarlyClose(
 
 /** @returns undefined unless the certificate has expired by this host's clock. */
 function findPastExpiry(cert: ConnectionOptions["cert"]): string | undefined {
-  try {
-    const expiresMs = Date.parse(new X509Certificate([cert].flat()[0] ?? "").validTo);
-    return expiresMs <= Date.now() ? new Date(expiresMs).toISOString() : undefined;
-  } catch {
-    return undefined;
-  }
+  const validTo = attempt(() => new X509Certificate([cert].flat()[0] ?? "").validTo);
+  const expiresMs = Date.parse(validTo ?? "");
+  return expiresMs <= Date.now() ? new Date(expiresMs).toISOString() : undefined;
 }

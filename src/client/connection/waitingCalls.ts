@@ -60,14 +60,11 @@ export class WaitingCalls {
    */
   takeRejectedByAll(keys: readonly string[]): readonly Waiting[] {
     const since = Math.min(...keys.map((key) => this.#rejected.get(key) ?? 0));
-    return this.#take((waiting) => waiting.rejections < since || keys.length === 0);
+    return this.take((waiting) => waiting.rejections < since || keys.length === 0);
   }
 
-  takeAll(): readonly Waiting[] {
-    return this.#take(() => true);
-  }
-
-  #take(isWanted: (waiting: Waiting) => boolean): readonly Waiting[] {
+  /** Removes and returns the selected calls, or all. */
+  take(isWanted: (waiting: Waiting) => boolean = () => true): readonly Waiting[] {
     const taken = [...this.#calls.values()].filter(isWanted);
     for (const { call } of taken) this.delete(call.id);
     return taken;

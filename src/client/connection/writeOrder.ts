@@ -94,8 +94,6 @@ export class WriteOrder {
     const wasTested = this.#isRouteInDoubt;
     const mayBeProxy = error !== undefined && (error instanceof CallError || !isFromMember(error));
     this.#isRouteInDoubt = connection.isGrpc && mayBeProxy;
-    // No held write reaches the member, so only a probe can show that it does not serve.
-    if (this.#isRouteInDoubt) void connection.probe();
     if (wasTested || !this.#isRouteInDoubt) this.#release(error);
   }
 
@@ -118,7 +116,7 @@ export class WriteOrder {
   /** A write that needs a further fence is held again. One that fails has had no effect. */
   #release(cause: EtcdError | undefined): void {
     const error = cause && explainCallError(cause, { operation: "fence", isWrite: false });
-    for (const { call, message } of this.held.takeAll()) {
+    for (const { call, message } of this.held.take()) {
       if (error === undefined) this.#hooks.send(call, message);
       else this.#hooks.fail(call, error as EtcdError);
     }

@@ -14,7 +14,8 @@ export const decodeHealthCheckRequest = message({ service: string }).decode;
 
 /**
  * Quorlet's clients ask for details, which need neither a user nor a quorum. etcd and members before
- * 0.14.0 ignore the field, whereas they would count an unknown service as a failed request.
+ * 0.14.0 ignore the field, whereas they would count an unknown service as a failed request. Since
+ * 0.15.0, the member list takes the same request, for clients that must keep to etcd's services.
  */
 export const detailsRequest = message(
   { service: string, wantsDetails: bool },
@@ -33,10 +34,6 @@ export const healthDetails = message(
     [1_003, "historyId"],
   ]),
 );
-
-/** The member list has the same two fields, for clients that must keep to etcd's services. */
-export const diskRequest = message({ wantsDetails: bool }, new Map([[1_000, "wantsDetails"]]));
-export const diskDetails = message({ isDiskFull: bool }, new Map([[1_000, "isDiskFull"]]));
 
 export const encodeHealthCheckResponse = (writer: Writer, status: ServingStatus): Uint8Array =>
   check.encode(writer, { status });

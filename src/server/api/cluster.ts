@@ -12,8 +12,6 @@ import {
   encodeMemberAddResponse,
   encodeMemberListResponse,
 } from "../../protocol/proto/clusterCodec.ts";
-import { diskDetails, diskRequest } from "../../protocol/proto/healthCodec.ts";
-import { Malformed } from "../../protocol/proto/reader.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
 import type { UnaryCall } from "./call.ts";
 import { unaryMethod, whenCurrent } from "./handlers.ts";
@@ -32,10 +30,10 @@ export class ClusterService {
   }
 
   /** Responds from the local state, unless the caller requests a linearizable list. */
-  readonly memberList = unaryMethod(decodeMemberListRequest, (call, request, message) => {
-    if (!request.linearizable) return this.#listLocally(call, message);
-
-    whenCurrent(this.#member, call, () => this.#respond(call, this.#member.members()));
+  readonly memberList = unaryMethod(decodeMemberListRequest, (call, request) => {
+    const respond = (): void => this.#respond(call, this.#member.members());
+    if (request.linearizable) whenCurrent(this.#member, call, respond);
+    else respond();
   });
 
   readonly memberAdd = unaryMethod(decodeMemberAddRequest, (call, request) => {
@@ -71,18 +69,6 @@ export class ClusterService {
       onRejected: (error: EtcdError) => call.fail(error),
     };
     this.#member.changeMembership(request, completion);
-  }
-
-  /** A probe learns of a full disk, because the member's watches may receive no further events. */
-  #listLocally(call: UnaryCall, message: Uint8Array): void {
-    const request = diskRequest.decode(message);
-    const isProbe = !(request instanceof Malformed) && request.wantsDetails;
-
-    if (isProbe && this.#member.status().isDiskFull) {
-      call.respond(diskDetails.encode(this.#writer, { isDiskFull: true }));
-    } else {
-      this.#respond(call, this.#member.members());
-    }
   }
 
   #respond(call: UnaryCall, members: readonly MemberInfo[]): void {

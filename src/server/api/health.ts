@@ -1,6 +1,7 @@
 // grpc.health.v1 with one service, named "". Its status is always "serving". On request, `Check`
 // also tells Quorlet's clients the member's IDs, and whether its disk is full.
-import { errMalformed, errUnknownService } from "../../base/errors.ts";
+import { noMember } from "../../base/brand.ts";
+import { errMalformed, errNoLeader, errUnknownService } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
 import {
   decodeHealthCheckRequest,
@@ -12,10 +13,11 @@ import {
 } from "../../protocol/proto/healthCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
-import type { StreamCall, StreamMethod, UnaryMethod } from "./call.ts";
+import type { MethodTable, StreamCall, StreamMethod, UnaryMethod } from "./call.ts";
 import { unaryMethod } from "./handlers.ts";
 
 const overallService = "";
+const memberListPath = "/etcdserverpb.Cluster/MemberList";
 
 export class HealthService {
   readonly #member: MemberService;
@@ -28,7 +30,7 @@ export class HealthService {
 
   readonly check = unaryMethod(detailsRequest.decode, (call, request) => {
     if (request.service !== overallService) call.fail(errUnknownService);
-    else if (request.wantsDetails) call.respond(this.#encodeDetails());
+    else if (request.wantsDetails) call.respond(this.#encodeDetails(ServingStatus.serving));
     else call.respond(encodeHealthCheckResponse(this.#writer, ServingStatus.serving));
   });
 
@@ -51,10 +53,25 @@ export class HealthService {
     };
   };
 
-  #encodeDetails(): Uint8Array {
+  /** Lets the member list serve a request for details, which needs no user there either. */
+  extendMemberList({ unary, stream }: MethodTable): MethodTable {
+    const listMembers = unary.get(memberListPath);
+    const method: UnaryMethod = (call, message) => {
+      const request = detailsRequest.decode(message);
+      const isProbe = !(request instanceof Malformed) && request.wantsDetails;
+      if (!isProbe) return listMembers?.(call, message);
+
+      const requiresLeader = call.metadata("hasleader") === "true";
+      if (requiresLeader && this.#member.status().leader === noMember) call.fail(errNoLeader);
+      // This status is not encoded, so a proxy can decode the response as an empty list.
+      else call.respond(this.#encodeDetails(ServingStatus.unknown));
+    };
+    return { unary: new Map(unary).set(memberListPath, method), stream };
+  }
+
+  #encodeDetails(status: ServingStatus): Uint8Array {
     const { id, isDiskFull = false, historyId = "" } = this.#member.status();
     const ids = { clusterId: this.#member.clusterId, memberId: id, historyId };
-    const status = ServingStatus.serving;
     return healthDetails.encode(this.#writer, { status, isDiskFull, ...ids });
   }
 

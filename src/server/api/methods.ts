@@ -113,7 +113,8 @@ export function bindMethods(
     claims,
     reportedVersion,
   };
-  const methods = removals.wrap(bindMore((userView) => bindHandlers(userView, shared)));
+  const forCallers = removals.wrap(bindMore((userView) => bindHandlers(userView, shared)));
+  const methods = new HealthService(member, writer).extendMemberList(forCallers);
   return { ...methods, bindMore, observers, claims };
 }
 

@@ -63,7 +63,8 @@ function hasWrite(txn: TxnResponse | Malformed): boolean {
 
 function withProxyUrls(message: Uint8Array, hooks: ProxyHooks): Uint8Array {
   const list = decodeMemberListResponse(message);
-  if (list instanceof Malformed) return message;
+  // The response to a client's probe has no members, and further fields.
+  if (list instanceof Malformed || list.members.length === 0) return message;
 
   const members = list.members.map((member) => {
     const url = hooks.urlOf(member.id);

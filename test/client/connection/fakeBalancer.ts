@@ -10,7 +10,7 @@ import {
   errTimeout,
 } from "../../../src/base/errors.ts";
 import { proxyFailure, toError } from "../../../src/client/connection/proxyErrors.ts";
-import { healthPath } from "../../../src/client/connection/serviceTest.ts";
+import { healthPath, memberListPath } from "../../../src/client/connection/serviceTest.ts";
 import type {
   Dial,
   Transport,
@@ -29,7 +29,6 @@ import { bytes, range, text } from "../fakeMember.ts";
 
 const helloPath = "/quorlet.Inspect/Hello";
 const statusPath = "/etcdserverpb.Maintenance/Status";
-const memberListPath = "/etcdserverpb.Cluster/MemberList";
 
 type Outcome = Uint8Array | EtcdError | "closes" | undefined;
 
@@ -41,6 +40,8 @@ export class BalancedMember {
   readonly requests: string[] = [];
   /** The token of the application's last call. */
   lastToken = "";
+  /** The number of probes that have presented the token "expired". */
+  expiredTokenCount = 0;
   /** Whether it needs a leader to check a token, as for one that is newer than its data. */
   isBehindTokens = false;
   clusterId = "c1";
@@ -162,7 +163,10 @@ export class BalancedMember {
 
     if (path === fencePath) return this.#fence(request);
     if (path === statusPath) return this.#reportStatus();
-    if (path === memberListPath && token === "expired") return errInvalidAuthToken;
+    if (path === memberListPath && token === "expired") {
+      this.expiredTokenCount++;
+      return errInvalidAuthToken;
+    }
     if (path === healthPath || path === memberListPath) {
       return requiresLeader && !hasLeader && !this.announcesLeader ? errNoLeader : emptyBytes;
     }

@@ -5,7 +5,7 @@ import { errLeaderChanged, errNoSpace } from "../../../src/base/errors.ts";
 import { dialGrpc } from "../../../src/client/connection/grpcTransport.ts";
 import type { MemberConnection } from "../../../src/client/connection/memberConnection.ts";
 import { dialNode } from "../../../src/client/connection/nodeSocket.ts";
-import { checkHealth, identify } from "../../../src/client/connection/serviceTest.ts";
+import { checkMember, identify } from "../../../src/client/connection/serviceTest.ts";
 import { SocketChannel } from "../../../src/client/connection/socketChannel.ts";
 import type { Dial } from "../../../src/client/connection/transport.ts";
 import { ProcessHold } from "../../../src/client/platform.ts";
@@ -70,30 +70,35 @@ test("a gRPC client that only holds a stream leaves a member whose disk is full"
   assert.equal(error, errLeaderChanged);
 });
 
-test("the health check reports the IDs and a full disk to a client without a user", async (t) => {
-  const { cluster } = await testCluster(t, { members: 1, users: { root: { password: "secret" } } });
-  const connection = await new Promise<MemberConnection>((resolve) => {
-    const channel = new SocketChannel([`http://${cluster.endpoints[0]}`], (url, listener) => {
-      dialNode(undefined)(url, listener);
-      resolve(listener as MemberConnection);
+for (const [name, dial] of [
+  ["a WebSocket", dialNode(undefined)],
+  ["gRPC", (url, listener) => dialGrpc(url, listener, {})],
+] satisfies [string, Dial][]) {
+  test(`over ${name}, a client without a user learns the IDs and of a full disk`, async (t) => {
+    const users = { root: { password: "secret" } };
+    const { cluster } = await testCluster(t, { members: 1, users });
+    const connection = await new Promise<MemberConnection>((resolve) => {
+      const channel = new SocketChannel([`http://${cluster.endpoints[0]}`], (url, listener) => {
+        dial(url, listener);
+        resolve(listener as MemberConnection);
+      });
+      t.after(() => channel.close());
     });
-    t.after(() => channel.close());
+    // Probes do not keep the process alive.
+    const hold = new ProcessHold();
+    hold.set(true);
+    t.after(() => hold.set(false));
+    const root = cluster.client({ user: "root", password: "secret" });
+
+    const usesOnlyEtcd = name === "gRPC";
+    const { historyId } = await identify(connection, { timeoutMs: 60_000, usesOnlyEtcd });
+    assert.equal(historyId, await root.historyId());
+    assert.equal((await checkMember(connection)).verdict, "unknown");
+
+    cluster.faults.fillDisk(0);
+
+    await retryTransient(async () => {
+      assert.equal((await checkMember(connection)).cause, "disk full");
+    }, "the member reports its disk");
   });
-  // Probes do not keep the process alive.
-  const hold = new ProcessHold();
-  hold.set(true);
-  t.after(() => hold.set(false));
-  const root = cluster.client({ user: "root", password: "secret" });
-
-  assert.equal(
-    (await identify(connection, { timeoutMs: 60_000 })).historyId,
-    await root.historyId(),
-  );
-  assert.equal((await checkHealth(connection.probes)).verdict, "unknown");
-
-  cluster.faults.fillDisk(0);
-
-  await retryTransient(async () => {
-    assert.equal((await checkHealth(connection.probes)).cause, "disk full");
-  }, "the health check reports the disk");
-});
+}

@@ -11,7 +11,7 @@ import {
 } from "../../../src/base/errors.ts";
 import type { CallError } from "../../../src/client/callError.ts";
 import { streamReset, toError } from "../../../src/client/connection/proxyErrors.ts";
-import { healthPath } from "../../../src/client/connection/serviceTest.ts";
+import { memberListPath } from "../../../src/client/connection/serviceTest.ts";
 import { fencesPerSecMax } from "../../../src/protocol/ordering/fence.ts";
 import { put, range } from "../fakeMember.ts";
 import { start } from "./balancedClient.ts";
@@ -62,16 +62,26 @@ for (const hasAllEndpoints of [false, true]) {
   });
 }
 
+test("a slow write survives behind a proxy that closes at other services", async (t) => {
+  const { a, balancer, call, pass } = await start(t, grpc);
+  a.unrouted = "closes";
+
+  const write = call("slow");
+  await pass(5_000);
+
+  assert.equal(write.outcome, "pending");
+  assert.equal(balancer.dialCount, 1);
+});
+
 test("the probes of a quiet watch stop presenting a token that has expired", async (t) => {
   const { a, channel, open, pass } = await start(t, grpc);
   channel.header("token", "expired");
   open(true);
-  await pass(2_000);
 
-  a.paths.clear();
   await pass(10_000);
 
-  assert.deepEqual([...a.paths], [healthPath]);
+  assert.equal(a.expiredTokenCount, 1);
+  assert.deepEqual([...a.paths], [memberListPath]);
 });
 
 for (const error of [errTimeout, errInvalidAuthToken, toError(streamReset)]) {
@@ -163,6 +173,22 @@ for (const timeoutMs of [500, 2_000]) {
   });
 }
 
+test("timeouts do not move a gRPC client from a member that completes reads", async (t) => {
+  const setup = { hasAllEndpoints: true, changes: { a: grpc, b: grpc, c: grpc } };
+  const { a, call, pass, writeFor } = await start(t, setup);
+
+  for (let i = 0; i < 10; i++) {
+    call("slow", put, { timeoutMs: 500 });
+    await pass(530);
+  }
+  assert.equal(a.requests.length, 10);
+
+  a.isSlow = true;
+  call("slow", put, { timeoutMs: 500 });
+  await pass(500);
+  assert.equal(await writeFor(100), "b");
+});
+
 test("the silence of a member adds up over calls with short timeouts", async (t) => {
   const { a, call, pass, writeFor } = await start(t);
   a.isFrozen = true;
@@ -188,6 +214,21 @@ test("a browser notices a second silence soon after it has reconnected", async (
   await pass(3_000);
 
   assert.equal(read.outcome, "c");
+});
+
+test("a browser allows for a long response on a new connection that it has not used", async (t) => {
+  const { a, b, balancer, call, pass, open } = await start(t, {
+    changes: { all: { hidesProgress: true } },
+  });
+  open(true);
+  a.isFrozen = true;
+  await pass(6_000);
+
+  b.isFrozen = true;
+  call("read", range);
+  await pass(20_000);
+
+  assert.equal(balancer.dialCount, 2);
 });
 
 test("a browser keeps the next connection while a response may be arriving there", async (t) => {

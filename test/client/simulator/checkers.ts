@@ -10,7 +10,7 @@ import { CallError } from "../../../src/client/callError.ts";
 import type { MemberConnection } from "../../../src/client/connection/memberConnection.ts";
 import { handshakeMsDefault } from "../../../src/client/connection/transport.ts";
 import { fencePath } from "../../../src/protocol/ordering/fence.ts";
-import type { Side } from "./cluster.ts";
+import { type Side, slowMs } from "./cluster.ts";
 import { replacementMs } from "./faults.ts";
 import { GatewayCheckers } from "./gatewayCheckers.ts";
 import { IdentityChecker } from "./identityChecker.ts";
@@ -39,6 +39,7 @@ export class Checkers implements ProgramListener {
   #held: readonly Program[] = [];
   readonly #firstFencesMs = new WeakMap<Side, number>();
   readonly #faults = new Set<Fault>();
+  readonly #dialledInRestore = new WeakSet<object>();
   #episode: Episode | undefined;
   /** The programs that were connected to the victim when its fault began. */
   #affected: readonly Program[] = [];
@@ -57,7 +58,7 @@ export class Checkers implements ProgramListener {
     this.#programs = programs;
     this.#world = world;
     this.#identity = new IdentityChecker(world, () => this.#hadSlowMessages);
-    const { cluster, stranger, localCopy, gateway } = world.routes;
+    const { cluster, otherCluster, localCopy, gateway } = world.routes;
     if (gateway !== undefined) this.#gateway = new GatewayCheckers(world);
 
     cluster.listener = {
@@ -67,10 +68,10 @@ export class Checkers implements ProgramListener {
       onRevoked: ({ owner }, leaseId) => this.#find(owner)?.onRevoked(leaseId),
       onOtherPath: (side, path) => this.#onOtherPath(side, path),
     };
-    stranger.listener = {
+    otherCluster.listener = {
       onConnected: (side) => this.#onConnected(side),
-      onRequest: (side) => this.#onStrangerRequest(side),
-      onRenewal: (side) => this.#onStrangerRequest(side),
+      onRequest: (side) => this.#onStrayRequest(side),
+      onRenewal: (side) => this.#onStrayRequest(side),
     };
     localCopy.listener = {
       onRequest: ({ owner }) =>
@@ -105,8 +106,8 @@ export class Checkers implements ProgramListener {
     const { time, scenario } = this.#world;
     this.#isFirstFault = episode === scenario.episodes[0];
     this.#isCalm &&= harmlessFaults.includes(episode.fault);
-    // A slow or rejected call causes a health check, at which such a proxy closes the connection.
-    if (episode.fault !== "none" && scenario.proxy?.filter === "closes") this.#isCalm = false;
+    // A rejected call causes a health check, at which such a proxy closes the connection.
+    if (episode.fault === "alarm" && scenario.proxy?.filter === "closes") this.#isCalm = false;
     this.#faults.add(episode.fault);
     if (episode.fault === "slowCommits") this.#commitMs = 1.2 * episode.commitMs;
     this.#episode = episode;
@@ -148,13 +149,14 @@ export class Checkers implements ProgramListener {
 
   onDial(program: Program, connection: object): void {
     this.#identity.onDial(program, connection);
+    if (isRestore(this.#episode?.fault)) this.#dialledInRestore.add(connection);
   }
 
   /** A comparison that overlaps with a restore may see both clusters. */
   onClosed(program: Program, connection: MemberConnection): void {
     const isRefused = connection.closeReason.startsWith("it leads to");
-    if (!isRefused || isRestore(this.#episode?.fault)) return;
-    this.#identity.onRefused(program, connection);
+    const overlaps = isRestore(this.#episode?.fault) || this.#dialledInRestore.has(connection);
+    if (isRefused && !overlaps) this.#identity.onRefused(program, connection);
   }
 
   #onConnected(side: Side): void {
@@ -176,8 +178,7 @@ export class Checkers implements ProgramListener {
     if (program === undefined) return;
 
     const isUndisturbed = this.#isFast && [...this.#faults].every((fault) => fault === "none");
-    // A probe within etcd's services needs a valid token.
-    if (isUndisturbed && program.settings.platform === "grpc" && !scenario.tokensExpire) {
+    if (isUndisturbed && program.settings.platform === "grpc") {
       this.#world.fail("Calm", `without a fault, ${owner} (${program.activity}) requests ${path}`);
     }
     if (path !== fencePath) return;
@@ -188,10 +189,8 @@ export class Checkers implements ProgramListener {
       this.#checkFutileFence(side);
     }
 
-    // Only a WebSocket tells the client which member leads.
-    const knowsLeader = program.settings.platform !== "grpc" && routes.urls.length > 1;
-    if (knowsLeader && this.#isPlain("slowCommits") && !program.settings.startsLate) {
-      this.#world.fail("Calm", `${owner} has left a leader that responds, and needs a fence`);
+    if (routes.urls.length > 1 && this.#isPlain("slowCommits")) {
+      this.#world.fail("Calm", `${owner} has left a member that keeps up, and needs a fence`);
     }
   }
 
@@ -215,7 +214,10 @@ export class Checkers implements ProgramListener {
 
     const hadSlowness = this.#faults.has("slow") || this.#faults.has("slowCommits");
     const isImpatient = program.settings.timeoutMs !== undefined && hadSlowness;
-    const isExpected = lacksSpace || (isImpatient && code === StatusCode.deadlineExceeded);
+    const isTooSlow = isImpatient && code === StatusCode.deadlineExceeded;
+    // The client allows no time for the rest of an upload that the program has cancelled.
+    const mayFollowUpload = this.#hadSlowMessages && program.hasCancelledLongPut;
+    const isExpected = lacksSpace || isTooSlow || mayFollowUpload;
     if (this.#isCalm && !isExpected) {
       world.fail("Calm", `without a fault, ${program.name} gets "${message}"`);
     }
@@ -255,32 +257,18 @@ export class Checkers implements ProgramListener {
   }
 
   /** These are the situations in which no progress is promised. */
-  #isStranded({ settings }: Program): boolean {
-    const { proxy, route } = this.#world.scenario;
-    const blocksHealthCheck = proxy !== undefined && proxy.filter !== "forwards";
-
-    switch (this.#episode?.fault) {
-      case "quorumLost":
-        return true;
-      case "diskFull":
-      case "diskFullAndBehind":
-        return blocksHealthCheck;
-      // The caller gives up before the member reports its own timeout.
-      case "cutOff":
-        return blocksHealthCheck && settings.timeoutMs !== undefined;
-      // The client prefers its unused connections, until the heartbeats have shown that they are dead.
-      case "restoredAfterSilence":
-        return route === "endpoints";
-      default:
-        return false;
-    }
+  #isStranded(): boolean {
+    const fault = this.#episode?.fault;
+    // The client prefers its unused connections, until the heartbeats have shown that they are dead.
+    if (fault === "restoredAfterSilence") return this.#world.scenario.route === "endpoints";
+    return fault === "quorumLost";
   }
 
   #checkProgress(program: Program): void {
     const { time, routes, scenario } = this.#world;
     const { activity, waitingSinceMs, name } = program;
     const fault = this.#episode?.fault;
-    if (activity === "idle" || this.#isStranded(program)) return;
+    if (activity === "idle" || this.#isStranded()) return;
 
     // A failover takes up to ten round trips, and a handshake for each endpoint and each attempt.
     const networkMs = 5 * this.#transferMs + 3 * routes.urls.length * this.#handshakesMs;
@@ -289,16 +277,22 @@ export class Checkers implements ProgramListener {
     const proxyMs = scenario.proxy !== undefined && this.#faults.has("frozen") ? 8_000 : 0;
     // The restored cluster starts, and elects a leader.
     const restoreMs = isRestore(fault) ? 2 * replacementMs : 0;
+    // An expiry of the token costs a rejected call and a login.
+    const callMs = this.#transferMs + (this.#faults.has("slow") ? slowMs : 0);
+    const loginMs = scenario.tokensExpire ? 2 * callMs : 0;
+    // The program pauses after each write that a failing fence has failed.
+    const fencesMs = (this.#episode?.failingFenceCount ?? 0) * 1.5 * this.#world.pauseMs;
 
     const waitedMs = time.nowMs - waitingSinceMs;
     const calmMsMax =
       4_000 +
+      loginMs +
       2 * this.#commitMs +
       2 * this.#world.pauseMs +
       2 * this.#transferMs +
       routes.urls.length * this.#handshakesMs;
     const waitMsMax =
-      progressMsMax + networkMs + uploadMs + proxyMs + restoreMs + 3 * this.#commitMs;
+      progressMsMax + networkMs + uploadMs + proxyMs + restoreMs + fencesMs + 3 * this.#commitMs;
     if (waitedMs > (this.#isCalm ? calmMsMax : waitMsMax)) {
       this.#world.fail("Progress", `${name} has been ${activity} in vain for ${waitedMs | 0} ms`);
     }
@@ -350,10 +344,10 @@ export class Checkers implements ProgramListener {
 
     // An endpoint that refuses connections is dialled up to twice per second.
     const fault = this.#episode?.fault;
-    const hasSeveralVictims = fault === "quorumLost" || isRestore(fault);
+    // A client that starts with the stray member refuses the other two.
+    const mayStartAstray = fault === "replaced" && programs.some((one) => one.settings.startsLate);
+    const hasSeveralVictims = fault === "quorumLost" || isRestore(fault) || mayStartAstray;
     let dialsMax = (12 + 2 * seconds) * (hasSeveralVictims ? Math.min(2, endpointCount) : 1);
-    // Each health check costs a connection.
-    if (scenario.proxy?.filter === "closes") dialsMax *= 4;
 
     if (this.#isCalm) {
       dialsMax = this.#hadSlowMessages ? endpointCount * (2 + seconds / 2) : 0;
@@ -361,6 +355,9 @@ export class Checkers implements ProgramListener {
       dialsMax = endpointCount * (1 + Math.floor(seconds / (handshakeMsDefault / 1_000)));
       this.#checkReturn(seconds);
     }
+
+    // Each health check and each fence costs a connection.
+    if (scenario.proxy?.filter === "closes" && !this.#isCalm) dialsMax *= 4;
 
     for (const { name, dialCount, settings } of programs) {
       if (dialCount <= dialsMax + (settings.startsLate ? endpointCount : 0)) continue;
@@ -391,9 +388,9 @@ export class Checkers implements ProgramListener {
     if (isImpatient && this.#episode?.fault === "slowCommits") program.restartWait();
   }
 
-  #onStrangerRequest(side: Side): void {
+  #onStrayRequest(side: Side): void {
     const program = this.#find(side.owner);
-    if (program !== undefined) this.#identity.onStrangerRequest(program, side);
+    if (program !== undefined) this.#identity.onStrayRequest(program, side);
   }
 
   #find(name: string): Program | undefined {

@@ -71,6 +71,7 @@ export class ClientSide implements Transport {
       listener.onOpen(this);
     }
     if (marks === "goAway") this.#isDraining = true;
+    if (marks === "goAway" && this.isGrpc) this.#send((member) => member.onDrainAcknowledged());
 
     if (atClient !== undefined || this.isGrpc) listener.onActivity();
     atClient?.(listener);

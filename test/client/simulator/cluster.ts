@@ -216,10 +216,9 @@ export class ModelCluster {
     return this.#leader !== undefined;
   }
 
-  /** Changes the watched key. */
+  /** Changes the watched key if there is a leader, and lets the waiting requests time out. */
   publish(bytes: number): void {
-    if (!this.hasLeader) return;
-    this.eventBytes.push(bytes);
+    if (this.hasLeader) this.eventBytes.push(bytes);
     this.#continue();
   }
 

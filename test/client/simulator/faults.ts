@@ -60,18 +60,18 @@ export function injectFault(world: World, episode: Episode): Heal {
       return restore(world, fault, victim);
 
     default: {
-      routes.leadsToStranger = world.scenario.hasStranger;
+      routes.leadsToOtherCluster = world.scenario.hasStrayMember;
       cluster.setConditions([member], fault === "replaced" ? "killed" : fault);
       const next = time.after(fault === "stopping" ? stopMs : replacementMs, () => {
         if (fault === "stopping") cluster.setConditions([member], "killed");
-        if (fault === "replaced") routes.setHost(victim, routes.stranger.memberAt(victim));
+        if (fault === "replaced") routes.setHost(victim, routes.otherCluster.memberAt(victim));
       });
 
       return () => {
         next.run = undefined;
-        routes.leadsToStranger = false;
+        routes.leadsToOtherCluster = false;
         if (fault === "stopping") cluster.setConditions([member], "killed");
-        if (fault === "replaced") routes.resetStrangerConnections(victim);
+        if (fault === "replaced") routes.resetStrayConnections(victim);
         routes.setHost(victim, member);
         cluster.setConditions([member], "healthy");
       };
@@ -79,7 +79,7 @@ export function injectFault(world: World, episode: Episode): Heal {
   }
 }
 
-function restore({ routes, time }: World, fault: Restore, victim: number): Heal {
+function restore({ routes, time, pauseMs }: World, fault: Restore, victim: number): Heal {
   const former = routes.cluster;
   const restored = routes.restoreCluster();
   const isPartial = fault === "restoredInPart" || fault === "restoredBesideFormer";
@@ -96,6 +96,7 @@ function restore({ routes, time }: World, fault: Restore, victim: number): Heal 
     }
     if (fault !== "restoredBesideFormer") return;
     former.setConditions([former.memberAt(victim)], "healthy");
+    time.every(pauseMs, () => former.publish(0));
   });
 
   return () => {

@@ -28,7 +28,7 @@ export class IdentityChecker {
   }
 
   onConnected(program: Program, side: Side): void {
-    if (side.member.cluster !== this.#world.routes.stranger) {
+    if (side.member.cluster !== this.#world.routes.otherCluster) {
       this.#ownSides.set(side.connection, side);
     } else if (!this.#isServed(program)) {
       this.#excused.add(side.connection);
@@ -44,7 +44,7 @@ export class IdentityChecker {
     }
   }
 
-  onStrangerRequest(program: Program, { connection }: Side): void {
+  onStrayRequest(program: Program, { connection }: Side): void {
     if (program.hasLeft) return;
 
     const isExcused = this.#excused.has(connection) || !this.#isServed(program);
@@ -74,14 +74,14 @@ export class IdentityChecker {
   }
 
   /**
-   * Without a user, only a watch reports the IDs within etcd's services, or on the WebSocket of an
-   * earlier release.
+   * Without a user, an earlier release reports its IDs on a WebSocket or within etcd's services only
+   * in a watch.
    */
   #namesCluster({ condition }: ModelMember, { settings }: Program): boolean {
     const { needsLogin, proxy, release } = this.#world.scenario;
     const blocksOtherPaths = proxy !== undefined && proxy.filter !== "forwards";
-    const isEarlierWebSocket = release !== "current" && settings.platform !== "grpc";
-    const needsWatch = needsLogin && (blocksOtherPaths || isEarlierWebSocket);
+    const lacksHello = blocksOtherPaths || settings.platform !== "grpc";
+    const needsWatch = needsLogin && release !== "current" && lacksHello;
     return !needsWatch || condition !== "repairing";
   }
 }

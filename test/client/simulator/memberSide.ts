@@ -36,6 +36,7 @@ import {
 } from "../../../src/protocol/proto/decodeRequests.ts";
 import { writeHeader } from "../../../src/protocol/proto/encodeResponses.ts";
 import {
+  detailsRequest,
   encodeHealthCheckResponse,
   healthDetails,
   ServingStatus,
@@ -50,6 +51,7 @@ import {
   encodeStatusResponse,
 } from "../../../src/protocol/proto/maintenanceCodec.ts";
 import { encode } from "../../../src/protocol/proto/message.ts";
+import { Malformed } from "../../../src/protocol/proto/reader.ts";
 import {
   decodeWatchRequest,
   encodeEvent,
@@ -78,6 +80,11 @@ const txnResponse = encode("etcdserverpb.TxnResponse", {
 });
 
 const writer = new Writer();
+
+function wantsDetails(message: Uint8Array): boolean {
+  const request = detailsRequest.decode(message);
+  return !(request instanceof Malformed) && request.wantsDetails;
+}
 
 /** A request that waits for the member's peers. */
 interface Waiting {
@@ -118,6 +125,7 @@ export class MemberSide implements Receiver {
   #isGreeted = false;
   #isVanished = false;
   #isWebSocket = false;
+  #isDrainAcknowledged = false;
   #cancelCount = 0;
 
   constructor(member: ModelMember, socket: SimSocket, proxy?: ProxyOptions) {
@@ -200,18 +208,17 @@ export class MemberSide implements Receiver {
     // With gRPC, it is the client that ends its streams at the announcement.
     const failure = this.#isWebSocket || this.#proxy !== undefined ? errStopped : draining;
     for (const id of this.#streams.keys()) this.#fail(id, failure);
-    this.#closeIfDrained();
   }
 
   /** A gRPC connection ends with its last call. */
   #closeIfDrained(): void {
-    const isDirectGrpc = !this.#isWebSocket && this.#proxy === undefined;
-    if (!isDirectGrpc || this.member.condition !== "stopping") return;
+    if (this.#isDrainAcknowledged && this.#waiting.size === 0) this.#socket.end();
+  }
 
-    // Calls that were sent before the announcement arrived are still served.
-    this.member.cluster.time.after(2 * this.#socket.delayMs + 2, () => {
-      if (this.#waiting.size === 0) this.#socket.end();
-    });
+  /** The calls that were sent before the announcement arrived have been received. */
+  onDrainAcknowledged(): void {
+    this.#isDrainAcknowledged = true;
+    this.#closeIfDrained();
   }
 
   onLeaderChanged(): void {
@@ -288,7 +295,7 @@ export class MemberSide implements Receiver {
 
   #lacks(path: string): boolean {
     const { options, isAnonymous } = this.member.cluster;
-    if (isAnonymous && /\/(Hello|Status|Check)$/.test(path)) return true;
+    if (isAnonymous && /\/(Hello|Status|Check|MemberList)$/.test(path)) return true;
     if (options.release === "etcd") return path.startsWith("/quorlet.");
     // Only gRPC serves the methods of the dashboard.
     return this.#isWebSocket && path.startsWith("/quorlet.Inspect/");
@@ -355,7 +362,8 @@ export class MemberSide implements Receiver {
         this.#logIn(id);
         break;
       case "/etcdserverpb.Cluster/MemberList":
-        this.#asUser(id, () => this.#listMembers(id, message));
+        if (cluster.options.release === "current" && wantsDetails(message)) this.#checkHealth(id);
+        else this.#asUser(id, () => this.#listMembers(id, message));
         break;
       case "/etcdserverpb.KV/Range":
         this.#afterQuorum(id, false, () => this.#asUser(id, () => this.#read(id, message)));

@@ -158,9 +158,9 @@ export const mutants: readonly ClientMutant[] = [
   {
     name: "a quiet gRPC stream causes a request outside etcd's services",
     trap,
-    file: `${connection}/memberConnection.ts`,
-    find: "usesOnlyEtcd ? checkLeader : checkHealth",
-    replace: "checkHealth",
+    file: `${connection}/serviceTest.ts`,
+    find: "isGrpc ? memberListPath : healthPath",
+    replace: "healthPath",
   },
   {
     name: "a comparison of clusters keeps the process alive",
@@ -276,8 +276,15 @@ export const mutants: readonly ClientMutant[] = [
     name: "a caller's timeout moves the client from a leader that responds",
     trap,
     file: `${connection}/batchChannel.ts`,
-    find: "(one.leaderQuietMs ?? stalledMsMin) >= stalledMsMin && ",
+    find: "nowMs - one.keptUpMs >= stalledMsMin && ",
     replace: "",
+  },
+  {
+    name: "a caller's timeout moves the client from a member that completes reads",
+    trap,
+    file: `${connection}/memberConnection.ts`,
+    find: "this.#lastReadMs = startMs;",
+    replace: "void startMs;",
   },
   {
     name: "the writes on a silent connection are given up at once",

@@ -22,6 +22,7 @@ export interface Receiver extends Side {
   onMessage(id: number, message: Uint8Array): void;
   onCancel(id: number): void;
   onPing(): void;
+  onDrainAcknowledged(): void;
 }
 
 /** A packet has an effect on its receiver, unless it is an early part of a long message. */

@@ -53,6 +53,7 @@ export class Program implements Dialler {
   dialCount = 0;
   /** Whether its route has led it to another cluster. It is not checked from then on. */
   hasLeft = false;
+  hasCancelledLongPut = false;
   /** Whether it is idle, and its former activity has ended. */
   isAtRest = true;
 
@@ -231,13 +232,15 @@ export class Program implements Dialler {
   async #write(client: Client, signal: AbortSignal): Promise<void> {
     const startMs = this.#world.time.nowMs;
     const number = this.puts.begin();
+    const isLong = this.#isNextLong;
     let isExcluded = false;
 
     try {
-      const value = this.#isNextLong ? `${number}${padding}` : `${number}`;
+      const value = isLong ? `${number}${padding}` : `${number}`;
       await client.put(this.name, value, this.#createOptions(signal));
     } catch (error) {
       isExcluded = error instanceof CallError && !error.maybeApplied;
+      this.hasCancelledLongPut ||= isLong && signal.aborted;
       throw error;
     } finally {
       const breach = this.puts.onEnded(number, { isExcluded });

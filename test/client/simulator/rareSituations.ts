@@ -33,7 +33,7 @@ const situations: readonly ((scenario: Scenario) => boolean)[] = [
   (scenario) => isFast(scenario) && listFaults(scenario) === "vanished",
 
   // The search of a client whose member cannot serve meets another cluster.
-  (scenario) => scenario.hasStranger && /^(cutOff|repairing)/.test(listFaults(scenario)),
+  (scenario) => scenario.hasStrayMember && /^(cutOff|repairing)/.test(listFaults(scenario)),
 
   // A browser receives messages that take longer than its idle timeout.
   ({ clients, episodes: [first] }) =>

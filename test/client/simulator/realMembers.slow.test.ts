@@ -14,7 +14,7 @@ import { dialGrpc } from "../../../src/client/connection/grpcTransport.ts";
 import type { MemberConnection } from "../../../src/client/connection/memberConnection.ts";
 import { dialNode } from "../../../src/client/connection/nodeSocket.ts";
 import type { ProbeRequest } from "../../../src/client/connection/probes.ts";
-import { checkHealth } from "../../../src/client/connection/serviceTest.ts";
+import { checkHealth, memberListPath } from "../../../src/client/connection/serviceTest.ts";
 import { Cluster } from "../../../src/cluster/cluster.ts";
 import { fenceCodec, fencePath } from "../../../src/protocol/ordering/fence.ts";
 import { encode } from "../../../src/protocol/proto/message.ts";
@@ -81,9 +81,10 @@ async function observe(
       .then(() => "success", describe),
   ]);
   const health = checkHealth(probes).then(({ cause }) => ["health", cause]);
+  const list = checkHealth(probes, memberListPath).then(({ cause }) => ["member list", cause]);
 
   return Object.fromEntries(
-    await Promise.all([...outcomes, health]).finally(() => channel.close()),
+    await Promise.all([...outcomes, health, list]).finally(() => channel.close()),
   );
 }
 

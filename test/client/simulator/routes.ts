@@ -35,7 +35,7 @@ interface Surroundings {
 export class Routes {
   /** The cluster that the clients are meant to use. A restore replaces it. */
   cluster: ModelCluster;
-  readonly stranger: ModelCluster;
+  readonly otherCluster: ModelCluster;
   /** It runs on the gateway's host, and has all the IDs of `cluster`. */
   readonly localCopy: ModelCluster;
   readonly urls: readonly string[];
@@ -43,7 +43,7 @@ export class Routes {
   readonly gatewayLog: string[] = [];
   tracker: ClusterTracker | undefined;
   handshakeMs = 0;
-  leadsToStranger = false;
+  leadsToOtherCluster = false;
 
   readonly #time: VirtualTime;
   readonly #scenario: Scenario;
@@ -58,20 +58,20 @@ export class Routes {
 
   constructor(world: Surroundings) {
     const { time, scenario } = world;
-    const { release, needsLogin, route, isStrangerAlike } = scenario;
+    const { release, needsLogin, route, isOtherClusterAlike } = scenario;
     this.#time = time;
     this.#scenario = scenario;
 
     const options = { release, needsLogin, clusterId: 0xc1n, historyId: "a1", firstMemberId: 1n };
     const random = world.createRandom();
     this.#commitRandom = random;
-    const clusterId = isStrangerAlike ? options.clusterId : 0xc2n;
+    const clusterId = isOtherClusterAlike ? options.clusterId : 0xc2n;
     this.cluster = new ModelCluster(time, random, options);
-    this.stranger = new ModelCluster(time, random, { ...options, clusterId, historyId: "a2" });
+    this.otherCluster = new ModelCluster(time, random, { ...options, clusterId, historyId: "a2" });
     this.localCopy = new ModelCluster(time, random, options);
-    this.stranger.isAnonymous = scenario.isStrangerAnonymous;
+    this.otherCluster.isAnonymous = scenario.isOtherClusterAnonymous;
     // A client that ignores the IDs prefers the leader with the highest term.
-    for (const member of this.stranger.members) member.setLeader(member.id, 100);
+    for (const member of this.otherCluster.members) member.setLeader(member.id, 100);
     this.#hosts = [...this.cluster.members];
 
     const memberUrls = this.#hosts.map(({ clientUrl }) => clientUrl);
@@ -119,8 +119,8 @@ export class Routes {
     for (const socket of [...this.#accepted]) socket.resetAndDestroy();
   }
 
-  resetStrangerConnections(index: number): void {
-    for (const side of [...this.stranger.memberAt(index).sides]) side.reset();
+  resetStrayConnections(index: number): void {
+    for (const side of [...this.otherCluster.memberAt(index).sides]) side.reset();
   }
 
   setHost(index: number, member: ModelMember): void {
@@ -134,7 +134,7 @@ export class Routes {
   restoreCluster(): ModelCluster {
     const { options, eventBytes, listener } = this.cluster;
     // The IDs follow from the cluster's token, which the operator may change.
-    const ids = this.#scenario.isStrangerAlike ? {} : { clusterId: 0xc3n, firstMemberId: 11n };
+    const ids = this.#scenario.isOtherClusterAlike ? {} : { clusterId: 0xc3n, firstMemberId: 11n };
     const restored = { ...options, ...ids, historyId: "a3" };
 
     this.cluster = new ModelCluster(this.#time, this.#commitRandom, restored);
@@ -154,8 +154,8 @@ export class Routes {
       return [0, 1, 2].flatMap((i) => this.#hosts[(firstAddress + i) % 3] ?? []).find(accepts);
     }
 
-    const strangers = this.leadsToStranger ? this.stranger.members.slice(0, 1) : [];
-    const choices = [...this.#hosts, ...strangers].filter(accepts);
+    const strayMembers = this.leadsToOtherCluster ? this.otherCluster.members.slice(0, 1) : [];
+    const choices = [...this.#hosts, ...strayMembers].filter(accepts);
     const member = choices[dialler.routeRandom.integer(choices.length)];
     if (!member?.serves || member.cluster !== this.cluster) dialler.onMisrouted();
     return member;

@@ -96,11 +96,11 @@ export interface Scenario {
   /** The proxy before each member. */
   readonly proxy: ProxyOptions | undefined;
   /** Whether the balancer also leads to another cluster, once a fault has begun. */
-  readonly hasStranger: boolean;
+  readonly hasStrayMember: boolean;
   /** Whether the other cluster, and a restored one, differ only in their history. */
-  readonly isStrangerAlike: boolean;
+  readonly isOtherClusterAlike: boolean;
   /** Whether the other cluster denies all requests for its IDs. */
-  readonly isStrangerAnonymous: boolean;
+  readonly isOtherClusterAnonymous: boolean;
   readonly gatewayHasLogin: boolean;
   /**
    * The victim advertises this host, at which the gateway would reach a copy of the cluster. With
@@ -132,7 +132,7 @@ export function describeEpisode(
   if (proxy !== undefined) circumstances.push(`proxy that ${proxy.filter} other paths`);
   if (scenario.needsLogin) circumstances.push("login");
   if (scenario.tokensExpire) circumstances.push("expiring tokens");
-  if (scenario.hasStranger) circumstances.push("stray member");
+  if (scenario.hasStrayMember) circumstances.push("stray member");
   if (scenario.clients.length >= crowdSizeMin) circumstances.push("crowd");
   if (episode?.bytesPerMs !== fastBytesPerMs) circumstances.push("slow link");
   if (episode?.handshakeMs !== 0) circumstances.push("slow handshakes");
@@ -154,7 +154,7 @@ export function drawScenario(random: Prng): Scenario {
   const route = pick<RouteKind>(random, [...routeKinds, "balancer", "endpoints"]);
   const hasProxies = (route === "balancer" || route === "endpoints") && random.oneIn(3);
   const needsLogin = random.oneIn(3);
-  const hasStranger = route === "balancer" && random.oneIn(3);
+  const hasStrayMember = route === "balancer" && random.oneIn(3);
   const advertisesOwnHost = route === "follow" && random.oneIn(3);
 
   const usable: readonly Platform[] =
@@ -167,10 +167,10 @@ export function drawScenario(random: Prng): Scenario {
     tokensExpire: needsLogin && random.oneIn(2),
     route,
     proxy: hasProxies ? drawProxy(random) : undefined,
-    hasStranger,
-    isStrangerAnonymous: hasStranger && random.oneIn(4),
+    hasStrayMember,
+    isOtherClusterAnonymous: hasStrayMember && random.oneIn(4),
     // etcd has no history ID, and the WebSocket of 0.13.0 reports it only to users.
-    isStrangerAlike:
+    isOtherClusterAlike:
       (release === "current" || (release === "0.13.0" && !needsLogin)) && random.oneIn(2),
     gatewayHasLogin: !needsLogin || random.oneIn(2),
     advertisedHost: advertisesOwnHost ? pick(random, ["localhost", "0.0.0.0"] as const) : undefined,
@@ -222,7 +222,7 @@ function listFaults(scenario: Omit<Scenario, "episodes">, previous: Episode | un
   if (route === "follow" && scenario.gatewayHasLogin) faults.push("behind");
 
   const mayRestore = !isRestore(previous?.fault) && scenario.advertisedHost === undefined;
-  if (mayRestore && !scenario.hasStranger) {
+  if (mayRestore && !scenario.hasStrayMember) {
     faults.push("restored", "restoredInPart");
     faults.push(proxy === undefined ? "restoredAfterSilence" : "restored");
     // One address must not lead to two clusters.
@@ -231,7 +231,7 @@ function listFaults(scenario: Omit<Scenario, "episodes">, previous: Episode | un
 
   // These situations are rare otherwise.
   const favour = (fault: Fault, count: number): unknown => faults.push(...Array(count).fill(fault));
-  if (scenario.hasStranger) favour("cutOff", 4);
+  if (scenario.hasStrayMember) favour("cutOff", 4);
   if (isRestore(previous?.fault)) favour("vanished", 12);
   if (clients[0]?.streamingMs !== undefined) favour("vanished", 8);
   if (clients[0]?.timeoutMs !== undefined) favour("slowCommits", 4);

@@ -19,7 +19,7 @@ import {
 } from "../../../src/base/errors.ts";
 import { methodProperties } from "../../../src/protocol/methods.ts";
 import { methodDescriptors } from "../../../src/protocol/proto/descriptors.ts";
-import { diskDetails, diskRequest } from "../../../src/protocol/proto/healthCodec.ts";
+import { detailsRequest, healthDetails } from "../../../src/protocol/proto/healthCodec.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import type { StreamCall } from "../../../src/server/api/call.ts";
 import { bindMethods } from "../../../src/server/api/methods.ts";
@@ -81,19 +81,23 @@ test("MemberList: a linearizable request waits for the read index", () => {
   assert.deepEqual(rejected.responses, [errStopped]);
 });
 
-test("MemberList: only a request for details is told of a full disk", () => {
+test("MemberList: a request for details gets those of the health check, as an empty list", () => {
   const path = "/etcdserverpb.Cluster/MemberList";
-  const probe = diskRequest.encode(new Writer(), { wantsDetails: true });
-  const list = { header: { ...ids, raft_term: "7" } };
+  const probe = detailsRequest.encode(new Writer(), { service: "", wantsDetails: true });
   const member = new FakeMember();
-  assert.deepEqual(responseOf(run(member, path, probe), "MemberListResponse"), list);
-
   const status = member.status();
-  member.status = () => ({ ...status, isDiskFull: true });
+  member.status = () => ({ ...status, isDiskFull: true, historyId: "a1" });
 
-  const [details] = run(member, path, probe).responses;
-  assert.deepEqual(diskDetails.decode(details as Uint8Array), { isDiskFull: true });
-  assert.deepEqual(responseOf(run(member, path, new Uint8Array(0)), "MemberListResponse"), list);
+  const call = run(member, path, probe);
+
+  assert.deepEqual(responseOf(call, "MemberListResponse"), {});
+  assert.deepEqual(healthDetails.decode(call.responses[0] as Uint8Array), {
+    status: 0,
+    isDiskFull: true,
+    clusterId: member.clusterId,
+    memberId: status.id,
+    historyId: "a1",
+  });
 });
 
 test("Status: is served locally, and reports a missing leader", () => {
