@@ -280,6 +280,8 @@ export class Checkers implements ProgramListener {
     // An expiry of the token costs a rejected call and a login.
     const callMs = this.#transferMs + (this.#faults.has("slow") ? slowMs : 0);
     const loginMs = scenario.tokensExpire ? 2 * callMs : 0;
+    // Only the gateway leaves such a member, and an earlier fault makes it more patient.
+    const gatewayMs = fault === "behind" && !this.#isFirstFault ? 10_000 : 0;
     // The program pauses after each write that a failing fence has failed.
     const fencesMs = (this.#episode?.failingFenceCount ?? 0) * 1.5 * this.#world.pauseMs;
 
@@ -291,8 +293,8 @@ export class Checkers implements ProgramListener {
       2 * this.#world.pauseMs +
       2 * this.#transferMs +
       routes.urls.length * this.#handshakesMs;
-    const waitMsMax =
-      progressMsMax + networkMs + uploadMs + proxyMs + restoreMs + fencesMs + 3 * this.#commitMs;
+    const routeMs = networkMs + uploadMs + proxyMs + gatewayMs;
+    const waitMsMax = progressMsMax + routeMs + restoreMs + fencesMs + 3 * this.#commitMs;
     if (waitedMs > (this.#isCalm ? calmMsMax : waitMsMax)) {
       this.#world.fail("Progress", `${name} has been ${activity} in vain for ${waitedMs | 0} ms`);
     }
