@@ -62,7 +62,7 @@ const connectOptions: OptionsOf<ConnectOptions> = {
  * runs with --tunnel is reached at that URL.
  *
  * The client connects in the background, and opens lost connections again. Close it with `close` or
- * a `using` declaration.
+ * a `using` declaration. Only pending calls, watches, leases and locks keep the process alive.
  *
  * @throws {TypeError} if an address is invalid, and OpenSSL's errors for invalid certificates.
  */

@@ -137,7 +137,9 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
   }
 
   /**
-   * Waits for a lock. Waiting clients acquire it in the order of their requests.
+   * Waits for a lock. Waiting clients acquire it in the order of their requests. A call whose own
+   * lease is lost meanwhile queues again at the end. With the option `lease`, it fails with
+   * NOT_FOUND instead. `timeoutMs` and `signal` end only the wait, not a lock that is held.
    * @example
    * await using lock = await client.lock("job");
    * await client.txn().if(lock.held).then(op.put("result", "42")).commit();

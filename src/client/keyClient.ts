@@ -235,7 +235,8 @@ export abstract class KeyClient {
   }
 
   /**
-   * Iterates over a range of any size, at a single revision.
+   * Iterates in key order over a range of any size, at a single revision. It continues after a
+   * failover, unless that revision has been compacted.
    * @example
    * for await (const pair of client.scan({ prefix: "web/" })) console.log(pair.keyText());
    */
@@ -303,7 +304,8 @@ export abstract class KeyClient {
   /**
    * Calls `run`, and commits its writes atomically if nothing that it read has changed. Otherwise
    * it calls `run` again, so `run` should have no other effects. If `run` throws, nothing is
-   * written. `run` must await all work that writes. A late write causes a TypeError.
+   * written. `run` must await all work that writes. A late write causes a TypeError. While the
+   * cluster is unavailable, it retries until `timeoutMs`.
    * @returns the result of `run`.
    * @throws {CallError} with `maybeApplied` if the outcome of the commit is unknown.
    * @example

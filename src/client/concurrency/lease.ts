@@ -106,7 +106,7 @@ export class Lease implements AsyncDisposable {
 
   /**
    * Revokes the lease. When this resolves, the lease and its keys no longer exist. After a timeout
-   * or abort, it may have been revoked.
+   * or abort, it may have been revoked. It also succeeds if the lease has already ended.
    */
   revoke(options: CallOptions = {}): Promise<void> {
     checkWriteOptions("lease.revoke", options, callOptions);

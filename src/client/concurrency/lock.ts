@@ -85,7 +85,7 @@ export class Lock implements AsyncDisposable {
 
   /**
    * Releases the lock. The next client in the queue acquires it. After a timeout or abort, the
-   * release continues in the background.
+   * release continues in the background. It also succeeds if the lock is lost or released.
    */
   async unlock(options: WaitOptions = {}): Promise<void> {
     warnUnknownOptions("lock.unlock", options, waitOptions);

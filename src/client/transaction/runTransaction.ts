@@ -30,7 +30,7 @@ export interface TransactionOptions extends WaitOptions {
   /**
    * Conditions that must hold at the commit, such as `lock.held`. If one is false, the transaction
    * rejects with the code FAILED_PRECONDITION. An explicit `undefined`, as from `lock?.held`,
-   * causes a TypeError. Default: no conditions.
+   * causes a TypeError. They also apply if nothing is written. Default: no conditions.
    */
   readonly if?: Compare | readonly Compare[];
   /**

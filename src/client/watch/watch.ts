@@ -178,7 +178,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
     return this.#readRevision;
   }
 
-  /** Ends the watch. The reader receives no more events. */
+  /** Ends the watch, and its loop without an error. After `client.close`, the loop throws. */
   close(): void {
     this.#end(undefined, { drop: true });
   }

@@ -12,7 +12,7 @@ import { KeyValue } from "../kv/results.ts";
 /** A put or deletion of one key. */
 export interface WatchEvent {
   readonly kind: "put" | "delete";
-  /** The new pair. For a deleted key, it contains only the key and the revision of the deletion. */
+  /** The new pair. For a deleted key, the value is empty and `modRevision` is the deletion's. */
   readonly pair: KeyValue;
   /** The previous pair, if requested and not compacted. */
   readonly previous: KeyValue | undefined;

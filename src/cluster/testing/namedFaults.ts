@@ -62,7 +62,10 @@ const faults = {
       await cluster.leader();
     };
   },
-  /** All leases expire, and with them all locks, leaderships and registrations. */
+  /**
+   * All leases are revoked, which ends all locks, leaderships and registrations. `lease.lost` aborts
+   * at the next keep-alive, within a third of the TTL.
+   */
   leaseExpiry: async ({ client }: FaultTarget) => {
     const ids = await client.leases();
     if (ids.length === 0) throw new RangeError("leaseExpiry requires a lease, but there is none");
@@ -101,7 +104,7 @@ const isAlias = (name: string): name is LegacyFaultName => Object.hasOwn(aliases
 
 /** A fault that a test has injected. */
 export interface Fault extends AsyncDisposable {
-  /** Ends the fault. Resolves when the cluster works again. */
+  /** Ends the fault, and restarts crashed members. Resolves when the cluster works again. */
   heal(): Promise<void>;
   /** @deprecated Use `heal`. */
   mend(): Promise<void>;
