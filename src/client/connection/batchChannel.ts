@@ -329,14 +329,13 @@ export class BatchChannel implements Channel {
       return endedStream(reader, rejection ?? this.#noConnection());
     }
 
-    const spec = {
+    const stream = connection.open({
       id: this.#nextId(),
       method,
       windowBytes: Math.min(options.windowBytes ?? windowBytesDefault, windowBytesMax),
       followsLeader: options.followsLeader ?? false,
       reader,
-    };
-    const stream = connection.open(spec);
+    });
     this.#streamCount++;
     this.#pool.armCheck();
 

@@ -101,7 +101,7 @@ export class MemberConnection implements TransportListener {
   isSuspect = false;
   /** Whether that sign was a lack of space, which the whole cluster may share. */
   wasOutOfSpace = false;
-  /** Whether it replaces a silent connection, which may only have been receiving a long message. */
+  /** Whether it succeeds a silent connection, which may only have been receiving a long message. */
   followsSilence = false;
   /** If this returns a promise, the transport carries nothing but probes until that resolves. */
   examine: (() => Promise<void> | undefined) | undefined;
@@ -332,7 +332,8 @@ export class MemberConnection implements TransportListener {
     this.#heartbeatTimer = quietTimer(() => {
       if (progress !== this.#transport?.progress()) this.#missedHeartbeats = 0;
       this.#missedHeartbeats++;
-      if (!this.isProbeOverdue) this.followsSilence = false;
+      const isNewlyUsed = this.isBusy && this.#checkCount < checksPerSilence;
+      if (!this.isProbeOverdue && !isNewlyUsed) this.followsSilence = false;
 
       if (this.#missedHeartbeats > missedHeartbeatsMax) {
         this.onClose("the member stopped responding");

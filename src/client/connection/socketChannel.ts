@@ -256,17 +256,18 @@ export class SocketChannel extends BatchChannel {
   }
 
   #connect(endpoint: Endpoint): void {
-    const dial = (connection: MemberConnection): void => {
-      connection.firstAddress = endpoint.firstAddress;
-      connection.followsSilence = endpoint.wasSilent;
-      connection.examine = () => this.#examine(endpoint, connection);
-      this.#dial(endpoint.url, connection);
-    };
     endpoint.dialledMs = realTime.nowMs();
-    this.attach(endpoint.key, dial, { hasHeartbeats: true });
+    this.attach(endpoint.key, (one) => this.#open(endpoint, one, 0), { hasHeartbeats: true });
 
     // A load balancer may pass the new connection to the member that has just failed.
     if (endpoint.hasConnected) this.#search?.start();
+  }
+
+  #open(endpoint: Endpoint, connection: MemberConnection, skippedAddresses: number): void {
+    connection.firstAddress = endpoint.firstAddress + skippedAddresses;
+    connection.followsSilence = endpoint.wasSilent;
+    connection.examine = () => this.#examine(endpoint, connection);
+    this.#dial(endpoint.url, connection);
   }
 
   #examine({ url }: Endpoint, connection: MemberConnection): Promise<void> | undefined {
@@ -310,11 +311,8 @@ export class SocketChannel extends BatchChannel {
 
   #dialCandidate(endpoint: Endpoint, onSettled: () => void): MemberConnection {
     const candidate = this.createCandidate(this.#createKey(endpoint), onSettled);
-    candidate.followsSilence = endpoint.wasSilent;
-    candidate.examine = () => this.#examine(endpoint, candidate);
     endpoint.candidateCount++;
-    candidate.firstAddress = endpoint.firstAddress + endpoint.candidateCount;
-    this.#dial(endpoint.url, candidate);
+    this.#open(endpoint, candidate, endpoint.candidateCount);
     return candidate;
   }
 
@@ -346,8 +344,11 @@ export class SocketChannel extends BatchChannel {
     const endpoint = this.#endpoints.find((endpoint) => endpoint.key === key);
     if (endpoint === undefined) return false;
 
-    const connection = this.pool.connections.get(key);
-    if (connection?.isSilent) {
+    if (this.pool.connections.get(key)?.isSilent) {
+      // The same long message may have silenced both connections, and delay their replacements.
+      const next = this.pool.best();
+      if (next && this.#endpoints.some(({ wasSilent }) => wasSilent)) next.followsSilence = true;
+
       endpoint.wasSilent = true;
       this.#onSuspect();
       if (this.#search) endpoint.firstAddress++;

@@ -10,6 +10,7 @@ import {
   StatusCode,
 } from "../../../src/base/errors.ts";
 import type { CallError } from "../../../src/client/callError.ts";
+import type { MemberConnection } from "../../../src/client/connection/memberConnection.ts";
 import { streamReset, toError } from "../../../src/client/connection/proxyErrors.ts";
 import { memberListPath } from "../../../src/client/connection/serviceTest.ts";
 import { fencesPerSecMax } from "../../../src/protocol/ordering/fence.ts";
@@ -229,6 +230,21 @@ test("a browser allows for a long response on a new connection that it has not u
   await pass(20_000);
 
   assert.equal(balancer.dialCount, 2);
+});
+
+test("a long response that has silenced two of a browser's connections may arrive on the third", async (t) => {
+  const all = { hidesProgress: true };
+  const { a, b, c, balancer, call, pass } = await start(t, {
+    hasAllEndpoints: true,
+    changes: { all },
+  });
+  for (const member of [a, b, c]) member.isFrozen = true;
+
+  const read = call("read", range);
+  await pass(20_000);
+
+  assert.equal(read.outcome, "pending");
+  assert.equal((balancer.listeners[2] as MemberConnection).isSilent, false);
 });
 
 test("a browser keeps the next connection while a response may be arriving there", async (t) => {

@@ -2,6 +2,7 @@
 // states them, with their bounds and exceptions.
 import {
   type EtcdError,
+  errLeaseNotFound,
   errNoSpace,
   errTooManyRequests,
   StatusCode,
@@ -23,6 +24,8 @@ import type { World } from "./world.ts";
 export const progressMsMax = 14_000;
 /** The client notices a missing response after this time. */
 const silenceMs = 1_600;
+/** A write outlasts a silence of this length, even on a connection that was already quiet. */
+const awaitedWriteMsMin = 2_300;
 /** The longest time between the puts of a steady writer that has left a vanished connection. */
 const steadyGapMsMax = 500;
 
@@ -217,7 +220,10 @@ export class Checkers implements ProgramListener {
     const isTooSlow = isImpatient && code === StatusCode.deadlineExceeded;
     // The client allows no time for the rest of an upload that the program has cancelled.
     const mayFollowUpload = this.#hadSlowMessages && program.hasCancelledLongPut;
-    const isExpected = lacksSpace || isTooSlow || mayFollowUpload;
+    // Two logins at a slow member over a slow link take most of a short TTL.
+    const hasSlowLogins = world.scenario.tokensExpire && this.#faults.has("slow") && !this.#isFast;
+    const isLeaseTooShort = hasSlowLogins && message === errLeaseNotFound.message;
+    const isExpected = lacksSpace || isTooSlow || mayFollowUpload || isLeaseTooShort;
     if (this.#isCalm && !isExpected) {
       world.fail("Calm", `without a fault, ${program.name} gets "${message}"`);
     }
@@ -230,6 +236,11 @@ export class Checkers implements ProgramListener {
     const isDirect = world.scenario.proxy === undefined && !this.#episode?.hasLateReset;
     if (isUnknown && isDirect && this.#isPlain("stopping")) {
       world.fail("Calm", `a graceful stop has left a write of ${program.name} in doubt`);
+    }
+
+    const isEarly = world.time.nowMs - this.#faultMs < awaitedWriteMsMin;
+    if (isUnknown && isEarly && code === StatusCode.unavailable && this.#isPlain("vanished")) {
+      world.fail("Calm", `${program.name} has given up a write at the first silence`);
     }
   }
 
@@ -361,9 +372,22 @@ export class Checkers implements ProgramListener {
     // Each health check and each fence costs a connection.
     if (scenario.proxy?.filter === "closes" && !this.#isCalm) dialsMax *= 4;
 
+    const isOnlyLinkSlow = fault !== "slow" && this.#handshakesMs === 0 && this.#isCalm;
+    if (isOnlyLinkSlow && this.#isFirstFault && endpointCount === 1) this.#checkBrowsers(seconds);
+
     for (const { name, dialCount, settings } of programs) {
       if (dialCount <= dialsMax + (settings.startsLate ? endpointCount : 0)) continue;
       this.#world.fail("Calm", `${name} has dialled ${dialCount} times in ${seconds | 0} s`);
+    }
+  }
+
+  /** A long message may cost a browser one connection, and arrives on the next. */
+  #checkBrowsers(seconds: number): void {
+    const dialsMax = 2 + (seconds * 1_000) / Math.max(silenceMs, this.#transferMs);
+
+    for (const { name, dialCount, settings } of this.#programs) {
+      if (settings.platform !== "browser" || dialCount <= dialsMax) continue;
+      this.#world.fail("Calm", `${name} has left ${dialCount} connections during long messages`);
     }
   }
 

@@ -1,18 +1,12 @@
 // Deliberate defects of the client and the gateway, which the simulator must detect.
 import type { Mutant } from "../../simulator/mutants/mutant.ts";
-import { Comparison, formatDifference, isLoss } from "./comparison.ts";
 import { loadMutant } from "./otherVersions.ts";
 import { runSeed } from "./runSeed.ts";
 
 const connection = "src/client/connection";
 const trap = "own";
 
-interface ClientMutant extends Mutant {
-  /** It keeps the four properties, and shows only as a loss against the unchanged code. */
-  readonly needsComparison?: boolean;
-}
-
-export const mutants: readonly ClientMutant[] = [
+export const mutants: readonly Mutant[] = [
   {
     name: "the client does not notice that a write lacks space",
     trap,
@@ -76,7 +70,6 @@ export const mutants: readonly ClientMutant[] = [
     file: `${connection}/memberConnection.ts`,
     find: " && !mayBeReceiving",
     replace: "",
-    needsComparison: true,
   },
   {
     name: "the gateway learns nothing from a client that resets its connection",
@@ -287,12 +280,18 @@ export const mutants: readonly ClientMutant[] = [
     replace: "void startMs;",
   },
   {
+    name: "a long message moves a browser through all its endpoints",
+    trap,
+    file: `${connection}/socketChannel.ts`,
+    find: "next.followsSilence = true;",
+    replace: "void next;",
+  },
+  {
     name: "the writes on a silent connection are given up at once",
     trap,
     file: `${connection}/memberPool.ts`,
     find: "isProven ? replacedWriteChecksMax : writeChecksMax",
     replace: "0",
-    needsComparison: true,
   },
   {
     name: "the end of a lease's scope cancels its revocation",
@@ -317,34 +316,22 @@ export const mutants: readonly ClientMutant[] = [
   },
 ];
 
-/** A comparison is evaluated after each group of this many seeds. */
-const seedsPerGroup = 500;
-
-/** @returns the first violation that the unchanged code does not have, or else a loss. */
+/** @returns the first violation that the unchanged code does not have. */
 export async function findMutant(
-  mutant: ClientMutant,
+  mutant: Mutant,
   from: number,
   count: number,
 ): Promise<string | undefined> {
   const runMutated = await loadMutant(mutant);
-  const comparison = new Comparison();
 
   for (let seed = from; seed < from + count; seed++) {
-    const result = await runMutated(seed);
-    const { violation } = result;
-    const isViolated = violation !== undefined && violation.property !== "simulator";
-    if (!isViolated && !mutant.needsComparison) continue;
+    const { violation } = await runMutated(seed);
+    if (violation === undefined || violation.property === "simulator") continue;
 
     const unchanged = await runSeed(seed);
-    if (isViolated && unchanged.violation === undefined) {
+    if (unchanged.violation === undefined) {
       return `seed ${seed}: ${violation.property}: ${violation.message}`;
     }
-    if (!mutant.needsComparison) continue;
-
-    comparison.add(seed, result, unchanged);
-    if ((seed - from + 1) % seedsPerGroup !== 0) continue;
-    const loss = comparison.listDifferences().find(isLoss);
-    if (loss !== undefined) return `seeds ${from} to ${seed}: ${formatDifference(loss)}`;
   }
   return undefined;
 }

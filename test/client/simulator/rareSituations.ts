@@ -1,6 +1,6 @@
 // Situations that have hurt users, and that too few seeds would contain by chance.
 import type { Prng } from "../../../src/base/prng.ts";
-import { drawScenario, fastBytesPerMs, type Scenario } from "./scenario.ts";
+import { drawScenario, fastBytesPerMs, harmlessFaults, type Scenario } from "./scenario.ts";
 
 const listFaults = ({ episodes }: Scenario): string =>
   episodes.map(({ fault, isLong }) => (isLong ? fault : "short")).join();
@@ -39,6 +39,8 @@ const situations: readonly ((scenario: Scenario) => boolean)[] = [
   ({ clients, episodes: [first] }) =>
     clients.every(({ platform }) => platform === "browser") &&
     first?.bytesPerMs === 50 &&
+    first.isLong &&
+    harmlessFaults.includes(first.fault) &&
     first.hasLongMessages,
 
   // A gateway that cannot check the members has one that rejects requests.
