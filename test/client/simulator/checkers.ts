@@ -220,9 +220,10 @@ export class Checkers implements ProgramListener {
     const isTooSlow = isImpatient && code === StatusCode.deadlineExceeded;
     // The client allows no time for the rest of an upload that the program has cancelled.
     const mayFollowUpload = this.#hadSlowMessages && program.hasCancelledLongPut;
-    // Two logins at a slow member over a slow link take most of a short TTL.
+    // A long message, or two logins at a slow member over a slow link, take most of a short TTL.
     const hasSlowLogins = world.scenario.tokensExpire && this.#faults.has("slow") && !this.#isFast;
-    const isLeaseTooShort = hasSlowLogins && message === errLeaseNotFound.message;
+    const isLeaseLost = message === errLeaseNotFound.message;
+    const isLeaseTooShort = isLeaseLost && (hasSlowLogins || this.#hadSlowMessages);
     const isExpected = lacksSpace || isTooSlow || mayFollowUpload || isLeaseTooShort;
     if (this.#isCalm && !isExpected) {
       world.fail("Calm", `without a fault, ${program.name} gets "${message}"`);
@@ -295,6 +296,8 @@ export class Checkers implements ProgramListener {
     const gatewayMs = fault === "behind" && !this.#isFirstFault ? 10_000 : 0;
     // The program pauses after each write that a failing fence has failed.
     const fencesMs = (this.#episode?.failingFenceCount ?? 0) * 1.5 * this.#world.pauseMs;
+    // A browser may request a long response three times, and all copies share its link.
+    const transferCount = program.settings.platform === "browser" ? 3 : 2;
 
     const waitedMs = time.nowMs - waitingSinceMs;
     const calmMsMax =
@@ -302,7 +305,7 @@ export class Checkers implements ProgramListener {
       loginMs +
       2 * this.#commitMs +
       2 * this.#world.pauseMs +
-      2 * this.#transferMs +
+      transferCount * this.#transferMs +
       routes.urls.length * this.#handshakesMs;
     const routeMs = networkMs + uploadMs + proxyMs + gatewayMs;
     const waitMsMax = progressMsMax + routeMs + restoreMs + fencesMs + 3 * this.#commitMs;
@@ -372,8 +375,7 @@ export class Checkers implements ProgramListener {
     // Each health check and each fence costs a connection.
     if (scenario.proxy?.filter === "closes" && !this.#isCalm) dialsMax *= 4;
 
-    const isOnlyLinkSlow = fault !== "slow" && this.#handshakesMs === 0 && this.#isCalm;
-    if (isOnlyLinkSlow && this.#isFirstFault && endpointCount === 1) this.#checkBrowsers(seconds);
+    if (this.#isCalm && this.#isFirstFault && endpointCount === 1) this.#checkBrowsers(seconds);
 
     for (const { name, dialCount, settings } of programs) {
       if (dialCount <= dialsMax + (settings.startsLate ? endpointCount : 0)) continue;
@@ -383,11 +385,11 @@ export class Checkers implements ProgramListener {
 
   /** A long message may cost a browser one connection, and arrives on the next. */
   #checkBrowsers(seconds: number): void {
-    const dialsMax = 2 + (seconds * 1_000) / Math.max(silenceMs, this.#transferMs);
+    const countMax = 2 + (seconds * 1_000) / Math.max(silenceMs, this.#transferMs);
 
-    for (const { name, dialCount, settings } of this.#programs) {
-      if (settings.platform !== "browser" || dialCount <= dialsMax) continue;
-      this.#world.fail("Calm", `${name} has left ${dialCount} connections during long messages`);
+    for (const { name, silentCount, settings } of this.#programs) {
+      if (settings.platform !== "browser" || silentCount <= countMax) continue;
+      this.#world.fail("Calm", `${name} has left ${silentCount} connections during long messages`);
     }
   }
 

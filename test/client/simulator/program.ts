@@ -51,6 +51,8 @@ export class Program implements Dialler {
   waitingSinceMs = 0;
   /** The dials since the fault began. */
   dialCount = 0;
+  /** The connections that it has left because they were silent. */
+  silentCount = 0;
   /** Whether its route has led it to another cluster. It is not checked from then on. */
   hasLeft = false;
   hasCancelledLongPut = false;
@@ -169,6 +171,7 @@ export class Program implements Dialler {
     connection.signal.addEventListener("abort", () => {
       this.#hadPutOnClosedConnection ||= side.hasSentPut;
       this.#connections.delete(connection);
+      if (connection.isSilent) this.silentCount++;
       this.#world.log(`${this.name} leaves ${url}: ${connection.closeReason || "closed"}`);
       this.#listener.onClosed(this, connection);
     });
