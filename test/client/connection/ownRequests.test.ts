@@ -218,11 +218,11 @@ test("a browser notices a second silence soon after it has reconnected", async (
 });
 
 test("a browser allows for a long response on a new connection that it has not used", async (t) => {
-  const { a, b, balancer, call, pass, open } = await start(t, {
+  const { a, b, balancer, call, pass } = await start(t, {
     changes: { all: { hidesProgress: true } },
   });
-  open(true);
   a.isFrozen = true;
+  call("write");
   await pass(6_000);
 
   b.isFrozen = true;
