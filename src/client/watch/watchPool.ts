@@ -49,7 +49,8 @@ export class WatchPool implements WatchHost {
 
   #stream: ClientStream | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
-  #lastId = 0;
+  /** etcd's gRPC proxy ignores requested IDs, and numbers the watches of each stream from 0. */
+  #nextId = 0;
   /** When the stream accepted its first watch. */
   #acceptedMs: number | undefined;
   /**
@@ -121,8 +122,8 @@ export class WatchPool implements WatchHost {
 
     this.#stream ??= this.#open();
     for (const watch of this.#waiting) {
-      this.#lastId++;
-      const id = this.#lastId;
+      const id = this.#nextId;
+      this.#nextId++;
       this.#live.set(id, watch);
       this.#ids.set(watch, id);
       this.#unconfirmed.push(id);
@@ -134,6 +135,7 @@ export class WatchPool implements WatchHost {
 
   #open(): ClientStream {
     let stream: ClientStream | undefined;
+    this.#nextId = 0;
     this.#fragments = [];
     this.#acceptedMs = undefined;
 
