@@ -304,6 +304,7 @@ export class BatchChannel implements Channel {
         givenUpCount: this.#order.givenUp.count,
         sentOn: undefined,
         isInternal,
+        stopListening: undefined,
         resolve,
         reject,
       };
@@ -438,6 +439,7 @@ export class BatchChannel implements Channel {
   }
 
   #release(call: PendingCall): void {
+    call.stopListening?.();
     if (call.isInternal) return;
     this.#callCount--;
     this.#callBytes -= call.messageBytes;
@@ -495,18 +497,8 @@ export class BatchChannel implements Channel {
   }
 
   #watchSignal(call: PendingCall, signal: AbortSignal): void {
-    const stopListening = onAbort(signal, () =>
-      this.#abandon(call, callAborted(signal, call.attempts > 0)),
-    );
-    const { resolve, reject } = call;
-    call.resolve = (response) => {
-      stopListening();
-      resolve(response);
-    };
-    call.reject = (error) => {
-      stopListening();
-      reject(error);
-    };
+    const onAborted = (): void => this.#abandon(call, callAborted(signal, call.attempts > 0));
+    call.stopListening = onAbort(signal, onAborted);
   }
 
   /** Ends a call and cancels it at the member. */

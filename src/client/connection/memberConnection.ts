@@ -48,8 +48,10 @@ export interface PendingCall {
   sentOn: MemberConnection | undefined;
   /** A call of the client itself counts for no limit, and does not keep the process alive. */
   readonly isInternal: boolean;
-  resolve: (response: Uint8Array) => void;
-  reject: (error: EtcdError) => void;
+  /** Stops listening to the caller's signal. */
+  stopListening: (() => void) | undefined;
+  readonly resolve: (response: Uint8Array) => void;
+  readonly reject: (error: EtcdError) => void;
 }
 
 export interface ConnectionHooks {
@@ -101,6 +103,8 @@ export class MemberConnection implements TransportListener {
   isSuspect = false;
   /** Whether that sign was a lack of space, which the whole cluster may share. */
   wasOutOfSpace = false;
+  /** Whether a proxy has denied a probe. Its responses would hide the silence of its member. */
+  wasProbeDenied = false;
   /** Whether it succeeds a silent connection, which may only have been receiving a long message. */
   followsSilence = false;
   /** If this returns a promise, the transport carries nothing but probes until that resolves. */
@@ -298,6 +302,7 @@ export class MemberConnection implements TransportListener {
   }
 
   onProbed({ verdict, cause }: Finding): void {
+    this.wasProbeDenied ||= verdict === "unknown" && cause === "proxy";
     if (verdict !== "rejects" || this.#closed) return;
 
     // The other members may lack a leader or space too, so these alone must not end the streams.

@@ -1,7 +1,7 @@
 // The requests with which a client examines the member of one connection. Unlike the calls of the
 // application, they are never moved or repeated, and do not keep the process alive.
 import { copyBytes, emptyBytes } from "../../base/bytes.ts";
-import { EtcdError, StatusCode } from "../../base/errors.ts";
+import { EtcdError, errInvalidAuthToken, StatusCode } from "../../base/errors.ts";
 import type { BatchedCallHead, Failure } from "../../protocol/batch/callBatch.ts";
 import { deadlineExceeded } from "../callError.ts";
 import { quietTimer } from "../platform.ts";
@@ -98,7 +98,7 @@ export class Probes {
     const probe = this.#take(id);
     if (probe === undefined) return false;
 
-    if (failure.code === StatusCode.unauthenticated) this.#expiredToken = this.#output.token();
+    if (failure.message === errInvalidAuthToken.message) this.#expiredToken = this.#output.token();
     probe.reject(toError(failure));
     return true;
   }

@@ -14,6 +14,7 @@ import { classify, type Finding, type RequestKind, type Verdict } from "./verdic
 interface TestedConnection {
   readonly probes: Probes;
   readonly isGrpc: boolean;
+  readonly wasProbeDenied: boolean;
   readonly announcesNoLeader: boolean;
   readonly wasOutOfSpace: boolean;
   onProbed(finding: Finding): void;
@@ -49,8 +50,10 @@ export const checkHealth = (probes: Probes, path = healthPath): Promise<Finding>
   ask(probes, { path, message: details }, "local");
 
 /** A proxy may close a gRPC connection for a path outside etcd's services. */
-export const checkMember = ({ probes, isGrpc }: TestedConnection): Promise<Finding> =>
-  checkHealth(probes, isGrpc ? memberListPath : healthPath);
+export function checkMember(connection: TestedConnection): Promise<Finding> {
+  const usesOnlyEtcd = connection.isGrpc && !connection.wasProbeDenied;
+  return checkHealth(connection.probes, usesOnlyEtcd ? memberListPath : healthPath);
+}
 
 /** Needs no user, and works with etcd. */
 export async function testService(connection: TestedConnection): Promise<Verdict> {

@@ -24,8 +24,7 @@ export class WaitingCalls {
   }
 
   add(call: PendingCall, message: Uint8Array): void {
-    const rejections = this.#rejections;
-    this.#calls.set(call.id, { call, message: copyBytes(message), rejections });
+    this.#calls.set(call.id, { call, message: copyBytes(message), rejections: this.#rejections });
     this.#hold.set(true);
   }
 

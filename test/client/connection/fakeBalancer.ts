@@ -58,6 +58,8 @@ export class BalancedMember {
   proxyStatus: number | undefined;
   /** If it is set, a proxy responds with this status to everything but etcd's services. */
   unroutedStatus: number | undefined;
+  /** If this returns a status for a call, a proxy responds with it. */
+  findDenial: (path: string, token: string) => number | undefined = () => undefined;
   /** What a proxy does with everything but etcd's services, instead of responding with a status. */
   unrouted: EtcdError | "closes" | undefined;
   /** The ID that it announces. The leader has the ID 9. */
@@ -153,7 +155,8 @@ export class BalancedMember {
     const { clusterId, historyId, name, hasLeader } = this;
     this.paths.add(path);
     const isRouted = path.startsWith("/etcdserverpb.");
-    const status = this.proxyStatus ?? (isRouted ? undefined : this.unroutedStatus);
+    const routeStatus = isRouted ? this.findDenial(path, token) : this.unroutedStatus;
+    const status = this.proxyStatus ?? routeStatus;
     if (status !== undefined) return toError(proxyFailure(status));
     if (!isRouted && this.unrouted !== undefined) return this.unrouted;
 

@@ -12,7 +12,11 @@ import {
 import type { CallError } from "../../../src/client/callError.ts";
 import type { MemberConnection } from "../../../src/client/connection/memberConnection.ts";
 import { streamReset, toError } from "../../../src/client/connection/proxyErrors.ts";
-import { memberListPath } from "../../../src/client/connection/serviceTest.ts";
+import {
+  healthPath,
+  identify,
+  memberListPath,
+} from "../../../src/client/connection/serviceTest.ts";
 import { fencesPerSecMax } from "../../../src/protocol/ordering/fence.ts";
 import { put, range } from "../fakeMember.ts";
 import { start } from "./balancedClient.ts";
@@ -72,6 +76,32 @@ test("a slow write survives behind a proxy that closes at other services", async
 
   assert.equal(write.outcome, "pending");
   assert.equal(balancer.dialCount, 1);
+});
+
+test("probes use the health check once a proxy has denied the member list", async (t) => {
+  const { a, open, pass } = await start(t, grpc);
+  a.findDenial = (path) => (path === memberListPath ? 403 : undefined);
+  open(true);
+  await pass(2_000);
+
+  a.paths.clear();
+  await pass(10_000);
+
+  assert.deepEqual([...a.paths], [healthPath]);
+});
+
+test("a proxy's denial of a request without a token does not discredit the token", async (t) => {
+  const { a, balancer, channel, open, pass } = await start(t, grpc);
+  a.findDenial = (_path, token) => (token === "" ? 401 : undefined);
+  channel.header("token", "valid");
+  identify(balancer.listeners[0] as MemberConnection, { usesOnlyEtcd: true }).catch(() => {});
+  await pass(0);
+
+  a.paths.clear();
+  open(true);
+  await pass(10_000);
+
+  assert.deepEqual([...a.paths], [memberListPath]);
 });
 
 test("the probes of a quiet watch stop presenting a token that has expired", async (t) => {

@@ -152,7 +152,7 @@ export const mutants: readonly Mutant[] = [
     name: "a quiet gRPC stream causes a request outside etcd's services",
     trap,
     file: `${connection}/serviceTest.ts`,
-    find: "isGrpc ? memberListPath : healthPath",
+    find: "usesOnlyEtcd ? memberListPath : healthPath",
     replace: "healthPath",
   },
   {
