@@ -63,7 +63,8 @@ export class LeaseKeeper implements LeaseHost {
         this.#channel,
         { path: "/etcdserverpb.Lease/LeaseGrant", name: "lease", isWrite: true },
         encodeLeaseGrantRequest(this.#writer, request),
-        signal && { signal },
+        // The TTL counts from `sentMs`, so each retry must be a new attempt.
+        { ...(signal && { signal }), ...(id === undefined && { retryForMs: 0 }) },
       );
       const granted = parsed(decodeLeaseTtlResponse(response));
       return new Lease(this, { id: granted.id, ttl: granted.ttlSec, sentMs });

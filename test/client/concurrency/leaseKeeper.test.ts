@@ -1,7 +1,7 @@
 // A client must never believe that its lease lasts longer than the server does.
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { errPermissionDenied } from "../../../src/base/errors.ts";
+import { errNoLeader, errPermissionDenied } from "../../../src/base/errors.ts";
 import { LeaseKeeper } from "../../../src/client/concurrency/leaseKeeper.ts";
 import type { StreamReader } from "../../../src/client/connection/channel.ts";
 import { realTime } from "../../../src/client/platform.ts";
@@ -45,6 +45,27 @@ test("a delayed response extends the lease from its own request, not from a retr
 
   advanceTo(12_000);
   assert.equal(lease.lost.aborted, true);
+});
+
+test("the time of the retries before a grant does not count against its lease", async (t) => {
+  let nowMs = 0;
+  t.mock.method(realTime, "nowMs", () => nowMs);
+  const keeper = new LeaseKeeper({
+    closed: false,
+    retryForMs: 60_000,
+    unary: async () => {
+      if (nowMs > 0) return Uint8Array.of(0x10, 1, 0x18, 9);
+      nowMs = 10_000;
+      throw errNoLeader;
+    },
+    stream: () => assert.fail("no keep-alive is due"),
+    close() {},
+  });
+  t.after(() => keeper.close());
+
+  const lease = await keeper.grant({ ttl: 9 });
+
+  assert.equal(lease.lost.aborted, false);
 });
 
 test("a lease that may not be renewed does not end the other leases", async (t) => {

@@ -35,8 +35,9 @@ export class GatewayCheckers {
     let waitMsMax = gatewayMsMax + (episode === this.#world.scenario.episodes[0] ? 0 : 10_000);
     if (episode?.fault === "behind") waitMsMax += 9_000;
     if (isRestore(episode?.fault)) waitMsMax += replacementMs;
-    // A login at a member that is cut off lasts until its timeout, which also adds patience.
-    if (episode?.fault === "cutOff" && this.#world.scenario.tokensExpire) waitMsMax += 12_000;
+    // A login delays a check. At a member that is cut off, it lasts until its timeout.
+    const loginMs = episode?.fault === "cutOff" ? 12_000 : 1_000;
+    if (this.#world.scenario.tokensExpire) waitMsMax += loginMs;
     return waitMsMax;
   }
 

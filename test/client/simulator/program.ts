@@ -276,7 +276,8 @@ export class Program implements Dialler {
     await new Promise<void>((resolve) => {
       signal.addEventListener("abort", () => resolve());
       lease.lost.addEventListener("abort", () => resolve());
-      time.after(signal.aborted ? 0 : this.#random.integer(isBrief ? 3_000 : 30_000), resolve);
+      const hasEnded = signal.aborted || lease.lost.aborted;
+      time.after(hasEnded ? 0 : this.#random.integer(isBrief ? 3_000 : 30_000), resolve);
     });
     if (lease.lost.aborted) throw lease.lost.reason;
 
