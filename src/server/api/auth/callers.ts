@@ -192,10 +192,6 @@ export class Callers {
     return token === undefined || this.#tokens.lookUpCaller(token) === undefined;
   }
 
-  /**
-   * Calls back when a quorum round has shown that this member has applied everything that was
-   * answered before the call.
-   */
   #selectTableOrReject(call: CallMetadata): MethodTable | undefined {
     const table = this.#selectTable(call);
     if (table !== "later") return table;
