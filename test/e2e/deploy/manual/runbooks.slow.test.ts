@@ -336,7 +336,11 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
       (await follow("recovery.md#the-state-before-the-loss")).match(/held:/g)?.length,
       2,
     );
-    assert.equal((await list()).match(/held:/g)?.length, 1);
+
+    // A list can read the manifest just before the writer applies the release and deletes its file.
+    await retryTransient(async () => {
+      assert.equal((await list()).match(/held:/g)?.length, 1);
+    }, "only one period is held");
   });
 
   await localPart(
