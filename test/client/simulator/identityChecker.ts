@@ -64,7 +64,7 @@ export class IdentityChecker {
   #isServed(program: Program): boolean {
     const hasOneAddress = this.#world.routes.urls.length === 1;
 
-    return program.listOpenConnections().some((connection) => {
+    return program.listUsableConnections().some((connection) => {
       const side = this.#ownSides.get(connection);
       if (side === undefined || !side.responds || this.#mayBeTransferring(connection)) return false;
 

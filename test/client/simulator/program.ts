@@ -38,6 +38,13 @@ export interface ProgramListener {
   onWritten(program: Program, startMs: number): void;
 }
 
+class InspectedChannel extends SocketChannel {
+  /** A candidate of the search receives no call of the program. */
+  isCandidate({ key }: MemberConnection): boolean {
+    return !this.pool.connections.has(key);
+  }
+}
+
 export class Program implements Dialler {
   readonly name: string;
   readonly settings: ClientSettings;
@@ -64,6 +71,7 @@ export class Program implements Dialler {
   readonly #meter: Meter;
   readonly #connections = new Map<MemberConnection, ClientSide>();
   #hadPutOnClosedConnection = false;
+  #channel: InspectedChannel | undefined;
   #client: Client | undefined;
   #random: Prng;
   #work = new AbortController();
@@ -105,14 +113,18 @@ export class Program implements Dialler {
     return [...this.#connections.keys()].filter(({ wasOpen }) => wasOpen);
   }
 
+  listUsableConnections(): readonly MemberConnection[] {
+    return this.listOpenConnections().filter((one) => !this.#channel?.isCandidate(one));
+  }
+
   start(): void {
     const { routes, scenario } = this.#world;
     const { retryForMs, startsLate, platform } = this.settings;
     const routing = startsLate && platform === "grpc" ? { staggerMs } : {};
 
     const dial = (url: string, listener: TransportListener): void => this.#dial(url, listener);
-    const channel = new SocketChannel(routes.urls, dial, { retryForMs }, routing);
-    this.#client = new Client(asUser(channel, scenario.needsLogin ? credentials : {}));
+    this.#channel = new InspectedChannel(routes.urls, dial, { retryForMs }, routing);
+    this.#client = new Client(asUser(this.#channel, scenario.needsLogin ? credentials : {}));
   }
 
   onMisrouted(): void {
