@@ -14,7 +14,7 @@ import {
   StatusCode,
 } from "../../base/errors.ts";
 import type { Failure } from "../../protocol/batch/callBatch.ts";
-import { cameFromProxy, streamReset } from "./proxyErrors.ts";
+import { cameFromProxy, isFromMember, streamReset } from "./proxyErrors.ts";
 
 /** Nobody leaves a member for "unknown", so that overload moves no client. */
 export type Verdict = "serves" | "rejects" | "unknown";
@@ -98,6 +98,7 @@ const table: readonly Row[] = [
   { verdict: "unknown", cause: "cluster", matches: isOneOf(errLeaderChanged, errTimeoutLeaderFail, errUnhealthy) },
   { verdict: "unknown", cause: "cluster", matches: isOverload },
   { verdict: "rejects", cause: "unavailable", matches: hasCode(StatusCode.unavailable) },
+  { verdict: "unknown", cause: "proxy", requests: ["local"], matches: (one) => one.code !== StatusCode.unknown && !isFromMember(one) },
   { verdict: "serves", cause: "denied", requests: ["keyRead"], matches: isDenied },
   { verdict: "unknown", cause: "denied", matches: isDenied },
 ];

@@ -58,8 +58,8 @@ export class BalancedMember {
   proxyStatus: number | undefined;
   /** If it is set, a proxy responds with this status to everything but etcd's services. */
   unroutedStatus: number | undefined;
-  /** If this returns a status for a call, a proxy responds with it. */
-  findDenial: (path: string, token: string) => number | undefined = () => undefined;
+  /** If this returns an HTTP status or a gRPC error for a call, a proxy responds with it. */
+  findDenial: (path: string, token: string) => number | EtcdError | undefined = () => undefined;
   /** What a proxy does with everything but etcd's services, instead of responding with a status. */
   unrouted: EtcdError | "closes" | undefined;
   /** The ID that it announces. The leader has the ID 9. */
@@ -157,7 +157,8 @@ export class BalancedMember {
     const isRouted = path.startsWith("/etcdserverpb.");
     const routeStatus = isRouted ? this.findDenial(path, token) : this.unroutedStatus;
     const status = this.proxyStatus ?? routeStatus;
-    if (status !== undefined) return toError(proxyFailure(status));
+    if (typeof status === "number") return toError(proxyFailure(status));
+    if (status !== undefined) return status;
     if (!isRouted && this.unrouted !== undefined) return this.unrouted;
 
     const asksForIds = path === statusPath || path === helloPath;

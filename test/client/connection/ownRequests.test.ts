@@ -90,6 +90,25 @@ test("probes use the health check once a proxy has denied the member list", asyn
   assert.deepEqual([...a.paths], [healthPath]);
 });
 
+for (const [code, message, probePath] of [
+  [StatusCode.permissionDenied, "RBAC: access denied", healthPath],
+  [StatusCode.unimplemented, "unimplemented", healthPath],
+  [StatusCode.invalidArgument, "etcdserver: user name is empty", memberListPath],
+  [StatusCode.unknown, "auth: user name is empty", memberListPath],
+] as const) {
+  test(`probes use ${probePath} after the member list has failed with "${message}"`, async (t) => {
+    const { a, open, pass } = await start(t, grpc);
+    a.findDenial = (path) => (path === memberListPath ? new EtcdError(code, message) : undefined);
+    open(true);
+    await pass(2_000);
+
+    a.paths.clear();
+    await pass(10_000);
+
+    assert.deepEqual([...a.paths], [probePath]);
+  });
+}
+
 test("a proxy's denial of a request without a token does not discredit the token", async (t) => {
   const { a, balancer, channel, open, pass } = await start(t, grpc);
   a.findDenial = (_path, token) => (token === "" ? 401 : undefined);
