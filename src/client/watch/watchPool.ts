@@ -51,6 +51,8 @@ export class WatchPool implements WatchHost {
   #timer: ReturnType<typeof setTimeout> | undefined;
   /** etcd's gRPC proxy ignores requested IDs, and numbers the watches of each stream from 0. */
   #nextId = 0;
+  /** That proxy gives this ID to the next watch, and all later IDs then differ from the client's. */
+  #firstRejectedId: number | undefined;
   /** When the stream accepted its first watch. */
   #acceptedMs: number | undefined;
   /**
@@ -136,6 +138,7 @@ export class WatchPool implements WatchHost {
   #open(): ClientStream {
     let stream: ClientStream | undefined;
     this.#nextId = 0;
+    this.#firstRejectedId = undefined;
     this.#fragments = [];
     this.#acceptedMs = undefined;
 
@@ -179,7 +182,14 @@ export class WatchPool implements WatchHost {
   }
 
   #onCreated(response: WatchResponse): void {
+    if (!response.canceled && Number(response.watchId) === this.#firstRejectedId) {
+      this.#stream?.cancel();
+      this.#onEnd(errStreamEnded);
+      return;
+    }
+
     const id = this.#unconfirmed.shift() ?? streamWatchId;
+    if (response.canceled) this.#firstRejectedId ??= id;
     const watch = this.#live.get(id);
     if (watch === undefined) return;
 

@@ -10,7 +10,10 @@ import { Writer } from "../../../src/protocol/proto/writer.ts";
 
 const header = { ids: emptyBytes, revision: 1, raftTerm: 1 };
 
-/** Numbers the watches of a stream from 0, and cancels each with its key as the reason. */
+/**
+ * Numbers the watches of a stream from 0, and cancels each with its key as the reason. It rejects
+ * the key "secret", which takes no number.
+ */
 function createProxy(reader: StreamReader): (message: Uint8Array) => void {
   let nextId = 0;
 
@@ -18,12 +21,12 @@ function createProxy(reader: StreamReader): (message: Uint8Array) => void {
     const request = decodeWatchRequest(message);
     if (request instanceof Malformed || request.kind !== "create") return;
 
-    const head = { watchId: nextId++, compactRevision: 0, fragment: false };
     const key = Buffer.from(request.create.key).toString();
-    const responses = [
-      { ...head, created: true, canceled: false, cancelReason: "" },
-      { ...head, created: false, canceled: true, cancelReason: `the end of ${key}` },
-    ];
+    const isRejected = key === "secret";
+    const head = { watchId: isRejected ? -1 : nextId++, compactRevision: 0, fragment: false };
+    const end = { ...head, created: isRejected, canceled: true, cancelReason: `the end of ${key}` };
+    const start = { ...head, created: true, canceled: false, cancelReason: "" };
+    const responses = isRejected ? [end] : [start, end];
     for (const response of responses) {
       const bytes = encodeWatchResponse(new Writer(), header, response);
       setImmediate(() => reader.onMessage(bytes));
@@ -60,4 +63,15 @@ test("each watch receives its own responses if a proxy numbers the watches", asy
     // The stream ends when the last watch leaves it.
     client.watch("last").close();
   }
+});
+
+test("a watch that such a proxy rejects does not shift the responses of later ones", async (t) => {
+  const client = new Client(channel);
+  t.after(() => client.close());
+
+  const ends = ["a", "secret", "b", "secret", "c"].map(async (key) => {
+    const next = client.watch(key, { timeoutMs: 5_000 })[Symbol.asyncIterator]().next();
+    await assert.rejects(next, new RegExp(`the end of ${key}`));
+  });
+  await Promise.all(ends);
 });
