@@ -289,9 +289,10 @@ export class Checkers implements ProgramListener {
     const proxyMs = scenario.proxy !== undefined && this.#faults.has("frozen") ? 8_000 : 0;
     // The restored cluster starts, and elects a leader.
     const restoreMs = isRestore(fault) ? 2 * replacementMs : 0;
-    // An expiry of the token costs a rejected call and a login.
+    // An expiry of the token costs a rejected call and a login. The periodic expiry can follow the
+    // one at the start of a fault.
     const callMs = this.#transferMs + (this.#faults.has("slow") ? slowMs : 0);
-    const loginMs = scenario.tokensExpire ? 2 * callMs : 0;
+    const loginMs = scenario.tokensExpire ? 4 * callMs : 0;
     // Only the gateway leaves such a member, and an earlier fault makes it more patient.
     const gatewayMs = fault === "behind" && !this.#isFirstFault ? 10_000 : 0;
     // The program pauses after each write that a failing fence has failed.
