@@ -51,7 +51,10 @@ export class WatchPool implements WatchHost {
   #timer: ReturnType<typeof setTimeout> | undefined;
   /** etcd's gRPC proxy ignores requested IDs, and numbers the watches of each stream from 0. */
   #nextId = 0;
-  /** That proxy gives this ID to the next watch, and all later IDs then differ from the client's. */
+  /**
+   * The proxy does not count a watch that it rejects. If another watch receives the rejected one's
+   * ID, the stream's IDs no longer match the client's, and the stream must be replaced.
+   */
   #firstRejectedId: number | undefined;
   /** When the stream accepted its first watch. */
   #acceptedMs: number | undefined;
@@ -183,8 +186,7 @@ export class WatchPool implements WatchHost {
 
   #onCreated(response: WatchResponse): void {
     if (!response.canceled && Number(response.watchId) === this.#firstRejectedId) {
-      this.#stream?.cancel();
-      this.#onEnd(errStreamEnded);
+      this.#reopen();
       return;
     }
 
@@ -194,7 +196,7 @@ export class WatchPool implements WatchHost {
     if (watch === undefined) return;
 
     if (!response.canceled) watch.onCreated(response.header.revision);
-    else if (this.#isLoggedOut(response)) this.#reopen();
+    else if (this.#isLoggedOut(response)) this.#logInAgain();
     else this.#fail(watch, id, toCancelError(response.cancelReason));
   }
 
@@ -206,7 +208,7 @@ export class WatchPool implements WatchHost {
 
     const { canceled, compactRevision, cancelReason, events, header } = response;
     if (this.#isLoggedOut(response)) {
-      this.#reopen();
+      this.#logInAgain();
     } else if (canceled && compactRevision > 0) {
       this.#cancel(id);
       this.#fail(watch, id, new CompactedError(compactRevision));
@@ -231,8 +233,12 @@ export class WatchPool implements WatchHost {
   }
 
   /** Opens a new stream after a login, since the user of a stream cannot change. */
-  #reopen(): void {
+  #logInAgain(): void {
     this.#channel.logInAgain?.();
+    this.#reopen();
+  }
+
+  #reopen(): void {
     this.#stream?.cancel();
     this.#onEnd(errStreamEnded);
   }
