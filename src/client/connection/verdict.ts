@@ -86,7 +86,7 @@ const isOverload = (failure: Failure): boolean =>
   failure.message.includes(errDeadlineExceeded.message) ||
   failure.message === errTooManyRequests.message;
 
-/** The first matching row applies. With the code UNKNOWN, etcd's errors can lack its prefix. */
+/** The first matching row applies. etcd's errors with the code UNKNOWN can lack "etcdserver:". */
 // biome-ignore format: one row per line
 const table: readonly Row[] = [
   { verdict: "unknown", cause: "proxy", requests: ["local"], matches: isUnrouted },
