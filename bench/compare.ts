@@ -1,8 +1,6 @@
 // Reads and compares result files.
-import { readFileSync } from "node:fs";
 import { basename } from "node:path";
-import { namingFile } from "../src/base/fileError.ts";
-import { decodeText } from "../src/base/text/text.ts";
+import { readTextFile } from "../src/base/text/textFile.ts";
 import { type BenchResult, hasSizedClients } from "./result.ts";
 import { findDifferences } from "./settings.ts";
 import { groupBySide, type Pair, type Side, separateBySettings, serverOf } from "./sides.ts";
@@ -79,8 +77,8 @@ export function readSides(first: string, second: string, warn?: (text: string) =
 
 /**
  * A row omits the number of clients if that was sized to the rate. The row of a single rate names
- * its 100 clients, as did those of a list of rates up to 0.11.0. This removes the number from such
- * rows if `all` has the same load with sized clients, so that they can be compared.
+ * its 100 clients. This removes the number from such rows if `all` has the same load with sized
+ * clients, so that they can be compared.
  */
 export function matchRows(runs: Side, all = runs): Side {
   const omitRate = (row: string): string => row.replace(/\d+\/s$/, "/s");
@@ -103,8 +101,7 @@ export function readRecords<Item>(
   file: string,
   isItem: (value: unknown) => value is Item,
 ): readonly Item[] {
-  const bytes = namingFile("read", file, () => readFileSync(file));
-  const text = decodeText(bytes, "latin1");
+  const text = readTextFile(file);
 
   const results = [...text.matchAll(valuePattern)].flatMap(({ 0: json, index }) => {
     const looksLikeJson = /^\s*\{|"\w+":\s*[\d"[{]|[}\]]\}\s*$/.test(json);

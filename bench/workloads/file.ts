@@ -1,9 +1,8 @@
 // Reads and validates a workload file. Every error names the file, the line and the field.
-import { readFileSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { basename } from "node:path";
 import { type Document, isMap, isNode, LineCounter, parseDocument, visit } from "yaml";
-import { namingFile } from "../../src/base/fileError.ts";
-import { decodeText } from "../../src/base/text/text.ts";
+import { readTextFile } from "../../src/base/text/textFile.ts";
 import { parseDuration } from "../../src/base/time/duration.ts";
 import { builtInWorkloads } from "./builtIn.ts";
 import {
@@ -49,10 +48,7 @@ function readText(file: string): string {
     );
   }
 
-  return decodeText(
-    namingFile("read", file, () => readFileSync(file)),
-    "latin1",
-  );
+  return readTextFile(file);
 }
 
 export function parseWorkload(text: string, file: string): Workload {

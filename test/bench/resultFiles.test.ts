@@ -53,13 +53,13 @@ test("result files are read as people save them, but a damaged result is an erro
     "indented array": JSON.stringify(results, null, "\t"),
     "concatenated with byte-order marks": `\uFEFF${first}\r\n\uFEFF${second}\r\n`,
     "UTF-16": Buffer.from(`\uFEFF${first}\r\n${second}`, "utf16le"),
-    "UTF-16 without a mark": Buffer.from(`${first}\n${second}`, "utf16le"),
   };
 
   for (const [form, content] of Object.entries(forms)) {
     assert.deepEqual(read(content), results, form);
   }
 
+  assert.throws(() => read(Buffer.from(first, "utf16le")), /saved.jsonl: .*save the file as UTF-8/);
   for (const damaged of [second.slice(0, 50), second.slice(50), indented.slice(0, 50)]) {
     assert.throws(() => read(`> npm\n${first}\n${damaged}`), /saved.jsonl:3 is not a result/);
   }

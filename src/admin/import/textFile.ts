@@ -1,6 +1,7 @@
-// Reads a text file as often as needed, in UTF-8 or in UTF-16 with a byte order mark.
+// Reads a text file as often as needed, without holding all of it in memory.
 import { closeSync, createReadStream, openSync, readSync, statSync } from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
+import { decodeChunks } from "../../base/text/text.ts";
 import type { FilePair } from "../../client/kv/transfer.ts";
 import { unpackingAdvice } from "../../restore/packaging.ts";
 import { startsLikeBoltFile } from "../../storage/bolt/page.ts";
@@ -44,7 +45,7 @@ export type TextFile = () => Iterable<string>;
 
 export async function openText(source: string | AsyncIterable<Uint8Array>): Promise<TextFile> {
   if (typeof source === "string" && statSync(source).isFile()) {
-    return () => decodeChunks(readChunks(source));
+    return () => decodeFile(readChunks(source));
   }
 
   const chunks: Uint8Array[] = [];
@@ -55,14 +56,16 @@ export async function openText(source: string | AsyncIterable<Uint8Array>): Prom
     checkBuffered(length);
     chunks.push(chunk);
   }
-  return () => decodeChunks(chunks);
+  return () => decodeFile(chunks);
 }
 
 function* readChunks(path: string): Generator<Uint8Array, void> {
   const fd = openSync(path, "r");
   const buffer = new Uint8Array(chunkBytes);
   try {
-    for (let count = readSync(fd, buffer); count > 0; count = readSync(fd, buffer)) {
+    let count = readSync(fd, buffer);
+    rejectBinary(buffer.subarray(0, count));
+    for (; count > 0; count = readSync(fd, buffer)) {
       yield buffer.subarray(0, count);
     }
   } finally {
@@ -70,23 +73,14 @@ function* readChunks(path: string): Generator<Uint8Array, void> {
   }
 }
 
-const encodingsByFirstByte: Readonly<Record<number, string>> = { 255: "utf-16le", 254: "utf-16be" };
-
-function* decodeChunks(chunks: Iterable<Uint8Array>): Generator<string, void> {
-  let decoder: InstanceType<typeof TextDecoder> | undefined;
+function* decodeFile(chunks: Iterable<Uint8Array>): Generator<string, void> {
   let isAfterCr = false;
-  for (const chunk of chunks) {
-    if (decoder === undefined) rejectBinary(chunk);
-    decoder ??= new TextDecoder(encodingsByFirstByte[chunk[0] ?? 0], { fatal: true });
-    const text = decode(decoder, chunk);
-
+  for (const text of decodeChunks(chunks)) {
     // A CRLF can span two chunks.
     const start = isAfterCr && text.startsWith("\n") ? 1 : 0;
     if (text !== "") isAfterCr = text.endsWith("\r");
     yield text.slice(start).split(/\r\n?/).join("\n");
   }
-
-  if (decoder) yield decode(decoder);
 }
 
 export function* readLines(file: TextFile): Generator<string, void> {
@@ -127,14 +121,4 @@ export function lineAt(text: string, offset: number): string {
   let line = 1;
   for (let at = text.indexOf("\n"); at >= 0 && at < offset; at = text.indexOf("\n", at + 1)) line++;
   return `line ${line}`;
-}
-
-/** Decodes a chunk, or flushes the decoder if there is none. */
-function decode(decoder: InstanceType<typeof TextDecoder>, chunk?: Uint8Array): string {
-  try {
-    return decoder.decode(chunk, { stream: chunk !== undefined });
-  } catch (cause) {
-    const encoding = decoder.encoding.toUpperCase();
-    throw new SyntaxError(`the text is not valid ${encoding}; save the file as UTF-8`, { cause });
-  }
 }

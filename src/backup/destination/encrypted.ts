@@ -5,6 +5,7 @@ import type { Decrypter, Encrypter } from "age-encryption";
 import { errorMessage, isError } from "../../base/builtins.ts";
 import { fileErrorReason } from "../../base/fileError.ts";
 import { importPackage } from "../../base/loadPackage.ts";
+import { decodeText } from "../../base/text/text.ts";
 import { type Chunks, type Destination, DestinationError } from "./destination.ts";
 import { isEncrypted, withHead, withMethods } from "./plain.ts";
 
@@ -32,12 +33,13 @@ export interface Keys {
  * @throws {DestinationError}
  */
 export async function readKeys(file: string): Promise<Keys> {
-  const bytes = await readFile(file).catch((cause: unknown) => {
+  let lines: readonly string[];
+  try {
+    lines = decodeText(await readFile(file)).split("\n");
+  } catch (cause) {
     const message = `cannot read the key file ${file}: ${fileErrorReason(cause)}`;
     throw new DestinationError("configuration", message, { cause });
-  });
-  // PowerShell redirects output as UTF-16.
-  const lines = bytes.toString(bytes[0] === 0xff ? "utf16le" : "utf8").split("\n");
+  }
 
   const age = await importPackage<typeof import("age-encryption")>("age-encryption");
   const keys = { file, encrypter: new age.Encrypter(), decrypter: new age.Decrypter() };

@@ -1,7 +1,7 @@
 // `quorlet init` and `quorlet join`: read their flags, and prepare the member.
 
 import { readFileSync } from "node:fs";
-import { namingFile } from "../../base/fileError.ts";
+import { readTextFile } from "../../base/text/textFile.ts";
 import { setDefaultProxy } from "../../protocol/net/proxyRules.ts";
 import { errorReason } from "../../server/enrollment/protocol.ts";
 import { expandServer, saveServers } from "../../server/enrollment/serverFile.ts";
@@ -103,7 +103,7 @@ function requireToken({ operands: [operand], settings }: SetupLine): JoinToken {
   if (file !== "" && operand !== undefined) {
     throw usageError("pass TOKEN or --token-file, not both");
   }
-  const text = file === "" ? (operand ?? process.env.QUORLET_JOIN_TOKEN) : readText(file);
+  const text = file === "" ? (operand ?? process.env.QUORLET_JOIN_TOKEN) : readTextFile(file);
   if (!text) {
     throw usageError("a token is required: pass TOKEN, --token-file or QUORLET_JOIN_TOKEN");
   }
@@ -132,12 +132,6 @@ export function selectServers(
     warn(`ignoring --server "${redactTokens(text)}", which must be HOST:PORT or an https URL`);
   }
   return servers.filter(isServerAddress);
-}
-
-/** Windows PowerShell redirects output as UTF-16. */
-function readText(file: string): string {
-  const bytes = namingFile("read", file, () => readFileSync(file));
-  return bytes.toString(bytes[0] === 0xff ? "utf16le" : "utf8");
 }
 
 interface ValidFlags {

@@ -2,7 +2,7 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { isError } from "../../base/builtins.ts";
-import { decodeText, TextEncodingError } from "../../base/text/text.ts";
+import { createDecoder, TextEncodingError } from "../../base/text/text.ts";
 
 /** A file that cannot be used; the message names it. */
 export class CertificateFileError extends Error {
@@ -38,13 +38,17 @@ export function readBytes(path: string): Buffer {
 
 /**
  * The PEM blocks of a file; text around them is ignored.
- * @throws {CertificateFileError} for a block without an end, as in a partly written file.
+ * @throws {CertificateFileError} for an unsupported encoding, or for a block without an end, as in
+ * a partly written file.
  */
 export function pemBlocks(path: string, bytes: Buffer): readonly PemBlock[] {
-  const text = decodeFile(path, bytes);
+  const text = createDecoder(bytes, { fatal: false }).decode(bytes);
   const blocks = completeBlocks(text);
   if (blocks.length < text.split("-----BEGIN ").length - 1) {
     throw new CertificateFileError(path, "a PEM block has no END line");
+  }
+  if (blocks.length === 0 && text.includes("\0") && !startsLikeDer(bytes)) {
+    throw new CertificateFileError(path, new TextEncodingError().message);
   }
   return blocks;
 }
@@ -58,14 +62,7 @@ export function completeBlocks(text: string): readonly PemBlock[] {
   }));
 }
 
-function decodeFile(path: string, bytes: Buffer): string {
-  try {
-    return decodeText(bytes, "latin1");
-  } catch (error) {
-    if (!(error instanceof TextEncodingError)) throw error;
-    throw new CertificateFileError(path, error.message, { cause: error });
-  }
-}
+const startsLikeDer = (bytes: Buffer): boolean => bytes[0] === 0x30;
 
 /** The decoded bytes of a block. */
 export function pemBytes({ text }: PemBlock): Buffer {
@@ -81,7 +78,7 @@ export function readCertificates(path: string): readonly X509Certificate[] {
   const blocks = pemBlocks(path, bytes).filter(({ label }) =>
     /^(X509 |TRUSTED )?CERTIFICATE$/.test(label),
   );
-  if (blocks.length === 0 && bytes[0] !== 0x30) {
+  if (blocks.length === 0 && !startsLikeDer(bytes)) {
     throw new CertificateFileError(path, "the file contains no certificate");
   }
 

@@ -113,13 +113,11 @@ test("an empty flag, variable or Go field for allowed names is a warning", () =>
   }
 });
 
-test("items of the lists that earlier releases enforced are also split, with a warning", () => {
-  const { peerTls, warnings } = configWith('peer-transport-security: {allowed-cn: ["a, b", c]}');
+test("an item of a list is one name, even if it contains a comma", () => {
+  const { peerTls } = configWith('peer-transport-security: {allowed-cn: ["a, b", c]}');
 
-  assert.deepEqual(peerTls, { allowedCn: ["a, b", "c", "a", "b"] });
-  assert.match(warnings.join("\n"), /allowed-cn also admits \["a","b"\]/);
-  assert.deepEqual(clientRule('  allowed-hostname: ["a,b"]', "allowedHostname"), ["a,b", "a", "b"]);
-  assert.doesNotMatch(configWith("  allowed-hostname: [a, b]").warnings.join("\n"), /also admits/);
+  assert.deepEqual(peerTls, { allowedCn: ["a, b", "c"] });
+  assert.deepEqual(clientRule('  allowed-hostname: ["a,b"]', "allowedHostname"), ["a,b"]);
 });
 
 test("restrictions under the names of etcd's Go fields are enforced or refused", () => {

@@ -120,8 +120,10 @@ test("a configuration file is read despite encodings and characters added by edi
     assert.deepEqual(config({ args, file: other }), config({ args, file }), what);
   }
 
-  const { message } = rejection({ args, file: Buffer.from(`\n${file}`, "latin1") });
-  assert.match(message, /^f: line 2 is not UTF-8 but in an older code page/);
+  for (const encoding of ["latin1", "utf16le"] as const) {
+    const { message } = rejection({ args, file: Buffer.from(file, encoding) });
+    assert.match(message, /^f: .*save the file as UTF-8/, encoding);
+  }
 });
 
 test("a configuration file without settings is reported", () => {

@@ -110,7 +110,7 @@ test("an unusable certificate file is rejected with an error that names it", { s
     [() => readPair(junk, key), /junk: the file contains no certificate$/],
     [() => readPair(damaged, key), /damaged: the file contains a malformed certificate$/],
     [() => readPair(cut, key), /cut: a PEM block has no END line$/],
-    [() => readPair(utf32, key), /utf32: the file is UTF-32: save it as UTF-8$/],
+    [() => readPair(utf32, key), /utf32: .*save the file as UTF-8$/],
     [() => RevocationLists.read(half), /half: a PEM block has no END line$/],
     [() => readPair(cert, cert), /own\.crt: the file contains no private key in PEM$/],
     [() => readPair(cert, pkcs8), /pkcs8: the private key is encrypted/],
