@@ -1,6 +1,7 @@
 // Avoids a defect of Node 25 and later that aborts the process (nodejs/node issue 66870).
 // The V8 check that aborts is still present in Node 26.15, so the flag has no upper version limit.
 // It has no measurable cost.
+import { setV8Flag } from "./setV8Flag.ts";
 
 const { node, bun, deno } = process.versions;
 const hasFastApiDefect = Number.parseInt(node, 10) >= 25 && !bun && !deno;
@@ -19,5 +20,5 @@ export function disableFastApiCalls(): void {
   const threads = process.getBuiltinModule("node:worker_threads");
   if (threads.getEnvironmentData(isDisabledKey) === true) return;
   threads.setEnvironmentData(isDisabledKey, true);
-  process.getBuiltinModule("node:v8").setFlagsFromString("--no-turbo-fast-api-calls");
+  setV8Flag("--no-turbo-fast-api-calls");
 }

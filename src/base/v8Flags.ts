@@ -1,8 +1,8 @@
 // The V8 flags of a process that is only a server. Programs that embed a cluster keep their own.
-import { setFlagsFromString } from "node:v8";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
 import { disableFastApiCalls } from "./fastApiCalls.ts";
 import { supportedMemoryBytes } from "./memory/memoryLimits.ts";
+import { setV8Flag } from "./setV8Flag.ts";
 
 /** Each profile needs its own bytecode, which .deploy/cache-bytecode stores under this name. */
 type FlagProfile = "standard" | "small";
@@ -30,18 +30,18 @@ export function tuneThreads(memoryBytes = Number.POSITIVE_INFINITY): void {
 
   // These delay the first collections of each new thread. Four times these sizes cost up to 30 MiB
   // more per member, and saved no CPU.
-  setFlagsFromString("--initial-old-space-size=64");
-  setFlagsFromString(`--min-semi-space-size=${profile === "small" ? 1 : 4}`);
+  setV8Flag("--initial-old-space-size=64");
+  setV8Flag(`--min-semi-space-size=${profile === "small" ? 1 : 4}`);
   // IdleMemory calls `gc`.
-  setFlagsFromString("--expose-gc");
+  setV8Flag("--expose-gc");
   disableFastApiCalls();
 
   // Node 20 optimizes each tiny function almost at once, and again within its callers, while large
   // ones wait very long. With these flags, size hardly counts. Later versions use other rules.
   if (process.versions.v8.startsWith("11.")) {
-    setFlagsFromString("--max-bytecode-size-for-early-opt=0");
-    setFlagsFromString("--ticks-before-optimization=5");
-    setFlagsFromString("--bytecode-size-allowance-per-tick=1100");
+    setV8Flag("--max-bytecode-size-for-early-opt=0");
+    setV8Flag("--ticks-before-optimization=5");
+    setV8Flag("--bytecode-size-allowance-per-tick=1100");
   }
 }
 
@@ -50,5 +50,5 @@ export function tuneThreads(memoryBytes = Number.POSITIVE_INFINITY): void {
  * survive a collection. That costs 15 MiB with 1,000 tunnels.
  */
 export function keepYoungGenerationSmall(): void {
-  setFlagsFromString("--semi-space-growth-factor=1");
+  setV8Flag("--semi-space-growth-factor=1");
 }

@@ -4,10 +4,11 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { pathToFileURL } from "node:url";
 import { Child } from "../../bench/harness/child.ts";
 import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
-import { serverEntry } from "../support/paths.ts";
+import { projectRoot, serverEntry } from "../support/paths.ts";
 
 const probe = join(tempDir(), "probe.cjs");
 writeFileSync(
@@ -104,5 +105,24 @@ test("each flag is set once, and a small memory limit selects a small young gene
       flags.filter((flag) => flag.includes("semi-space")),
       [`--min-semi-space-size=${semiSpaceMib}`],
     );
+  }
+});
+
+test("a cluster and the commands start in a process whose V8 flags are frozen", async () => {
+  const library = pathToFileURL(join(projectRoot, ".build/src/quorlet.js"));
+  const program = `const { Cluster } = await import(${JSON.stringify(library)});
+    const cluster = await Cluster.start({ members: 1 });
+    await cluster.close();`;
+  const dev = ["dev", "--memory", "--members=1", "--client-ports=0", "--", process.execPath, "-v"];
+
+  for (const args of [
+    ["--input-type=module", "-e", program],
+    [serverEntry, ...dev],
+  ]) {
+    const child = new Child({
+      command: process.execPath,
+      args: ["--freeze-flags-after-init", ...args],
+    });
+    assert.equal(await child.ended({ timeoutMs: 60_000 }), "ended with 0", child.output);
   }
 });
