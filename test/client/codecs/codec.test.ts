@@ -19,7 +19,6 @@ const stored = (value: Bytes): KeyValue =>
 
 test("a schema transform is applied only once", () => {
   const rows: readonly { schema: z.ZodType; input: unknown; output: unknown }[] = [
-    { schema: z.number().transform((seconds) => seconds * 1000), input: 5, output: 5000 },
     { schema: z.string().transform((text) => text.split(",")), input: "a,b", output: ["a", "b"] },
     { schema: z.string().transform((text) => BigInt(text)), input: "7", output: 7n },
     { schema: z.coerce.date(), input: new Date(5), output: new Date(5) },
@@ -27,11 +26,6 @@ test("a schema transform is applied only once", () => {
       schema: z.looseObject({}).transform((all) => new Set(Object.keys(all))),
       input: { a: 1 },
       output: new Set(["a"]),
-    },
-    {
-      schema: z.custom<number[]>().transform((list) => list.reverse()),
-      input: [1, 2],
-      output: [2, 1],
     },
   ];
 
@@ -105,19 +99,49 @@ test("a RegExp that would be read back as another one is rejected", () => {
   assert.throws(() => codec.encode(rule), /RegExp in the field "pattern"/);
 });
 
-test("only the first write of a converted field causes a warning", (t) => {
-  const { mock } = t.mock.method(process, "emitWarning", () => {});
+test("a schema that would convert its own output again can read, but needs the inverse to write", () => {
+  const ms = z.number().transform((seconds) => seconds * 1000);
   const tags = z.string().transform((text) => text.split(","));
-  const fields = z.object({ tags, delay: z.number().transform((seconds) => seconds * 1000) });
-  const codec = json(fields.transform((show) => ({ count: show.tags.length, ...show })));
-  const show = stored('{"tags":"a,b","delay":5}').as(codec);
+  class Show {
+    readonly delay: number;
+    constructor(delay: number) {
+      this.delay = delay;
+    }
+  }
 
-  for (const delay of [5, 6]) codec.encode({ ...show, tags: "a", delay });
-  assert.equal(mock.callCount(), 0);
+  const rows: readonly [z.ZodType, input: unknown, subject: string][] = [
+    [ms, 5, "this value"],
+    [z.string().transform((path) => `${path}/`), "a", "this value"],
+    [z.coerce.date().transform((at) => new Date(+at + 1)), 5, "this value"],
+    [z.custom<number[]>().transform((list) => list.reverse()), [1, 2], 'field "0"'],
+    [z.array(z.string()).transform((list) => [...list, "end"]), ["a"], 'field "2"'],
+    [z.object({ all: z.array(z.object({ ms })) }), { all: [{ ms: 5 }] }, 'field "all.0.ms"'],
+    [z.object({ tags, delay: ms }), { tags: "a,b", delay: 5 }, 'field "delay"'],
+    [z.object({ id: z.coerce.bigint(), delay: ms }), { id: "1", delay: 5 }, 'field "delay"'],
+    [z.object({ delay: ms }).transform(({ delay }) => new Show(delay)), { delay: 5 }, '"delay"'],
+    [z.object({ id: z.number().default(Math.random), delay: ms }), { delay: 5 }, 'field "delay"'],
+    [z.object({ s: ms.default(1) }).transform(({ s }) => ({ ms: s })), { s: 5 }, 'field "ms"'],
+  ];
 
-  for (const tags of ["a", "b"]) assert.match(`${codec.encode({ ...show, tags })}`, /:5000/);
-  assert.equal(mock.callCount(), 1);
-  assert.match(`${mock.calls[0]?.arguments[0]}`, /^value\.delay .*json\(schema, schema\.encode\)/);
+  for (const [schema, input, subject] of rows) {
+    const codec = json(schema);
+    assert.notEqual(stored(JSON.stringify(input)).as(codec), undefined);
+    const message = new RegExp(`${subject} again .*json\\(schema, inverse\\)`);
+    assert.throws(() => codec.encode(input), { name: "TypeError", message });
+  }
+});
+
+test("a field that the schema generates does not count as converted", () => {
+  let clock = 0;
+  // Like a clock, it advances only between some of the calls.
+  const now = (): number => Math.floor(clock++ / 5);
+  const tags = z.string().transform((text) => text.split(","));
+  const codec = json(z.object({ tags }).transform((fields) => ({ ...fields, at: now() })));
+
+  for (let start = 0; start < 5; start++) {
+    clock = start;
+    assert.equal(codec.encode({ tags: "a,b" }), '{"tags":"a,b"}');
+  }
 });
 
 test("with the inverse conversion, a codec writes the type that it reads", () => {

@@ -2,84 +2,28 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { z } from "zod";
-import { type Client, json, type Transaction } from "../../../src/quorlet.ts";
+import { json } from "../../../src/quorlet.ts";
 import { withEachServer } from "../../support/servers/clientServers.ts";
 import { contentsOf, namespacesOf } from "./support.ts";
-
-let fieldCount = 0;
 
 withEachServer(({ client: root }) => {
   const spaceWith = namespacesOf(root);
 
-  test("a field that is written as it was read causes one warning, unless the codec has the inverse", async (t) => {
-    const { mock } = t.mock.method(process, "emitWarning", () => {});
+  test("a converted field is written back only if the codec has the inverse", async () => {
     const client = await spaceWith();
     const toFraction = { decode: (n: number) => n / 100, encode: (n: number) => n * 100 };
-    const schema = z.record(z.string(), z.codec(z.number(), z.number(), toFraction));
-    const first = json(schema);
-    const second = json(schema);
-    const custom = {
-      encode: (value: unknown) => JSON.stringify(value),
-      decode: (bytes: Uint8Array) => schema.parse(JSON.parse(new TextDecoder().decode(bytes))),
-    };
-    const copy = async (from: Client | Transaction, codec: typeof first) =>
-      from.put("a", codec.encode({ ...(await from.get("a"))?.as(codec) }));
-    const withInverse = { codec: json(schema, schema.encode) };
+    const schema = z.object({ rollout: z.codec(z.number(), z.number(), toFraction), n: z.int() });
+    const increment = (old?: z.output<typeof schema>) => old && { ...old, n: old.n + 1 };
+    await client.put("a", '{"rollout":100,"n":0}');
 
-    const writes: {
-      write: (field: string) => Promise<unknown>;
-      stored: number;
-      warnings: number;
-    }[] = [
-      {
-        write: () => client.modify("a", (old) => old, { codec: json(schema) }),
-        stored: 1,
-        warnings: 1,
-      },
-      {
-        write: () => client.modify("a", (old) => ({ ...old }), { codec: custom }),
-        stored: 1,
-        warnings: 1,
-      },
-      { write: () => client.transaction((tx) => copy(tx, first)), stored: 1, warnings: 1 },
-      { write: () => copy(client, second), stored: 1, warnings: 1 },
-      { write: () => client.modify("a", (old) => old, withInverse), stored: 100, warnings: 0 },
-      {
-        write: (field) => client.modify("a", () => ({ [field]: 0.01 }), withInverse),
-        stored: 1,
-        warnings: 0,
-      },
-    ];
+    await assert.rejects(
+      client.modify("a", increment, { codec: json(schema) }),
+      /^TypeError: .*"rollout".*inverse/,
+    );
+    assert.equal(await contentsOf(client), 'a={"rollout":100,"n":0}');
 
-    for (const { write, stored, warnings } of writes) {
-      // A process reports each field once.
-      const field = `rollout${++fieldCount}`;
-      mock.resetCalls();
-      for (let i = 0; i < 2; i++) {
-        await client.put("a", `{"${field}":100}`);
-        await write(field);
-        assert.deepEqual((await client.get("a"))?.json(), { [field]: stored });
-        const named = mock.calls.filter((call) => `${call.arguments[0]}`.includes(field));
-        assert.equal(named.length, warnings, `${write}`);
-      }
-    }
-  });
-
-  test("modify accepts a value that was converted back and resembles the output", async (t) => {
-    t.mock.method(process, "emitWarning", () => {});
-    const client = await spaceWith();
-    await client.put("holds", "[1,60]");
-    await client.modify("holds", (holds) => holds?.slice(1).map((seconds) => seconds / 60), {
-      codec: json(z.array(z.number().transform((minutes) => minutes * 60))),
-    });
-
-    const long = "x".repeat(100);
-    await client.put("path", `"${long}"`);
-    await client.modify("path", (path) => path?.replace("/", "y"), {
-      codec: json(z.string().transform((path) => `${path}/`)),
-    });
-
-    assert.equal(await contentsOf(client), `holds=[60] path="${long}y"`);
+    await client.modify("a", increment, { codec: json(schema, schema.encode) });
+    assert.equal(await contentsOf(client), 'a={"rollout":100,"n":1}');
   });
 
   test("modify accepts codecs that normalize, derive or convert in both directions", async () => {
