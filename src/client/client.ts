@@ -35,10 +35,10 @@ import {
 } from "./kv/usage.ts";
 import { Maintenance } from "./maintenance.ts";
 import { describe } from "./numbers.ts";
-import { callOptions, rejectCondition } from "./options.ts";
+import { callOptions } from "./options.ts";
 import { KeyTurns } from "./transaction/keyTurns.ts";
 import { named, unaryCall } from "./unaryCall.ts";
-import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
+import { warnUnknownOptions } from "./unknownOptions.ts";
 import { WatchPool } from "./watch/watchPool.ts";
 
 /** A client. A call fails with a `CallError`, or a TypeError or RangeError for a bad argument. */
@@ -96,8 +96,7 @@ export class Client extends CoordinationClient implements Disposable {
     range: KeyRange,
     options: RevertOptions | RevertToTimeOptions,
   ): Promise<RevertResult> {
-    rejectCondition("client.revert", options);
-    checkWriteOptions("client.revert", options, revertOptions);
+    warnUnknownOptions("client.revert", options, revertOptions);
 
     const keys = snapshotRange(range);
     const reverted = withTimeout(options, async (wait) => {

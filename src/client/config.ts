@@ -24,7 +24,7 @@ import { type Bytes, toBytes } from "./kv/requests.ts";
 import { parsed } from "./kv/results.ts";
 import { callOptions } from "./options.ts";
 import { unaryCall } from "./unaryCall.ts";
-import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
+import { warnUnknownOptions } from "./unknownOptions.ts";
 
 export type { SettingName };
 
@@ -88,9 +88,8 @@ function createSender<Action extends string>(
 ): Send<Action> {
   return (action, request, options) => {
     const name = `${group}.${action}`;
+    warnUnknownOptions(name, options, callOptions);
     const isWrite = action !== "list";
-    if (isWrite) checkWriteOptions(name, options, callOptions);
-    else warnUnknownOptions(name, options, callOptions);
     return unaryCall(channel, { path: paths[action], name, isWrite }, request, options);
   };
 }
@@ -207,7 +206,7 @@ export class Quotas {
 
 /** @throws {RangeError | TypeError} @internal */
 export function parseQuotaLimits(limits: QuotaLimits): Omit<QuotaRequest, "prefix"> {
-  checkWriteOptions("quotas.set", limits, { bytes: true, keys: true });
+  warnUnknownOptions("quotas.set", limits, { bytes: true, keys: true });
   if (limits?.bytes === undefined && limits?.keys === undefined) {
     throw new RangeError(`bytes or keys must be given, as a limit or as "${off}"`);
   }

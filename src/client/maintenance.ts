@@ -25,9 +25,9 @@ import { type IterationOptions, withItemTimeout } from "./connection/retry.ts";
 import { parsed, serializable } from "./kv/results.ts";
 import { readServerStream } from "./messages.ts";
 import { checkOptionalInteger } from "./numbers.ts";
-import { addMemberOptions, callOptions, onlyCallOptions, waitOptions } from "./options.ts";
+import { addMemberOptions, callOptions, waitOptions } from "./options.ts";
 import { nameFailure, unaryCall } from "./unaryCall.ts";
-import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
+import { warnUnknownOptions } from "./unknownOptions.ts";
 
 /** An alarm for a member whose store is full or corrupt. */
 export interface Alarm {
@@ -67,9 +67,8 @@ export class Maintenance {
       readonly learner?: boolean;
     } & CallOptions = {},
   ): Promise<readonly ClusterMember[]> {
-    checkWriteOptions("MemberAdd", given, addMemberOptions);
-    const { learner = false } = given;
-    const options = onlyCallOptions(given);
+    warnUnknownOptions("MemberAdd", given, addMemberOptions);
+    const { learner = false, ...options } = given;
 
     const request = encodeMemberAddRequest(this.#writer, { peerUrls, isLearner: learner });
     const response = await this.#call("MemberAdd", request, options);
@@ -170,7 +169,7 @@ export class Maintenance {
   }
 
   #call(name: string, request: Uint8Array, options?: CallOptions): Promise<Uint8Array> {
-    checkWriteOptions(name, options, callOptions);
+    warnUnknownOptions(name, options, callOptions);
     const service = name.startsWith("Member") ? "Cluster" : "Maintenance";
     const path = `/etcdserverpb.${service}/${name}`;
     return unaryCall(this.#channel, { path, name, isWrite: true }, request, options);

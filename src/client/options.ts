@@ -4,19 +4,8 @@
 import type { CallOptions, ClientOptions } from "./connection/channel.ts";
 import { defaultBatchChannelLimits } from "./connection/channelLimits.ts";
 import type { SocketOptions } from "./connection/socketChannel.ts";
-import {
-  type DeleteOptions,
-  type KeyRange,
-  type PutOptions,
-  parseKeyRange,
-  type RangeOptions,
-} from "./kv/requests.ts";
-import {
-  checkWriteOptions,
-  type OptionsOf,
-  type OptionTable,
-  rejectOptions,
-} from "./unknownOptions.ts";
+import type { DeleteOptions, PutOptions, RangeOptions } from "./kv/requests.ts";
+import { type OptionsOf, type OptionTable, warnUnknownOptions } from "./unknownOptions.ts";
 
 export const readOptions = { revision: true, serializable: true, keysOnly: true } as const;
 export const filterOptions = {
@@ -57,10 +46,9 @@ export const compactOptions: OptionTable = { physical: true, ...callOptions };
 export const addMemberOptions: OptionTable = { learner: true, ...callOptions };
 export const timeToLiveOptions: OptionTable = { keys: true, ...callOptions };
 
-const limits: OptionTable = {
-  ...Object.fromEntries(Object.keys(defaultBatchChannelLimits).map((name) => [name, true])),
-  idleTimeoutMs: true,
-};
+const limits: OptionTable = Object.fromEntries(
+  Object.keys(defaultBatchChannelLimits).map((name) => [name, true]),
+);
 export const clientOptions: OptionsOf<ClientOptions & Pick<SocketOptions, "limits">> = {
   user: true,
   password: true,
@@ -70,30 +58,12 @@ export const clientOptions: OptionsOf<ClientOptions & Pick<SocketOptions, "limit
 };
 export const socketOptions: OptionsOf<SocketOptions> = { ...clientOptions, headers: true };
 
-/** A write that ignored the option `if` of a transaction would not be protected by it. */
-export function rejectCondition(method: string, options: unknown): void {
-  if (Object(options).if) {
-    rejectOptions(method, options, ["if"], "use txn().if() or client.transaction");
-  }
-}
+export const rejectCondition = (method: string, options: unknown): void =>
+  warnUnknownOptions(method, { if: Object(options).if }, callOptions);
 
-const selections = ["limit", ...Object.keys(filterOptions)];
-
-/**
- * Rejects a read's limit and filters, since ignoring them would delete more than the read shows.
- */
-export function checkDeleteOptions(
+export const checkDeleteOptions = (
   method: string,
-  range: KeyRange,
+  _range: unknown,
   options: unknown,
   table: OptionTable,
-): void {
-  if (typeof range !== "string" && parseKeyRange(range).rangeEnd.length > 0) {
-    rejectOptions(method, options, selections, "this method deletes the whole range");
-  }
-  checkWriteOptions(method, options, table);
-}
-
-/** Keeps only the call options, so that a method that forwards them causes no second warning. */
-export const onlyCallOptions = (options: CallOptions): CallOptions =>
-  Object.fromEntries(Object.entries(options).filter(([name]) => Object.hasOwn(callOptions, name)));
+): void => warnUnknownOptions(method, options, table);

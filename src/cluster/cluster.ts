@@ -63,8 +63,8 @@ export class Cluster implements AsyncDisposable {
 
   /**
    * Starts a cluster in this process and resolves when it accepts writes. Startup times out only
-   * after two minutes without progress. An unknown option causes a process warning.
-   * @throws {RangeError} if an option has an invalid value.
+   * after two minutes without progress.
+   * @throws {TypeError} for an unknown option, and a RangeError if an option has an invalid value.
    * @throws {StartError} or `DataDirError` if a port or directory cannot be used. All threads are
    * stopped in that case.
    * @example

@@ -1,9 +1,9 @@
-// Invalid ranges and conditions throw before anything is sent, and unknown options warn once.
+// Invalid ranges, conditions and options throw before anything is sent.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BatchChannel } from "../../src/client/connection/batchChannel.ts";
 import { parseKeyRange } from "../../src/client/kv/requests.ts";
-import { Client, compare, connect, type KeyRange, op } from "../../src/quorlet.ts";
+import { Client, Cluster, compare, connect, type KeyRange, op } from "../../src/quorlet.ts";
 import { keySpace, testCluster } from "../../src/testing.ts";
 
 /** Passes a value as JavaScript would, without a type check. */
@@ -27,6 +27,7 @@ test("invalid ranges and conditions throw a TypeError and send nothing", async (
     { prefix: "a", from: "ab" },
     { prefix: "a", form: "ab" },
     { prefix: "a", key: "ab" },
+    { prefix: "a", limit: 1 },
     { from: "a", to: undefined },
     { from: "a", to: null },
     { from: "a", to: "" },
@@ -57,7 +58,7 @@ test("invalid ranges and conditions throw a TypeError and send nothing", async (
       for (const range of ranges) {
         await assert.rejects(
           async () => call(untyped(range)),
-          /^TypeError: .*(received|did you mean)/,
+          /^TypeError: .*(received|did you mean|expected)/,
           `${call} ${JSON.stringify(range)}`,
         );
       }
@@ -107,11 +108,8 @@ test("invalid ranges and conditions throw a TypeError and send nothing", async (
     () => root.txn().commit(dryRun),
     () => op.delete("k", dryRun),
   ]) {
-    await assert.rejects(async () => call(), /^TypeError: .*has no dry run/);
+    await assert.rejects(async () => call(), /^TypeError: .*unknown option "dryRun"/);
   }
-
-  t.mock.method(process, "emitWarning", () => {});
-  assert.deepEqual(op.put("k", "v", untyped({ dryRun: false, value: "v" })), op.put("k", "v"));
 
   assert.throws(() => root.watch("k", { filters: [untyped("delete")] }), /noDelete/);
 
@@ -143,16 +141,8 @@ test("option values match in any letter case, and null selects the default", asy
   }
 });
 
-test("an unknown option warns once with a suggestion, and valid options never warn", async (t) => {
-  const warnings: string[] = [];
-  t.mock.method(process, "emitWarning", (message: string) => warnings.push(message));
-
-  const run = await testCluster(t, untyped({ datadir: "x", requests: { txnOpMax: 5 } }));
-  assert.deepEqual(warnings.splice(0), [
-    'testCluster: unknown option "datadir"; did you mean "dataDir"?',
-    'Cluster.start: unknown option "requests.txnOpMax"; did you mean "requests.txnOpsMax"?',
-  ]);
-
+test("the error for an unknown option suggests the right name", async (t) => {
+  const run = await testCluster(t);
   const client = run.client();
   const { endpoints } = run.cluster;
   const timeout = untyped({ timeout: 1, retryForMs: 1 });
@@ -164,18 +154,17 @@ test("an unknown option warns once with a suggestion, and valid options never wa
     ["limits.timeoutMsDefault", () => connect(endpoints, timeout).close()],
     [
       "limits.idleTimeoutMs",
-      () =>
-        connect(endpoints, {
-          limits: untyped({ idleTimeout: 1, idleTimeoutMs: 900, silenceMsMax: 900 }),
-        }).close(),
+      () => connect(endpoints, { limits: untyped({ idleTimeout: 1 }) }).close(),
     ],
     ["timeoutMs", () => client.maintenance.alarms(timeout)],
     ["user", () => run.cluster.client(untyped({ username: "ann" }))],
     ["lease", () => client.create("k", "v", untyped({ leaseId: 1n, previous: true }))],
-    [
-      "revision",
-      () => assert.rejects(client.update("k", "v", untyped({ modRevision: 1 })), TypeError),
-    ],
+    ["revision", () => client.update("k", "v", untyped({ modRevision: 1 }))],
+    ["tls", () => connect(endpoints, untyped({ ssl: {} })).close()],
+    ["learner", () => client.maintenance.addMember(["http://a:1"], untyped({ isLearner: true }))],
+    ["dataDir", () => Cluster.start(untyped({ datadir: "x" }))],
+    ["requests.txnOpsMax", () => testCluster(t, untyped({ requests: { txnOpMax: 5 } }))],
+    ["users", () => testCluster(t, untyped({ user: {} }))],
     ["previous", () => op.delete("k", untyped({ prev_kv: true }))],
     ["keysOnly", () => client.scan("k", untyped({ keyOnly: true })).next()],
     ["from", () => client.watch("k", untyped({ startRevision: 1 })).close()],
@@ -184,13 +173,14 @@ test("an unknown option warns once with a suggestion, and valid options never wa
   ];
 
   for (const [intended, call] of rows) {
-    await call();
-    await call();
-    assert.deepEqual(
-      warnings.splice(0).map((text) => text.split("; ")[1]),
-      [`did you mean "${intended}"?`],
-    );
+    const message = new RegExp(`: unknown option ".+"; did you mean "${intended}"\\?$`);
+    await assert.rejects(async () => call(), { name: "TypeError", message });
   }
+});
+
+test("the test kit rejects options in place of the test context", async () => {
+  await assert.rejects(testCluster(untyped({ members: 3 })), /testCluster\(undefined, options\)/);
+  await assert.rejects(keySpace(untyped({ seed: {} })), /keySpace\(undefined, options\)/);
 });
 
 test("dryRun does not revoke a lease or publish a leader's value", async (t) => {
@@ -198,19 +188,9 @@ test("dryRun does not revoke a lease or publish a leader's value", async (t) => 
   const leadership = await client.election("e").campaign("old", { ttl: 600 });
   const dryRun = untyped({ dryRun: true });
 
-  await assert.rejects(leadership.proclaim("new", dryRun), /has no dry run/);
-  await assert.rejects(async () => leadership.lease.revoke(dryRun), /has no dry run/);
+  await assert.rejects(leadership.proclaim("new", dryRun), /unknown option "dryRun"/);
+  await assert.rejects(async () => leadership.lease.revoke(dryRun), /unknown option "dryRun"/);
 
   assert.equal((await client.get(leadership.key))?.text(), "old");
   await leadership.resign();
-});
-
-test("addMember suggests learner for etcd's isLearner", async (t) => {
-  const warnings: string[] = [];
-  t.mock.method(process, "emitWarning", (message: string) => warnings.push(message));
-  using client = new Client(new BatchChannel());
-  const options = untyped({ isLearner: true, signal: AbortSignal.abort() });
-
-  await assert.rejects(client.maintenance.addMember(["http://127.0.0.1:1"], options));
-  assert.deepEqual(warnings, ['MemberAdd: unknown option "isLearner"; did you mean "learner"?']);
 });

@@ -51,7 +51,7 @@ async function createObjects(client: Client) {
 /** These methods send no request. */
 const localMethods = [
   ...["namespace", "on", "close", "election", "fullKey"].map((name) => `client.${name}`),
-  ...["stopKeepAlive", "letGo", "toJSON", "onRenewed", "onLost"].map((name) => `lease.${name}`),
+  ...["stopKeepAlive", "toJSON", "onRenewed", "onLost"].map((name) => `lease.${name}`),
 ];
 
 test("every method reports a rejected request as a CallError", async () => {
@@ -237,6 +237,38 @@ test("withLock rejects with the reason of its own lost lock, and names that lock
   assert.deepEqual(operations, ['withLock "a"', 'withLock "b"']);
   assert.ok(locks.every(({ lost }) => errors.includes(lost.reason)));
   assert.equal(lease.lost.reason.operation, "");
+});
+
+test("withLock rejects with the reason of a lost lock, whatever the function throws then", async () => {
+  await using cluster = await startCluster({ members: 1 });
+  const client = cluster.client();
+  const own = new Error("the job has failed");
+  const inDoubt = new CallError(StatusCode.canceled, "aborted", {
+    reason: "aborted",
+    maybeApplied: true,
+  });
+  const rows: readonly [(signal: AbortSignal) => Promise<unknown>, maybeApplied: boolean][] = [
+    [(signal) => client.get("key", { signal }), false],
+    [(signal) => once(new EventTarget(), "never", { signal }), false],
+    [() => Promise.reject(own), false],
+    [() => Promise.reject(inDoubt), true],
+  ];
+
+  for (const [work, maybeApplied] of rows) {
+    let reason: unknown;
+    const run = async ({ lease, lost }: Lock): Promise<void> => {
+      await Promise.all([once(lost, "abort"), cluster.client().revokeLease(lease.id)]);
+      reason = lost.reason;
+      await work(lost);
+    };
+
+    const error = await failureOf(client.withLock("job", run, { ttl }));
+    assert.equal(error, reason);
+    assert.equal(error.maybeApplied, maybeApplied);
+  }
+
+  const failing = client.withLock("job", () => Promise.reject(own));
+  await assert.rejects(failing, (error) => error === own);
 });
 
 test("a compacted watch and a rejected change of the members are CallErrors", async () => {

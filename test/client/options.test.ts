@@ -1,162 +1,144 @@
-// Every method of the client, of a transaction and of a helper supports an option or reports it.
+// Every method of the client, of a transaction and of a helper supports an option or rejects it.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Client, compare, EtcdError, op, type Transaction } from "../../src/quorlet.ts";
 import { keySpace } from "../../src/testing.ts";
 
-/** The arguments before the options, and the options that must cause a TypeError. */
-type Row = readonly [args: readonly unknown[], rejected?: string];
-
 interface Subject {
   readonly target: object;
-  readonly methods: Readonly<Record<string, Row>>;
+  /** The arguments that precede the options of each method. */
+  readonly methods: Readonly<Record<string, readonly unknown[]>>;
   /** Accessors, functions that are often passed as callbacks, and internal methods. */
   readonly withoutOptions?: string;
 }
-
-const values: Readonly<Record<string, unknown>> = {
-  dryRun: true,
-  if: compare("k").version("=", 1),
-  ttl: 60,
-  revision: 1,
-  at: "1s",
-  limit: 1,
-  order: "descend",
-  maxModRevision: 1,
-  ignoreValue: true,
-  ignoreLease: true,
-};
 
 async function subjectsOf(client: Client, tx: Transaction): Promise<readonly Subject[]> {
   const range = { prefix: "k" };
   const run = () => undefined;
   const urls = ["http://127.0.0.1:1"];
   const election = client.election("election");
-  const deletion = "dryRun limit maxModRevision";
-  const plain: Row = [[]];
-  const write: Row = [[], "dryRun"];
 
   return [
     {
       target: client,
       methods: {
-        get: [["k"]],
-        getAll: [[range]],
-        pages: [[range]],
-        scan: [[range]],
-        follow: [[range]],
-        watch: [[range]],
-        history: [["k"]],
-        revisionAt: [["1s"]],
-        historyId: plain,
-        usage: [["k"]],
-        put: [["k", "v"], "dryRun if"],
-        create: [["k", "v"], "dryRun if"],
-        update: [["k", "v"], "dryRun if"],
-        delete: [[range], `${deletion} if`],
-        revert: [[range], "if"],
-        compact: [[1], "dryRun"],
-        txn: [[], "dryRun if"],
-        transaction: [[run], "dryRun"],
-        modify: [["k", run], "dryRun"],
-        lease: plain,
-        leases: plain,
-        keepLease: [[1n]],
-        renewLease: [[1n]],
-        revokeLease: [[1n], "dryRun"],
-        timeToLive: [[1n]],
-        lock: [["l"]],
-        tryLock: [["l"]],
-        withLock: [["l", run]],
-        election: [["e"]],
-        register: [["r", "v"], "dryRun"],
-        view: [["k"]],
-        namespace: [["n/"]],
-        memberList: plain,
-        status: plain,
-        on: [["connection", run]],
+        get: ["k"],
+        getAll: [range],
+        pages: [range],
+        scan: [range],
+        follow: [range],
+        watch: [range],
+        history: ["k"],
+        revisionAt: ["1s"],
+        historyId: [],
+        usage: ["k"],
+        put: ["k", "v"],
+        create: ["k", "v"],
+        update: ["k", "v"],
+        delete: [range],
+        revert: [range],
+        compact: [1],
+        txn: [],
+        transaction: [run],
+        modify: ["k", run],
+        lease: [],
+        leases: [],
+        keepLease: [1n],
+        renewLease: [1n],
+        revokeLease: [1n],
+        timeToLive: [1n],
+        lock: ["l"],
+        tryLock: ["l"],
+        withLock: ["l", run],
+        election: ["e"],
+        register: ["r", "v"],
+        view: ["k"],
+        namespace: ["n/"],
+        memberList: [],
+        status: [],
+        on: ["connection", run],
       },
       withoutOptions: "close fullKey",
     },
     {
       target: tx,
       methods: {
-        get: [["k"], "revision at"],
-        getAll: [[range], "revision at order maxModRevision"],
-        put: [["k", "v"], "dryRun ignoreValue ignoreLease"],
-        delete: [[range], deletion],
+        get: ["k"],
+        getAll: [range],
+        put: ["k", "v"],
+        delete: [range],
       },
       withoutOptions: "settle end keyChangedSince finalConditions",
     },
     {
       target: op,
       methods: {
-        get: [[range], "at"],
-        put: [["k", "v"], "dryRun ttl"],
-        delete: [[range], deletion],
-        txn: [[client.txn()], "dryRun"],
+        get: [range],
+        put: ["k", "v"],
+        delete: [range],
+        txn: [client.txn()],
       },
     },
     {
       target: client.txn(),
-      methods: { commit: [[], "dryRun if"] },
+      methods: { commit: [] },
       withoutOptions: "if then else",
     },
     {
       target: client.maintenance,
       methods: {
-        addMember: [[urls], "dryRun"],
-        updateMember: [[1n, urls], "dryRun"],
-        removeMember: [[1n], "dryRun"],
-        promoteMember: [[1n], "dryRun"],
-        moveLeader: [[1n], "dryRun"],
-        disarm: [[{ memberId: 1n, kind: "noSpace" }], "dryRun"],
-        defragment: write,
-        alarms: write,
-        hash: [[0], "dryRun"],
-        snapshot: plain,
+        addMember: [urls],
+        updateMember: [1n, urls],
+        removeMember: [1n],
+        promoteMember: [1n],
+        moveLeader: [1n],
+        disarm: [{ memberId: 1n, kind: "noSpace" }],
+        defragment: [],
+        alarms: [],
+        hash: [0],
+        snapshot: [],
       },
     },
     {
       target: client.config,
       methods: {
-        list: plain,
-        get: [["retention"]],
-        set: [["retention", "1h"], "dryRun"],
-        unset: [["retention"], "dryRun"],
+        list: [],
+        get: ["retention"],
+        set: ["retention", "1h"],
+        unset: ["retention"],
       },
     },
     {
       target: client.quotas,
-      methods: { list: plain, set: [["k", { keys: 1 }], "dryRun"], remove: [["k"], "dryRun"] },
+      methods: { list: [], set: ["k", { keys: 1 }], remove: ["k"] },
     },
     {
       target: client.watch("k"),
-      methods: { ready: plain, batches: plain },
+      methods: { ready: [], batches: [] },
       withoutOptions: "close request onCreated onEvents onProgress onFailed",
     },
     {
       target: await client.lease({ ttl: 600 }),
-      methods: { timeToLive: plain, revoke: write },
-      withoutOptions: "stopKeepAlive letGo toJSON onRenewed onLost",
+      methods: { timeToLive: [], revoke: [] },
+      withoutOptions: "stopKeepAlive toJSON onRenewed onLost",
     },
-    { target: await client.lock("lock", { ttl: 600 }), methods: { unlock: plain } },
+    { target: await client.lock("lock", { ttl: 600 }), methods: { unlock: [] } },
     {
       target: election,
-      methods: { campaign: [["v"]], lead: [["v", run], "dryRun"], leader: plain, observe: plain },
+      methods: { campaign: ["v"], lead: ["v", run], leader: [], observe: [] },
     },
     {
       target: await election.campaign("v", { ttl: 600 }),
-      methods: { proclaim: [["v"], "dryRun"], resign: plain },
+      methods: { proclaim: ["v"], resign: [] },
     },
-    { target: election.lead("v", run), methods: { close: plain } },
+    { target: election.lead("v", run), methods: { close: [] } },
     {
       target: await client.register("registered", "v"),
-      methods: { update: [["v"], "dryRun"], close: plain },
+      methods: { update: ["v"], close: [] },
     },
     {
       target: await client.view("k"),
-      methods: { waitFor: [[1]], waitUntil: [[run]], on: [["change", run]], close: plain },
+      methods: { waitFor: [1], waitUntil: [run], on: ["change", run], close: [] },
       withoutOptions: "get has revisionOf keys values entries forEach",
     },
   ];
@@ -172,26 +154,17 @@ function methodsOf(target: object): string[] {
 
 const wordsOf = (text = ""): string[] => text.match(/\w+/g) ?? [];
 
-/** The signal is aborted, so that no request is sent. @returns the message of any other error. */
+/** The signal is aborted, so that no request is sent. */
 async function call(target: object, name: string, args: readonly unknown[], options: object) {
-  try {
-    const result = Reflect.get(target, name).call(target, ...args, {
-      signal: AbortSignal.abort(),
-      ...options,
-    });
-    if (name !== "txn") await (name === "batches" ? result : (result?.next?.() ?? result));
-    return "";
-  } catch (error) {
-    return error instanceof EtcdError ? "" : String(error);
-  }
+  const result = Reflect.get(target, name).call(target, ...args, {
+    ...options,
+    signal: AbortSignal.abort(),
+  });
+  if (name !== "txn") await (name === "batches" ? result : (result?.next?.() ?? result));
 }
 
-test("every method warns about an unknown option, and rejects one that is unsafe to ignore", async (t) => {
+test("every method rejects an unknown option, unless it is undefined or null", async (t) => {
   const { client } = await keySpace(t);
-  const warnings: string[] = [];
-  t.mock.method(process, "emitWarning", (message: string) => warnings.push(message));
-  const unset = Object.fromEntries(Object.keys(values).map((option) => [option, undefined]));
-  let rows = 0;
 
   const check = async (tx: Transaction): Promise<void> => {
     for (const { target, methods, withoutOptions } of await subjectsOf(client, tx)) {
@@ -201,28 +174,16 @@ test("every method warns about an unknown option, and rejects one that is unsafe
         [],
       );
 
-      for (const [name, [args, rejected]] of Object.entries(methods)) {
+      for (const [name, args] of Object.entries(methods)) {
         const method = `${target.constructor.name}.${name}`;
-        const unknown = `unknown${++rows}`;
-        await call(target, name, args, { [unknown]: 1 });
-        const reports = warnings.splice(0).filter((text) => text.includes(`"${unknown}"`));
-        assert.equal(reports.length, 1, method);
-
-        const refused: string[] = [];
-        for (const [option, value] of Object.entries(values)) {
-          const error = await call(target, name, args, { [option]: value });
-          if (/^TypeError: .*(unknown|no) option/.test(error)) refused.push(option);
+        for (const value of [1, 0, false, ""]) {
+          const rejected = call(target, name, args, { other: value });
+          await assert.rejects(rejected, /^TypeError: .*unknown option "other"/, method);
         }
-        assert.deepEqual(refused.sort(), wordsOf(rejected).sort(), method);
 
-        const shared = {
-          ...unset,
-          dryRun: false,
-          order: "ascend",
-          timeoutMs: 60_000,
-          codec: undefined,
-        };
-        assert.doesNotMatch(await call(target, name, args, shared), /(unknown|no) option/, method);
+        const unset = { other: undefined, another: null };
+        const error = await call(target, name, args, unset).catch(String);
+        assert.doesNotMatch(`${error}`, /unknown option "(an)?other"/, method);
       }
     }
 
@@ -232,44 +193,40 @@ test("every method warns about an unknown option, and rejects one that is unsafe
   await assert.rejects(client.transaction(check, { timeoutMs: 600_000 }), /checked/);
 });
 
-test("options that are shared with other calls do not prevent a correct write", async (t) => {
-  const { client } = await keySpace(t);
-  t.mock.method(process, "emitWarning", () => {});
-  const isNew = compare("k").version("=", 0);
-  const shared = { if: isNew, limit: 10, previous: true, timeoutMs: 60_000 };
+test("the options of other methods cause an error instead of a wrong write or read", async (t) => {
+  const { client } = await keySpace(t, { seed: { k: "first" } });
+  const { revision } = (await client.put("k", "second")).header;
+  const range = { prefix: "k" };
+  const rows: readonly [object, (options: object) => Promise<unknown>][] = [
+    [{ revision: revision - 1 }, (options) => client.put("k", "stale", options)],
+    [{ if: compare("k").version("=", 0) }, (options) => client.put("k", "stale", options)],
+    [{ revision: revision - 1 }, (options) => client.delete("k", options)],
+    [{ limit: 1 }, (options) => client.delete(range, options)],
+    [{ dryRun: true }, (options) => client.txn().then(op.delete("k")).commit(options)],
+    [{ rev: revision - 1 }, (options) => client.get("k", options)],
+    [{ order: "descend" }, async (options) => client.pages(range, options).next()],
+    [{ limit: 1 }, async (options) => client.scan(range, options).next()],
+  ];
 
-  await client
-    .txn()
-    .if(isNew)
-    .then(op.put("k", "v", shared))
-    .commit(shared);
-
-  const page = { limit: 10, timeoutMs: 60_000 };
-  assert.equal((await client.delete("k", page)).deleted, 1);
+  for (const [options, call] of rows) {
+    await assert.rejects(call(options), /^TypeError: .*unknown option/, `${call}`);
+  }
+  assert.equal((await client.get("k"))?.text(), "second");
 });
 
-test("the options of getAll do not make pages and scan skip or repeat keys", async (t) => {
-  const seed = Object.fromEntries(Array.from({ length: 120 }, (_, i) => [`k${100 + i}`, `${-i}`]));
-  const { client } = await keySpace(t, { seed });
-  t.mock.method(process, "emitWarning", () => {});
+test("an option that the type of a method declares is valid, even if it has no effect", async (t) => {
+  const { client } = await keySpace(t);
+  const shared = { timeoutMs: 60_000, retryForMs: 1, repeatable: true };
 
-  const count = async (items: AsyncIterable<unknown>): Promise<number> => {
-    let total = 0;
-    for await (const _ of items) total++;
-    return total;
-  };
-  const range = { prefix: "k" };
+  await client.create("k", "1", { ...shared, previous: true, ttl: 600 });
+  await client.update("other", "1", { ...shared, revision: 0, previous: true, ttl: 600 });
+  const pair = await client.get("k", { ...shared, limit: 1, sortBy: "key", order: "ascend" });
+  assert.equal(pair?.text(), "1");
+  await client.pages({ all: true }, { ...shared, size: 1, minModRevision: 1 }).next();
 
-  const sortings: object[] = [{ order: "descend" }, { sortBy: "value" }];
-  for (const sorting of sortings) {
-    assert.equal(await count(client.pages(range, sorting)), 1);
-    await assert.rejects(
-      count(client.pages(range, { ...sorting, size: 50 })),
-      /use getAll to sort/,
-    );
-    await assert.rejects(count(client.scan(range, sorting)), /use getAll to sort/);
-  }
-
-  const harmless: object = { sortBy: "key", order: "ascend", limit: 5 };
-  assert.equal(await count(client.scan(range, harmless)), 120);
+  const election = client.election("e");
+  await using leadership = await election.campaign("a", { ttl: 600, timeoutMs: 60_000 });
+  await leadership.proclaim("b", shared);
+  assert.equal((await election.leader(shared))?.text(), "b");
+  await client.revokeLease(pair.lease, shared);
 });

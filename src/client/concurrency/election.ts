@@ -16,9 +16,9 @@ import { LeaderLoop, type LeaderTerm, type LeadOptions } from "../helpers/leader
 import { type Bytes, snapshot, toBytes } from "../kv/requests.ts";
 import type { KeyValue } from "../kv/results.ts";
 import { op } from "../kv/txn.ts";
-import { callOptions, onlyCallOptions, waitOptions } from "../options.ts";
+import { callOptions, waitOptions } from "../options.ts";
 import { named, nameFailure } from "../unaryCall.ts";
-import { checkWriteOptions, warnUnknownOptions } from "../unknownOptions.ts";
+import { warnUnknownOptions } from "../unknownOptions.ts";
 import { CompactedError } from "../watch/watchEvent.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
@@ -77,7 +77,7 @@ export class Election {
   /** Returns the leader's key and value, or undefined if there is no leader. */
   async leader(options: CallOptions = {}): Promise<KeyValue | undefined> {
     warnUnknownOptions("election.leader", options, callOptions);
-    return (await this.#readLeader(onlyCallOptions(options))).pair;
+    return (await this.#readLeader(options)).pair;
   }
 
   /**
@@ -163,7 +163,10 @@ export class Leadership implements AsyncDisposable {
     return this.#ownership.lost;
   }
 
-  /** A condition for transactions that only the leader may commit: `txn().if(leadership.held)`. */
+  /**
+   * A condition for transactions that only the leader may commit: `txn().if(leadership.held)`. It
+   * works in every namespace.
+   */
   get held(): Compare {
     return this.#ownership.held;
   }
@@ -173,13 +176,12 @@ export class Leadership implements AsyncDisposable {
    * @throws {CallError} FAILED_PRECONDITION if this client is no longer the leader.
    */
   async proclaim(value: Bytes, options: CallOptions = {}): Promise<void> {
-    checkWriteOptions("leadership.proclaim", options, callOptions);
+    warnUnknownOptions("leadership.proclaim", options, callOptions);
 
     const call = { name: "proclaim", keys: this.key };
     const put = op.put(this.key, value, { lease: this.lease.id });
     const txn = this.#client.txn().if(this.held).then(put);
-    const given = onlyCallOptions(options);
-    const committed = retryWithin(options, (wait) => txn.commit({ ...given, ...wait }));
+    const committed = retryWithin(options, (wait) => txn.commit({ ...options, ...wait }));
 
     const { succeeded, header } = await named(call, committed);
     if (succeeded) return this.#ownership.onWritten(header.revision);
@@ -192,9 +194,9 @@ export class Leadership implements AsyncDisposable {
    * Ends the leadership. The next client in the queue becomes the leader. After a timeout or abort,
    * the release continues in the background.
    */
-  resign(options: WaitOptions = {}): Promise<void> {
+  async resign(options: WaitOptions = {}): Promise<void> {
     warnUnknownOptions("leadership.resign", options, waitOptions);
-    return named({ name: "resign", keys: this.key }, this.#ownership.release(options));
+    await named({ name: "resign", keys: this.key }, this.#ownership.release(options));
   }
 
   /** The end of the block resigns. It waits for two seconds at most, and never fails. */

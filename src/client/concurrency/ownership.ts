@@ -1,8 +1,8 @@
 // Tracks whether this client still holds a lock or a leadership, and releases it.
 import { EtcdError, errLeaseNotFound, StatusCode } from "../../base/errors.ts";
-import type { Compare } from "../../protocol/proto/kv.ts";
 import { isClosed, refused, toCallError } from "../callError.ts";
 import { Backoff, isTransient, pause, type WaitOptions, within } from "../connection/retry.ts";
+import type { FullKeyCompare } from "../kv/keyScope.ts";
 import { quoteKey } from "../kv/requests.ts";
 import type { KeyValue } from "../kv/results.ts";
 import { compare } from "../kv/txn.ts";
@@ -74,8 +74,9 @@ export class Ownership implements LeaseDependent {
     return this.#lost.signal;
   }
 
-  get held(): Compare {
-    return compare(this.key).createRevision("=", this.revision);
+  get held(): FullKeyCompare {
+    const fullKey = this.#client.fullKey(this.key);
+    return { ...compare(fullKey).createRevision("=", this.revision), hasFullKey: true };
   }
 
   /** Starts to detect a loss. The key must have been ours at `revision`. */

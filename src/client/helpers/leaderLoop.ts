@@ -9,7 +9,7 @@ import { type Bytes, toBytes } from "../kv/requests.ts";
 import { op } from "../kv/txn.ts";
 import { roundUpTtl } from "../numbers.ts";
 import { anyOf, onAbort } from "../signals.ts";
-import { checkWriteOptions, type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
+import { type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
 import {
   BackgroundTask,
   grantTimeoutMs,
@@ -71,7 +71,7 @@ export class LeaderLoop implements AsyncDisposable {
 
   /** @internal */
   constructor(parts: LoopParts, options: LeadOptions) {
-    checkWriteOptions("election.lead", options, leadOptions);
+    warnUnknownOptions("election.lead", options, leadOptions);
     requireFunction("run", parts.run);
 
     this.#parts = { ...parts, value: copyBytes(toBytes(parts.value, "value")) };
@@ -105,9 +105,9 @@ export class LeaderLoop implements AsyncDisposable {
    * must therefore not await this call.
    */
   close(): Promise<void>;
-  close(options?: unknown): Promise<void> {
+  async close(options?: unknown): Promise<void> {
     warnUnknownOptions("loop.close", options, {});
-    return this.#task.close();
+    await this.#task.close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -241,9 +241,9 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
 
   /** Stops following changes. The contents remain readable. */
   close(): Promise<void>;
-  close(options?: unknown): Promise<void> {
+  async close(options?: unknown): Promise<void> {
     warnUnknownOptions("view.close", options, {});
-    return this.#task.close();
+    await this.#task.close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -14,7 +14,7 @@ import { roundUpTtl } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
 import { anyOf } from "../signals.ts";
 import { nameFailure } from "../unaryCall.ts";
-import { checkWriteOptions, type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
+import { type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
 import {
   BackgroundTask,
   grantTimeoutMs,
@@ -89,7 +89,7 @@ export class Registration implements AsyncDisposable {
     value: Bytes,
     options: RegisterOptions,
   ): Promise<Registration> {
-    checkWriteOptions("client.register", options, registerOptions);
+    warnUnknownOptions("client.register", options, registerOptions);
     const registration = new Registration(store, key, value, options);
     await registration.#task.untilStarted(() => registration.#stored !== undefined, options);
     return registration;
@@ -117,7 +117,7 @@ export class Registration implements AsyncDisposable {
    * was written. The last stored value then stays.
    */
   async update(value: Bytes, options: WaitOptions = {}): Promise<void> {
-    checkWriteOptions("registration.update", options, waitOptions);
+    warnUnknownOptions("registration.update", options, waitOptions);
     const bytes = copyBytes(toBytes(value, "value"));
     this.#updates++;
     const sequence = this.#updates;
@@ -132,9 +132,9 @@ export class Registration implements AsyncDisposable {
 
   /** Deletes the key. If that takes over five seconds, it is left to expire with its lease. */
   close(): Promise<void>;
-  close(options?: unknown): Promise<void> {
+  async close(options?: unknown): Promise<void> {
     warnUnknownOptions("registration.close", options, {});
-    return this.#task.close();
+    await this.#task.close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {

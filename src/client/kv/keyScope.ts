@@ -16,6 +16,11 @@ interface Keys {
   readonly rangeEnd: Uint8Array;
 }
 
+/** A condition whose key already has its prefix, so that it means the same in every namespace. */
+export interface FullKeyCompare extends Compare {
+  readonly hasFullKey: true;
+}
+
 export class KeyScope {
   readonly #prefix: Uint8Array;
 
@@ -56,7 +61,7 @@ export class KeyScope {
   txn(request: TxnRequest): TxnRequest {
     if (this.isWhole) return request;
     return {
-      compare: request.compare.map((row: Compare) => this.keys(row)),
+      compare: request.compare.map((row) => ("hasFullKey" in row ? row : this.keys(row))),
       success: request.success.map((op) => this.#op(op)),
       failure: request.failure.map((op) => this.#op(op)),
     };

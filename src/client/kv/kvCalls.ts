@@ -14,11 +14,15 @@ import {
   encodeRangeRequest,
   encodeTxnRequest,
 } from "../../protocol/proto/encodeRequests.ts";
-import type { CompactionRequest, Compare, PutRequest } from "../../protocol/proto/kv.ts";
+import type {
+  CompactionRequest,
+  Compare,
+  PutRequest,
+  TxnRequest,
+} from "../../protocol/proto/kv.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import type { CallOptions, Channel } from "../connection/channel.ts";
 import { requiredInteger } from "../numbers.ts";
-import { onlyCallOptions } from "../options.ts";
 import { type CallName, unaryCall } from "../unaryCall.ts";
 import type { KeyScope } from "./keyScope.ts";
 import {
@@ -40,6 +44,7 @@ import {
   type PutResult,
   parsed,
   type RangeResult,
+  type TxnResult,
   toDeleteResult,
   toHeader,
   toPutResult,
@@ -87,10 +92,11 @@ export class KvCalls {
     request: PutRequest,
     options: CallOptions,
   ): Promise<PutResult | undefined> {
-    const { header, succeeded, results } = await this.txn({ name, keys: condition.key })
-      .if(condition)
-      .then({ kind: "put", request })
-      .commit(onlyCallOptions(options));
+    const { header, succeeded, results } = await this.#commit(
+      { name, keys: condition.key },
+      { compare: [condition], success: [{ kind: "put", request }], failure: [] },
+      options,
+    );
 
     const [result] = results;
     if (!succeeded || result?.kind !== "put") return undefined;
@@ -111,13 +117,15 @@ export class KvCalls {
     return toDeleteResult(parsed(decodeDeleteRangeResponse(kept)), this.#scope);
   }
 
-  txn(call: CallName = { name: "txn" }): Txn {
-    return new Txn(async (request, options) => {
-      const bytes = encodeTxnRequest(this.#writer, this.#scope.txn(request));
-      const info = { path: "/etcdserverpb.KV/Txn", ...call, isWrite: true };
-      const response = await unaryCall(this.#channel, info, bytes, options);
-      return toTxnResult(parsed(decodeTxnResponse(ownResponse(response))), this.#scope);
-    });
+  txn(): Txn {
+    return new Txn((request, options) => this.#commit({ name: "txn" }, request, options));
+  }
+
+  async #commit(call: CallName, request: TxnRequest, options: CallOptions): Promise<TxnResult> {
+    const bytes = encodeTxnRequest(this.#writer, this.#scope.txn(request));
+    const info = { path: "/etcdserverpb.KV/Txn", ...call, isWrite: true };
+    const response = await unaryCall(this.#channel, info, bytes, options);
+    return toTxnResult(parsed(decodeTxnResponse(ownResponse(response))), this.#scope);
   }
 
   async compact(

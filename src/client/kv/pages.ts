@@ -8,7 +8,7 @@ import { retryWithin } from "../connection/retry.ts";
 import { describe } from "../numbers.ts";
 import { callOptions, filterOptions, readOptions } from "../options.ts";
 import { realTime } from "../platform.ts";
-import { type OptionsOf, rejectOptions } from "../unknownOptions.ts";
+import type { OptionsOf } from "../unknownOptions.ts";
 import { type KeyRange, keyAfter, parseKeyRange, type RangeOptions } from "./requests.ts";
 import type { RangeResult } from "./results.ts";
 import type { TimeOptions } from "./times.ts";
@@ -50,6 +50,7 @@ export async function* readRangePages(
   range: KeyRange,
   { size, ...options }: PageOptions,
   firstSize = firstPageSize,
+  sizeMax = size ?? pageSizeDefault,
 ): AsyncGenerator<RangeResult, void> {
   if (size !== undefined && !(Number.isSafeInteger(size) && size > 0)) {
     throw new RangeError(`size must be a positive integer; received ${describe(size)}`);
@@ -97,16 +98,10 @@ export async function* readRangePages(
     const last = page.pairs.at(-1);
     if (!page.more || last === undefined) return;
 
-    rejectSorting("client.pages", options);
-    if (adapts) limit = Math.min(size ?? pageSizeDefault, nextSize(page, targetMs / elapsedMs));
+    if (adapts) limit = Math.min(sizeMax, nextSize(page, targetMs / elapsedMs));
     revision ||= page.header.revision;
     from = keyAfter(last.key);
   }
-}
-
-/** A read that continues after the last key would skip and repeat keys in any other order. */
-export function rejectSorting(method: string, options: unknown): void {
-  rejectOptions(method, options, ["sortBy", "order"], "use getAll to sort more than one page");
 }
 
 const isTooLargeOrSlow = (error: unknown): error is EtcdError =>

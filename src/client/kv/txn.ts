@@ -10,15 +10,8 @@ import {
 } from "../../protocol/proto/kv.ts";
 import type { CallOptions } from "../connection/channel.ts";
 import { describe, lookUpChoice, requiredInteger } from "../numbers.ts";
-import {
-  callOptions,
-  checkDeleteOptions,
-  deleteOpOptions,
-  getOpOptions,
-  putOpOptions,
-  rejectCondition,
-} from "../options.ts";
-import { checkWriteOptions, rejectOptions, warnUnknownOptions } from "../unknownOptions.ts";
+import { callOptions, deleteOpOptions, getOpOptions, putOpOptions } from "../options.ts";
+import { warnUnknownOptions } from "../unknownOptions.ts";
 import {
   type Bytes,
   checkLeaseId,
@@ -105,29 +98,23 @@ export function compare(range: KeyRange): Comparison {
 export const op = {
   /** Reads a key or a range. Its result is a `RangeResult`, with the keys in `pairs`. */
   get: (range: KeyRange, options: RangeOptions = {}): Op<"range"> => {
-    if (Object(options).at !== undefined) {
-      throw new TypeError("op.get has no option at; pass the revision from client.revisionAt");
-    }
     warnUnknownOptions("op.get", options, getOpOptions);
     return { kind: "range", request: rangeRequest(snapshotRange(range), options) };
   },
   /** Writes a key. Its result is a `PutResult`. */
   put: (key: Bytes, value: Bytes, options: PutOptions = {}): Op<"put"> => {
-    if (!options.lease) {
-      rejectOptions("op.put", options, ["ttl"], "pass a lease, or use client.transaction");
-    }
-    checkWriteOptions("op.put", options, putOpOptions);
+    warnUnknownOptions("op.put", options, putOpOptions);
     const pair = { key: snapshot(key), value: snapshot(value, "value") };
     return { kind: "put", request: putRequest(pair, options) };
   },
   /** Deletes a key or a range. Its result is a `DeleteResult`, with the count in `deleted`. */
   delete: (range: KeyRange, options: DeleteOptions = {}): Op<"delete"> => {
-    checkDeleteOptions("op.delete", range, options, deleteOpOptions);
+    warnUnknownOptions("op.delete", options, deleteOpOptions);
     return { kind: "deleteRange", request: deleteRequest(snapshotRange(range), options) };
   },
   /** Nests an uncommitted `client.txn()`. Its result is a `TxnResult`. */
   txn: ((inner: Txn, options?: unknown): Op<"txn"> => {
-    checkWriteOptions("op.txn", options, {});
+    warnUnknownOptions("op.txn", options, {});
     if (inner?.request !== undefined) return { kind: "txn", request: inner.request };
     throw new TypeError(
       `op.txn() requires an uncommitted transaction; received ${describe(inner)}`,
@@ -187,10 +174,9 @@ export class Txn {
    * const { results } = await client.txn().then(op.get("a"), op.delete("b")).commit();
    * console.log(results[0].pairs, results[1].deleted);
    */
-  commit(options: CallOptions = {}): Promise<ResultOf<this>> {
-    if (this.#compare.length === 0) rejectCondition("txn.commit", options);
-    checkWriteOptions("txn.commit", options, callOptions);
-    return this.#commit(this.request, options) as Promise<ResultOf<this>>;
+  async commit(options: CallOptions = {}): Promise<ResultOf<this>> {
+    warnUnknownOptions("txn.commit", options, callOptions);
+    return (await this.#commit(this.request, options)) as ResultOf<this>;
   }
 }
 

@@ -12,14 +12,10 @@ import { KeyValue } from "../kv/results.ts";
 import { checkTtl } from "../kv/ttl.ts";
 import { compare } from "../kv/txn.ts";
 import { checkBound, checkOptionalInteger } from "../numbers.ts";
-import { checkDeleteOptions, filterOptions } from "../options.ts";
 import { afterTurn } from "../platform.ts";
-import { checkWriteOptions, rejectOptions, warnUnknownOptions } from "../unknownOptions.ts";
+import { warnUnknownOptions } from "../unknownOptions.ts";
 import { after, intervalToRange, isSingleKey, parseKeyInterval, WriteSet } from "./writeSet.ts";
 
-const pastOptions = ["revision", "at"];
-const pastAdvice = "a transaction reads the current revision";
-const selectionOptions = ["sortBy", "order", ...Object.keys(filterOptions)];
 /** A commit waits for this many consecutive late reads, the default limit of its comparisons. */
 const lateReadRoundsMax = 128;
 
@@ -64,7 +60,6 @@ export class Transaction {
    */
   get(key: Bytes): Promise<KeyValue | undefined>;
   async get(key: Bytes, options?: unknown): Promise<KeyValue | undefined> {
-    rejectOptions("transaction.get", options, pastOptions, pastAdvice);
     warnUnknownOptions("transaction.get", options, {});
     return (await this.getAll(toBytes(key)))[0];
   }
@@ -78,13 +73,6 @@ export class Transaction {
     } = {},
   ): Promise<KeyValue[]> {
     this.#checkOpen();
-    rejectOptions("transaction.getAll", options, pastOptions, pastAdvice);
-    rejectOptions(
-      "transaction.getAll",
-      options,
-      selectionOptions,
-      "it reads all keys in key order",
-    );
     warnUnknownOptions("transaction.getAll", options, { limit: true });
 
     const limit = checkBound("limit", checkOptionalInteger("limit", options.limit), 0) || Infinity;
@@ -119,13 +107,7 @@ export class Transaction {
     } = {},
   ): void {
     this.#beginWrite();
-    rejectOptions(
-      "transaction.put",
-      options,
-      ["ignoreValue", "ignoreLease"],
-      "read the key, and pass its value or lease",
-    );
-    checkWriteOptions("transaction.put", options, { lease: true, ttl: true });
+    warnUnknownOptions("transaction.put", options, { lease: true, ttl: true });
     if (options.ttl !== undefined) checkTtl(options);
 
     const pair = new KeyValue({
@@ -143,7 +125,7 @@ export class Transaction {
   delete(range: KeyRange): void;
   delete(range: KeyRange, options?: unknown): void {
     this.#beginWrite();
-    checkDeleteOptions("transaction.delete", range, options, {});
+    warnUnknownOptions("transaction.delete", options, {});
     this.writes.delete(parseKeyInterval(range));
   }
 

@@ -1,5 +1,5 @@
 // The common features of test runners: a test ends with success or failure, and has its own output.
-import { type OptionTable, warnOnce } from "../../client/unknownOptions.ts";
+import type { OptionTable } from "../../client/unknownOptions.ts";
 
 /** The context of a test: `t` in node:test, the context in Vitest. */
 export interface TestContext {
@@ -57,7 +57,7 @@ export function printInTest(context: TestContext | undefined, text: string): voi
   console.error(text);
 }
 
-/** Warns if options were passed in place of the test context, where they have no effect. */
+/** @throws {TypeError} if options were passed in place of the test context. */
 export function checkContext(
   method: string,
   context: TestContext | undefined,
@@ -66,8 +66,7 @@ export function checkContext(
   if (!context || context.after !== undefined || context.onTestFinished !== undefined) return;
   if (!Object.keys(context).some((name) => Object.hasOwn(options, name))) return;
 
-  warnOnce(
-    `${method}: the first argument must be the test context`,
-    () => `did you mean ${method}(undefined, options)?`,
+  throw new TypeError(
+    `${method}: the first argument must be the test context; did you mean ${method}(undefined, options)?`,
   );
 }

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   type Client,
+  type Condition,
   compare,
   type KeyValue,
   op,
@@ -346,6 +347,37 @@ withEachServer(({ server, client: root }) => {
       /128 comparisons.* minus 1 for the option "if"/,
     );
     assert.equal((await client.get("count"))?.text(), "127");
+  });
+
+  test("the condition of a lock or leadership guards writes in every namespace", async () => {
+    const client = await spaceWith();
+    const locks = client.namespace("locks/");
+    const data = client.namespace("data/");
+    const lock = await locks.lock("job");
+    const leadership = await locks.election("leader").campaign("me");
+
+    const outcomesOf = async (held: Condition, writer: Client): Promise<boolean[]> => {
+      const guarded = writer.txn().if(held).then(op.put("k", "v"));
+      const nested = await writer.txn().then(op.txn(guarded)).commit();
+      const put = writer.transaction((tx) => tx.put("k", "v"), { if: held });
+      const isCommitted = await put.then(
+        () => true,
+        () => false,
+      );
+      return [(await guarded.commit()).succeeded, nested.results[0].succeeded, isCommitted];
+    };
+    const assertOutcome = async (expected: boolean): Promise<void> => {
+      for (const { held } of [lock, leadership]) {
+        for (const writer of [client, locks, data, locks.namespace("inner/")]) {
+          assert.deepEqual(await outcomesOf(held, writer), [expected, expected, expected]);
+        }
+      }
+    };
+
+    await assertOutcome(true);
+    await lock.unlock();
+    await leadership.resign();
+    await assertOutcome(false);
   });
 
   test("a false condition rejects a transaction, and a conflict does not", async () => {
