@@ -5,6 +5,7 @@ import { isArrayBuffer } from "../../base/builtins.ts";
 import { copyBytes, emptyBytes, utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import {
   type DeleteRangeRequest,
+  orderToSend,
   type PutRequest,
   type RangeRequest,
   SortOrder,
@@ -40,10 +41,7 @@ export interface RangeOptions {
   readonly revision?: number;
   /** The field to sort by. Default: "key". */
   readonly sortBy?: keyof typeof SortTarget;
-  /**
-   * The sort order. "none" also ascends, but as in etcd it may apply `limit` first, so set an order
-   * to combine `sortBy` with `limit`. Default: "none".
-   */
+  /** The sort order, which applies before `limit`. "none" also ascends. Default: "none". */
   readonly order?: keyof typeof SortOrder;
   /**
    * Whether to read from the connected member without a quorum. The result may then be stale.
@@ -235,12 +233,14 @@ const invalidRange = (range: object): TypeError =>
 const orFirst = (key: Uint8Array): Uint8Array => (key.length === 0 ? noEnd : key);
 
 export function rangeRequest(range: KeyRange, options: RangeOptions): RangeRequest {
+  const sortOrder = lookUpChoice("order", SortOrder, options.order ?? "none");
+  const sortTarget = lookUpChoice("sortBy", SortTarget, options.sortBy ?? "key");
   return {
     ...parseKeyRange(range),
     limit: checkOptionalInteger("limit", options.limit),
     revision: checkOptionalInteger("revision", options.revision),
-    sortOrder: lookUpChoice("order", SortOrder, options.order ?? "none"),
-    sortTarget: lookUpChoice("sortBy", SortTarget, options.sortBy ?? "key"),
+    sortOrder: orderToSend(sortOrder, sortTarget),
+    sortTarget,
     serializable: options.serializable ?? false,
     keysOnly: options.keysOnly ?? false,
     countOnly: options.countOnly ?? false,

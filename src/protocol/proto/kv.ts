@@ -14,6 +14,15 @@ export interface KeyValue {
 export const SortOrder = { none: 0, ascend: 1, descend: 2 } as const;
 export const SortTarget = { key: 0, version: 1, create: 2, mod: 3, value: 4 } as const;
 
+/**
+ * The order with which etcd responds correctly and fastest. Without an order, it applies the limit
+ * before it sorts by a target. With one, it reads all keys, even if they are in that order anyway.
+ */
+export function orderToSend(order: number, target: number): number {
+  if (order === SortOrder.descend) return order;
+  return target === SortTarget.key ? SortOrder.none : SortOrder.ascend;
+}
+
 export interface RangeRequest {
   readonly key: Uint8Array;
   readonly rangeEnd: Uint8Array;

@@ -206,10 +206,7 @@ function rangeIn(state: State, request: RangeRequest, revision: number): string 
   const all = pairsIn(state, request.key, request.rangeEnd);
   if (request.countOnly) return `@${revision} [] of ${all.length}`;
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
-  const filtered = minModRevision || maxModRevision || minCreateRevision || maxCreateRevision;
-  const early = request.limit > 0 && request.sortOrder === SortOrder.none && !filtered;
-  const fetched = early ? all.slice(0, request.limit + 1) : all;
-  const kept = fetched.filter(
+  const kept = all.filter(
     ({ modified, created }) =>
       (!minModRevision || modified >= minModRevision) &&
       (!maxModRevision || modified <= maxModRevision) &&

@@ -4,8 +4,9 @@ import { Prng } from "../../../src/base/prng.ts";
 import { WireClient, type WireResponse } from "../clients/wireClient.ts";
 import { decodeMessage, encodeMessage } from "../messages.ts";
 import type { RunningCluster } from "../servers/server.ts";
+import { setExplicitOrders, sortsBeforeLimit } from "./explicitOrder.ts";
 import { canonicalResponse, dump, encodingFault, isPlainlySame, revisionIn } from "./kvCompare.ts";
-import { KvGenerator, type KvRequest } from "./kvGenerator.ts";
+import { KvGenerator, type KvRequest, requestTypeOf } from "./kvGenerator.ts";
 
 /** An intended difference, which is counted and does not end the run. */
 export interface KnownKvDifference {
@@ -81,15 +82,19 @@ async function compareAll(
   const counts = new Map<string, number>();
   let bounds = { revision: 1, compacted: -1 };
   let [upToDate] = subjects;
+  const isSubjectEtcd = run.subject.name === run.oracle.name;
   for (let number = 1; number <= run.requestCount; number++) {
     const request = generator.next(bounds);
     // A serializable read may be stale, except on the member of the last successful request.
     const subject = mayBeStale(request) ? upToDate : subjects[members.integer(subjects.length)];
     if (subject === undefined) throw new Error("the subject has no endpoints");
     const path = `/etcdserverpb.KV/${request.method}`;
+    const ordered = withExplicitOrders(request);
+    if (ordered) counts.set(sortsBeforeLimit, (counts.get(sortsBeforeLimit) ?? 0) + 1);
+    const bytesForEtcd = ordered ?? request.bytes;
     const [wanted, got] = await Promise.all([
-      oracle.call(path, request.bytes),
-      subject.call(path, request.bytes),
+      oracle.call(path, bytesForEtcd),
+      subject.call(path, isSubjectEtcd ? bytesForEtcd : request.bytes),
     ]);
     if (got.kind === "ok") upToDate = subject;
     const judged = run.tamper?.(request, got, number) ?? got;
@@ -105,6 +110,13 @@ async function compareAll(
     }
   }
   return { counts, revision: bounds.revision };
+}
+
+/** @returns undefined if etcd needs no other request than Quorlet. */
+function withExplicitOrders({ method, bytes }: KvRequest): Uint8Array | undefined {
+  const type = requestTypeOf[method];
+  const message = decodeMessage(type, bytes);
+  return setExplicitOrders(message) ? encodeMessage(type, message) : undefined;
 }
 
 async function hashOf(client: WireClient, { revision }: { revision: number }): Promise<string> {

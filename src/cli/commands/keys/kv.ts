@@ -20,6 +20,7 @@ import {
 } from "../../../protocol/proto/encodeRequests.ts";
 import {
   type DeleteRangeRequest,
+  orderToSend,
   type PutRequest,
   type RangeRequest,
   SortOrder,
@@ -215,8 +216,7 @@ export function getRequest(
     ...range,
     limit: flags.limit,
     revision: Math.max(0, flags.rev),
-    // Keys are in this order anyway. If a member is asked to sort, it first reads all of them.
-    sortOrder: sortTarget === SortTarget.key && sortOrder === SortOrder.ascend ? 0 : sortOrder,
+    sortOrder: orderToSend(sortOrder, sortTarget),
     sortTarget,
     serializable: consistency === "s",
     keysOnly: flags["keys-only"],

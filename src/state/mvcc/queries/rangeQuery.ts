@@ -24,7 +24,7 @@ export interface RangeQuery {
   readonly maxCreateRevision: number;
 }
 
-export const Order = { none: 0, descend: 2 } as const;
+export const Order = { descend: 2 } as const;
 export const Target = { key: 0, version: 1, create: 2, mod: 3, value: 4 } as const;
 
 /** The keys that a request selects with its key and range end. */

@@ -1,9 +1,14 @@
 // The same JSON requests to Quorlet's gateway and to that of a real etcd, right ones and odd ones.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import { attempt } from "../../../../src/base/attempt.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 import { GatewayClient, type GatewayRequest } from "../../../support/clients/gatewayClient.ts";
 import { canonical, canonicalText } from "../../../support/differential/canonicalJson.ts";
+import {
+  setExplicitOrders,
+  sortsBeforeLimit,
+} from "../../../support/differential/explicitOrder.ts";
 import { GatewayGenerator } from "../../../support/differential/gatewayGenerator.ts";
 import { scaled } from "../../../support/scale.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../../support/servers/etcd.ts";
@@ -230,6 +235,19 @@ test(`random JSON requests get the same responses as from etcd, seed ${seed}`, {
   assert.ok((kinds.get("400") ?? 0) > randomRequests / 10, JSON.stringify([...kinds]));
 });
 
+test(`${sortsBeforeLimit}, and Quorlet sorts first`, { skip }, async () => {
+  const { oracle, subject } = pair();
+  const oldestKey = async (client: GatewayClient): Promise<string> => {
+    for (const name of ["c", "b", "a"]) await client.post("/v3/kv/put", { key: btoa(`q/${name}`) });
+    const range = { key: btoa("q/"), range_end: btoa("q0"), sort_target: "CREATE", limit: 1 };
+    const { text } = await client.post("/v3/kv/range", range);
+    return atob(JSON.parse(text).kvs[0].key);
+  };
+
+  assert.equal(await oldestKey(oracle), "q/b");
+  assert.equal(await oldestKey(subject), "q/c");
+});
+
 test("JSON watches stream the same lines as etcd", { skip }, async () => {
   const { oracle, subject } = pair();
   for (const client of [oracle, subject]) {
@@ -261,12 +279,18 @@ test("JSON watches stream the same lines as etcd", { skip }, async () => {
   }
 });
 
+function withExplicitOrders(request: GatewayRequest): GatewayRequest {
+  const fields = attempt(() => JSON.parse(`${request.body}`));
+  return setExplicitOrders(fields) ? { ...request, body: JSON.stringify(fields) } : request;
+}
+
 async function differenceOf(
   request: GatewayRequest,
   count: (kind: string) => void = () => {},
 ): Promise<string | undefined> {
   const { oracle, subject } = pair();
-  const [wanted, got] = await Promise.all([oracle.request(request), subject.request(request)]);
+  const got = await subject.request(request);
+  const wanted = await oracle.request(got.status === 200 ? withExplicitOrders(request) : request);
   count(`${wanted.status}`);
   const want = canonical(wanted);
   const have = canonical(got);
