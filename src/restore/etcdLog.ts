@@ -16,6 +16,9 @@ import { SnapshotFileError } from "./snapshotFile.ts";
 const fileName = /^[0-9a-f]{16}-([0-9a-f]{16})\.wal$/;
 const normalEntry = 0;
 
+/** Quorlet's own segments also end in `.wal`, but have only one number. */
+export const isEtcdLogName = (name: string): boolean => fileName.test(name);
+
 export interface EtcdEntry {
   readonly index: number;
   readonly term: number;

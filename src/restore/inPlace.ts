@@ -13,6 +13,7 @@ import { lockDirectory, lockForReading } from "../storage/directory/dataDirLock.
 import { logsIn } from "../storage/directory/logPlace.ts";
 import { markerName } from "../storage/directory/markerFile.ts";
 import { makeDirectoryDurably, syncDirectoryAsync } from "../storage/syncDirectory.ts";
+import { isEtcdLogName } from "./etcdLog.ts";
 import type { RestoreOptions } from "./restore.ts";
 
 export type InPlaceOptions = Pick<
@@ -103,14 +104,14 @@ async function moveAside(original: string): Promise<void> {
 /** The member moves its own log there when it starts, and needs an otherwise empty directory. */
 async function moveEtcdLog(walDir: string): Promise<void> {
   const names = await logsIn(walDir);
-  if (!names.some((name) => name.endsWith(".wal"))) return;
+  const segments = names.filter(isEtcdLogName);
+  if (segments.length === 0) return;
 
   const kept = path.join(walDir, keptLogName);
   await makeDirectoryDurably(kept);
 
   // The files that identify the directory as etcd's go last, so that a repetition finds the rest.
-  const segments = names.filter((name) => name.endsWith(".wal"));
-  const others = names.filter((name) => !name.endsWith(".wal"));
+  const others = names.filter((name) => !isEtcdLogName(name));
   for (const name of [...others, ...segments]) {
     await fs.rename(path.join(walDir, name), path.join(kept, name));
   }

@@ -204,7 +204,7 @@ async function leaveLog(dataDir: string): Promise<string> {
 
   const [folder] = readdirSync(dataDir).filter((name) => name.startsWith("member-"));
   assert.ok(folder !== undefined, "members have folders");
-  return join(dataDir, folder, "log", "0000000001.log");
+  return join(dataDir, folder, "log", "0000000001.wal");
 }
 
 async function checkPairs(cluster: Cluster): Promise<void> {

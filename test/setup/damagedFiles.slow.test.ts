@@ -77,9 +77,9 @@ async function createMember(walDir?: string): Promise<string> {
 const original = await createMember();
 
 const losses: readonly (readonly [title: string, ending: string, damage: Damage])[] = [
-  ["a log with a damaged record", "0000000001.log", changeValue],
-  ["a log with a damaged header", "0000000001.log", overwrite],
-  ["a missing log", "0000000001.log", remove],
+  ["a log with a damaged record", "0000000001.wal", changeValue],
+  ["a log with a damaged header", "0000000001.wal", overwrite],
+  ["a missing log", "0000000001.wal", remove],
   ["a damaged identity", "identity.json", overwrite],
   ["a missing identity", "identity.json", remove],
   ["a damaged marker", "quorlet.json", overwrite],
@@ -117,7 +117,7 @@ test("the errors about a log in a separate directory name the same command", asy
   for (const [ending, damage] of [
     ["owner.json", overwrite],
     ["owner.json", remove],
-    [".log", remove],
+    [".wal", remove],
   ] as const) {
     for (const file of findFiles(walDir, ending)) damage(file);
     await assert.rejects(Cluster.start({ dataDir, walDir }), /replace the member.*--store-only/);

@@ -126,7 +126,7 @@ for (const [phase, tree] of Object.entries(directories)) {
       );
       results.push(result);
 
-      const data = only(tree, /\.(mdb|log)$/).size > 0 ? /data\.mdb$|\.log$|quorlet\.json$/ : /^$/;
+      const data = only(tree, /\.(mdb|wal)$/).size > 0 ? /data\.mdb$|\.wal$|quorlet\.json$/ : /^$/;
       assert.deepEqual(only(readTree(root), data), only(tree, data), `${name} keeps the data`);
       if (!(result in errors) || phase === "removed") continue;
       const keys = /\.(pem|json)$/;

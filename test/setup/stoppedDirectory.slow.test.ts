@@ -148,7 +148,7 @@ test("a damaged store and a damaged log are each named, and give no revision", a
 
   const log = tempDir();
   cpSync(walDir, log, { recursive: true });
-  damage(join(log, "0000000001.log"), "old");
+  damage(join(log, "0000000001.wal"), "old");
   const contents = contentsOf(log);
 
   const { members, problems } = await stoppedReport(host.dataDir, `--wal-dir=${log}`);

@@ -6,7 +6,7 @@ import { Table } from "../../src/storage/engine.ts";
 import { EngineFault } from "../../src/storage/engineFault.ts";
 import { LogFault } from "../../src/storage/wal/log.ts";
 
-const file = "0000000001.log";
+const file = "0000000001.wal";
 const saved = { from: 1, to: 2 };
 const key = Buffer.from("k");
 const lost = { file, saved };

@@ -16,7 +16,7 @@ import { batchHeadBytes, recordHeadBytes } from "../../src/storage/wal/record.ts
 import { numbered, onEachEngine, submit } from "./lmdb/storeFixture.ts";
 import { contentsOf, entries, entry, hardState, never, options } from "./wal/logFixture.ts";
 
-const first = "0000000001.log";
+const first = "0000000001.wal";
 const folder = tempDir();
 
 const open = (disk: FaultyDisk, changed = {}): DiskRaftLog =>
@@ -178,7 +178,7 @@ test("trap: misdirected write: a batch from another segment fails its checksum",
   }
   log.close();
 
-  const second = "0000000002.log";
+  const second = "0000000002.wal";
   const strayed = disk.files.get(second)?.current.slice(4096, 4096 + sector) ?? assert.fail();
   disk.patch(first, 4096 + 2 * sector, strayed);
 

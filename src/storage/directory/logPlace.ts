@@ -5,7 +5,7 @@
 //
 //   <directory>
 //     owner.json           member, log ID (`birth`) and incarnation
-//     0000000001.log ...   see raftLog.ts
+//     0000000001.wal ...   see raftLog.ts
 import { existsSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";

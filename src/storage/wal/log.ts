@@ -89,6 +89,8 @@ export type LogFailure =
   | { readonly kind: "foreignCluster"; readonly file: string }
   | { readonly kind: "foreignMember"; readonly file: string }
   | { readonly kind: "formatVersion"; readonly file: string; readonly version: number }
+  /** A segment exists under its old and its new name, with different contents. */
+  | { readonly kind: "twoFiles"; readonly file: string; readonly otherFile: string }
   /** A member that ran before has no log. */
   | { readonly kind: "missing" }
   /** Every record is intact, but an index between two of them is missing. */
@@ -128,6 +130,8 @@ function describeFailure(failure: LogFailure): string {
       return `log file ${failure.file} belongs to another member`;
     case "formatVersion":
       return `log file ${failure.file} has format ${failure.version}, which this version cannot read`;
+    case "twoFiles":
+      return `log files ${failure.file} and ${failure.otherFile} are different copies of one segment: move the outdated one out of the directory`;
     case "missing":
       return "the log is missing, although this member has run before";
     case "gap":

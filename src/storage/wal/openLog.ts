@@ -12,12 +12,12 @@ import { type OpenSegment, type Recovered, replay } from "./replay.ts";
 import {
   checkSegmentHead,
   encodeSegmentHead,
-  parseSegmentSequence,
   repairSegmentHead,
   segmentHeadBytes,
   segmentName,
   segmentSeed,
 } from "./segment.ts";
+import { listSegments, type NamedSegment, renameOldSegments } from "./segmentNames.ts";
 
 export interface RaftLogOptions extends RepairOptions {
   /** Initial members, for a log that has to be created. */
@@ -41,7 +41,8 @@ export interface OpenedLog {
 /**
  * The caller must then write a batch with the recovered state, and call `finishSettingAside`.
  *
- * @throws {LogFault} before any change, if the log is untrustworthy and may not be repaired.
+ * @throws {LogFault} before any content changes, if the log is untrustworthy and may not be
+ * repaired.
  */
 export function openLog(options: RaftLogOptions): OpenedLog {
   const opened: OpenSegment[] = [];
@@ -57,8 +58,10 @@ export function openLog(options: RaftLogOptions): OpenedLog {
 }
 
 function openSegments(options: RaftLogOptions, opened: OpenSegment[]): void {
-  const sequences = newestRun(options.disk.list());
-  for (const sequence of sequences) opened.push(openSegment(options, sequence));
+  renameOldSegments(options.disk);
+  // A read-only disk still has the old names.
+  const found = newestRun(listSegments(options.disk));
+  for (const segment of found) opened.push(openSegment(options, segment));
   if (opened.length > 0) return;
 
   if (!options.mayCreate) throw new LogFault({ kind: "missing" });
@@ -67,17 +70,14 @@ function openSegments(options: RaftLogOptions, opened: OpenSegment[]): void {
 
 // Segments are removed oldest first, and a crash may bring some back: use the run of consecutive
 // sequences up to the newest. If more is missing, the entries show a gap.
-function newestRun(names: readonly string[]): number[] {
-  const sequences = names.map(parseSegmentSequence).filter((sequence) => sequence !== undefined);
-  sequences.sort((a, b) => a - b);
-
-  let from = sequences.length - 1;
-  while (from > 0 && sequences[from - 1] === (sequences[from] ?? 0) - 1) from--;
-  return sequences.slice(Math.max(from, 0));
+function newestRun(segments: readonly NamedSegment[]): readonly NamedSegment[] {
+  const from = segments.findLastIndex(
+    ({ sequence }, at) => segments[at - 1]?.sequence !== sequence - 1,
+  );
+  return segments.slice(from);
 }
 
-function openSegment(options: RaftLogOptions, sequence: number): OpenSegment {
-  const name = segmentName(sequence);
+function openSegment(options: RaftLogOptions, { sequence, name }: NamedSegment): OpenSegment {
   const file = options.disk.open(name);
   try {
     const head = new Uint8Array(segmentHeadBytes);
@@ -143,9 +143,8 @@ function removeClosed(disk: LogDisk, file: SegmentFile): void {
 
 function removeStrays(options: RaftLogOptions, segments: readonly OpenSegment[]): void {
   const oldest = segments[0]?.sequence ?? 0;
-  for (const name of options.disk.list()) {
-    const sequence = parseSegmentSequence(name);
-    if (sequence !== undefined && sequence < oldest) options.disk.remove(name);
+  for (const { sequence, name } of listSegments(options.disk)) {
+    if (sequence < oldest) options.disk.remove(name);
   }
 }
 

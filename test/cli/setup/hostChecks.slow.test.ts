@@ -25,7 +25,7 @@ const token = printedToken(init);
 
 const missing = join(tempDir(), "missing", "file");
 const usedWalDir = tempDir();
-writeFileSync(join(usedWalDir, "0000000001.log"), "");
+writeFileSync(join(usedWalDir, "0000000001.wal"), "");
 
 const free = at(client2, peer2);
 const faults: readonly (readonly [readonly string[], RegExp])[] = [

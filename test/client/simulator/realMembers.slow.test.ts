@@ -183,7 +183,7 @@ const injections: Readonly<Record<Fault, (site: Site) => unknown>> = {
     const { cluster, victim, dataDir } = site;
     const name = readdirSync(dataDir).find((name) => name.endsWith(victim.id.toString(16)));
     const folder = join(dataDir, name ?? assert.fail("no folder"));
-    const log = join(folder, "log", "0000000001.log");
+    const log = join(folder, "log", "0000000001.wal");
     const store = join(folder, "store");
     const copy = tempDir();
 

@@ -47,7 +47,7 @@ async function restartWithDamagedLog(site: TrialSite, routes: readonly Route[]):
   await cutOff(site);
 
   const files = readdirSync(victim.dataDir, { recursive: true, encoding: "utf8" });
-  const log = files.find((name) => name.endsWith("0000000001.log")) ?? assert.fail("no log file");
+  const log = files.find((name) => name.endsWith("0000000001.wal")) ?? assert.fail("no log file");
   const bytes = readFileSync(join(victim.dataDir, log));
   bytes.write("XXXX", bytes.indexOf(markerValue));
   writeFileSync(join(victim.dataDir, log), bytes);

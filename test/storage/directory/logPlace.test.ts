@@ -16,7 +16,7 @@ const freshPath = (): string => path.join(root, `${++folders}`);
 
 const id = MemberId(1n);
 const markerOf = (name: string): DataMarker => ({ clusterId: 7n, members: [{ name, id }] });
-const segment = "0000000001.log";
+const segment = "0000000001.wal";
 
 /** One incarnation of m1: reads what the previous one wrote to its log, and writes its own text. */
 async function live(
@@ -160,7 +160,7 @@ test("an interrupted log move restarts, and the partial copy is never used", asy
   const { at: backend } = await live(dataDir, { text: "one" });
 
   // A directory where a segment should be: copying fails when half is done.
-  const obstacle = path.join(backend, "0000000002.log");
+  const obstacle = path.join(backend, "0000000002.wal");
   fs.mkdirSync(obstacle);
   await rejected(live(dataDir, { logDirectory: fast, text: "lost" }), "io");
   assert.ok(fs.existsSync(path.join(fast, segment)));

@@ -91,7 +91,7 @@ type Fault = (disk: FaultyDisk, random: Prng) => string;
 
 /** A file, and a place in it that was written to, most of the time. */
 function placeIn(disk: FaultyDisk, random: Prng): { name: string; offset: number } {
-  const names = disk.list().filter((name) => name.endsWith(".log"));
+  const names = disk.list().filter((name) => name.endsWith(".wal"));
   const name = names[random.integer(names.length)] ?? assert.fail();
   const { current } = disk.files.get(name) ?? assert.fail();
   const end = current.findLastIndex((byte) => byte !== 0) + 1;

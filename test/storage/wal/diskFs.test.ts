@@ -38,10 +38,10 @@ test("the log directory is created with owner-only permissions, and leftover fil
   assert.equal(fs.statSync(directory).mode & 0o777, 0o700);
 
   fs.writeFileSync(path.join(directory, "spare.tmp"), "x");
-  fs.writeFileSync(path.join(directory, "0000000001.log"), "x");
+  fs.writeFileSync(path.join(directory, "0000000001.wal"), "x");
   const disk = new FsLogDisk(directory);
-  assert.deepEqual(disk.list(), ["0000000001.log"]);
-  assert.deepEqual(fs.readdirSync(directory), ["0000000001.log"]);
+  assert.deepEqual(disk.list(), ["0000000001.wal"]);
+  assert.deepEqual(fs.readdirSync(directory), ["0000000001.wal"]);
 });
 
 test("a new segment is zero-filled after its header, with or without a spare file", async () => {
@@ -133,7 +133,7 @@ test("a log that spans segments of increasing size is recovered on reopening", a
 
   const lengths = fs
     .readdirSync(directory)
-    .filter((name) => name.endsWith(".log"))
+    .filter((name) => name.endsWith(".wal"))
     .toSorted()
     .map((name) => fs.statSync(path.join(directory, name)).size / mebibyte);
   assert.deepEqual(lengths, [4, 8, 16]);
@@ -178,14 +178,14 @@ test("a full disk stops the log and loses nothing that was acknowledged", async 
   })().catch((error: unknown) => error);
 
   assert.ok(failed instanceof LogFault);
-  assert.deepEqual(failed.failure, { kind: "noSpace", file: "0000000002.log" });
+  assert.deepEqual(failed.failure, { kind: "noSpace", file: "0000000002.wal" });
   assert.ok(last > 10, "the first segment was used up");
   log.close();
   assert.ok(lines.length <= 1);
 
   const again = openRaftLog(options(new FsLogDisk(path.join(mount, "log")), { mayCreate: false }));
   assert.ok(spares(path.join(mount, "log")).length <= 1, "only the one being made now");
-  assert.deepEqual(disk.list(), ["0000000001.log"], "nothing half made has a name");
+  assert.deepEqual(disk.list(), ["0000000001.wal"], "nothing half made has a name");
   assert.equal(again.lastIndex(), last);
   assert.ok(again.save({ entries: [entry(last + 1, { term: 1, bytes: 10 })] }, true, () => {}));
   again.close();

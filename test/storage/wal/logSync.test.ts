@@ -268,7 +268,7 @@ describe("log writes on a failing disk", () => {
       while (log.save({ entries: [entry(index++)] }, true, done));
     });
     assert.ok(error instanceof LogFault);
-    assert.deepEqual(error.failure, { kind: "noSpace", file: "0000000002.log" });
+    assert.deepEqual(error.failure, { kind: "noSpace", file: "0000000002.wal" });
 
     const again = openRaftLog(options(disk.clone()));
     assert.equal(again.lastIndex(), index - 2, "all that was acknowledged is there");
@@ -315,7 +315,7 @@ describe("log writes on a failing disk", () => {
     const disk = new FaultyDisk();
     disk.faults.create = "ENOSPC";
     assert.throws(() => openRaftLog(options(disk)), {
-      message: "no space left on the disk for log file 0000000001.log",
+      message: "no space left on the disk for log file 0000000001.wal",
     });
 
     delete disk.faults.create;

@@ -18,7 +18,7 @@ import {
   options,
 } from "./logFixture.ts";
 
-const first = "0000000001.log";
+const first = "0000000001.wal";
 
 function open(disk: FaultyDisk, changed = {}): DiskRaftLog {
   return openRaftLog(options(disk, { mayCreate: false, ...changed }));

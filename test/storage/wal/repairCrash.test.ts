@@ -34,8 +34,8 @@ function damaged(): FaultyDisk {
   log.close();
   assert.ok(disk.list().length > 3);
 
-  const second = disk.writes.filter(({ name }) => name === "0000000001.log").at(2);
-  disk.flip("0000000001.log", (second?.offset ?? 0) + 100, 1);
+  const second = disk.writes.filter(({ name }) => name === "0000000001.wal").at(2);
+  disk.flip("0000000001.wal", (second?.offset ?? 0) + 100, 1);
   return disk;
 }
 
@@ -126,7 +126,7 @@ test("the log of a member that began alone is repaired only if it has another vo
 
     const offset = disk.writes.at(-1)?.offset ?? 0;
     log.close();
-    disk.flip("0000000001.log", offset + 200, 1);
+    disk.flip("0000000001.wal", offset + 200, 1);
     return openRaftLog({ ...chosen, mayCreate: false });
   };
 

@@ -353,7 +353,7 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
       await retryTransient(() => hosts.run("host1", findInStore), "the store has the last write");
       for (const host of members.toReversed()) {
         await hosts.run(host, "systemctl stop quorlet-backup quorlet");
-        await hosts.run(host, "find /var/lib/quorlet -name '*.log' -delete");
+        await hosts.run(host, "find /var/lib/quorlet -name '*.wal' -delete");
       }
 
       const saved = await follow("recovery.md#a-store-without-its-log");

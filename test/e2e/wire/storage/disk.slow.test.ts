@@ -54,7 +54,7 @@ function logFilesOf(cluster: MemberProcesses): readonly string[] {
   const root = stateDirectory(dataDir);
   const member = readdirSync(root).find((name) => name.startsWith("member-")) ?? "";
   const folder = join(root, member, "log");
-  const segments = readdirSync(folder).filter((name) => name.endsWith(".log"));
+  const segments = readdirSync(folder).filter((name) => name.endsWith(".wal"));
   return segments.sort().map((name) => join(folder, name));
 }
 
