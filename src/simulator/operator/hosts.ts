@@ -41,6 +41,8 @@ export interface Hosts {
   readonly unreachableHost: number | undefined;
   /** Whether the initial cluster of each host is that host alone, as with kubeadm. */
   readonly isGrown: boolean;
+  /** Whether a member asks the others before it is forced. Simulated ones act as if none responded. */
+  readonly checksForce?: boolean;
 
   /** Starts the cluster for the first time; with `isGrown`, only its first member. */
   create(): Result<void>;

@@ -357,7 +357,7 @@ class Sequence {
 
   *#force(host: number): Steps {
     const others = allHosts.filter((one) => one !== host);
-    const isRefused = this.#hosts.kind === "init" && (yield* this.#serveFirstCluster(others));
+    const isRefused = this.#hosts.checksForce && (yield* this.#serveFirstCluster(others));
     const isForced = yield* this.operator.force(host);
     if (!isRefused) return;
     this.operator.expect(!isForced, `h${host} was forced beside a quorum`);

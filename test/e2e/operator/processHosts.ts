@@ -46,6 +46,7 @@ const exitTexts: readonly (readonly [Exit, RegExp])[] = [
 export class ProcessHosts implements Hosts, AsyncDisposable {
   readonly kind: ClusterKind;
   readonly isGrown: boolean;
+  readonly checksForce: boolean;
   readonly unreachableHost = undefined;
   readonly #ports: { readonly client: number; readonly peer: number; readonly metrics: number };
   readonly #folder = tempDir();
@@ -63,6 +64,8 @@ export class ProcessHosts implements Hosts, AsyncDisposable {
   constructor(kind: ClusterKind | "grown", [client = 0, peer = 0, metrics = 0]: readonly number[]) {
     this.kind = kind === "grown" ? "flags" : kind;
     this.isGrown = kind === "grown";
+    // During a conversion, the other hosts may still run etcd.
+    this.checksForce = kind !== "conversion";
     this.#ports = { client, peer, metrics };
     this.#hosts = [...allHosts, spare].map(
       (host) =>

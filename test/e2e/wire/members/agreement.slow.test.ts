@@ -100,7 +100,7 @@ test("a member that a restore has missed serves no data, is named everywhere, an
   await expect(cluster, 2, "doctor", /m3 isolated .* survive 0 more/);
 
   const file = join(cluster.folder, "m3.db");
-  await expect(cluster, 2, ["snapshot", "save", file], /saved/i);
+  await expect(cluster, 2, ["snapshot", "save", file, "--allow-stale"], /saved/i);
   const { stdout } = await ownCtl({ tool: "quorlet", args: ["export", "--from-snapshot", file] });
   assert.match(stdout, /"undone"/);
 
@@ -202,7 +202,7 @@ test("members that import again after losing their disks give way to the one tha
   await expect(cluster, 2, "get setting --consistency=s", /current/);
 });
 
-test("with etcd's flags, a force beside a quorum warns, and the members that it stops can start again", async () => {
+test("with etcd's flags, a force beside a quorum is refused, and the member can catch up", async () => {
   const flags: string[] = [];
   await using cluster = await ProcessCluster.start({ flags });
   await expect(cluster, 2, "put first value", /OK/);
@@ -210,11 +210,28 @@ test("with etcd's flags, a force beside a quorum warns, and the members that it 
   await expect(cluster, 0, "put order paid", /OK/);
 
   flags.push("--force-new-cluster");
-  await cluster.run(2);
+  cluster.spawn(2);
   flags.pop();
+  assert.equal(await cluster.member(2).child?.ended({ timeoutMs: 60_000 }), "ended with 78");
   await logged(cluster, 2, /quorum, and m1, m2 may have newer data/);
 
+  await cluster.run(2);
+  for (const at of cluster.all) await expect(cluster, at, "get order", /paid/);
+});
+
+test("with etcd's flags, the members that a force has left behind stop, and can start again", async () => {
+  const flags: string[] = [];
+  await using cluster = await ProcessCluster.start({ flags });
+  await expect(cluster, 2, "put first value", /OK/);
+  await cluster.stop(2);
+  await expect(cluster, 0, "put order paid", /OK/);
+  await cluster.kill9();
+
+  flags.push("--force-new-cluster");
+  await cluster.run(2);
+  flags.pop();
   for (const at of [0, 1]) {
+    cluster.spawn(at);
     assert.equal(await cluster.member(at).child?.ended({ timeoutMs: 60_000 }), "ended with 78");
   }
 
