@@ -39,7 +39,7 @@ export function openingEntry(context: Context, state: Applier, term: Term): Uint
 function raisedRevision({ ports, settings }: Context, provisional: number): number {
   const timeMs = ports.wallClock?.nowMs() ?? 0;
   const isPlausible = isPlausibleTime(timeMs);
-  const revision = (settings.thresholds.clockRevision ?? clockRevision)(timeMs);
+  const revision = (settings.thresholds.clockRevision ?? clockRevision)(timeMs, provisional);
   if (isPlausible && revision > provisional) return revision;
 
   ports.log.warn(

@@ -95,6 +95,21 @@ test("each restore continues above all earlier ones, from whichever file", () =>
   assert.ok(revisions.every(Number.isSafeInteger));
 });
 
+test("a restored revision has 14 digits, unless the history counts microseconds already", () => {
+  const first = revisionOf(restored());
+  const second = revisionOf(restored({ fileRevisions: [first], timeMs: nowMs + 1_000 }));
+  assert.equal(`${first}`.length, 14);
+  assert.equal(second - first, 100_000);
+
+  const warnings: string[] = [];
+  const fileRevisions = [(nowMs - 1_000 - Date.UTC(2020, 0)) * 1_000];
+  const once = revisionOf(restored({ fileRevisions, warnings }));
+  const twice = revisionOf(restored({ fileRevisions, warnings, timeMs: nowMs + 1_000 }));
+  assert.ok(fileRevisions.every((revision) => revision < once));
+  assert.equal(twice - once, 1_000_000);
+  assert.deepEqual(warnings, []);
+});
+
 test("the same command from a later leader does not raise the revision again", () => {
   const cluster = restored({ fileRevisions: [5] });
   const revision = revisionOf(cluster);
@@ -133,7 +148,7 @@ test("with a wrong clock, a restore warns and continues above its file, with roo
   }
 
   // A file from a cluster whose clock was ahead is restored twice with the right clock.
-  const ahead = revisionOf(restored({ timeMs: Date.UTC(2090, 0) }));
+  const ahead = revisionOf(restored({ timeMs: Date.UTC(2040, 0) }));
   const once = revisionOf(restored({ fileRevisions: [ahead] }));
   const twice = revisionOf(restored({ fileRevisions: [ahead], timeMs: nowMs + 1_000 }));
   assert.ok(ahead < once && once < twice);
