@@ -6,7 +6,8 @@ import { formatPointInTime, parsePointInTime } from "../../base/time/pointInTime
 import { revisionAt } from "../../client/kv/times.ts";
 import type { Call } from "../command.ts";
 
-export const timeForms = "RFC 3339, a local time such as 09:41, or an age such as 1h";
+export const timeForms =
+  "RFC 3339, a local time such as 09:41, or an age such as 1h; rounded down to a full second";
 
 export function parseTimeFlag(flag: string, text: string, nowMs = Date.now()): number {
   try {

@@ -17,11 +17,11 @@ import type { ScanOptions } from "./scan.ts";
 import type { PointInTime } from "./times.ts";
 import { compare, op } from "./txn.ts";
 
-/** Options for a revert to the revision that was current at a time, to within a second. */
+/** Options for a revert to the revision that was current at a time. */
 export interface RevertToTimeOptions extends Omit<RevertOptions, "revision"> {
   /**
-   * The time to restore: a `Date`, a timestamp, or an age such as "1h". etcd records no times, so
-   * this does not work with it. Required without `revision`.
+   * The time to restore: a `Date`, a timestamp, or an age such as "1h". It is rounded down to a
+   * full second. etcd records no times, so this does not work with it. Required without `revision`.
    */
   readonly at: PointInTime;
 }

@@ -20,9 +20,9 @@ export type PointInTime = Date | string;
 
 export interface TimeOptions {
   /**
-   * Reads the revision that was current at this time, to within a second. This takes one extra
-   * request, cannot be combined with `revision`, and does not work with etcd or inside a
-   * transaction. Default: the present.
+   * Reads the revision that was current at this time, which is rounded down to a full second. This
+   * takes one extra request, cannot be combined with `revision`, and does not work with etcd or
+   * inside a transaction. Default: the present.
    */
   readonly at?: PointInTime;
 }
@@ -49,7 +49,12 @@ export function toEpochMs(at: PointInTime): number {
   throw new RangeError(`a time must be a valid Date from 1970 on; received ${at.toJSON() ?? at}`);
 }
 
-export async function revisionAt(send: Send, timeMs: number): Promise<TimedRevision> {
+/** Finds the last revision before the second of `timeMs`, so that it never has a later write. */
+export const revisionAt = (send: Send, timeMs: number): Promise<TimedRevision> =>
+  lookUpTime(send, Math.max(0, timeMs - (timeMs % 1_000) - 1));
+
+/** All writes of a second have the time of the first, so the result can have later writes. */
+export async function lookUpTime(send: Send, timeMs: number): Promise<TimedRevision> {
   try {
     const response = await send(revisionAtPath, revisionAtRequest.encode(new Writer(), { timeMs }));
     const found = parsed(timedRevision.decode(response));

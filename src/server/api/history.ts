@@ -93,7 +93,9 @@ function createLookupError(
       const { oldest, isCompacted } = lookup;
       if (oldest === undefined) return errUnresolved("no revision has a recorded time");
 
-      const earliest = `the earliest available time is ${formatUtc(oldest.timeMs)}`;
+      // Clients ask for the state before a full second.
+      const nextSecondMs = oldest.timeMs - (oldest.timeMs % 1_000) + 1_000;
+      const earliest = `the earliest available time is ${formatUtc(nextSecondMs)}`;
       // The first write creates revision 2.
       const unrecorded =
         oldest.first > 2

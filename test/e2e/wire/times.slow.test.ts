@@ -38,7 +38,7 @@ test("keys are read and reverted at a time", async (t) => {
   const at = await nextSecond();
   await client.put("app/a", "bad");
   const { header } = await client.delete("app/b");
-  const end = new Date();
+  const end = await nextSecond();
   const summary = new RegExp(`^\\d{4}-\\S+: revision ${revision}, written \\d{4}-\\S+\\n$`);
 
   await t.test("the typed client, its status and doctor show one history ID", async () => {
@@ -65,16 +65,28 @@ test("keys are read and reverted at a time", async (t) => {
     assert.deepEqual(counts, { put: 2, deleted: 0, kept: 0, skipped: 0 });
   });
 
-  await t.test("history shows times that select the same values again", async () => {
+  await t.test("a time selects no write of its own second, which may be later", async () => {
+    const { time } = await client.revisionAt(end);
+    for (const fractionMs of [0, time.getTime() % 1_000, 999]) {
+      const found = await client.revisionAt(new Date(at.getTime() + fractionMs));
+      assert.equal(found.revision, revision);
+    }
+  });
+
+  await t.test("the earliest time that an error names is accepted", async () => {
+    const { stderr } = await quorlet("get app/a --at=1h");
+    const [, earliest] = /earliest available time is (\S+Z)/.exec(stderr) ?? [];
+    assert.equal((await quorlet(`get app/a --print-value-only --at ${earliest}`)).stdout, "good\n");
+  });
+
+  await t.test("the time of a change in the history selects the value before it", async () => {
     const [good, bad] = (await client.history("app/a")).map(({ time }) => time);
-    assert.ok(good && bad && start <= good && good < at && at < bad && bad <= end);
+    assert.ok(good && bad && start <= good && good < at && at <= bad && bad <= end);
 
     const lines = (await quorlet("history app/a")).stdout.trimEnd().split("\n");
     assert.equal(lines.length, 2);
-    for (const [, , value, time] of lines.map((line) => line.split(" "))) {
-      const { stdout } = await quorlet(`get app/a --print-value-only --at ${time}`);
-      assert.equal(`"${stdout.trim()}"`, value);
-    }
+    const time = lines[1]?.split(" ").at(-1);
+    assert.equal((await quorlet(`get app/a --print-value-only --at ${time}`)).stdout, "good\n");
   });
 
   await t.test("unclear times and combinations are rejected", async () => {
@@ -124,6 +136,7 @@ test("keys are read and reverted at a time", async (t) => {
     const users = { root: { password: "r" }, ann: { password: "a", read: ["app/a"] } };
     await cluster.asOwner((channel) => enableTestUsers(channel, users));
 
+    await nextSecond();
     using ann = connect(cluster.endpoints, { user: "ann", password: "a" });
     assert.equal((await ann.get("app/a", { at: "0s" }))?.text(), "good");
     assert.ok((await ann.history("app/a")).at(-1)?.time);

@@ -6,7 +6,7 @@ import { badArguments, Failure, onlyArgument } from "../../../admin/failure.ts";
 import { parseInt64 } from "../../../admin/text/goText.ts";
 import { EtcdError, errCompacted, StatusCode } from "../../../base/errors.ts";
 import { formatPointInTime, parsePointInTime } from "../../../base/time/pointInTime.ts";
-import { revisionAt } from "../../../client/kv/times.ts";
+import { lookUpTime } from "../../../client/kv/times.ts";
 import { type Call, command } from "../../command.ts";
 import { callWithProgress } from "../../connection/callWithProgress.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
@@ -62,20 +62,19 @@ function parseRevision(words: readonly string[], tool: Call["tool"]): bigint {
   return parseInt64(text, 10, (reason) => new Failure(reason + hint));
 }
 
-/** @returns a full second, because any other time can select writes that are later than it. */
 async function resolveCutoff(call: Pick<Call, "cluster">, text: string): Promise<number> {
   const nowMs = Date.now();
   const timeMs = parseTimeFlag("to-time", text, nowMs);
   // A time is relative if it would mean another moment a week from now.
   const isRelative = parsePointInTime(text, nowMs + 7 * dayMs) !== timeMs;
   if (isRelative) await requireClockNotAhead(await call.cluster(), nowMs);
-  return timeMs - (timeMs % 1_000);
+  return timeMs;
 }
 
 /** With a clock that is ahead, an age would select a later revision than the user means. */
 async function requireClockNotAhead(cluster: ClusterConnection, nowMs: number): Promise<void> {
   try {
-    await revisionAt(cluster.call.bind(cluster), nowMs);
+    await lookUpTime(cluster.call.bind(cluster), nowMs);
   } catch (cause) {
     if (!(cause instanceof EtcdError)) throw cause;
     // The member may have no revision for the present, but has then accepted the time.
