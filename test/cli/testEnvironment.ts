@@ -61,10 +61,11 @@ export async function ownCtl({
         return (await lines.next())?.replace(/\n$/, "");
       },
       onKey: () => () => {},
-      execute: (command, variables) =>
-        onExecute?.(command, variables) ??
+      execute: (command, variables, stop) =>
+        onExecute?.(command, variables, stop) ??
         execute(command, {
           environment: { ...process.env, ...variables },
+          stop,
           onOutput: (chunk) => void stdout.push(Buffer.from(chunk)),
         }),
       interrupted: () => interrupted,

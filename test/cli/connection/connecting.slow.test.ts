@@ -2,13 +2,14 @@
 
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, statSync } from "node:fs";
 import {
   createServer as createHttp2Server,
   createSecureServer,
   type ServerHttp2Stream,
 } from "node:http2";
 import { type AddressInfo, createServer } from "node:net";
+import { join } from "node:path";
 import { after, type TestContext, test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { callMethod } from "../../../src/admin/connection/callMethod.ts";
@@ -16,6 +17,7 @@ import { ClusterConnection } from "../../../src/admin/connection/clusterConnecti
 import { discoverEndpoints } from "../../../src/cli/connection/srvEndpoints.ts";
 import { framed } from "../../../src/client/connection/grpcMessages.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
+import { noProc } from "../../support/needs.ts";
 import { serveMember } from "../../support/servers/servedMember.ts";
 import { Server } from "../../support/servers/server.ts";
 import { retryTransient } from "../../support/turns.ts";
@@ -244,22 +246,40 @@ test("environment variables set flags, and only etcdctl rejects a flag that is a
   assert.equal((await ownCtl({ args, environment: wrong })).code, 0);
 });
 
-test("lock warns if it loses the lock while its command runs", async () => {
+test("lock fails if it loses the lock, even if its command then succeeds", async () => {
   const flags = ["--endpoints", await endpoints(), "--command-timeout=60s"];
   const args = [...flags, "lock", "--ttl=600", "job", "backup"];
   assert.equal((await ownCtl({ args, onExecute: async () => {} })).stderr, "");
 
-  const events = new EventEmitter();
   const { code, stderr } = await ownCtl({
     args,
-    onError: () => events.emit("warning"),
-    onExecute: async (_command, { ETCD_LOCK_KEY: key = "" }) => {
-      const warned = once(events, "warning", { signal: AbortSignal.timeout(120_000) });
-      await Promise.all([warned, ownCtl({ args: [...flags, "del", key] })]);
+    onExecute: async (_command, { ETCD_LOCK_KEY: key = "" }, stop) => {
+      await Promise.all([
+        once(stop ?? assert.fail(), "abort"),
+        ownCtl({ args: [...flags, "del", key] }),
+      ]);
     },
   });
-  assert.equal(code, 0);
-  assert.equal(stderr, 'Warning: the lock was lost while "backup" was running\n');
+  assert.equal(code, 1);
+  assert.equal(stderr, 'Error: the lock was lost before "backup" had finished\n');
+});
+
+test("lock stops a script and its current command if it loses the lock, and waits for them", {
+  skip: noProc,
+}, async () => {
+  const flags = ["--endpoints", await endpoints(), "--command-timeout=60s"];
+  const started = join(tempDir(), "started");
+  // The shell runs its trap only after its current command has ended.
+  const script = `trap "echo stopped; exit 0" TERM; sh -c 'touch "$0"; exec sleep 600' "$0"`;
+  const args = [...flags, "lock", "--ttl=600", "script", "--", "sh", "-c", script, started];
+  const running = ownCtl({ args });
+
+  await retryTransient(() => statSync(started), "the script runs");
+  await ownCtl({ args: [...flags, "del", "--prefix", "script/"] });
+
+  const { code, stdout } = await running;
+  assert.equal(code, 1);
+  assert.match(stdout, /stopped/);
 });
 
 test("misspelled flags and commands get suggestions", async () => {
