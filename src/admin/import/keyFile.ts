@@ -30,7 +30,9 @@ export interface KeyFile {
 interface ReadOptions {
   /** Accept an incomplete dump, or a map that looks like an error response. */
   readonly force?: boolean;
+  /** Without one of these two, a key with a lease is an error. */
   readonly skipLeased?: boolean;
+  readonly keepLeased?: boolean;
   readonly format?: FormatName | undefined;
   /** The bytes to add to the start of each key. */
   readonly prefix?: Uint8Array;
@@ -46,7 +48,7 @@ const describeError = (error: unknown): string => escapeControls(fileErrorReason
 /** @throws {Failure} if any part of the file is invalid. */
 export async function readKeyFile(
   source: string | AsyncIterable<Uint8Array>,
-  { force, skipLeased, format, prefix = emptyBytes }: ReadOptions = {},
+  { force, skipLeased, keepLeased, format, prefix = emptyBytes }: ReadOptions = {},
 ): Promise<KeyFile> {
   const path = typeof source === "string" ? source : undefined;
   try {
@@ -75,16 +77,15 @@ export async function readKeyFile(
     const pairs = totalBytes <= keptBytesMax ? kept : parsed.pairs;
     const duplicate = hashes.findDuplicate(pairs);
     if (duplicate) throw new SyntaxError(`key ${quoteKey(duplicate)} must appear only once`);
+    if (leased > 0 && !skipLeased && !keepLeased) {
+      throw new RangeError(
+        `${leasedWarning(leased)} Pass --skip-leased to leave out such keys, or --keep-leased to import them.`,
+      );
+    }
 
     const warnings = warning === undefined ? [] : [warning];
     if (largest === undefined && leased === 0) warnings.push("the file contains no keys");
-    if (leased > 0) {
-      warnings.push(
-        skipLeased
-          ? `keys with a lease are left out: ${leased}`
-          : `${leasedWarning(leased)} To leave them out, export or import with --skip-leased.`,
-      );
-    }
+    if (leased > 0 && skipLeased) warnings.push(`keys with a lease are left out: ${leased}`);
     if (prefixed > 0) {
       warnings.push(`--prefix is added to each key; keys that already start with it: ${prefixed}`);
     }

@@ -1,6 +1,6 @@
 // Recognizes a file that was imported without --format, but looks like a .env file, a properties
-// file or an export of Consul. The result only adds advice to an error or a warning, and never
-// selects a format.
+// file, an export of Consul or the output format "fields". The result only adds advice to an error
+// or a warning, and never selects a format.
 import { basename } from "node:path";
 import type { FormatName } from "./formatNames.ts";
 
@@ -22,6 +22,11 @@ const adviceFor = (what: string, format: FormatName): string =>
 export function detectLookalike(text: string, path = ""): Lookalike | undefined {
   if (/^\s*\[\s*\{\s*"(key|flags|value)"\s*:/.test(text) && /"flags"\s*:/.test(text)) {
     return { advice: adviceFor("the output of consul kv export", "consul"), asYaml: "reject" };
+  }
+
+  if (/^\s*"ClusterID" : \w+\s+"MemberID" : /.test(text)) {
+    const advice = "the file looks like the output of -w fields; save the keys with get -w json";
+    return { advice, asYaml: "reject" };
   }
 
   const name = basename(path).toLowerCase();

@@ -57,7 +57,7 @@ export async function startSeeded(
     if (format === undefined && isSnapshot(path)) {
       return await withSnapshot(path, print, (snapshot) => add(buildKeyFile(snapshot.current())));
     }
-    return await add(await readKeyFile(path, { format }));
+    return await add(await readKeyFile(path, { format, skipLeased: true }));
   }
 
   try {

@@ -143,12 +143,12 @@ test("an incomplete dump is imported only with --force", async () => {
   assert.match((await quorlet("import -", await dump("--keys-only"))).stderr, /values are empty/);
 });
 
-test("keys with a lease cause a warning, and --skip-leased leaves them out", async () => {
+test("keys with a lease are imported only if a flag says to skip or to keep them", async () => {
   await client.put("app/setting", "1");
   await client.put("app/lock", "", { ttl: 600 });
 
   const exported = await quorlet("export --prefix app/");
-  assert.match(exported.stderr, /1 key has a lease.*--skip-leased/);
+  assert.equal(exported.stderr, "");
 
   const skipped = await quorlet("export --prefix app/ --skip-leased");
   assert.equal(skipped.stdout, '{"key":"app/setting","value":"1"}\n');
@@ -156,9 +156,32 @@ test("keys with a lease cause a warning, and --skip-leased leaves them out", asy
 
   for (const text of [exported.stdout, (await quorlet("get --prefix app/ -w json")).stdout]) {
     await client.delete({ prefix: "app/" });
-    assert.match((await quorlet("import - --dry-run", text)).stderr, /1 key has a lease/);
+    for (const [flags, reason] of [
+      ["", /1 key has a lease.*--skip-leased.*--keep-leased/],
+      [" --dry-run", /1 key has a lease/],
+      [" --force", /1 key has a lease/],
+      [" --skip-leased --keep-leased", /must not be combined/],
+    ] as const) {
+      const { code, stderr } = await quorlet(`import -${flags}`, text);
+      assert.notEqual(code, 0);
+      assert.match(stderr, reason);
+    }
+
     assert.equal((await quorlet("import - --skip-leased", text)).stdout, "1 written, 0 skipped\n");
     assert.equal(await client.get("app/lock"), undefined);
+    assert.equal((await quorlet("import - --keep-leased", text)).stdout, "1 written, 1 skipped\n");
+    assert.equal((await client.get("app/lock"))?.lease, 0n);
+  }
+});
+
+test("the output of get -w fields is rejected", async () => {
+  await client.put("one", "1");
+
+  for (const flags of ["one", "one --hex", "missing"]) {
+    const { stdout } = await quorlet(`get ${flags} -w fields`);
+    const { code, stderr } = await quorlet("import -", stdout);
+    assert.notEqual(code, 0);
+    assert.match(stderr, /looks like the output of -w fields/);
   }
 });
 

@@ -6,12 +6,7 @@ import { importKeyFile, readKeyFile } from "../../../admin/import/keyFile.ts";
 import { stringToBytes } from "../../../admin/text/byteStrings.ts";
 import { EtcdError } from "../../../base/errors.ts";
 import { KeyValue } from "../../../client/kv/results.ts";
-import {
-  type ExportLine,
-  exportLine,
-  exportLines,
-  leasedWarning,
-} from "../../../client/kv/transfer.ts";
+import { type ExportLine, exportLine, exportLines } from "../../../client/kv/transfer.ts";
 import type { KeyValue as KeyValueMessage } from "../../../protocol/proto/kv.ts";
 import { command } from "../../command.ts";
 import type { CommandIo } from "../../environment.ts";
@@ -71,10 +66,8 @@ function* toExportLines(keyValues: Iterable<KeyValueMessage>): Generator<ExportL
 
 async function printLines(lines: Lines, io: CommandIo, skipLeased: boolean): Promise<void> {
   let output = "";
-  let leased = 0;
   for await (const { line, isLeased } of lines) {
     if (isLeased && skipLeased) continue;
-    if (isLeased) leased++;
 
     output += line;
     if (output.length < outputCharactersMax) continue;
@@ -83,10 +76,6 @@ async function printLines(lines: Lines, io: CommandIo, skipLeased: boolean): Pro
     await io.drained?.();
   }
   io.write(output);
-
-  if (leased > 0) {
-    io.writeError(`Warning: ${leasedWarning(leased)} To leave them out, pass --skip-leased.`);
-  }
 }
 
 const importFlags = {
@@ -99,12 +88,17 @@ const importFlags = {
   prefix: { kind: "text", help: "add this prefix to the start of each key" },
   overwrite: { kind: "bool", help: "replace existing keys instead of skipping them" },
   ...skipLeasedFlag,
+  "keep-leased": { kind: "bool", help: "import keys with a lease as keys that never expire" },
   force: { kind: "bool", help: "accept an incomplete dump, or a map that looks like an error" },
 } as const satisfies FlagTable;
 
 export const importKeys = command(importFlags, async ({ flags, words, io, ...call }) => {
   const path = onlyArgument(words, "import needs one file, or - for standard input");
-  const { overwrite: overwrites, "dry-run": dryRun, "skip-leased": skipLeased, force } = flags;
+  const { overwrite: overwrites, "dry-run": dryRun, force } = flags;
+  const { "skip-leased": skipLeased, "keep-leased": keepLeased } = flags;
+  if (skipLeased && keepLeased) {
+    throw badArguments("--skip-leased and --keep-leased must not be combined");
+  }
   const format = formatNames.find((name) => name === flags.format);
   if (format === undefined && call.line.given.has("format")) {
     throw badArguments(
@@ -116,7 +110,7 @@ export const importKeys = command(importFlags, async ({ flags, words, io, ...cal
   if (given.get("prefix") === "") throw badArguments("--prefix must not be empty");
   if (repeated.has("prefix")) throw badArguments("--prefix must be given only once");
 
-  const options = { force, skipLeased, format, prefix: stringToBytes(flags.prefix) };
+  const options = { force, skipLeased, keepLeased, format, prefix: stringToBytes(flags.prefix) };
   const file = await readKeyFile(path === "-" ? io.input : path, options);
   for (const warning of file.warnings) io.writeError(`Warning: ${warning}`);
 
