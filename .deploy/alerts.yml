@@ -73,7 +73,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} and another history of its cluster both accept writes"
-          description: "The two sides do not share their writes. Run quorlet doctor, save each side with quorlet snapshot save, and stop the members that doctor shows as running on the side that you do not want."
+          description: "The two sides do not share their writes. Run quorlet doctor, save each side with quorlet snapshot save --allow-stale, and stop the members that doctor shows as running on the side that you do not want."
 
       - alert: QuorletHistoryDiffers
         expr: quorlet_peer_history_difference_index >= 0
@@ -82,7 +82,7 @@ groups:
           severity: critical
         annotations:
           summary: "The histories of {{ $labels.instance }} and member {{ $labels.peer }} differ from log index {{ $value | printf \"%.0f\" }}"
-          description: "A member without a quorum serves no data. Run quorlet doctor, and save a member's data with quorlet snapshot save before you replace it."
+          description: "A member without a quorum serves no data. Run quorlet doctor, and save a member's data with quorlet snapshot save --allow-stale before you replace it."
 
       - alert: QuorletStateDiffers
         expr: quorlet_peer_state_differs == 1

@@ -34,7 +34,7 @@ const originTexts: Readonly<Record<HistoryOrigin, string>> = {
 };
 
 export const conflictRemedy =
-  'Stop the clients, and save each side with "quorlet snapshot save FILE --endpoints URL", because each may have the only copy of some writes. To keep either side, stop the members that run on the other, and keep them from starting. Do not go by a member list, which may name hosts of both sides: "quorlet doctor --endpoints URL" shows the history at a URL. Then move the data directories of the stopped members aside, and add their hosts as new members. See "Two histories accept writes" in the recovery guide';
+  'Stop the clients, and save each side with "quorlet snapshot save FILE --endpoints URL --allow-stale", because each may have the only copy of some writes. To keep either side, stop the members that run on the other, and keep them from starting. Do not go by a member list, which may name hosts of both sides: "quorlet doctor --endpoints URL" shows the history at a URL. Then move the data directories of the stopped members aside, and add their hosts as new members. See "Two histories accept writes" in the recovery guide';
 
 /** A query string of names and URLs, for a header. */
 export function formatRunningMembers(running: readonly RunningMember[]): string {

@@ -336,7 +336,7 @@ function freeSpaceRemedy(
 function chooseRemedy(error: string, freeSpace: () => string, disarm: string): string {
   if (error.includes("NOSPACE")) return `${freeSpace()} Then run ${disarm}.`;
   if (error.includes("CORRUPT")) {
-    return `Save a snapshot of that member with "quorlet snapshot save", because it may have the only copy of some writes. Then replace it, and run ${disarm}. ${see("differentData")}`;
+    return `Save a snapshot of that member with "quorlet snapshot save --allow-stale", because it may have the only copy of some writes. Then replace it, and run ${disarm}. ${see("differentData")}`;
   }
   if (isRepairError(error)) {
     const cause = error.startsWith("the store")

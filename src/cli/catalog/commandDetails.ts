@@ -46,7 +46,7 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
     check,
   ],
   compaction: [
-    "--to-time is rounded down to a full second, so the keys remain readable as they were then. An age, or a time without a date, is rejected if this machine's clock is more than a second ahead of the cluster's.",
+    "The keys remain readable as they were at --to-time. An age, or a time without a date, is rejected if this machine's clock is more than a second ahead of the cluster's.",
   ],
   completion: [
     "To enable the completion in your shell:",
@@ -138,7 +138,7 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
       ],
     ],
     "Values keep their spelling: 007, no and 1.10 are stored as written. Duplicate keys are errors. The whole file is validated first, so an invalid file writes nothing. An import is not atomic; if the cluster fails during it, run the command again.",
-    "Leases are not copied. An imported key never expires, so a lock or an election whose key is imported stays blocked. --skip-leased leaves such keys out.",
+    "Leases cannot be copied, so a file that has keys with a lease is an error. --skip-leased leaves such keys out. --keep-leased imports them as keys that never expire; a lock or an election with such a key stays blocked until the key is deleted.",
   ],
   init: [
     "The member listens on all interfaces, unless --advertise is a loopback address. With another peer port than 2380, its default name is HOST-PORT. Pass the name of a TCP load balancer in --tls-san. With a --cert-ttl below 28 days, doctor warns before each renewal.",
@@ -146,6 +146,9 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
   ],
   join: [
     "The flags for the name, addresses and certificates work as in init. If two hosts join with the same name at the same time, one of them leaves again and fails.",
+  ],
+  lock: [
+    "If the lock is lost while the command runs, the command receives SIGTERM, and on Linux so do the processes that it has started. lock waits for the command, and then exits with 1. Otherwise, it exits with the command's code.",
   ],
   probe: [
     "If --data-dir or ETCD_DATA_DIR is a directory of init or join, the check uses the member's own keys, and fails without a quorum or while an alarm is active. Otherwise it runs endpoint health with the ETCDCTL_ variables.",
@@ -156,6 +159,7 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
     "A revert is not atomic. If another client writes a key meanwhile, that key is kept and the exit code is 1. Run the command again to restore such keys or to resume after an interruption; replace an age with the printed revision.",
   ],
   "snapshot save": [
+    "The snapshot has every write that was acknowledged before the command began. That needs a member with a quorum, and the command fails if no endpoint has one. --allow-stale omits this check for a single endpoint, and so does the name etcdctl.",
     "If the member in --data-dir is stopped, its files are read instead of connecting, unless --endpoints is given. This needs no quorum, keys or password, and changes nothing in the directory. The snapshot includes the whole log, also the last entries, which the member did not know to be committed: clients may have received an acknowledgement for them. Other members may have later writes. Of a directory of dev, the member with the newest log is saved. A damaged log or store is an error. The command temporarily needs twice the size of the data beside the file.",
     "--store-only needs no file but the store, and checks it as a start does. The snapshot lacks the writes that only the log has, even acknowledged ones. Of a directory of dev, the newest intact store is saved. snapshot restore --skip-hash-check reads a store's file data.mdb in the same way.",
     "An existing file is replaced only by a later snapshot of the same data. If the revision went back, the history differs, the cluster was restored, or the file is not a snapshot, it is kept as FILE.previous, followed by a number if that name is taken. A compaction can hide the difference between two clusters with the same members.",

@@ -1,6 +1,6 @@
 // Commands that the program prints must work as printed.
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { freePorts } from "../../../bench/harness/ports.ts";
@@ -97,7 +97,7 @@ test("--data-dir is suggested only if a member of init may be the cause", () => 
   assert.equal(hintFor("connection refused (ECONNREFUSED)"), undefined);
 });
 
-test("snapshot save with all endpoints uses a member that has a quorum", async () => {
+test("snapshot save uses a member that has a quorum, unless it may be stale", async () => {
   await using cluster = await Cluster.start({ members: 3 });
   const environment = { ETCDCTL_ENDPOINTS: cluster.endpoints.join() };
   const args = ["snapshot", "save", join(tempDir(), "backup.db")];
@@ -114,6 +114,17 @@ test("snapshot save with all endpoints uses a member that has a quorum", async (
     environment,
   });
   assert.match(stderr, /select one member/);
+
+  const file = join(tempDir(), "stale.db");
+  const fromSurvivor = ["snapshot", "save", file, `--endpoints=${cluster.endpoints[2]}`];
+  const refused = await ownCtl({ tool: "quorlet", args: fromSurvivor });
+  assert.notEqual(refused.code, 0);
+  assert.match(refused.stderr, /may lack acknowledged writes.*--allow-stale/);
+  assert.ok(!existsSync(file));
+
+  const allowed = await ownCtl({ tool: "quorlet", args: [...fromSurvivor, "--allow-stale"] });
+  assert.match(allowed.stdout, /saved/);
+  assert.match((await ownCtl({ tool: "etcdctl", args: fromSurvivor })).stdout, /saved/);
 });
 
 test("--endpoints is suggested only if the default endpoint has refused", () => {

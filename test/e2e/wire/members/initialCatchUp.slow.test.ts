@@ -54,7 +54,7 @@ async function expectData(host: MemberProcess): Promise<void> {
     succeed(host, "get", "setting", "--consistency=s"),
     succeed(host, "endpoint", "status", "--write-out=json"),
     retryTransient(() => client.get("setting", { serializable: true }), "the typed client"),
-    succeed(host, "snapshot", "save", file),
+    succeed(host, "snapshot", "save", file, "--allow-stale"),
   ]);
 
   assert.ok(Math.min(...revisions) > 1, `${revisions}`);
@@ -104,7 +104,7 @@ test("an added member responds only with the data, and does so without a quorum 
   await Promise.all([first.kill(), second.kill()]);
   second.launch(args);
   assert.equal(await succeed(second, "get", "setting", "--consistency=s"), `setting\n${value}\n`);
-  await succeed(second, "snapshot", "save", join(tempDir(), "backup.db"));
+  await succeed(second, "snapshot", "save", join(tempDir(), "backup.db"), "--allow-stale");
 
   // The log alone does not show that its last write was committed.
   await first.run();
