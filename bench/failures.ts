@@ -31,8 +31,8 @@ export function findStalls(run: Run): ReturnType<typeof findPeriods> {
   const { rate = 0 }: { rate?: number } = options;
   const usualMs = rate > 0 ? 1000 / rate : latencyMs.p50;
 
-  // In files of releases before 0.4.0, the timeline ends with the last completed operation.
-  // That of `apply` also does, because the rest of the run is the store's last write.
+  // The timeline of `apply` ends with the last completed operation, because the rest of the run is
+  // the store's last write.
   const length = run.verb === "apply" ? counts.length : Math.floor((1000 * elapsedSec) / everyMs);
   const padded = Array.from({ length }, (_, i) => counts[i] ?? 0);
   return findPeriods(everyMs, padded, (count) => count === 0).filter(

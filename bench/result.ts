@@ -52,7 +52,7 @@ export interface BenchResult {
   readonly errors: Readonly<Record<string, number>>;
   readonly elapsedSec: number;
   readonly perSec: number;
-  /** Without it, `perSec` is `done` divided by `elapsedSec`, as in all files up to 0.11.0. */
+  /** Without it, `perSec` is `done` divided by `elapsedSec`, as for an external client. */
   readonly excludesFinalWait?: boolean;
   readonly latencyMs: LatencyMs;
   /** Each bucket's lower bound in ms and its count; empty if only percentiles are known. */

@@ -100,8 +100,7 @@ export function separateBySettings(results: Side): Side {
 }
 
 function buildDistinctLabels(side: Side): readonly (readonly [BenchResult, Label])[] {
-  const hasSetups = side.every(({ setup, verb }) => setup !== undefined || verb === "start");
-  const identities = new Map(side.map((result) => [result, buildIdentity(result, hasSetups)]));
+  const identities = new Map(side.map((result) => [result, buildIdentity(result)]));
   const listValues = (runs: Side, setting: string): readonly string[] => [
     ...new Set(runs.flatMap((run) => identities.get(run)?.get(setting) ?? [])),
   ];

@@ -159,7 +159,7 @@ export class MemberRecording {
   #onMessage(message: Uint8Array): void {
     try {
       const report: StagesReport = JSON.parse(Buffer.from(message).toString());
-      const { samples, activities, thread, log, peers = [] } = report;
+      const { samples, activities, thread, log, peers } = report;
       if (![samples, activities, peers].every(Array.isArray) || !thread || !log) {
         throw new TypeError();
       }
@@ -183,7 +183,7 @@ export class MemberRecording {
     this.#writeObstacle ??= report.writeObstacle;
 
     const tripsMs = this.#peerRoundTripsMs;
-    for (const { name, isDirect, roundTripMs } of report.peers ?? []) {
+    for (const { name, isDirect, roundTripMs } of report.peers) {
       if (!isDirect) this.#disconnectedFrom.add(name);
       if (roundTripMs !== undefined) {
         tripsMs.set(name, Math.min(tripsMs.get(name) ?? Infinity, roundTripMs));

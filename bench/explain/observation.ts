@@ -183,7 +183,7 @@ export class Observation {
     }
   }
 
-  /** For a release before 0.6.0, the profiler's figures are all there is. */
+  /** If the members could not be recorded, the profiler's figures are all there is. */
   #evidenceOfMembers(threads: readonly ThreadProfile[]): readonly MemberEvidence[] {
     const fromProfile = ({ name, profile, kernel }: ThreadProfile): MemberEvidence => {
       const wallMs = (profile.endTime - profile.startTime) / 1000;
@@ -249,7 +249,7 @@ export class Observation {
 const missesRate = (run: Omit<Evidence, "members">): boolean =>
   run.rate > 0 && !hasReachedRate(run);
 
-const notQuorlet = "they require Quorlet 0.6.0 or later";
+const notQuorlet = "they require Quorlet";
 
 function runEvidence(
   result: BenchResult,

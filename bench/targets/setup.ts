@@ -5,13 +5,12 @@ import { metricsPage } from "../measure/counters.ts";
 import type { ClusterOptions } from "../options.ts";
 
 export interface Setup {
-  /** The server and its version, such as "Quorlet 0.3.0" or "etcd 3.5.30". */
+  /** The server and its version, such as "etcd 3.7.4". */
   readonly version: string;
   readonly topology: string;
   readonly settings: string;
   /** The ID is recorded only for an existing cluster. */
   readonly clusterId?: string;
-  /** An existing cluster reports this from Quorlet 0.7.0 on. */
   readonly isInMemory?: true;
 }
 

@@ -32,7 +32,7 @@ export async function callConfig(
   } catch (cause) {
     if (!isUnimplemented(cause)) throw cause;
     throw new Failure(
-      "settings and quotas require Quorlet 0.7.0 or later on all members, but this server is etcd or an earlier release",
+      "settings and quotas require Quorlet, but this server lacks them, as etcd does",
       ExitCode.error,
       { cause },
     );

@@ -2,7 +2,7 @@
 // overview. A manifest is the JSON of `Manifest`, without a body.
 import { createHash } from "node:crypto";
 
-/** Version 2 has the same layout. It marks manifests that a reader of version 1 would misuse. */
+/** Both have the same layout. Segments have version 1, and so have some manifests up to 0.15.0. */
 const formatVersions = [1, 2];
 
 /** A revision with the CRC-32C of its puts and that of its deleted keys; 0 if it has none. */
@@ -47,7 +47,7 @@ export interface Period {
   readonly number: number;
   /** The cluster's ID in hexadecimal. */
   readonly clusterId: string;
-  /** The cluster's history ID. etcd and early releases of Quorlet have none. */
+  /** The cluster's history ID. etcd has none, and old backups lack it. */
   readonly historyId?: string | undefined;
   /** Why the previous period could not be continued; "" for the first one. */
   readonly gapReason: string;
@@ -181,11 +181,8 @@ export function encodeFile(header: object, body: readonly Buffer[] = []): Buffer
   return [line, ...body, Buffer.from(hash.digest("hex"))];
 }
 
-/** A writer of version 1 would remove held states, and would continue with another clock. */
-export function encodeManifest(manifest: Manifest): Buffer[] {
-  const isVersion2 = manifest.periods.some(isHeld) || spansOf(manifest).at(-1)?.offsetMs !== 0;
-  return encodeFile({ format: isVersion2 ? 2 : 1, ...manifest });
-}
+export const encodeManifest = (manifest: Manifest): Buffer[] =>
+  encodeFile({ format: 2, ...manifest });
 
 /** @throws {BackupError} */
 export function decodeFile<Header>(name: string, bytes: Buffer): { header: Header; body: Buffer } {

@@ -23,7 +23,7 @@ export type FeatureName = keyof typeof features;
 
 const rows: readonly Feature[] = Object.values(features);
 
-/** The highest level that this release supports. Releases before 0.7.0 have level 0. */
+/** The highest level that this release supports. */
 export const supportedLevel = Math.max(...rows.map(({ level }) => level));
 
 /** @returns why a member with the level `supported` cannot take part; undefined if it can. */

@@ -22,7 +22,6 @@ export async function certificateWarning(
     .then((response) => JSON.parse(utf8Text(response)).certificates)
     .catch(() => []);
 
-  // Release 0.7.0 lists the certificates of all names.
   const hasValidCertificate = certificates.some(
     (one) => one.name === name && !one.revoked && one.expiresMs > Date.now(),
   );

@@ -1,5 +1,4 @@
-// Calls for the settings and quotas that a cluster replicates. etcd and releases before 0.7.0 lack
-// them.
+// Calls for the settings and quotas that a cluster replicates. etcd lacks them.
 import { fromLatin1, sliceToBase64, toLatin1, utf8Bytes, utf8Text } from "../base/bytes.ts";
 import { requireSetting, type SettingName } from "../protocol/config/settings.ts";
 import { count, off, parseValue, size, type ValueType } from "../protocol/config/values.ts";

@@ -200,7 +200,7 @@ class DiskLocation implements DataLocation {
     await this.#directory.release();
   }
 
-  /** After the last store was converted, release 0.1.0 can use the directory again. */
+  /** After the last store was converted, the format records the engine that `auto` chooses. */
   async #onOpened(member: MemberId): Promise<void> {
     this.#opened.add(member);
 

@@ -51,7 +51,7 @@ export interface MemberIdentity {
   readonly members: readonly MemberInfo[];
   /** Attributes that this member publishes to the others. Default: none. */
   readonly attributes?: PublishedAttributes;
-  /** The release, such as "0.7.0". Without it, the member does not publish what it supports. */
+  /** The version of Quorlet. Without it, the member does not publish what it supports. */
   readonly release?: string;
 
   /** Whether --from-etcd has created the data directory. */

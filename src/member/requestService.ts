@@ -116,8 +116,7 @@ export class RequestService implements MemberService {
     const completion = kind === CommandKind.leaseGrant ? capacity.admitGrant(given) : given;
     if (completion === undefined) return;
 
-    // Release 0.1.0 cannot decode the caller of a command, so it is left out while authentication
-    // is disabled.
+    // While authentication is disabled, the caller decides nothing, so the log omits it.
     if (this.#commandWriter === undefined || !auth.isEnabled) {
       this.#proposeWithinQuota(kind, body, completion);
       return;

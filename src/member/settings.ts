@@ -51,7 +51,9 @@ export interface MemberSettings {
 /**
  * Where etcd has the same setting, this is its default, except for `quota` and `catchUpEntries`.
  * The server's flag for the latter defaults to etcd's 5,000, so 10,000 applies only to
- * `Cluster.start` and `quorlet dev`. Both values are released.
+ * `Cluster.start` and `quorlet dev`.
+ * `snapshotEntries` is that of etcd 3.5, ten times that of 3.7: a longer log lets more members catch
+ * up without a snapshot, and `snapshotBytes` limits its size.
  */
 export const defaultMemberSettings: MemberSettings = {
   timing: defaultTiming,

@@ -3,7 +3,7 @@
 /** Both are hexadecimal. A copy of a data directory has the same IDs as its original. */
 export interface ClusterIds {
   readonly clusterId: string;
-  /** The history ID is unknown until a member of release 0.5.0 or later has had a quorum. */
+  /** The history ID is unknown until the cluster has had a quorum. */
   readonly historyId?: string | undefined;
 }
 

@@ -75,8 +75,7 @@ export interface StagesReport {
   readonly log: { readonly syncs: number; readonly syncMs: number; readonly writeMs: number };
   /** The latest measured round trip to the nearest voters that form a majority with this one. */
   readonly roundTripMs?: number;
-  /** Releases before 0.7.0 omit this. */
-  readonly peers?: readonly PeerReport[];
+  readonly peers: readonly PeerReport[];
   /** The reason for which the member rejects writes, such as "disk full". */
   readonly writeObstacle?: string | undefined;
 }

@@ -46,8 +46,8 @@ export class Backoff {
   }
 
   /**
-   * Shortens the pause when a commit needs the peer. A peer of release 0.7.0 or earlier does not
-   * report that it has recovered.
+   * Shortens the pause when a commit needs the peer. Its report that it has recovered may have been
+   * lost.
    */
   onNeeded(): void {
     if (this.#heartbeatsSinceAttempt >= shortPauseHeartbeats) this.#heartbeatsLeft = 0;

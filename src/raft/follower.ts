@@ -162,8 +162,7 @@ export function onSnapshot(core: Core, { from, meta }: SnapshotMessage): void {
 /**
  * Rejects index 0, at which all logs agree, and so says nothing about this log. A stale leader,
  * which this member might otherwise ignore forever, learns the current term from it. The current
- * leader ends its pause (backoff.ts); one of 0.7.0 or earlier has none, and treats the reply as
- * outdated.
+ * leader ends its pause (backoff.ts).
  */
 export function requestEntries(core: Core, from: MemberId): void {
   core.sendAfterPersist({

@@ -32,7 +32,7 @@ export function openReadRound(core: Core, leadership: LeaderState): boolean {
 /**
  * A peer sends its request after its reads began, so the request's term proves as much as a
  * heartbeat reply. If the peer and the leader are a quorum, as among three voters, no later leader
- * was elected before the reads, and they need no round. Release 0.1.0 sends term 0.
+ * was elected before the reads, and they need no round.
  */
 export function takePeerRead(core: Core, leadership: LeaderState, message: ReadIndexMessage): void {
   const { from, term, requestId } = message;

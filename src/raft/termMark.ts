@@ -3,7 +3,7 @@
 //
 //   data: | mark, u48 BE |
 //
-// Releases before 0.9.0 write an empty barrier, and treat a marked one as empty.
+// In logs from before 0.9.0, the barriers are empty.
 import { asBuffer } from "../base/bytes.ts";
 import type { Random } from "../base/ports.ts";
 import { type Entry, EntryKind } from "./types.ts";

@@ -1,11 +1,7 @@
 // The text of a join token: qjt1.URLS.FINGERPRINT.SECRET, each part in base64url.
 //
 // The first URL has the cluster's IDs in place of a user name, as in
-// https://CLUSTER-HISTORY@host:2380. Releases before 0.7.0 reject a token with more parts, but
-// ignore a user name.
-//
-// A tunnel is written as https://host:443/path#tunnel+https. A release before 0.11.0 can then read
-// the token, and a member that it reaches directly asks it to upgrade.
+// https://CLUSTER-HISTORY@host:2380. A tunnel is written as https://host:443/path#tunnel+https.
 
 import { randomBytes } from "node:crypto";
 import { StartError } from "../base/startError.ts";

@@ -56,11 +56,11 @@ test("a comparison of files begins with failures, keeps warnings and names both 
 
 test("a comparison lists the settings that differ", () => {
   const text = compare(
-    [{ options: { members: 3, conns: 1 } }],
-    [{ options: { members: 5, conns: 2 } }],
+    [{ options: { keySize: 3, conns: 1 } }],
+    [{ options: { keySize: 5, conns: 2 } }],
   );
 
-  assert.match(text, /--members +5 +3\n +--conns +2 +1\n/);
+  assert.match(text, /--conns +2 +1\n +--key-size +5 +3\n/);
   assert.match(text, /1.00×\n +settings differ/);
   assert.throws(() => compare([{}], [{ row: "put × 2" }]), /no row in common/);
 });

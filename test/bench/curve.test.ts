@@ -134,15 +134,17 @@ test("the answer does not describe an existing cluster, whose notices need the l
 });
 
 test("the files of a loop give the chart of a list", () => {
+  const setupOf = ({ members = 3 }: { members?: number; batch?: number }) =>
+    startedSetup("Quorlet 1.0.0", { members }, "threads");
   const settings = [
     [{ batch: 1 }, { batch: 10 }],
     [{ members: 1 }, { members: 3 }],
   ];
 
   for (const variants of settings) {
-    const loop = variants.flatMap((options) => rounds(100, { options }));
+    const loop = variants.flatMap((options) => rounds(100, { options, setup: setupOf(options) }));
     const list = variants.flatMap((options) =>
-      rounds(100, { options, ...buildLabel("a", options) }),
+      rounds(100, { options, setup: setupOf(options), ...buildLabel("a", options) }),
     );
     assert.equal(ratioPicture(separateBySettings(loop)), ratioPicture(list));
     assert.equal(ratioPicture(list).match(/<polyline/g)?.length, 3);
@@ -192,6 +194,7 @@ test("compare pairs the values of two lists, and names what it leaves out", () =
         const machine = { ...resultOf().machine, date: `${at}` };
         return rounds(perSec, {
           options,
+          setup: startedSetup("Quorlet 1.0.0", options, "threads"),
           machine,
           ...buildLabel("a", all.length > 1 ? options : undefined),
         });

@@ -21,7 +21,7 @@ import type { Agreement, MemberState } from "./memberState.ts";
 
 type Members = readonly MemberState[];
 
-/** @returns undefined for etcd and for releases before 0.9.0. */
+/** @returns undefined for etcd. */
 export function parseAgreement(metrics: string): Agreement | undefined {
   const [, isolated] = /^quorlet_history_isolated (\d)$/m.exec(metrics) ?? [];
   if (isolated === undefined) return undefined;

@@ -5,7 +5,7 @@ import type { Inquiry } from "./inquiry.ts";
 import type { MemberState } from "./memberState.ts";
 
 /**
- * Returns no note if the request is rejected: earlier releases allow it only to root while
+ * Returns no note if the request is rejected: etcd 3.5 allows it only to root while
  * authentication is on, and etcd 3.4 does not support it.
  */
 export async function authenticationNotes(

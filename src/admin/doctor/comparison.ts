@@ -6,7 +6,7 @@ import { see } from "./runbooks.ts";
 
 export type Problem = { readonly problem: string; readonly remedy: string };
 
-/** A member that does not report a setting, such as one of a release before 0.4.0, is left out. */
+/** A member that does not report a setting, such as etcd, is left out. */
 export function* settingProblems(members: readonly MemberState[]): Generator<Problem> {
   const flags = new Set(members.flatMap(({ status }) => Object.keys(status?.settings ?? {})));
   for (const flag of flags) {

@@ -10,7 +10,7 @@ import { see } from "./runbooks.ts";
 const availableShareMin = 0.1;
 const availableBytesMin = 5 * 2 ** 30;
 
-/** @returns none for etcd, for a member in memory, and for releases before 0.8.0. */
+/** @returns none for etcd, and for a member in memory. */
 export const parseDisks = (values: MetricValues): readonly DiskState[] =>
   ["store", "log"].flatMap((directory) => {
     const sizeBytes = values.get(`quorlet_disk_size_bytes{directory="${directory}"}`);

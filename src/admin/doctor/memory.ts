@@ -16,7 +16,7 @@ const nearlyFullShare = 0.8;
 /** Within this time, the member ends the calls of clients that read nothing. */
 const responseWaitSecMax = 15;
 
-/** @returns undefined for etcd, and for releases before 0.7.0. */
+/** @returns undefined for etcd. */
 export function parseMemoryState(values: MetricValues): MemoryState | undefined {
   const budgetBytes = values.get("quorlet_memory_budget_bytes") ?? Number.NaN;
   const indexBytes = values.get('quorlet_memory_used_bytes{share="index"}') ?? 0;

@@ -46,7 +46,7 @@ export async function policyProblems(
     const result = await inquiry.at(member.status.url, (one) => list(one, true), { isLast: true });
     if (!(result instanceof Failure)) return result;
 
-    // etcd and releases before 0.7.0, which report no memory budget either, have nothing to check.
+    // etcd, which reports no memory budget either, has nothing to check.
     const { cause } = result;
     const isUnknown = cause instanceof EtcdError && cause.code === StatusCode.unimplemented;
     const reason = (isUnknown ? cause : result).message;

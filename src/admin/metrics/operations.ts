@@ -11,7 +11,7 @@ export type OperationState = {
   readonly remainingSec?: number | undefined;
 };
 
-/** Returns no operations for etcd and for releases before 0.5.0. */
+/** Returns no operations for etcd. */
 export function parseOperations(metrics: string): readonly OperationState[] {
   const values = metricValues(metrics);
   const series = /^quorlet_operation_progress_ratio(\{operation="(\w+)",peer="(\w*)"\}) (\S+)$/gm;

@@ -26,7 +26,7 @@ export interface MemberStatus {
   readonly readMs: number;
   /** The member's metrics, which are empty if their page cannot be read. */
   readonly samples: Samples;
-  /** The load report. It is undefined for etcd, for releases before 0.4.0, and after an error. */
+  /** The load report. It is undefined for etcd, and after an error. */
   readonly load: MemberLoad | undefined;
   readonly slowedClients: readonly SlowedClient[];
   readonly errors: readonly string[];

@@ -63,7 +63,7 @@ export class MemberLocator {
 
     const response = await connection.call(inspectPath("Hello"), utf8Bytes("{}")).catch((error) => {
       if (error?.code !== StatusCode.unimplemented) throw error;
-      throw new Error(`${url} runs etcd or a release of Quorlet without quorlet ui`);
+      throw new Error(`${url} runs etcd, which has no dashboard`);
     });
     const hello: Hello = JSON.parse(utf8Text(response));
 

@@ -186,7 +186,10 @@ function readDataChecks(settings: Settings): DataCheckSettings {
   };
 }
 
-/** Unlike in etcd, the default is no quota, since release 0.1.0 had none. */
+/**
+ * Unlike in etcd, the default is no quota. A store may exceed etcd's 2 GiB, and a default quota
+ * would stop its writes. The free disk space and the memory budget limit it instead.
+ */
 function readQuota(settings: Settings): QuotaSettings {
   const bytes = settings.integer("quota-backend-bytes");
   const alarm = settings.choice("quota-alarm");

@@ -87,9 +87,7 @@ export class RemoteCredentials {
         if (left > 0) continue;
 
         if (error.code !== StatusCode.unimplemented) throw error;
-        const reason =
-          "the cluster must have been created by quorlet init, and run release 0.7.0 or later";
-        throw new EtcdError(error.code, reason);
+        throw new EtcdError(error.code, "the cluster must have been created by quorlet init");
       }
     }
   }

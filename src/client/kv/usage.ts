@@ -1,5 +1,5 @@
-// Reads the stored bytes by prefix. A member counts them itself. For etcd and releases before
-// 0.4.0, which lack that call, the client reads the current keys and values and counts those.
+// Reads the stored bytes by prefix. A member counts them itself. For etcd, which lacks that call,
+// the client reads the current keys and values and counts those.
 
 import {
   fromLatin1,

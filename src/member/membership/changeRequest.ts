@@ -54,7 +54,6 @@ export function findChangeRejection(
   request: ChangeRequest,
   view: ClusterView,
 ): EtcdError | undefined {
-  // A follower of a release before 0.4.0 forwards such a request, and can decode only this error.
   if (lacksTls(request, view.policy)) return errMemberBadUrls;
   switch (request.kind) {
     case "addVoter":

@@ -84,7 +84,7 @@ export const decodeRevokeRequest = message<RevokeRequest>({
 const authStatus = response({ enabled: bool, authRevision: integer });
 export const { decode: decodeAuthStatusResponse, encode: encodeAuthStatusResponse } = authStatus;
 export const encodeRoleGetResponse = singleResponse(repeated(permission)).encode;
-/** The second field is ours. Other clients skip it, and etcd and releases before 0.14.0 lack it. */
+/** The second field is ours. Other clients skip it, and etcd lacks it. */
 export const { decode: decodeUserGetResponse, encode: encodeUserGetResponse } = response(
   { roles: strings, hasNoPassword: bool },
   { hasNoPassword: 1_000 },

@@ -13,9 +13,9 @@ const list = message({ entry: message({ service: presentString, check }) });
 export const decodeHealthCheckRequest = message({ service: string }).decode;
 
 /**
- * Quorlet's clients ask for details, which need neither a user nor a quorum. etcd and members before
- * 0.14.0 ignore the field, whereas they would count an unknown service as a failed request. Since
- * 0.15.0, the member list takes the same request, for clients that must keep to etcd's services.
+ * Quorlet's clients ask for details, which need neither a user nor a quorum. etcd ignores the field,
+ * whereas it would count an unknown service as a failed request. The member list takes the same
+ * request, for clients that must keep to etcd's services.
  */
 export const detailsRequest = message(
   { service: string, wantsDetails: bool },

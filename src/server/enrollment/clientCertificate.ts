@@ -5,8 +5,7 @@
 // The other facts are alternative names in the reserved domain `invalid`.
 //
 // A remotely issued certificate names the families of its issuers, so a revocation applies to
-// descendants without any record of them. Members also mark the listed descendants, which is how
-// releases before 0.7.0 reject them.
+// descendants without any record of them. Members also mark the listed descendants.
 import { createHash, type X509Certificate } from "node:crypto";
 import { backdateMs, yearMs } from "../tls/issue.ts";
 import { commonNameIn } from "../tls/remoteCertificate.ts";

@@ -1,8 +1,8 @@
 // Stores the trust state in two files, so that a renewal need not rewrite the list of certificates.
 //
 // `trust.json` always has the rotation, all revocations and a record of each family, which is all
-// that a revocation depends on. Releases before 0.8.0 read only this file. `renewals.jsonl` has
-// further records of those families, one per line, until `trust.json` is written again.
+// that a revocation depends on. `renewals.jsonl` has further records of those families, one per
+// line, until `trust.json` is written again.
 import { existsSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";

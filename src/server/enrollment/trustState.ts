@@ -38,7 +38,7 @@ export interface Rotation {
 
   /** The IDs of the members that had been removed when the rotation started. */
   readonly removedMembers: readonly string[];
-  /** The fingerprints of the client certificates that were listed when it started. Since 0.7.0. */
+  /** The fingerprints of the client certificates that were listed when it started. */
   readonly listedClients?: readonly string[];
   readonly overlapMs: number;
   /** The end of the overlap, which is set when that phase begins. */
@@ -55,7 +55,7 @@ export interface CertificateRecord {
   /** The generation of the CA that issued the certificate. */
   readonly generation: number;
   readonly revoked: boolean;
-  /** The terms are missing until a member of release 0.7.0 or later has seen the certificate. */
+  /** A record from before 0.7.0 lacks the terms until its certificate is used again. */
   readonly terms?: RecordedTerms | undefined;
 }
 
@@ -142,7 +142,7 @@ export function mergeTrust(a: TrustState, b: Partial<TrustState>, nowMs: number)
       one.generation >= oldestGeneration && (one.revoked || nowMs < one.expiresMs + retentionMs),
   );
 
-  // Each descendant is marked, since it can outlive that CA and old releases know no families.
+  // Each descendant is marked, since it can outlive that CA.
   const revoked = revokedFamilies(certificates);
   return {
     rotation,

@@ -28,7 +28,7 @@ async function readOwnMarker(local: LocalMember): Promise<DataMarker | undefined
   return found?.kind === "ours" ? found.marker : undefined;
 }
 
-/** The response to the question `state`. Releases before 0.5.0 send no cluster ID. */
+/** The response to the question `state`. */
 export async function readContainerState(local: LocalMember): Promise<Json> {
   const marker = await readOwnMarker(local);
   return { isEmpty: marker === undefined, clusterId: marker?.clusterId.toString(16) };

@@ -122,8 +122,8 @@ const withoutSpace: Gate = {
 };
 
 /**
- * Releases before 0.5.0 apply puts in nested transactions during an alarm, so every member must.
- * Such transactions are rejected before they enter the log instead.
+ * Logs from before 0.5.0 may have puts in nested transactions that were applied during an alarm,
+ * and a replay must apply them too. New ones are rejected before they enter the log.
  */
 function takesSpace(command: Command): boolean {
   if (command.kind === "txn") return hasPuts(command.request, { isDeep: false });

@@ -6,7 +6,7 @@
 //   "checksums"  | index | term | checksum | for each entry in which a peer has differed
 //
 // Members may know different parts of one history, so applying a command must not depend on these
-// rows. Releases before 0.9.0 keep them and send them in snapshots, but add nothing.
+// rows. Data from before 0.9.0 lacks them.
 import { asBuffer } from "../../base/bytes.ts";
 import { decodeTermMark, noMark } from "../../raft/termMark.ts";
 import type { Entry } from "../../raft/types.ts";

@@ -246,7 +246,7 @@ export class Applier {
     this.config.stageUse();
 
     const applied = { index: this.#applied, term: this.#appliedTerm };
-    return this.store.takeBatch(applied, { hasUsers: this.auth.isUsed });
+    return this.store.takeBatch(applied);
   }
 
   /** Call it when the engine has written the batch from `takeBatch`. */

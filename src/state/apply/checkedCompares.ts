@@ -1,5 +1,5 @@
 // Decides the compares of a txn from the compare results in its command and the changes since.
-// The result is always that of `holds`, which members of release 0.1.0 use.
+// The result is always that of `holds`.
 //
 // The command carries a revision and, for each compare, up to eight failing keys and whether all
 // others passed. The first matching rule applies:

@@ -1,7 +1,6 @@
 // When each revision was written, by the clocks of the leaders. If a timestamp is earlier than a
 // previous one, either clock may have been wrong. Both are therefore kept, in different series, and
-// a lookup decides which to believe. Releases 0.4.0 and 0.4.1 read only the first series, whose
-// times ascend.
+// a lookup decides which to believe.
 //
 // Snapshots between members include the rows of the series (spanSeries.ts), whereas hashes and
 // snapshot files do not.

@@ -101,14 +101,6 @@ export class AuthState implements AuthTables {
     return this.#changeCount;
   }
 
-  /**
-   * Whether users or roles were ever changed. Then the store has rows that release 0.1.0 does not
-   * know.
-   */
-  get isUsed(): boolean {
-    return this.#revision > firstAuthRevision;
-  }
-
   get users(): ReadonlyMap<string, User> {
     return this.#users;
   }

@@ -285,7 +285,6 @@ export class EtcdRows {
         // The member removes the remaining compacted rows after its start.
         swept: this.#meta.sweptRevision,
         digest: this.#digest | 0,
-        hasUsers,
         featureLevel: this.#featureLevel,
         isPartlyWritten: false,
       }),

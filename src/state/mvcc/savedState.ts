@@ -4,11 +4,10 @@
 //   0        1          9       17         25          33      41
 //   | u8     | applied  | term  | revision | compacted | swept | digest |    safe integers as f64 BE
 //
-// Every release can read version 1. Version 2 is used once users or roles were changed, so that a
-// release without authentication rejects the store instead of serving it to all clients. While the
-// rows of a long change are written, the version is 3, or 4 with users: then the rows after the
+// The version is 2. While the rows of a long change are written, it is 4: then the rows after the
 // revision do not belong to this state and are removed when the store is opened. With a feature
-// level above 0, the version is 4 higher, and the level follows as one more byte.
+// level above 0, the version is 4 higher, and the level follows as one more byte. Releases up to
+// 0.15.0 write 1 and 3 instead if the store has no users.
 
 import { assert } from "../../base/assert.ts";
 import { LogIndex, Term } from "../../base/brand.ts";
@@ -27,8 +26,6 @@ export interface SavedState {
   /** The last compaction whose rows are all deleted, or -1 if there is none. */
   readonly swept: number;
   readonly digest: number;
-  /** Whether users or roles were ever changed. */
-  readonly hasUsers: boolean;
   /** See base/features.ts. */
   readonly featureLevel: number;
   /** Whether there may be rows after the revision. */
@@ -42,13 +39,12 @@ export const freshState: SavedState = {
   compacted: -1,
   swept: -1,
   digest: 0,
-  hasUsers: false,
   featureLevel: 0,
   isPartlyWritten: false,
 };
 
-const formatVersion = 1;
-const formatVersionWithUsers = 2;
+const formatVersionMin = 1;
+const formatVersion = 2;
 /** This is added to the version while a change is partly written. */
 const partlyWrittenOffset = 2;
 /** This is added to the version if the feature level is above 0. */
@@ -60,7 +56,7 @@ const encodedLength = (featureLevel: number): number =>
 
 export function encodeSavedState(state: SavedState): Buffer {
   const bytes = Buffer.allocUnsafeSlow(encodedLength(state.featureLevel));
-  bytes[0] = state.hasUsers ? formatVersionWithUsers : formatVersion;
+  bytes[0] = formatVersion;
   if (state.isPartlyWritten) bytes[0] += partlyWrittenOffset;
   if (state.featureLevel > 0) {
     bytes[0] += featureLevelOffset;
@@ -81,12 +77,10 @@ export function decodeSavedState(bytes: Uint8Array): SavedState {
   const featureLevel = bytes[savedBytes] ?? 0;
   checkLevel(featureLevel);
   const version = (bytes[0] ?? 0) - (featureLevel > 0 ? featureLevelOffset : 0);
-  const isKnown =
-    version >= formatVersion && version <= formatVersionWithUsers + partlyWrittenOffset;
+  const isKnown = version >= formatVersionMin && version <= formatVersion + partlyWrittenOffset;
   const isComplete = bytes.length === encodedLength(featureLevel);
   assert(isComplete && isKnown, `unknown store format ${bytes[0]}`);
 
-  const isPartlyWritten = version > formatVersionWithUsers;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   return {
     applied: { index: LogIndex(view.getFloat64(1)), term: Term(view.getFloat64(9)) },
@@ -94,8 +88,7 @@ export function decodeSavedState(bytes: Uint8Array): SavedState {
     compacted: view.getFloat64(25),
     swept: view.getFloat64(33),
     digest: view.getFloat64(41),
-    hasUsers: version - (isPartlyWritten ? partlyWrittenOffset : 0) === formatVersionWithUsers,
     featureLevel,
-    isPartlyWritten,
+    isPartlyWritten: version > formatVersion,
   };
 }

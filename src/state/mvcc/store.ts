@@ -415,10 +415,7 @@ export class Store {
    *
    * @param applied last entry whose changes are included.
    */
-  takeBatch(
-    applied: Applied,
-    { hasUsers }: Pick<SavedState, "hasUsers"> = freshState,
-  ): EngineBatch | undefined {
+  takeBatch(applied: Applied): EngineBatch | undefined {
     const state = this.#state;
     const hasNewEntries = applied.index > this.savedApplied.index;
     const isUnchanged =
@@ -453,7 +450,6 @@ export class Store {
       compacted: state.compacted,
       swept: state.swept,
       digest: state.digest,
-      hasUsers,
       featureLevel: this.#featureLevel,
       isPartlyWritten: false,
     };

@@ -67,7 +67,7 @@ export async function claimDataDir(
     if (isNewNested) await fs.mkdir(root, { recursive: true, mode: 0o700 });
     if (root !== absolute) {
       await syncDirectoryAsync(absolute);
-      // After a rollback, a release before 0.3.0 uses the inner directory as its data directory.
+      // Another process may have been given the inner directory as its data directory.
       lock = combineLocks(lock, await acquire(root));
     }
 
@@ -95,10 +95,7 @@ const combineLocks = (outer: DataDirLock, inner: DataDirLock): DataDirLock => ({
   release: () => inner.release().finally(() => outer.release()),
 });
 
-/**
- * Release 0.1.0 in another container neither sees this lock nor holds one that we see, but its
- * stores are open.
- */
+/** A process without flock(2) in another container holds no visible lock, but has open stores. */
 async function hasOpenStore(directory: string, { isVisibleToAll }: DataDirLock): Promise<boolean> {
   const state = await inspectDataDir(directory);
   if (state.kind === "empty" || !state.complete) return false;

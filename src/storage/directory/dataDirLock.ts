@@ -3,7 +3,7 @@
 //
 // Linux: flock(2) on a file in the directory. The kernel releases it with the process, and every
 // process that can open the file sees it, from any container; on NFS from other machines, too.
-// Release 0.1.0 only knows the name of an abstract socket, so that is taken as well.
+// The name of an abstract socket is taken as well, because flock(2) may be unavailable.
 // Windows: the name of a pipe.
 // Others: a file with the process id; see `lockByFile`.
 import { spawn, spawnSync } from "node:child_process";
@@ -17,7 +17,7 @@ import { errorCode } from "../../base/builtins.ts";
 import { DataDirError, inDataDir } from "./dataDirError.ts";
 
 export interface DataDirLock {
-  /** Whether every process that can open the directory sees the lock, except release 0.1.0. */
+  /** Whether every process that can open the directory sees the lock. */
   readonly isVisibleToAll: boolean;
   release(): Promise<void>;
 }

@@ -7,7 +7,7 @@ import { readJson, writeJsonFile } from "../jsonFile.ts";
 import { DataDirError } from "./dataDirError.ts";
 
 /**
- * Every release reads format 1. Format 2 means that stores may have LMDB's data version 2: releases
+ * Format 1 has LMDB's data version 1. Format 2 means that stores may have LMDB's data version 2: releases
  * that know only version 1 reject the directory instead of taking the stores for damaged.
  */
 export type DataFormat = 1 | 2;

@@ -84,11 +84,11 @@ test("a misspelt value is rejected at every level", needsHelm, () => {
   );
 });
 
-test("the values of 0.4.1 render the same pods without the new defaults", needsHelm, () => {
+test("the values of 0.15.0 render the same pods without the new defaults", needsHelm, () => {
   // `helm upgrade --reuse-values` replaces the chart's defaults with the old ones.
   const old = join(tempDir(), "quorlet");
   cpSync(chart, old, { recursive: true });
-  cpSync(join(projectRoot, "test/e2e/deploy/values-0.4.1.yaml"), join(old, "values.yaml"));
+  cpSync(join(projectRoot, "test/e2e/deploy/values-0.15.0.yaml"), join(old, "values.yaml"));
 
   const pods = podsOf(render({ backup }, [old]));
 

@@ -1,10 +1,9 @@
 // The reference pages of the TypeScript API.
-import { blocks, code, codeList, plain, table } from "../markdown.ts";
-import { anchorOf, Catalog, calleeOf, instanceOf } from "./catalog.ts";
+import { blocks, codeList } from "../markdown.ts";
+import { anchorOf, Catalog, calleeOf } from "./catalog.ts";
 import { type Declaration, type Field, readDeclarations } from "./declarations.ts";
-import { type DocComment, tagsOf } from "./docComment.ts";
 import { adminPage, type Chapter, clientPage, clusterPage, type Page } from "./layout.ts";
-import { isCurrent, SectionWriter } from "./sections.ts";
+import { SectionWriter } from "./sections.ts";
 
 const pages = [clientPage, adminPage, clusterPage];
 let declarations: readonly Declaration[] | undefined;
@@ -35,7 +34,6 @@ export function formatPage(page: Page, all: readonly Declaration[]): string {
     `**Contents:** ${contents.join(", ")}.`,
     ...page.chapters.map((chapter) => formatChapter(catalog, page, chapter)),
     formatOptionTypes(optionTypes),
-    formatFormerNames(own),
   );
 }
 
@@ -63,32 +61,6 @@ function formatOptionTypes(types: readonly Declaration[]): string {
   );
 }
 
-function formatFormerNames(own: readonly Declaration[]): string {
-  const seen = new Set<string>();
-  const advise = (doc: DocComment): string => plain(tagsOf(doc, "deprecated").join(" "));
-  const listFields = (prefix: string, fields: readonly Field[]): string[][] =>
-    fields.flatMap((field) => {
-      // Other types of options may inherit the field.
-      if (seen.has(field.id)) return [];
-      seen.add(field.id);
-
-      const name = `${prefix}.${field.name}`;
-      return isCurrent(field) ? listFields(name, field.fields) : [[code(name), advise(field.doc)]];
-    });
-
-  const rows = own.flatMap((type) => [
-    ...type.aliases.map((alias) => [code(alias), `Use ${code(type.name)}.`]),
-    ...(isCurrent(type) ? [] : [[code(type.name), advise(type.doc)]]),
-    ...listFields(type.callables.length > 0 ? instanceOf(type) : type.name, type.fields),
-    ...type.callables
-      .filter((callable) => !isCurrent(callable))
-      .map((callable) => [code(calleeOf(type, callable)), advise(callable.doc)]),
-  ]);
-  if (rows.length === 0) return "";
-
-  return blocks("## Deprecated names", "These names still work.", table(["Name", "Advice"], rows));
-}
-
 /** A type without a section belongs to the page of its source file. */
 function findHome(catalog: Catalog, { name, file }: Declaration): Page {
   return catalog.findPage(name) ?? (/\/src\/cluster\//.test(file) ? clusterPage : clientPage);
@@ -107,7 +79,7 @@ function listUnplaced(catalog: Catalog): string[] {
     results.includes(type) && type.fields.length > 0 && type.callables.length === 0;
 
   const exports = catalog.declarations
-    .filter((one) => isCurrent(one) && !isOptionType(one) && !isShownAsResult(one))
+    .filter((one) => !isOptionType(one) && !isShownAsResult(one))
     .filter((one) => catalog.find(one.name) !== one || !catalog.findPage(one.name))
     .map(({ entry, name }) => `${entry}:${name}`);
   const methods = catalog.find("Client")?.callables.map(({ name }) => `Client.${name}`) ?? [];
@@ -117,12 +89,12 @@ function listUnplaced(catalog: Catalog): string[] {
 /** Every function, method and option needs a description. The name of a field may be enough. */
 function listUndescribed(owner: Declaration): string[] {
   const listOptions = (prefix: string, fields: readonly Field[]): string[] =>
-    fields.filter(isCurrent).flatMap(({ name, doc, fields: nested }) => {
+    fields.flatMap(({ name, doc, fields: nested }) => {
       const missing = doc.text === "" ? [prefix + name] : [];
       return [...missing, ...listOptions(`${prefix}${name}.`, nested)];
     });
 
-  return owner.callables.filter(isCurrent).flatMap((callable) => {
+  return owner.callables.flatMap((callable) => {
     const callee = calleeOf(owner, callable);
     const options = callable.options.flatMap(([, fields]) => listOptions(`${callee}: `, fields));
     return callable.doc.text === "" ? [callee, ...options] : options;
@@ -133,7 +105,7 @@ function listUndescribed(owner: Declaration): string[] {
 function listUndescribedResults(catalog: Catalog): string[] {
   return catalog.declarations
     .filter((one) => one.kind === "type" && !catalog.findPage(one.name))
-    .filter((one) => isCurrent(one) && !isOptionType(one) && one.doc.text === "")
+    .filter((one) => !isOptionType(one) && one.doc.text === "")
     .map(({ name }) => name);
 }
 

@@ -43,8 +43,6 @@ export interface Declaration {
   readonly file: string;
   readonly kind: "function" | "class" | "type" | "constant";
   readonly doc: DocComment;
-  /** Earlier names under which it is also exported. */
-  readonly aliases: readonly string[];
   /** The source text of a type that is no object type, such as a union. */
   readonly definition: string | undefined;
   readonly fields: readonly Field[];
@@ -94,11 +92,8 @@ class DeclarationReader {
     const exports = this.#exports.filter((exported) => exported.symbol === symbol);
     const { name, entry } =
       exports.find(({ name }) => name === symbol.name) ?? (exports[0] as Export);
-    const aliases = [...new Set(exports.map((exported) => exported.name))].filter(
-      (a) => a !== name,
-    );
     const file = symbol.declarations[0]?.path ?? "";
-    const common = { name, entry, file, aliases, doc: readDoc(symbol), definition: undefined };
+    const common = { name, entry, file, doc: readDoc(symbol), definition: undefined };
     const empty = { fields: [], callables: [], protocols: new Map() };
 
     if (symbol.flags & SymbolFlags.Function) {

@@ -2,7 +2,7 @@
 import { blocks, code, codeList, groupsOf, plain } from "../markdown.ts";
 import { anchorOf, type Catalog, calleeOf, headingOf, instanceOf } from "./catalog.ts";
 import type { Callable, Declaration, Field } from "./declarations.ts";
-import { type DocComment, hasTag, tagsOf } from "./docComment.ts";
+import { tagsOf } from "./docComment.ts";
 import {
   clientPage,
   fieldsWithoutValue,
@@ -17,9 +17,6 @@ import {
 const columnsMax = 100;
 /** The introduction of each page states these defaults once. */
 const obviousDefault = / Default: (none|false|no bound)\.$/;
-
-export const isCurrent = ({ doc }: { readonly doc: DocComment }): boolean =>
-  !hasTag(doc, "deprecated");
 
 const codeBlock = (lines: readonly string[]): string =>
   lines.length === 0 ? "" : ["```ts", ...lines, "```"].join("\n");
@@ -38,9 +35,9 @@ export class SectionWriter {
   /** Formats an export, and those of its methods that the layout does not place elsewhere. */
   formatDeclaration(declaration: Declaration): string {
     const { kind, name, doc, definition, fields } = declaration;
-    const callables = declaration.callables
-      .filter(isCurrent)
-      .filter((callable) => !this.#catalog.findPage(`${name}.${callable.name}`));
+    const callables = declaration.callables.filter(
+      (callable) => !this.#catalog.findPage(`${name}.${callable.name}`),
+    );
     if (kind === "function") {
       const heading = headingOf(declaration);
       return blocks(...callables.map((one) => this.formatCallable(declaration, one, heading)));
@@ -130,7 +127,7 @@ export class SectionWriter {
     const unknown = hidden.filter((name) => !fields.some((field) => field.name === name));
     if (unknown.length > 0) throw new Error(`${callee} has no option ${unknown.join(", ")}`);
 
-    const shown = fields.filter(isCurrent).filter(({ name }) => !hidden.includes(name));
+    const shown = fields.filter(({ name }) => !hidden.includes(name));
     const own = shown.filter((field) => this.#findSharedType(field) === "");
     own.sort((first, second) => Number(limitsWait(first)) - Number(limitsWait(second)));
     const shared = groupsOf(shown, (field) => this.#findSharedType(field))
@@ -187,8 +184,8 @@ export class SectionWriter {
   #summarize({ name, fields, callables }: Declaration): string {
     const namesMax = 16;
     const names = [
-      ...fields.filter(isCurrent).map((field) => field.name),
-      ...callables.filter((one) => isCurrent(one) && !one.isStatic).map((one) => `${one.name}()`),
+      ...fields.map((field) => field.name),
+      ...callables.filter((one) => !one.isStatic).map((one) => `${one.name}()`),
     ];
     const isListed = names.length > 0 && names.length <= namesMax;
     const members = isListed ? `, with ${codeList(names)}` : "";
@@ -197,7 +194,7 @@ export class SectionWriter {
 
   /** Fields with the same description share an item. */
   #listFields(fields: readonly Field[], { prefix = "", areOptions = false } = {}): string[] {
-    const groups = groupsOf(fields.filter(isCurrent), ({ name, doc }) => doc.text || name);
+    const groups = groupsOf(fields, ({ name, doc }) => doc.text || name);
     return groups.flatMap(([, group]) => {
       const { name, type, isOptional, doc, fields: nested } = group[0] as Field;
       const text = this.#formatLine(doc.text).replace(obviousDefault, "");

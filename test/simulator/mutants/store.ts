@@ -12,8 +12,8 @@ const state: readonly Mutant[] = [
     name: "the applied index is saved a batch early",
     trap: outside,
     file: "src/state/apply/applier.ts",
-    find: `    return this.store.takeBatch(applied, { hasUsers: this.auth.isUsed });`,
-    replace: `    const batch = this.store.takeBatch(applied, { hasUsers: this.auth.isUsed });
+    find: `    return this.store.takeBatch(applied);`,
+    replace: `    const batch = this.store.takeBatch(applied);
     const rows = batch?.puts.filter(({ table }) => table !== Table.key) ?? [];
     if (batch === undefined || rows.length === batch.puts.length) return batch;
     return this.applied % 7 === 0 ? { puts: rows, deletes: [] } : batch;`,

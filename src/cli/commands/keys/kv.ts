@@ -99,7 +99,7 @@ export const get = command(getCommandFlags, async ({ flags, words, ...call }) =>
 
   const cluster = await call.cluster();
   const message = encodeRangeRequest(new Writer(), request);
-  // etcd 3.7 sorts each part of a stream separately, and Quorlet up to 0.11.0 ignores the target.
+  // etcd 3.7 sorts each part of a stream separately.
   const isStream = flags.stream && request.sortTarget === SortTarget.key;
   const bytes = await readRange(cluster, message, isStream);
 

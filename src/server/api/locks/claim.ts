@@ -24,8 +24,8 @@
 // If no key is ahead of B's claim, the call on A may already hold the lock. Both members may then
 // acquire it, since they share the key, and neither may delete it.
 //
-// Release 0.7.0 counts every write as a claim. The typed client (client/concurrency/queueKey.ts)
-// writes claims too, but cannot tell those of others from other writes.
+// The typed client (client/concurrency/queueKey.ts) writes claims too, but cannot tell those of
+// others from other writes.
 
 import { EtcdError } from "../../../base/errors.ts";
 import { callTagMin } from "../../../base/queueKeys.ts";

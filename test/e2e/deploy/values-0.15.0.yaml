@@ -1,4 +1,5 @@
 replicas: 3
+production: false
 image:
   repository: quorlet
   tag: latest
@@ -11,10 +12,18 @@ antiAffinity: required
 existingSecret: ""
 clusterDomain: cluster.local
 extraArgs: []
+extraEnv: []
 resources:
   requests:
     cpu: 250m
     memory: 512Mi
+podSecurityContext: {}
+securityContext: {}
+platformAssignsIds: auto
+serviceAccount:
+  annotations: {}
+commonLabels: {}
+podLabels: {}
 podAnnotations: {}
 nodeSelector: {}
 tolerations: []
@@ -28,8 +37,31 @@ backup:
   envSecret: ""
   filesSecret: ""
   extraArgs: []
+  extraEnv: []
+  includeCas: false
+  serviceAccount:
+    annotations: {}
   resources:
     requests:
       cpu: 50m
       memory: 256Mi
+  podLabels: {}
   podAnnotations: {}
+recovery:
+  from: ""
+  toTime: ""
+  toRevision: ""
+  period: ""
+  newestPeriod: ""
+  drill: false
+  claim: ""
+  envSecret: ""
+  filesSecret: ""
+  keySecret: ""
+serviceMonitor:
+  enabled: false
+  interval: ""
+  labels: {}
+prometheusRule:
+  enabled: false
+  labels: {}
