@@ -1,5 +1,5 @@
 // JSON Web Tokens (RFC 7519) with etcd's claims, signed with a key that all members share.
-import { constants, createPrivateKey, createPublicKey, sign, verify } from "node:crypto";
+import { constants, createPrivateKey, createPublicKey, verify } from "node:crypto";
 import { errAuthUnsigned } from "../../../base/errors.ts";
 import type { JwtMethod } from "../../../base/jwtMethods.ts";
 import type { Caller } from "../../../state/auth/caller.ts";
@@ -45,14 +45,8 @@ export class JwtTokens implements Tokens {
     const { signing, verifying } = convertKeys(options);
     this.#options = options;
 
-    if (hasNonstandardCurve(algorithm, verifying)) {
-      this.#sign = signing && createAnyCurveSigner(algorithm, signing);
-      this.#verify = createLenientVerifier(algorithm, verifying);
-    } else {
-      this.#sign =
-        signing && loadJwt().createSigner({ key: signing, algorithm, noTimestamp: true });
-      this.#verify = createStandardVerifier(algorithm, verifying);
-    }
+    this.#sign = signing && loadJwt().createSigner({ key: signing, algorithm, noTimestamp: true });
+    this.#verify = createVerifier(algorithm, verifying);
 
     // Detect mismatched keys now, not at the first login.
     if (this.#sign !== undefined && this.#verify(this.#sign({})) === undefined) {
@@ -93,6 +87,13 @@ export class JwtTokens implements Tokens {
   }
 }
 
+/** RFC 7518 ties each ES method to one curve. */
+const curves: Partial<Record<JwtMethod, string>> = {
+  ES256: "prime256v1",
+  ES384: "secp384r1",
+  ES512: "secp521r1",
+};
+
 /**
  * Converts any PEM that OpenSSL reads, including a certificate, to the forms that fast-jwt reads.
  */
@@ -115,6 +116,10 @@ function convertKeys({ method, privateKey, publicKey }: JwtOptions): {
   if (verifying.asymmetricKeyType !== type) {
     throw new Error(`${method} requires a key of type ${type}, got ${verifying.asymmetricKeyType}`);
   }
+  const curve = verifying.asymmetricKeyDetails?.namedCurve;
+  if (curve !== curves[method]) {
+    throw new Error(`${method} requires a key on the curve ${curves[method]}, got ${curve}`);
+  }
 
   return {
     signing: signing && Buffer.from(signing.export({ type: "pkcs8", format: "pem" })),
@@ -123,18 +128,15 @@ function convertKeys({ method, privateKey, publicKey }: JwtOptions): {
 }
 
 /** The verifier ignores `nbf` and `exp`, since these are checked at each use of a cached token. */
-function createStandardVerifier(
-  method: JwtMethod,
-  key: Buffer,
-): (token: string) => Claims | undefined {
-  const { createVerifier, TokenError } = loadJwt();
-  const verifyStrictly = createVerifier({
+function createVerifier(method: JwtMethod, key: Buffer): (token: string) => Claims | undefined {
+  const { TokenError } = loadJwt();
+  const verifyStrictly = loadJwt().createVerifier({
     key,
     algorithms: [method],
     ignoreExpiration: true,
     ignoreNotBefore: true,
   });
-  const verifyLeniently = createLenientVerifier(method, key);
+  const verifyWithAnySalt = createAnySaltVerifier(method, key);
 
   return (token) => {
     try {
@@ -143,54 +145,31 @@ function createStandardVerifier(
       const isMismatch =
         error instanceof TokenError && error.code === TokenError.codes.invalidSignature;
       if (!isMismatch || !method.startsWith("PS")) return undefined;
-      // Release 0.2.0 signs with a longer salt than RFC 7518 allows. Like etcd, accept any length.
-      return verifyLeniently(token);
+      // RFC 7518 fixes the length of the salt, but etcd accepts any.
+      return verifyWithAnySalt(token);
     }
   };
 }
 
-const standardCurves: Partial<Record<JwtMethod, string>> = {
-  ES256: "prime256v1",
-  ES384: "secp384r1",
-  ES512: "secp521r1",
-};
-
-/** RFC 7518 and fast-jwt tie each ES method to one curve, but release 0.2.0 works with any. */
-const hasNonstandardCurve = (method: JwtMethod, key: Buffer): boolean =>
-  method in standardCurves &&
-  createPublicKey(key).asymmetricKeyDetails?.namedCurve !== standardCurves[method];
-
-const digestOf = (method: JwtMethod): string => `sha${method.slice(2)}`;
-const ecdsa = { dsaEncoding: "ieee-p1363" } as const;
-const pss = {
-  padding: constants.RSA_PKCS1_PSS_PADDING,
-  saltLength: constants.RSA_PSS_SALTLEN_AUTO,
-};
-
-function createAnyCurveSigner(method: JwtMethod, key: Buffer): (claims: Claims) => string {
-  return (claims) => {
-    const input = [{ alg: method, typ: "JWT" }, claims]
-      .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
-      .join(".");
-    const signature = sign(digestOf(method), Buffer.from(input), { key, ...ecdsa });
-    return `${input}.${signature.toString("base64url")}`;
-  };
-}
-
-/** Verifies PS signatures with any salt length, and ES signatures on any curve. */
-function createLenientVerifier(
+/** Verifies PS signatures. */
+function createAnySaltVerifier(
   method: JwtMethod,
   key: Buffer,
 ): (token: string) => Claims | undefined {
   const decode = loadJwt().createDecoder({ complete: true });
-  const options = { key, ...(method.startsWith("PS") ? pss : ecdsa) };
+  const options = {
+    key,
+    padding: constants.RSA_PKCS1_PSS_PADDING,
+    saltLength: constants.RSA_PSS_SALTLEN_AUTO,
+  };
+  const digest = `sha${method.slice(2)}`;
 
   return (token) => {
     try {
       const { header, input, signature, payload } = decode(token);
       if (header.alg !== method || header.crit !== undefined) return undefined;
       const bytes = Buffer.from(signature, "base64url");
-      return verify(digestOf(method), Buffer.from(input), options, bytes) ? payload : undefined;
+      return verify(digest, Buffer.from(input), options, bytes) ? payload : undefined;
     } catch {
       return undefined;
     }

@@ -116,28 +116,13 @@ test("PS256 signs with the salt length of RFC 7518, and accepts that of release 
   assert.deepEqual(tokens.lookUpCaller(external(claims, "PS256", { padding, saltLength })), root);
 });
 
-test("ES methods sign and verify on any curve, as in release 0.2.0", () => {
-  for (const namedCurve of ["P-256", "P-384", "P-521", "secp256k1"]) {
-    const key = generateKeyPairSync("ec", { namedCurve }).privateKey;
-    const options = { key, dsaEncoding: "ieee-p1363" } as const;
-    for (const bits of [256, 384, 512] as const) {
-      const tokens = new JwtTokens({ method: `ES${bits}`, privateKey: pem(key), ttlSec: 60 });
-      const token = issue(tokens);
-
-      const [header, payload, signature = ""] = token.split(".");
-      const input = `${header}.${payload}`;
-      assert.ok(
-        verify(`sha${bits}`, Buffer.from(input), options, Buffer.from(signature, "base64url")),
-      );
-
-      assert.deepEqual(tokens.lookUpCaller(token), root);
-
-      const otherAlgorithm = external(claims, "none", options);
-      const altered = `${header}.${otherAlgorithm.split(".")[1]}.${signature}`;
-      for (const bad of [otherAlgorithm, altered, `${input}.`, `${input}.AA`, ".."]) {
-        assert.equal(tokens.lookUpCaller(bad), undefined, `${namedCurve} ${bad}`);
-      }
-    }
+test("an ES method rejects a key on another curve", () => {
+  for (const namedCurve of ["P-384", "secp256k1"]) {
+    const privateKey = pem(generateKeyPairSync("ec", { namedCurve }).privateKey);
+    assert.throws(
+      () => new JwtTokens({ method: "ES256", privateKey, ttlSec: 60 }),
+      /ES256 requires a key on the curve prime256v1, got secp/,
+    );
   }
 });
 
