@@ -529,3 +529,15 @@ test("a long response is sent completely after its method has listened for a can
   const { kvs } = (await (await response).json()) as { kvs: unknown[] };
   assert.equal(kvs.length, 3);
 });
+
+test("an empty Expect header is ignored, and an unknown expectation gets status 417", async (t) => {
+  const { port, events } = await openListener(t);
+  const raw = new Raw(port);
+  t.after(() => raw.socket.destroy());
+
+  raw.send(request("POST /v3/kv/put", "{}", "expect:\r\n"));
+  await raw.until(/^HTTP\/1\.1 200 OK\r\n.*revision":"5"}}$/s);
+  raw.send(request("POST /v3/kv/put", "{}", "expect: something\r\n"));
+  await raw.until(/HTTP\/1\.1 417 /);
+  assert.deepEqual(events, ["put"]);
+});

@@ -102,3 +102,20 @@ test("a long message is converted only when there is memory for its text", async
   other.close();
   await raw.until(/}\n\r\n$/);
 });
+
+test("the messages of one tick are counted at once, and each is a chunk of its own", async (t) => {
+  const shared = clientMemory();
+  const { port, streams, events } = await openListener(t, { memory: new SocketMemories(shared) });
+  const raw = new Raw(port);
+  t.after(() => raw.socket.destroy());
+  raw.send(request("POST /v3/watch", "{}"));
+  await turnsUntil(() => events.includes("half-close"), "the watch has begun");
+
+  for (let i = 0; i < 3; i++) streams[0]?.write(eventPart);
+  const { used } = shared.responses.budget;
+  assert.ok(used > 3 * 40_000, `${used} bytes are counted`);
+
+  streams[0]?.end();
+  await raw.until(/\r\n0\r\n\r\n$/);
+  assert.equal(raw.text.match(/\r\n\{"result":[^\n]*\n\r\n/g)?.length, 3);
+});
