@@ -106,6 +106,7 @@ export function message<T>(
   descriptor: Descriptor<T>,
   names = numbered(descriptor, 1),
 ): MessageType<T> {
+  const writeFields = fieldWriter(descriptor, names);
   const empty = (): T =>
     Object.fromEntries([...names.values()].map((name) => [name, descriptor[name].zero])) as T;
 
@@ -134,7 +135,7 @@ export function message<T>(
     },
     write(writer, tag, value) {
       const mark = writer.mark();
-      writeFields(writer, descriptor, value, names);
+      writeFields(writer, value);
       writer.message(tag, mark);
     },
     decode(input) {
@@ -143,22 +144,25 @@ export function message<T>(
       return reader.fault ?? value;
     },
     encode(writer, value) {
-      writeFields(writer, descriptor, value, names);
+      writeFields(writer, value);
       return writer.finish();
     },
   };
 }
 
-/** The writer fills its buffer backwards, so the last field comes first. */
-function writeFields<T>(
-  writer: Writer,
+function fieldWriter<T>(
   descriptor: Descriptor<T>,
-  value: T,
   names: ReadonlyMap<number, keyof T>,
-): void {
-  for (const [number, name] of [...names].reverse()) {
-    descriptor[name].write(writer, (number << 3) | descriptor[name].wireType, value[name]);
-  }
+): (writer: Writer, value: T) => void {
+  // The writer fills its buffer backwards, so the last field comes first.
+  const fields = [...names].reverse().map(([number, name]) => {
+    const field = descriptor[name];
+    return { name, field, tag: (number << 3) | field.wireType };
+  });
+
+  return (writer, value) => {
+    for (const { name, field, tag } of fields) field.write(writer, tag, value[name]);
+  };
 }
 
 const header = message({ clusterId: id, memberId: id, revision: integer, term: integer });
@@ -182,11 +186,12 @@ export function response<T>(
     [...numbered(descriptor, 2)].map(([number, name]) => [extensions[name] ?? number, name]),
   );
   const all = new Map([[1, "header"], ...names] as [number, never][]);
+  const writeFields = fieldWriter(descriptor, names);
 
   return {
     decode: message<object>({ header, ...descriptor }, all).decode as ResponseType<T>["decode"],
     encode(writer, head, value) {
-      writeFields(writer, descriptor, value, names);
+      writeFields(writer, value);
       if (head !== undefined) writeHeader(writer, head);
       return writer.finish();
     },

@@ -151,7 +151,10 @@ export class AuthState implements AuthTables {
   growthBy({ users = [], roles = [] }: Edit): number {
     let bytes = 0;
     for (const [name, user] of users) bytes += userBytes(user) - userBytes(this.#users.get(name));
-    for (const [name, role] of roles) bytes += roleBytes(role) - roleBytes(this.#roles.get(name));
+    for (const [name, role] of roles) {
+      const [before, after] = withoutCommonPermissions(this.#roles.get(name), role);
+      bytes += roleBytes(after) - roleBytes(before);
+    }
     return bytes;
   }
 
@@ -177,7 +180,8 @@ export class AuthState implements AuthTables {
       stage(Table.auth, userKey(name), user && userRow(user));
     }
     for (const [name, role] of roles) {
-      this.#digest ^= roleDigest(this.#roles.get(name)) ^ roleDigest(role);
+      const [before, after] = withoutCommonPermissions(this.#roles.get(name), role);
+      this.#digest ^= roleDigest(before) ^ roleDigest(after);
       setOrDelete(this.#roles, name, role);
       stage(Table.auth, roleKey(name), role && roleRow(role));
     }
@@ -208,6 +212,30 @@ export class AuthState implements AuthTables {
       KeySet.of(permissions.filter((one) => one.kind === kind || one.kind === readWrite));
     return { isRoot: names.includes(rootName), read: allowing(read), write: allowing(write) };
   }
+}
+
+/**
+ * Removes the permissions with which two versions of a role both begin or end. They would cancel
+ * out in the difference of the digests, and in that of the sizes.
+ */
+function withoutCommonPermissions(
+  before: Role | undefined,
+  after: Role | undefined,
+): readonly [Role | undefined, Role | undefined] {
+  if (before === undefined || after === undefined) return [before, after];
+  const a = before.permissions;
+  const b = after.permissions;
+  const commonMax = Math.min(a.length, b.length);
+
+  let head = 0;
+  while (head < commonMax && a[head] === b[head]) head++;
+  let tail = 0;
+  while (head + tail < commonMax && a[a.length - 1 - tail] === b[b.length - 1 - tail]) tail++;
+
+  return [
+    { ...before, permissions: a.slice(head, a.length - tail) },
+    { ...after, permissions: b.slice(head, b.length - tail) },
+  ];
 }
 
 const userDigest = (user: User | undefined): number =>

@@ -1,6 +1,7 @@
 // Computes the effect of a change of users and roles before it is applied, with etcd's errors in
 // etcd's order.
 import { asBuffer, compareBytes, equalBytes, utf8Bytes } from "../../base/bytes.ts";
+import { countLeading } from "../../base/collections/binarySearch.ts";
 import {
   type EtcdError,
   errAuthNameTooLong,
@@ -22,6 +23,7 @@ import {
 import type {
   GrantRequest,
   KeySpan,
+  Permission,
   RevokeRequest,
   Role,
   User,
@@ -131,7 +133,9 @@ function grantRole({ users, roles }: AuthTables, { name, role }: RoleOfUser): Ed
   if (user === undefined) return errUserNotFound;
   if (role !== rootName && !roles.has(role)) return errRoleNotFound;
   if (user.roles.includes(role)) return nothingToDo;
-  return { users: [[name, { ...user, roles: [...user.roles, role].sort(byBytes) }]] };
+
+  const at = countLeading(user.roles, (held) => byBytes(held, role) < 0);
+  return { users: [[name, { ...user, roles: user.roles.toSpliced(at, 0, role) }]] };
 }
 
 function revokeRole(
@@ -173,10 +177,11 @@ function grantPermission(
   const role = roles.get(name);
   if (role === undefined) return errRoleNotFound;
 
-  const isKnown = role.permissions.some((known) => isSameSpan(known, permission));
-  const permissions = isKnown
-    ? role.permissions.map((known) => (isSameSpan(known, permission) ? permission : known))
-    : [...role.permissions, permission].sort((a, b) => compareBytes(a.key, b.key));
+  const permissions = editPermissionsOfKey(role, permission.key, (ofKey) =>
+    ofKey.some((known) => isSameSpan(known, permission))
+      ? ofKey.map((known) => (isSameSpan(known, permission) ? permission : known))
+      : [...ofKey, permission],
+  );
   return { roles: [[name, { name, permissions }]] };
 }
 
@@ -184,9 +189,23 @@ function revokePermission({ roles }: AuthTables, revoked: RevokeRequest): Edit |
   const role = roles.get(revoked.role);
   if (role === undefined) return errRoleNotFound;
 
-  const permissions = role.permissions.filter((known) => !isSameSpan(known, revoked));
+  const permissions = editPermissionsOfKey(role, revoked.key, (ofKey) =>
+    ofKey.filter((known) => !isSameSpan(known, revoked)),
+  );
   if (permissions.length === role.permissions.length) return errPermissionNotGranted;
   return { roles: [[role.name, { name: role.name, permissions }]] };
+}
+
+/** Replaces the permissions that begin at `key`. As in etcd, those of a role are sorted by key. */
+function editPermissionsOfKey(
+  { permissions }: Role,
+  key: Uint8Array,
+  edit: (ofKey: readonly Permission[]) => readonly Permission[],
+): readonly Permission[] {
+  const from = countLeading(permissions, (known) => compareBytes(known.key, key) < 0);
+  const to = countLeading(permissions, (known) => compareBytes(known.key, key) <= 0);
+  const edited = edit(permissions.slice(from, to));
+  return permissions.slice(0, from).concat(edited, permissions.slice(to));
 }
 
 function storeToken({ isEnabled, users, revision }: AuthTables, change: TokenChange) {

@@ -1,6 +1,7 @@
 // The keys that several permissions cover together, as sorted intervals without overlap. Adjacent
 // intervals are joined, so that a range is covered if the union of the permissions covers it.
 import { toLatin1 } from "../../base/bytes.ts";
+import { countLeading } from "../../base/collections/binarySearch.ts";
 import type { Interval } from "../../base/collections/rangeTree.ts";
 import type { KeySpan } from "../../protocol/proto/auth.ts";
 
@@ -44,14 +45,7 @@ export class KeySet {
 
   /** The last interval that starts at or before `key`. */
   #lastFrom(key: string): Interval | undefined {
-    let low = 0;
-    let high = this.#intervals.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#intervals[middle]?.from ?? "") <= key) low = middle + 1;
-      else high = middle;
-    }
-    return this.#intervals[low - 1];
+    return this.#intervals[countLeading(this.#intervals, ({ from }) => from <= key) - 1];
   }
 }
 

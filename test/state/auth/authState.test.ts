@@ -2,18 +2,23 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EtcdError } from "../../../src/base/errors.ts";
+import { Prng } from "../../../src/base/prng.ts";
 import type { Permission } from "../../../src/protocol/proto/auth.ts";
 import { Access, anonymous } from "../../../src/state/auth/access.ts";
 import { AuthState } from "../../../src/state/auth/authState.ts";
 import type { AuthChange, TokenChange } from "../../../src/state/auth/changes.ts";
 import { type EngineBatch, Table } from "../../../src/storage/engine.ts";
 import { MemoryEngine } from "../../../src/storage/memory/memoryEngine.ts";
+import { scaled } from "../../support/scale.ts";
 
 const permission = (kind: number, key: string, rangeEnd = ""): Permission => ({
   kind,
   key: Buffer.from(key),
   rangeEnd: Buffer.from(rangeEnd),
 });
+
+const describePermission = ({ kind, key, rangeEnd }: Permission): string =>
+  `${kind} ${Buffer.from(key)} ${Buffer.from(rangeEnd)}`;
 
 const userAdd = (name: string): AuthChange => ({
   kind: "userAdd",
@@ -233,3 +238,49 @@ test("GHSA-xg4h-6gfc-h4m8: permission for one key does not cover an open-ended r
 });
 
 const textOf = (error: EtcdError | undefined): string => error?.message ?? "";
+
+test("after any grants and revocations, the digest and size equal those of the stored roles", (t) => {
+  const seed = Number(process.env.QUORLET_SEED ?? Date.now() % 1_000_000);
+  t.diagnostic(`QUORLET_SEED=${seed}`);
+  const random = new Prng(seed);
+  const fixture = new Fixture();
+  fixture.apply(roleAdd("app"));
+  /** The permissions by key range, in the order of their first grants. */
+  const granted = new Map<string, Permission>();
+
+  for (let step = 1; step <= scaled(1_000); step++) {
+    const rangeEnd = ["", "x", "y"][random.integer(3)];
+    const chosen = permission(random.integer(3), `k${random.integer(20)}`, rangeEnd);
+    const span = `${chosen.key} ${rangeEnd}`;
+    if (random.oneIn(3)) {
+      fixture.apply({ kind: "roleRevoke", request: { role: "app", ...chosen } });
+      granted.delete(span);
+    } else {
+      fixture.apply(roleGrant("app", chosen));
+      granted.set(span, chosen);
+    }
+    if (!random.oneIn(10)) continue;
+
+    const { digest, bytes } = fixture.state;
+    fixture.reopen();
+    assert.deepEqual([digest, bytes], [fixture.state.digest, fixture.state.bytes], `step ${step}`);
+
+    const expected = [...granted.values()].sort((a, b) => Buffer.compare(a.key, b.key));
+    const stored = fixture.state.roles.get("app")?.permissions ?? [];
+    assert.deepEqual(stored.map(describePermission), expected.map(describePermission));
+  }
+});
+
+test("the digest of users and roles has the value that earlier releases compute", () => {
+  const fixture = new Fixture();
+  fixture.apply(userAdd("ann"));
+  for (const role of ["b", "c", "a"]) {
+    fixture.apply(roleAdd(role));
+    fixture.apply(userGrant("ann", role));
+  }
+  for (const key of ["m", "z", "a"]) fixture.apply(roleGrant("b", permission(0, key)));
+  fixture.apply(roleGrant("b", permission(2, "z")));
+  fixture.apply({ kind: "roleRevoke", request: { role: "b", ...permission(0, "m") } });
+
+  assert.equal(fixture.state.digest, 3728237736);
+});
