@@ -1,5 +1,7 @@
 // Bounds and measures the memory of a WebSocket's unfinished message. ws limits only its payload,
-// and keeps each fragment and each read as a separate object.
+// and keeps each fragment and each read as a separate object. Its options `maxFragments` and
+// `maxBufferedChunks` limit only their number: each fragment can keep a whole read alive, and the
+// memory could not be counted in a budget.
 import type { Duplex } from "node:stream";
 import type { WebSocket } from "ws";
 import { joinBytes } from "../../base/bytes.ts";
