@@ -1,5 +1,6 @@
 // HTTP/2 for the gateway: requests without gRPC's content type, on the listener's own server.
 
+import { asBuffer, copyBytes } from "../../base/bytes.ts";
 import { type EtcdError, errMessageTooLarge } from "../../base/errors.ts";
 import { MessageParts } from "../../base/memory/partCompactor.ts";
 import { ErrorCode } from "../../protocol/http2/frames.ts";
@@ -223,9 +224,12 @@ class Http2Exchange implements StreamReceiver, HttpReply {
     const { bodyBytesMax, messageBytesMax } = this.#gateway.limits;
     if (this.#body.length + part.length > bodyBytesMax) {
       this.#rejectBody(errMessageTooLarge(this.#body.length + part.length, messageBytesMax));
-    } else if (!this.#stream.countUnfinished(this.#body.add(Buffer.from(part)))) {
-      this.#rejectBody(errBodyBacklog);
+      return;
     }
+
+    // A copy in Node's pool would keep all of it alive, so every short part would cause a join.
+    const growthBytes = this.#body.add(asBuffer(copyBytes(part)));
+    if (!this.#stream.countUnfinished(growthBytes)) this.#rejectBody(errBodyBacklog);
   }
 
   #rejectBody(error: EtcdError): void {

@@ -210,11 +210,7 @@ test("a body in DATA frames of one byte is counted with their memory, and served
   const body = `{"key":"YQ==","value":"${"A".repeat(9_000)}"}`;
 
   const stream = session.request({ ":method": "POST", ":path": "/v3/kv/put" });
-  for (const character of body) {
-    await new Promise((resolve) => stream.write(character, resolve));
-    // Newer versions of Node join the writes of one turn into a frame.
-    await new Promise(setImmediate);
-  }
+  for (const character of body) await new Promise((resolve) => stream.write(character, resolve));
   const [head] = await once(stream.end().resume(), "response");
 
   const counted = take.mock.calls.reduce((sum, call) => sum + call.arguments[0], 0);
