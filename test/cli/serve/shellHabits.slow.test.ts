@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { Child } from "../../../bench/harness/child.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { release } from "../../../src/cli/release.ts";
 import { bitnamiWarnings, checkBitnamiImport } from "../../../src/cli/serve/bitnami.ts";
 import { devConfig } from "../../../src/cli/serve/dev.ts";
 import { gatherSettings } from "../../../src/cli/serve/settings.ts";
@@ -102,10 +103,12 @@ test("dev allows faults by default only on a loopback address", () => {
   assert.equal(devConfig(["--ui=read"]).ui, "read");
 });
 
-test("quorlet version adds the release to the lines that scripts read", async () => {
+test("quorlet version prints the release, and etcdctl version the lines that scripts read", async () => {
   const { stdout } = await ownCtl({ tool: "quorlet", args: ["version"] });
-  assert.match(stdout, /^quorlet version: 3\.5\.\d+\nAPI version: 3\.5\nQuorlet release: \d+\./);
-  assert.doesNotMatch((await ownCtl({ args: ["version"] })).stdout, /release/);
+  assert.equal(stdout, `quorlet version: ${release()}\netcd API version: 3.7\n`);
+
+  const asEtcdctl = await ownCtl({ args: ["version"] });
+  assert.equal(asEtcdctl.stdout, "etcdctl version: 3.5.30\nAPI version: 3.5\n");
 });
 
 test("each difference from Bitnami's image is reported only if it applies", () => {
