@@ -3,13 +3,14 @@
 
 import { maxOf } from "../src/base/collections/extremes.ts";
 import type { Explanation } from "./explain/explanation.ts";
+import { variantText } from "./lists.ts";
 import type { LatencyMs, StoredLatencies } from "./load/histogram.ts";
 import type { Timeline } from "./load/timeline.ts";
 import { type MachineFacts, machineFacts } from "./measure/machine.ts";
 import type { Shares } from "./measure/profile.ts";
 import type { ServerUsage } from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
-import type { Setup } from "./targets/setup.ts";
+import { counted, type Setup } from "./targets/setup.ts";
 
 export interface BenchResult {
   /** The cluster: "quorlet", "etcd 3.5.30", a label. */
@@ -133,11 +134,23 @@ interface Units {
   readonly plural: string;
 }
 
-/** The name of a row is its key in result files, so only titles spell out that of a watch load. */
-export const formatRowTitle = (row: string): string =>
-  row.startsWith("watch")
-    ? row.replace(/ (\d+)\/s/, ", $1 writes/s").replace(/ × (\d+)/, ", $1 writing clients")
-    : row;
+/**
+ * The name of a row is its key in result files. A title spells out what could be misread as a
+ * product, and adds the simulated distance if all runs have the same.
+ */
+export function formatRowTitle(row: string, runs: readonly BenchResult[]): string {
+  const isWatch = row.startsWith("watch");
+  let title = row;
+  if (isWatch || / \d+\/s/.test(row)) {
+    const client = isWatch ? "writing client" : "client";
+    title = row
+      .replace(/ (\d+)\/s/, isWatch ? ", $1 writes/s" : ", $1/s in total")
+      .replace(/ × (\d+)/, (_, clients) => `, ${counted(Number(clients), client)}`);
+  }
+
+  const [rtt, ...others] = new Set(runs.map(({ options }) => Reflect.get(options, "rtt")));
+  return rtt && others.length === 0 ? `${title}, ${variantText({ rtt })}` : title;
+}
 
 /** A fixed rate counts as reached from this share on. */
 export const rateShareMin = 0.95;

@@ -9,7 +9,7 @@ import { classifyFailure } from "./failures.ts";
 import { runGoClient } from "./load/goClient.ts";
 import { profiled } from "./measure/profile.ts";
 import { cpuMsOf, readUsage } from "./measure/usage.ts";
-import type { BenchOptions, LoadKind } from "./options.ts";
+import type { BenchOptions, LoadKind, Variant } from "./options.ts";
 import {
   identifyKeys,
   needsKeys,
@@ -20,6 +20,7 @@ import {
 } from "./plannedWrites.ts";
 import { type BenchResult, type OnResult, rowName, type WarmUp } from "./result.ts";
 import { type LoadPool, loadPool, type RunPlan, runBench, runWarmUpInterval } from "./run.ts";
+import { buildLabel, type Label } from "./sides.ts";
 import { type OpenTarget, selectTargets, usesExisting } from "./targets/openTarget.ts";
 import { leaderOnly, type Target } from "./targets/target.ts";
 import { alternating, markSimultaneous, planTurns } from "./turns.ts";
@@ -37,6 +38,11 @@ interface RunRequest extends Pick<RunPlan, "verb" | "options" | "target" | "roun
   readonly isFilled?: true;
   /** The clusters that must be idle first. Default: the session's own. */
   readonly others?: readonly Target[];
+}
+
+/** A cluster that did not start has no setup. */
+interface FailedCluster extends Label, Pick<BenchResult, "setup"> {
+  readonly variant?: Variant | undefined;
 }
 
 export class Session implements AsyncDisposable {
@@ -71,12 +77,25 @@ export class Session implements AsyncDisposable {
     this.#pool = options.embedded ? undefined : loadPool(threads);
   }
 
-  /** Opens the targets on first use. */
-  async targets(): Promise<readonly Target[]> {
+  /**
+   * Opens the targets on first use.
+   * @param onFailure receives each cluster that does not start. By default, its error is thrown.
+   */
+  async targets(
+    onFailure?: (cluster: FailedCluster, reason: string) => void,
+  ): Promise<readonly Target[]> {
     // Quorlet starts last: waiting for the other server would give it time to warm up.
     if (this.#targets.length === 0) {
       for (const open of this.#isReversed ? this.openers : this.openers.toReversed()) {
-        this.#targets.unshift(await open());
+        try {
+          this.#targets.unshift(await open());
+        } catch (error) {
+          if (onFailure === undefined || !(error instanceof PreparationError)) throw error;
+          const cluster = { ...buildLabel(error.cluster, open.variant), variant: open.variant };
+          // The lines after the first contain the output of the member.
+          console.error(`${cluster.name}: ${error.reason}`);
+          onFailure(cluster, error.reason.replace(/\n.*/s, ""));
+        }
       }
     }
     return this.#targets;
@@ -96,7 +115,13 @@ export class Session implements AsyncDisposable {
     onResult: OnResult,
     arePoints = false,
   ): Promise<void> {
-    const targets = await this.targets();
+    const failPoints = (cluster: FailedCluster, reason: string): void => {
+      const round = this.#firstRound;
+      for (const options of given) {
+        onResult(buildFailure({ verb, options, round }, cluster, reason));
+      }
+    };
+    const targets = await this.targets(arePoints ? failPoints : undefined);
     if (given.length > 1) await this.#prepareLoads(verb, given);
     const loads = arePoints ? await this.#preparePoints(verb, given, onResult) : given;
 
@@ -190,17 +215,8 @@ export class Session implements AsyncDisposable {
   }
 
   #abandon(request: RunRequest, { reason }: PreparationError): BenchResult {
-    const { verb, target, round } = request;
-    this.#failed.add(target);
-
-    const { name, setup, varied, variant } = target;
-    const row = rowName(verb, request.options);
-    // The connection has the user's password.
-    const { connection: _, ...options } = { ...request.options, ...variant };
-    return buildFailedResult(
-      { name, row, verb, round, setup, options, ...(varied && { varied }) },
-      reason,
-    );
+    this.#failed.add(request.target);
+    return buildFailure(request, request.target, reason);
   }
 
   #workingTargets(): readonly Target[] {
@@ -367,6 +383,21 @@ export class Session implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.closeTargets().finally(() => this.#pool?.destroy());
   }
+}
+
+function buildFailure(
+  request: Pick<RunRequest, "verb" | "options" | "round">,
+  { name, setup, varied, variant }: FailedCluster,
+  reason: string,
+): BenchResult {
+  const { verb, round } = request;
+  const row = rowName(verb, request.options);
+  // The connection has the user's password.
+  const { connection: _, ...options } = { ...request.options, ...variant };
+  return buildFailedResult(
+    { name, row, verb, round, options, ...(setup && { setup }), ...(varied && { varied }) },
+    reason,
+  );
 }
 
 const hasExternalGenerator = ({ options, target }: RunPlan): boolean =>

@@ -9,7 +9,7 @@ import { retry, until } from "../experiment/waiting.ts";
 import { type Program, resolvePrograms } from "../harness/programs.ts";
 import { callMethod, inParallel, paths } from "../load/requests.ts";
 import { cpuMsOf, readUsage } from "../measure/usage.ts";
-import { count, etcdFlag } from "../options.ts";
+import { count, etcdFlag, mebibytes, size } from "../options.ts";
 import { startTarget } from "../targets/started.ts";
 import { connectTo, type Target } from "../targets/target.ts";
 import { alternating } from "../turns.ts";
@@ -39,8 +39,8 @@ export function addCatchUp(add: AddExperiment): void {
       new Option("--by <method>", "how the follower receives the data")
         .choices(["log", "snapshot", "both"])
         .default("snapshot"),
-      count("--mib <n>", "MiB written while the follower is down", 1_024),
-      count("--val-size <bytes>", "size of those values", 61_440),
+      mebibytes("--mib <n>", "MiB written while the follower is down", 1_024),
+      size("--val-size <bytes>", "size of those values", 61_440),
       count("--clients <n>", "concurrent puts during the catch-up", 100),
       count("--ms <n>", "milliseconds for which baseline puts are measured", 5_000),
       count("--warmup <n>", "warm-up puts", 20_000, 0),

@@ -22,6 +22,8 @@ interface ChildOptions {
 interface LineWait {
   readonly pattern: RegExp;
   readonly timeoutMs: number;
+  /** What it means that the line is missing, such as "member m1 did not start". */
+  readonly failure?: string;
 }
 
 export class Child {
@@ -70,7 +72,8 @@ export class Child {
   }
 
   /** Waits for the first line that matches, which may have been printed before this call. */
-  line({ pattern, timeoutMs }: LineWait): Promise<RegExpExecArray> {
+  line(wait: LineWait): Promise<RegExpExecArray> {
+    const { pattern, timeoutMs, failure = `the process did not print "${pattern.source}"` } = wait;
     return new Promise((resolve, reject) => {
       const finish = (act: () => void) => {
         clearTimeout(deadline);
@@ -83,12 +86,10 @@ export class Child {
         const match = pattern.exec(line);
         if (match) finish(() => resolve(match));
       };
-      const onClose = () => finish(() => reject(this.#failure(`no line like ${pattern}`)));
+      const fail = (what: string) => finish(() => reject(this.#failure(what)));
+      const onClose = () => fail(failure);
 
-      const deadline = setTimeout(
-        () => finish(() => reject(this.#failure(`no line like ${pattern} in ${timeoutMs} ms`))),
-        timeoutMs,
-      );
+      const deadline = setTimeout(() => fail(`${failure} within ${timeoutMs / 1000} s`), timeoutMs);
       this.#listeners.add(onLine);
       this.#process.on("close", onClose);
       this.#process.on("error", onClose);
@@ -123,7 +124,7 @@ export class Child {
   async ended({ timeoutMs }: { readonly timeoutMs: number }): Promise<string> {
     if (this.#exit === undefined) {
       await once(this.#process, "close", { signal: AbortSignal.timeout(timeoutMs) }).catch(() => {
-        throw this.#failure(`still running after ${timeoutMs} ms`);
+        throw this.#failure(`the process did not exit within ${timeoutMs} ms`);
       });
     }
     return this.#exit ?? "";
@@ -139,7 +140,7 @@ export class Child {
       await closed;
     } catch {
       await this.kill9();
-      throw this.#failure(`still running ${stopTimeoutMs} ms after SIGTERM`);
+      throw this.#failure(`the process did not exit within ${stopTimeoutMs} ms of SIGTERM`);
     }
   }
 
@@ -164,6 +165,6 @@ export class Child {
 
   #failure(what: string): Error {
     const state = this.#exit ?? "still running";
-    return new Error(`${this.#title}\n${what}; ${state}. It printed:\n${this.output}`);
+    return new Error(`${what} (${state})\n${this.#title}\nIt printed:\n${this.output}`);
   }
 }

@@ -154,7 +154,9 @@ export class ProcessCluster implements AsyncDisposable {
   async run(at: number): Promise<void> {
     this.spawn(at);
     const pattern = readyLines[this.#program.kind];
-    const ready = await this.member(at).child?.line({ pattern, timeoutMs: startTimeoutMs });
+    const { name, child } = this.member(at);
+    const failure = this.#isThreaded ? "the cluster did not start" : `member ${name} did not start`;
+    const ready = await child?.line({ pattern, timeoutMs: startTimeoutMs, failure });
     if (!this.#isThreaded) return;
 
     for (const [i, endpoint] of ready?.[1]?.split(",").entries() ?? []) {

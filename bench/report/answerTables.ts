@@ -53,7 +53,8 @@ export function buildTables(results: Side, question: Question): readonly Table[]
 
 function nameLoad({ entries, curve }: Question): string {
   const rows = unique(entries.map(({ point }) => point.row));
-  return formatRowTitle(curve?.load ?? (rows.length === 1 ? rows.join() : "Loads"));
+  const runs = entries.flatMap(({ point }) => point.runs);
+  return formatRowTitle(curve?.load ?? (rows.length === 1 ? rows.join() : "Loads"), runs);
 }
 
 function buildNote({ entries }: Question, hasRatios: boolean): string {
@@ -195,7 +196,7 @@ function pairTable(row: RowComparison, runs: Side): Table {
   ] as const;
 
   return {
-    title: `${formatRowTitle(row.row)}, ${counted(pairs, "run")} each${pairs > 1 ? ", with 95% intervals" : ""}`,
+    title: `${formatRowTitle(row.row, runs)}, ${counted(pairs, "run")} each${pairs > 1 ? ", with 95% intervals" : ""}`,
     head: ["", first.name, second.name, `ratio of ${first.name} to ${second.name}`, ""],
     rows: lines
       .filter(([, , ratio]) => row[ratio] && (ratio !== "p50" || isRelevant(ratio, runs)))
@@ -210,7 +211,7 @@ function pairTable(row: RowComparison, runs: Side): Table {
 }
 
 const capacitiesTable = (steps: Side): Table => ({
-  title: `Capacity for ${steps[0]?.row} at p99 ≤ ${steps[0]?.step?.targetMs} ms`,
+  title: `Capacity for ${formatRowTitle(steps[0]?.row ?? "", steps)} at p99 ≤ ${steps[0]?.step?.targetMs} ms`,
   head: ["", "capacity", "p50 ms", "p99 ms"],
   rows: groupBySide(steps).map((side) => {
     const { p50, p99 } =

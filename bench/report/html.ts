@@ -3,7 +3,7 @@
 import { buildCurve } from "../curve.ts";
 import type { MachineFacts } from "../measure/machine.ts";
 import type { BenchOptions } from "../options.ts";
-import { type BenchResult, countsEvents } from "../result.ts";
+import { type BenchResult, countsEvents, formatRowTitle } from "../result.ts";
 import { groupByRow, groupBySide, serverOf, unique } from "../sides.ts";
 import { counted } from "../targets/setup.ts";
 import { inconclusivePasses, type Limits, violations } from "../thresholds.ts";
@@ -128,7 +128,8 @@ function rowSection(runs: readonly BenchResult[], names: readonly string[]): str
 
   const details = `<details${runs.length === 1 ? " open" : ""}><summary>Details of each run</summary>
 ${tables.join("\n")}</details>`;
-  return `<section><h2>${escapeHtml(runs[0]?.row ?? "")}</h2><p>${escapeHtml(loadText(runs))}</p>
+  const title = formatRowTitle(runs[0]?.row ?? "", runs);
+  return `<section><h2>${escapeHtml(title)}</h2><p>${escapeHtml(loadText(runs))}</p>
 ${chartsHtml(detailCharts(sides))}
 ${tables.length > 0 ? details : ""}</section>`;
 }

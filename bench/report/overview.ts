@@ -60,8 +60,9 @@ export function overviewTables(results: Side): readonly Table[] {
       return cells;
     });
 
+    const allRuns = sides.flatMap(({ runs }) => runs);
     return {
-      title: `${isLayers ? "Layers of " : ""}${formatRowTitle(sides[0]?.row ?? "")}`,
+      title: `${isLayers ? "Layers of " : ""}${formatRowTitle(sides[0]?.row ?? "", allRuns)}`,
       head,
       rows,
       note: notes.join(" "),

@@ -7,6 +7,7 @@ import { sharesText } from "../measure/profile.ts";
 import {
   type BenchResult,
   countsEvents,
+  formatRowTitle,
   hasFinalWait,
   hasSizedClients,
   unitsOf,
@@ -92,7 +93,9 @@ export function detailLines(result: BenchResult): readonly string[] {
   const conns = Math.min(result.conns, result.clients);
   const clients = hasSizedClients(result) ? ` with ${counted(result.clients, "client")}` : "";
   const connections = conns > 0 ? ` on ${counted(conns, "connection")}` : "";
-  const lines = [...wrap(`${name}: ${row}${clients}${connections}`), ...failureLines(result)];
+  const isDistanceInName = result.varied?.settings.includes("--rtt");
+  const title = formatRowTitle(row + clients + connections, isDistanceInName ? [] : [result]);
+  const lines = [...wrap(`${name}: ${title}`), ...failureLines(result)];
   if (elapsedSec === 0) return lines;
 
   if (classifyFailure(result)) {

@@ -5,7 +5,7 @@ import { Option } from "commander";
 import { type AddExperiment, buildUsageResult, type Experiment } from "../experiment/experiment.ts";
 import { type Program, resolvePrograms } from "../harness/programs.ts";
 import { readUsage } from "../measure/usage.ts";
-import { type BenchOptions, count, etcdFlag } from "../options.ts";
+import { type BenchOptions, count, etcdFlag, size } from "../options.ts";
 import { type BenchResult, usageResult } from "../result.ts";
 import { type StartedTarget, startTarget } from "../targets/started.ts";
 import { alternating } from "../turns.ts";
@@ -27,7 +27,7 @@ export function addRestart(add: AddExperiment): void {
     description: "measure restart time, or all maintenance, with many keys",
     flags: [
       count("--keys <n>", "number of keys", 1_000_000),
-      count("--value-bytes <n>", "size of each value", 256, 256),
+      size("--value-bytes <n>", "size of each value", 256, 256),
       new Option("--maintenance", "time each maintenance step on three members")
         .default(false)
         .implies({ rounds: 1 })

@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import { type Program, quorlet, requireEtcd } from "../harness/programs.ts";
 import { newScope, type Scope } from "../load/scope.ts";
-import { conditionFlags, type TargetOptions } from "../options.ts";
+import { conditionFlags, type TargetOptions, type Variant } from "../options.ts";
 import { buildLabel } from "../sides.ts";
 import { buildCommit } from "./commit.ts";
 import { embeddedTarget } from "./embedded.ts";
@@ -15,7 +15,7 @@ import type { Target } from "./target.ts";
 import { withTop } from "./top.ts";
 import { startZooKeeper } from "./zookeeper.ts";
 
-export type OpenTarget = () => Promise<Target>;
+export type OpenTarget = (() => Promise<Target>) & { readonly variant?: Variant };
 
 export const usesExisting = ({
   endpoints = [],
@@ -40,9 +40,12 @@ export function selectTargets(options: TargetOptions): readonly OpenTarget[] {
   if (variants === undefined) return targetAndPeer(options);
 
   return variants.flatMap((variant) =>
-    targetAndPeer({ ...options, ...variant, label }).map((open) => async () => {
-      const target = await open();
-      return { ...target, ...buildLabel(target.name, variant), variant };
+    targetAndPeer({ ...options, ...variant, label }).map((open) => {
+      const openVariant = async (): Promise<Target> => {
+        const target = await open();
+        return { ...target, ...buildLabel(target.name, variant), variant };
+      };
+      return Object.assign(openVariant, { variant });
     }),
   );
 }

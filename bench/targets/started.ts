@@ -6,6 +6,7 @@ import { makeCertificate } from "../../src/server/tls/selfSigned.ts";
 import { Hardware } from "../conditions/hardware.ts";
 import { keepEvicting } from "../conditions/pageCache.ts";
 import { processProfiler, profilerAgent } from "../explain/processProfiler.ts";
+import { attributeTo } from "../failedPoints.ts";
 import { ProcessCluster } from "../harness/processCluster.ts";
 import type { Program } from "../harness/programs.ts";
 import { tempDir } from "../harness/tempDir.ts";
@@ -53,7 +54,7 @@ export async function startTarget(
 
   try {
     const startMs = performance.now();
-    cluster = await ProcessCluster.start({
+    const starting = ProcessCluster.start({
       program,
       members,
       parentDir: dataDir,
@@ -63,6 +64,7 @@ export async function startTarget(
       ...(isProfiled && { agent: profilerAgent }),
       ...hardware.clusterOptions,
     });
+    cluster = await attributeTo(program.name, starting);
     const { name, endpoint, pids, folder } = cluster;
     const startup = { ms: performance.now() - startMs, ...readUsage(pids) };
 

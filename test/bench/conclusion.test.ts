@@ -11,6 +11,7 @@ import { concludeFromRuns } from "../../bench/report/runConclusion.ts";
 import { detailLines } from "../../bench/report/runText.ts";
 import { figureTables, warningTables } from "../../bench/report/summaryTables.ts";
 import type { BenchResult } from "../../bench/result.ts";
+import { formatRowTitle } from "../../bench/result.ts";
 import { findWarnings } from "../../bench/warnings.ts";
 import { resultOf } from "./support.ts";
 
@@ -123,6 +124,17 @@ test("a watch load counts events, and compares its rate with its writes", () => 
   assert.match(answer, /20 watchers, 40 writes\/s, 100 writing clients.* 800 events per second/);
   assert.match(htmlReport(results), /40 writes per second/);
   assert.doesNotMatch(answer + htmlReport(results), /ops\/s|operations per second/i);
+});
+
+test("a title states that a rate is the total of all clients, and names the simulated distance", () => {
+  const row = "put 2048 B 20/s × 100";
+  const distant = resultOf({ row, options: { rate: 20, rtt: 80 } });
+  const title = "put 2048 B, 20/s in total, 100 clients";
+
+  const text = answerLines(buildAnswer([distant])).join("\n");
+  assert.ok(text.includes(`${title}, 80 ms between members`), text);
+  assert.ok(htmlReport([distant]).includes(`<h2>${title}, 80 ms between members</h2>`));
+  assert.equal(formatRowTitle(row, [distant, resultOf({ row, options: { rtt: 0 } })]), title);
 });
 
 test("the verdict begins with the measured quantity, even if it is a tie or a loss", () => {

@@ -1,6 +1,7 @@
 // Whole commands with lists: the clients of each rate, and a point that fails.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { readResults } from "../../../bench/compare.ts";
@@ -9,11 +10,14 @@ import type { Side } from "../../../bench/sides.ts";
 import { serverEntry } from "../../support/paths.ts";
 import { startServer } from "./server.ts";
 
-async function runPuts(flags: string): Promise<{ code: unknown; results: Side }> {
+async function runPuts(
+  flags: string,
+  env = process.env,
+): Promise<{ code: unknown; results: Side }> {
   const out = tempDir();
   const args = [serverEntry, "bench", "put", ...flags.split(" "), "--out", out];
   const code = await new Promise((resolve) => {
-    execFile(process.execPath, args, (error) => resolve(error?.code ?? 0));
+    execFile(process.execPath, args, { env }, (error) => resolve(error?.code ?? 0));
   });
   return { code, results: readResults(join(out, "put.jsonl")) };
 }
@@ -44,4 +48,21 @@ test("a list continues after a point that fails in its warm-up", async () => {
   );
   assert.match(results[0]?.stopped ?? "", /warming up: .*large/);
   assert.ok(results.every(({ isPartial }) => !isPartial));
+});
+
+test("a list continues after a point whose member does not start", async () => {
+  const preload = join(tempDir(), "failSecondMember.cjs");
+  writeFileSync(preload, 'if (process.argv.includes("--name=m2")) process.exit(3);');
+  const { code, results } = await runPuts(
+    "--members 1,2 --transport ws --val-size 8,16 --total 5 --warmup 0 --rounds 1",
+    { ...process.env, NODE_OPTIONS: `--require ${JSON.stringify(preload)}` },
+  );
+
+  const failure = ["quorlet (2 members)", "member m2 did not start (ended with 3)", 0];
+  const success = ["quorlet (1 member)", undefined, 5];
+  assert.equal(code, 1);
+  assert.deepEqual(
+    results.map(({ name, stopped, done }) => [name, stopped, done]),
+    [failure, success, failure, success],
+  );
 });
