@@ -144,8 +144,8 @@ test("hosts and origins are checked against their allow lists", async (t) => {
   }
 });
 
-test("CORS preflight requests succeed, and all origins are allowed by default", async (t) => {
-  const { port } = await openListener(t);
+test("with --cors=*, preflight requests succeed for all origins", async (t) => {
+  const { port } = await openListener(t, { access: { cors: ["*"], hostWhitelist: [] } });
   const raw = new Raw(port);
   raw.send(request("OPTIONS /anything", "", "origin: https://x.example\r\n"));
   await raw.until(/\r\n\r\n$/);
