@@ -12,7 +12,7 @@ import {
   SortTarget,
 } from "../../protocol/proto/kv.ts";
 import { checkOptionalInteger, describe, lookUpChoice } from "../numbers.ts";
-import { suggestName, warnUnknownOptions } from "../unknownOptions.ts";
+import { suggestName } from "../unknownOptions.ts";
 
 /**
  * A key or a value. Strings are encoded as UTF-8, in which unpaired surrogates become U+FFFD, so
@@ -48,7 +48,7 @@ export interface RangeOptions {
    * Default: false.
    */
   readonly serializable?: boolean;
-  /** Whether to omit the values. Default: false. */
+  /** Whether to omit the values. etcd 3.7 then also omits the leases. Default: false. */
   readonly keysOnly?: boolean;
   /** Whether to return only `count`, and no key-values. Default: false. */
   readonly countOnly?: boolean;
@@ -155,15 +155,7 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
   return noEnd;
 }
 
-const rangeFields = {
-  prefix: true,
-  from: true,
-  to: true,
-  all: true,
-  key: true,
-  rangeEnd: true,
-} as const;
-const rangeFieldNames = Object.keys(rangeFields);
+const rangeFieldNames = ["prefix", "from", "to", "all", "key", "rangeEnd"];
 
 /**
  * Parses a range. Every method that takes a range uses this function.
@@ -187,17 +179,17 @@ export function parseKeyRange(range: KeyRange): { key: Uint8Array; rangeEnd: Uin
     if (range.all !== true) {
       throw new TypeError(`range.all must be true or omitted; received ${describe(range.all)}`);
     }
-    checkFields(range, ["all"], { isUnbounded: true });
+    checkFields(range, ["all"]);
     return { key: noEnd, rangeEnd: noEnd };
   }
 
   if ("prefix" in range) {
     const prefix = toBytes(range.prefix, "range.prefix");
-    checkFields(range, ["prefix"], { isUnbounded: prefix.length === 0 });
+    checkFields(range, ["prefix"]);
     return { key: orFirst(prefix), rangeEnd: prefixEnd(prefix) };
   }
 
-  checkFields(range, ["from", "to"], { isUnbounded: !("to" in range) });
+  checkFields(range, ["from", "to"]);
   if (!("from" in range)) throw invalidRange(range);
   const rangeEnd = "to" in range ? toBytes(range.to as Bytes, "range.to") : noEnd;
   // etcd would read an empty end as a request for the single key `from`.
@@ -205,22 +197,17 @@ export function parseKeyRange(range: KeyRange): { key: Uint8Array; rangeEnd: Uin
   return { key: orFirst(toBytes(range.from, "range.from")), rangeEnd };
 }
 
-/** Rejects fields of other forms, and unknown fields that may have been meant as a bound. */
-function checkFields(range: object, form: readonly string[], { isUnbounded = false } = {}): void {
+/** Rejects fields of other forms, and unknown ones, which may be meant as bounds. */
+function checkFields(range: object, form: readonly string[]): void {
   for (const name of rangeFieldNames) {
     if (!form.includes(name) && Reflect.get(range, name) !== undefined) throw invalidRange(range);
   }
 
-  for (const name of Object.keys(range)) {
-    if (rangeFieldNames.includes(name)) continue;
-    const intended = suggestName(name, rangeFieldNames);
-    if (intended !== undefined) {
-      throw new TypeError(`unknown range field ${describe(name)}; did you mean "${intended}"?`);
-    }
-    if (isUnbounded) throw invalidRange(range);
-  }
-
-  warnUnknownOptions("range", range, rangeFields);
+  const unknown = Object.keys(range).find((name) => !rangeFieldNames.includes(name));
+  if (unknown === undefined) return;
+  const intended = suggestName(unknown, rangeFieldNames);
+  if (intended === undefined) throw invalidRange(range);
+  throw new TypeError(`unknown range field ${describe(unknown)}; did you mean "${intended}"?`);
 }
 
 const invalidRange = (range: object): TypeError =>
