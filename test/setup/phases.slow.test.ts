@@ -166,7 +166,7 @@ test("init keeps the CAs of restored data that was lost before its first start",
 test("a resumed restore never removes the log of another member from --wal-dir", async () => {
   const walDir = `--wal-dir=${join(root, "log")}`;
   await derive(empty, () => init(...source, walDir));
-  const log = only(readTree(root), /^log.*(log|json)$/);
+  const log = only(readTree(root), /^log.*(wal|json)$/);
   assert.equal(log.size, 2);
 
   // A later recovery was interrupted while it was building another member.
@@ -177,7 +177,7 @@ test("a resumed restore never removes the log of another member from --wal-dir",
   writeFileSync(join(local.dataDir, ".restoring", "quorlet.json"), marker);
 
   await assert.rejects(init(...source, walDir), /--wal-dir must be empty/);
-  assert.deepEqual(only(readTree(root), /^log.*(log|json)$/), log);
+  assert.deepEqual(only(readTree(root), /^log.*(wal|json)$/), log);
 });
 
 test("a restore that fails removes its log from a --wal-dir that existed before", async (t) => {

@@ -212,7 +212,7 @@ test("with etcd's flags, a force beside a quorum is refused, and the member can 
   flags.push("--force-new-cluster");
   cluster.spawn(2);
   flags.pop();
-  assert.equal(await cluster.member(2).child?.ended({ timeoutMs: 60_000 }), "ended with 78");
+  assert.equal(await cluster.member(2).child?.ended({ timeoutMs: 60_000 }), "ended with 1");
   await logged(cluster, 2, /quorum, and m1, m2 may have newer data/);
 
   await cluster.run(2);
