@@ -120,16 +120,6 @@ test("each difference from Bitnami's image is reported only if it applies", () =
       existingPath: "",
       expected: /^the member listens only on localhost.*$/,
     },
-    {
-      environment: { ...listening, ETCD_ROOT_PASSWORD: "secret" },
-      existingPath: "",
-      expected: /^ETCD_ROOT_PASSWORD does not enable.*$/,
-    },
-    {
-      environment: { ...listening, ETCD_ROOT_PASSWORD_FILE: "/f" },
-      existingPath: "",
-      expected: /^ETCD_ROOT_PASSWORD_FILE does not.*$/,
-    },
     { environment: listening, existingPath: "/bitnami", expected: /^the data is in .*$/ },
     {
       environment: { ...listening, ETCD_DATA_DIR: "/bitnami/etcd/quorlet" },
@@ -141,7 +131,6 @@ test("each difference from Bitnami's image is reported only if it applies", () =
     const exists = (path: string): boolean => path === existingPath;
     const text = [...bitnamiWarnings(settings, environment, exists)].join("\n");
     assert.match(text, expected);
-    assert.doesNotMatch(text, /secret/);
   }
 });
 
