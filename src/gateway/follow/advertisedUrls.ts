@@ -9,6 +9,8 @@ import type { ListedMember } from "./observations.ts";
 export interface AdvertisedUrl {
   readonly memberId: string;
   readonly upstream: Upstream;
+  /** Whether the server there must report a history ID, because its other IDs prove nothing. */
+  readonly needsHistory?: boolean;
 }
 
 /** An arbiter advertises no URL. Each member's direct URLs precede its tunnels. */
@@ -38,6 +40,17 @@ export function selectAdvertisedUrls(
 export const advertises = (member: ListedMember, { ids, upstream }: EndpointState): boolean =>
   member.id === ids?.memberId &&
   member.clientUrls.flatMap(parseIfValid).map(dialledAddress).includes(dialledAddress(upstream));
+
+/**
+ * Whether a local endpoint may be the member's own, although it is not advertised: a Unix socket, or
+ * another address with the member's port. These can be forwarded too, and a local cluster with equal
+ * flags has equal IDs. Only the history ID, which is random, can then tell the two apart.
+ */
+export function mayListenAt(member: ListedMember, { ids, upstream }: EndpointState): boolean {
+  if (member.id !== ids?.memberId || ids.historyId === undefined) return false;
+  const ports = member.clientUrls.flatMap(parseIfValid).map(({ url }) => url.port);
+  return upstream.route.socketPath !== undefined || ports.includes(upstream.url.port);
+}
 
 const routeKey = ({ url, route }: Upstream): string =>
   [url.origin, route.socketPath, route.tunnel?.url].join();

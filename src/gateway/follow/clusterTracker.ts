@@ -3,7 +3,7 @@ import type { AddressInfo } from "node:net";
 import type { Gateway } from "../gateway.ts";
 import { isOnThisHost, rejectLoops, type Upstream } from "../upstreams.ts";
 import { ClusterView, tickMs } from "./clusterView.ts";
-import { EndpointObserver } from "./endpointObserver.ts";
+import { EndpointObserver, type ObserverOptions } from "./endpointObserver.ts";
 import type { Access } from "./memberSession.ts";
 
 export interface ClusterTrackerOptions {
@@ -34,7 +34,7 @@ export class ClusterTracker {
 
     const local = new Set(options.upstreams.filter(isOnThisHost));
     this.view = new ClusterView(options.upstreams, {
-      observe: (upstream, { isGiven }) => this.#observe(upstream, isGiven),
+      observe: (upstream, endpoint) => this.#observe(upstream, endpoint),
       stopObserving: (upstream) => {
         this.#observers.get(upstream)?.close();
         this.#observers.delete(upstream);
@@ -60,11 +60,15 @@ export class ClusterTracker {
     this.#onStarted();
   }
 
-  #observe(upstream: Upstream, isGiven: boolean): void {
+  #observe(
+    upstream: Upstream,
+    { isGiven, needsHistory }: Pick<ObserverOptions, "isGiven" | "needsHistory">,
+  ): void {
     const { access, listeners } = this.#options;
     const observer = new EndpointObserver(upstream, {
       access,
       isGiven,
+      needsHistory,
       validate: async () => {
         if (isGiven) return;
         for (const listener of listeners) await rejectLoops([upstream], listener);

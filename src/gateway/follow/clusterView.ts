@@ -9,7 +9,12 @@
 //    still shows a sign.
 import { type ClusterIds, differ, idsText } from "../../protocol/clusterIds.ts";
 import { namesOwnHost, type Upstream } from "../upstreams.ts";
-import { type AdvertisedUrl, advertises, selectAdvertisedUrls } from "./advertisedUrls.ts";
+import {
+  type AdvertisedUrl,
+  advertises,
+  mayListenAt,
+  selectAdvertisedUrls,
+} from "./advertisedUrls.ts";
 import { ClusterChoice } from "./clusterChoice.ts";
 import { EndpointState } from "./endpointState.ts";
 import type { CheckKind, CheckResult, ListedMember, Observation } from "./observations.ts";
@@ -29,7 +34,7 @@ const learnedUrlsMax = 64;
 
 /** None of these methods may call the view before it returns. */
 export interface ViewPorts {
-  observe(upstream: Upstream, options: { readonly isGiven: boolean }): void;
+  observe(upstream: Upstream, options: Pick<EndpointState, "isGiven" | "needsHistory">): void;
   stopObserving(upstream: Upstream): void;
   check(upstream: Upstream, kind: CheckKind): void;
   isOnThisHost(upstream: Upstream): boolean;
@@ -206,13 +211,21 @@ export class ClusterView {
   }
 
   #selectUrls(members: readonly ListedMember[]): readonly AdvertisedUrl[] {
-    // A local port may be forwarded to another host, so the member there must also advertise it.
-    const isClusterLocal = this.#all()
-      .filter((one) => one.isGiven && this.#isMember(one) && this.#ports.isOnThisHost(one.upstream))
-      .some((endpoint) => members.some((member) => advertises(member, endpoint)));
-    return selectAdvertisedUrls(members, this.#given).filter(
-      ({ upstream }) => isClusterLocal || !namesOwnHost(upstream),
+    const local = this.#all().filter(
+      (one) => one.isGiven && this.#isMember(one) && this.#ports.isOnThisHost(one.upstream),
     );
+    // A local port may be forwarded to another host, so the member there must also advertise it.
+    const isClusterLocal = local.some((endpoint) =>
+      members.some((member) => advertises(member, endpoint)),
+    );
+    const mayBeLocal = local.some((endpoint) =>
+      members.some((member) => mayListenAt(member, endpoint)),
+    );
+
+    return selectAdvertisedUrls(members, this.#given).flatMap(({ memberId, upstream }) => {
+      const isTrusted = isClusterLocal || !namesOwnHost(upstream);
+      return isTrusted || mayBeLocal ? [{ memberId, upstream, needsHistory: !isTrusted }] : [];
+    });
   }
 
   #decide(): void {
@@ -293,7 +306,7 @@ export class ClusterView {
       if (isKnown || this.#isSpare(url.memberId)) continue;
 
       if (this.#endpoints.size < this.#given.length + learnedUrlsMax) {
-        this.#add(new EndpointState(url.upstream, url.memberId));
+        this.#add(new EndpointState(url.upstream, url.memberId, url.needsHistory));
       } else {
         this.#logOnce("limit", "full", `ignoring advertised URLs beyond ${learnedUrlsMax}`);
       }

@@ -14,6 +14,8 @@ export interface ObserverOptions {
   readonly access: Access;
   /** Whether the endpoint is expected to lead to a member, which an advertised URL need not. */
   readonly isGiven: boolean;
+  /** Whether a server without a history ID counts as unobservable, and gets no credentials. */
+  readonly needsHistory: boolean;
   /** Rejects if the endpoint must not be dialled. */
   readonly validate: () => Promise<void>;
   /** It is never called before a method of the observer has returned. */
@@ -91,7 +93,7 @@ export class EndpointObserver {
   }
 
   async #open(): Promise<void> {
-    const { access, validate, report } = this.#options;
+    const { access, needsHistory, validate, report } = this.#options;
     const session: MemberSession = new MemberSession(this.#upstream, access, {
       onSilent: () => {
         if (session !== this.#current?.session) return;
@@ -112,6 +114,9 @@ export class EndpointObserver {
 
     if ("kind" in result) {
       this.#onOpenFailed(result);
+    } else if (needsHistory && result.historyId === undefined) {
+      const reason = "the server there reports no history ID, so it may belong to another cluster";
+      this.#onOpenFailed({ kind: "unobservable", reason });
     } else {
       this.#opening = undefined;
       this.#isExpected = true;

@@ -44,6 +44,7 @@ export class EndpointState {
   readonly upstream: Upstream;
   /** The ID of the member that advertises the URL; undefined for an endpoint of the user. */
   readonly advertisedBy: string | undefined;
+  readonly needsHistory: boolean;
 
   /** The server that was last reached here. */
   ids: ServerIds | undefined;
@@ -69,9 +70,10 @@ export class EndpointState {
   /** Whether the intended cluster has served while this endpoint led to another one. */
   isProvenForeign = false;
 
-  constructor(upstream: Upstream, advertisedBy?: string) {
+  constructor(upstream: Upstream, advertisedBy?: string, needsHistory = false) {
     this.upstream = upstream;
     this.advertisedBy = advertisedBy;
+    this.needsHistory = needsHistory;
   }
 
   get isGiven(): boolean {

@@ -2,16 +2,21 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
-import { connect, type Socket } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
+import { pipeline } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { readAccess } from "../../../src/cli/gateway/access.ts";
 import { parseGatewayLine } from "../../../src/cli/gateway/command.ts";
 import { findUpstreams } from "../../../src/cli/gateway/findUpstreams.ts";
+import { EndpointObserver } from "../../../src/gateway/follow/endpointObserver.ts";
+import type { Observation } from "../../../src/gateway/follow/observations.ts";
 import { startGateway } from "../../../src/gateway/start.ts";
+import { parseUpstream } from "../../../src/gateway/upstreams.ts";
 import { connect as connectClient } from "../../../src/quorlet.ts";
 import { testCluster } from "../../../src/testing.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
 import { startCluster } from "../../support/servers/pooledCluster.ts";
 import { retryTransient } from "../../support/turns.ts";
 
@@ -78,6 +83,45 @@ test("it learns the members, and closes the connection to one that is cut off", 
 
   await gateway.untilReadyz(503);
   assert.equal((await gateway.fetchPage("/livez")).status, 200);
+});
+
+test("it learns local members through a Unix socket that they do not advertise", async (t) => {
+  await using cluster = await startCluster({ members: 3 });
+  const path = join(tempDir(), "member.sock");
+  const { port } = new URL(`http://${cluster.endpoints[0]}`);
+  const relay = createServer((caller) => {
+    pipeline(caller, connect(Number(port), "127.0.0.1"), caller, () => {});
+  });
+  await once(relay.listen(path), "listening");
+  t.after(() => relay.close());
+  const gateway = await follow(t, [`--endpoints=unix://${path}`]);
+  await gateway.untilServing(3);
+
+  await cluster.faults.kill(0);
+
+  using client = connectClient(`127.0.0.1:${gateway.port}`);
+  await client.put("key", "value", { retryForMs: 60_000, repeatable: true });
+});
+
+test("it does not use a local server without a history ID in place of a forwarded member", {
+  skip: findEtcd() === undefined && noEtcdReason,
+}, async (t) => {
+  await using etcd = await Etcd.start({ binary: findEtcd() ?? assert.fail() });
+  const observations: Observation[] = [];
+  const observer = new EndpointObserver(parseUpstream(etcd.endpoints[0] ?? ""), {
+    access: {},
+    isGiven: false,
+    needsHistory: true,
+    validate: async () => {},
+    report: (observation) => observations.push(observation),
+  });
+  t.after(() => observer.close());
+
+  await retryTransient(
+    () => assert.match(JSON.stringify(observations), /"unobservable".*no history ID/),
+    "the server is rejected",
+  );
+  assert.ok(observations.every(({ event }) => event === "disconnected"));
 });
 
 test("it leaves a member whose disk is full, until it has space again", async (t) => {

@@ -285,19 +285,35 @@ describe("members", () => {
     }
   });
 
+  /** The gateway runs on host a, and is given a:1. Member b advertises a loopback URL. */
+  function onOwnHost(urlOfA: string): FakeMembers {
+    const members = new FakeMembers("a");
+    members.isOnThisHost = true;
+    members.list = [
+      listed("a", { clientUrls: [urlOfA] }),
+      listed("b", { clientUrls: ["http://localhost:2"] }),
+    ];
+    return members;
+  }
+
   test("are not learned at a loopback URL through a forwarded port", () => {
-    for (const clientUrls of [["http://a:2"], ["http://0.0.0.0:1"]]) {
-      const members = new FakeMembers("a");
-      members.isOnThisHost = true;
-      members.list = [
-        listed("a", { clientUrls }),
-        listed("b", { clientUrls: ["http://localhost:2"] }),
-      ];
-
-      members.run(10);
-
-      assert.equal(members.usable, "a");
+    for (const url of ["http://a:2", "http://0.0.0.0:2"]) {
+      assert.equal(onOwnHost(url).run(10).usable, "a");
     }
+  });
+
+  test("are learned through another local address only if they have the same history", () => {
+    const members = onOwnHost("http://0.0.0.0:1").run(10);
+    assert.equal(members.usable, "alocalhost");
+    assert.deepEqual(members.needingHistory, ["localhost"]);
+
+    const besideAnother = onOwnHost("http://0.0.0.0:1");
+    besideAnother.b.ids = { ...besideAnother.b.ids, historyId: "h2" };
+    assert.equal(besideAnother.run(10).usable, "a");
+
+    const etcd = onOwnHost("http://0.0.0.0:1");
+    for (const member of etcd.voters) member.ids = { ...member.ids, historyId: undefined };
+    assert.equal(etcd.run(10).usable, "a");
   });
 
   test("that cannot be observed are preferred to one that has no leader", () => {

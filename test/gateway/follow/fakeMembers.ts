@@ -63,6 +63,8 @@ export class FakeMembers {
   readonly log: string[] = [];
   /** The hosts whose connections were closed, in that order. */
   readonly closed: string[] = [];
+  /** The hosts that were observed only on condition that they report a history ID. */
+  readonly needingHistory: string[] = [];
   readonly #sessions = new Map<Upstream, Session>();
   #nowTick = 0;
 
@@ -71,7 +73,8 @@ export class FakeMembers {
     this.view = new ClusterView(
       [...given].map((name) => parseUpstream(`${name}:1`)),
       {
-        observe: (upstream) => {
+        observe: (upstream, { needsHistory }) => {
+          if (needsHistory) this.needingHistory.push(upstream.url.hostname);
           this.#sessions.set(upstream, { ids: undefined, pending: new Map(), quietTicks: 0 });
         },
         stopObserving: (upstream) => this.#sessions.delete(upstream),
