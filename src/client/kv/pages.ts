@@ -50,7 +50,6 @@ export async function* readRangePages(
   range: KeyRange,
   { size, ...options }: PageOptions,
   firstSize = firstPageSize,
-  sizeMax = size ?? pageSizeDefault,
 ): AsyncGenerator<RangeResult, void> {
   if (size !== undefined && !(Number.isSafeInteger(size) && size > 0)) {
     throw new RangeError(`size must be a positive integer; received ${describe(size)}`);
@@ -98,7 +97,7 @@ export async function* readRangePages(
     const last = page.pairs.at(-1);
     if (!page.more || last === undefined) return;
 
-    if (adapts) limit = Math.min(sizeMax, nextSize(page, targetMs / elapsedMs));
+    if (adapts) limit = Math.min(size ?? pageSizeDefault, nextSize(page, targetMs / elapsedMs));
     revision ||= page.header.revision;
     from = keyAfter(last.key);
   }

@@ -67,7 +67,7 @@ export class RangeStreamReader {
 
     const { revision } = store;
     const at = this.request.revision > 0 ? this.request.revision : revision;
-    const steps = store.read.steps({ ...this.request, omitsLeases: true }, at);
+    const steps = store.read.steps(this.request, at);
     // Kubernetes stops at the part that fills its page, and takes the revision and count from it.
     if (this.request.sortTarget === Target.key) steps.endWithRow();
     return { store, steps, readRevision: at, revision };

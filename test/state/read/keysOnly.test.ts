@@ -5,12 +5,7 @@ import { LeaseId } from "../../../src/base/brand.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { RangeRequest } from "../../../src/protocol/proto/kv.ts";
 import { Reader } from "../../../src/protocol/proto/reader.ts";
-import {
-  rowLease,
-  toKeyValueSpans,
-  withoutLease,
-  withoutValue,
-} from "../../../src/protocol/proto/row.ts";
+import { rowLease, toKeyValueSpans, withoutValue } from "../../../src/protocol/proto/row.ts";
 import type { Applier } from "../../../src/state/apply/applier.ts";
 import { RangeStreamReader } from "../../../src/state/read/rangeStreamReader.ts";
 import { Table } from "../../../src/storage/engine.ts";
@@ -80,11 +75,11 @@ test("keys have the revisions and leases of their rows, at every revision and in
 
     assert.deepEqual(hexOf(atOnce), hexOf(expected), `round ${round}`);
     assert.deepEqual(hexOf(inSteps), hexOf(expected), `round ${round}`);
-    assert.deepEqual(hexOf(streamed), hexOf(expected.map(withoutLease)), `round ${round}`);
+    assert.deepEqual(hexOf(streamed), hexOf(expected), `round ${round}`);
   }
 });
 
-test("only a Range of a replaced version reads its row", (t) => {
+test("only the row of a replaced version is read", (t) => {
   const machine = new Machine({ recentBytesMax: 0 });
   machine.apply(command.grant(7n, 60), command.put("a", "1", { lease: 7n }), command.put("b", "1"));
   const { revision } = machine.applier;
@@ -100,11 +95,12 @@ test("only a Range of a replaced version reads its row", (t) => {
   machine.applier.range(current);
   machine.applier.range(rangeOf("a", "", { keysOnly: true }));
   readInSteps(machine.applier, { ...current, sortOrder: 2 });
-  readAsStream(machine.applier, earlier);
+  readAsStream(machine.applier, current);
   assert.equal(rowsRead(), 0);
 
   assert.deepEqual(machine.applier.range(earlier).rows.map(rowLease), [7n, 0n]);
   assert.equal(rowsRead(), 1);
+  assert.deepEqual(readAsStream(machine.applier, earlier).map(rowLease), [7n, 0n]);
 });
 
 test("a key keeps the ID of a lease that does not exist, as data from etcd can have", () => {

@@ -1,6 +1,6 @@
 // Builds the rows of a `keys_only` range from the index, so that their cost does not depend on the
 // values. The index has every field but the lease, which is known only for the current version.
-import { type LeaseId, noLease } from "../../../base/brand.ts";
+import type { LeaseId } from "../../../base/brand.ts";
 import { emptyBytes, spanOf } from "../../../base/bytes.ts";
 import { rowFieldBytesMax, writeRow } from "../../../protocol/proto/row.ts";
 import type { KeyVersion } from "../index/keyHistory.ts";
@@ -17,7 +17,6 @@ export function findLeaseOfKeyRow(
   { modified, sub }: KeyVersion,
 ): LeaseId | undefined {
   if (!query.keysOnly) return undefined;
-  if (query.omitsLeases === true) return noLease;
 
   const isCurrent = index.isAlive(slot) && index.main(slot) === modified && index.sub(slot) === sub;
   return isCurrent ? leases.leaseOf(slot) : undefined;
