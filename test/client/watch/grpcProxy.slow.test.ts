@@ -1,0 +1,67 @@
+// The typed client behind the real `etcd grpc-proxy`.
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+import { Child } from "../../../bench/harness/child.ts";
+import { freePorts } from "../../../bench/harness/ports.ts";
+import { type Client, Cluster, connect, StatusCode, type Watch } from "../../../src/quorlet.ts";
+import { findCurrentEtcds } from "../../support/servers/etcd.ts";
+
+async function firstValue(watch: Watch): Promise<string | undefined> {
+  for await (const { pair } of watch) return pair.text();
+  return undefined;
+}
+
+for (const { name, binary, skip } of findCurrentEtcds()) {
+  describe(`behind the proxy of etcd ${name}`, { skip }, () => {
+    let cluster: Cluster;
+    let proxy: Child;
+    let client: Client;
+
+    before(async () => {
+      cluster = await Cluster.start({ members: 1 });
+      const address = `127.0.0.1:${await freePorts(1)}`;
+      proxy = new Child({
+        command: binary?.path ?? "",
+        args: [
+          ...["grpc-proxy", "start", `--endpoints=${cluster.endpoints}`],
+          ...[`--listen-addr=${address}`, `--advertise-client-url=${address}`],
+        ],
+      });
+      client = connect(`http://${address}`);
+      await client.get("key", { retryForMs: 60_000 });
+    });
+
+    after(async () => {
+      client?.close();
+      await proxy?.stop();
+      await cluster?.close();
+    });
+
+    test("watches that start together receive their own events, beside rejected ones", async () => {
+      await client.watch("shared").ready();
+
+      for (let round = 0; round < 20; round++) {
+        const { revision } = (await client.put("other", "")).header;
+        const own = client.watch(`own/${round}`);
+        const empty = round % 4 === 3 ? client.watch({ from: "b", to: "a" }) : undefined;
+        const shared = client.watch("shared", { from: revision + 1 });
+        const starts = await Promise.all([own.ready(), shared.ready()]);
+        assert.deepEqual(starts, [revision + 1, revision + 1]);
+        if (empty !== undefined) await assert.rejects(empty.ready(), { reason: "refused" });
+
+        await client.put(`own/${round}`, "first");
+        await client.put(`own/${round}`, "second");
+        await client.put("shared", `${round}`);
+        assert.equal(await firstValue(own), "first");
+        assert.equal(await firstValue(shared), `${round}`);
+      }
+    });
+
+    test("errors keep their codes", async () => {
+      await assert.rejects(client.put("key", "", { lease: 1n }), { code: StatusCode.notFound });
+      await assert.rejects(client.get("key", { revision: 2 ** 52 }), {
+        code: StatusCode.outOfRange,
+      });
+    });
+  });
+}
