@@ -1,5 +1,6 @@
 // Injects the fault of an episode.
 import { stopMs } from "./cluster.ts";
+import type { Program } from "./program.ts";
 import type { Episode, Restore } from "./scenario.ts";
 import type { World } from "./world.ts";
 
@@ -11,7 +12,7 @@ type Heal = () => void;
 const nothing: Heal = () => {};
 
 /** @returns a function that ends the fault. */
-export function injectFault(world: World, episode: Episode): Heal {
+export function injectFault(world: World, episode: Episode, programs: readonly Program[]): Heal {
   const { routes, time } = world;
   const { cluster } = routes;
   const { fault, victim } = episode;
@@ -35,6 +36,12 @@ export function injectFault(world: World, episode: Episode): Heal {
       cluster.commitMs = episode.commitMs;
       return () => {
         cluster.commitMs = 0;
+      };
+
+    case "slowLeaderLink":
+      for (const { farLink } of programs) farLink.bytesPerMs = 50;
+      return () => {
+        for (const { farLink } of programs) farLink.bytesPerMs = episode.bytesPerMs;
       };
 
     case "vanished": {

@@ -79,7 +79,12 @@ const txnResponse = encode("etcdserverpb.TxnResponse", {
   responses: [{ response_range: { header: {} } }],
 });
 
+/** The client and the gateway read this key to test a member. */
+const probedKey = "health";
+
 const writer = new Writer();
+
+const readKey = (range: Uint8Array): string => utf8Text(parsed(decodeRangeRequest(range)).key);
 
 function wantsDetails(message: Uint8Array): boolean {
   const request = detailsRequest.decode(message);
@@ -123,7 +128,6 @@ export class MemberSide implements Receiver {
   readonly #fenceLimit = new FenceLimit(1);
   #heartbeat: VirtualTimer | undefined;
   #isGreeted = false;
-  #isVanished = false;
   #isWebSocket = false;
   #isDrainAcknowledged = false;
   #cancelCount = 0;
@@ -156,18 +160,11 @@ export class MemberSide implements Receiver {
     return this.member.condition !== "frozen" || this.#proxy !== undefined;
   }
 
-  get responds(): boolean {
-    const { acceptsConnections, condition } = this.member;
-    const isOpen = !this.#socket.destroyed && !this.#socket.writableEnded && !this.#isVanished;
-    return isOpen && acceptsConnections && condition !== "frozen";
-  }
-
   reset(): void {
     this.#socket.resetAndDestroy();
   }
 
   setVanished(isVanished: boolean): void {
-    this.#isVanished = isVanished;
     for (const socket of [this.#socket, this.#socket.peer]) {
       if (isVanished) socket.pause();
       else socket.resume();
@@ -236,7 +233,7 @@ export class MemberSide implements Receiver {
         this.#waiting.delete(waiting);
         waiting.complete();
         this.#closeIfDrained();
-      } else if (nowMs - waiting.sinceMs >= requestMsMax) {
+      } else if (nowMs - waiting.sinceMs >= requestMsMax && member.condition !== "stuck") {
         this.#fail(waiting.id, errTimeout);
       }
     }
@@ -356,7 +353,8 @@ export class MemberSide implements Receiver {
         this.#greet(id);
         break;
       case "/etcdserverpb.Maintenance/Status":
-        this.#asUser(id, () => this.#reportStatus(id));
+        if (this.member.condition === "stuck") this.#wait(id, 0, () => this.#reportStatus(id));
+        else this.#asUser(id, () => this.#reportStatus(id));
         break;
       case "/etcdserverpb.Auth/Authenticate":
         this.#logIn(id);
@@ -366,10 +364,12 @@ export class MemberSide implements Receiver {
         else this.#asUser(id, () => this.#listMembers(id, message));
         break;
       case "/etcdserverpb.KV/Range":
+        if (readKey(message) !== probedKey) cluster.listener.onRequest?.(this);
         this.#afterQuorum(id, false, () => this.#asUser(id, () => this.#read(id, message)));
         break;
       // Only transactions that read are modelled.
       case "/etcdserverpb.KV/Txn":
+        cluster.listener.onRequest?.(this);
         this.#afterQuorum(id, false, () => this.#asUser(id, () => this.#respond(id, txnResponse)));
         break;
       case "/etcdserverpb.KV/Put":
@@ -377,6 +377,7 @@ export class MemberSide implements Receiver {
         this.#write(id, () => this.#put(id, message));
         break;
       case "/etcdserverpb.Lease/LeaseGrant":
+        cluster.listener.onRequest?.(this);
         this.#write(id, () => this.#grant(id, message));
         break;
       case "/etcdserverpb.Lease/LeaseRevoke":
@@ -416,8 +417,7 @@ export class MemberSide implements Receiver {
   }
 
   #read(id: number, message: Uint8Array): void {
-    const isLong = utf8Text(parsed(decodeRangeRequest(message)).key) === longKey;
-    this.#respond(id, undefined, isLong ? longBytes : shortBytes);
+    this.#respond(id, undefined, readKey(message) === longKey ? longBytes : shortBytes);
   }
 
   #fence(id: number, message: Uint8Array): void {
@@ -592,7 +592,12 @@ export class MemberSide implements Receiver {
     }
   }
 
-  #send(atClient: (listener: TransportListener) => void, bytes = shortBytes): void {
+  #send(deliver: (listener: TransportListener) => void, bytes = shortBytes): void {
+    const { cluster } = this.member;
+    const atClient = (listener: TransportListener): void => {
+      cluster.listener.onDelivered?.(this, cluster);
+      deliver(listener);
+    };
     this.#socket.write({ bytes: bytes || shortBytes, atClient });
   }
 }

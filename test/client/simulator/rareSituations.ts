@@ -1,6 +1,14 @@
 // Situations that have hurt users, and that too few seeds would contain by chance.
 import type { Prng } from "../../../src/base/prng.ts";
-import { drawScenario, fastBytesPerMs, harmlessFaults, type Scenario } from "./scenario.ts";
+import {
+  type Activity,
+  drawScenario,
+  type Episode,
+  type Fault,
+  fastBytesPerMs,
+  harmlessFaults,
+  type Scenario,
+} from "./scenario.ts";
 
 const listFaults = ({ episodes }: Scenario): string =>
   episodes.map(({ fault, isLong }) => (isLong ? fault : "short")).join();
@@ -61,12 +69,39 @@ const situations: readonly ((scenario: Scenario) => boolean)[] = [
     clients.some(({ platform, timeoutMs }) => platform !== "grpc" && timeoutMs === first.commitMs),
 ];
 
-/** Every fifth seed draws scenarios until one contains the situation whose turn it is. */
-export function drawScenarioOfSeed(seed: number, random: Prng): Scenario {
-  const isWanted = seed % 5 === 0 ? situations[(seed / 5) % situations.length] : undefined;
-
+function drawUntil(random: Prng, isWanted: (scenario: Scenario) => boolean): Scenario {
   for (;;) {
     const scenario = drawScenario(random);
-    if (isWanted?.(scenario) !== false) return scenario;
+    if (isWanted(scenario)) return scenario;
   }
+}
+
+/** Only a caller's timeout shows these faults, and a login has the default timeout. */
+const hasShortTimeouts = ({ route, needsLogin, clients }: Scenario): boolean =>
+  route === "endpoints" &&
+  !needsLogin &&
+  clients.every(
+    ({ timeoutMs = 0, streamingMs }) => [1_000, 2_000].includes(timeoutMs) && !streamingMs,
+  );
+
+function withFault(scenario: Scenario, fault: Fault, activities: readonly Activity[]): Scenario {
+  const first = scenario.episodes[0] as Episode;
+  return {
+    ...scenario,
+    clients: scenario.clients.map((client) => ({ ...client, activities })),
+    episodes: [{ ...first, fault, victim: 0, isLong: true, hasLateReset: false }],
+  };
+}
+
+/** Of twenty seeds, four have one of the situations, and two a fault that needs certain programs. */
+export function drawScenarioOfSeed(seed: number, random: Prng): Scenario {
+  if (seed % 20 === 6) {
+    return withFault(drawUntil(random, hasShortTimeouts), "stuck", ["reading", "writing"]);
+  }
+  if (seed % 20 === 16) {
+    return withFault(drawUntil(random, hasShortTimeouts), "slowLeaderLink", ["listing"]);
+  }
+
+  const isWanted = seed % 5 === 0 ? situations[(seed / 5) % situations.length] : undefined;
+  return drawUntil(random, isWanted ?? (() => true));
 }

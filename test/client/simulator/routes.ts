@@ -17,7 +17,6 @@ export const credentials = { user: "user", password: "password" };
 const firstForwardedPort = 12_379;
 
 export interface Dialler {
-  readonly link: Link;
   /** A balancer chooses with these numbers. */
   readonly routeRandom: Prng;
   /** Called when the route, and not the client, has chosen a member that cannot serve it. */
@@ -87,8 +86,8 @@ export class Routes {
   }
 
   /** @returns the client's end of a new connection. */
-  connect(url: string, firstAddress: number, dialler: Dialler): SimSocket {
-    const socket = createConnection(this.#time, dialler.link);
+  connect(url: string, firstAddress: number, dialler: Dialler, link: Link): SimSocket {
+    const socket = createConnection(this.#time, link);
     const far = socket.peer;
     this.#accepted.add(far);
     this.#diallers.set(far, dialler);
@@ -97,7 +96,7 @@ export class Routes {
       this.#diallers.delete(far);
     });
 
-    const arrivalMs = this.#time.nowMs + 2 * dialler.link.delayMs;
+    const arrivalMs = this.#time.nowMs + 2 * link.delayMs;
     const queuedMs = Math.max(0, this.#handshakesEndMs - this.#time.nowMs) + this.handshakeMs;
     this.#handshakesEndMs = this.#time.nowMs + queuedMs;
     this.#time.at(arrivalMs + queuedMs, () => {

@@ -1,6 +1,6 @@
 // One run of the simulator: it plays the episodes of a seed, and tells the checkers what happens.
 import { Prng } from "../../../src/base/prng.ts";
-import { Checkers, progressMsMax } from "./checkers.ts";
+import { Checkers, progressMsMax, silentLossMs } from "./checkers.ts";
 import { injectFault } from "./faults.ts";
 import { longBytes } from "./memberSide.ts";
 import type { Sample } from "./meter.ts";
@@ -30,7 +30,7 @@ export interface SeedResult {
 
 interface SeedOptions {
   readonly trace?: Trace | undefined;
-  /** Changes the random numbers of the client and the gateway, and nothing else. */
+  /** Changes the random numbers of the client, the gateway and a balancer, and nothing else. */
   readonly variant?: number;
 }
 
@@ -48,7 +48,7 @@ export async function runSeed(seed: number, options: SeedOptions = {}): Promise<
   if (trace === undefined) Error.stackTraceLimit = 0;
   try {
     const world = new World(time, splitRandom(random), scenario, trace);
-    await new Run(world).play();
+    await new Run(world, variant).play();
     const samples = world.meters.flatMap((meter) => meter.samples);
     return { scenario, violation: world.violation, samples };
   } finally {
@@ -63,7 +63,7 @@ class Run {
   readonly #checkers: Checkers;
   readonly #programs: readonly Program[];
 
-  constructor(world: World) {
+  constructor(world: World, variant: number) {
     const programs: Program[] = [];
     this.#world = world;
     this.#random = world.createRandom();
@@ -72,6 +72,7 @@ class Run {
 
     for (const [index, settings] of world.scenario.clients.entries()) {
       const program = new Program(world, index, settings, this.#checkers);
+      for (let i = 0; i < variant % 16; i++) program.routeRandom.bits32();
       programs.push(program);
       if (!settings.startsLate) program.start();
     }
@@ -97,7 +98,8 @@ class Run {
   }
 
   #changeActivity(program: Program): void {
-    const activity = pick(this.#random, [...activities, "writing"] as const);
+    const choices = program.settings.activities ?? ([...activities, "writing"] as const);
+    const activity = pick(this.#random, choices);
     program.begin(program.settings.streamingMs === undefined ? activity : "streaming");
   }
 
@@ -105,7 +107,9 @@ class Run {
     const { delayMs, bytesPerMs, handshakeMs } = network;
     this.#world.network = network;
     this.#world.routes.handshakeMs = handshakeMs;
-    for (const { link } of this.#programs) Object.assign(link, { delayMs, bytesPerMs });
+    for (const link of this.#programs.flatMap(({ link, farLink }) => [link, farLink])) {
+      Object.assign(link, { delayMs, bytesPerMs });
+    }
   }
 
   async #prepare(episode: Episode): Promise<void> {
@@ -131,12 +135,14 @@ class Run {
     const world = this.#world;
     const random = this.#random;
     const { time, routes, scenario } = world;
-    const durationMs = episode.isLong ? progressMsMax + 5_000 : 200 + random.integer(5_000);
+    const longMs =
+      progressMsMax + 5_000 + (episode.fault === "restoredAfterSilence" ? silentLossMs : 0);
+    const durationMs = episode.isLong ? longMs : 200 + random.integer(5_000);
 
     world.log(`fault ${episode.fault} of member ${episode.victim + 1}`);
     this.#checkers.onFault(episode);
     if (scenario.tokensExpire) routes.cluster.expireTokens();
-    const heal = injectFault(world, episode);
+    const heal = injectFault(world, episode, this.#programs);
     routes.cluster.failingFenceCount = episode.failingFenceCount;
 
     // Most happens before the clients have left the faulty member.
