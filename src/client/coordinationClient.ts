@@ -29,7 +29,7 @@ import type { KeyScope } from "./kv/keyScope.ts";
 import { type Bytes, checkLeaseId } from "./kv/requests.ts";
 import { callOptions, timeToLiveOptions, waitOptions } from "./options.ts";
 import { named } from "./unaryCall.ts";
-import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
+import { warnUnknownOptions } from "./unknownOptions.ts";
 import type { WatchPool } from "./watch/watchPool.ts";
 
 export abstract class CoordinationClient extends KeyClient implements KeyStore {
@@ -93,7 +93,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    * await client.revokeLease(id);
    */
   async revokeLease(id: bigint, options: CallOptions = {}): Promise<void> {
-    checkWriteOptions("client.revokeLease", options, callOptions);
+    warnUnknownOptions("client.revokeLease", options, callOptions);
     return this.#leases.revokeId(checkLeaseId(id), options);
   }
 
@@ -102,9 +102,9 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    * @example
    * const ids = await client.leases();
    */
-  leases(options: CallOptions = {}): Promise<readonly bigint[]> {
+  async leases(options: CallOptions = {}): Promise<readonly bigint[]> {
     warnUnknownOptions("client.leases", options, callOptions);
-    return this.#leases.list(options);
+    return await this.#leases.list(options);
   }
 
   /**
@@ -131,9 +131,9 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    * await using lock = await client.tryLock("job");
    * if (lock) await runJob({ signal: lock.lost });
    */
-  tryLock(name: Bytes, options: LockOptions = {}): Promise<Lock | undefined> {
+  async tryLock(name: Bytes, options: LockOptions = {}): Promise<Lock | undefined> {
     warnUnknownOptions("client.tryLock", options, lockOptions);
-    return tryAcquireLock(this, name, options);
+    return await tryAcquireLock(this, name, options);
   }
 
   /**
@@ -144,16 +144,16 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    * await using lock = await client.lock("job");
    * await client.txn().if(lock.held).then(op.put("result", "42")).commit();
    */
-  lock(name: Bytes, options: LockOptions = {}): Promise<Lock> {
+  async lock(name: Bytes, options: LockOptions = {}): Promise<Lock> {
     warnUnknownOptions("client.lock", options, lockOptions);
-    return acquireLock(this, { name: "lock", keys: name }, options);
+    return await acquireLock(this, { name: "lock", keys: name }, options);
   }
 
   /**
    * Waits for a lock, calls `run` and releases the lock, even if `run` throws.
    * @returns the result of `run`.
-   * @throws the reason of `lock.lost` if the lock was lost before `run` finished. The writes
-   * that `run` has already committed remain.
+   * @throws the reason of `lock.lost` if the lock was lost before `run` finished, even if `run`
+   * has thrown another error. The writes that `run` has already committed remain.
    * @example
    * const report = await client.withLock("job", (lock) => runJob({ signal: lock.lost }));
    */
@@ -230,8 +230,10 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
       lease: this.lease.bind(this),
       revokeLease: this.revokeLease.bind(this),
       historyId: this.historyId.bind(this),
-      watch: (range, options) =>
-        this.#watches.watch(range, { ...options, scope: this.#scope, resumes: false }),
+      watch: (range, options) => {
+        const settings = { ...options, channel: this.#channel, scope: this.#scope, resumes: false };
+        return this.#watches.watch(range, settings);
+      },
     };
   }
 }

@@ -58,22 +58,28 @@ export class TlsSource {
     return this.#current;
   }
 
-  /** Calls `onRenewed` after each change of the certificate, until the channel is closed. */
-  watch(channel: { readonly closed: boolean }, onRenewed: () => void): void {
-    if (!this.#isRereadable || !this.#files.some(([part]) => part === "cert")) return;
+  /**
+   * Calls `onRenewed` after each change of the certificate, until the channel is closed.
+   * @param onCheck is called before each check, to read other files that a renewal writes.
+   */
+  watch(channel: { readonly closed: boolean }, onRenewed: () => void, onCheck?: () => void): void {
+    const isRenewable = this.#isRereadable && this.#files.some(([part]) => part === "cert");
+    if (!isRenewable && onCheck === undefined) return;
 
     const { X509Certificate } = process.getBuiltinModule("node:crypto");
-    const remainingMs =
-      Date.parse(new X509Certificate(`${this.#announced.cert}`).validTo) - Date.now();
+    const certificate = isRenewable ? new X509Certificate(`${this.#announced.cert}`) : undefined;
+    const remainingMs = certificate ? Date.parse(certificate.validTo) - Date.now() : 0;
     // After the expiry, each attempt to connect reads the files.
     const delayMs = remainingMs > 0 ? remainingMs / checksPerRemainder : checkMsMax;
 
     const check = (): void => {
       if (channel.closed) return;
+      onCheck?.();
+
       const previous = this.#announced;
       this.#announced = this.current();
       if (`${previous.cert}` !== `${this.#announced.cert}`) onRenewed();
-      this.watch(channel, onRenewed);
+      this.watch(channel, onRenewed, onCheck);
     };
     quietTimer(check, Math.min(checkMsMax, Math.max(checkMsMin, delayMs)));
   }

@@ -13,6 +13,8 @@ import { errStreamEnded, isTransient, pause } from "../../../client/connection/r
 import { prefixEnd } from "../../../client/kv/requests.ts";
 import { parsed } from "../../../client/kv/results.ts";
 import { readServerStream } from "../../../client/messages.ts";
+import { onAbort } from "../../../client/signals.ts";
+import { hasLostRevision } from "../../../client/watch/lostRevision.ts";
 import { Message } from "../../../protocol/proto/message.ts";
 import {
   EventType,
@@ -55,6 +57,7 @@ type WatchOutput = Pick<Call, "globals" | "print" | "io" | "execute">;
 const retryMs = 100;
 /** Within this time, an election ends, or the connection moves to a member that has a leader. */
 const noLeaderMsMax = 5_000;
+const reasonReplaced = "the cluster was replaced or restored, so changes may have been missed";
 
 export const watch = command(watchFlags, async ({ flags, line, io, ...call }) => {
   const { ETCDCTL_WATCH_KEY: key = "", ETCDCTL_WATCH_RANGE_END: end = "" } = io.environment;
@@ -138,6 +141,10 @@ class Watch {
   /** Whether to request fragments, because a message was too large. */
   #wantsFragments = false;
   #nextRevision: number;
+  /** A revision that the cluster is known to have reached. */
+  #seenRevision = 0;
+  /** Aborted if the revisions so far belong to another history, and when the watch ends. */
+  readonly #history = new AbortController();
 
   constructor(cluster: ClusterConnection, spec: WatchSpec, output: WatchOutput) {
     this.#cluster = cluster;
@@ -149,6 +156,16 @@ class Watch {
   /** Continues on another member after a lost connection. Ends if a member refuses the watch. */
   async run(): Promise<void> {
     const channel = await this.#cluster.connect();
+    const stopListening = onAbort(channel.historySignal, () => this.#history.abort());
+    try {
+      await this.#resumeUntilEnd(channel);
+    } finally {
+      stopListening();
+      this.#history.abort();
+    }
+  }
+
+  async #resumeUntilEnd(channel: Channel): Promise<void> {
     for (;;) {
       try {
         await this.#listen(channel);
@@ -161,8 +178,10 @@ class Watch {
           continue;
         }
 
-        if (!isTransient(error) || this.#hasLostLeader(error)) {
-          this.#output.io.writeError(`watch was canceled (${error.message})`);
+        const isReplaced = this.#history.signal.aborted;
+        if (isReplaced || !isTransient(error) || this.#hasLostLeader(error)) {
+          const reason = isReplaced ? reasonReplaced : error.message;
+          this.#output.io.writeError(`watch was canceled (${reason})`);
           return;
         }
         await pause(retryMs, undefined);
@@ -198,7 +217,7 @@ class Watch {
     const responses = readServerStream(channel, {
       path: "/etcdserverpb.Watch/Watch",
       request: encodeWatchRequest(new Writer(), { kind: "create", create }),
-      options: { followsLeader: true },
+      options: { followsLeader: true, signal: this.#history.signal },
       onOpen: (opened) => {
         stream = opened;
       },
@@ -220,6 +239,9 @@ class Watch {
 
       if (created && !canceled) {
         this.#noLeaderCount = 0;
+        if (header.revision < this.#seenRevision) await this.#checkSeenRevision(channel);
+        // etcd's gRPC proxy may confirm a watch with its start revision, even one in the future.
+        if (header.revision !== this.#nextRevision) this.#onSeen(header.revision);
         // Record the revision, so that changes during a lost connection are printed as well.
         if (this.#nextRevision === 0) this.#nextRevision = header.revision + 1;
         this.#stream = stream;
@@ -238,7 +260,20 @@ class Watch {
       await this.#print(response, bytes);
       if (canceled) return;
       this.#nextRevision = (events.at(-1)?.kv?.modRevision ?? header.revision) + 1;
+      this.#onSeen(this.#nextRevision - 1);
     }
+    throw errStreamEnded;
+  }
+
+  #onSeen(revision: number): void {
+    this.#seenRevision = Math.max(this.#seenRevision, revision);
+  }
+
+  async #checkSeenRevision(channel: Channel): Promise<void> {
+    const seen = { key: this.#spec.create.key, revision: this.#seenRevision };
+    if (!(await hasLostRevision(channel, seen, this.#history.signal))) return;
+
+    this.#history.abort();
     throw errStreamEnded;
   }
 
