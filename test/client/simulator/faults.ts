@@ -44,6 +44,14 @@ export function injectFault(world: World, episode: Episode, programs: readonly P
         for (const { farLink } of programs) farLink.bytesPerMs = episode.bytesPerMs;
       };
 
+    case "stuck":
+      member.isStuck = true;
+      cluster.setConditions([member], "behind");
+      return () => {
+        member.isStuck = false;
+        cluster.setConditions([member], "healthy");
+      };
+
     case "vanished": {
       const sides = [...member.sides].filter(({ owner }) => world.isProgram(owner));
       for (const side of sides) side.setVanished(true);

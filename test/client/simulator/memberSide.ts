@@ -233,7 +233,7 @@ export class MemberSide implements Receiver {
         this.#waiting.delete(waiting);
         waiting.complete();
         this.#closeIfDrained();
-      } else if (nowMs - waiting.sinceMs >= requestMsMax && member.condition !== "stuck") {
+      } else if (nowMs - waiting.sinceMs >= requestMsMax && !member.isStuck) {
         this.#fail(waiting.id, errTimeout);
       }
     }
@@ -353,7 +353,7 @@ export class MemberSide implements Receiver {
         this.#greet(id);
         break;
       case "/etcdserverpb.Maintenance/Status":
-        if (this.member.condition === "stuck") this.#wait(id, 0, () => this.#reportStatus(id));
+        if (this.member.isStuck) this.#wait(id, 0, () => this.#reportStatus(id));
         else this.#asUser(id, () => this.#reportStatus(id));
         break;
       case "/etcdserverpb.Auth/Authenticate":
