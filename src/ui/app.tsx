@@ -1,12 +1,13 @@
 // The page layout: the logged-in user, the current view and the cluster's health.
-import type { ComponentType } from "preact";
+import { type ComponentType, Fragment } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import type { Credentials } from "../client/connection/channel.ts";
 import { ClusterView } from "./cluster/clusterView.tsx";
 import { KeysView } from "./keys/keysView.tsx";
 import { discardEdit, unsavedEdit } from "./keys/unsavedEdit.ts";
 import { Empty, Problem } from "./kit/parts.tsx";
-import { useRoute, useUnloadWarning } from "./kit/route.ts";
+import { QuestionDialog } from "./kit/question.tsx";
+import { returnCount, route, useUnloadWarning } from "./kit/route.ts";
 import { LeasesView } from "./lists/leasesView.tsx";
 import { LocksView } from "./lists/locksView.tsx";
 import { UsersView } from "./lists/usersView.tsx";
@@ -48,9 +49,9 @@ export function App() {
     if (session.isDevelopment) preloadSimulator();
   }, [session.isDevelopment]);
 
-  const route = useRoute(discardEdit);
+  const { view: viewName, subject } = route.value;
   useUnloadWarning(() => unsavedEdit.peek() !== undefined);
-  const view = views.find(({ name }) => name === route.view) ?? views[0];
+  const view = views.find(({ name }) => name === viewName) ?? views[0];
   useEffect(() => {
     document.title = `${view.title} · Quorlet`;
   }, [view]);
@@ -90,7 +91,12 @@ export function App() {
       </header>
       <main>
         <h1 class="unseen">{view.title}</h1>
-        {phase === "open" && <view.Body session={session} subject={route.subject} />}
+        {phase === "open" && (
+          <Fragment key={returnCount.value}>
+            <view.Body session={session} subject={subject} />
+            <QuestionDialog />
+          </Fragment>
+        )}
         {phase === "connecting" && <Empty>Connecting… {session.connectionError}</Empty>}
         {phase === "needsLogin" && (
           <Login rejectedUser={credentials?.user} onLogIn={setCredentials} />

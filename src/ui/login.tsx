@@ -1,5 +1,5 @@
 // Asks for a user and a password.
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Credentials } from "../client/connection/channel.ts";
 import { Field, Form } from "./kit/inputs.tsx";
 import { Card, Problem } from "./kit/parts.tsx";
@@ -13,14 +13,29 @@ export function Login({ rejectedUser, onLogIn }: LoginProps) {
   const [user, setUser] = useState(rejectedUser ?? "");
   const [password, setPassword] = useState("");
 
+  const userField = useRef<HTMLInputElement>(null);
+  const passwordField = useRef<HTMLInputElement>(null);
+  useLayoutEffect(() => {
+    const field = rejectedUser === undefined ? userField : passwordField;
+    field.current?.focus();
+  }, []);
+
   return (
     <Card title="Log in" class="login">
       <Form class="stack" onSubmit={() => onLogIn({ user, password })}>
         <p class="muted">This cluster requires authentication.</p>
-        <Field label="User" value={user} onInput={setUser} autocomplete="username" required />
+        <Field
+          label="User"
+          inputRef={userField}
+          value={user}
+          onInput={setUser}
+          autocomplete="username"
+          required
+        />
         <Field
           label="Password"
           type="password"
+          inputRef={passwordField}
           value={password}
           onInput={setPassword}
           autocomplete="current-password"

@@ -1,5 +1,10 @@
 // Entry of the dashboard.
 import { render } from "preact";
 import { App } from "./app.tsx";
+import { discardEdit } from "./keys/unsavedEdit.ts";
+import { keepFocus } from "./kit/focus.ts";
+import { followAddress } from "./kit/route.ts";
 
+followAddress(discardEdit);
+keepFocus();
 render(<App />, document.getElementById("page") ?? document.body);

@@ -2,7 +2,8 @@
 import { runbookText } from "../protocol/agreementText.ts";
 import { conflictRemedy } from "../protocol/historyConflict.ts";
 import type { SceneMember } from "../server/inspect/scene.ts";
-import { explainWriteObstacle, findSceneLeader, leaderTermOf } from "./drawing/story.ts";
+import { explainWriteObstacles } from "./drawing/quorum.ts";
+import { findSceneLeader, leaderTermOf } from "./drawing/story.ts";
 import { Problem } from "./kit/parts.tsx";
 import type { Session } from "./live/session.ts";
 import { NoSpaceAdvice } from "./usage/noSpace.tsx";
@@ -20,7 +21,7 @@ export function Status({ session }: { readonly session: Session }) {
 
   return (
     <>
-      {!session.hello.value?.mayWrite && <span class="tag">read only</span>}
+      {session.writable.isEmpty && <span class="tag">read only</span>}
       {session.sampleLoad.isRunning.value && <span class="tag">sample load</span>}
       <span role="status" aria-label="Cluster" class={`status ${leader ? "good" : "bad"}`}>
         {leader ? `${leader.name} is leader in term ${leaderTermOf(leader)}` : noLeaderText}
@@ -37,10 +38,7 @@ export function Banners({ session }: { readonly session: Session }) {
   const scene = session.history.scenes.value.at(-1);
   const members = scene?.members ?? [];
   const conflict = session.conflict.value;
-  const obstacles = members.flatMap((one) => {
-    const obstacle = scene && explainWriteObstacle(scene, one);
-    return obstacle ? `${one.name} ${obstacle}.` : [];
-  });
+  const obstacles = scene ? explainWriteObstacles(scene) : [];
   const isUnreachable = members.length > 0 && members.every(({ health }) => health !== "up");
 
   return (

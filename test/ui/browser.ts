@@ -73,6 +73,44 @@ export class Tab implements AsyncDisposable {
     await this.button("Log in").click();
   }
 
+  /** Confirms the open question. */
+  async confirm(): Promise<void> {
+    await this.button(/^Yes, /).click();
+  }
+
+  /**
+   * Presses a button that asks a question with a double click, with two single clicks, and with a
+   * held Enter key. Each time, the question must stay open, and is then cancelled.
+   */
+  async repeatInputOn(button: Locator): Promise<void> {
+    const { keyboard, mouse } = this.page;
+    const dialog = this.page.getByRole("dialog");
+    const cancel = () => dialog.getByRole("button", { name: "Cancel" }).click();
+
+    await button.click({ clickCount: 2, delay: 30 });
+    await cancel();
+
+    await button.click();
+    await dialog.waitFor();
+    await mouse.down();
+    await mouse.up();
+    await cancel();
+
+    await button.focus();
+    await keyboard.down("Enter");
+    await dialog.waitFor();
+    for (let i = 0; i < 3; i++) await keyboard.down("Enter");
+    await keyboard.up("Enter");
+    await cancel();
+  }
+
+  /** The label or the text of the element that has the keyboard focus. */
+  focusedName(): Promise<string> {
+    return this.page.evaluate(
+      "document.activeElement.ariaLabel ?? document.activeElement.innerText",
+    );
+  }
+
   /** Waits until a text is on screen. */
   async waitForText(text: string | RegExp, card?: string): Promise<void> {
     await (card === undefined ? this.page : this.card(card)).getByText(text).first().waitFor();

@@ -16,6 +16,24 @@ const interruptNextClick = `addEventListener("click", () => {
   performance.now = () => now() + 2_000;
 }, { capture: true, once: true })`;
 
+const bannerCoversFaults = `{
+  const banner = document.querySelector(".banners").getBoundingClientRect();
+  const faults = document.querySelector("fieldset.faults").getBoundingClientRect();
+  banner.top < faults.bottom && faults.top < banner.bottom;
+}`;
+
+async function startWithGateway() {
+  const { scenario, warnings: _, ...config } = devConfig(["--gateway=0", "--", "unused"]);
+  const stop = new AbortController();
+  const started = await startDev({ ...config, signal: stop.signal }, scenario, () => {});
+
+  async function close(): Promise<void> {
+    stop.abort();
+    await started.cluster.close();
+  }
+  return { ...started, [Symbol.asyncDispose]: close };
+}
+
 describe("the dashboard shows a live cluster", { skip }, () => {
   let browser: Browser;
   before(async () => {
@@ -97,14 +115,59 @@ describe("the dashboard shows a live cluster", { skip }, () => {
         }, `the banner is in its place at ${width} × ${height}`);
       }
     }
+
+    await tab.page.setViewportSize({ width: 360, height: 740 });
+    for (const top of [0, 200, 400, 600]) {
+      await tab.page.evaluate(`scrollTo(0, ${top})`);
+      assert.equal(await tab.page.evaluate(bannerCoversFaults), false, `scrolled to ${top}`);
+    }
+  });
+
+  test("without any write, a banner names the members that have no quorum", async () => {
+    await using cluster = await Cluster.start({ ui: "read" });
+    const leader = await cluster.leader();
+    const [survivor, other] = cluster.members.filter(({ name }) => name !== leader.name);
+    assert.ok(survivor && other);
+    await using tab = await Tab.open(browser, `http://${survivor.endpoint}/ui/`);
+    await tab.waitForText("3 of 3 up");
+
+    cluster.faults.partition("m1", "m2");
+    cluster.faults.partition("m1", "m3");
+    await tab.waitForText(/^m1 is cut off from the majority\.$/);
+
+    cluster.faults.partition("m2", "m3");
+    await tab.waitForText(/^m1, m2 and m3 have no quorum and cannot write\.$/);
+
+    cluster.faults.heal();
+    await tab.page.getByRole("alert").waitFor({ state: "detached" });
+
+    await Promise.all([leader.kill(), other.kill()]);
+    await tab.waitForText(`${survivor.name} has no quorum and cannot write.`);
+  });
+
+  test("through the gateway, the events report the end of each fault", async () => {
+    await using started = await startWithGateway();
+    const { cluster } = started;
+    const killed = await cluster.leader();
+    await using tab = await Tab.open(browser, `http://${started.gateway}/ui/`);
+
+    await tab.button(new RegExp(`^${killed.name} leader`)).click();
+    await tab.button("Kill").click();
+    await tab.waitForText(`${killed.name} is down`, "Events");
+    const isolated = await cluster.leader({ except: killed.name });
+    await tab.button("Restart").click();
+    await tab.waitForText(`${killed.name} recovered`, "Events");
+
+    await tab.button(new RegExp(`^${isolated.name} leader`)).click();
+    await tab.button("Isolate").click();
+    await tab.waitForText(`${isolated.name} lost its quorum`, "Events");
+    await tab.button("Heal all").click();
+    await tab.waitForText(`${isolated.name} recovered its quorum`, "Events");
   });
 
   test("the page of dev's gateway survives its member, and a member's page links to another", async () => {
-    const { scenario, warnings: _, ...config } = devConfig(["--gateway=0", "--", "unused"]);
-    const stop = new AbortController();
-    const started = await startDev({ ...config, signal: stop.signal }, scenario, () => {});
-    await using cluster = started.cluster;
-    using _gateway = { [Symbol.dispose]: () => stop.abort() };
+    await using started = await startWithGateway();
+    const { cluster } = started;
     await using shared = await Tab.open(browser, `http://${started.gateway}/ui/`);
     await using own = await Tab.open(browser, `http://${cluster.endpoints[0]}/ui/`);
     await shared.waitForText("3 of 3 up");
@@ -178,8 +241,12 @@ describe("the dashboard shows a live cluster", { skip }, () => {
       await cluster.client().put("healed", "1", { retryForMs: 30_000, repeatable: true });
       await tab.button("Add member").click();
       await seat("m4 follower").click();
+      await tab.repeatInputOn(tab.button("Remove"));
+      assert.equal(cluster.members.length, 4);
+
       await tab.button("Remove").click();
-      await tab.button("Really remove?").click();
+      await tab.waitForText("Remove m4 from the cluster?");
+      await tab.confirm();
       await tab.waitForText("m4 was removed", "Events");
     });
   });

@@ -74,10 +74,10 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
       await tab.button("Count keys").click();
       await tab.button("Delete 10 keys").click();
       await client.put("many/10000x", "");
-      await tab.button("Really delete 10 keys?").click();
+      await tab.confirm();
       await tab.waitForText("Nothing was deleted");
 
-      for (const label of ["Count keys", "Delete 11 keys", "Really delete 11 keys?"]) {
+      for (const label of ["Count keys", "Delete 11 keys", "Yes, delete"]) {
         await tab.button(label).click();
       }
       await tab.waitForText("Deleted 11 keys.");
@@ -106,7 +106,7 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
     assert.equal((await client.get("config"))?.lease, lease.id);
 
     await tab.button("Delete").click();
-    await tab.button("Really delete?").click();
+    await tab.confirm();
     await tab.waitForText("This key does not exist.");
   });
 
@@ -117,6 +117,8 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
       await page.locator("del", { hasText: "first" }).waitFor();
       await page.locator("ins", { hasText: "theirs" }).waitFor();
       await tab.button("Restore").click();
+      // The key's lease was revoked.
+      await tab.confirm();
       await tab.waitForText("theirs", "Value");
     },
   );
@@ -167,6 +169,7 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
 
     await tab.field("Overwrite existing keys").check();
     await tab.button("Import 2 keys").click();
+    await tab.confirm();
     await tab.waitForText("2 written");
     assert.equal((await client.get("out/text"))?.text(), "old");
 
@@ -180,6 +183,7 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
 
     await tab.field("Skip keys with a lease").check();
     await tab.button("Import 1 key").click();
+    await tab.confirm();
     await tab.waitForText("1 written, 0 skipped.");
     assert.equal(await client.get("l"), undefined);
   });
@@ -203,7 +207,7 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
         .getByRole("row", { name: /\dm\d+s of 5m0s job\// })
         .getByRole("button")
         .click();
-      await tab.button("Really revoke?").click();
+      await tab.confirm();
       await waiter;
     },
   );
@@ -263,7 +267,7 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
     async () => {
       const users = {
         root: { password: "r" },
-        ann: { password: "a", read: ["out/"] },
+        ann: { password: "a", read: ["out/"], write: ["in/"] },
         bob: { password: "b" },
       };
       await cluster.asOwner((channel) => enableTestUsers(channel, users));
@@ -287,7 +291,7 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
     },
   );
 
-  await t.test("a read-only user sees its own keys and permissions, and cannot write", async () => {
+  await t.test("a user sees its own keys and permissions, and cannot import others", async () => {
     await tab.logIn("ann", "a");
     await page.goto(`${url}/keys/out/text`);
     await row("text").waitFor();
@@ -296,10 +300,6 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
       "text",
       "\\xff\\x00\\x0d\\x0a",
     ]);
-
-    await tab.button("Edit").click();
-    await tab.button("Save").click();
-    await tab.waitForText("permission denied");
 
     await tab.visit("Keys");
     const buffer = Buffer.from('{"key":"out/new","value":""}');

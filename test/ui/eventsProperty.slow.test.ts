@@ -10,7 +10,7 @@ import { SimCluster } from "../../src/simulator/cluster.ts";
 import { type Focus, withFocus } from "../../src/simulator/focus.ts";
 import { drawConfig } from "../../src/simulator/seedConfig.ts";
 import type { SimMember } from "../../src/simulator/simMember.ts";
-import { type ClusterEvent, deriveClusterEvents } from "../../src/ui/drawing/story.ts";
+import { type ClusterEvent, deriveClusterEvents } from "../../src/ui/drawing/clusterEvents.ts";
 import { memberState } from "../../src/ui/live/memberState.ts";
 import { scaled } from "../support/scale.ts";
 
@@ -39,6 +39,8 @@ interface Truth {
   readonly obstacle: string | undefined;
   /** Whether it is connected to a majority of members that run and have working disks. */
   readonly reachesQuorum: boolean;
+  /** Whether it is connected to a majority of members that run. */
+  readonly reachesMajority: boolean;
   /** Whether the dashboard reaches it, or reaches a member that is connected to it. */
   readonly isVisible: boolean;
 }
@@ -167,6 +169,7 @@ class Run {
         raft: sample?.raft,
         obstacle: sample?.storage?.obstacle,
         reachesQuorum: working.length > members.length / 2,
+        reachesMajority: connected.length > members.length / 2,
         isVisible: connected.some((peer) => reached.includes(peer)),
       });
     }
@@ -210,6 +213,8 @@ const claims = new Map<RegExp, (evidence: Evidence) => boolean>([
   [/^is unreachable$/, ({ now }) => !now.isVisible],
   [/^is reachable again$/, ({ now, past }) => now.isVisible && past.at(-2)?.isVisible === false],
   [/^recovered$/, ({ now, past }) => now.raft !== undefined && past.at(-2)?.raft === undefined],
+  [/^lost its quorum$/, ({ now }) => !now.reachesMajority],
+  [/^recovered its quorum$/, ({ now }) => now.reachesMajority],
   [/^has writes that do not commit$/, ({ now }) => now.obstacle === "commit stalled"],
   [/^has a disk that does not complete writes$/, ({ now }) => now.obstacle === "disk stalled"],
   [/^applies no writes until/, ({ now }) => now.obstacle === "store backlog full"],

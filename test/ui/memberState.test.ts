@@ -1,13 +1,14 @@
 // What the dashboard shows of members that it does not reach, and the times of its events.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ActivitySample } from "../../src/server/inspect/protocol.ts";
 import type { RaftView, Scene, SceneMember } from "../../src/server/inspect/scene.ts";
+import { deriveClusterEvents } from "../../src/ui/drawing/clusterEvents.ts";
+import { explainWriteObstacles } from "../../src/ui/drawing/quorum.ts";
 import {
-  deriveClusterEvents,
   describeDiskFault,
   describeMemberStatus,
-  explainWriteObstacle,
   findSceneLeader,
 } from "../../src/ui/drawing/story.ts";
 import { chooseListing, memberState } from "../../src/ui/live/memberState.ts";
@@ -179,17 +180,50 @@ test("an election is listed after the fault that caused it", () => {
 
 test("stalled commits are explained by a partition only if it cuts off the majority", () => {
   const m1 = { id: "1", name: "m1", health: "up", raft } as const;
-  const m2 = { ...m1, id: "2", storage: { obstacle: "commit stalled", usedBytes: 0 } };
+  const m2 = { ...m1, id: "2", name: "m2", storage: { obstacle: "commit stalled", usedBytes: 0 } };
   const scene = sceneOf(0, m1, m2, { ...m1, id: "3" });
   const down = { state: "down", roundTripMs: undefined } as const;
   const cutFrom = (...peers: string[]): Scene => {
     return { ...scene, cuts: peers.map((to) => ({ from: "2", to })) };
   };
 
-  assert.equal(explainWriteObstacle(cutFrom("1"), m2), "has writes that do not commit");
-  assert.equal(explainWriteObstacle(cutFrom("1", "3"), m2), "is cut off from the majority");
-  assert.equal(
-    explainWriteObstacle(scene, { ...m2, routes: { 1: down, 3: down } }),
-    "is cut off from the majority",
+  const cutOff = ["m2 is cut off from the majority."];
+  assert.deepEqual(explainWriteObstacles(cutFrom("1")), ["m2 has writes that do not commit."]);
+  assert.deepEqual(explainWriteObstacles(cutFrom("1", "3")), cutOff);
+
+  const members = scene.members.with(1, { ...m2, routes: { 1: down, 3: down } });
+  assert.deepEqual(explainWriteObstacles({ ...scene, members }), cutOff);
+});
+
+test("a follower lacks a quorum only if it reaches neither a majority nor a leader", () => {
+  const explain = (members: SceneMember[]) => explainWriteObstacles(sceneOf(0, ...members));
+  assert.deepEqual(explain(seenByFollower("down")), ["m1 has no quorum and cannot write."]);
+
+  const down = { state: "down", roundTripMs: undefined } as const;
+  const unreached = ["4", "5"].map((id) => ({ id, name: id, health: "silent", raft }) as const);
+  const ofFive = [...seenByFollower("direct"), ...unreached].map((member) =>
+    member.id === "1" ? { ...member, routes: { ...member.routes, 4: down, 5: down } } : member,
   );
+  assert.deepEqual(explain(ofFive), []);
+});
+
+test("a recovery is an event even if the member's last state is lost, but a first start is not", () => {
+  const m1 = { id: "1", name: "m1", health: "up", raft } as const;
+  const m2 = { ...m1, id: "2", name: "m2" };
+  const down = { ...m2, health: "down", raft: undefined } as const;
+  const texts = (...scenes: Scene[]) => deriveClusterEvents(scenes).map(({ text }) => text);
+
+  assert.deepEqual(texts(sceneOf(0, m1, down), sceneOf(1, m1, m2)), ["m2 recovered"]);
+  assert.deepEqual(texts(sceneOf(0, m1), sceneOf(1, m1, down), sceneOf(2, m1, m2)), [
+    "A member was added",
+  ]);
+});
+
+test("stalled commits end with an event even if no client writes afterwards", () => {
+  const m1 = { id: "1", name: "m1", health: "up", raft: { ...raft, role: "leader" } } as const;
+  const m2 = { id: "2", name: "m2", health: "up", raft, storage: { usedBytes: 0 } } as const;
+  const stalled = { ...m2, storage: { obstacle: "commit stalled", usedBytes: 0 } };
+  const scenes = [sceneOf(0, m1, m2), sceneOf(1, m1, stalled), sceneOf(2, m1, m2)];
+
+  assert.equal(deriveClusterEvents(scenes).at(-1)?.text, "m2 can write again");
 });

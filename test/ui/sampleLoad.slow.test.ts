@@ -85,15 +85,21 @@ test("the dashboard runs a sample load", { skip }, async (t) => {
     await tab.waitForText("The sample load stopped after 10 minutes");
   });
 
-  await t.test("a required login and a missing permission are shown", async () => {
-    await tab.button("Start sample load").click();
-    const users = { root: { password: "r" }, bob: { password: "b" } };
-    await leader.restart();
-    await cluster.asOwner((channel) => enableTestUsers(channel, users));
-    await tab.waitForText("The sample load stopped because");
+  await t.test(
+    "the load stops for a login, and is offered to a user who may write its keys",
+    async () => {
+      await tab.button("Start sample load").click();
+      const users = {
+        root: { password: "r" },
+        bob: { password: "b", read: [prefix], write: [prefix] },
+      };
+      await leader.restart();
+      await cluster.asOwner((channel) => enableTestUsers(channel, users));
+      await tab.waitForText("The sample load stopped because");
 
-    await tab.logIn("bob", "b");
-    await tab.button("Start sample load").click();
-    await tab.waitForText(/cannot write and is retrying: .*permission denied/);
-  });
+      await tab.logIn("bob", "b");
+      await tab.button("Start sample load").click();
+      await tab.waitForText(/^1 write$/, "Recent activity");
+    },
+  );
 });

@@ -1,13 +1,16 @@
 // The running cluster: now, or at a moment of the last minutes.
+
 import { useState } from "preact/hooks";
 import type { KeyChange } from "../../server/inspect/protocol.ts";
 import type { Id } from "../../server/inspect/scene.ts";
+import { deriveClusterEvents } from "../drawing/clusterEvents.ts";
 import { Events } from "../drawing/events.tsx";
 import { Logs } from "../drawing/logs.tsx";
 import { Ring } from "../drawing/ring.tsx";
-import { collectLeaderTerms, deriveClusterEvents, positionAt } from "../drawing/story.ts";
+import { collectLeaderTerms, positionAt } from "../drawing/story.ts";
 import { Timeline } from "../drawing/timeline.tsx";
 import { Card, Empty, KeyLink, Scroller } from "../kit/parts.tsx";
+import { useKeptState } from "../kit/route.ts";
 import type { LiveScene } from "../live/history.ts";
 import type { ViewProps } from "../live/session.ts";
 import { Banners } from "../status.tsx";
@@ -30,7 +33,7 @@ interface FrozenHistory {
 
 export function ClusterView({ session }: ViewProps) {
   const [past, setPast] = useState<FrozenHistory>();
-  const [chosenId, choose] = useState<Id>();
+  const [chosenId, choose] = useKeptState<Id>("member", "");
 
   const scenes = past?.scenes ?? session.history.scenes.value;
   const position = past?.position ?? scenes.length - 1;
@@ -87,7 +90,7 @@ export function ClusterView({ session }: ViewProps) {
             isPast={past !== undefined}
           />
         )}
-        {hasFaults && !session.mayWrite && (
+        {hasFaults && !session.isDevelopment && (
           <p class="faults muted">
             Start with <code>--ui write</code> to kill, pause and partition members here.
           </p>
@@ -96,7 +99,7 @@ export function ClusterView({ session }: ViewProps) {
       <div class="overview">
         <Logs scene={scene} />
         <Card title="Recent activity" class="activity" aside={clock}>
-          {session.isDevelopment && <SampleLoadButton load={session.sampleLoad} />}
+          {session.isDevelopment && <SampleLoadButton session={session} />}
           <Timeline
             span={span}
             leaderTerms={collectLeaderTerms(scenes)}

@@ -1,9 +1,11 @@
 // Buttons that inject and heal faults on the selected member.
+
 import { useState } from "preact/hooks";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
 import type { Id, Scene, SceneMember } from "../../server/inspect/scene.ts";
-import { Confirm, Select } from "../kit/inputs.tsx";
+import { Button, Select } from "../kit/inputs.tsx";
 import { type Parent, Problem } from "../kit/parts.tsx";
+import { ask } from "../kit/question.tsx";
 import { useAction } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
 
@@ -36,10 +38,15 @@ export function FaultButtons({
 
   const send = (order: DashboardAction): void => action.run(() => session.order(order));
   const button = (label: string, order: DashboardAction, isPossible = true) => (
-    <button type="button" disabled={!isPossible} onClick={() => send(order)}>
+    <Button isDisabled={!isPossible} onPress={() => send(order)}>
       {label}
-    </button>
+    </Button>
   );
+
+  async function remove(): Promise<void> {
+    const text = `Remove ${name} from the cluster? A removed member cannot return.`;
+    if (await ask({ text, verb: "remove" })) send({ kind: "remove", member });
+  }
 
   return (
     <fieldset
@@ -59,7 +66,9 @@ export function FaultButtons({
           : button("Kill", { kind: "kill", member })}
         {button("Pause", { kind: "pause", member }, health === "up")}
         {button("Isolate", { kind: "isolate", member }, peer !== undefined)}
-        <Confirm key={member} label="Remove" onConfirm={() => send({ kind: "remove", member })} />
+        <Button class="danger" onPress={remove}>
+          Remove
+        </Button>
       </Group>
       {peer !== undefined && (
         <Group label="Network">

@@ -1,21 +1,25 @@
 // The button that starts and stops the sample load, with a description of what it writes.
+import { withPrefix } from "../../base/collections/intervals.ts";
+import { Button } from "../kit/inputs.tsx";
 import { Problem } from "../kit/parts.tsx";
-import { type SampleLoad, sampleWritesPerSec } from "../live/sampleLoad.ts";
+import { sampleWritesPerSec } from "../live/sampleLoad.ts";
 import { samplePrefix } from "../live/sampleWriter.ts";
+import type { Session } from "../live/session.ts";
 
-export function SampleLoadButton({ load }: { readonly load: SampleLoad }) {
+export function SampleLoadButton({ session }: { readonly session: Session }) {
+  const load = session.sampleLoad;
   const isRunning = load.isRunning.value;
+  if (!isRunning && !session.writable.covers(withPrefix(samplePrefix))) return null;
 
   return (
     <>
       <div class="row sample-load">
-        <button
-          type="button"
+        <Button
           class={isRunning ? undefined : "primary"}
-          onClick={() => (isRunning ? load.stop() : load.start())}
+          onPress={() => (isRunning ? load.stop() : load.start())}
         >
           {isRunning ? "Stop sample load" : "Start sample load"}
-        </button>
+        </Button>
         <span class="muted">
           Up to {sampleWritesPerSec} writes per second under <code>{samplePrefix}</code>
         </span>

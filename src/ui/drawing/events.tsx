@@ -1,6 +1,6 @@
 // Lists elections and faults, newest first. Each has a link that moves the timeline to it.
-import { Card, Empty, Scroller } from "../kit/parts.tsx";
-import type { ClusterEvent } from "./story.ts";
+import { Card, Empty, Omitted, Scroller } from "../kit/parts.tsx";
+import type { ClusterEvent } from "./clusterEvents.ts";
 
 const shownMax = 50;
 
@@ -28,6 +28,7 @@ export function Events({ events, timeText, onSeek }: EventsProps) {
                 </button>
               </li>
             ))}
+          <Omitted count={events.length - shownMax} />
         </ol>
       </Scroller>
     </Card>

@@ -2,13 +2,14 @@
 
 import { useState } from "preact/hooks";
 import { fromLatin1 } from "../../base/bytes.ts";
-import type { Client } from "../../client/client.ts";
-import { parseKeyRange } from "../../client/kv/requests.ts";
+import { withPrefix } from "../../base/collections/intervals.ts";
 import { compare, op } from "../../client/kv/txn.ts";
-import { Confirm, Field, Form } from "../kit/inputs.tsx";
+import { Button, Field, Form } from "../kit/inputs.tsx";
 import { Card, Problem } from "../kit/parts.tsx";
+import { ask } from "../kit/question.tsx";
 import { useAction } from "../kit/tasks.ts";
-import { unescapeBytes } from "../text/byteText.ts";
+import type { Session } from "../live/session.ts";
+import { shownKey, unescapeBytes } from "../text/byteText.ts";
 import { counted } from "../text/numbers.ts";
 
 interface Preview {
@@ -17,32 +18,37 @@ interface Preview {
   readonly revision: number;
 }
 
-export function DeleteCard({ client }: { readonly client: Client }) {
+export function DeleteCard({ session }: { readonly session: Session }) {
+  const { client, writable } = session;
   const [prefix, setPrefix] = useState("");
   const [preview, setPreview] = useState<Preview>();
   const [status, setStatus] = useState("");
   const action = useAction();
-  const range = { prefix: fromLatin1(unescapeBytes(prefix)) };
+  const latin1Prefix = unescapeBytes(prefix);
+  const range = { prefix: fromLatin1(latin1Prefix) };
 
   async function countKeys(): Promise<void> {
+    if (!writable.covers(withPrefix(latin1Prefix))) {
+      throw new Error("This user may not write all keys with this prefix.");
+    }
+
     const { count, header } = await client.getAll(range, { countOnly: true });
     setPreview(count > 0 ? { prefix, count, revision: header.revision } : undefined);
     setStatus(count > 0 ? "" : "No keys have this prefix.");
   }
 
-  async function deleteKeys({ revision }: Preview): Promise<void> {
+  async function deleteKeys({ count, revision }: Preview): Promise<void> {
+    const text = `Delete ${counted(count, "key")} with the prefix ${shownKey(latin1Prefix)}?`;
+    if (!(await ask({ text, verb: "delete" }))) return;
     setPreview(undefined);
 
-    const hasNoNewKeys = {
-      ...compare(range.prefix).createRevision("<", revision + 1),
-      ...parseKeyRange(range),
-    };
+    const isUnchanged = compare(range).modRevision("<", revision + 1);
     const {
       results: [result],
-    } = await client.txn().if(hasNoNewKeys).then(op.delete(range)).commit();
+    } = await client.txn().if(isUnchanged).then(op.delete(range)).commit();
 
     if (result?.kind !== "delete") {
-      throw new Error("Nothing was deleted, because keys were added. Count them again.");
+      throw new Error("Nothing was deleted, because keys were added or changed. Count them again.");
     }
     setStatus(`Deleted ${counted(result.deleted, "key")}.`);
   }
@@ -51,14 +57,11 @@ export function DeleteCard({ client }: { readonly client: Client }) {
     <Card title="Delete a prefix" aside={<span role="status">{status}</span>}>
       <Form class="row" onSubmit={() => action.run(countKeys)}>
         <Field label="Prefix to delete" value={prefix} onInput={setPrefix} required />
-        <button type="submit" disabled={action.isBusy}>
-          Count keys
-        </button>
+        <Button isDisabled={action.isBusy}>Count keys</Button>
         {preview?.prefix === prefix && (
-          <Confirm
-            label={`Delete ${counted(preview.count, "key")}`}
-            onConfirm={() => action.run(() => deleteKeys(preview))}
-          />
+          <Button class="danger" onPress={() => action.run(() => deleteKeys(preview))}>
+            Delete {counted(preview.count, "key")}
+          </Button>
         )}
       </Form>
       <Problem text={action.problem} />

@@ -1,7 +1,9 @@
 // The lines in which two values differ.
+
 import { diffLines } from "diff";
 import { useMemo } from "preact/hooks";
 import { Scroller } from "../kit/parts.tsx";
+import { markWhiteSpace } from "../text/byteText.ts";
 import { detectForms, textIn } from "../text/valueText.ts";
 
 /** Values that take longer to compare are shown as replaced. */
@@ -14,25 +16,46 @@ interface Sides {
   readonly after: Uint8Array;
 }
 
+interface Texts {
+  readonly old: string;
+  readonly now: string;
+  readonly isWhiteSpaceOnly: boolean;
+}
+
 export function Difference({ label, before, after }: Sides & { readonly label: string }) {
-  const parts = useMemo(() => renderChanges({ before, after }), [before, after]);
+  const texts = useMemo(() => formatSides({ before, after }), [before, after]);
+  const parts = useMemo(() => renderChanges(texts), [texts]);
   return (
-    <Scroller label={label}>
-      <pre class="value difference">{parts}</pre>
-    </Scroller>
+    <>
+      {texts.isWhiteSpaceOnly && (
+        <p class="muted">Only white space differs: · is a space, → a tab, and ↵ a line break.</p>
+      )}
+      <Scroller label={label}>
+        <pre class="value difference">{parts}</pre>
+      </Scroller>
+    </>
   );
 }
 
-function renderChanges({ before, after }: Sides) {
+/** Uses the best form that shows a difference. Indenting JSON, for example, may hide one. */
+function formatSides({ before, after }: Sides): Texts {
   const [firstForms = [], secondForms = firstForms] = [before, after]
     .filter(({ length }) => length > 0)
     .map(detectForms);
-  const form = firstForms.find((each) => secondForms.includes(each)) ?? "Bytes";
+  const forms = firstForms.filter((each) => secondForms.includes(each));
+  const form = forms.find((each) => textIn(each, before) !== textIn(each, after)) ?? forms[0];
 
-  const formatLines = (bytes: Uint8Array): string =>
-    bytes.length === 0 ? "" : `${textIn(form, bytes)}\n`;
-  const old = formatLines(before);
-  const now = formatLines(after);
+  const old = textIn(form ?? "Bytes", before);
+  const now = textIn(form ?? "Bytes", after);
+  const isWhiteSpaceOnly = old !== now && old.replace(/\s/g, "") === now.replace(/\s/g, "");
+  function toLines(text: string): string {
+    if (text === "") return "";
+    return `${isWhiteSpaceOnly ? markWhiteSpace(text) : text}\n`;
+  }
+  return { old: toLines(old), now: toLines(now), isWhiteSpaceOnly };
+}
+
+function renderChanges({ old, now }: Texts) {
   const changes = diffLines(old, now, { timeout: compareMsMax }) ?? [
     { value: old, added: false, removed: true },
     { value: now, added: true, removed: false },

@@ -1,13 +1,15 @@
 // Edits a value. If the key changes meanwhile, the draft stays, and the other change is shown.
+
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { emptyBytes } from "../../base/bytes.ts";
 import type { Client } from "../../client/client.ts";
-import { Form } from "../kit/inputs.tsx";
+import { Button, Choice, Form } from "../kit/inputs.tsx";
 import { Problem } from "../kit/parts.tsx";
 import { useAction } from "../kit/tasks.ts";
-import { createDraft, encodeDraft, indented, isJson } from "../text/valueText.ts";
+import { counted } from "../text/numbers.ts";
+import { createDraft, type Draft, encodeDraft, indented, isJson } from "../text/valueText.ts";
 import { Difference } from "./difference.tsx";
-import { type Seen, writeIfUnchanged } from "./guardedWrite.ts";
+import { putIfUnchanged, type Seen } from "./guardedWrite.ts";
 import { discardEdit, unsavedEdit } from "./unsavedEdit.ts";
 
 interface EditorProps {
@@ -22,8 +24,10 @@ export function Editor({ client, seen, onDone }: EditorProps) {
   const before = initial.pair?.value ?? emptyBytes;
   const original = useMemo(() => createDraft(before), []);
   const [draft, setDraft] = useState(unsavedEdit.peek()?.draft ?? original);
+  const value = useMemo(() => encodeDraft(draft), [draft]);
   const wasJson = useMemo(() => isJson(original.text), []);
   const [conflict, setConflict] = useState<Seen>();
+  const [formerLease, setFormerLease] = useState(initial.pair?.lease ?? 0n);
   const action = useAction();
 
   const area = useRef<HTMLTextAreaElement>(null);
@@ -35,16 +39,18 @@ export function Editor({ client, seen, onDone }: EditorProps) {
     };
   }, []);
 
-  function edit(text: string): void {
-    const edited = { ...draft, text };
+  function edit(change: Partial<Draft>): void {
+    const edited = { ...draft, ...change };
     setDraft(edited);
-    unsavedEdit.value = text === original.text ? undefined : { initial, draft: edited };
+    unsavedEdit.value = edited.text === original.text ? undefined : { initial, draft: edited };
   }
 
-  async function save(): Promise<void> {
-    const other = await writeIfUnchanged(client, conflict ?? initial, encodeDraft(draft));
-    if (other !== undefined) {
-      setConflict(other);
+  async function saveOver(replaced: Seen): Promise<void> {
+    const outcome = await putIfUnchanged(client, replaced, { value, formerLease });
+    if (outcome === "cancelled") return;
+    if (outcome !== "written") {
+      setConflict(outcome);
+      setFormerLease(outcome.pair?.lease ?? formerLease);
       return;
     }
 
@@ -58,7 +64,14 @@ export function Editor({ client, seen, onDone }: EditorProps) {
   }
 
   return (
-    <Form class="stack" onSubmit={() => action.run(save)}>
+    <Form class="stack" onSubmit={() => action.run(() => saveOver(initial))}>
+      <Choice
+        label="Input format"
+        value={draft.isEscaped}
+        options={[false, true]}
+        textOf={(isEscaped) => (isEscaped ? "Bytes" : "Text")}
+        onInput={(isEscaped) => edit({ isEscaped })}
+      />
       <textarea
         ref={area}
         aria-label="New value"
@@ -66,13 +79,13 @@ export function Editor({ client, seen, onDone }: EditorProps) {
         readOnly={action.isBusy}
         spellcheck={false}
         value={draft.text}
-        onInput={(event) => edit(event.currentTarget.value)}
+        onInput={(event) => edit({ text: event.currentTarget.value })}
       />
-      {draft.isEscaped && (
-        <p class="muted">
-          This value contains binary data: <code>\xNN</code> stands for one byte.
-        </p>
-      )}
+      <p class="muted">
+        {draft.isEscaped ? "Stored as bytes: " : "Stored as text: "}
+        <code>\xNN</code> is {draft.isEscaped ? "one byte" : "four characters"}. The value has{" "}
+        {counted(value.length, "byte")}.
+      </p>
       {wasJson && !isJson(draft.text) && (
         <p class="note">The previous value was JSON, but the new value is not valid JSON.</p>
       )}
@@ -90,21 +103,27 @@ export function Editor({ client, seen, onDone }: EditorProps) {
       )}
       <Problem text={action.problem} />
       <div class="row">
-        <button type="submit" class="primary" disabled={action.isBusy}>
-          {conflict ? "Overwrite" : "Save"}
-        </button>
-        <button type="button" onClick={cancel}>
-          Cancel
-        </button>
+        <Button class="primary" isDisabled={action.isBusy}>
+          Save
+        </Button>
+        <Button onPress={cancel}>Cancel</Button>
+        {conflict && (
+          <Button
+            class="danger"
+            isDisabled={action.isBusy}
+            onPress={() => action.run(() => saveOver(conflict))}
+          >
+            Overwrite
+          </Button>
+        )}
         {!draft.isEscaped && isJson(draft.text) && (
-          <button
-            type="button"
+          <Button
             class="apart"
-            disabled={action.isBusy}
-            onClick={() => edit(indented(draft.text))}
+            isDisabled={action.isBusy}
+            onPress={() => edit({ text: indented(draft.text) })}
           >
             Format JSON
-          </button>
+          </Button>
         )}
       </div>
     </Form>

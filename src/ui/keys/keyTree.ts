@@ -21,6 +21,9 @@ export interface Row extends Place {
   readonly isOpen: boolean;
 }
 
+/** The open folders, each with the number of its loaded entries. */
+export type Extent = readonly { readonly prefix: string; readonly count: number }[];
+
 const unread: Listing = { items: [], next: "" };
 const revealedRowsMax = 20_000;
 const revealedDepthMax = 32;
@@ -33,6 +36,20 @@ export class KeyTree {
 
   constructor(read: ReadFolder) {
     this.#read = read;
+  }
+
+  get extent(): Extent {
+    return [...this.#folders.value].map(([prefix, { items }]) => ({ prefix, count: items.length }));
+  }
+
+  /** Opens and loads the folders of an earlier tree, up to `revealedRowsMax` rows. */
+  async restore(extent: Extent, signal: AbortSignal): Promise<void> {
+    const counts = new Map(extent.map(({ prefix, count }) => [prefix, count]));
+    for (const prefix of counts.keys()) this.#open(prefix);
+
+    const countLoaded = (prefix: string): number =>
+      this.#folders.value.get(prefix)?.items.length ?? 0;
+    await this.#loadWhile(({ prefix }) => countLoaded(prefix) < (counts.get(prefix) ?? 0), signal);
   }
 
   toggle(prefix: string): void {
@@ -49,21 +66,15 @@ export class KeyTree {
     let prefix = "";
     for (const name of key.split(separator, revealedDepthMax).slice(0, -1)) {
       prefix += name + separator;
-      if (!this.#folders.value.has(prefix)) this.toggle(prefix);
+      this.#open(prefix);
     }
   }
 
   /**
    * Loads the open folders up to a key, unless that would take more than `revealedRowsMax` rows.
    */
-  async loadUpTo(key: string, signal: AbortSignal): Promise<void> {
-    while (!signal.aborted && this.rows.value.length < revealedRowsMax) {
-      const rest = this.rows.value.find(
-        ({ entry, prefix, from }) => entry === undefined && key.startsWith(prefix) && from <= key,
-      );
-      if (rest === undefined) return;
-      await this.load(rest, signal);
-    }
+  loadUpTo(key: string, signal: AbortSignal): Promise<void> {
+    return this.#loadWhile(({ prefix, from }) => key.startsWith(prefix) && from <= key, signal);
   }
 
   async load(place: Place, signal: AbortSignal): Promise<void> {
@@ -74,6 +85,29 @@ export class KeyTree {
     // The folder was closed or shortened meanwhile: what was read would follow a gap.
     if (known === undefined || (known.next !== undefined && from > known.next)) return;
     this.#folders.value = new Map(this.#folders.value).set(prefix, mergeListing(known, from, read));
+  }
+
+  /** Adds, changes or removes the entry of one key within the loaded part of the top folder. */
+  replace(key: string, entry: KeyEntry | undefined): void {
+    const { items, next } = this.#folders.value.get("") ?? unread;
+    if (next !== undefined && key >= next) return;
+
+    const before = items.filter((item) => item.key < key);
+    const after = items.filter((item) => item.key > key);
+    const listing = { items: before.concat(entry ?? [], after), next };
+    this.#folders.value = new Map(this.#folders.value).set("", listing);
+  }
+
+  #open(prefix: string): void {
+    if (!this.#folders.value.has(prefix)) this.toggle(prefix);
+  }
+
+  async #loadWhile(isNeeded: (rest: Place) => boolean, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted && this.rows.value.length < revealedRowsMax) {
+      const rest = this.rows.value.find((row) => row.entry === undefined && isNeeded(row));
+      if (rest === undefined) return;
+      await this.load(rest, signal);
+    }
   }
 
   #buildRows(prefix: string, depth: number): readonly Row[] {

@@ -1,30 +1,37 @@
 // Lists the revisions of a key, compares two of them, and restores an earlier value.
 
-import { useRef, useState } from "preact/hooks";
+import { useRef } from "preact/hooks";
 import { emptyBytes, fromLatin1 } from "../../base/bytes.ts";
+import type { KeyValue } from "../../client/kv/results.ts";
 import type { KeyRevision } from "../../server/inspect/protocol.ts";
-import { Select } from "../kit/inputs.tsx";
+import { Button, Select } from "../kit/inputs.tsx";
 import { Card, Problem, Scroller } from "../kit/parts.tsx";
-import { useLoaded } from "../kit/tasks.ts";
+import { useKeptState } from "../kit/route.ts";
+import { refreshMs, useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
 import { clockText, numberText } from "../text/numbers.ts";
 import { Difference } from "./difference.tsx";
+
+/** Stands for a comparison with an empty value. */
+const noRevision = 0;
 
 interface RevisionsProps {
   readonly session: Session;
   readonly name: string;
   /** The key's revision; undefined if it does not exist. */
   readonly current: number | undefined;
-  readonly onRevert: ((value: Uint8Array) => void) | undefined;
+  readonly onRestore: ((pair: KeyValue) => void) | undefined;
 }
 
 export function Revisions(props: RevisionsProps) {
   const { session, name, current } = props;
-  const [from, setFrom] = useState(0);
-  const [picked, pick] = useState<number>();
+  const [from, setFrom] = useKeptState("from", 0);
+  const [picked, pick] = useKeptState("revision", 0);
+  // A compaction shortens the list without changing the key.
   const { value, problem } = useLoaded(
     () => session.request("History", { key: name, from }),
     [from, current],
+    refreshMs,
   );
 
   // Keep the list on screen while a newer one loads.
@@ -88,23 +95,24 @@ interface ComparisonProps extends RevisionsProps {
   readonly items: readonly KeyRevision[];
 }
 
-function Comparison({ session, name, current, onRevert, chosen, items }: ComparisonProps) {
+function Comparison({ session, name, current, onRestore, chosen, items }: ComparisonProps) {
   const others = items.filter((item) => item !== chosen).map(({ revision }) => revision);
-  const [base, setBase] = useState(others.find((revision) => revision < chosen.revision));
-
-  async function valueAt(revision: number | undefined): Promise<Uint8Array> {
-    const item = items.find((each) => each.revision === revision);
-    const pair =
-      item &&
-      (await session.client.get(fromLatin1(name), { revision: item.readAt, serializable: true }));
-    return pair?.value ?? emptyBytes;
-  }
+  const options = [...others, noRevision];
+  const [picked, pick] = useKeptState<number | undefined>(`base of ${chosen.revision}`, undefined);
+  const base =
+    options.find((revision) => revision === picked) ??
+    others.find((revision) => revision < chosen.revision) ??
+    noRevision;
+  const baseItem = items.find(({ revision }) => revision === base);
 
   const { value: sides, problem } = useLoaded(
-    async () => ({ before: await valueAt(base), after: await valueAt(chosen.revision) }),
-    [base],
+    async () => ({
+      before: await readRevision(session, name, baseItem),
+      after: await readRevision(session, name, chosen),
+    }),
+    [baseItem?.readAt, chosen.readAt],
   );
-  const isPastPut = chosen.version > 0 && chosen.revision !== current;
+  const restorable = chosen.revision === current ? undefined : sides?.after;
 
   return (
     <div class="stack">
@@ -113,18 +121,39 @@ function Comparison({ session, name, current, onRevert, chosen, items }: Compari
         <Select
           label="Compare with"
           value={base}
-          options={[...others, undefined]}
-          textOf={(revision) => (revision === undefined ? "nothing" : numberText(revision))}
-          onInput={setBase}
+          options={options}
+          textOf={(revision) => (revision === noRevision ? "nothing" : numberText(revision))}
+          onInput={pick}
         />
-        {onRevert && sides && isPastPut && (
-          <button type="button" class="apart" onClick={() => onRevert(sides.after)}>
+        {onRestore && restorable && (
+          <Button class="apart" onPress={() => onRestore(restorable)}>
             Restore
-          </button>
+          </Button>
         )}
       </div>
       <Problem text={problem} />
-      {sides && <Difference label="Difference" {...sides} />}
+      {sides && (
+        <Difference
+          label="Difference"
+          before={sides.before?.value ?? emptyBytes}
+          after={sides.after?.value ?? emptyBytes}
+        />
+      )}
     </div>
   );
+}
+
+/** Returns the lease that a deleted key had last, or 0. */
+export async function findLastLease(session: Session, name: string): Promise<bigint> {
+  const { items } = await session.request("History", { key: name, from: 0 });
+  const lastPut = items.find(({ version }) => version > 0);
+  return (await readRevision(session, name, lastPut))?.lease ?? 0n;
+}
+
+async function readRevision(
+  { client }: Session,
+  name: string,
+  item: KeyRevision | undefined,
+): Promise<KeyValue | undefined> {
+  return item && client.get(fromLatin1(name), { revision: item.readAt, serializable: true });
 }

@@ -1,6 +1,7 @@
 // Export of a prefix to a file, and import of such a file.
 
 import { useState } from "preact/hooks";
+
 import { fromLatin1 } from "../../base/bytes.ts";
 import {
   exportLines,
@@ -8,8 +9,9 @@ import {
   leasedWarning,
   withoutLeased,
 } from "../../client/kv/transfer.ts";
-import { Check, Field, Form } from "../kit/inputs.tsx";
+import { Button, Check, Field, Form } from "../kit/inputs.tsx";
 import { Card, Problem } from "../kit/parts.tsx";
+import { ask } from "../kit/question.tsx";
 import { useUnloadWarning } from "../kit/route.ts";
 import { useAction, useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
@@ -47,9 +49,7 @@ export function ExportCard({ session }: { readonly session: Session }) {
     <Card title="Export" aside={<span role="status">{notice}</span>}>
       <Form class="row" onSubmit={() => action.run(run)}>
         <Field label="Prefix" placeholder="All keys" value={prefix} onInput={setPrefix} />
-        <button type="submit" disabled={action.isBusy}>
-          Export
-        </button>
+        <Button isDisabled={action.isBusy}>Export</Button>
       </Form>
       <Problem text={action.problem} />
     </Card>
@@ -69,6 +69,9 @@ export function ImportCard({ session }: { readonly session: Session }) {
   const count = skipsLeased ? total - leased : total;
 
   async function run(): Promise<void> {
+    const text = `Import ${counted(count, "key")}? Existing keys with the same names lose their values and their leases.`;
+    if (overwrites && !(await ask({ text, verb: "overwrite" }))) return;
+
     const pairs = skipsLeased ? withoutLeased(all) : all;
     for await (const { written, kept } of importPairs(session.client, pairs, { overwrites })) {
       setNotice(`${numberText(written)} written, ${numberText(kept)} skipped.`);
@@ -87,9 +90,9 @@ export function ImportCard({ session }: { readonly session: Session }) {
         {leased > 0 && (
           <Check label="Skip keys with a lease" value={skipsLeased} onInput={setSkipsLeased} />
         )}
-        <button type="submit" class="apart" disabled={action.isBusy || count === 0}>
+        <Button class="apart" isDisabled={action.isBusy || count === 0}>
           Import {count > 0 && counted(count, "key")}
-        </button>
+        </Button>
       </Form>
       <Problem text={leased > 0 && !skipsLeased ? leasedWarning(leased) : undefined} />
       <Problem text={problem ?? action.problem} />

@@ -2,50 +2,83 @@
 // them fresh. The keyboard follows the tree pattern of WAI-ARIA.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Empty, Problem } from "../kit/parts.tsx";
-import { formatHref } from "../kit/route.ts";
+import { formatHref, recallDetail, useDetail } from "../kit/route.ts";
 import { refreshMs, useLoaded } from "../kit/tasks.ts";
+import type { Session } from "../live/session.ts";
 import { shownKey } from "../text/byteText.ts";
 import { numberText } from "../text/numbers.ts";
-import type { KeyTree, Place, Row } from "./keyTree.ts";
+import { createKeySource, type KeySource, type Query } from "./keySource.ts";
+import type { Extent, Row } from "./keyTree.ts";
 
 const rowPx = 28;
 /** The number of rows that are drawn above and below the visible ones. */
 const spareRows = 15;
 
 interface TreeProps {
-  readonly tree: KeyTree;
-  /** Whether to read again what is in sight. A search is too much work for that. */
-  readonly isLive: boolean;
+  readonly session: Session;
+  /** Changes of this property are ignored; another query needs a new component. */
+  readonly query: Query;
   readonly chosenKey: string;
   readonly emptyText: string;
 }
 
-export function TreeList({ tree, isLive, chosenKey, emptyText }: TreeProps) {
+/** What a history entry has shown of the tree. */
+interface Bookmark {
+  readonly query: Query;
+  readonly chosenKey: string;
+  readonly extent: Extent;
+  readonly cursorId: string | undefined;
+  /** The top row is found by its ID, since keys may be added above it. */
+  readonly topId: string | undefined;
+  readonly scrollPx: number;
+}
+
+export function TreeList({ session, query, chosenKey, emptyText }: TreeProps) {
+  // The folders are kept during a search.
+  const detailName = query.text === "" ? "folders" : "results";
+  const [source] = useState(() => createKeySource(session, query));
+  const [bookmark] = useState(() => recallBookmark(detailName, query));
+  const { tree } = source;
+
   const box = useRef<HTMLDivElement>(null);
-  const [topRow, setTopRow] = useState(0);
-  const [cursorId, setCursorId] = useState<string>();
-  useLayoutEffect(() => {
-    box.current?.scrollTo(0, 0);
-  }, [tree]);
+  const [scrollPx, setScrollPx] = useState(0);
+  const [cursorId, setCursorId] = useState(bookmark?.cursorId);
 
   const rows = tree.rows.value;
+  const topRow = Math.floor(scrollPx / rowPx);
   const first = Math.max(0, Math.min(topRow, rows.length) - spareRows);
   const drawn = rows.slice(first, topRow + Math.ceil(innerHeight / rowPx) + spareRows);
-  const problem = useRows(tree, drawn, isLive);
+  const problem = useRows(source, drawn, chosenKey);
   const cursor = Math.max(
     0,
     rows.findIndex(({ id }) => id === cursorId),
   );
+
+  const isRestored = useRestored(source, bookmark, (px) => {
+    box.current?.scrollTo(0, px);
+    setScrollPx(box.current?.scrollTop ?? 0);
+  });
+  const topId = rows[topRow]?.id;
+  const current: Bookmark = { query, chosenKey, extent: tree.extent, cursorId, topId, scrollPx };
+  useDetail(detailName, isRestored ? current : undefined);
+
+  // The user may have scrolled away from the key of the bookmark, or closed its folder.
+  const hasChosenAnew = useRef(false);
+  hasChosenAnew.current ||= chosenKey !== bookmark?.chosenKey;
+  const revealedKey = isRestored && hasChosenAnew.current ? chosenKey : "";
+  useLoaded(async (signal) => revealedKey && source.reveal(revealedKey, signal), [revealedKey]);
 
   // A key that has the name of a folder follows it, and takes precedence.
   const chosenRow = rows.findLastIndex(({ entry }) => entry?.key === chosenKey);
   const isFolderLoaded =
     rows[chosenRow]?.isOpen === true && rows[chosenRow + 1]?.entry !== undefined;
   useLayoutEffect(() => {
-    if (chosenRow >= 0) moveTo(chosenRow);
+    if (revealedKey === "" || chosenRow < 0) return;
+
+    moveTo(chosenRow);
     // A folder moves to the top, so that its keys are in sight.
     if (isFolderLoaded) box.current?.scrollTo(0, chosenRow * rowPx);
-  }, [tree, chosenKey, chosenRow >= 0, isFolderLoaded]);
+  }, [revealedKey, chosenRow >= 0, isFolderLoaded]);
 
   function choose({ id, entry }: Row): void {
     setCursorId(id);
@@ -88,7 +121,7 @@ export function TreeList({ tree, isLive, chosenKey, emptyText }: TreeProps) {
         aria-activedescendant={`row-${cursor}`}
         tabIndex={0}
         hidden={rows.length === 0}
-        onScroll={(event) => setTopRow(Math.floor(event.currentTarget.scrollTop / rowPx))}
+        onScroll={(event) => setScrollPx(event.currentTarget.scrollTop)}
         onKeyDown={onKeyDown}
       >
         <div style={{ height: `${rows.length * rowPx}px`, paddingTop: `${first * rowPx}px` }}>
@@ -125,33 +158,49 @@ function RowText({ row: { entry, prefix } }: { readonly row: Row }) {
   );
 }
 
+function recallBookmark(name: string, query: Query): Bookmark | undefined {
+  const bookmark = recallDetail<Bookmark>(name);
+  return JSON.stringify(bookmark?.query) === JSON.stringify(query) ? bookmark : undefined;
+}
+
+/** Loads the rows of a bookmark, and then scrolls to its position. @returns whether it has ended. */
+function useRestored(
+  { tree }: KeySource,
+  bookmark: Bookmark | undefined,
+  scrollTo: (px: number) => void,
+): boolean {
+  const { value, problem } = useLoaded(async (signal) => {
+    await tree.restore(bookmark?.extent ?? [], signal);
+    return true;
+  }, []);
+  const isRestored = bookmark === undefined || value === true || problem !== undefined;
+
+  useLayoutEffect(() => {
+    if (!isRestored || bookmark === undefined || bookmark.scrollPx === 0) return;
+
+    const { topId, scrollPx } = bookmark;
+    const topRow = tree.rows.value.findIndex(({ id }) => id === topId);
+    scrollTo(topRow < 0 ? scrollPx : topRow * rowPx + (scrollPx % rowPx));
+  }, [isRestored]);
+  return isRestored;
+}
+
 /** @returns why rows could not be loaded. */
-function useRows(tree: KeyTree, drawn: readonly Row[], isLive: boolean): string | undefined {
+function useRows(source: KeySource, drawn: readonly Row[], chosenKey: string): string | undefined {
   const rest = drawn.find(({ entry }) => entry === undefined);
   const more = useLoaded(
-    async (signal) => rest && tree.load(rest, signal),
-    [tree, rest?.prefix, rest?.from],
+    async (signal) => rest && source.tree.load(rest, signal),
+    [rest?.prefix, rest?.from],
     refreshMs,
   );
 
   const inSight = useRef(drawn);
   inSight.current = drawn;
-  async function refresh(signal: AbortSignal): Promise<void> {
-    if (!isLive) return;
-
-    const firstOfFolder = new Map<string, Place>();
-    if (inSight.current.length === 0) firstOfFolder.set("", { prefix: "", from: "" });
-    for (const row of inSight.current.toReversed()) {
-      firstOfFolder.set(row.prefix, row);
-      if (row.isOpen && row.entry) {
-        firstOfFolder.set(row.entry.key, { prefix: row.entry.key, from: "" });
-      }
-    }
-
-    for (const place of firstOfFolder.values()) await tree.load(place, signal);
-  }
-
-  const fresh = useLoaded(refresh, [tree], refreshMs);
+  const fresh = useLoaded(
+    (signal) => source.refresh(inSight.current, chosenKey, signal),
+    [chosenKey],
+    refreshMs,
+  );
   return more.problem ?? fresh.problem;
 }
 

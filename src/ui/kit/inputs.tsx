@@ -1,5 +1,5 @@
 // Controls with their labels.
-import { useState } from "preact/hooks";
+import type { Ref } from "preact";
 import type { Parent } from "./parts.tsx";
 
 interface Control<Value> {
@@ -14,13 +14,21 @@ interface FieldProps extends Control<string> {
   readonly autocomplete?: string;
   readonly required?: boolean;
   readonly class?: string;
+  readonly inputRef?: Ref<HTMLInputElement>;
 }
 
-export function Field({ label, onInput, class: name = "", ...attributes }: FieldProps) {
+export function Field({
+  label,
+  onInput,
+  class: name = "",
+  inputRef = null,
+  ...attributes
+}: FieldProps) {
   return (
     <label class={`field ${name}`}>
       <span>{label}</span>
       <input
+        ref={inputRef}
         autocomplete="off"
         autocapitalize="off"
         spellcheck={false}
@@ -99,30 +107,42 @@ export function Form(props: Parent & { readonly class: string; readonly onSubmit
   }
 
   return (
-    <form class={props.class} onSubmit={onSubmit}>
+    <form class={props.class} onSubmit={onSubmit} onKeyDown={ignoreHeldEnter}>
       {props.children}
     </form>
   );
 }
 
-/** A button for a destructive action: the first press asks, and the second one acts. */
-export function Confirm({
-  label,
-  onConfirm,
-}: {
-  readonly label: string;
-  readonly onConfirm: () => void;
-}) {
-  const [isAsking, setAsking] = useState(false);
+interface ButtonProps extends Parent {
+  /** Without this, the button submits its form. */
+  readonly onPress?: () => void;
+  readonly isDisabled?: boolean;
+  readonly autofocus?: boolean;
+  readonly class?: string | undefined;
+}
 
-  function onClick(): void {
-    if (isAsking) onConfirm();
-    setAsking(!isAsking);
+/**
+ * A button that changes something. A double click or a held key presses it once, because its
+ * meaning may change with the first press. It keeps the focus while it is disabled.
+ */
+export function Button({ onPress, isDisabled = false, ...attributes }: ButtonProps) {
+  function onClick(event: MouseEvent): void {
+    if (isDisabled || event.detail > 1) event.preventDefault();
+    else onPress?.();
   }
 
   return (
-    <button type="button" class="danger" onClick={onClick} onBlur={() => setAsking(false)}>
-      {isAsking ? `Really ${label.toLowerCase()}?` : label}
-    </button>
+    <button
+      type={onPress ? "button" : "submit"}
+      {...attributes}
+      aria-disabled={isDisabled}
+      onClick={onClick}
+      onKeyDown={ignoreHeldEnter}
+    />
   );
+}
+
+function ignoreHeldEnter(event: KeyboardEvent): void {
+  const isTyping = event.target instanceof HTMLTextAreaElement;
+  if (event.key === "Enter" && event.repeat && !isTyping) event.preventDefault();
 }

@@ -1,6 +1,8 @@
 // The components that all views share.
+
 import type { ComponentChildren } from "preact";
 import { shownKey } from "../text/byteText.ts";
+import { numberText } from "../text/numbers.ts";
 import { formatHref } from "./route.ts";
 
 export interface Parent {
@@ -28,6 +30,11 @@ export function Card({ title, aside, children, class: name = "" }: CardProps) {
 
 export function Empty({ children }: Parent) {
   return <p class="empty">{children}</p>;
+}
+
+/** The last item of a list that does not show all of its items. */
+export function Omitted({ count }: { readonly count: number }) {
+  return count > 0 ? <li class="muted">and {numberText(count)} more</li> : null;
 }
 
 export function Problem({ text }: { readonly text: string | undefined }) {

@@ -1,45 +1,104 @@
-// The address of a view: #/view/subject. Links and the browser's history work without a server.
-import { useEffect, useLayoutEffect, useState } from "preact/hooks";
+// The user's place, to which Back and a reload return. The address, #/view/subject?options, holds
+// what is worth sharing. Details, such as a scroll position, are kept for each history entry.
+import { signal } from "@preact/signals";
+import { useLayoutEffect, useState } from "preact/hooks";
+import { attempt } from "../../base/attempt.ts";
+
+type Options = Readonly<Record<string, string>>;
 
 export interface Route {
   readonly view: string;
   /** A key, a prefix or a seed, in latin1; may be empty. */
   readonly subject: string;
+  readonly options: Options;
 }
 
-export function formatHref(view: string, subject: string): string {
+interface HistoryEntry {
+  readonly position: number;
+  hash: string;
+  /** The browser may write these to disk, so they must not contain the values of keys. */
+  readonly details: Record<string, unknown>;
+}
+
+/** No browser keeps more history entries for a tab. */
+const entriesMax = 100;
+
+// A number in `history.state` is the position of an entry that the page has shown before.
+let shown = enter(history.state ?? history.length);
+
+export const route = signal(parseRoute(shown.hash));
+/** Counts the moves by Back and Forward. After each, the view starts again as after a reload. */
+export const returnCount = signal(0);
+
+/** A link within the current view keeps its options, unless others are given. */
+export function formatHref(view: string, subject: string, options?: Options): string {
   const percent = (char: string): string => `%${char.charCodeAt(0).toString(16).padStart(2, "0")}`;
-  return `#/${view}/${subject.replace(/[^\w./:-]/g, percent)}`;
+  const path = `#/${view}/${subject.replace(/[^\w./:-]/g, percent)}`;
+  const current = view === route.value.view ? route.value.options : {};
+  const query = new URLSearchParams(options ?? current).toString();
+  return query === "" ? path : `${path}?${query}`;
 }
 
 /**
- * @param mayLeave is called before the route changes. If it returns false, the address is restored.
+ * Makes `route` follow the address.
+ * @param mayLeave is called before the subject changes. If it returns false, the address is restored.
  */
-export function useRoute(mayLeave: () => boolean): Route {
-  const [hash, setHash] = useState(location.hash);
-  useEffect(() => {
-    // A hashchange cannot be cancelled, only undone, so each history entry stores its position.
-    let shown = { hash, position: -1 };
-    const onChange = (): void => {
-      const position: number = history.state ?? shown.position + 1;
+export function followAddress(mayLeave: () => boolean): void {
+  addEventListener("hashchange", () => {
+    const isReturn = history.state !== null;
+    const position: number = history.state ?? shown.position + 1;
+    if (position === shown.position) return;
+
+    const from = route.value;
+    const to = parseRoute(location.hash);
+    if ((from.view !== to.view || from.subject !== to.subject) && !mayLeave()) {
+      // A hashchange cannot be cancelled, only undone.
       history.replaceState(position, "");
+      history.go(shown.position - position);
+      return;
+    }
 
-      const from = parseRoute(shown.hash);
-      const to = parseRoute(location.hash);
-      if ((from.view === to.view && from.subject === to.subject) || mayLeave()) {
-        shown = { hash: location.hash, position };
-        setHash(shown.hash);
-      } else {
-        history.go(shown.position - position);
-      }
-    };
+    shown = enter(position);
+    route.value = to;
+    if (isReturn) returnCount.value++;
+  });
+}
 
-    onChange();
-    addEventListener("hashchange", onChange);
-    return () => removeEventListener("hashchange", onChange);
-  }, []);
+/** A state that the address holds. Changing it adds no history entry. */
+export function useOption(name: string, fallback: string): [string, (value: string) => void] {
+  function set(value: string): void {
+    const { view, subject } = route.value;
+    const options = { ...route.value.options, [name]: value };
+    if (value === fallback) delete options[name];
 
-  return parseRoute(hash);
+    route.value = { view, subject, options };
+    shown.hash = formatHref(view, subject);
+    // Safari throws if the address changes too often.
+    attempt(() => history.replaceState(shown.position, "", shown.hash));
+    storeEntry();
+  }
+
+  return [route.value.options[name] ?? fallback, set];
+}
+
+/** Returns what `useDetail` has kept for the current history entry. */
+export const recallDetail = <T>(name: string): T | undefined =>
+  shown.details[name] as T | undefined;
+
+/** Keeps a JSON value for the current history entry. Undefined leaves the kept value unchanged. */
+export function useDetail(name: string, value: unknown): void {
+  useLayoutEffect(() => {
+    if (value === undefined) return;
+    shown.details[name] = value;
+    storeEntry();
+  }, [name, JSON.stringify(value), route.value]);
+}
+
+/** Like `useState`, but Back and a reload restore the state. */
+export function useKeptState<T>(name: string, initial: T): [T, (value: T) => void] {
+  const [state, setState] = useState(recallDetail<T>(name) ?? initial);
+  useDetail(name, state);
+  return [state, setState];
 }
 
 /**
@@ -55,10 +114,30 @@ export function useUnloadWarning(isNeeded: () => boolean): void {
   }, [isNeeded]);
 }
 
+/** Numbers the browser's current history entry, and loads its details if it was shown before. */
+function enter(position: number): HistoryEntry {
+  const stored: HistoryEntry | undefined = attempt(() =>
+    JSON.parse(sessionStorage[storageKeyOf(position)]),
+  );
+  const isKnown = history.state !== null && stored?.hash === location.hash;
+
+  history.replaceState(position, "");
+  return { position, hash: location.hash, details: isKnown ? stored.details : {} };
+}
+
+/** Browsers limit the rate of changes to `history.state`, which scrolling would exceed. */
+function storeEntry(): void {
+  attempt(() => sessionStorage.setItem(storageKeyOf(shown.position), JSON.stringify(shown)));
+}
+
+function storageKeyOf(position: number): string {
+  return `quorlet history ${position % entriesMax}`;
+}
+
 function parseRoute(hash: string): Route {
-  const [, view = "", escaped = ""] = /^#\/(\w+)\/?(.*)$/.exec(hash) ?? [];
+  const [, view = "", escaped = "", query = ""] = /^#\/(\w+)\/?([^?]*)(.*)$/.exec(hash) ?? [];
   const subject = escaped.replace(/%([\da-f]{2})/gi, (_, hex: string) =>
     String.fromCharCode(Number.parseInt(hex, 16)),
   );
-  return { view, subject };
+  return { view, subject, options: Object.fromEntries(new URLSearchParams(query)) };
 }

@@ -33,7 +33,7 @@ export function useLoaded<T>(
         value = await load(signal, value);
         if (!signal.aborted) setState({ subject, value });
       } catch (error) {
-        if (!signal.aborted) setState({ subject, value, problem: errorMessage(error) });
+        if (!signal.aborted) setState({ subject, value, problem: describeError(error) });
       }
 
       if (againMs === undefined) return;
@@ -67,9 +67,14 @@ export function useAction(): Action {
     setRunning((count) => count + 1);
     setProblem(undefined);
     act()
-      .catch((error: unknown) => setProblem(errorMessage(error)))
+      .catch((error: unknown) => setProblem(describeError(error)))
       .finally(() => setRunning((count) => count - 1));
   }
 
   return { isBusy: running > 0, problem, run };
+}
+
+/** The reason for a cancelled watch starts with its status, as Go's gRPC formats it. */
+function describeError(error: unknown): string {
+  return errorMessage(error).replace(/^rpc error: code = \w+ desc = /, "");
 }

@@ -1,29 +1,37 @@
 // Leases with their keys and the time that the leader still gives them.
-import { useState } from "preact/hooks";
+
 import { durationText } from "../../base/time/duration.ts";
 import type { LeaseEntry } from "../../server/inspect/protocol.ts";
-import { Confirm } from "../kit/inputs.tsx";
-import { Card, Empty, KeyLink, Problem, Table } from "../kit/parts.tsx";
+import { Button } from "../kit/inputs.tsx";
+import { Card, Empty, KeyLink, Omitted, Problem, Table } from "../kit/parts.tsx";
+import { ask } from "../kit/question.tsx";
+import { useKeptState } from "../kit/route.ts";
 import { refreshMs, useAction, useLoaded } from "../kit/tasks.ts";
 import { gather } from "../live/inspect.ts";
 import type { Session, ViewProps } from "../live/session.ts";
-import { numberText } from "../text/numbers.ts";
 
 const listedAtOnce = 100;
 
 export function LeasesView({ session }: ViewProps) {
-  const [from, setFrom] = useState(0);
+  const [from, setFrom] = useKeptState("from", 0);
   const { value, problem, reload } = useLoaded(
     (signal) => readLeases(session, from, signal),
     [session, from],
     refreshMs,
   );
   const action = useAction();
-  const revoke = (id: string): void =>
-    action.run(() => session.client.revokeLease(BigInt(id)).then(reload));
+  const { writable } = session;
+
+  async function revoke(id: bigint): Promise<void> {
+    const text = `Revoke the lease ${id.toString(16)}, and delete all of its keys?`;
+    if (!(await ask({ text, verb: "revoke" }))) return;
+
+    await session.client.revokeLease(id);
+    reload();
+  }
 
   const columns = ["Lease", "Time left", "Keys"];
-  if (session.mayWrite) columns.push("Action");
+  if (!writable.isEmpty) columns.push("Action");
 
   const next = value?.next;
   const paging = (
@@ -59,9 +67,16 @@ export function LeasesView({ session }: ViewProps) {
               <td>
                 <Keys lease={lease} />
               </td>
-              {session.mayWrite && (
+              {!writable.isEmpty && (
                 <td>
-                  <Confirm label="Revoke" onConfirm={() => revoke(lease.id)} />
+                  {lease.keys.every((key) => writable.has(key)) && (
+                    <Button
+                      class="danger"
+                      onPress={() => action.run(() => revoke(BigInt(lease.id)))}
+                    >
+                      Revoke
+                    </Button>
+                  )}
                 </td>
               )}
             </tr>
@@ -96,9 +111,7 @@ function Keys({ lease: { keys, keyCount } }: LeaseProps) {
           <KeyLink name={key} />
         </li>
       ))}
-      {keyCount > keys.length && (
-        <li class="muted">and {numberText(keyCount - keys.length)} more</li>
-      )}
+      <Omitted count={keyCount - keys.length} />
       {keyCount === 0 && <li class="muted">none</li>}
     </ul>
   );

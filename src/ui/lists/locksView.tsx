@@ -1,11 +1,10 @@
 // Locks and elections, with their holders and waiters. Both are queues of keys, the oldest first.
 
-import { useState } from "preact/hooks";
 import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
 import { pause } from "../../client/connection/retry.ts";
 import type { RangeResult } from "../../client/kv/results.ts";
-import { Card, Empty, Problem } from "../kit/parts.tsx";
-import { formatHref } from "../kit/route.ts";
+import { Card, Empty, Omitted, Problem } from "../kit/parts.tsx";
+import { formatHref, useKeptState } from "../kit/route.ts";
 import { refreshMs, useLoaded } from "../kit/tasks.ts";
 import { gather } from "../live/inspect.ts";
 import type { Session, ViewProps } from "../live/session.ts";
@@ -28,7 +27,7 @@ interface Queues {
 }
 
 export function LocksView({ session }: ViewProps) {
-  const [count, setCount] = useState(listedAtOnce);
+  const [count, setCount] = useKeptState("count", listedAtOnce);
   const { value, problem } = useLoaded(
     async (signal, known: Queues | undefined) => {
       await pause(known?.pauseMs ?? 0, signal);
@@ -63,7 +62,7 @@ export function LocksView({ session }: ViewProps) {
 function QueueCard({ queue: { name, pairs, count } }: { readonly queue: Queue }) {
   // Service registrations can have the same keys and values as candidates, so the user decides.
   const isLock = pairs.every(({ value }) => value.length === 0);
-  const [isElection, setIsElection] = useState(false);
+  const [isElection, setIsElection] = useKeptState(`election ${name}`, false);
   const isQueue = isLock || isElection;
 
   const kind = isLock ? "lock" : "election";
@@ -86,6 +85,7 @@ function QueueCard({ queue: { name, pairs, count } }: { readonly queue: Queue })
             <small class="muted apart">revision {numberText(createRevision)}</small>
           </li>
         ))}
+        <Omitted count={count - pairs.length} />
       </ol>
       {!isLock && (
         <button type="button" onClick={() => setIsElection(!isElection)}>

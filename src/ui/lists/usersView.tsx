@@ -1,9 +1,10 @@
 // Users, roles, and what a user may do with a key.
-import { useState } from "preact/hooks";
+
 import { contains } from "../../base/collections/intervals.ts";
 import type { Grant, UserList } from "../../server/inspect/protocol.ts";
 import { Field } from "../kit/inputs.tsx";
 import { Card, Empty, Problem, Table } from "../kit/parts.tsx";
+import { useKeptState } from "../kit/route.ts";
 import { refreshMs, useLoaded } from "../kit/tasks.ts";
 import type { ViewProps } from "../live/session.ts";
 import { shownInterval, unescapeBytes } from "../text/byteText.ts";
@@ -21,7 +22,7 @@ export function UsersView({ session }: ViewProps) {
     [session],
     3 * refreshMs,
   );
-  const [picked, pick] = useState<string>();
+  const [picked, pick] = useKeptState("user", "");
   if (list === undefined) return <Problem text={problem} />;
 
   const user = list.users.find(({ name }) => name === picked) ?? list.users[0];
@@ -96,7 +97,7 @@ function UserPermissions({
   readonly name: string;
   readonly rights: readonly Right[];
 }) {
-  const [key, setKey] = useState("");
+  const [key, setKey] = useKeptState("key", "");
   const onKey = rights.filter(({ keys }) => contains(keys, unescapeBytes(key)));
   const readRight = onKey.find(({ mayRead }) => mayRead);
   const writeRight = onKey.find(({ mayWrite }) => mayWrite);

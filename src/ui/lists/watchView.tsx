@@ -1,63 +1,91 @@
 // The live changes of a prefix, and the other watchers.
 
-import { useEffect, useState } from "preact/hooks";
-import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
-import type { Client } from "../../client/client.ts";
-import type { WatchEvent } from "../../client/watch/watchEvent.ts";
-import { Field, Form } from "../kit/inputs.tsx";
+import { signal } from "@preact/signals";
+import { useLayoutEffect, useMemo, useState } from "preact/hooks";
+import { toLatin1 } from "../../base/bytes.ts";
+import { Button, Field, Form } from "../kit/inputs.tsx";
 import { Card, Empty, KeyLink, Problem, Scroller, Table } from "../kit/parts.tsx";
+import { formatHref, recallDetail, useDetail, useOption } from "../kit/route.ts";
 import { useLoaded } from "../kit/tasks.ts";
-import type { ViewProps } from "../live/session.ts";
+import type { Session, ViewProps } from "../live/session.ts";
 import { escapeBytes, shownValue, unescapeBytes } from "../text/byteText.ts";
 import { counted, numberText } from "../text/numbers.ts";
+import { type Feed, type FeedPosition, followChanges, shownMax } from "./changeFeed.ts";
 import { Watchers } from "./watchers.tsx";
 
-const shownMax = 50;
-/** Events are drawn together at this interval, however many arrive. */
-const drawMs = 250;
-
-interface Feed {
-  /** The latest events, newest first. */
-  readonly events: readonly WatchEvent[];
-  readonly count: number;
+/** The events that a history entry has shown. Revisions mean nothing in another history. */
+interface Bookmark {
+  readonly historyId: string | undefined;
+  readonly start: FeedPosition;
+  readonly lastRevision: number;
 }
 
 export function WatchView({ session, subject }: ViewProps) {
   const [text, setText] = useState(escapeBytes(subject));
-  const [prefix, setPrefix] = useState(subject || undefined);
-  useEffect(() => {
-    if (subject === "") return;
-    setText(escapeBytes(subject));
-    setPrefix(subject);
-  }, [subject]);
+  useLayoutEffect(() => setText(escapeBytes(subject)), [subject]);
 
-  const [feed, setFeed] = useState<Feed>();
-  const { problem } = useLoaded(
-    async (signal) => {
-      if (prefix !== undefined) await follow(session.client, { prefix, signal }, setFeed);
-    },
-    [session, prefix],
-  );
-  const isWatching = prefix === unescapeBytes(text);
+  // Opening the view does not watch all keys.
+  const [state, setState] = useOption("state", subject === "" ? "stopped" : "running");
+  const { feed, problem, restart } = useFeed(session, subject, state === "running");
+  const isRunning = state === "running" && problem === undefined;
+  const prefix = unescapeBytes(text);
+
+  function onSubmit(): void {
+    if (prefix !== subject) {
+      location.assign(formatHref("watch", prefix, prefix === "" ? { state: "running" } : {}));
+    } else if (isRunning) {
+      setState("stopped");
+    } else {
+      setState("running");
+      restart();
+    }
+  }
 
   return (
     <>
       <Card title="Changes" class="changes" aside={feed && summarizeFeed(feed)}>
-        <Form class="row" onSubmit={() => setPrefix(isWatching ? undefined : unescapeBytes(text))}>
+        <Form class="row" onSubmit={onSubmit}>
           <Field label="Prefix" placeholder="All keys" value={text} onInput={setText} />
-          <button type="submit" class="primary">
-            {isWatching ? "Stop" : "Watch"}
-          </button>
+          <Button class="primary">{isRunning && prefix === subject ? "Stop" : "Watch"}</Button>
         </Form>
-        <Problem text={problem} />
-        {feed?.count === 0 && prefix !== undefined && !problem && (
-          <Empty>Waiting for a change…</Empty>
+        <Problem text={problem && `The watch is not running: ${problem}`} />
+        {feed?.compactedAt && (
+          <p class="note">
+            Changes before revision {numberText(feed.compactedAt)} are no longer available, because
+            the history was compacted.
+          </p>
         )}
-        {feed !== undefined && feed.count > 0 && <EventTable events={feed.events} />}
+        {isRunning && feed?.events.length === 0 && <Empty>Waiting for a change…</Empty>}
+        {feed !== undefined && feed.events.length > 0 && <EventTable events={feed.events} />}
       </Card>
       <Watchers session={session} />
     </>
   );
+}
+
+/** The feed of one prefix. It remains when the watch stops, and `restart` begins an empty one. */
+function useFeed(session: Session, prefix: string, isRunning: boolean) {
+  const historyId = session.historyId.value;
+  const [restarts, setRestarts] = useState(0);
+  const shown = useMemo(() => signal<Feed | undefined>(undefined), [prefix, restarts]);
+
+  async function follow(signal: AbortSignal): Promise<void> {
+    const kept = restarts === 0 ? recallDetail<Bookmark>("feed") : undefined;
+    const bookmark = kept?.historyId === historyId ? kept : undefined;
+    const until = isRunning ? Number.POSITIVE_INFINITY : bookmark?.lastRevision;
+    if (until === undefined || (!isRunning && shown.value !== undefined)) return;
+
+    const request = { prefix, start: bookmark?.start, until, signal };
+    await followChanges(session.client, request, (feed) => {
+      if (!signal.aborted) shown.value = feed;
+    });
+  }
+
+  const { problem } = useLoaded(follow, [shown, isRunning]);
+  const feed = shown.value;
+  const lastRevision = feed?.events[0]?.revision ?? 0;
+  useDetail("feed", feed && ({ historyId, start: feed.start, lastRevision } satisfies Bookmark));
+  return { feed, problem, restart: () => setRestarts(restarts + 1) };
 }
 
 function summarizeFeed({ count }: Feed): string {
@@ -87,25 +115,4 @@ function EventTable({ events }: Pick<Feed, "events">) {
       </Table>
     </Scroller>
   );
-}
-
-async function follow(
-  client: Client,
-  { prefix, signal }: { readonly prefix: string; readonly signal: AbortSignal },
-  draw: (feed: Feed) => void,
-): Promise<void> {
-  const watch = client.watch({ prefix: fromLatin1(prefix) }, { signal });
-  await watch.ready();
-
-  let feed: Feed = { events: [], count: 0 };
-  draw(feed);
-  const timer = setInterval(() => draw(feed), drawMs);
-  try {
-    for await (const { events } of watch.batches()) {
-      const newest = [...events.slice(-shownMax).reverse(), ...feed.events];
-      feed = { events: newest.slice(0, shownMax), count: feed.count + events.length };
-    }
-  } finally {
-    clearInterval(timer);
-  }
 }

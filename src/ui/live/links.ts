@@ -16,7 +16,7 @@ import { type LinkEvents, MemberLink } from "./memberLink.ts";
 export class Links implements Channel {
   /** The link to the member that served the page, at the address that the browser has used. */
   readonly home: MemberLink;
-  /** The links to the other members, by the URL of their page. */
+  /** The links to the advertised addresses, by the URL of their page. */
   readonly #others = new Map<string, MemberLink>();
   readonly #open: (pageUrl: string) => MemberLink;
 
@@ -62,11 +62,14 @@ export class Links implements Channel {
     return chooseLink(this.#all(), avoided) ?? this.home;
   }
 
-  /** Connects to new members, and leaves those that are gone. */
+  /**
+   * Connects to new members, and leaves those that are gone. The page's own address may be a
+   * gateway that changes its member, so that member gets a direct link too.
+   */
   follow(directory: readonly MemberDirectoryEntry[], isProxy: boolean): void {
     const urls = isProxy
       ? directory.map(({ id }) => new URL(`members/${id}/`, location.href).href)
-      : directory.filter(({ id }) => id !== this.home.id).flatMap(choosePageUrl);
+      : directory.flatMap(choosePageUrl).filter((url) => new URL(url).origin !== location.origin);
 
     for (const url of urls) {
       if (!this.#others.has(url)) this.#others.set(url, this.#open(url));

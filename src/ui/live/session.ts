@@ -32,6 +32,7 @@ import { inspect } from "./inspect.ts";
 import { Links } from "./links.ts";
 import type { MemberLink } from "./memberLink.ts";
 import { chooseListing, memberState } from "./memberState.ts";
+import { WritableKeys } from "./permissions.ts";
 import { SampleLoad } from "./sampleLoad.ts";
 
 export interface ViewProps {
@@ -82,6 +83,8 @@ export class Session {
   readonly #loginErrors: readonly Error[];
   /** The cluster to which the user has logged in. */
   #trusted: ClusterIds | undefined;
+  /** The permissions of a user other than root. */
+  readonly #granted = signal(WritableKeys.none);
   #directory: readonly MemberDirectoryEntry[] = [];
   /** The sample from which `#directory` was taken. */
   #listing: ActivitySample | undefined;
@@ -113,13 +116,15 @@ export class Session {
     addEventListener("securitypolicyviolation", onBlocked, { signal: this.#closing.signal });
   }
 
-  get mayWrite(): boolean {
-    return this.hello.value?.mayWrite === true;
+  /** The keys that both the dashboard's mode and the user's permissions allow it to write. */
+  get writable(): WritableKeys {
+    if (!this.hello.value?.mayWrite) return WritableKeys.none;
+    return this.isRoot.value ? WritableKeys.all : this.#granted.value;
   }
 
   /** Whether one process runs all members, as in `quorlet dev`, and the page may write. */
   get isDevelopment(): boolean {
-    return this.mayWrite && this.hello.value?.hasFaults === true;
+    return this.hello.value?.mayWrite === true && this.hello.value.hasFaults;
   }
 
   get directory(): readonly MemberDirectoryEntry[] {
@@ -174,6 +179,7 @@ export class Session {
     if (!isFirst) return;
 
     this.phase.value = "open";
+    void this.#followPermissions();
     if (this.hello.value?.hasFaults) void this.#followFaults();
   }
 
@@ -189,6 +195,17 @@ export class Session {
     this.phase.value = "needsLogin";
     this.sampleLoad.stop("The sample load stopped because the cluster requires a login.");
     this.close();
+  }
+
+  async #followPermissions(): Promise<void> {
+    const { signal } = this.#closing;
+    while (!signal.aborted) {
+      if (this.hello.value?.mayWrite && !this.isRoot.value) {
+        const list = await this.request("Users", {}).catch(() => undefined);
+        if (list !== undefined) this.#granted.value = WritableKeys.of(list);
+      }
+      await pause(refreshMs, signal);
+    }
   }
 
   /** Other pages, and the program that runs the cluster, cause faults too. */

@@ -1,13 +1,16 @@
 // Plays a recording with the drawing of the live cluster. A run that failed opens at its failure.
-import { useMemo, useState } from "preact/hooks";
+
+import { useMemo } from "preact/hooks";
 import type { Chapter, Recording, Step } from "../../server/inspect/scene.ts";
+import { deriveClusterEvents } from "../drawing/clusterEvents.ts";
 import { Events } from "../drawing/events.tsx";
 import { Logs } from "../drawing/logs.tsx";
 import { Ring } from "../drawing/ring.tsx";
-import { collectLeaderTerms, deriveClusterEvents, positionAt } from "../drawing/story.ts";
+import { collectLeaderTerms, positionAt } from "../drawing/story.ts";
 import { Timeline } from "../drawing/timeline.tsx";
 import { Choice, Select } from "../kit/inputs.tsx";
 import { Card, Problem, Scroller } from "../kit/parts.tsx";
+import { recallDetail, useDetail, useKeptState } from "../kit/route.ts";
 import { numberText } from "../text/numbers.ts";
 import { type Playback, usePlayback } from "./playback.ts";
 
@@ -29,9 +32,11 @@ export function Player({
 }) {
   const { steps, chapters, failure, droppedSteps } = recording;
   const last = steps.length - 1;
-  const [speed, setSpeed] = useState(0.2);
-  const playback = usePlayback(steps, { start: failure === undefined ? 0 : last, speed });
+  const [speed, setSpeed] = useKeptState("speed", 0.2);
+  const opening = recallDetail<number>("step") ?? (failure === undefined ? 0 : last);
+  const playback = usePlayback(steps, { start: opening, speed });
   const { position, from, atMs, isPlaying, go } = playback;
+  useDetail("step", position);
   const [leaderTerms, events] = useMemo(
     () => [collectLeaderTerms(steps), deriveClusterEvents(steps)] as const,
     [steps],

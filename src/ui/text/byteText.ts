@@ -36,9 +36,11 @@ export function unescapeBytes(text: string): string {
   );
 }
 
+export const isShortened = (latin1: string): boolean => latin1.length > shownCharsMax;
+
 /** Escapes a key and shortens it for a list. A space at either end is made visible. */
 export function shownKey(latin1: string): string {
-  if (latin1.length <= shownCharsMax) return escapeBytes(latin1).replace(/^ | $/g, "\\x20");
+  if (!isShortened(latin1)) return escapeBytes(latin1).replace(/^ | $/g, "\\x20");
 
   // Do not cut within a character.
   const head = latin1.slice(0, shownCharsMax).replace(/[\xc0-\xff][\x80-\xbf]*$/, "");
@@ -54,4 +56,10 @@ export function shownInterval({ from, to }: Interval): string {
   if (to === `${from}\0`) return shownKey(from);
   if (to === withPrefix(from).to) return `${shownKey(from)}…`;
   return `from ${shownKey(from)} to before ${shownKey(to)}`;
+}
+
+/** Replaces white space with visible signs, and keeps the line breaks. */
+export function markWhiteSpace(text: string): string {
+  const signs: Readonly<Record<string, string>> = { " ": "·", "\t": "→", "\n": "↵\n" };
+  return text.replace(/\s/g, (char) => signs[char] ?? escapeAll(encoder.encode(char)));
 }

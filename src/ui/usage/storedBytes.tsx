@@ -12,7 +12,7 @@ import {
 } from "../../protocol/usage/report.ts";
 import { Field } from "../kit/inputs.tsx";
 import { Card, Empty, KeyLink, type Parent, Problem } from "../kit/parts.tsx";
-import { formatHref } from "../kit/route.ts";
+import { formatHref, useOption } from "../kit/route.ts";
 import { useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
 import { shownKey, unescapeBytes } from "../text/byteText.ts";
@@ -31,7 +31,7 @@ export function StoredBytes({
   readonly session: Session;
   readonly prefix: string;
 }) {
-  const [separatorText, setSeparatorText] = useState("/");
+  const [separatorText, setSeparatorText] = useOption("separator", "/");
   const [refreshes, setRefreshes] = useState(0);
   const separator = unescapeBytes(separatorText);
 

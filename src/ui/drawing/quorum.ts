@@ -1,0 +1,55 @@
+// Explains which members cannot write, and why.
+import type { Scene, SceneMember } from "../../server/inspect/scene.ts";
+import { describeWriteObstacle, findSceneLeader, isCut } from "./story.ts";
+
+const nameList = new Intl.ListFormat("en-GB");
+
+/** Returns sentences. A missing quorum is reported even if no client tries to write. */
+export function explainWriteObstacles(scene: Scene): readonly string[] {
+  const reporting = scene.members.filter(isReporting);
+  const cutOff = reporting.filter((member) => lacksQuorum(scene, member));
+
+  const sentences = reporting.flatMap((member) => {
+    const isExplained = cutOff.includes(member) && hasStalledCommits(member);
+    const obstacle = isExplained ? undefined : describeWriteObstacle(member);
+    return obstacle ? `${member.name} ${obstacle}.` : [];
+  });
+  if (cutOff.length === 0) return sentences;
+
+  const names = nameList.format(cutOff.map(({ name }) => name));
+  const isOne = cutOff.length === 1;
+  const state = reporting.some((member) => reachesMajority(scene, member))
+    ? `${isOne ? "is" : "are"} cut off from the majority`
+    : `${isOne ? "has" : "have"} no quorum and cannot write`;
+  return [`${names} ${state}.`, ...sentences];
+}
+
+/** Whether the scene has the member's own current report. */
+export const isReporting = ({ health, indirect }: SceneMember): boolean =>
+  health === "up" && !indirect;
+
+const hasStalledCommits = ({ storage }: SceneMember): boolean =>
+  storage?.obstacle === "commit stalled";
+
+/** A member that reaches few others can still write through a leader that reaches enough. */
+export function lacksQuorum(scene: Scene, member: SceneMember): boolean {
+  if (reachesMajority(scene, member)) return false;
+
+  const leader = findSceneLeader(scene);
+  return hasStalledCommits(member) || leader === undefined || !reaches(scene, member, leader);
+}
+
+export function reachesMajority(scene: Scene, member: SceneMember): boolean {
+  const voters = scene.members.filter(({ raft }) => raft?.role !== "learner");
+  return voters.filter((voter) => reaches(scene, member, voter)).length > voters.length / 2;
+}
+
+export function reaches(scene: Scene, { id, routes }: SceneMember, peer: SceneMember): boolean {
+  if (peer.health === "down" || peer.health === "paused") return false;
+
+  const route = routes?.[peer.id]?.state;
+  if (peer.id === id || route === "relayed") return true;
+
+  const hasCut = isCut(scene, { from: id, to: peer.id }) || isCut(scene, { from: peer.id, to: id });
+  return !hasCut && route !== "down";
+}

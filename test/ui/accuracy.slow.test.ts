@@ -1,0 +1,153 @@
+// What the views of the data show is complete and current, and they offer only permitted actions.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Cluster } from "../../src/cluster/cluster.ts";
+import { enableTestUsers } from "../../src/cluster/testing/users.ts";
+import { encodePairRequest } from "../../src/protocol/proto/authCodec.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
+import { launch, skip, Tab } from "./browser.ts";
+
+test("the dashboard shows the data as it is", { skip }, async (t) => {
+  await using cluster = await Cluster.start({ members: 1, ui: "write" });
+  const browser = await launch();
+  t.after(() => browser.close());
+  const client = cluster.client();
+  const url = `http://${cluster.endpoints[0]}/ui/#`;
+  await using tab = await Tab.open(browser, url);
+  const { page } = tab;
+
+  const row = (name: string) => page.getByRole("treeitem", { name, exact: true });
+  const offered = (names: RegExp) => page.getByRole("button", { name: names }).allTextContents();
+
+  await t.test("a search drops a key that is deleted or no longer matches", async () => {
+    for (const name of "abc") await client.put(`found/${name}`, "needle");
+    await page.goto(`${url}/keys/found/a?search=needle&values=true`);
+    await row("found/c").waitFor();
+
+    await client.delete("found/a");
+    await client.put("found/b", "other");
+    await row("found/a").waitFor({ state: "detached" });
+    await row("found/b").waitFor({ state: "detached" });
+    assert.deepEqual(await page.getByRole("treeitem").allTextContents(), ["found/c"]);
+
+    await tab.button(/created$/).click();
+    await tab.button("Restore").click();
+    await row("found/a").waitFor();
+  });
+
+  await t.test("revisions that differ only in white space show where", async () => {
+    await client.put("spaced", '{"a":1}');
+    await client.put("spaced", '{"a": 1}\t');
+    await page.goto(`${url}/keys/spaced`);
+
+    await tab.waitForText("Only white space differs");
+    assert.equal(await page.locator("del").textContent(), '{"a":1}\n');
+    assert.equal(await page.locator("ins").textContent(), '{"a":·1}→\n');
+  });
+
+  await t.test("compacted revisions leave an open list", async () => {
+    const { header } = await client.put("other", "");
+    await client.compact(header.revision);
+
+    await tab.button(/created$/).waitFor({ state: "detached" });
+    await page.locator("ins", { hasText: '"a": 1' }).waitFor();
+    assert.equal(await page.getByRole("alert").count(), 0);
+  });
+
+  await t.test("a long key can be read in full", async () => {
+    const key = `${"k".repeat(2_000)}-end`;
+    await client.put(key, "");
+    await page.goto(`${url}/keys/${key}`);
+    assert.equal(await tab.card("Full key").textContent(), key);
+  });
+
+  await t.test("a lock counts the waiters that it does not list", async () => {
+    for (let i = 0; i < 24; i++) {
+      const { id } = await client.lease({ ttl: 600 });
+      await client.put(`queue/${id.toString(16)}`, "", { lease: id });
+    }
+
+    await tab.visit("Locks");
+    await tab.waitForText("23 waiting", "queue");
+    await tab.waitForText("and 4 more", "queue");
+  });
+
+  await t.test("the password field has the focus after a wrong password", async () => {
+    const users = {
+      root: { password: "r" },
+      reader: { password: "r", read: ["found/", "queue/"] },
+      writer: { password: "w", read: ["found/", "spaced"], write: ["found/"] },
+    };
+    await cluster.asOwner((channel) => enableTestUsers(channel, users));
+
+    await tab.logIn("reader", "wrong");
+    await tab.waitForText("Incorrect user name or password.");
+    await page.keyboard.type("r");
+    await page.keyboard.press("Enter");
+    await tab.button("Log out reader").waitFor();
+  });
+
+  await t.test("a user who may only read is offered no change", async () => {
+    const changes = /Edit|Create|Delete|Restore|Import|Count keys|Revoke|sample load/;
+    await tab.waitForText("read only");
+
+    await page.goto(`${url}/keys/found/b`);
+    await tab.card("Difference").waitFor();
+    assert.deepEqual(await offered(changes), []);
+
+    for (const [view, text] of [
+      ["Keys", "Open a key"],
+      ["Leases", "queue/"],
+      ["Cluster", "Recent activity"],
+    ] as const) {
+      await tab.visit(view);
+      await tab.waitForText(text);
+      assert.deepEqual(await offered(changes), [], view);
+    }
+  });
+
+  await t.test("a denied or cancelled watch is shown as ended, with its own events", async () => {
+    const root = cluster.client({ user: "root", password: "r" });
+    const request = encodePairRequest(new Writer(), ["reader", "reader"]);
+    const changeRole = (method: string) =>
+      cluster.asOwner((channel) => channel.unary(`/etcdserverpb.Auth/${method}`, request));
+
+    await page.goto(`${url}/watch/found/`);
+    await tab.waitForText("Waiting for a change…");
+    await root.put("found/d", "");
+    await tab.waitForText("found/d", "Changes");
+
+    const denial = /^The watch is not running: etcdserver: permission denied$/;
+    await tab.field("Prefix").fill("forbidden/");
+    await tab.button("Watch").click();
+    await tab.waitForText(denial);
+    assert.deepEqual(await offered(/Stop|Watch/), ["Watch"]);
+    assert.doesNotMatch((await tab.card("Changes").textContent()) ?? "", /found|event/);
+
+    await page.goBack();
+    await tab.waitForText("found/d", "Changes");
+    await changeRole("UserRevokeRole");
+    await tab.waitForText(denial);
+    assert.deepEqual(await offered(/Stop|Watch/), ["Watch"]);
+
+    await changeRole("UserGrantRole");
+    await tab.button("Watch").click();
+    await tab.waitForText("Waiting for a change…");
+  });
+
+  await t.test("a user is offered changes only for the keys that it may write", async () => {
+    await tab.button("Log out reader").click();
+    await tab.logIn("writer", "w");
+    await page.goto(`${url}/keys/found/b`);
+    await tab.button("Edit").waitFor();
+
+    await page.goto(`${url}/keys/spaced`);
+    await tab.waitForText('"a": 1', "Value");
+    assert.deepEqual(await offered(/Edit|Delete/), []);
+
+    await tab.visit("Keys");
+    await tab.field("Prefix to delete").fill("spaced");
+    await tab.button("Count keys").click();
+    await tab.waitForText("This user may not write all keys with this prefix.");
+  });
+});

@@ -1,0 +1,158 @@
+// Back and a reload return to what the user saw, and a copied address opens the same view.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { op } from "../../src/client/kv/txn.ts";
+import { Cluster } from "../../src/cluster/cluster.ts";
+import { retryTransient } from "../support/turns.ts";
+import { launch, skip, Tab } from "./browser.ts";
+
+test("the dashboard keeps the user's place", { skip }, async (t) => {
+  await using cluster = await Cluster.start({ members: 1, ui: "read" });
+  const browser = await launch();
+  t.after(() => browser.close());
+  const client = cluster.client();
+  const url = `http://${cluster.endpoints[0]}/ui/#`;
+  await using tab = await Tab.open(browser, url);
+  const { page } = tab;
+
+  const row = (name: string | RegExp) => page.getByRole("treeitem", { name, exact: true });
+  const changedKeys = () => tab.card("Changes").getByRole("link").allTextContents();
+
+  async function watch(prefix: string): Promise<void> {
+    await tab.field("Prefix").fill(prefix);
+    await tab.field("Prefix").press("Enter");
+    await tab.waitForText("Waiting for a change…");
+  }
+
+  async function putMany(prefix: string, from: number, count: number): Promise<void> {
+    const puts = Array.from({ length: count }, (_, i) => op.put(`${prefix}${from + i}`, "v"));
+    await client
+      .txn()
+      .then(...puts)
+      .commit();
+  }
+
+  await t.test(
+    "Back returns to a watch with its events, and with those that it missed",
+    async () => {
+      await client.put("app/before", "");
+      await tab.visit("Watch");
+      await watch("app/");
+      await client.put("app/a", "secret");
+      await tab.card("Changes").getByRole("link", { name: "app/a" }).click();
+      await tab.waitForText("secret", "Value");
+      await client.put("app/b", "");
+
+      await page.goBack();
+      await tab.waitForText("2 events");
+      assert.deepEqual(await changedKeys(), ["app/b", "app/a"]);
+      assert.equal(await tab.field("Prefix").inputValue(), "app/");
+      assert.doesNotMatch(await page.evaluate("JSON.stringify(sessionStorage)"), /secret/);
+    },
+  );
+
+  await t.test("a reload watches the latest prefix, and keeps the count of events", async () => {
+    await watch("job?/");
+    await putMany("job?/", 100, 30);
+    await putMany("job?/", 130, 30);
+    await putMany("job?/", 160, 30);
+    await tab.waitForText("90 events");
+    const shown = await changedKeys();
+
+    await page.reload();
+    await tab.waitForText("90 events");
+    assert.equal(await tab.field("Prefix").inputValue(), "job?/");
+    assert.deepEqual(await changedKeys(), shown);
+  });
+
+  await t.test("a stopped watch stays stopped, with the same events", async () => {
+    await tab.button("Stop").click();
+    await client.put("job?/late", "");
+
+    await page.reload();
+    await tab.waitForText("90 events");
+    await tab.button("Watch").waitFor();
+    assert.equal((await changedKeys())[0], "job?/189");
+  });
+
+  await t.test("a watch continues after its events were compacted, and says so", async () => {
+    const { header } = await client.put("other", "");
+    await client.compact(header.revision);
+    await page.goBack();
+    await tab.waitForText(`Changes before revision ${header.revision} are no longer available`);
+
+    await client.put("app/c", "");
+    await tab.waitForText("app/c", "Changes");
+  });
+
+  await t.test("a watch of all keys survives a reload", async () => {
+    await watch("");
+    await page.reload();
+    await tab.button("Stop").waitFor();
+  });
+
+  await t.test("Back and a reload restore the open folders and the position", async () => {
+    for (let from = 1_000; from < 1_600; from += 100) await putMany("tree/deep/", from, 100);
+    await tab.visit("Keys");
+    for (const folder of [/^app\//, /^tree\//, /^deep\//]) await row(folder).click();
+
+    const tree = page.getByRole("tree");
+    while ((await row("1599").count()) === 0) await tree.press("End");
+    await page.evaluate(`document.querySelector(".tree").scrollTop = 12_345`);
+    await row("1440").waitFor();
+    const box = await row("1440").boundingBox();
+    const waitForPosition = () =>
+      retryTransient(
+        async () => assert.deepEqual(await row("1440").boundingBox(), box),
+        "the row is in its former place",
+      );
+
+    await tab.visit("Leases");
+    await client.put("app/added-above", "");
+    await client.delete("app/c");
+    await page.goBack();
+    await waitForPosition();
+
+    await row("1440").click();
+    await tab.card("tree/deep/1440").waitFor();
+    await page.reload();
+    await waitForPosition();
+    await tree.press("Home");
+    await row("before").waitFor();
+  });
+
+  await t.test("Back, a reload and a copied address restore a search", async () => {
+    await tab.field("Search").fill("secre");
+    await tab.field("Search values too").check();
+    await row("app/a").click();
+    await tab.waitForText("secret", "Value");
+
+    async function waitForSearch({ page }: Tab): Promise<void> {
+      await page.getByRole("treeitem", { name: "app/a" }).waitFor();
+      assert.equal(await page.getByLabel("Search", { exact: true }).inputValue(), "secre");
+      assert.ok(await page.getByLabel("Search values too").isChecked());
+    }
+
+    await tab.visit("Locks");
+    await page.goBack();
+    await waitForSearch(tab);
+    await page.reload();
+    await waitForSearch(tab);
+    await using copy = await Tab.open(browser, page.url());
+    await waitForSearch(copy);
+  });
+
+  await t.test("a reload keeps the choices of other views", async () => {
+    await tab.visit("Usage");
+    await tab.field("Separator").fill("p");
+    await page.getByRole("link", { name: "Break down ap", exact: true }).click();
+    await page.reload();
+    assert.equal(await tab.field("Separator").inputValue(), "p");
+
+    await client.put("other", "second");
+    await page.goto(`${url}/keys/other`);
+    await tab.button(/created$/).click();
+    await page.reload();
+    await page.getByRole("button", { name: /created$/, pressed: true }).waitFor();
+  });
+});
