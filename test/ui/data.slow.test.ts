@@ -179,6 +179,8 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
     await tab
       .field("File to import")
       .setInputFiles({ name: "keys", mimeType: "text/plain", buffer });
+    await tab.button("Import 1 key").waitFor();
+    await tab.field("Skip keys with a lease").uncheck();
     await tab.waitForText(/1 key has a lease/);
 
     await tab.field("Skip keys with a lease").check();

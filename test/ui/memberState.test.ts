@@ -200,7 +200,7 @@ test("a follower lacks a quorum only if it reaches neither a majority nor a lead
   assert.deepEqual(explain(seenByFollower("down")), ["m1 has no quorum and cannot write."]);
 
   const down = { state: "down", roundTripMs: undefined } as const;
-  const unreached = ["4", "5"].map((id) => ({ id, name: id, health: "silent", raft }) as const);
+  const unreached = ["4", "5"].map((id): SceneMember => ({ id, name: id, health: "silent", raft }));
   const ofFive = [...seenByFollower("direct"), ...unreached].map((member) =>
     member.id === "1" ? { ...member, routes: { ...member.routes, 4: down, 5: down } } : member,
   );

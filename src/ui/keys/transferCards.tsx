@@ -59,7 +59,7 @@ export function ExportCard({ session }: { readonly session: Session }) {
 export function ImportCard({ session }: { readonly session: Session }) {
   const [file, setFile] = useState<File>();
   const [overwrites, setOverwrites] = useState(false);
-  const [skipsLeased, setSkipsLeased] = useState(false);
+  const [skipsLeased, setSkipsLeased] = useState(true);
   const [notice, setNotice] = useState("");
   const action = useAction();
   useUnloadWarning(() => action.isBusy);
