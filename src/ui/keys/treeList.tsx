@@ -163,7 +163,7 @@ function recallBookmark(name: string, query: Query): Bookmark | undefined {
   return JSON.stringify(bookmark?.query) === JSON.stringify(query) ? bookmark : undefined;
 }
 
-/** Loads the rows of a bookmark, and then scrolls to its position. @returns whether it has ended. */
+/** Loads the rows of a bookmark, and scrolls to its position. @returns whether that is done. */
 function useRestored(
   { tree }: KeySource,
   bookmark: Bookmark | undefined,

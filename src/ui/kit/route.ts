@@ -41,7 +41,8 @@ export function formatHref(view: string, subject: string, options?: Options): st
 
 /**
  * Makes `route` follow the address.
- * @param mayLeave is called before the subject changes. If it returns false, the address is restored.
+ * @param mayLeave is called before the subject changes. If it returns false, the address is
+ * restored.
  */
 export function followAddress(mayLeave: () => boolean): void {
   addEventListener("hashchange", () => {
