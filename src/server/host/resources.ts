@@ -11,6 +11,7 @@ import { ClientMemory } from "../../protocol/http2/clientMemory.ts";
 import { defaultHttp2Limits } from "../../protocol/http2/limits.ts";
 import { PkiDirectory } from "../enrollment/pkiDirectory.ts";
 import { TrustStore } from "../enrollment/trustStore.ts";
+import type { AccessRules } from "../json/access.ts";
 import { SocketMemories } from "../json/socketMemory.ts";
 import { BatchServer } from "../listener/batchServer.ts";
 import { ClientSocketServer } from "../listener/clientSocketServer.ts";
@@ -55,6 +56,10 @@ export class HostResources {
   readonly embedded: BatchServer;
   readonly sessions = new NamedSessions();
   readonly sockets: ClientSocketServer;
+  /** Which host names and web pages may use the client port. */
+  readonly access: Required<AccessRules>;
+  /** The same for the typed client's WebSockets. */
+  readonly socketAccess: AccessRules;
   readonly peers: PeerNetwork;
   /** Only a cluster that `init` created has a trust store. */
   readonly trust: TrustStore | undefined;
@@ -65,6 +70,8 @@ export class HostResources {
   /** While this is set, clients on the network wait for the keys of `dev --seed`. */
   awaitsSeed = false;
   onSeeded: (() => void) | undefined;
+  /** Returns the client URLs of all members, once the data is open. */
+  advertisedUrls = (): readonly string[] => [];
 
   constructor(data: MemberThreadData, { post, turn, onInternalError }: ResourceHooks) {
     const { settings } = data;
@@ -136,9 +143,14 @@ export class HostResources {
       self: data.id,
       limits: embedded,
     });
+
+    const { cors = [], socketCors = cors, hostWhitelist = [], gatewayUrl } = data.listeners ?? {};
+    const clientUrls = (): readonly string[] => this.advertisedUrls().concat(gatewayUrl ?? []);
+    this.access = { cors, hostWhitelist, clientUrls };
+    this.socketAccess = { ...this.access, cors: socketCors };
     this.sockets = new ClientSocketServer({
       attach: (port, limits) => this.embedded.attach(port, limits),
-      origins: data.listeners?.cors ?? [],
+      origins: this.socketAccess,
       limits: sockets,
       memory: this.socketMemory,
     });

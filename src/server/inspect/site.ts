@@ -2,13 +2,13 @@
 import type { IncomingMessage } from "node:http";
 import type { MethodTable } from "../api/call.ts";
 import { type HttpReply, type HttpRequest, plainType } from "../json/exchange.ts";
+import { type OwnNames, toPageRequest } from "../json/ownOrigin.ts";
 import { sendFile } from "./files.ts";
 import { type InspectParts, pageMethods } from "./methods.ts";
 import { SiteRules } from "./siteRules.ts";
 
 export interface SiteParts extends InspectParts {
-  readonly hostWhitelist: readonly string[];
-  readonly gatewayUrl?: string | undefined;
+  readonly names: Required<OwnNames>;
 }
 
 const disallowedHostText =
@@ -20,14 +20,7 @@ export class Site {
 
   constructor(parts: SiteParts) {
     this.methods = pageMethods(parts);
-    this.#rules = new SiteRules({
-      clientUrls: () => {
-        const urls = parts.member.service.members().flatMap(({ clientUrls }) => clientUrls);
-        return parts.gatewayUrl === undefined ? urls : [...urls, parts.gatewayUrl];
-      },
-      hostWhitelist: parts.hostWhitelist,
-      addsMembers: parts.requestAction !== undefined,
-    });
+    this.#rules = new SiteRules({ ...parts.names, addsMembers: parts.requestAction !== undefined });
   }
 
   async serve(name: string, request: HttpRequest, reply: HttpReply): Promise<void> {
@@ -37,8 +30,7 @@ export class Site {
   }
 
   /** Whether this request may open the page's WebSocket. */
-  admits({ headers, socket }: IncomingMessage): boolean {
-    const site = this.#rules.resolveSite(headers.host, "encrypted" in socket);
-    return site !== undefined && this.#rules.admits(site, headers.origin);
+  admits(request: IncomingMessage): boolean {
+    return this.#rules.admits(toPageRequest(request));
   }
 }

@@ -1,14 +1,10 @@
 // Protects the dashboard from other sites. It checks the Host header against DNS rebinding, checks
 // the origin of WebSockets, and sets a content policy. --cors relaxes none of this.
-import { isIP } from "node:net";
 import type { Fields } from "../json/exchange.ts";
+import { isOwnHost, isOwnOrigin, type OwnNames, type PageRequest } from "../json/ownOrigin.ts";
 import { memberOrigin } from "./memberOrigin.ts";
 
-export interface SiteConfig {
-  /** Returns the URLs that the members currently advertise, and that of their gateway. */
-  readonly clientUrls: () => readonly string[];
-  /** Names that the owner has listed; `*` admits none here. */
-  readonly hostWhitelist: readonly string[];
+export interface SiteConfig extends Required<OwnNames> {
   /** Whether members may be added on ports that are not known yet. */
   readonly addsMembers: boolean;
 }
@@ -23,32 +19,24 @@ export class SiteRules {
     this.#config = config;
   }
 
-  /**
-   * An attacker can point a DNS name at this machine, but cannot do so with an address, with
-   * "localhost", or with a name that a certificate proves.
-   *
-   * @returns the site that the browser has asked for; undefined if it is rejected.
-   */
+  /** @returns the site that the browser has asked for; undefined if it is rejected. */
   resolveSite(host: string | undefined, isSecure: boolean): URL | undefined {
     const text = `${isSecure ? "https" : "http"}://${host}`;
     if (!plainHost.test(host ?? "") || !URL.canParse(text)) return undefined;
 
     const site = new URL(text);
-    const { hostname } = site;
-    const isKnown =
-      isSecure ||
-      hostname === "localhost" ||
-      isIP(hostname.replace(/^\[|\]$/g, "")) !== 0 ||
-      this.#config.hostWhitelist.includes(hostname) ||
-      this.#origins("localhost").some((url) => url.hostname === hostname);
-    return isKnown ? site : undefined;
+    return isSecure || isOwnHost(site.hostname, this.#config) ? site : undefined;
   }
 
-  /** Whether a page of `origin` was served by this member or by another one of the cluster. */
-  admits(site: URL, origin: string | undefined): boolean {
-    // Browsers always send an origin. A proxy may have ended TLS before the member.
-    if (origin === undefined || origin === `https://${site.host}`) return true;
-    return [site, ...this.#origins(site.hostname)].some((url) => url.origin === origin);
+  /** Whether the request's page was served by this member or by another one of the cluster. */
+  admits(request: PageRequest): boolean {
+    const site = this.resolveSite(request.header("host"), request.isSecure);
+    if (site === undefined) return false;
+
+    // Browsers always send an origin.
+    const origin = request.header("origin");
+    if (origin === undefined || isOwnOrigin(origin, request, this.#config)) return true;
+    return this.#origins(site.hostname).some((url) => url.origin === origin);
   }
 
   /** Returns the headers for every file of the dashboard. */

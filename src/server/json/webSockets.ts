@@ -4,11 +4,12 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type ServerOptions, type WebSocket, WebSocketServer } from "ws";
 import { compactUnfinishedMessages } from "../../protocol/net/webSocketParts.ts";
-import { isOwnOrigin } from "./ownOrigin.ts";
+import { type AccessRules, isOriginAllowed } from "./access.ts";
+import { toPageRequest } from "./ownOrigin.ts";
 
 export interface WebSocketsOptions {
-  /** The origins whose pages may connect, besides the member's own. "*" allows all. */
-  readonly origins: readonly string[];
+  /** Decides which pages may connect. */
+  readonly origins: AccessRules;
   /** A client that sends a longer message is disconnected. */
   readonly messageBytesMax: number;
   /**
@@ -29,7 +30,7 @@ const originLengthMax = 60;
 const closeMsMax = 2_000;
 
 export class WebSockets {
-  readonly #origins: ReadonlySet<string>;
+  readonly #origins: AccessRules;
   readonly #explainsOriginRejection: boolean;
   readonly #serverOptions: ServerOptions;
   /** The server is created for the first client, so that a member starts without loading ws. */
@@ -41,7 +42,7 @@ export class WebSockets {
     const { origins, messageBytesMax, explainsOriginRejection = false } = options;
     const { handleProtocols } = options;
 
-    this.#origins = new Set(origins);
+    this.#origins = origins;
     this.#explainsOriginRejection = explainsOriginRejection;
     this.#serverOptions = {
       noServer: true,
@@ -59,8 +60,8 @@ export class WebSockets {
     head: Buffer,
     onOpen: (opened: WebSocket) => void,
   ): void {
-    const isOriginAllowed = this.#isOriginAllowed(request);
-    if (!isOriginAllowed && !this.#explainsOriginRejection) {
+    const isAllowed = isOriginAllowed(toPageRequest(request), this.#origins);
+    if (!isAllowed && !this.#explainsOriginRejection) {
       reject(socket, "403 Forbidden");
     } else if (this.#isClosed) {
       reject(socket, "503 Service Unavailable");
@@ -72,7 +73,7 @@ export class WebSockets {
         opened.on("error", () => {});
         opened.on("close", () => this.#open.delete(opened));
 
-        if (isOriginAllowed) onOpen(opened);
+        if (isAllowed) onOpen(opened);
         else closeWithTimeout(opened, socket, request.headers.origin ?? "");
       });
     }
@@ -93,13 +94,6 @@ export class WebSockets {
     this.#isClosed = true;
     for (const socket of [...this.#open]) socket.terminate();
     this.#server?.close();
-  }
-
-  // Check the origin, since browsers let any page open a WebSocket to any address.
-  #isOriginAllowed({ headers }: IncomingMessage): boolean {
-    const { origin } = headers;
-    if (origin === undefined || this.#origins.has("*") || this.#origins.has(origin)) return true;
-    return isOwnOrigin(origin, (name) => headers[name]?.toString());
   }
 }
 

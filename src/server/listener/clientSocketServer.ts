@@ -11,6 +11,7 @@ import type { Duplex } from "node:stream";
 import type { WebSocket } from "ws";
 import { addressOf } from "../../base/addressOf.ts";
 import { heartbeatMs } from "../../protocol/batch/callBatch.ts";
+import { type AccessRules, defaultAccess } from "../json/access.ts";
 import { webSocketUser } from "../json/clientCertificate.ts";
 import { SocketMemories, type SocketMemory } from "../json/socketMemory.ts";
 import { WebSockets } from "../json/webSockets.ts";
@@ -64,8 +65,8 @@ export interface ClientSocketOptions {
     limits: SessionLimits,
     request: IncomingMessage,
   ): { notifyLeader(): void };
-  /** The origins whose pages may connect, besides the member's own. "*" allows all. */
-  readonly origins?: readonly string[];
+  /** Decides which pages may connect. By default, only the member's own may. */
+  readonly origins?: AccessRules;
   readonly limits?: Partial<ClientSocketLimits>;
   /** By default, the server has a memory budget of its own. */
   readonly memory?: SocketMemories;
@@ -92,7 +93,7 @@ export class ClientSocketServer {
     this.#memory = options.memory ?? new SocketMemories();
     this.#limits = { ...defaultClientSocketLimits, ...options.limits };
     this.#sockets = new WebSockets({
-      origins: options.origins ?? [],
+      origins: options.origins ?? defaultAccess,
       messageBytesMax: this.#limits.frameBytesMax,
       explainsOriginRejection: true,
     });

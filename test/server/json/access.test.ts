@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import { SiteRules } from "../../../src/server/inspect/siteRules.ts";
-import { SiteAccess } from "../../../src/server/json/access.ts";
+import { isOriginAllowed, SiteAccess } from "../../../src/server/json/access.ts";
 import { certificateUsers, webSocketUser } from "../../../src/server/json/clientCertificate.ts";
 import type { HttpRequest } from "../../../src/server/json/exchange.ts";
 
 const requestOf = (headers: Record<string, string>, more: Partial<HttpRequest> = {}): HttpRequest =>
-  ({ header: (name: string) => headers[name], ...more }) as HttpRequest;
+  ({ header: (name: string) => headers[name], isSecure: false, ...more }) as HttpRequest;
 
 test("without TLS, the gateway serves only listed host names", () => {
   for (const { hostWhitelist, host, rejected } of [
@@ -29,7 +29,7 @@ test("another page may use a certificate only if its origin is listed by name", 
   const headers = { host: "own", origin: "https://page" };
 
   for (const { cors, allowed } of [
-    { cors: [], allowed: "*" },
+    { cors: [], allowed: undefined },
     { cors: ["*"], allowed: "*" },
     { cors: ["https://page"], allowed: "https://page" },
     { cors: ["https://other"], allowed: undefined },
@@ -51,8 +51,8 @@ test("another page may use a certificate only if its origin is listed by name", 
   }
 });
 
-test("a list of origins excludes other pages, but not the member's own, also behind a proxy", () => {
-  const access = new SiteAccess({ cors: ["https://listed"], hostWhitelist: [] });
+test("only listed pages and the member's own may call, also behind a proxy", () => {
+  const rules = { cors: ["https://listed"], hostWhitelist: ["member"] };
   const origin = "https://site";
 
   for (const [headers, isRejected] of [
@@ -70,10 +70,36 @@ test("a list of origins excludes other pages, but not the member's own, also beh
     [{ origin, forwarded: "host=proxy, for=a;host=site" }, true],
   ] as const) {
     const request = requestOf({ host: "member:2379", ...headers });
-    assert.equal(access.hasUnlistedOrigin(request), isRejected, JSON.stringify(headers));
-    for (const cors of [[], ["*"]]) {
-      assert.equal(new SiteAccess({ cors, hostWhitelist: [] }).hasUnlistedOrigin(request), false);
+    assert.equal(isOriginAllowed(request, rules), !isRejected, JSON.stringify(headers));
+    assert.equal(isOriginAllowed(request, { ...rules, cors: ["*"] }), true);
+  }
+});
+
+test("without TLS, the member's own origin needs a name that cannot be rebound", () => {
+  const clientUrls = (): string[] => ["http://advertised:1", "unix://a b"];
+  const rules = { cors: [], hostWhitelist: ["*", "listed"], clientUrls };
+  const own = ["127.0.0.1:9", "[::1]:9", "localhost:9", "app.localhost", "listed", "advertised:9"];
+  const others = ["rebound:9", "localhost.example:9", "notlocalhost:9", "127.0.0.1.example:9"];
+
+  for (const host of [...own, ...others]) {
+    const origin = `http://${host}`;
+    for (const headers of [
+      { host },
+      { host, "sec-fetch-site": "same-origin" },
+      { host: "10.0.0.1", "x-forwarded-host": host },
+    ]) {
+      const request = requestOf({ origin, ...headers });
+      assert.equal(isOriginAllowed(request, rules), own.includes(host), JSON.stringify(headers));
     }
+    assert.ok(isOriginAllowed(requestOf({ origin, host }, { isSecure: true }), rules));
+  }
+});
+
+test("a library may send the server's address in a form that no browser uses", () => {
+  const rules = { cors: [], hostWhitelist: [] };
+  for (const origin of ["ws://any:2379", "any:2379"]) {
+    assert.ok(isOriginAllowed(requestOf({ origin, host: "any:2379" }), rules), origin);
+    assert.ok(!isOriginAllowed(requestOf({ origin, host: "other:2379" }), rules), origin);
   }
 });
 
@@ -117,7 +143,7 @@ test("the dashboard accepts only names that cannot be rebound, and only the memb
   const own = [undefined, "http://listed:5", "https://listed:5", "http://m2:2"];
   assert.deepEqual(
     [...own, "null", "http://listed:6", "http://m2:1"].filter((origin) =>
-      rules.admits(site, origin),
+      rules.admits(requestOf({ host: site.host, ...(origin && { origin }) })),
     ),
     own,
   );

@@ -184,12 +184,12 @@ test("upgrades with an unknown origin, host or path are rejected", async (t) => 
     talk.socket.terminate();
   }
 
-  const everybody = await openListener(t);
+  const everybody = await openListener(t, { access: { cors: ["*"], hostWhitelist: [] } });
   const talk = new SocketClient(`${everybody.url}/v3/watch`, [], {
     origin: "https://evil.example",
   });
   talk.say('{"create_request":{}}');
-  await turnsUntil(() => talk.received.length === 1, "without rules all may ask, as over HTTP");
+  await turnsUntil(() => talk.received.length === 1, "a response for any origin");
 });
 
 test("a slow reader receives all watch events, and is notified when the member stops", async (t) => {

@@ -54,7 +54,7 @@ export class MemberProxy {
     });
     this.#sockets = new ClientSocketServer({
       attach: (port, limits) => host.embedded.attach(port, limits, methods),
-      origins: host.data.listeners?.cors ?? [],
+      origins: host.socketAccess,
       limits: host.limits.sockets,
     });
     this.#listener = new Listener({
