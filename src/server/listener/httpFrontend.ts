@@ -4,7 +4,7 @@ import { defaultEtcdVersion, type EtcdVersion } from "../../base/etcdVersion.ts"
 import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
 import type { MethodTable } from "../api/call.ts";
 import { GrpcStats } from "../grpc/stats.ts";
-import { type AccessRules, openAccess } from "../json/access.ts";
+import { type AccessRules, defaultAccess } from "../json/access.ts";
 import { defaultGatewayLimits, type GatewayLimits } from "../json/exchange.ts";
 import { Http1Server, type UpgradeHandler } from "../json/http1.ts";
 import { versionPage } from "../json/pages.ts";
@@ -43,7 +43,7 @@ export function openHttpFrontend(options: HttpFrontendOptions): HttpFrontend {
       ["/version", versionPage(options.reportedVersion ?? defaultEtcdVersion)],
       ...(options.pages ?? []),
     ]),
-    access: options.access ?? openAccess,
+    access: options.access ?? defaultAccess,
     limits: { ...defaultGatewayLimits, ...options.limits },
     timers: options.timers ?? systemTimers,
     stats: options.stats ?? new GrpcStats(),
