@@ -11,12 +11,12 @@ export interface ClusterTls {
   readonly keyFile: string;
   /**
    * The path of the CAs that issue client certificates, in PEM format. If it is set, every client
-   * must present a certificate. Default: none, so `clientCertAuth` uses the system's CAs.
+   * must present a certificate. Default: none.
    */
   readonly trustedCaFile?: string;
   /**
    * Requires a certificate from every client, and accepts its common name as the user when
-   * authentication is enabled. Default: false.
+   * authentication is enabled. It requires `trustedCaFile`. Default: false.
    */
   readonly clientCertAuth?: boolean;
 }

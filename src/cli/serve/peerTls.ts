@@ -3,24 +3,30 @@
 import { ConfigError } from "../../base/configError.ts";
 import type { MeshEndpoint } from "../../server/host/control.ts";
 import { addressText } from "../../server/host/listeners/address.ts";
+import { peerFlags } from "./certificateRules.ts";
+import { checkCertificateRules } from "./checkRules.ts";
 import type { Settings } from "./settings.ts";
-import { ownValidity, tlsLimits, warnOfRulesWithAutoTls } from "./tlsLimits.ts";
+import { ownValidity, tlsLimits } from "./tlsLimits.ts";
 import type { ServerUrl } from "./urls.ts";
 
-/** Flags that restrict peers' certificates. */
-const peerRules = [
-  "peer-client-cert-auth",
-  "peer-trusted-ca-file",
-  "peer-crl-file",
-  "peer-cert-allowed-cn",
-  "peer-cert-allowed-hostname",
-];
+const hasTlsUrl = (settings: Settings, flag: string): boolean =>
+  /\b(https|wss|unixs):/.test(settings.text(flag));
 
 /**
  * @returns undefined if no flag is set.
  * @throws {ConfigError} with etcd's messages.
  */
 export function readPeerTls(settings: Settings, listen: readonly ServerUrl[]): MeshEndpoint["tls"] {
+  const tls = readFlags(settings, listen);
+  checkCertificateRules(settings, peerFlags, {
+    listensWithTls: listen.some(({ isTls }) => isTls),
+    dialsWithTls:
+      hasTlsUrl(settings, "initial-cluster") || hasTlsUrl(settings, "initial-advertise-peer-urls"),
+  });
+  return tls;
+}
+
+function readFlags(settings: Settings, listen: readonly ServerUrl[]): MeshEndpoint["tls"] {
   const limits = tlsLimits(settings);
   const text = (flag: string): string | undefined => settings.text(flag) || undefined;
   const pair = bothOrNone(text("peer-cert-file"), text("peer-key-file"));
@@ -29,7 +35,6 @@ export function readPeerTls(settings: Settings, listen: readonly ServerUrl[]): M
 
   // As in etcd, configured files have priority over created certificates.
   if (pair.certFile === undefined && settings.bool("peer-auto-tls")) {
-    warnOfRulesWithAutoTls(settings, "peer-auto-tls", peerRules);
     return { auto: true, ...ownValidity(settings), ...limits };
   }
   if (pair.certFile === undefined && secure !== undefined) {
@@ -57,9 +62,7 @@ export function readPeerTls(settings: Settings, listen: readonly ServerUrl[]): M
 
   const given = Object.entries(found).filter(([, value]) => value !== undefined);
   // A member that listens without TLS may still dial others with TLS, such as behind proxies.
-  const isNeeded =
-    given.length > 0 || /\b(https|wss|unixs):/.test(settings.text("initial-cluster"));
-  if (!isNeeded) return undefined;
+  if (given.length === 0 && !hasTlsUrl(settings, "initial-cluster")) return undefined;
 
   const skipAddressCheck = settings.bool("peer-skip-client-san-verification");
   return { ...Object.fromEntries(given), ...(skipAddressCheck && { skipAddressCheck }), ...limits };

@@ -9,7 +9,14 @@ import type { ServerSettings } from "../../server/host/settings.ts";
 import { resolveFlag, type ServerFlag, type ServerFlagTable } from "../flags/serverFlag.ts";
 import { parseLine, usageError } from "../flags/serverSyntax.ts";
 import { meansDefault, parseBool, parseInteger, splitCommaList } from "../flags/values.ts";
-import { readConfigFile } from "./configFile.ts";
+import {
+  asksForSomething,
+  clientFlags,
+  findIntendedRule,
+  peerFlags,
+  rulesOf,
+} from "./certificateRules.ts";
+import { fileKeyOf, readConfigFile } from "./configFile.ts";
 import { type FlagChoices, fileOnlySettings, serverFlags } from "./flags.ts";
 
 export interface SettingSources {
@@ -28,6 +35,8 @@ interface Setting {
   readonly source: string;
   /** The exact items, if a configuration file has listed them. */
   readonly items?: readonly string[] | undefined;
+  /** Whether `init` or `join` has chosen the value, and not the user. */
+  readonly isImplied?: boolean;
 }
 
 /** The values that the user has set, and warnings about them. */
@@ -55,6 +64,11 @@ export class Settings {
   isChanged(name: string): boolean {
     const given = this.#given.get(name);
     return given !== undefined && !meansDefault(this.flag(name), given.text);
+  }
+
+  /** Like `isChanged`, but false for a value that `init` or `join` has chosen. */
+  isRequested(name: string): boolean {
+    return this.isChanged(name) && !this.#given.get(name)?.isImplied;
   }
 
   text(name: string): string {
@@ -169,7 +183,7 @@ export class Settings {
 /** Range of Go's integers, signed or unsigned. */
 const anyInteger = [-(2 ** 63), 2 ** 64] as const;
 
-/** @throws {ConfigError} for an unknown flag or an unreadable file. */
+/** @throws {ConfigError} for an unknown flag, an unreadable file or an ignored restriction. */
 export function gatherSettings({ args, environment, readFile }: SettingSources): Settings {
   const settings = new Settings({ ...serverFlags, ...fileOnlySettings });
   const line = parseLine(args, serverFlags, (warning) => settings.warnings.push(warning));
@@ -179,38 +193,77 @@ export function gatherSettings({ args, environment, readFile }: SettingSources):
   if (path !== "") {
     settings.set("config-file", { text: path, source: "--config-file" });
     readFileAt(settings, path, readFile);
-    warnOfOthers(settings, line, variables);
+    checkOtherSources(settings, line, variables);
   } else {
     readEnvironment(settings, variables, line);
     readLine(settings, line);
   }
 
   settings.validate();
+  checkUnknownVariables(settings, variables);
   return settings;
 }
 
+/** @throws {ConfigError} for a variable that restricts access in other servers, but not here. */
+function checkUnknownVariables(settings: Settings, variables: readonly Variable[]): void {
+  for (const { name, text, flag } of variables) {
+    if (/^ETCD_ROOT_PASSWORD(_FILE)?$/.test(name)) {
+      throw new ConfigError(
+        `${name} does not enable authentication, unlike in Bitnami's image: remove it, and run "etcdctl user add root" and "etcdctl auth enable"`,
+      );
+    }
+    if (flag === undefined && asksForSomething(text)) {
+      requireRule(settings, name, findIntendedRule(name.slice("ETCD_".length)));
+    }
+  }
+}
+
+/** @param source is written like the rule `flag`, which it may have failed to set. */
+function requireRule(settings: Settings, source: string, flag: string | undefined): void {
+  if (flag === undefined || settings.isChanged(flag)) return;
+
+  const isFlag = flag in serverFlags && !settings.isSet("config-file");
+  const setting = isFlag ? `--${flag}` : `${fileKeyOf(flag)} in the configuration file`;
+  throw new ConfigError(
+    `${source} asks for a restriction, but has no effect: set ${setting} instead, or remove it`,
+  );
+}
+
 function readFileAt(settings: Settings, path: string, readFile: SettingSources["readFile"]): void {
-  const { given, warnings } = readConfigFile(path, readFile);
+  const { given, writtenKeys, warnings } = readConfigFile(path, readFile);
   for (const { flag, key, text, items } of given) {
     settings.set(flag, { text, items, source: `${key} in ${path}` });
   }
+  for (const key of writtenKeys) requireRule(settings, `${key} in ${path}`, findIntendedRule(key));
   settings.warnings.push(...warnings);
 }
 
+const restrictions = [...rulesOf(clientFlags), ...rulesOf(peerFlags), "host-whitelist"];
+
 /**
- * Warns that other sources are ignored if there is a configuration file, even for settings that it
- * does not contain. etcd does the same.
+ * As in etcd, a configuration file replaces the other sources, even for settings that it does not
+ * contain.
+ * @throws {ConfigError} if that would drop a restriction.
  */
-function warnOfOthers(
+function checkOtherSources(
   settings: Settings,
   line: ReadonlyMap<string, string>,
   variables: readonly Variable[],
 ): void {
-  const ignored = [...line.keys()]
-    .filter((name) => name !== "config-file")
-    .map((name) => `--${name}`);
-  for (const { name, flag } of variables) {
-    if (flag && flag !== "config-file") ignored.push(name);
+  const flags = [...line].map(([flag, text]) => ({ name: `--${flag}`, text, flag }));
+  const ignored: string[] = [];
+  for (const { name, text, flag } of [...flags, ...variables]) {
+    if (flag === undefined || flag === "config-file") continue;
+    ignored.push(name);
+    if (!restrictions.includes(flag) || text === "") continue;
+
+    const definition = settings.flag(flag);
+    const isInFile = meansDefault({ ...definition, fallback: settings.text(flag) }, text);
+    if (!isInFile && !meansDefault(definition, text)) {
+      throw new ConfigError(
+        `${name} restricts access, but is ignored beside --config-file: move it into the file as ${fileKeyOf(flag)}, or remove it`,
+      );
+    }
   }
 
   if (ignored.length > 0) {

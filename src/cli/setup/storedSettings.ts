@@ -54,7 +54,7 @@ export function applyStoredSettings(settings: Settings, stored: Flags, local: Lo
     if (contradicts(settings, flag, text)) {
       reject(flag, `${requirement} with its own certificates; remove this setting`);
     }
-    settings.set(flag, { text, source: `${flag} in ${file}` });
+    settings.set(flag, { text, source: `${flag} in ${file}`, isImplied: !settings.isSet(flag) });
   }
 
   const given = Object.keys(stored).filter((flag) => settings.isSet(flag));

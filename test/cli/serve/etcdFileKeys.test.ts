@@ -54,6 +54,7 @@ const fileWith = (lines: string) => ({
   args: ["--config-file=etcd.yml"],
   file: `listen-client-urls: https://127.0.0.1:2379
 advertise-client-urls: https://127.0.0.1:2379
+initial-advertise-peer-urls: https://127.0.0.1:2380
 client-transport-security:
   cert-file: a.crt
   key-file: a.key
@@ -121,7 +122,8 @@ test("an item of a list is one name, even if it contains a comma", () => {
 });
 
 test("restrictions under the names of etcd's Go fields are enforced or refused", () => {
-  assert.equal(clientRule("ClientTLSInfo: {CRLFile: a.crl}", "crlFile"), "a.crl");
+  const withCrl = "  trusted-ca-file: ca.crt\nClientTLSInfo: {CRLFile: a.crl}";
+  assert.equal(clientRule(withCrl, "crlFile"), "a.crl");
   assert.deepEqual(clientRule("ClientTLSInfo: {AllowedCN: 'a,b'}", "allowedCn"), ["a,b"]);
   assert.match(
     rejection(fileWith("  allowed-cn: [a]\nClientTLSInfo: {AllowedCN: b}")).message,
@@ -131,13 +133,4 @@ test("restrictions under the names of etcd's Go fields are enforced or refused",
     rejection(fileWith("PeerTLSInfo: {CipherSuites: [49195]}")).message,
     /restricts access.*use cipher-suites/,
   );
-});
-
-test("a restriction without effect, and a key that etcd does not know, are warnings", () => {
-  const { warnings } = configWith(
-    "client-cert-allowed-cn: a\npeer-transport-security: {auto-tls: true, allowed-cn: [a]}",
-  );
-
-  assert.match(warnings.join("\n"), /client-cert-allowed-cn is not a setting/);
-  assert.match(warnings.join("\n"), /allowed-cn in etcd.yml has no effect with --peer-auto-tls/);
 });

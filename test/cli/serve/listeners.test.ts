@@ -60,19 +60,13 @@ test("client listeners support several addresses, TLS, separate HTTP URLs and Un
   assert.equal(found.warnings.length, 2, "two client addresses are plain beside a certificate");
 });
 
-test("any certificate flag combined with plain HTTP URLs causes a warning", () => {
+test("a certificate combined with only plain HTTP URLs causes a warning", () => {
   const client = /^the scheme of client URL http:\/\/localhost:2379 is HTTP: /;
   const peer = /^the scheme of peer URL http:\/\/localhost:2380 is HTTP: /;
   const rows: readonly [args: readonly string[], url: RegExp, passedOver: RegExp][] = [
-    [["--client-cert-auth"], client, /: --client-cert-auth has no effect there$/],
-    [["--trusted-ca-file=a"], client, /: --trusted-ca-file has no effect there$/],
-    [["--client-crl-file=r"], client, /: --client-crl-file has no effect there$/],
-    [["--client-cert-allowed-hostname=h"], client, /: --client-cert-allowed-hostname has/],
     [["--cert-file=c"], client, /: it is served without the certificate$/],
     [["--key-file=k"], client, /: it is served without the certificate$/],
     [["--auto-tls"], client, /: it is served without the certificate$/],
-    [["--cert-file=c", "--key-file=k", "--client-cert-auth"], client, /certificate, and --client/],
-    [["--peer-client-cert-auth"], peer, /: it is served without --peer-client-cert-auth$/],
     [["--peer-cert-file=c", "--peer-key-file=k"], peer, /: it is served without --peer-cert-file$/],
   ];
 
@@ -138,8 +132,14 @@ test("peer TLS is configured by flags or by a file", () => {
   const https = ["--listen-peer-urls=https://127.0.0.1:1,http://127.0.0.1:2"];
   const pair = ["--peer-cert-file=c", "--peer-key-file=k"];
 
-  const found = config({ args: [...https, ...pair, "--peer-client-cert-auth"] });
-  assert.deepEqual(found.peerTls, { certFile: "c", keyFile: "k", clientCertAuth: true });
+  const rules = ["--peer-client-cert-auth", "--peer-trusted-ca-file=a"];
+  const found = config({ args: [...https, ...pair, ...rules] });
+  assert.deepEqual(found.peerTls, {
+    certFile: "c",
+    keyFile: "k",
+    trustedCaFile: "a",
+    clientCertAuth: true,
+  });
   assert.deepEqual(
     found.listenPeers.map(({ isTls }) => isTls),
     [true, false],
@@ -155,7 +155,8 @@ test("peer TLS is configured by flags or by a file", () => {
 
   assert.equal(config({}).peerTls, undefined);
 
-  const file = "peer-transport-security: {cert-file: c, key-file: k, trusted-ca-file: a}";
+  const file = `listen-peer-urls: https://127.0.0.1:1
+peer-transport-security: {cert-file: c, key-file: k, trusted-ca-file: a}`;
   assert.deepEqual(config({ args: ["--config-file=f"], file }).peerTls, {
     certFile: "c",
     keyFile: "k",

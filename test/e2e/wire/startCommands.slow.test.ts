@@ -223,7 +223,7 @@ tls-max-version: 'TLS1.3'
 `,
   },
   "a chart that hands over certificates for plain addresses": {
-    args: "--data-dir=DIR/etcd --client-cert-auth --trusted-ca-file=CA --peer-client-cert-auth --listen-client-urls=http://127.0.0.1:CLIENT --advertise-client-urls=http://127.0.0.1:CLIENT --listen-peer-urls=http://127.0.0.1:PEER --initial-advertise-peer-urls=http://127.0.0.1:PEER",
+    args: "--data-dir=DIR/etcd --cert-file=CERT --key-file=KEY --client-cert-auth=false --listen-client-urls=http://127.0.0.1:CLIENT --advertise-client-urls=http://127.0.0.1:CLIENT --listen-peer-urls=http://127.0.0.1:PEER --initial-advertise-peer-urls=http://127.0.0.1:PEER",
   },
   "a network's control plane, without JSON": {
     args: "--data-dir=DIR/etcd --name=mesh --client-cert-auth --trusted-ca-file=CA --cert-file=CERT --key-file=KEY --listen-client-urls=https://127.0.0.1:CLIENT --advertise-client-urls=https://127.0.0.1:CLIENT --initial-cluster-token=mesh --auto-compaction-retention=1 --enable-grpc-gateway=false --listen-metrics-urls=http://127.0.0.1:METRICS --listen-client-http-urls=http://127.0.0.1:MORE --listen-peer-urls=http://127.0.0.1:PEER --initial-advertise-peer-urls=http://127.0.0.1:PEER",

@@ -65,7 +65,7 @@ export async function startProcess(
     },
     async askForMembers(urls) {
       const keys = addressKeys(
-        `http://127.0.0.1:${joinerClient}`,
+        `https://127.0.0.1:${joinerClient}`,
         `https://127.0.0.1:${joinerPeer}`,
         urls,
       );

@@ -1,0 +1,64 @@
+// The settings that restrict the certificates of callers, and their spellings.
+
+import { parseBool } from "../flags/values.ts";
+
+/** The flags of one port. */
+export interface PortFlags {
+  readonly listen: string;
+  readonly certFile: string;
+  readonly autoTls: string;
+  readonly certAuth: string;
+  readonly caFile: string;
+  readonly crlFile: string;
+  readonly allowedHostname: string;
+  readonly allowedCn: string;
+}
+
+export const clientFlags: PortFlags = {
+  listen: "listen-client-urls",
+  certFile: "cert-file",
+  autoTls: "auto-tls",
+  certAuth: "client-cert-auth",
+  caFile: "trusted-ca-file",
+  crlFile: "client-crl-file",
+  allowedHostname: "client-cert-allowed-hostname",
+  allowedCn: "client-cert-allowed-cn",
+};
+
+export const peerFlags: PortFlags = {
+  listen: "listen-peer-urls",
+  certFile: "peer-cert-file",
+  autoTls: "peer-auto-tls",
+  certAuth: "peer-client-cert-auth",
+  caFile: "peer-trusted-ca-file",
+  crlFile: "peer-crl-file",
+  allowedHostname: "peer-cert-allowed-hostname",
+  allowedCn: "peer-cert-allowed-cn",
+};
+
+/** Each rule, with the end of the names under which etcd's releases and their users write it. */
+const spellings = [
+  ["certAuth", /clientcertauth$/],
+  ["caFile", /^(client|peer)?(trusted)?cafile$/],
+  ["crlFile", /crlfile$/],
+  ["allowedHostname", /allowedhostnames?$/],
+  ["allowedCn", /allowedcns?$/],
+] as const;
+
+export const rulesOf = (port: PortFlags): readonly string[] =>
+  spellings.map(([rule]) => port[rule]);
+
+/** A setting that is empty or false asks for nothing. */
+export const asksForSomething = (text: string): boolean => text !== "" && parseBool(text) !== false;
+
+/**
+ * Recognizes a rule that is misplaced, or written in another form, such as `ETCD_PEER_CA_FILE`.
+ * @param name a variable without its prefix, or a key after its sections.
+ * @returns the flag of the rule.
+ */
+export function findIntendedRule(name: string): string | undefined {
+  const lastPart = name.toLowerCase().replace(/^.*\.|[-_]/g, "");
+  const [rule] = spellings.find(([, pattern]) => pattern.test(lastPart)) ?? [];
+  const port = /peer/i.test(name) ? peerFlags : clientFlags;
+  return rule && port[rule];
+}
