@@ -10,6 +10,8 @@ export interface CertificateFields {
   readonly subject: Buffer;
   readonly issuer: Buffer;
   readonly signatureAlgorithm: string;
+  /** In hexadecimal DER, or "" without any. */
+  readonly signatureParameters: string;
   readonly isCa: boolean;
   /** The number of CAs that may follow below this one. */
   readonly pathLengthMax: number;
@@ -66,6 +68,9 @@ function parseFields(certificate: X509Certificate): CertificateFields {
     subject,
     issuer,
     signatureAlgorithm: body.signature.algorithm,
+    signatureParameters: Buffer.from(body.signature.parameters ?? new ArrayBuffer(0)).toString(
+      "hex",
+    ),
     // A root of version 1 cannot say that it is a CA.
     isCa: isVersion1 ? subject.equals(issuer) : constraints?.cA === true,
     pathLengthMax: constraints?.pathLenConstraint ?? Number.POSITIVE_INFINITY,

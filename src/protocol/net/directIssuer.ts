@@ -22,6 +22,17 @@ const tlsKeyUsages = ["digitalSignature", "keyEncipherment", "keyAgreement"];
 const signatureIds =
   /^(1\.2\.840\.113549\.1\.1\.1[123]|1\.2\.840\.10045\.4\.3\.[234]|1\.3\.101\.112)$/;
 
+const pssId = "1.2.840.113549.1.1.10";
+/** The parameters of RSA-PSS that Go accepts: MGF1 with the same hash, and a salt of that length. */
+const pssParameters = [
+  ["01", "20"],
+  ["02", "30"],
+  ["03", "40"],
+].map(([sha2Id, saltBytes]) => {
+  const hash = `30..06096086480165030402${sha2Id}(0500)?`;
+  return new RegExp(`^30..a0..${hash}a1..30..06092a864886f70d010108${hash}a2030201${saltBytes}$`);
+});
+
 /**
  * The caller must still check revocation, and names with `coversHost`.
  * @returns undefined if the certificate is accepted.
@@ -110,6 +121,9 @@ function checkCertificate(
     if (!permits(fields, purpose)) {
       return { reason: `its extended key usage lacks ${purpose}`, code: "INVALID_PURPOSE" };
     }
+    // Go ignores the key usage, and some CAs issue client certificates without one for TLS.
+    if (purpose === "clientAuth") return undefined;
+
     const { keyUsages = tlsKeyUsages } = fields;
     if (keyUsages.some((usage) => tlsKeyUsages.includes(usage))) return undefined;
     return { reason: "its key usage lacks digitalSignature" };
@@ -124,7 +138,7 @@ function checkSigners(
   casBelow: number,
 ): CertificateFault | undefined {
   return checkFields("it", certificate, (fields) => {
-    if (!signatureIds.test(fields.signatureAlgorithm)) {
+    if (!hasSupportedSignature(fields)) {
       return { reason: `it has the unsupported signature algorithm ${fields.signatureAlgorithm}` };
     }
 
@@ -142,6 +156,11 @@ function checkSigners(
     );
     return faults.includes(undefined) ? undefined : (faults[0] ?? {});
   });
+}
+
+function hasSupportedSignature(fields: CertificateFields): boolean {
+  if (fields.signatureAlgorithm !== pssId) return signatureIds.test(fields.signatureAlgorithm);
+  return pssParameters.some((pattern) => pattern.test(fields.signatureParameters));
 }
 
 function checkAuthority(

@@ -17,6 +17,7 @@ import {
   checkDirectIssuer,
   checkEachLink,
   describeFault,
+  isValidNow,
 } from "./directIssuer.ts";
 import { coversHost } from "./hostNames.ts";
 import { readUnverifiedCertificate } from "./peerCertificate.ts";
@@ -46,12 +47,21 @@ export function secureStream(
   let fault: CertificateFault | undefined;
   let dates = "";
 
+  const anchors = process.versions.deno === undefined ? undefined : listValidIssuers(tls);
+  // An empty list would select the runtime's own CAs.
+  if (anchors?.length === 0) {
+    return Promise.reject(
+      new Error("unable to verify the certificate: no trusted CA is valid now"),
+    );
+  }
+
   const secure = connect({
     host,
     ...(!isIP(host) && { servername: host }),
     checkServerIdentity: (name, certificate) =>
       hasPassedSecondCheck ? checkAltNames(name, certificate) : checkHost(name, certificate, tls),
     ...tls,
+    ...(anchors && { ca: anchors.map(String) }),
     socket,
   });
 
@@ -91,6 +101,15 @@ export function secureStream(
       reject(error);
     });
   });
+}
+
+/**
+ * Deno does not check the dates of a trusted CA.
+ * @returns undefined unless the option `ca` decides.
+ */
+function listValidIssuers(tls: OutgoingTls): readonly X509Certificate[] | undefined {
+  if (!tls.ca || tls.secureContext || tls.rejectUnauthorized === false) return undefined;
+  return certificatesIn(tls.ca).filter(isValidNow);
 }
 
 /** Node's rules, which also accept a common name, and then Go's. */

@@ -1,5 +1,6 @@
 // Encodes certificates byte by byte, so that tests can make those that no library would issue.
 import {
+  constants,
   generateKeyPairSync,
   type KeyPairKeyObjectResult,
   sign,
@@ -56,6 +57,8 @@ export interface Draft {
   key: KeyPairKeyObjectResult;
   signer: KeyPairKeyObjectResult;
   hash: "sha1" | "sha224" | "sha256" | "sha384";
+  /** If set, an RSA signer uses RSA-PSS, with a salt of this length. */
+  saltBytes?: number;
   /** By any name, so that a change can replace or remove one. */
   extensions: Record<string, Buffer | undefined>;
 }
@@ -63,8 +66,26 @@ export interface Draft {
 const rsaIds = { sha1: "05", sha224: "0e", sha256: "0b", sha384: "0c" };
 const ecdsaIds = { sha1: "01", sha224: "0301", sha256: "0302", sha384: "0303" };
 
-function encodeAlgorithm({ signer, hash }: Draft): Buffer {
+const hashIds = {
+  sha1: "2b0e03021a",
+  sha224: "608648016503040204",
+  sha256: "608648016503040201",
+  sha384: "608648016503040202",
+};
+
+function encodePss(hash: Draft["hash"], saltBytes: number): Buffer {
+  const hashAlgorithm = sequence(oid(hashIds[hash]), der(5));
+  const parameters = sequence(
+    der(0xa0, hashAlgorithm),
+    der(0xa1, sequence(oid("2a864886f70d010108"), hashAlgorithm)),
+    der(0xa2, der(2, Buffer.of(saltBytes))),
+  );
+  return sequence(oid("2a864886f70d01010a"), parameters);
+}
+
+function encodeAlgorithm({ signer, hash, saltBytes }: Draft): Buffer {
   const type = signer.publicKey.asymmetricKeyType;
+  if (type === "rsa" && saltBytes !== undefined) return encodePss(hash, saltBytes);
   if (type === "rsa") return sequence(oid(`2a864886f70d0101${rsaIds[hash]}`), der(5));
   if (type === "ec") return sequence(oid(`2a8648ce3d04${ecdsaIds[hash]}`));
   return sequence(oid(type === "ed25519" ? "2b6570" : "2b6571"));
@@ -93,10 +114,14 @@ export function encodeCertificate(draft: Draft): X509Certificate {
   );
 
   const { privateKey } = draft.signer;
-  const signature = sign(
-    privateKey.asymmetricKeyType?.startsWith("ed") ? null : draft.hash,
-    body,
-    privateKey,
-  );
+  const pss = privateKey.asymmetricKeyType === "rsa" &&
+    draft.saltBytes !== undefined && {
+      padding: constants.RSA_PKCS1_PSS_PADDING,
+      saltLength: draft.saltBytes,
+    };
+  const signature = sign(privateKey.asymmetricKeyType?.startsWith("ed") ? null : draft.hash, body, {
+    key: privateKey,
+    ...pss,
+  });
   return new X509Certificate(sequence(body, algorithm, der(3, hex("00"), signature)));
 }

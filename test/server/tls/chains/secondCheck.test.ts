@@ -63,7 +63,6 @@ test("the second check names the fault of a certificate that a trusted CA has si
     ["leaf: expired", /has.expired/i],
     ["ca: expired", /the CA has expired/],
     ["leaf: only codeSigning", /extended key usage (lacks|must include)|certificate purpose/],
-    ["leaf: only cRLSign", /its key usage lacks/],
     ["ca: only codeSigning", /the CA's extended key usage lacks/],
     ["ca: CA:false", /lack CA:true/],
     ["ca: only cRLSign", /lacks keyCertSign/],
@@ -81,8 +80,29 @@ test("the second check names the fault of a certificate that a trusted CA has si
   }
 });
 
+test("a caller needs no key usage for TLS, but a server does", async () => {
+  for (const usage of ["leaf: only nonRepudiation", "leaf: only cRLSign"]) {
+    assert.equal(await callWith(buildChain(usage)), undefined, usage);
+    assert.match(`${await dialChain(buildChain(usage))}`, /its key usage lacks/, usage);
+  }
+});
+
+test("the second check accepts RSA-PSS only with the parameters that Go accepts", async () => {
+  const callSignedWith = (...changes: string[]): Promise<string | undefined> =>
+    callWith(buildChain("ca: RSA", "leaf: only keyEncipherment", ...changes));
+
+  assert.equal(await callSignedWith("leaf: RSA-PSS"), undefined);
+  assert.equal(await callSignedWith("leaf: RSA-PSS with a long salt", "leaf: SHA-384"), undefined);
+  assert.match(`${await callSignedWith("leaf: RSA-PSS with a long salt")}`, /signature algorithm/);
+  assert.match(`${await callSignedWith("leaf: RSA-PSS", "leaf: SHA-224")}`, /signature algorithm/);
+});
+
 test("a key usage or a type that Go ignores hides no other fault of a caller", async () => {
-  for (const ignored of ["type for servers", "leaf: only keyEncipherment"]) {
+  for (const ignored of [
+    "type for servers",
+    "leaf: only keyEncipherment",
+    "leaf: only nonRepudiation",
+  ]) {
     for (const fault of ["leaf: unknown critical extension", "ca: permits another name"]) {
       assert.match(`${await callWith(buildChain(ignored, fault))}`, /^failed to verify/, fault);
     }
@@ -126,6 +146,16 @@ test("revocation is still checked after the second check, except for a root", as
   assert.equal(await callWith(chain, policy, "01"), "revoked");
   assert.equal(await callWith(chain, policy, "02"), "revoked");
   assert.equal(await callWith(chain, policy, "03"), undefined);
+});
+
+test("under Deno, which ignores the dates of a CA, it receives only those that are valid", async (t) => {
+  Reflect.set(process.versions, "deno", "2.0.0");
+  t.after(() => Reflect.deleteProperty(process.versions, "deno"));
+
+  assert.equal(await dialChain(buildChain()), undefined);
+  for (const change of ["ca: expired", "ca: not yet valid"]) {
+    assert.match(`${await dialChain(buildChain(change))}`, /no trusted CA is valid now/);
+  }
 });
 
 test("a client's own revocation lists or TLS context disable the second check", async () => {
