@@ -212,6 +212,7 @@ export interface MemberService {
     | "growthBy"
     | "prepare"
     | "passwordRevision"
+    | "mayHaveRevokedTokens"
   >;
   /** The caller's permissions in the current state. */
   readonly access: Access;

@@ -142,7 +142,7 @@ test("the role root has full access, whichever permissions are stored", async ()
   assert.equal(await run("role get root"), `Role root\nKV Read:\n${all}KV Write:\n${all}`);
 });
 
-test("user passwd explains how a user who was created without a password gets one", async () => {
+test("user passwd explains how to log in with the roles of a user without a password", async () => {
   await run("user add app --no-password");
   await run("role add app");
   await run("user grant-role app app");
@@ -159,6 +159,7 @@ test("user passwd explains how a user who was created without a password gets on
 
   const steps = [...own.stderr.matchAll(/^ {2}quorlet (.*) --endpoints=\S+$/gm)];
   for (const [, step = ""] of steps) await run(step, { input: "first\nfirst\n" });
-  assert.equal(await run(line, { tool: "quorlet", input }), "Password updated\n");
-  assert.equal(await run("user get app"), "User: app\nRoles: app\n");
+  const forOther = "user passwd app-login --interactive=false";
+  assert.equal(await run(forOther, { tool: "quorlet", input }), "Password updated\n");
+  assert.equal(await run("user get app-login"), "User: app-login\nRoles: app\n");
 });

@@ -51,6 +51,7 @@ export interface AuthOptions {
    * still use leases and read the status, which health checks of existing deployments rely on.
    */
   readonly requiresKnownUser?: boolean;
+  readonly revokeUser?: AuthParts["revokeUser"];
   readonly log?: Log;
   readonly userLimits?: UserLimits | undefined;
   readonly passwords?: Passwords;
@@ -80,12 +81,13 @@ export function bindMethods(
     log,
     userLimits,
     requiresKnownUser = false,
+    revokeUser,
     reportedVersion = defaultEtcdVersion,
   }: MethodOptions = {},
 ): BoundMethods {
   // All calls of a member run in one thread and copy their responses, so they can share a writer.
   const writer = new Writer();
-  const auth = { passwords, tokens: createTokens(member) };
+  const auth = { passwords, tokens: createTokens(member), revokeUser };
   const findUserName = (call: CallMetadata): string => identifyUser(call, member, auth.tokens);
   const observers = new CallObservers(member, findUserName);
 
@@ -187,7 +189,7 @@ function bindHandlers(member: MemberService, shared: SharedParts): MethodTable {
     "/etcdserverpb.Auth/UserAdd": auth.userAdd,
     "/etcdserverpb.Auth/UserGet": auth.userGet,
     "/etcdserverpb.Auth/UserList": auth.userList,
-    "/etcdserverpb.Auth/UserDelete": auth.change(AuthAction.userDelete),
+    "/etcdserverpb.Auth/UserDelete": auth.userDelete,
     "/etcdserverpb.Auth/UserChangePassword": auth.userChangePassword,
     "/etcdserverpb.Auth/UserGrantRole": auth.change(AuthAction.userGrant),
     "/etcdserverpb.Auth/UserRevokeRole": auth.change(AuthAction.userRevoke),

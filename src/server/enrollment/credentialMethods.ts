@@ -6,6 +6,7 @@ import { utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
 import { type CredentialsMethod, credentialsPath } from "../../protocol/credentials.ts";
+import { errDeletionIncomplete, type RevokeUser } from "../api/auth/auth.ts";
 import type { MethodTable, UnaryCall, UnaryMethod } from "../api/call.ts";
 import { remoteCertificate, remoteFields } from "../tls/remoteCertificate.ts";
 import { familyOf } from "./clientCertificate.ts";
@@ -54,7 +55,7 @@ export class CredentialMethods {
     const { issuer, controller } = this.#parts;
     const asRoot = (handler: Handler): UnaryMethod =>
       this.#method(this.#others, (caller, request) => {
-        checkRoot(member, true);
+        checkRoot(member);
         return handler(caller, request);
       });
 
@@ -62,11 +63,9 @@ export class CredentialMethods {
       Authorities: (call) => this.#respond(call, async () => issuer.authorities()),
       Renew: this.#method(this.#renewals, (caller, request) => issuer.renew(caller, request)),
       Issue: asRoot((caller, request) => issuer.issue(caller, request)),
-      List: this.#method(this.#others, (_, { name }) => {
-        // `user add` and `user delete` ask for one name, also before authentication is enabled.
-        checkRoot(member, typeof name !== "string");
-        return typeof name === "string" ? controller.listForUser(name) : controller.list();
-      }),
+      List: asRoot((_, { name }) =>
+        typeof name === "string" ? controller.listForUser(name) : controller.list(),
+      ),
       Revoke: asRoot((_, request) => controller.revoke(textField(request, "target"))),
     };
 
@@ -75,6 +74,13 @@ export class CredentialMethods {
     );
     return { unary: new Map(unary), stream: new Map() };
   };
+
+  readonly revokeUser: RevokeUser = (name, deleteUser) =>
+    this.#parts.controller.revokeUser(name, deleteUser).catch((error: unknown) => {
+      const isRefused = error instanceof EnrollmentError && error.status === Status.conflict;
+      if (isRefused) throw new EtcdError(StatusCode.failedPrecondition, error.message);
+      throw errDeletionIncomplete(errorReason(error));
+    });
 
   /** The handler runs when this member knows the current users and roles. */
   #method(queue: RequestQueue, handler: Handler): UnaryMethod {
@@ -126,9 +132,9 @@ export class CredentialMethods {
   }
 }
 
-function checkRoot(member: MemberService, needsAuthentication: boolean): void {
+function checkRoot(member: MemberService): void {
   // Without authentication, every client has root's rights, and could obtain any name.
-  if (needsAuthentication && !member.auth.isEnabled) {
+  if (!member.auth.isEnabled) {
     const message =
       "authentication must be enabled to manage certificates remotely: enable it, or use --data-dir on a member's host";
     throw new EnrollmentError(Status.conflict, message);

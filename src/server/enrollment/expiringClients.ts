@@ -1,7 +1,7 @@
 // Finds the users that lose access soon, because a certificate expires or its CA is retired.
 import type { AuthState } from "../../state/auth/authState.ts";
 import { familyOf } from "./clientCertificate.ts";
-import { type CertificateRecord, Phase, type TrustState } from "./trustState.ts";
+import { type CertificateRecord, markRevokedNames, Phase, type TrustState } from "./trustState.ts";
 
 const warningMsMax = 30 * 86_400_000;
 /** A shorter lifetime is deliberate, so its end causes no warning. */
@@ -14,10 +14,11 @@ export type ExpiringClient = Pick<CertificateRecord, "name" | "expiresMs">;
 
 /** Returns the earliest expiry first. An expired certificate counts for as long as it is listed. */
 export function expiringClients(
-  state: TrustState,
+  stored: TrustState,
   { isEnabled, users }: Pick<AuthState, "isEnabled" | "users">,
   nowMs: number,
 ): readonly ExpiringClient[] {
+  const state = { ...stored, certificates: markRevokedNames(stored) };
   const newest = new Map<string, CertificateRecord>();
   for (const record of state.certificates) {
     const { name, revoked, expiresMs } = record;

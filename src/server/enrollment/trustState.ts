@@ -93,6 +93,21 @@ export function issueTimeMs({ names }: TrustState, name: string): number {
   return Math.max(Date.now(), (names.find((one) => one.name === name)?.untilMs ?? 0) + 1000);
 }
 
+/** Without terms, a certificate was issued before any revocation that this release makes. */
+export const listedIssueMs = ({ expiresMs, terms }: CertificateRecord): number =>
+  terms === undefined ? 0 : expiresMs - terms.lifetimeMs;
+
+/**
+ * Marks the certificates that only their name's revocation rejects. The result is for display: a
+ * stored mark would also revoke the certificates that were issued with them.
+ */
+export function markRevokedNames({ certificates, names }: TrustState): CertificateRecord[] {
+  const ends = new Map(names.map(({ name, untilMs }) => [name, untilMs]));
+  return certificates.map((one) =>
+    listedIssueMs(one) <= (ends.get(one.name) ?? -Infinity) ? { ...one, revoked: true } : one,
+  );
+}
+
 export const revokedFamilies = (records: readonly CertificateRecord[]): ReadonlySet<string> =>
   new Set(records.flatMap(({ serial, revoked }) => (revoked ? [familyOf(serial)] : [])));
 

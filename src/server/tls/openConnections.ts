@@ -34,11 +34,11 @@ export class OpenConnections {
    * Closes the connections that the rule now rejects, and with them their streams.
    * @returns how many it closed.
    */
-  async recheck(): Promise<number> {
+  async recheck(isSpared?: (certificate: X509Certificate) => boolean): Promise<number> {
     let closed = 0;
     for (const [at, socket] of [...this.#sockets.keys()].entries()) {
       const certificate = socket.destroyed ? undefined : remoteCertificate(socket);
-      if (certificate !== undefined && this.#rule(certificate) !== undefined) {
+      if (certificate && !isSpared?.(certificate) && this.#rule(certificate) !== undefined) {
         socket.destroy();
         closed++;
       }

@@ -141,7 +141,7 @@ test("no certificate is written that a revocation with a wrong clock would make 
   await assert.rejects(runSetup("credentials", args), /would not be valid before/);
 });
 
-test("the certificate of a deleted user is rejected by every method and on open streams", async () => {
+test("deleting a user ends its streams, and every method rejects a certificate without a user", async () => {
   const root = grpcClient(issue("root"));
   const leaver = grpcClient(issue("leaver"));
   const call = async (
@@ -169,9 +169,9 @@ test("the certificate of a deleted user is rejected by every method and on open 
   assert.equal((await keepAlive.next()).kind, "ok");
 
   await call(root, "Auth/UserDelete", "AuthUserDelete", { name: "leaver" });
-  keepAlive.send(renewal);
   assert.equal((await keepAlive.next()).kind, "error");
 
+  const nobody = grpcClient(issue("leaver"));
   for (const [path, type, fields] of [
     ["KV/Range", "Range", { key: Buffer.from("k") }],
     ["KV/Txn", "Txn", {}],
@@ -184,7 +184,7 @@ test("the certificate of a deleted user is rejected by every method and on open 
     ["Maintenance/Alarm", "Alarm", {}],
     ["Auth/AuthStatus", "AuthStatus", {}],
   ] as const) {
-    assert.equal(await call(leaver, path, type, fields), "etcdserver: permission denied", path);
+    assert.equal(await call(nobody, path, type, fields), "etcdserver: permission denied", path);
   }
 });
 

@@ -106,9 +106,9 @@ async function unlisted(
 }
 
 /** @returns the warnings. */
-async function quorlet(line: string, { isTerminal = false } = {}): Promise<string> {
+async function quorlet(line: string): Promise<string> {
   const args = [...line.split(" "), atMember, "--command-timeout=60s"];
-  const { code, stderr } = await ownCtl({ tool: "quorlet", args, isTerminal });
+  const { code, stderr } = await ownCtl({ tool: "quorlet", args });
   assert.equal(code, 0, stderr);
   return stderr;
 }
@@ -172,20 +172,6 @@ test("the daemon runs a command that is due after a restart, and updates the end
   await retryTransient(async () => assert.equal(files.endpoints, endpoints), "the endpoints");
   await restarted.stop();
   assert.doesNotMatch(restarted.output, /reloaded/);
-});
-
-test("user add and user delete print the command that revokes the name's certificates", async () => {
-  assert.equal(await quorlet("user add alex --no-password"), "");
-  await issue("alex", atMember);
-  assert.equal(await quorlet("user delete alex"), "", "a script sees no warning");
-
-  const warning = /still valid.*\n.*quorlet credentials revoke alex --data-dir=/;
-  assert.match(await quorlet("user add alex --no-password"), warning);
-  assert.match(await quorlet("user delete alex", { isTerminal: true }), warning);
-
-  await credentials("revoke", "alex", atMember);
-  assert.equal(await quorlet("user add alex --no-password"), "");
-  assert.equal(await quorlet("user delete alex", { isTerminal: true }), "");
 });
 
 test("a certificate that was meant to end is not renewed", async () => {
@@ -289,7 +275,8 @@ test("with authentication, only root does, and a deleted user cannot renew", asy
   await assert.rejects(issue("admin", ...as(temporary)), /not renewable/);
 
   await quorlet("user delete leaver");
-  await assert.rejects(renew(leaver), /no user is named "leaver"/);
+  assert.equal(await isRevoked(leaver), true);
+  await assert.rejects(renew(await issue("leaver", atMember)), /no user is named "leaver"/);
 
   await renew(app);
   const output = await credentials("revoke", "admin", ...as(await issue("root", atMember)));

@@ -5,7 +5,6 @@ import { badArguments, Failure, onlyArgument } from "../../../admin/failure.ts";
 import type { CommandText } from "../../../admin/text/commandText.ts";
 import { parsed } from "../../../client/kv/results.ts";
 import { decodeUserGetResponse } from "../../../protocol/proto/authCodec.ts";
-import { certificateWarning } from "../../certificateWarning.ts";
 import { command } from "../../command.ts";
 import type { CommandIo } from "../../environment.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
@@ -44,9 +43,6 @@ export const add = command(addFlags, async ({ flags, words, io, ...call }) => {
 
   const options = { no_password: noPassword };
   await changeAuth(call, "UserAdd", { name, password, options }, `User ${name} created`);
-
-  const warning = await certificateWarning({ ...call, io }, name, "now identify this user");
-  if (warning !== undefined) io.writeError(warning);
 });
 
 export const passwd = command(passwordFlags, async ({ flags, words, io, ...call }) => {
@@ -67,21 +63,16 @@ export const passwd = command(passwordFlags, async ({ flags, words, io, ...call 
 });
 
 function explainNoPassword(name: string, roles: readonly string[], format: CommandText): string {
-  // The user root cannot be deleted while authentication is enabled.
-  const isRoot = name === "root";
-  const user = isRoot ? "admin" : name;
+  // Creating the user again would revoke its certificates.
+  const user = name === "root" ? "admin" : `${name}-login`;
   const steps = [
-    ...(isRoot ? [] : [format("user delete", user)]),
     format("user add", user),
     ...roles.map((role) => format("user grant-role", user, role)),
   ];
 
-  const remedy = isRoot
-    ? "To log in with a password, create another user with the same roles:"
-    : "To log in with a password, create the user again. Its certificates stay valid,\nbut their requests are rejected until the last step:";
   return [
     `no password is set, because the user ${name} was created without one.`,
-    remedy,
+    "To log in with a password, create another user with the same roles:",
     ...steps.map((step) => `  ${step}`),
   ].join("\n");
 }
@@ -107,13 +98,7 @@ async function readPassword(name: string, isInteractive: boolean, io: CommandIo)
 
 export const remove = command({}, async ({ words, ...call }) => {
   const name = onlyArgument(words, "user delete command requires user name as its argument");
-  // Scripts compare the whole output, and `user add` warns before the certificates matter again.
-  // The lookup comes first, because afterwards the caller's own user may no longer exist.
-  const warning = call.io.isTerminal
-    ? await certificateWarning(call, name, "would identify a new user of that name")
-    : undefined;
   await changeAuth(call, "UserDelete", { name }, `User ${name} deleted`);
-  if (warning !== undefined) call.io.writeError(warning);
 });
 
 const getFlags = {

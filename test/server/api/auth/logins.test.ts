@@ -164,7 +164,8 @@ test("only the current password of a user is accepted", () => {
   for (const { method, fields, passwords } of [
     { method: "UserAdd", fields: { name: "1", password: "a", hashedPassword }, passwords: ["a"] },
     { method: "UserAdd", fields: { name: "2", hashedPassword }, passwords: ["b"] },
-    { method: "UserAdd", fields: { name: "3" }, passwords: [""] },
+    { method: "UserAdd", fields: { name: "3" }, passwords: [] },
+    { method: "UserAdd", fields: { name: "5", hashedPassword: btoa(hashOf("")) }, passwords: [] },
     {
       method: "UserAdd",
       fields: { name: "4", password: "a", options: { no_password: true } },
@@ -186,6 +187,11 @@ test("only the current password of a user is accepted", () => {
 
   assert.match(logIn("4").result, /no password/);
   assert.equal(logIn("root", "wrong", () => errTooManyRequests).result, errTooManyRequests.message);
+});
+
+test("a password of NUL bytes, which bcrypt takes for the empty one, is never checked", () => {
+  const { logIn } = start("simple");
+  assert.match(logIn("ann", "\0", () => assert.fail("checked")).result, /authentication failed/);
 });
 
 test("a password is checked again if users change during the check, at most ten times", () => {
@@ -228,6 +234,27 @@ test("a change that is rejected when it is applied is reported as rejected", () 
   cluster.settle();
 
   assert.match(`${calls.map(({ result }) => result)}`, /^ok,.*already exists$/);
+});
+
+test("a JWT whose revision is ahead reads nothing, and does not outlive a password", () => {
+  const { send, change, get } = start("jwt");
+  const ahead = { token: "" };
+  new JwtTokens({
+    ttlSec,
+    nowMs: () => 1e6,
+    method: "HS256",
+    privateKey: Buffer.from("secret"),
+  }).issue("root", 1_000, {
+    onToken: (token) => Object.assign(ahead, { token }),
+    onRejected: (error) => assert.fail(error),
+  });
+
+  assert.match(get(ahead), /invalid auth token/);
+  assert.match(`${send(ahead, "Auth/UserAdd", { name: "eve" }).result}`, /invalid auth token/);
+  assert.equal(send(ahead, "KV/Put", { key: "k" }).result, "ok");
+
+  change("UserChangePassword", { name: "root", password: "new" });
+  assert.match(`${send(ahead, "KV/Put", { key: "k" }).result}`, /invalid auth token/);
 });
 
 const keepAlive = "Lease/LeaseKeepAlive";
