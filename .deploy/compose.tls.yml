@@ -1,6 +1,7 @@
 # A cluster with mutual TLS on one machine: docker compose --file .deploy/compose.tls.yml up
 # For five members, set QUORLET_SIZE=5 and add --profile five.
-# QUORLET_PRODUCTION=true enables authentication, and sets a retention and a storage quota.
+# QUORLET_PRODUCTION=true enables authentication, which `credentials --prefix` needs, and sets a
+# retention and a storage quota.
 name: quorlet-tls
 
 x-member: &member

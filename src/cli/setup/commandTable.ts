@@ -132,7 +132,10 @@ export const setupCommands = {
         "",
         "addresses to list in that directory, instead of the members' URLs",
       ),
-      prefix: flag("", "also create the user, with a role that can read and write these keys"),
+      prefix: flag(
+        "",
+        "also create the user, with a role that can read and write these keys; needs authentication",
+      ),
       ttl: flag("8760h", "lifetime of the certificate"),
       renewable: flag(true, "whether credentials renew can extend the access beyond --ttl"),
     },

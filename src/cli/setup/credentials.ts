@@ -4,6 +4,7 @@ import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { StartError } from "../../base/startError.ts";
 import { escapeControls } from "../../base/text/controlCharacters.ts";
+import { shellWord } from "../../base/text/shellWord.ts";
 import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
 import { hostsFor, isClientName } from "../../server/enrollment/clientCertificate.ts";
 import { computeFingerprint } from "../../server/enrollment/pkiDirectory.ts";
@@ -17,6 +18,7 @@ import { isHttpsUrl } from "../../setup/joinToken.ts";
 import { LocalMember, voterUrls } from "../../setup/localMember.ts";
 import { readTextFile } from "../../storage/jsonFile.ts";
 import { usageError } from "../flags/serverSyntax.ts";
+import { ownName } from "../output/printedCommand.ts";
 import { printWarning } from "../serve/print.ts";
 import { printVariables } from "./loginVariables.ts";
 import { isRemote, withLocal, withRemote } from "./remoteAccess.ts";
@@ -99,11 +101,32 @@ function chosenEndpoints({ given }: SetupLine): string | undefined {
   );
 }
 
-async function grant(remote: RemoteCredentials, name: string, prefix: string): Promise<void> {
+/** @param dataDir the member's directory, if it is on this host. */
+function authDisabledError(dataDir: string | undefined): StartError {
+  const place = dataDir === undefined ? " on a member's host" : "";
+  const flag = `--data-dir ${shellWord(dataDir ?? "DIR")}`;
+  const steps = ["user add root --no-password", "user grant-role root root", "auth enable"];
+  const lines = [
+    "--prefix cannot restrict a certificate while authentication is off, so none was issued.",
+    `To enable it, which locks out clients that have no user, run${place}:`,
+    ...steps.map((step) => `  ${ownName(process.env)} ${step} ${flag}`),
+    "For a certificate with full access, omit --prefix.",
+  ];
+  return new StartError(lines.join("\n"));
+}
+
+async function grant(
+  remote: RemoteCredentials,
+  name: string,
+  prefix: string,
+  dataDir?: string,
+): Promise<void> {
   // Standard output has only the variables, for `eval`.
   const report = (text: string): void => {
     process.stderr.write(`${escapeControls(text)}\n`);
   };
+
+  if (!(await remote.provisioner(report).isAuthEnabled())) throw authDisabledError(dataDir);
 
   const hasCertificates = listOf((await remote.call("List", { name })).certificates)
     .map(fieldsOf)
@@ -136,7 +159,9 @@ async function issueLocally(
   await local.localUrl();
   const { pki } = local;
   checkReplaceable(files, name, (fingerprint) => pki.hasHadAuthority(fingerprint));
-  if (prefix) await withLocal(local.dataDir, (remote) => grant(remote, name, prefix));
+  if (prefix) {
+    await withLocal(local.dataDir, (remote) => grant(remote, name, prefix, local.dataDir));
+  }
 
   const { rotation } = pki.readTrust();
   const pair = pki.issueClientCertificate(name, ttlMs, hostsFor({ isRenewable, origins: [] }));

@@ -7,7 +7,7 @@ import { isLoopback } from "../../base/loopback.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
 import { listenOn } from "../../protocol/net/listen.ts";
 import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
-import { errorReason } from "../../server/enrollment/protocol.ts";
+import { errorReason, fieldsOf, type Json, listOf } from "../../server/enrollment/protocol.ts";
 import { parseHost } from "../../setup/hostName.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
 import { findHostMember } from "../connection/target.ts";
@@ -39,10 +39,15 @@ export async function nextSteps(
     !line.settings.isSet("data-dir") && (await findHostMember(new Map(), process.env));
   const dataDirFlag = isFound ? "" : ` --data-dir ${shellWord(local.dataDir)}`;
   const create = `To add a member, create a token:\n  ${quorlet} token create${dataDirFlag}`;
-  const connect = `To connect a client:\n  ${quorlet} credentials NAME --prefix PREFIX${dataDirFlag} --out DIR`;
+
+  const { members, isAuthEnabled } = await local.request("members").catch((): Json => ({}));
+  const connect = isAuthEnabled
+    ? `To connect a client:\n  ${quorlet} credentials NAME --prefix PREFIX${dataDirFlag} --out DIR`
+    : `To connect a client, with full access:\n  ${quorlet} credentials NAME${dataDirFlag} --out DIR`;
 
   const isTerminal = process.stdout.isTTY;
-  const isComplete = isTerminal && (await voterCount(local)) >= votersMin;
+  const voters = listOf(members).filter((one) => !fieldsOf(one).isLearner);
+  const isComplete = isTerminal && voters.length >= votersMin;
   const reusableToken = isTerminal && !isComplete ? usedToken : undefined;
   const token = tokenMs > 0 ? await createToken(local, tokenMs) : reusableToken;
   const add = token === undefined ? create : await joinStep(local, line, token);
@@ -50,11 +55,6 @@ export async function nextSteps(
   if (!isTerminal) return `${add}\n${connect}`;
   const list = `To list the members:\n  ${quorlet} member list${dataDirFlag}`;
   return (isComplete ? [add, connect, list] : [connect, add]).join("\n\n");
-}
-
-async function voterCount(local: LocalMember): Promise<number> {
-  const { members } = await local.request("members").catch(() => ({ members: [] }));
-  return Array.isArray(members) ? members.filter(({ isLearner }) => !isLearner).length : 0;
 }
 
 function createToken(local: LocalMember, tokenMs: number): Promise<string | undefined> {

@@ -30,13 +30,17 @@ export class Provisioner {
     this.#report = report;
   }
 
+  async isAuthEnabled(): Promise<boolean> {
+    return (await this.#auth("AuthStatus")).flag("enabled");
+  }
+
   /**
    * @param beforeAuth is called before authentication is enabled, with the users that have access.
    */
   async prepareProduction(
     beforeAuth: (users: ReadonlySet<string>) => Promise<void>,
   ): Promise<void> {
-    if (!(await this.#auth("AuthStatus")).flag("enabled")) {
+    if (!(await this.isAuthEnabled())) {
       if (!(await this.#hasRole("root"))) await this.#auth("RoleAdd", { name: "root" });
       await this.#addUserWithRole("root");
       await beforeAuth(await this.#usersWithAccess());
@@ -99,9 +103,6 @@ export class Provisioner {
       this.#report("Warning: this user also has other permissions; see user get --detail.");
     }
     await this.#warnOfOverlaps(name, prefix);
-    if (!(await this.#auth("AuthStatus")).flag("enabled")) {
-      this.#report("Warning: authentication is off, so every certificate has full access.");
-    }
     return !roles.includes(name);
   }
 

@@ -129,21 +129,24 @@ test("a production cluster gives an application access with one command", async 
     await reports(/No backup is following/);
   });
 
-  await t.test(
-    "credentials warns of earlier certificates, and without authentication",
-    async () => {
-      const doctor = async (): Promise<string> =>
-        (await ownCtl({ tool: "quorlet", args: ["doctor", "--data-dir", host.dataDir] })).stdout;
-      assert.doesNotMatch(await doctor(), /Authentication is off/);
+  await t.test("credentials warns that earlier certificates gain the access too", async () => {
+    await succeeds(host.quorlet(["credentials", "early", "--out", join(folder, "first")]));
+    assert.match(await succeeds(issue("early", "/early/")), /earlier certificates/);
+  });
 
-      for (const line of ["user delete app", "auth disable"]) await asRoot(line);
-      assert.match(await doctor(), /Authentication is off/);
-      assert.match(
-        await succeeds(issue("app", "/app/")),
-        /authentication is off.*earlier certificates/s,
-      );
-    },
-  );
+  await t.test("without authentication, --prefix fails and changes nothing", async () => {
+    const doctor = async (): Promise<string> =>
+      (await ownCtl({ tool: "quorlet", args: ["doctor", "--data-dir", host.dataDir] })).stdout;
+    assert.doesNotMatch(await doctor(), /Authentication is off/);
+
+    for (const line of ["user delete app", "auth disable"]) await asRoot(line);
+    assert.match(await doctor(), /Authentication is off/);
+
+    const before = await asRoot("auth status");
+    await fails(issue("late", "/late/"), /authentication is off.*auth enable --data-dir/s);
+    assert.equal(await asRoot("auth status"), before);
+    assert.equal(existsSync(join(folder, "late")), false);
+  });
 
   await t.test("init names the clients that authentication locks out", async () => {
     for (const name of ["webshop", "idle", "former", "root"]) {

@@ -6,6 +6,9 @@ import { chart, imageValues, type Namespace } from "./namespace.ts";
 import type { Options } from "./options.ts";
 import { blockOf, eventually, step } from "./shell.ts";
 
+/** These clusters run without authentication, so the guide's command must omit --prefix. */
+const withFullAccess = { "app --prefix /app/": "app" };
+
 const restarts = 5;
 /**
  * Two pauses of gRPC's backoff, if the Service sends a client to a pod that has closed its port.
@@ -83,7 +86,7 @@ export async function checkRestarts(namespace: Namespace, options: Options): Pro
     await useOwnDns(namespace);
     await namespace.run(`kubectl scale statefulset quorlet --replicas 3
       kubectl rollout status statefulset/quorlet`);
-    await namespace.storeCredentials();
+    await namespace.storeCredentials(withFullAccess);
     await namespace.settles(3);
   });
   const reports = await underLoad(namespace, async () => {
@@ -122,7 +125,7 @@ export async function checkUpgrade(namespace: Namespace, options: Options): Prom
   await step("the previous release starts", async () => {
     const install = `helm install quorlet "$1" --set ${imageValues(previous.image)}`;
     await namespace.run(`${install}; kubectl rollout status statefulset/quorlet`, previous.chart);
-    await namespace.storeCredentials();
+    await namespace.storeCredentials(withFullAccess);
     await namespace.startClientPod(options.image);
     await installPrograms(namespace);
     await namespace.settles(3);
