@@ -25,13 +25,13 @@ export function createCommandFormatter(
 }
 
 /** Quotes only the value of a flag. */
-export function shellArgument(arg: string): string {
+function shellArgument(arg: string): string {
   const [, flag = "", value = arg] = /^(--[a-z-]+=)(.*)$/s.exec(arg) ?? [];
   return flag + shellWord(value);
 }
 
 /** A password is left out, so the command prompts for it. A token must come from its variable. */
-export function connectionFlags({ given }: ParsedLine): readonly string[] {
+function connectionFlags({ given }: ParsedLine): readonly string[] {
   const repeated =
     /^(endpoints|data-dir|cacert|cert|key|user|http-proxy|insecure-.*|discovery-.*)$/;
   return [...given]
