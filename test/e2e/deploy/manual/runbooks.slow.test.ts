@@ -261,8 +261,8 @@ async function followPages(context: TestContext, hosts: Hosts, tunnel?: Tunnel):
     });
   }
 
-  // Taken before the drill, because members know the time of a write only to within a second.
-  operator.values.set("TIME", new Date().toISOString());
+  // A time is rounded down to a full second. This one is reached during the drill.
+  operator.values.set("TIME", new Date(Date.now() + 1_000).toISOString());
   await localPart("a drill restores the data beside the running cluster", async () => {
     const [restore, ...erase] = stepsOf("production.md#practise-a-recovery");
     assert.match(await operator.follow(restore ? [restore] : []), /^hello$/m);
