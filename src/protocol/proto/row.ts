@@ -112,16 +112,11 @@ export function rowLease(row: Uint8Array): LeaseId {
 }
 
 /** @returns the row without its value, or `row` itself if it has none. */
-export const withoutValue = (row: Uint8Array): Uint8Array => without(row, RowTag.value);
-
-/** @returns the row without its lease; `row` itself if it has none. */
-export const withoutLease = (row: Uint8Array): Uint8Array => without(row, RowTag.lease);
-
-function without(row: Uint8Array, tag: number): Uint8Array {
-  const at = seek(row, tag);
+export function withoutValue(row: Uint8Array): Uint8Array {
+  const at = seek(row, RowTag.value);
   if (at < 0) return row;
 
-  const to = afterField(row, tag, at);
+  const to = afterField(row, RowTag.value, at);
   const short = Buffer.allocUnsafe(row.length - (to - at + 1));
 
   // For a key of usual length, loops cost less than two views.

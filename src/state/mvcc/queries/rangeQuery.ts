@@ -14,8 +14,6 @@ export interface RangeQuery {
   readonly sortOrder: number;
   readonly sortTarget: number;
   readonly keysOnly: boolean;
-  /** With `keysOnly`, whether the leases are dropped too, as in RangeStream. */
-  readonly omitsLeases?: boolean;
   readonly countOnly: boolean;
   /** In each of these four, 0 means no filter. */
   readonly minModRevision: number;
