@@ -5,7 +5,7 @@ import type { CallOptions, ClientOptions } from "./connection/channel.ts";
 import { defaultBatchChannelLimits } from "./connection/channelLimits.ts";
 import type { SocketOptions } from "./connection/socketChannel.ts";
 import type { DeleteOptions, PutOptions, RangeOptions } from "./kv/requests.ts";
-import { type OptionsOf, type OptionTable, warnUnknownOptions } from "./unknownOptions.ts";
+import type { OptionsOf, OptionTable } from "./unknownOptions.ts";
 
 export const readOptions = { revision: true, serializable: true, keysOnly: true } as const;
 export const filterOptions = {
@@ -57,13 +57,3 @@ export const clientOptions: OptionsOf<ClientOptions & Pick<SocketOptions, "limit
   limits,
 };
 export const socketOptions: OptionsOf<SocketOptions> = { ...clientOptions, headers: true };
-
-export const rejectCondition = (method: string, options: unknown): void =>
-  warnUnknownOptions(method, { if: Object(options).if }, callOptions);
-
-export const checkDeleteOptions = (
-  method: string,
-  _range: unknown,
-  options: unknown,
-  table: OptionTable,
-): void => warnUnknownOptions(method, options, table);
