@@ -7,7 +7,7 @@ type Measure = keyof Figures;
 
 /** A smaller difference between two means is ignored. */
 const differencesMin: Readonly<Figures> = { outageMs: 100, failedCalls: 0.2, dials: 0.3 };
-const measures = Object.keys(differencesMin) as Measure[];
+export const measures = Object.keys(differencesMin) as Measure[];
 const relativeDifferenceMin = 0.1;
 /** Hundreds of kinds are compared, so a lower bound would report differences that are chance. */
 const standardErrorsMin = 3.5;
@@ -31,7 +31,7 @@ export interface Difference {
   readonly worstSeed: number;
 }
 
-const mean = (values: readonly number[]): number =>
+export const mean = (values: readonly number[]): number =>
   values.reduce((sum, value) => sum + value, 0) / values.length;
 
 /** A kind is a fault, a circumstance, or a fault under a circumstance. */
@@ -112,9 +112,12 @@ export class Comparison {
 
 export const isLoss = ({ ours, theirs }: Difference): boolean => ours > theirs;
 
-export function formatDifference({ kind, measure, ours, theirs, seedCount }: Difference): string {
+export function formatFigures(figures: Pick<Difference, "measure" | "ours" | "theirs">): string {
+  const { measure, ours, theirs } = figures;
   const names = { outageMs: "ms of outage", failedCalls: "failed calls", dials: "dials" };
   const digits = measure === "outageMs" ? 0 : 1;
-  const figures = `${ours.toFixed(digits)} ${names[measure]} instead of ${theirs.toFixed(digits)}`;
-  return `${kind}: ${figures} (${seedCount} seeds)`;
+  return `${ours.toFixed(digits)} ${names[measure]} instead of ${theirs.toFixed(digits)}`;
 }
+
+export const formatDifference = (difference: Difference): string =>
+  `${difference.kind}: ${formatFigures(difference)} (${difference.seedCount} seeds)`;

@@ -3,18 +3,24 @@ import { parseArgs } from "node:util";
 import { errorMessage } from "../../../src/base/builtins.ts";
 import { Comparison, formatDifference, isLoss } from "./comparison.ts";
 import { findMutant, mutants } from "./mutants.ts";
-import { loadCommit } from "./otherVersions.ts";
+import { loadCommit, loadMutant } from "./otherVersions.ts";
+import { plants } from "./plants.ts";
 import { type RunSeed, runSeed, type SeedResult } from "./runSeed.ts";
+import { findSeedLosses, formatSeedLoss, formatSeedLosses, type SeedLoss } from "./seedLosses.ts";
 
 const usage = `Usage: npm run sim:clients -- [OPTIONS]
 
-  --seeds N         number of seeds to run (default: 300, or 3000 with --against or --mutants)
+  --seeds N         number of seeds to run (default: 300; 3000 with --against or --mutants;
+                    400 with --plants)
   --from N          first seed (default: 1)
   --seed N          run only this seed, and print its events
   --trace           print the events of every seed
   --against COMMIT  report the situations in which that commit's client and gateway do better
+  --worst N         with --against: list this many seeds of each kind of loss (default: 3)
+  --plants          with --against: check that deliberate losses are reported, and nothing else
   --commit COMMIT   run that commit's client and gateway instead of the current ones
-  --variant N       give the current client and gateway other random numbers (default: 0)
+  --variant N       give the current client, the gateway and the balancer other random numbers
+                    (default: 0)
   --mutants         check that deliberate defects are detected
   --only TEXT       with --mutants: only those whose name contains TEXT`;
 
@@ -32,6 +38,8 @@ function parseOptions() {
       mutants: { type: "boolean", default: false },
       only: { type: "string", default: "" },
       against: { type: "string" },
+      worst: { type: "string", default: "3" },
+      plants: { type: "boolean", default: false },
       trace: { type: "boolean", default: false },
       variant: { type: "string", default: "0" },
       commit: { type: "string" },
@@ -44,15 +52,21 @@ function parseOptions() {
     throw new Error("--mutants and --against exclude each other, --commit, --seed and --trace");
   }
 
-  const isThorough = values.mutants || values.against !== undefined;
+  if (values.plants && values.against === undefined) throw new Error("--plants requires --against");
+
+  let defaultCount = values.mutants || values.against !== undefined ? "3000" : "300";
+  if (values.plants) defaultCount = "400";
   return {
     ...values,
-    count: parseCount("seeds", values.seeds ?? (isThorough ? "3000" : "300")),
+    count: parseCount("seeds", values.seeds ?? defaultCount),
+    worst: parseCount("worst", values.worst),
     variant: parseCount("variant", values.variant),
     from: parseCount("from", values.from),
     seed: values.seed === undefined ? undefined : parseCount("seed", values.seed),
   };
 }
+
+type Options = ReturnType<typeof parseOptions>;
 
 function reportViolation(seed: number, { violation, scenario }: SeedResult): void {
   if (violation === undefined) return;
@@ -85,22 +99,29 @@ async function runSeeds(
   return failureCount;
 }
 
+async function compareSeed(seed: number, runOurs: RunSeed, runTheirs: RunSeed) {
+  const runPair = async (variant: number) =>
+    [await runOurs(seed, { variant }), await runTheirs(seed, { variant })] as const;
+
+  const first = await runPair(0);
+  const losses = await findSeedLosses(seed, async (variant) =>
+    variant === 0 ? first : await runPair(variant),
+  );
+  return { ours: first[0], theirs: first[1], losses };
+}
+
 /** @returns the number of losses, and of seeds that only the current code fails. */
-async function compare(
-  runOurs: RunSeed,
-  commit: string,
-  from: number,
-  count: number,
-): Promise<number> {
-  const runTheirs = await loadCommit(commit);
+async function compare(runOurs: RunSeed, runTheirs: RunSeed, options: Options): Promise<number> {
+  const { against, from, count, worst } = options;
   const comparison = new Comparison();
+  const seedLosses: SeedLoss[] = [];
   let brokenCount = 0;
   let repairedCount = 0;
 
   for (let seed = from; seed < from + count; seed++) {
-    const ours = await runOurs(seed);
-    const theirs = await runTheirs(seed);
+    const { ours, theirs, losses } = await compareSeed(seed, runOurs, runTheirs);
     comparison.add(seed, ours, theirs);
+    seedLosses.push(...losses);
 
     if (ours.violation === undefined && theirs.violation !== undefined) repairedCount++;
     if (ours.violation !== undefined && theirs.violation === undefined) {
@@ -116,11 +137,33 @@ async function compare(
   for (const loss of losses) {
     console.log(`LOSS: ${formatDifference(loss)}; see seed ${loss.worstSeed}`);
   }
+  for (const line of formatSeedLosses(seedLosses, worst)) console.log(line);
 
   const seeds = `seeds ${from} to ${from + count - 1}`;
-  console.log(`${seeds} against ${commit}: ${losses.length} losses and ${gains.length} gains`);
+  const worseCount = new Set(seedLosses.map(({ seed }) => seed)).size;
+  console.log(`${seeds} against ${against}: ${losses.length} losses and ${gains.length} gains`);
+  console.log(`${worseCount} single seeds have a loss`);
   console.log(`${brokenCount} seeds fail only with this code, and ${repairedCount} only with that`);
-  return losses.length + brokenCount;
+  return losses.length + worseCount + brokenCount;
+}
+
+/** @returns the number of plants for which no single seed has a loss. */
+async function runPlants(runTheirs: RunSeed, { from, count }: Options): Promise<number> {
+  let missedCount = 0;
+
+  for (const plant of plants) {
+    const runPlanted = await loadMutant(plant);
+    let loss: SeedLoss | undefined;
+    for (let seed = from; seed < from + count && loss === undefined; seed++) {
+      [loss] = (await compareSeed(seed, runPlanted, runTheirs)).losses;
+    }
+
+    if (loss === undefined) missedCount++;
+    console.log(`${plant.name}\n  ${loss === undefined ? "NOT REPORTED" : formatSeedLoss(loss)}`);
+  }
+
+  console.log(`${plants.length - missedCount} of ${plants.length} plants were reported`);
+  return missedCount;
 }
 
 /** @returns the number of mutants that survive. */
@@ -140,7 +183,7 @@ async function runMutants(only: string, from: number, count: number): Promise<nu
 }
 
 async function main(): Promise<number> {
-  let options: ReturnType<typeof parseOptions>;
+  let options: Options;
   try {
     options = parseOptions();
   } catch (error) {
@@ -156,8 +199,13 @@ async function main(): Promise<number> {
 
   if (options.mutants) return Math.sign(await runMutants(only, from, count));
 
-  const runOurs: RunSeed = (seed, others) => runSeed(seed, { ...others, variant });
-  if (against !== undefined) return Math.sign(await compare(runOurs, against, from, count));
+  const runOurs: RunSeed = (seed, others) =>
+    runSeed(seed, { ...others, variant: variant + (others?.variant ?? 0) });
+  if (against !== undefined) {
+    const runTheirs = await loadCommit(against);
+    const lossCount = await compare(runOurs, runTheirs, options);
+    return Math.sign(lossCount + (options.plants ? await runPlants(runTheirs, options) : 0));
+  }
 
   const run = commit === undefined ? runOurs : await loadCommit(commit);
   if (seed !== undefined) return await runSeeds(run, seed, 1, true);

@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { patched } from "../../simulator/mutants/mutant.ts";
 import { projectRoot } from "../../support/paths.ts";
 import { mutants } from "./mutants.ts";
+import { plants } from "./plants.ts";
 
 function simulate(...args: readonly string[]): string {
   const main = join(projectRoot, ".build/test/client/simulator/main.js");
@@ -23,7 +24,8 @@ test("clients and the gateway have their four properties in 200 seeds", () => {
 
 /** Few seeds contain these situations. */
 const rareSeeds = {
-  "a comparison of clusters is repeated if the current connection ends during it": 100_780,
+  "a long upload does not move a client to a stray member": 802_980,
+  "an idle client keeps its cluster when a stray member takes an address": 2_383,
   "a write leaves a silent connection behind a proxy that closes at other paths": 101_512,
   "a browser with short calls notices a second silence soon after its reconnection": 102_439,
   "a writer whose fences a proxy resets leaves a member without a quorum": 102_791,
@@ -51,8 +53,8 @@ test("the faults and activities of a seed do not depend on the client's random n
   assert.deepEqual(first, second);
 });
 
-test("every mutant applies to the current source", async () => {
-  for (const mutant of mutants) {
+test("every mutant and plant applies to the current source", async () => {
+  for (const mutant of [...mutants, ...plants]) {
     await assert.doesNotReject(patched(mutant), mutant.name);
   }
 });
