@@ -7,6 +7,7 @@ import { durationText } from "../../base/time/duration.ts";
 import { CallError, deadlineExceeded } from "../../client/callError.ts";
 import { UserChannel } from "../../client/connection/authChannel.ts";
 import type { Channel, Credentials } from "../../client/connection/channel.ts";
+import { describeEndpointExcess, endpointsMax } from "../../client/connection/channelLimits.ts";
 import { dialGrpc } from "../../client/connection/grpcTransport.ts";
 import { finalUntilMemberResponds } from "../../client/connection/proxyErrors.ts";
 import { retryWithin, type WaitOptions, within } from "../../client/connection/retry.ts";
@@ -102,11 +103,14 @@ export class ClusterConnection {
   /** The error while the outgoing proxy prevents the first connection by rejecting the login. */
   #proxyRejection: EtcdError | undefined;
 
-  /** @throws {Failure} if there are no endpoints. */
+  /** @throws {Failure} if there are no endpoints, or too many. */
   constructor(settings: ClusterSettings, explicit: ExplicitTimeouts = {}, from?: Derivation) {
     const { endpoints, isSecure } = settings;
     if (endpoints.length === 0) {
       throw new Failure("etcdclient: no available endpoints", ExitCode.badConnection);
+    }
+    if (endpoints.length > endpointsMax) {
+      throw new Failure(describeEndpointExcess(endpoints.length), ExitCode.badConnection);
     }
 
     this.#settings = settings;
