@@ -163,7 +163,7 @@ const oddRequests: readonly GatewayRequest[] = [
   ),
   { method: "GET", path: "/v3/kv/nothing" },
   { method: "POST", path: "/v3/kv/range?key=Zm9v&limit=1", body: '{"key":"Zm9v"}' },
-  ...["5x", "1n", "5S", "123456789S", "S", ""].map((timeout) => ({
+  ...["5x", "1n", "0S", "0m", "-1S", "5S", "123456789S", "S", ""].map((timeout) => ({
     ...post("/v3/kv/range", '{"key":"Zm9v"}'),
     headers: { "grpc-timeout": timeout },
   })),
