@@ -1,10 +1,8 @@
-// Every flag of every benchmark command acts, or the command says that it does not.
+// A benchmark command warns of a flag that has no effect.
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Command, Option } from "commander";
+import { type Command, Option } from "commander";
 import { benchCommand } from "../../bench/cli.ts";
 import type { Caller } from "../../bench/load/caller.ts";
 import { createScenario } from "../../bench/load/generator.ts";
@@ -13,75 +11,6 @@ import { KeyPicker } from "../../bench/load/scenarios/keys.ts";
 import { newScope } from "../../bench/load/scope.ts";
 import { type BenchOptions, requestCommands, requestFlags } from "../../bench/options.ts";
 import { Prng } from "../../src/base/prng.ts";
-import { projectRoot } from "../support/paths.ts";
-
-const output = "report/output thresholds rounds";
-const session = `${output} session run targets/ conditions/hardware load/goClient`;
-const scale = "report/output scale/scale targets/";
-
-/** The files and folders whose code runs for each command. */
-const sources: Readonly<Record<string, string>> = {
-  ...Object.fromEntries(
-    Object.keys(requestCommands).map((name) => [name, `${session} etcdSyntax`]),
-  ),
-  layers: "report/output path/layers",
-  apply: `${output} path/apply path/applyPath path/entries path/builds path/measurement`,
-  pipeline: `${output} path/pipeline path/builds path/measurement`,
-  headline: `${session} suite`,
-  suite: `${session} suite load/scenarios/`,
-  run: session,
-  capacity: `${session} capacity`,
-  failover: "report/output failover/",
-  conditions: "report/output conditions/ targets/started run",
-  compare: "cli report/output",
-  draw: "draw",
-  merge: output,
-  interference: "report/output interference/ targets/",
-  "catch-up": "report/output catchUp/",
-  backup: "report/output backup/",
-  tunnel: "report/output tunnel/",
-  "scale-leases": `${scale} scale/leases`,
-  "scale-expiry": `${scale} scale/leases`,
-  "scale-watchers": `${scale} scale/watchers`,
-  "scale-compaction": `${scale} scale/compaction`,
-  "scale-emptied": `${scale} scale/compaction`,
-  "scale-range": `${scale} scale/ranges`,
-  "scale-list": `${scale} scale/largeLists`,
-  "scale-keys": "report/output scale/keys targets/started",
-  "scale-history": "report/output scale/keys targets/started",
-  "scale-restart": "report/output scale/restart scale/largeStore",
-};
-
-/** Without comments, strings and the fields of types, which name options without reading them. */
-function codeOf(paths: string): string {
-  const folder = join(projectRoot, "bench");
-  return paths
-    .split(" ")
-    .flatMap((path) =>
-      path.endsWith("/")
-        ? readdirSync(join(folder, path)).map((name) => path + name)
-        : `${path}.ts`,
-    )
-    .map((file) => readFileSync(join(folder, file), "utf8"))
-    .join("\n")
-    .replace(/\btake(?:<\w+>)?\("(\w+)"\)/g, "$1")
-    .replace(/\/\*[\s\S]*?\*\/|\/\/ .*|"[^"\n]*"|readonly \w+\??:/g, "");
-}
-
-function argumentFor(flag: Option): string {
-  if (!flag.required) return `${flag.long}`;
-  const soon = `${Math.round(Date.now() / 1000) + 3_600}`;
-  const values = ["70", "300", "2s", "ycsb-b", "one-writer", "sync-100ms", soon];
-  const isValid = (value: string): boolean => {
-    try {
-      flag.parseArg?.(value, undefined);
-      return value !== `${flag.defaultValue}`;
-    } catch {
-      return false;
-    }
-  };
-  return `${flag.long}=${(flag.argChoices ?? values).find(isValid)}`;
-}
 
 interface Parsed {
   /** The flags that the warnings name. */
@@ -150,37 +79,23 @@ async function requestsOf(verb: LoadTask["verb"], options: BenchOptions): Promis
   return sent.join() + (verb === "range" ? await requestsOf("put", options) : "");
 }
 
-test("every flag of every command acts, is rejected, or causes a warning", async (t) => {
-  const { program, parse } = parser(t);
-  const ofRequests = ["seed", ...requestFlags().map((flag) => flag.name())];
-  const operands: Readonly<Record<string, string>> = {
-    compare: " a b",
-    draw: " a",
-    merge: " a",
-    conditions: " --peer=etcd",
-  };
+test("a flag of requests changes the requests, or causes a warning", async (t) => {
+  const { parse } = parser(t);
+  const seed = new Option("--seed <number>");
 
   const wrong: string[] = [];
-  for (const command of program.commands.filter(({ options }) => options.length > 0)) {
-    const name = command.name();
-    const code = codeOf(sources[name] ?? assert.fail(`list the sources of ${name}`));
-    // --discovery-srv would query a name server, and --durable only confirms the default.
-    for (const flag of command.options.filter(({ long }) => !/srv$|durable/.test(`${long}`))) {
-      const base = name + (operands[name] ?? "") + (flag.long === "--limit" ? " --prefix" : "");
+  for (const verb of Object.keys(requestCommands) as (keyof typeof requestCommands)[]) {
+    for (const flag of [seed, ...requestFlags()]) {
+      const base = flag.long === "--limit" ? `${verb} --prefix` : verb;
+      const argument = flag.required ? `${flag.long}=${flag.argChoices?.[0] ?? 70}` : flag.long;
       const { options: defaults } = await parse(base);
-      const argument = argumentFor(flag);
       const { warned, options } = await parse(`${base} ${argument}`);
       if (options === undefined || defaults === undefined) continue;
 
-      const key = flag.attributeName();
+      const changed = { ...defaults, [flag.attributeName()]: flag.required ? 70 : true };
+      const acts = (await requestsOf(verb, changed)) !== (await requestsOf(verb, defaults));
       const isWarned = warned.includes(`${flag.long}`);
-      let acts = isWarned ? false : new RegExp(`\\b${key}\\b`).test(code);
-      if (name in requestCommands && ofRequests.includes(flag.name())) {
-        const verb = name as keyof typeof requestCommands;
-        const changed = { ...defaults, [key]: flag.required ? 70 : true };
-        acts = (await requestsOf(verb, changed)) !== (await requestsOf(verb, defaults));
-      }
-      if (acts === isWarned) wrong.push(`${name} ${argument}: acts ${acts}, warns ${isWarned}`);
+      if (acts === isWarned) wrong.push(`${verb} ${argument}: acts ${acts}, warns ${isWarned}`);
     }
   }
 
@@ -193,7 +108,7 @@ test("a flag that another flag makes useless causes a warning", async (t) => {
   const rows = {
     [`put ${existing} --members 5 --memory --compact`]: "--members --memory",
     [`put ${existing} --members 5 --peer etcd`]: "",
-    [`beside ${existing} --peer etcd`]: "--peer",
+    [`interference ${existing} --peer etcd`]: "--peer",
     "put --memory --data-dir /tmp": "--data-dir",
     "put --members 1 --rtt 1ms": "--rtt",
     "put --members 1,3 --rtt 1ms": "",

@@ -4,8 +4,6 @@ import { test } from "node:test";
 import { Prng } from "../../../../src/base/prng.ts";
 import { DeadRows } from "../../../../src/state/mvcc/rows/deadRows.ts";
 
-// Model test, seed 340820386: a key that was put and deleted at one revision came back after a
-// crash.
 test("dead rows are returned once, in ascending revision order", () => {
   const seed = Date.now() % 1_000_000;
   const random = new Prng(seed);
@@ -39,8 +37,6 @@ test("dead rows are returned once, in ascending revision order", () => {
   }
 });
 
-// Simulator, seed 1584 of 9922366: the second compaction never ended, and its member worked on it
-// for ever.
 test("dead rows added just after the set was drained are returned, at any revision", () => {
   const dead = new DeadRows();
   const got: string[] = [];
