@@ -26,6 +26,8 @@ test("clients and the gateway have their four properties in 200 seeds", () => {
 const rareSeeds = {
   "a long upload does not move a client to a stray member": 802_980,
   "an idle client keeps its cluster when a stray member takes an address": 2_383,
+  "a stuck member is not preferred again after a proxy has closed its connection": 1_201_386,
+  "a former etcd member without a leader does not hold a client with short timeouts": 901_288,
   "a write leaves a silent connection behind a proxy that closes at other paths": 101_512,
   "a browser with short calls notices a second silence soon after its reconnection": 102_439,
   "a writer whose fences a proxy resets leaves a member without a quorum": 102_791,
