@@ -127,6 +127,44 @@ test("snapshot save uses a member that has a quorum, unless it may be stale", as
   assert.match((await ownCtl({ tool: "etcdctl", args: fromSurvivor })).stdout, /saved/);
 });
 
+test("snapshot save uses a learner only while its cluster has a quorum", async () => {
+  await using cluster = await Cluster.start({ members: 1 });
+  const learner = await cluster.addMember({ learner: true });
+  const file = join(tempDir(), "learner.db");
+  const args = ["snapshot", "save", file, `--endpoints=${learner.endpoint}`];
+  const { header } = await cluster.client().put("key", "value");
+
+  const saved = await ownCtl({ tool: "quorlet", args });
+  assert.equal(saved.code, 0, saved.stderr);
+  const status = await ownCtl({ tool: "quorlet", args: ["snapshot", "status", file, "-w=json"] });
+  assert.equal(JSON.parse(status.stdout).revision, header.revision);
+
+  await cluster.members[0]?.kill();
+  const refused = await ownCtl({ tool: "quorlet", args: [...args, "--command-timeout=1s"] });
+  assert.match(refused.stderr, /may lack acknowledged writes/);
+});
+
+test("snapshot save does not blame the quorum for a lack of access", async () => {
+  await using cluster = await Cluster.start({ members: 1 });
+  const environment = { ETCDCTL_ENDPOINTS: cluster.endpoints.join() };
+  const run = (...args: string[]) => ownCtl({ tool: "quorlet", args, environment });
+  await run("user", "add", "root:secret");
+  await run("user", "add", "app:secret");
+  await run("user", "grant-role", "root", "root");
+  await run("auth", "enable");
+
+  const file = join(tempDir(), "backup.db");
+  for (const [flags, code, reason] of [
+    [[], 5, "user name is empty"],
+    [["--user=app:secret"], 5, "permission denied"],
+    [["--user=root:wrong"], 2, "authentication failed, invalid user ID or password"],
+  ] as const) {
+    const result = await run("snapshot", "save", file, ...flags);
+    assert.deepEqual([result.code, result.stderr], [code, `Error: etcdserver: ${reason}\n`]);
+  }
+  assert.ok(!existsSync(file));
+});
+
 test("--endpoints is suggested only if the default endpoint has refused", () => {
   const refused = "connection refused (ECONNREFUSED)";
   const atDefault = new Map([["127.0.0.1:2379", refused]]);
