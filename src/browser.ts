@@ -7,7 +7,7 @@ import { dialWith, type WebSocketClass } from "./client/connection/browserSocket
 import { memberUrl, splitAddresses, webSocketUrl } from "./client/connection/memberUrl.ts";
 import { SocketChannel, type SocketOptions } from "./client/connection/socketChannel.ts";
 import { socketOptions } from "./client/options.ts";
-import { warnUnknownOptions } from "./client/unknownOptions.ts";
+import { rejectUnknownOptions } from "./client/unknownOptions.ts";
 
 export type { SocketOptions as ConnectOptions } from "./client/connection/socketChannel.ts";
 export * from "./client/publicApi.ts";
@@ -22,7 +22,7 @@ export function connect(
   addresses: string | readonly string[],
   options: SocketOptions = {},
 ): Client {
-  warnUnknownOptions("connect", options, socketOptions);
+  rejectUnknownOptions("connect", options, socketOptions);
   const { WebSocket, location } = globalThis as unknown as BrowserGlobals;
   const isSecure = location?.protocol === "https:";
   const urls = splitAddresses(addresses).map((text) => webSocketUrl(memberUrl(text, { isSecure })));

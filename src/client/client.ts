@@ -38,7 +38,7 @@ import { describe } from "./numbers.ts";
 import { callOptions } from "./options.ts";
 import { KeyTurns } from "./transaction/keyTurns.ts";
 import { named, unaryCall } from "./unaryCall.ts";
-import { warnUnknownOptions } from "./unknownOptions.ts";
+import { rejectUnknownOptions } from "./unknownOptions.ts";
 import { WatchPool } from "./watch/watchPool.ts";
 
 /** A client. A call fails with a `CallError`, or a TypeError or RangeError for a bad argument. */
@@ -75,7 +75,7 @@ export class Client extends CoordinationClient implements Disposable {
    */
   namespace(prefix: Bytes): Client;
   namespace(prefix: Bytes, options?: unknown): Client {
-    warnUnknownOptions("client.namespace", options, {});
+    rejectUnknownOptions("client.namespace", options, {});
     return new Client(this.#channel, {
       ...this.#parts,
       scope: this.#parts.scope.within(toBytes(snapshot(prefix, "prefix"))),
@@ -96,7 +96,7 @@ export class Client extends CoordinationClient implements Disposable {
     range: KeyRange,
     options: RevertOptions | RevertToTimeOptions,
   ): Promise<RevertResult> {
-    warnUnknownOptions("client.revert", options, revertOptions);
+    rejectUnknownOptions("client.revert", options, revertOptions);
 
     const keys = snapshotRange(range);
     const reverted = withTimeout(options, async (wait) => {
@@ -115,7 +115,7 @@ export class Client extends CoordinationClient implements Disposable {
    * const { prefixes, largestKeys } = await client.usage("web/", { depth: 2 });
    */
   async usage(prefix: Bytes = "", options: UsageOptions = {}): Promise<UsageResult> {
-    warnUnknownOptions("client.usage", options, usageOptions);
+    rejectUnknownOptions("client.usage", options, usageOptions);
     const request = usageRequest(this.#parts.scope.key(toBytes(prefix, "prefix")), options);
 
     const counting = withTimeout(options, async (wait) => {
@@ -132,7 +132,7 @@ export class Client extends CoordinationClient implements Disposable {
    * const { members } = await client.memberList();
    */
   async memberList(options: CallOptions = {}): Promise<MemberListResult> {
-    warnUnknownOptions("client.memberList", options, callOptions);
+    rejectUnknownOptions("client.memberList", options, callOptions);
     const info = { path: "/etcdserverpb.Cluster/MemberList", name: "memberList" };
     const linearizable = Uint8Array.of(0x08, 1);
     const response = await unaryCall(this.#channel, info, linearizable, options);
@@ -145,7 +145,7 @@ export class Client extends CoordinationClient implements Disposable {
    * const { leader, dbSizeBytes } = await client.status();
    */
   async status(options: CallOptions = {}): Promise<StatusResult> {
-    warnUnknownOptions("client.status", options, callOptions);
+    rejectUnknownOptions("client.status", options, callOptions);
     const info = { path: "/etcdserverpb.Maintenance/Status", name: "status" };
     const response = await unaryCall(this.#channel, info, emptyBytes, options);
     const { downgradeTarget, ...status } = parsed(decodeStatusResponse(response));
@@ -164,7 +164,7 @@ export class Client extends CoordinationClient implements Disposable {
     listener: (event: ConnectionEvent) => void,
     options?: unknown,
   ): () => void {
-    warnUnknownOptions("client.on", options, {});
+    rejectUnknownOptions("client.on", options, {});
     if (event !== "connection") {
       throw new RangeError(`event must be "connection"; received ${describe(event)}`);
     }

@@ -23,7 +23,7 @@ import { type Bytes, toBytes } from "./kv/requests.ts";
 import { parsed } from "./kv/results.ts";
 import { callOptions } from "./options.ts";
 import { unaryCall } from "./unaryCall.ts";
-import { warnUnknownOptions } from "./unknownOptions.ts";
+import { rejectUnknownOptions } from "./unknownOptions.ts";
 
 export type { SettingName };
 
@@ -87,7 +87,7 @@ function createSender<Action extends string>(
 ): Send<Action> {
   return (action, request, options) => {
     const name = `${group}.${action}`;
-    warnUnknownOptions(name, options, callOptions);
+    rejectUnknownOptions(name, options, callOptions);
     const isWrite = action !== "list";
     return unaryCall(channel, { path: paths[action], name, isWrite }, request, options);
   };
@@ -205,7 +205,7 @@ export class Quotas {
 
 /** @throws {RangeError | TypeError} @internal */
 export function parseQuotaLimits(limits: QuotaLimits): Omit<QuotaRequest, "prefix"> {
-  warnUnknownOptions("quotas.set", limits, { bytes: true, keys: true });
+  rejectUnknownOptions("quotas.set", limits, { bytes: true, keys: true });
   if (limits?.bytes === undefined && limits?.keys === undefined) {
     throw new RangeError(`bytes or keys must be given, as a limit or as "${off}"`);
   }

@@ -29,7 +29,7 @@ import type { KeyScope } from "./kv/keyScope.ts";
 import { type Bytes, checkLeaseId } from "./kv/requests.ts";
 import { callOptions, timeToLiveOptions, waitOptions } from "./options.ts";
 import { named } from "./unaryCall.ts";
-import { warnUnknownOptions } from "./unknownOptions.ts";
+import { rejectUnknownOptions } from "./unknownOptions.ts";
 import type { WatchPool } from "./watch/watchPool.ts";
 
 export abstract class CoordinationClient extends KeyClient implements KeyStore {
@@ -57,7 +57,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    * await client.put("web/1", "up", { lease: lease.id });
    */
   async lease(options: LeaseOptions): Promise<Lease> {
-    warnUnknownOptions("client.lease", options, leaseOptions);
+    rejectUnknownOptions("client.lease", options, leaseOptions);
     return await withTimeout(options, (wait) => this.#leases.grant({ ...options, ...wait }));
   }
 
@@ -68,7 +68,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    * const lease = await client.keepLease(id);
    */
   async keepLease(id: bigint, options: CallOptions = {}): Promise<Lease> {
-    warnUnknownOptions("client.keepLease", options, callOptions);
+    rejectUnknownOptions("client.keepLease", options, callOptions);
     return await named({ name: "keepLease" }, this.#leases.adopt(checkLeaseId(id), options));
   }
 
@@ -79,7 +79,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    * const hasExpired = (await client.renewLease(id)) === -1;
    */
   async renewLease(id: bigint, options: WaitOptions = {}): Promise<number> {
-    warnUnknownOptions("client.renewLease", options, waitOptions);
+    rejectUnknownOptions("client.renewLease", options, waitOptions);
     const ttl = withTimeout(options, (wait) =>
       this.#leases.renewOnce(checkLeaseId(id), wait.signal),
     );
@@ -93,7 +93,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    * await client.revokeLease(id);
    */
   async revokeLease(id: bigint, options: CallOptions = {}): Promise<void> {
-    warnUnknownOptions("client.revokeLease", options, callOptions);
+    rejectUnknownOptions("client.revokeLease", options, callOptions);
     return this.#leases.revokeId(checkLeaseId(id), options);
   }
 
@@ -103,7 +103,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    * const ids = await client.leases();
    */
   async leases(options: CallOptions = {}): Promise<readonly bigint[]> {
-    warnUnknownOptions("client.leases", options, callOptions);
+    rejectUnknownOptions("client.leases", options, callOptions);
     return await this.#leases.list(options);
   }
 
@@ -119,7 +119,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
       readonly keys?: boolean;
     } & CallOptions = {},
   ): Promise<TimeToLive> {
-    warnUnknownOptions("client.timeToLive", options, timeToLiveOptions);
+    rejectUnknownOptions("client.timeToLive", options, timeToLiveOptions);
     return this.#leases.timeToLive(checkLeaseId(id), { ...options, keys: options.keys ?? false });
   }
 
@@ -132,7 +132,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    * if (lock) await runJob({ signal: lock.lost });
    */
   async tryLock(name: Bytes, options: LockOptions = {}): Promise<Lock | undefined> {
-    warnUnknownOptions("client.tryLock", options, lockOptions);
+    rejectUnknownOptions("client.tryLock", options, lockOptions);
     return await tryAcquireLock(this, name, options);
   }
 
@@ -145,7 +145,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    * await client.txn().if(lock.held).then(op.put("result", "42")).commit();
    */
   async lock(name: Bytes, options: LockOptions = {}): Promise<Lock> {
-    warnUnknownOptions("client.lock", options, lockOptions);
+    rejectUnknownOptions("client.lock", options, lockOptions);
     return await acquireLock(this, { name: "lock", keys: name }, options);
   }
 
@@ -162,7 +162,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
     run: (lock: Lock) => T | Promise<T>,
     options: LockOptions = {},
   ): Promise<T> {
-    warnUnknownOptions("client.withLock", options, lockOptions);
+    rejectUnknownOptions("client.withLock", options, lockOptions);
     requireFunction("run", run);
     return await runLocked(this, name, run, options);
   }
@@ -174,7 +174,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    */
   election(name: Bytes): Election;
   election(name: Bytes, options?: unknown): Election {
-    warnUnknownOptions("client.election", options, {});
+    rejectUnknownOptions("client.election", options, {});
     return new Election(this, name, this.#helperStore());
   }
 

@@ -27,7 +27,7 @@ import { readServerStream } from "./messages.ts";
 import { checkOptionalInteger } from "./numbers.ts";
 import { addMemberOptions, callOptions, waitOptions } from "./options.ts";
 import { nameFailure, unaryCall } from "./unaryCall.ts";
-import { warnUnknownOptions } from "./unknownOptions.ts";
+import { rejectUnknownOptions } from "./unknownOptions.ts";
 
 /** An alarm for a member whose store is full or corrupt. */
 export interface Alarm {
@@ -67,7 +67,7 @@ export class Maintenance {
       readonly learner?: boolean;
     } & CallOptions = {},
   ): Promise<readonly ClusterMember[]> {
-    warnUnknownOptions("MemberAdd", given, addMemberOptions);
+    rejectUnknownOptions("MemberAdd", given, addMemberOptions);
     const { learner = false, ...options } = given;
 
     const request = encodeMemberAddRequest(this.#writer, { peerUrls, isLearner: learner });
@@ -132,7 +132,7 @@ export class Maintenance {
    * file with `for await`.
    */
   async *snapshot(options: IterationOptions = {}): AsyncGenerator<Uint8Array, void> {
-    warnUnknownOptions("maintenance.snapshot", options, waitOptions);
+    rejectUnknownOptions("maintenance.snapshot", options, waitOptions);
 
     const path = "/etcdserverpb.Maintenance/Snapshot";
     const messages = withItemTimeout(options, (wait) =>
@@ -169,7 +169,7 @@ export class Maintenance {
   }
 
   #call(name: string, request: Uint8Array, options?: CallOptions): Promise<Uint8Array> {
-    warnUnknownOptions(name, options, callOptions);
+    rejectUnknownOptions(name, options, callOptions);
     const service = name.startsWith("Member") ? "Cluster" : "Maintenance";
     const path = `/etcdserverpb.${service}/${name}`;
     return unaryCall(this.#channel, { path, name, isWrite: true }, request, options);

@@ -11,7 +11,7 @@ import { type WaitOptions, within } from "../client/connection/retry.ts";
 import { parsed } from "../client/kv/results.ts";
 import { clientOptions, waitOptions } from "../client/options.ts";
 import { unaryCall } from "../client/unaryCall.ts";
-import { warnUnknownOptions } from "../client/unknownOptions.ts";
+import { rejectUnknownOptions } from "../client/unknownOptions.ts";
 import {
   decodeMemberAddResponse,
   encodeMemberAddRequest,
@@ -162,7 +162,7 @@ export class Cluster implements AsyncDisposable {
       readonly except?: string;
     } & WaitOptions = {},
   ): Promise<MemberHandle> {
-    warnUnknownOptions("cluster.leader", options, { except: true, ...waitOptions });
+    rejectUnknownOptions("cluster.leader", options, { except: true, ...waitOptions });
 
     const { except } = options;
     const leads = ({ name, role }: Supervisor): boolean => role === "leader" && name !== except;
@@ -188,7 +188,7 @@ export class Cluster implements AsyncDisposable {
       learner?: boolean;
     } = {},
   ): Promise<MemberHandle> {
-    warnUnknownOptions("cluster.addMember", options, { learner: true });
+    rejectUnknownOptions("cluster.addMember", options, { learner: true });
     const { learner = false } = options;
     const name = this.#group.reserveName();
     const peerUrls = [`inproc://${name}`];
@@ -229,7 +229,7 @@ export class Cluster implements AsyncDisposable {
    * await cluster.client().put("port", "8080");
    */
   client(options: ClientOptions = {}): Client {
-    warnUnknownOptions("cluster.client", options, clientOptions);
+    rejectUnknownOptions("cluster.client", options, clientOptions);
     return new Client(asUser(this.connect(options), options));
   }
 

@@ -18,7 +18,7 @@ import type { KeyValue } from "../kv/results.ts";
 import { op } from "../kv/txn.ts";
 import { callOptions, waitOptions } from "../options.ts";
 import { named, nameFailure } from "../unaryCall.ts";
-import { warnUnknownOptions } from "../unknownOptions.ts";
+import { rejectUnknownOptions } from "../unknownOptions.ts";
 import { CompactedError } from "../watch/watchEvent.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
@@ -47,7 +47,7 @@ export class Election {
 
   /** Waits until this client is the leader, and publishes `value` then. */
   async campaign(value: Bytes, options: LockOptions = {}): Promise<Leadership> {
-    warnUnknownOptions("election.campaign", options, lockOptions);
+    rejectUnknownOptions("election.campaign", options, lockOptions);
     const client = this.#client;
     const name = this.#name;
     const call = { name: "campaign", keys: name };
@@ -76,7 +76,7 @@ export class Election {
 
   /** Returns the leader's key and value, or undefined if there is no leader. */
   async leader(options: CallOptions = {}): Promise<KeyValue | undefined> {
-    warnUnknownOptions("election.leader", options, callOptions);
+    rejectUnknownOptions("election.leader", options, callOptions);
     return (await this.#readLeader(options)).pair;
   }
 
@@ -85,7 +85,7 @@ export class Election {
    * Continues if members fail.
    */
   observe(options: IterationOptions = {}): AsyncGenerator<KeyValue, void> {
-    warnUnknownOptions("election.observe", options, waitOptions);
+    rejectUnknownOptions("election.observe", options, waitOptions);
     return withItemTimeout(options, ({ signal }) => this.#observe(signal));
   }
 
@@ -176,7 +176,7 @@ export class Leadership implements AsyncDisposable {
    * @throws {CallError} FAILED_PRECONDITION if this client is no longer the leader.
    */
   async proclaim(value: Bytes, options: CallOptions = {}): Promise<void> {
-    warnUnknownOptions("leadership.proclaim", options, callOptions);
+    rejectUnknownOptions("leadership.proclaim", options, callOptions);
 
     const call = { name: "proclaim", keys: this.key };
     const put = op.put(this.key, value, { lease: this.lease.id });
@@ -195,7 +195,7 @@ export class Leadership implements AsyncDisposable {
    * the release continues in the background.
    */
   async resign(options: WaitOptions = {}): Promise<void> {
-    warnUnknownOptions("leadership.resign", options, waitOptions);
+    rejectUnknownOptions("leadership.resign", options, waitOptions);
     await named({ name: "resign", keys: this.key }, this.#ownership.release(options));
   }
 

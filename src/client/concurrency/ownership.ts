@@ -7,7 +7,7 @@ import { quoteKey } from "../kv/requests.ts";
 import type { KeyValue } from "../kv/results.ts";
 import { compare } from "../kv/txn.ts";
 import { realTime } from "../platform.ts";
-import { warnOnce } from "../unknownOptions.ts";
+import { warnOnce } from "../warnOnce.ts";
 import type { KeyStore } from "./keyStore.ts";
 import { type Lease, type LeaseDependent, leaveMsMax } from "./lease.ts";
 import type { FirstRead, QueueEntry } from "./queue.ts";

@@ -9,7 +9,7 @@ import { type Bytes, toBytes } from "../kv/requests.ts";
 import { op } from "../kv/txn.ts";
 import { roundUpTtl } from "../numbers.ts";
 import { anyOf, onAbort } from "../signals.ts";
-import { type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
+import { type OptionsOf, rejectUnknownOptions } from "../unknownOptions.ts";
 import {
   BackgroundTask,
   grantTimeoutMs,
@@ -71,7 +71,7 @@ export class LeaderLoop implements AsyncDisposable {
 
   /** @internal */
   constructor(parts: LoopParts, options: LeadOptions) {
-    warnUnknownOptions("election.lead", options, leadOptions);
+    rejectUnknownOptions("election.lead", options, leadOptions);
     requireFunction("run", parts.run);
 
     this.#parts = { ...parts, value: copyBytes(toBytes(parts.value, "value")) };
@@ -106,7 +106,7 @@ export class LeaderLoop implements AsyncDisposable {
    */
   close(): Promise<void>;
   async close(options?: unknown): Promise<void> {
-    warnUnknownOptions("loop.close", options, {});
+    rejectUnknownOptions("loop.close", options, {});
     await this.#task.close();
   }
 

@@ -7,7 +7,7 @@ import { Backoff, isTransient, pause, type WaitOptions } from "../connection/ret
 import { type Bytes, toBytes } from "../kv/requests.ts";
 import { describe, requiredInteger } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
-import { type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
+import { type OptionsOf, rejectUnknownOptions } from "../unknownOptions.ts";
 import { readRangeSnapshot } from "../watch/follow.ts";
 import { CompactedError, type WatchBatch } from "../watch/watchEvent.ts";
 import {
@@ -98,7 +98,7 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
     prefix: Bytes,
     options: ViewOptions<T>,
   ): Promise<LiveView<T>> {
-    warnUnknownOptions("client.view", options, viewOptions);
+    rejectUnknownOptions("client.view", options, viewOptions);
     const view = new LiveView(store, prefix, options);
     await view.#task.untilStarted(() => view.#revision > 0, options);
     return view;
@@ -188,7 +188,7 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
     listener: (event: ViewEvents<T>[E]) => void,
     options?: unknown,
   ): () => void {
-    warnUnknownOptions("view.on", options, {});
+    rejectUnknownOptions("view.on", options, {});
     if (!Object.hasOwn(this.#listeners, event)) {
       throw new RangeError(`event must be "change" or "connection"; received ${describe(event)}`);
     }
@@ -205,7 +205,7 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
    * a write. The write need not have changed a key of the view.
    */
   async waitFor(revision: number, options: WaitOptions = {}): Promise<void> {
-    warnUnknownOptions("view.waitFor", options, waitOptions);
+    rejectUnknownOptions("view.waitFor", options, waitOptions);
     requiredInteger("revision", revision);
 
     const ended = new AbortController();
@@ -225,7 +225,7 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
     condition: (view: this) => R,
     options: WaitOptions = {},
   ): Promise<Exclude<R, Falsy>> {
-    warnUnknownOptions("view.waitUntil", options, waitOptions);
+    rejectUnknownOptions("view.waitUntil", options, waitOptions);
     requireFunction("condition", condition);
 
     let result: unknown;
@@ -242,7 +242,7 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   /** Stops following changes. The contents remain readable. */
   close(): Promise<void>;
   async close(options?: unknown): Promise<void> {
-    warnUnknownOptions("view.close", options, {});
+    rejectUnknownOptions("view.close", options, {});
     await this.#task.close();
   }
 

@@ -14,7 +14,7 @@ import { roundUpTtl } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
 import { anyOf } from "../signals.ts";
 import { nameFailure } from "../unaryCall.ts";
-import { type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
+import { type OptionsOf, rejectUnknownOptions } from "../unknownOptions.ts";
 import {
   BackgroundTask,
   grantTimeoutMs,
@@ -89,7 +89,7 @@ export class Registration implements AsyncDisposable {
     value: Bytes,
     options: RegisterOptions,
   ): Promise<Registration> {
-    warnUnknownOptions("client.register", options, registerOptions);
+    rejectUnknownOptions("client.register", options, registerOptions);
     const registration = new Registration(store, key, value, options);
     await registration.#task.untilStarted(() => registration.#stored !== undefined, options);
     return registration;
@@ -117,7 +117,7 @@ export class Registration implements AsyncDisposable {
    * was written. The last stored value then stays.
    */
   async update(value: Bytes, options: WaitOptions = {}): Promise<void> {
-    warnUnknownOptions("registration.update", options, waitOptions);
+    rejectUnknownOptions("registration.update", options, waitOptions);
     const bytes = copyBytes(toBytes(value, "value"));
     this.#updates++;
     const sequence = this.#updates;
@@ -133,7 +133,7 @@ export class Registration implements AsyncDisposable {
   /** Deletes the key. If that takes over five seconds, it is left to expire with its lease. */
   close(): Promise<void>;
   async close(options?: unknown): Promise<void> {
-    warnUnknownOptions("registration.close", options, {});
+    rejectUnknownOptions("registration.close", options, {});
     await this.#task.close();
   }
 

@@ -11,7 +11,7 @@ import {
 import type { CallOptions } from "../connection/channel.ts";
 import { describe, lookUpChoice, requiredInteger } from "../numbers.ts";
 import { callOptions, deleteOpOptions, getOpOptions, putOpOptions } from "../options.ts";
-import { warnUnknownOptions } from "../unknownOptions.ts";
+import { rejectUnknownOptions } from "../unknownOptions.ts";
 import {
   type Bytes,
   checkLeaseId,
@@ -98,23 +98,23 @@ export function compare(range: KeyRange): Comparison {
 export const op = {
   /** Reads a key or a range. Its result is a `RangeResult`, with the keys in `pairs`. */
   get: (range: KeyRange, options: RangeOptions = {}): Op<"range"> => {
-    warnUnknownOptions("op.get", options, getOpOptions);
+    rejectUnknownOptions("op.get", options, getOpOptions);
     return { kind: "range", request: rangeRequest(snapshotRange(range), options) };
   },
   /** Writes a key. Its result is a `PutResult`. */
   put: (key: Bytes, value: Bytes, options: PutOptions = {}): Op<"put"> => {
-    warnUnknownOptions("op.put", options, putOpOptions);
+    rejectUnknownOptions("op.put", options, putOpOptions);
     const pair = { key: snapshot(key), value: snapshot(value, "value") };
     return { kind: "put", request: putRequest(pair, options) };
   },
   /** Deletes a key or a range. Its result is a `DeleteResult`, with the count in `deleted`. */
   delete: (range: KeyRange, options: DeleteOptions = {}): Op<"delete"> => {
-    warnUnknownOptions("op.delete", options, deleteOpOptions);
+    rejectUnknownOptions("op.delete", options, deleteOpOptions);
     return { kind: "deleteRange", request: deleteRequest(snapshotRange(range), options) };
   },
   /** Nests an uncommitted `client.txn()`. Its result is a `TxnResult`. */
   txn: ((inner: Txn, options?: unknown): Op<"txn"> => {
-    warnUnknownOptions("op.txn", options, {});
+    rejectUnknownOptions("op.txn", options, {});
     if (inner?.request !== undefined) return { kind: "txn", request: inner.request };
     throw new TypeError(
       `op.txn() requires an uncommitted transaction; received ${describe(inner)}`,
@@ -175,7 +175,7 @@ export class Txn {
    * console.log(results[0].pairs, results[1].deleted);
    */
   async commit(options: CallOptions = {}): Promise<ResultOf<this>> {
-    warnUnknownOptions("txn.commit", options, callOptions);
+    rejectUnknownOptions("txn.commit", options, callOptions);
     return (await this.#commit(this.request, options)) as ResultOf<this>;
   }
 }

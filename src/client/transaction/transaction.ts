@@ -13,7 +13,7 @@ import { checkTtl } from "../kv/ttl.ts";
 import { compare } from "../kv/txn.ts";
 import { checkBound, checkOptionalInteger } from "../numbers.ts";
 import { afterTurn } from "../platform.ts";
-import { warnUnknownOptions } from "../unknownOptions.ts";
+import { rejectUnknownOptions } from "../unknownOptions.ts";
 import { after, intervalToRange, isSingleKey, parseKeyInterval, WriteSet } from "./writeSet.ts";
 
 /** A commit waits for this many consecutive late reads, the default limit of its comparisons. */
@@ -60,7 +60,7 @@ export class Transaction {
    */
   get(key: Bytes): Promise<KeyValue | undefined>;
   async get(key: Bytes, options?: unknown): Promise<KeyValue | undefined> {
-    warnUnknownOptions("transaction.get", options, {});
+    rejectUnknownOptions("transaction.get", options, {});
     return (await this.getAll(toBytes(key)))[0];
   }
 
@@ -73,7 +73,7 @@ export class Transaction {
     } = {},
   ): Promise<KeyValue[]> {
     this.#checkOpen();
-    warnUnknownOptions("transaction.getAll", options, { limit: true });
+    rejectUnknownOptions("transaction.getAll", options, { limit: true });
 
     const limit = checkBound("limit", checkOptionalInteger("limit", options.limit), 0) || Infinity;
     const interval = parseKeyInterval(range);
@@ -107,7 +107,7 @@ export class Transaction {
     } = {},
   ): void {
     this.#beginWrite();
-    warnUnknownOptions("transaction.put", options, { lease: true, ttl: true });
+    rejectUnknownOptions("transaction.put", options, { lease: true, ttl: true });
     if (options.ttl !== undefined) checkTtl(options);
 
     const pair = new KeyValue({
@@ -125,7 +125,7 @@ export class Transaction {
   delete(range: KeyRange): void;
   delete(range: KeyRange, options?: unknown): void {
     this.#beginWrite();
-    warnUnknownOptions("transaction.delete", options, {});
+    rejectUnknownOptions("transaction.delete", options, {});
     this.writes.delete(parseKeyInterval(range));
   }
 

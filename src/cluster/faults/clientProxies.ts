@@ -1,7 +1,7 @@
 // The client proxies of a cluster, by name.
 import type { Credentials } from "../../client/connection/channel.ts";
 import { describe } from "../../client/numbers.ts";
-import { type OptionsOf, warnUnknownOptions } from "../../client/unknownOptions.ts";
+import { type OptionsOf, rejectUnknownOptions } from "../../client/unknownOptions.ts";
 import type { Supervisor } from "../supervisor.ts";
 import { ClientProxy, type ClientProxyParts } from "./clientProxy.ts";
 
@@ -62,7 +62,7 @@ export class ClientProxies {
         `options must be an object such as { name: "worker" }; received ${describe(options)}`,
       );
     }
-    warnUnknownOptions("proxy", options, proxyOptions);
+    rejectUnknownOptions("proxy", options, proxyOptions);
     const { name = this.#freeName(), port = 0 } = options;
     this.#check(name, port);
 

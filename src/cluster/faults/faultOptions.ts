@@ -1,6 +1,6 @@
 // Validates the durations and delays of injected faults.
 import { checkBound, describe } from "../../client/numbers.ts";
-import { type OptionsOf, warnUnknownOptions } from "../../client/unknownOptions.ts";
+import { type OptionsOf, rejectUnknownOptions } from "../../client/unknownOptions.ts";
 import type { LinkConditions } from "../../server/transport/slowLink.ts";
 
 /** The longest duration of a pause, a delay or a period. */
@@ -31,7 +31,7 @@ export function parseLinkConditions(
       `options must be an object such as { latencyMs: 40 }; received ${describe(options)}`,
     );
   }
-  warnUnknownOptions(method, options, known);
+  rejectUnknownOptions(method, options, known);
 
   const { latencyMs = 0, jitterMs = 0, bytesPerSecond = 0 } = options;
   checkDuration("latencyMs", latencyMs, 0);

@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { CallError } from "../../client/callError.ts";
 import type { Client } from "../../client/client.ts";
 import type { Bytes } from "../../client/kv/requests.ts";
-import { type OptionsOf, warnUnknownOptions } from "../../client/unknownOptions.ts";
+import { type OptionsOf, rejectUnknownOptions } from "../../client/unknownOptions.ts";
 import { printLog } from "./clusterLog.ts";
 import { type Fault, fillQuota } from "./namedFaults.ts";
 import { atEnd, checkContext, hasFailed, type TestContext } from "./runner.ts";
@@ -56,7 +56,7 @@ export async function keySpace(
   options: KeySpaceOptions = {},
 ): Promise<KeySpace> {
   checkContext("keySpace", context, keySpaceOptions);
-  warnUnknownOptions("keySpace", options, keySpaceOptions);
+  rejectUnknownOptions("keySpace", options, keySpaceOptions);
 
   const { log, ...space } = await open(options);
   atEnd(context, async () => {
@@ -74,7 +74,7 @@ export function inKeySpace(
   run: (space: KeySpace) => Promise<void> | void,
   options: KeySpaceOptions = {},
 ): () => Promise<void> {
-  warnUnknownOptions("inKeySpace", options, keySpaceOptions);
+  rejectUnknownOptions("inKeySpace", options, keySpaceOptions);
   return async () => {
     const { log, ...space } = await open(options);
     try {
