@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { posix, sep } from "node:path";
 
-const memberLayers = ["base", "protocol", "raft", "storage", "state", "member"];
+const memberLayers = ["base", "net", "protocol", "raft", "storage", "state", "member"];
 const serverLayers = [...memberLayers, "server"];
 const clusterLayers = [...serverLayers, "client", "cluster"];
 const setupLayers = [...clusterLayers, "restore", "backup", "setup"];
@@ -15,18 +15,19 @@ const setupLayers = [...clusterLayers, "restore", "backup", "setup"];
  */
 const allowedImports = {
   base: [],
-  protocol: ["base"],
+  net: ["base"],
+  protocol: ["base", "net"],
   raft: ["base"],
   storage: ["base", "raft"],
   state: ["base", "protocol", "raft", "storage"],
   member: ["base", "protocol", "raft", "storage", "state"],
   server: memberLayers,
-  client: ["base", "protocol"],
+  client: ["base", "net", "protocol"],
   cluster: [...serverLayers, "client"],
   restore: clusterLayers,
   backup: [...serverLayers, "client", "restore"],
   setup: [...clusterLayers, "restore", "backup"],
-  gateway: ["base", "protocol", "server", "client"],
+  gateway: ["base", "net", "protocol", "server", "client"],
   admin: setupLayers,
   cli: [...setupLayers, "gateway", "admin", "bench"],
   simulator: serverLayers,

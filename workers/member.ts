@@ -3,7 +3,7 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { AssertionFailure } from "../src/base/assert.ts";
 import { ThreadGate } from "../src/base/threadGate.ts";
-import { setDefaultProxy } from "../src/protocol/net/proxyRules.ts";
+import { setDefaultProxy } from "../src/net/proxyRules.ts";
 import type { MemberThreadData, ToMember } from "../src/server/host/control.ts";
 import { type HostThread, MemberHost } from "../src/server/host/memberHost.ts";
 import { ReusableThread } from "../src/server/host/reusableThread.ts";

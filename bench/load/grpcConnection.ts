@@ -4,6 +4,8 @@ import type { Socket } from "node:net";
 import { unescape as percentDecode } from "node:querystring";
 import type { Credentials } from "../../src/client/connection/channel.ts";
 import { MessageCollector } from "../../src/client/connection/grpcMessages.ts";
+import { type DialOptions, dial } from "../../src/net/dial.ts";
+import { parseEndpoint } from "../../src/net/endpoint.ts";
 import {
   ConnectionFault,
   connectionPreface,
@@ -18,8 +20,6 @@ import {
 } from "../../src/protocol/http2/frames.ts";
 import { stripPadding } from "../../src/protocol/http2/headerAssembly.ts";
 import { HpackDecoder } from "../../src/protocol/http2/hpack.ts";
-import { type DialOptions, dial } from "../../src/protocol/net/dial.ts";
-import { parseEndpoint } from "../../src/protocol/net/endpoint.ts";
 import {
   type Caller,
   gracefulCloseReason,

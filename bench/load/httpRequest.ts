@@ -1,6 +1,6 @@
 // An HTTP/1.1 request to a member, with the same address forms and credentials as gRPC.
 import type { ClientRequest } from "node:http";
-import { type HttpOptions, httpRequest as request } from "../../src/protocol/net/httpRequest.ts";
+import { type HttpOptions, httpRequest as request } from "../../src/net/httpRequest.ts";
 import { type Access, resolveAddress } from "./grpcConnection.ts";
 
 export function httpRequest(

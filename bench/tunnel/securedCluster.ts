@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { credentialNames } from "../../src/client/credentialDirectory.ts";
-import { tunnelPrefix } from "../../src/protocol/net/tunnelUrl.ts";
+import { tunnelPrefix } from "../../src/net/tunnelUrl.ts";
 import { Child } from "../harness/child.ts";
 import { freePorts } from "../harness/ports.ts";
 import { quorlet } from "../harness/programs.ts";

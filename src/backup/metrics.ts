@@ -1,7 +1,7 @@
 // Serves the state of a running backup to Prometheus.
 
 import { createServer } from "node:http";
-import { listenOn } from "../protocol/net/listen.ts";
+import { listenOn } from "../net/listen.ts";
 import { MetricsText, metricsContentType } from "../server/metrics/text.ts";
 import type { BackupStatus } from "./runner.ts";
 

@@ -3,7 +3,7 @@
 import { badArguments, Failure } from "../admin/failure.ts";
 import { quoted } from "../admin/text/goText.ts";
 import { errorMessage } from "../base/builtins.ts";
-import { type ProxyRules, parseProxyOption } from "../protocol/net/proxyRules.ts";
+import { type ProxyRules, parseProxyOption } from "../net/proxyRules.ts";
 import {
   type FlagTable,
   type FlagValues,

@@ -6,7 +6,7 @@ import type { MemoryBudget } from "../base/memory/memoryBudget.ts";
 import { supportedMemoryBytes } from "../base/memory/memoryLimits.ts";
 import { ThreadGate } from "../base/threadGate.ts";
 import { realTime } from "../client/platform.ts";
-import { shareLookupsWithThreads } from "../protocol/net/systemLookup.ts";
+import { shareLookupsWithThreads } from "../net/systemLookup.ts";
 import type { FromMember, MemberThreadData, ToMember } from "../server/host/control.ts";
 import { computeMemoryBudget } from "../server/host/memory/memoryLimit.ts";
 import { releaseFiles, reserveFiles } from "../server/host/openFiles.ts";

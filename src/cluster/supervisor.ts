@@ -5,6 +5,7 @@ import type { Log } from "../base/ports.ts";
 import { systemClock } from "../base/system.ts";
 import type { DashboardAction } from "../protocol/faultActions.ts";
 import type { RaftRole } from "../raft/types.ts";
+import type { ProxyBinding, ProxyCommand } from "../server/faultProxy/protocol.ts";
 import type {
   ActionOutcome,
   FromMember,
@@ -14,8 +15,7 @@ import type {
 import { addressText } from "../server/host/listeners/address.ts";
 import { progressText } from "../server/host/startProgress.ts";
 import type { LogFeed } from "../server/logging/outputs.ts";
-import type { ProxyBinding, ProxyCommand } from "../server/proxy/protocol.ts";
-import type { LoopbackAddress } from "../server/transport/loopbackNetwork.ts";
+import type { LoopbackAddress } from "../server/peers/loopbackNetwork.ts";
 import { DataDirError } from "../storage/directory/dataDirError.ts";
 import type { EngineChoice, EngineRequest } from "../storage/lmdb/engineChoice.ts";
 import type { SharedFiles } from "../storage/wal/sharedDisk.ts";

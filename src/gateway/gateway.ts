@@ -3,10 +3,10 @@
 import { createServer, type Server, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { errorMessage } from "../base/builtins.ts";
-import { dialBytes } from "../protocol/net/dial.ts";
-import { isLoginRejection, type ProxyRules } from "../protocol/net/proxyRules.ts";
-import { keepAliveMs } from "../protocol/net/tunnelStream.ts";
-import { TunnelError } from "../protocol/net/tunnelUrl.ts";
+import { dialBytes } from "../net/dial.ts";
+import { isLoginRejection, type ProxyRules } from "../net/proxyRules.ts";
+import { keepAliveMs } from "../net/tunnelStream.ts";
+import { TunnelError } from "../net/tunnelUrl.ts";
 import type { Address } from "../server/host/listeners/address.ts";
 import { RepeatedWarning } from "../server/logging/repeatedWarning.ts";
 import { Balancer, type BalancerOptions, type Connection } from "./balancer.ts";

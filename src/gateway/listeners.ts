@@ -2,7 +2,7 @@
 import type { AddressInfo, Server } from "node:net";
 import { errorMessage } from "../base/builtins.ts";
 import { StartError } from "../base/startError.ts";
-import { listenOn } from "../protocol/net/listen.ts";
+import { listenOn } from "../net/listen.ts";
 import type { Address } from "../server/host/listeners/address.ts";
 import { bindEvery } from "../server/host/listeners/bindEvery.ts";
 

@@ -2,7 +2,7 @@
 import { createServer, type RequestListener } from "node:http";
 import type { Address } from "../server/host/listeners/address.ts";
 import { MetricsText, metricsContentType, type Series } from "../server/metrics/text.ts";
-import { ConnectionLimit } from "../server/transport/connectionLimit.ts";
+import { ConnectionLimit } from "../server/peers/connectionLimit.ts";
 import { type ClusterView, endpointStates } from "./follow/clusterView.ts";
 import type { Gateway } from "./gateway.ts";
 import { type Listeners, listenOnEvery } from "./listeners.ts";

@@ -5,10 +5,10 @@ import { hostname } from "node:os";
 import { ConfigError } from "../base/configError.ts";
 import { listInterfaceAddresses } from "../base/interfaceAddresses.ts";
 import { isLoopback } from "../base/loopback.ts";
-import type { DialOptions } from "../protocol/net/dial.ts";
-import { parseEndpoint } from "../protocol/net/endpoint.ts";
-import { resolveAllAddresses } from "../protocol/net/nameResolver.ts";
-import { hostOf, portOf, withoutLogin } from "../protocol/net/proxyRules.ts";
+import type { DialOptions } from "../net/dial.ts";
+import { parseEndpoint } from "../net/endpoint.ts";
+import { resolveAllAddresses } from "../net/nameResolver.ts";
+import { hostOf, portOf, withoutLogin } from "../net/proxyRules.ts";
 
 /** Limits each step of a connection attempt: the lookup, TCP, a proxy's response and so on. */
 export const dialStepMsMax = 5_000;

@@ -7,13 +7,13 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { Manifest } from "../backup/format.ts";
 import { detectClusterOrigin } from "../backup/lineage.ts";
 import { StartError } from "../base/startError.ts";
-import { listenOn } from "../protocol/net/listen.ts";
-import { retryAfterMsMax } from "../protocol/net/proxyBackoff.ts";
-import { isTunnelUrl } from "../protocol/net/tunnelUrl.ts";
+import { listenOn } from "../net/listen.ts";
+import { retryAfterMsMax } from "../net/proxyBackoff.ts";
+import { isTunnelUrl } from "../net/tunnelUrl.ts";
+import { callerIn } from "../server/peers/handshake.ts";
+import { acceptTunnels } from "../server/peers/tunnelAcceptor.ts";
 import type { CertificatePair } from "../server/tls/certificateFiles.ts";
 import { issueCertificate } from "../server/tls/issue.ts";
-import { callerIn } from "../server/transport/handshake.ts";
-import { acceptTunnels } from "../server/transport/tunnelAcceptor.ts";
 import type { RecoveredMember } from "./recoveryRequest.ts";
 import type { Reporter } from "./reporter.ts";
 

@@ -5,8 +5,8 @@
 
 import { randomBytes } from "node:crypto";
 import { StartError } from "../base/startError.ts";
+import { isTunnelUrl } from "../net/tunnelUrl.ts";
 import type { ClusterIds } from "../protocol/clusterIds.ts";
-import { isTunnelUrl } from "../protocol/net/tunnelUrl.ts";
 
 export interface JoinToken {
   /** Peer URLs of the members when the token was created. */

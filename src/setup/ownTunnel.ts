@@ -1,7 +1,7 @@
 // Tries the URL of a running member's tunnel. The member works through its outgoing connections
 // even if that URL is wrong, so the mistake would otherwise appear only when a client needs it.
 
-import { isTunnelUrl, tunnelPrefix } from "../protocol/net/tunnelUrl.ts";
+import { isTunnelUrl, tunnelPrefix } from "../net/tunnelUrl.ts";
 import { errorReason } from "../server/enrollment/protocol.ts";
 import type { LocalMember } from "./localMember.ts";
 import type { Reporter } from "./reporter.ts";

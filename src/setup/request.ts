@@ -2,9 +2,9 @@
 
 import type { IncomingMessage } from "node:http";
 import type { ConnectionOptions } from "node:tls";
-import { httpRequest } from "../protocol/net/httpRequest.ts";
-import type { ProxyRules } from "../protocol/net/proxyRules.ts";
-import { innerUrl, tunnelTo } from "../protocol/net/tunnelUrl.ts";
+import { httpRequest } from "../net/httpRequest.ts";
+import type { ProxyRules } from "../net/proxyRules.ts";
+import { innerUrl, tunnelTo } from "../net/tunnelUrl.ts";
 import {
   EnrollmentError,
   enrollmentMsMax,

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId } from "../../src/base/brand.ts";
 import { Mesh } from "../../src/cluster/mesh.ts";
-import { PortLink } from "../../src/server/transport/port.ts";
+import { PortLink } from "../../src/server/peers/port.ts";
 import { turnsUntil } from "../support/turns.ts";
 
 const ids = [1n, 2n, 3n].map(MemberId);

@@ -12,8 +12,8 @@ import { type TestContext, test } from "node:test";
 import { WebSocket, WebSocketServer } from "ws";
 import { dialsMax, Gateway, type GatewayOptions } from "../../src/gateway/gateway.ts";
 import { parseUpstream } from "../../src/gateway/upstreams.ts";
-import { parseProxyOption } from "../../src/protocol/net/proxyRules.ts";
-import { keepAliveMs, TunnelStream } from "../../src/protocol/net/tunnelStream.ts";
+import { parseProxyOption } from "../../src/net/proxyRules.ts";
+import { keepAliveMs, TunnelStream } from "../../src/net/tunnelStream.ts";
 import { retryTransient } from "../support/turns.ts";
 
 async function listen(t: TestContext, server: Server) {

@@ -89,7 +89,7 @@ test("trap: etcd #21610: a member that was removed while offline does not disrup
 
   assert.deepEqual(cluster.faults, []);
   // No peer sends to it any more; it learns of its removal in the handshake
-  // (server/transport/handshake.ts).
+  // (server/peers/handshake.ts).
   assert.equal(leader.internals.directory.determineListing(victim, 0), "removed");
   assert.equal(
     cluster.member(victim).service.status().term,

@@ -16,13 +16,9 @@ import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
 import type { Dial, TransportListener } from "../../client/connection/transport.ts";
 import { readServerStream } from "../../client/messages.ts";
 import { clampTimeoutMs, timerMsMax } from "../../client/numbers.ts";
+import { type Endpoint, parseEndpoint } from "../../net/endpoint.ts";
+import { hasIgnoredProxyNote, isLoginRejection, type ProxyRules } from "../../net/proxyRules.ts";
 import { repeatablePaths } from "../../protocol/methods.ts";
-import { type Endpoint, parseEndpoint } from "../../protocol/net/endpoint.ts";
-import {
-  hasIgnoredProxyNote,
-  isLoginRejection,
-  type ProxyRules,
-} from "../../protocol/net/proxyRules.ts";
 import { ExitCode, Failure } from "../failure.ts";
 import { Certificates } from "./certificates.ts";
 import type { ClusterIdentity } from "./clusterIdentity.ts";

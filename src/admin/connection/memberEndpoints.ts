@@ -5,8 +5,8 @@
 import { EtcdError } from "../../base/errors.ts";
 import { within } from "../../client/connection/retry.ts";
 import type { ServerIds } from "../../client/connection/serverIdentity.ts";
+import { parseEndpoint } from "../../net/endpoint.ts";
 import { differ } from "../../protocol/clusterIds.ts";
-import { parseEndpoint } from "../../protocol/net/endpoint.ts";
 import type { Message } from "../../protocol/proto/message.ts";
 import { Failure } from "../failure.ts";
 import { callMethod, headerOf } from "./callMethod.ts";

@@ -2,9 +2,9 @@
 import { TLSSocket } from "node:tls";
 import { minOf } from "../../base/collections/extremes.ts";
 import { timerMsMax } from "../../client/numbers.ts";
-import type { DialOptions } from "../../protocol/net/dial.ts";
-import type { Endpoint } from "../../protocol/net/endpoint.ts";
-import { httpRequest } from "../../protocol/net/httpRequest.ts";
+import type { DialOptions } from "../../net/dial.ts";
+import type { Endpoint } from "../../net/endpoint.ts";
+import { httpRequest } from "../../net/httpRequest.ts";
 import { remoteChain } from "../../server/tls/remoteCertificate.ts";
 import { Failure } from "../failure.ts";
 

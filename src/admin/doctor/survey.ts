@@ -1,9 +1,9 @@
 // Collects the state of each member from the Status call, /metrics and /readyz, of Quorlet or etcd.
 
 import { isLoopback } from "../../base/loopback.ts";
+import { isTunnelUrl } from "../../net/tunnelUrl.ts";
 import { clientWaitTexts, isConversionWait } from "../../protocol/clientWaitText.ts";
 import { differ } from "../../protocol/clusterIds.ts";
-import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
 import { decodeStatusResponse } from "../../protocol/proto/maintenanceCodec.ts";
 import type { Message } from "../../protocol/proto/message.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";

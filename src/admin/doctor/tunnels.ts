@@ -1,6 +1,6 @@
 // Findings about tunnels.
 
-import { tunnelErrorText } from "../../protocol/net/tunnelUrl.ts";
+import { tunnelErrorText } from "../../net/tunnelUrl.ts";
 import type { Problem } from "./comparison.ts";
 import type { Skipped } from "./inquiry.ts";
 import type { MemberState } from "./memberState.ts";

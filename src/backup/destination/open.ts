@@ -1,5 +1,5 @@
 // Opens the destination that a location names. The S3 and encryption libraries load on first use.
-import { defaultProxy, type ProxyRules } from "../../protocol/net/proxyRules.ts";
+import { defaultProxy, type ProxyRules } from "../../net/proxyRules.ts";
 import { type Destination, DestinationError } from "./destination.ts";
 import { DirectoryDestination } from "./directory.ts";
 import { plain } from "./plain.ts";

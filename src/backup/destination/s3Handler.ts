@@ -9,7 +9,7 @@ import { NodeHttpHandler } from "@smithy/node-http-handler";
 import { HttpProxyAgent } from "http-proxy-agent";
 import { HttpsProxyAgent } from "https-proxy-agent";
 import { errorMessage, isUint8Array } from "../../base/builtins.ts";
-import { hostOf, proxyFor } from "../../protocol/net/proxyRules.ts";
+import { hostOf, proxyFor } from "../../net/proxyRules.ts";
 import { explainNetworkError, S3RequestError } from "./s3Errors.ts";
 import type { S3Settings } from "./s3Settings.ts";
 

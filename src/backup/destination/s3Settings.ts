@@ -1,7 +1,7 @@
 // The settings of an S3 destination, from its URL and environment variables.
 import { readFileSync } from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
-import { type ProxyRules, proxyVariables } from "../../protocol/net/proxyRules.ts";
+import { type ProxyRules, proxyVariables } from "../../net/proxyRules.ts";
 import { DestinationError } from "./destination.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;

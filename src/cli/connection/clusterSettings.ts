@@ -3,8 +3,8 @@
 import type { ClusterSettings } from "../../admin/connection/clusterConnection.ts";
 import { badArguments } from "../../admin/failure.ts";
 import type { Credentials } from "../../client/connection/channel.ts";
-import { parseEndpoint } from "../../protocol/net/endpoint.ts";
-import { withoutLogin } from "../../protocol/net/proxyRules.ts";
+import { parseEndpoint } from "../../net/endpoint.ts";
+import { withoutLogin } from "../../net/proxyRules.ts";
 import type { Tool } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { type Globals, globalFlags, parseProxyFlag, toEtcdctlVariable } from "../globals.ts";
@@ -96,7 +96,7 @@ async function resolveEndpoints(globals: Globals): Promise<readonly string[]> {
   const domain = globals["discovery-srv"];
   if (domain === "") return globals.endpoints;
   const { discoverEndpoints } = await import("./srvEndpoints.ts");
-  const { resolveSrv } = await import("../../protocol/net/srvLookup.ts");
+  const { resolveSrv } = await import("../../net/srvLookup.ts");
   const found = await discoverEndpoints(globals, resolveSrv);
   return found.map(({ url }) => url);
 }

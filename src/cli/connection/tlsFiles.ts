@@ -71,7 +71,7 @@ export async function withIssuers(
   environment: Readonly<Record<string, string | undefined>>,
 ): Promise<TlsOptions> {
   if (tls.ca !== undefined || tls.rejectUnauthorized === false) return tls;
-  const { issuersOfSystem } = await import("../../protocol/net/systemIssuers.ts");
+  const { issuersOfSystem } = await import("../../net/systemIssuers.ts");
   const issuers = issuersOfSystem(environment).map(String);
   return issuers.length === 0 ? tls : { ...tls, ca: issuers };
 }

@@ -8,11 +8,11 @@ import type { Duplex } from "node:stream";
 import { MemberId, Term } from "../../base/brand.ts";
 import type { MethodTable } from "../../server/api/call.ts";
 import { dashboardFiles } from "../../server/api/dashboardPaths.ts";
+import { type Fields, plainType } from "../../server/http/exchange.ts";
+import { reject } from "../../server/http/webSockets.ts";
 import { sendFile } from "../../server/inspect/files.ts";
 import type { Id } from "../../server/inspect/scene.ts";
 import { SiteRules } from "../../server/inspect/siteRules.ts";
-import { type Fields, plainType } from "../../server/json/exchange.ts";
-import { reject } from "../../server/json/webSockets.ts";
 import { BatchServer } from "../../server/listener/batchServer.ts";
 import { ClientSocketServer } from "../../server/listener/clientSocketServer.ts";
 

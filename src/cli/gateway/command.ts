@@ -4,7 +4,7 @@ import { findServiceManager } from "../../cluster/serviceManager.ts";
 import { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
 import { startGateway } from "../../gateway/start.ts";
 import { isWildcard } from "../../gateway/upstreams.ts";
-import { setDefaultProxy } from "../../protocol/net/proxyRules.ts";
+import { setDefaultProxy } from "../../net/proxyRules.ts";
 import { type Address, addressText, parseAddress } from "../../server/host/listeners/address.ts";
 import { parseLine, splitOperands, usageError } from "../flags/serverSyntax.ts";
 import { serveHealthSocket } from "../image/healthSocket.ts";

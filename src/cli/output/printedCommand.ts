@@ -4,7 +4,7 @@
 import type { CommandText } from "../../admin/text/commandText.ts";
 import { assert } from "../../base/assert.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
-import { withoutLogin } from "../../protocol/net/proxyRules.ts";
+import { withoutLogin } from "../../net/proxyRules.ts";
 import type { CommandIo } from "../environment.ts";
 import type { ParsedLine } from "../flags/clientSyntax.ts";
 

@@ -1,6 +1,6 @@
 // Reads --http-proxy of a server.
 import { errorMessage } from "../../base/builtins.ts";
-import { type ProxyRules, parseProxyOption } from "../../protocol/net/proxyRules.ts";
+import { type ProxyRules, parseProxyOption } from "../../net/proxyRules.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { SettingSources, Settings } from "./settings.ts";
 

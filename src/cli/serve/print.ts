@@ -2,7 +2,7 @@
 
 import { alignedLines } from "../../admin/text/columns.ts";
 import { escapeControls, escapeLine } from "../../base/text/controlCharacters.ts";
-import { withTunnelsLast } from "../../protocol/net/tunnelUrl.ts";
+import { withTunnelsLast } from "../../net/tunnelUrl.ts";
 import { fitToTerminal } from "../output/terminalMessage.ts";
 
 export const table = (rows: readonly (readonly string[])[]): string =>

@@ -1,7 +1,7 @@
 // Sets the title of the process: pgrep, pidof and killall must find a server by its command, and ps
 // must not show the password of a proxy or of the gateway.
 import { readFileSync, writeFileSync } from "node:fs";
-import { withoutLogin } from "../../protocol/net/proxyRules.ts";
+import { withoutLogin } from "../../net/proxyRules.ts";
 import { programName } from "../clientLine.ts";
 
 let hasTitle = false;

@@ -4,7 +4,7 @@ import { ConfigError } from "../../base/configError.ts";
 import type { SoloOptions } from "../../cluster/solo.ts";
 import type { MemberTiming } from "../../member/events.ts";
 import type { DataCheckSettings, QuotaSettings } from "../../member/settings.ts";
-import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
+import { isTunnelUrl } from "../../net/tunnelUrl.ts";
 import { type AccessLogSettings, serverSettings } from "../../server/host/settings.ts";
 import type { LogOutputs } from "../../server/logging/outputs.ts";
 import type { StoreEngine } from "../../storage/engineNames.ts";

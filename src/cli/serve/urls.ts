@@ -1,10 +1,10 @@
 // URLs in etcd's flags: a scheme and host:port. Advertised peer URLs may also have a path.
 
 import { ConfigError } from "../../base/configError.ts";
-import { tunnelPrefix } from "../../protocol/net/tunnelUrl.ts";
+import { tunnelPrefix } from "../../net/tunnelUrl.ts";
 import { isPublishedTunnel, withoutPath } from "../../server/api/peerUrls.ts";
 import { type Address, parseAddress } from "../../server/host/listeners/address.ts";
-import { parseUnixUrl } from "../../server/transport/unixSocket.ts";
+import { parseUnixUrl } from "../../server/peers/unixSocket.ts";
 
 const schemes = ["http", "https", "ws", "wss"] as const;
 

@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { StartError } from "../../base/startError.ts";
 import { escapeControls } from "../../base/text/controlCharacters.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
-import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
+import { isTunnelUrl } from "../../net/tunnelUrl.ts";
 import { hostsFor, isClientName } from "../../server/enrollment/clientCertificate.ts";
 import { computeFingerprint } from "../../server/enrollment/pkiDirectory.ts";
 import { fieldsOf, type Json, listOf } from "../../server/enrollment/protocol.ts";

@@ -7,7 +7,7 @@ import path from "node:path";
 import { errorMessage } from "../../base/builtins.ts";
 import { fileErrorReason } from "../../base/fileError.ts";
 import { StartError } from "../../base/startError.ts";
-import { ipv6First, listenOn } from "../../protocol/net/listen.ts";
+import { ipv6First, listenOn } from "../../net/listen.ts";
 import type { ListenerMode } from "../../server/host/control.ts";
 import type { Address } from "../../server/host/listeners/address.ts";
 import { reportsPortInUse } from "../../server/host/listeners/bindError.ts";

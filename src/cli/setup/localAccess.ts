@@ -5,7 +5,7 @@ import type { TLSSocket } from "node:tls";
 import type { ClusterSettings } from "../../admin/connection/clusterConnection.ts";
 import { Failure } from "../../admin/failure.ts";
 import { StartError } from "../../base/startError.ts";
-import { dial } from "../../protocol/net/dial.ts";
+import { dial } from "../../net/dial.ts";
 import { localCommandHost } from "../../server/enrollment/clientCertificate.ts";
 import { yearMs } from "../../server/tls/issue.ts";
 import { isHttpsUrl } from "../../setup/joinToken.ts";

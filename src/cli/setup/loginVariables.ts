@@ -2,7 +2,7 @@
 
 import { shellWord } from "../../base/text/shellWord.ts";
 import { directoryFlags } from "../../client/credentialDirectory.ts";
-import { withTunnelsLast } from "../../protocol/net/tunnelUrl.ts";
+import { withTunnelsLast } from "../../net/tunnelUrl.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import { toEtcdctlVariable } from "../globals.ts";
 

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { readTextFile } from "../../base/text/textFile.ts";
-import { setDefaultProxy } from "../../protocol/net/proxyRules.ts";
+import { setDefaultProxy } from "../../net/proxyRules.ts";
 import { errorReason } from "../../server/enrollment/protocol.ts";
 import { expandServer, saveServers } from "../../server/enrollment/serverFile.ts";
 import { parseAddress } from "../../server/host/listeners/address.ts";

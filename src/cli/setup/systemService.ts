@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual, promisify } from "node:util";
 import { StartError } from "../../base/startError.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
-import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
+import { isTunnelUrl } from "../../net/tunnelUrl.ts";
 import { errorReason } from "../../server/enrollment/protocol.ts";
 import { expandServer, saveServers } from "../../server/enrollment/serverFile.ts";
 import { LocalMember } from "../../setup/localMember.ts";

@@ -1,6 +1,6 @@
 // Converts the value of --tunnel to the URL that the member publishes.
-import { hostOf, portOf, usesTls } from "../../protocol/net/proxyRules.ts";
-import { tunnelPrefix } from "../../protocol/net/tunnelUrl.ts";
+import { hostOf, portOf, usesTls } from "../../net/proxyRules.ts";
+import { tunnelPrefix } from "../../net/tunnelUrl.ts";
 import { isPublishedTunnel } from "../../server/api/peerUrls.ts";
 import { addressText } from "../../server/host/listeners/address.ts";
 import { parseHost } from "../../setup/hostName.ts";

@@ -2,8 +2,8 @@
 // embedded cluster start without them.
 
 import { errorMessage } from "../../base/builtins.ts";
-import type { ProxyRules } from "../../protocol/net/proxyRules.ts";
-import { innerUrl, tunnelTo } from "../../protocol/net/tunnelUrl.ts";
+import type { ProxyRules } from "../../net/proxyRules.ts";
+import { innerUrl, tunnelTo } from "../../net/tunnelUrl.ts";
 import { webSocketUrl } from "./memberUrl.ts";
 import type { TlsOptions } from "./tlsOptions.ts";
 import type { Dial } from "./transport.ts";

@@ -1,10 +1,10 @@
 // The WebSocket transport on Node.
 
 import { WebSocket } from "ws";
-import { connectTimeoutMessage, type DialOptions, dial } from "../../protocol/net/dial.ts";
-import { tunnelBelow } from "../../protocol/net/tunnelStream.ts";
-import { TunnelError } from "../../protocol/net/tunnelUrl.ts";
-import { userAgentHeader } from "../../protocol/net/userAgent.ts";
+import { connectTimeoutMessage, type DialOptions, dial } from "../../net/dial.ts";
+import { tunnelBelow } from "../../net/tunnelStream.ts";
+import { TunnelError } from "../../net/tunnelUrl.ts";
+import { userAgentHeader } from "../../net/userAgent.ts";
 import { quietTimer } from "../platform.ts";
 import { webSocketUrl } from "./memberUrl.ts";
 import {

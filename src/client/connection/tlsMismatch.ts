@@ -3,7 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import type { ConnectionOptions } from "node:tls";
 import { attempt } from "../../base/attempt.ts";
-import { type DialOptions, dial } from "../../protocol/net/dial.ts";
+import { type DialOptions, dial } from "../../net/dial.ts";
 
 const probeMsMax = 1_000;
 

@@ -1,7 +1,7 @@
 // Selects the URLs of a member list at which the gateway may look for members.
 
 import { ConfigError } from "../../base/configError.ts";
-import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
+import { isTunnelUrl } from "../../net/tunnelUrl.ts";
 import { dialledAddress, parseUpstream, type Upstream } from "../upstreams.ts";
 import type { EndpointState } from "./endpointState.ts";
 import type { ListedMember } from "./observations.ts";

@@ -16,7 +16,7 @@ import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
 import { classify, type Finding } from "../../client/connection/verdict.ts";
 import { parsed } from "../../client/kv/results.ts";
 import { timerMsMax } from "../../client/numbers.ts";
-import type { ProxyRules } from "../../protocol/net/proxyRules.ts";
+import type { ProxyRules } from "../../net/proxyRules.ts";
 import { decodeMemberListResponse } from "../../protocol/proto/clusterCodec.ts";
 import type { Upstream } from "../upstreams.ts";
 import type { CheckKind, CheckResult, Disconnection, ListedMember } from "./observations.ts";

@@ -4,7 +4,7 @@ import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { addressOf, hostOfAddress } from "../../base/addressOf.ts";
 import { asBuffer } from "../../base/bytes.ts";
-import { readDirectly } from "../net/directIo.ts";
+import { readDirectly } from "../../net/directIo.ts";
 import type { ClientMemory } from "./clientMemory.ts";
 import { ConnectionWindow } from "./flow.ts";
 import {

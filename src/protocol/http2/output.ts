@@ -1,7 +1,7 @@
 // Collects the output of one connection in a few large chunks.
 
 import type { Duplex } from "node:stream";
-import { writeDirectly } from "../net/directIo.ts";
+import { writeDirectly } from "../../net/directIo.ts";
 import type { ErrorCode } from "./frames.ts";
 import { FrameType, frameHeaderBytes, framePayloadBytesMax } from "./frames.ts";
 

@@ -1,5 +1,5 @@
 // Checks the peer URLs of a new member with etcd's rules, and accepts two schemes of our own.
-import { isTunnelUrl, tunnelPrefix } from "../../protocol/net/tunnelUrl.ts";
+import { isTunnelUrl, tunnelPrefix } from "../../net/tunnelUrl.ts";
 
 const networkSchemes = /^(https?|wss?):$/;
 const unixSchemes = /^unixs?:$/;

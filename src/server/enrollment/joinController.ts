@@ -7,7 +7,7 @@ import type { Member } from "../../member/member.ts";
 import type { ChangeRequest } from "../../member/membership/changeRequest.ts";
 import type { MemberInfo } from "../../member/membership/memberInfo.ts";
 import { listVoterIds } from "../../member/membership/memberInfo.ts";
-import { isTunnelUrl } from "../../protocol/net/tunnelUrl.ts";
+import { isTunnelUrl } from "../../net/tunnelUrl.ts";
 import { areMajority } from "../../raft/quorum.ts";
 import { EnrollmentError, errorReason, Status } from "./protocol.ts";
 import type { TokenExchange } from "./tokenExchange.ts";

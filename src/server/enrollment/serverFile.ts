@@ -3,7 +3,7 @@
 
 import { rm } from "node:fs/promises";
 import { isDeepStrictEqual } from "node:util";
-import { tunnelPrefix } from "../../protocol/net/tunnelUrl.ts";
+import { tunnelPrefix } from "../../net/tunnelUrl.ts";
 import { inheritOwner } from "../../storage/fileOwner.ts";
 import { readJson, writeJsonFile } from "../../storage/jsonFile.ts";
 import type { PkiDirectory } from "./pkiDirectory.ts";

@@ -4,11 +4,11 @@ import type { Log } from "../../base/ports.ts";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
 import type { MethodTable, StreamHandler, UnaryCall } from "../api/call.ts";
 import { activityPath, dashboardFiles, dashboardPaths } from "../api/dashboardPaths.ts";
+import type { UpgradeHandler } from "../http/http1.ts";
+import type { Page } from "../http/server.ts";
+import { reject } from "../http/webSockets.ts";
 import type { ActiveFaults } from "../inspect/protocol.ts";
 import type { Site, SiteParts } from "../inspect/site.ts";
-import type { UpgradeHandler } from "../json/http1.ts";
-import type { Page } from "../json/server.ts";
-import { reject } from "../json/webSockets.ts";
 import type { ClientSocketServer } from "../listener/clientSocketServer.ts";
 import type { ActionOutcome, FromMember } from "./control.ts";
 

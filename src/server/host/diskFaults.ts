@@ -3,8 +3,8 @@
 
 import type { Histogram } from "../../base/collections/histogram.ts";
 import type { RaftLog } from "../../storage/wal/log.ts";
+import { DelayQueue } from "../peers/delayQueue.ts";
 import { replaceMethod } from "../tracing/replaceMethod.ts";
-import { DelayQueue } from "../transport/delayQueue.ts";
 
 /** A number is the delay of each synced write in milliseconds. */
 export type DiskFault = number | "hung" | "full";

@@ -8,8 +8,8 @@ import type { RangeRequest } from "../../protocol/proto/kv.ts";
 import { AlarmKind } from "../../protocol/proto/maintenanceCodec.ts";
 import { internalCaller } from "../../state/auth/access.ts";
 import { requestFor } from "../../state/read/range.ts";
-import { type Fields, type HttpReply, type HttpRequest, plainType } from "../json/exchange.ts";
-import type { Page } from "../json/server.ts";
+import { type Fields, type HttpReply, type HttpRequest, plainType } from "../http/exchange.ts";
+import type { Page } from "../http/server.ts";
 
 export interface CheckCounters {
   last: boolean;

@@ -6,7 +6,7 @@ import type { JwtMethod } from "../../base/jwtMethods.ts";
 import type { LogFormat, LogLevel } from "../../base/system.ts";
 import { type Overrides, withDefaults } from "../../base/withDefaults.ts";
 import { defaultMemberSettings, type MemberSettings } from "../../member/settings.ts";
-import type { ProxyRules } from "../../protocol/net/proxyRules.ts";
+import type { ProxyRules } from "../../net/proxyRules.ts";
 import type { ColdStoreMode } from "../../storage/engine.ts";
 import type { TracingSettings } from "../tracing/traceRecord.ts";
 

@@ -4,8 +4,8 @@ import { readFile } from "node:fs/promises";
 import { extname } from "node:path";
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
-import { type Fields, type HttpReply, type HttpRequest, plainType } from "../json/exchange.ts";
-import { acceptsGzip } from "../json/pages.ts";
+import { type Fields, type HttpReply, type HttpRequest, plainType } from "../http/exchange.ts";
+import { acceptsGzip } from "../http/pages.ts";
 
 const contentTypes: Readonly<Record<string, string>> = {
   ".html": "text/html; charset=utf-8",

@@ -1,8 +1,8 @@
 // The dashboard on a member's client port. The host loads this module on first use.
 import type { IncomingMessage } from "node:http";
 import type { MethodTable } from "../api/call.ts";
-import { type HttpReply, type HttpRequest, plainType } from "../json/exchange.ts";
-import { type OwnNames, toPageRequest } from "../json/ownOrigin.ts";
+import { type HttpReply, type HttpRequest, plainType } from "../http/exchange.ts";
+import { type OwnNames, toPageRequest } from "../http/ownOrigin.ts";
 import { sendFile } from "./files.ts";
 import { type InspectParts, pageMethods } from "./methods.ts";
 import { SiteRules } from "./siteRules.ts";

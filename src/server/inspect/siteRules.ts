@@ -1,7 +1,7 @@
 // Protects the dashboard from other sites. It checks the Host header against DNS rebinding, checks
 // the origin of WebSockets, and sets a content policy. --cors relaxes none of this.
-import type { Fields } from "../json/exchange.ts";
-import { isOwnHost, isOwnOrigin, type OwnNames, type PageRequest } from "../json/ownOrigin.ts";
+import type { Fields } from "../http/exchange.ts";
+import { isOwnHost, isOwnOrigin, type OwnNames, type PageRequest } from "../http/ownOrigin.ts";
 import { memberOrigin } from "./memberOrigin.ts";
 
 export interface SiteConfig extends Required<OwnNames> {

@@ -11,10 +11,10 @@ import type { Duplex } from "node:stream";
 import type { WebSocket } from "ws";
 import { addressOf } from "../../base/addressOf.ts";
 import { heartbeatMs } from "../../protocol/batch/callBatch.ts";
-import { type AccessRules, defaultAccess } from "../json/access.ts";
-import { webSocketUser } from "../json/clientCertificate.ts";
-import { SocketMemories, type SocketMemory } from "../json/socketMemory.ts";
-import { WebSockets } from "../json/webSockets.ts";
+import { type AccessRules, defaultAccess } from "../http/access.ts";
+import { webSocketUser } from "../http/clientCertificate.ts";
+import { SocketMemories, type SocketMemory } from "../http/socketMemory.ts";
+import { WebSockets } from "../http/webSockets.ts";
 import { defaultSessionLimits, type SessionLimits } from "./session.ts";
 import { postedBytesMax, type SessionPort } from "./sessionPort.ts";
 

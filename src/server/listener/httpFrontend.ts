@@ -4,12 +4,12 @@ import { defaultEtcdVersion, type EtcdVersion } from "../../base/etcdVersion.ts"
 import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
 import type { MethodTable } from "../api/call.ts";
 import { GrpcStats } from "../grpc/stats.ts";
-import { type AccessRules, defaultAccess } from "../json/access.ts";
-import { defaultGatewayLimits, type GatewayLimits } from "../json/exchange.ts";
-import { Http1Server, type UpgradeHandler } from "../json/http1.ts";
-import { versionPage } from "../json/pages.ts";
-import { JsonGateway, type Page } from "../json/server.ts";
-import { SocketMemories } from "../json/socketMemory.ts";
+import { type AccessRules, defaultAccess } from "../http/access.ts";
+import { defaultGatewayLimits, type GatewayLimits } from "../http/exchange.ts";
+import { Http1Server, type UpgradeHandler } from "../http/http1.ts";
+import { versionPage } from "../http/pages.ts";
+import { JsonGateway, type Page } from "../http/server.ts";
+import { SocketMemories } from "../http/socketMemory.ts";
 
 export interface HttpFrontendOptions {
   readonly methods: MethodTable;

@@ -7,7 +7,7 @@ import {
 } from "../../base/requestLimits.ts";
 import { defaultHttp2Limits, type Http2Limits } from "../../protocol/http2/limits.ts";
 import type { GrpcLimits } from "../grpc/exchange.ts";
-import { defaultGatewayLimits, type GatewayLimits } from "../json/exchange.ts";
+import { defaultGatewayLimits, type GatewayLimits } from "../http/exchange.ts";
 import { type ClientSocketLimits, defaultClientSocketLimits } from "./clientSocketServer.ts";
 import { defaultSessionLimits, type SessionLimits } from "./session.ts";
 

@@ -2,7 +2,7 @@
 import { bytesPerCall, bytesPerStreamCall } from "../../protocol/http2/clientMemory.ts";
 import { initialWindowBytes } from "../../protocol/http2/frames.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
-import type { SocketMemory } from "../json/socketMemory.ts";
+import type { SocketMemory } from "../http/socketMemory.ts";
 import type { SessionPort } from "./sessionPort.ts";
 
 interface OpenCall {

@@ -3,7 +3,7 @@
 import type { MessagePort } from "node:worker_threads";
 import { isUint8Array } from "../../base/builtins.ts";
 import { postBytes } from "../../protocol/batch/postBytes.ts";
-import type { SocketMemory } from "../json/socketMemory.ts";
+import type { SocketMemory } from "../http/socketMemory.ts";
 
 /** No further part of a long response is sent while more than this is unread. */
 export const postedBytesMax = 128 << 10;

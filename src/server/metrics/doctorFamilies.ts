@@ -3,7 +3,7 @@ import { estimateRemainingMs } from "../../base/time/remainingTime.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
 import type { ExpiringClient } from "../enrollment/expiringClients.ts";
 import type { ServerSettings } from "../host/settings.ts";
-import { ownInstance, type PeerInstance } from "../transport/instances.ts";
+import { ownInstance, type PeerInstance } from "../peers/instances.ts";
 import { byMember, type MetricsText, type Series } from "./text.ts";
 
 /**

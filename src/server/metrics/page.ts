@@ -8,7 +8,7 @@ import type { ClientMemory } from "../../protocol/http2/clientMemory.ts";
 import type { ExpiringClient } from "../enrollment/expiringClients.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
 import type { ServerSettings } from "../host/settings.ts";
-import type { PeerInstance } from "../transport/instances.ts";
+import type { PeerInstance } from "../peers/instances.ts";
 import { writeAgreement } from "./agreementFamilies.ts";
 import { writeConstants } from "./constantFamilies.ts";
 import type { CountedLink, PeerCounters } from "./countedLink.ts";

@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import type { TLSSocket } from "node:tls";
-import { validityDetail } from "../../protocol/net/certificateDates.ts";
+import { validityDetail } from "../../net/certificateDates.ts";
 import {
   checkDirectIssuer,
   checkEachLink,
@@ -10,8 +10,8 @@ import {
   isValidNow,
   type Purpose,
   signersOf,
-} from "../../protocol/net/directIssuer.ts";
-import { coversHost } from "../../protocol/net/hostNames.ts";
+} from "../../net/directIssuer.ts";
+import { coversHost } from "../../net/hostNames.ts";
 import { commonNameOf, remoteChain, remoteFields } from "./remoteCertificate.ts";
 import type { TlsFiles } from "./tlsFiles.ts";
 

@@ -1,7 +1,7 @@
 // TLS for clients, on connections that were accepted elsewhere.
 import type { Duplex } from "node:stream";
 import { createServer, type Server, type TLSSocket } from "node:tls";
-import type { TunnelStream } from "../../protocol/net/tunnelStream.ts";
+import type { TunnelStream } from "../../net/tunnelStream.ts";
 import { commonNameOf, remoteFields } from "./remoteCertificate.ts";
 import { TlsAcceptor, type TlsAcceptorOptions } from "./tlsAcceptor.ts";
 import { TunnelHandshakes } from "./tunnelHandshakes.ts";

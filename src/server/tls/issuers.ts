@@ -1,6 +1,6 @@
 // The trusted issuers of certificates, in the form that OpenSSL needs.
 import type { X509Certificate } from "node:crypto";
-import { isValidNow, permits } from "../../protocol/net/directIssuer.ts";
+import { isValidNow, permits } from "../../net/directIssuer.ts";
 
 /** The object identifiers of the purposes, in DER. */
 const encodedPurposes = [

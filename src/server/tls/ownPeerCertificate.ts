@@ -5,15 +5,11 @@ import { Duplex, PassThrough } from "node:stream";
 import { createServer } from "node:tls";
 import { errorCode, errorMessage } from "../../base/builtins.ts";
 import { silentLog } from "../../base/ports.ts";
-import { isValidNow, signersOf } from "../../protocol/net/directIssuer.ts";
-import { coversHost } from "../../protocol/net/hostNames.ts";
-import { hostOf } from "../../protocol/net/proxyRules.ts";
-import {
-  NotAdmittedError,
-  type OutgoingTls,
-  secureStream,
-} from "../../protocol/net/secureStream.ts";
-import { outgoingHint, shortKey } from "../transport/setupHints.ts";
+import { isValidNow, signersOf } from "../../net/directIssuer.ts";
+import { coversHost } from "../../net/hostNames.ts";
+import { hostOf } from "../../net/proxyRules.ts";
+import { NotAdmittedError, type OutgoingTls, secureStream } from "../../net/secureStream.ts";
+import { outgoingHint, shortKey } from "../peers/setupHints.ts";
 import { readCertificates } from "./certificateFiles.ts";
 import { PeerTls, type PeerTlsSettings } from "./peerTls.ts";
 

@@ -2,8 +2,8 @@
 // a stolen certificate is of no use elsewhere.
 import type { X509Certificate } from "node:crypto";
 import { reverse } from "node:dns/promises";
-import { listAltNames } from "../../protocol/net/hostNames.ts";
-import { resolveAllAddresses } from "../../protocol/net/nameResolver.ts";
+import { listAltNames } from "../../net/hostNames.ts";
+import { resolveAllAddresses } from "../../net/nameResolver.ts";
 
 /** Name look-ups. Both reject, or return an empty list, if there is no response. */
 export interface NameService {

@@ -4,9 +4,9 @@
 import type { Socket } from "node:net";
 import { checkServerIdentity, TLSSocket } from "node:tls";
 import type { Log } from "../../base/ports.ts";
-import { coversHost } from "../../protocol/net/hostNames.ts";
-import type { OutgoingTls } from "../../protocol/net/secureStream.ts";
-import { steadyClock } from "../transport/steadyClock.ts";
+import { coversHost } from "../../net/hostNames.ts";
+import type { OutgoingTls } from "../../net/secureStream.ts";
+import { steadyClock } from "../peers/steadyClock.ts";
 import type { OpenConnections } from "./openConnections.ts";
 import { callerAddressFault } from "./peerAddress.ts";
 import { remoteCertificate } from "./remoteCertificate.ts";

@@ -2,8 +2,8 @@
 // Node.js 20 it leaks the chain of every connection.
 import { X509Certificate } from "node:crypto";
 import type { PeerCertificate, TLSSocket } from "node:tls";
-import { readUnverifiedCertificate } from "../../protocol/net/peerCertificate.ts";
-import { listChain, listLinks } from "../../protocol/net/secureStream.ts";
+import { readUnverifiedCertificate } from "../../net/peerCertificate.ts";
+import { listChain, listLinks } from "../../net/secureStream.ts";
 
 type FieldName = "raw" | "subject" | "issuer" | "serialNumber" | "valid_from" | "valid_to";
 type Fields = Pick<PeerCertificate, FieldName>;

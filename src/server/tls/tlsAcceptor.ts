@@ -7,7 +7,7 @@ import type { Server, TLSSocket, TlsOptions } from "node:tls";
 import { remoteHostOf } from "../../base/addressOf.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
-import { incomingHint } from "../transport/setupHints.ts";
+import { incomingHint } from "../peers/setupHints.ts";
 import type { CertificatePair } from "./certificateFiles.ts";
 import {
   type CertificatePolicy,

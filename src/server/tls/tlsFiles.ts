@@ -5,8 +5,8 @@ import type { SecureContext, SecureContextOptions, TLSSocket } from "node:tls";
 import { createSecureContext } from "node:tls";
 import { errorMessage } from "../../base/builtins.ts";
 import type { Log } from "../../base/ports.ts";
-import { isValidNow } from "../../protocol/net/directIssuer.ts";
-import { issuersOfSystem } from "../../protocol/net/systemIssuers.ts";
+import { isValidNow } from "../../net/directIssuer.ts";
+import { issuersOfSystem } from "../../net/systemIssuers.ts";
 import {
   CertificateFileError,
   type CertificatePair,

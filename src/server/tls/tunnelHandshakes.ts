@@ -3,7 +3,7 @@
 // a server that performs no other at that time.
 import type { EventEmitter } from "node:events";
 import { createServer, type Server, type TLSSocket, type TlsOptions } from "node:tls";
-import type { TunnelStream } from "../../protocol/net/tunnelStream.ts";
+import type { TunnelStream } from "../../net/tunnelStream.ts";
 import type { TlsAcceptor } from "./tlsAcceptor.ts";
 
 /** Servers are reused, because a new one must parse the certificates and the key. */

@@ -11,7 +11,7 @@ import {
   instanceHeader,
   instancesMax,
   PeerInstances,
-} from "../../../src/server/transport/instances.ts";
+} from "../../../src/server/peers/instances.ts";
 
 /** Healthy members, of which the first has this status. */
 function membersWith(first: Partial<Status>, count = 3): MemberState[] {

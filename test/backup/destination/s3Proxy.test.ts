@@ -5,7 +5,7 @@ import http from "node:http";
 import https from "node:https";
 import { connect } from "node:net";
 import { test } from "node:test";
-import { proxyFor } from "../../../src/protocol/net/proxyRules.ts";
+import { proxyFor } from "../../../src/net/proxyRules.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
 import { listen, listing, reply, ScriptedS3 } from "./scriptedS3.ts";
 

@@ -8,7 +8,7 @@ import { pipeline } from "node:stream";
 import { test } from "node:test";
 import { createServer as createSecureServer } from "node:tls";
 import { readPage } from "../../../src/admin/connection/page.ts";
-import { parseEndpoint } from "../../../src/protocol/net/endpoint.ts";
+import { parseEndpoint } from "../../../src/net/endpoint.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
 import { Server } from "../../support/servers/server.ts";
 import { retryTransient } from "../../support/turns.ts";

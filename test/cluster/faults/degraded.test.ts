@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { chaosSchedule } from "../../../src/cluster/faults/chaos.ts";
-import { SlowLink } from "../../../src/server/transport/slowLink.ts";
+import { SlowLink } from "../../../src/server/peers/slowLink.ts";
 import { testCluster } from "../../../src/testing.ts";
 import { stableTiming as timing } from "../../support/timing.ts";
 import { turnsUntil } from "../../support/turns.ts";

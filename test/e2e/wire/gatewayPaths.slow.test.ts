@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { gatewayPaths } from "../../../src/server/json/routes.ts";
+import { gatewayPaths } from "../../../src/server/http/routes.ts";
 import { GatewayClient, type GatewayResponse } from "../../support/clients/gatewayClient.ts";
 import { canonical, canonicalText } from "../../support/differential/canonicalJson.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { connect as connectTls } from "node:tls";
 import { connectionPreface } from "../../../src/protocol/http2/frames.ts";
 import type { MethodTable } from "../../../src/server/api/call.ts";
-import { textPage } from "../../../src/server/json/pages.ts";
+import { textPage } from "../../../src/server/http/pages.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener, waitingMsMax } from "../../../src/server/listener/listener.ts";
 import { withOwnCertificate } from "../../../src/server/tls/selfSigned.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Socket } from "node:net";
 import { test } from "node:test";
-import { SocketMemory } from "../../../src/server/json/socketMemory.ts";
+import { SocketMemory } from "../../../src/server/http/socketMemory.ts";
 import { SessionMemory } from "../../../src/server/listener/sessionMemory.ts";
 import type { SessionPort } from "../../../src/server/listener/sessionPort.ts";
 import { clientMemory } from "../../protocol/http2/memoryHost.ts";

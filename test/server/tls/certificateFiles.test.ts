@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { createSecureContext } from "node:tls";
-import { issuersOfSystem, lacksSystemIssuers } from "../../../src/protocol/net/systemIssuers.ts";
+import { issuersOfSystem, lacksSystemIssuers } from "../../../src/net/systemIssuers.ts";
 import { readCertificates, readPair } from "../../../src/server/tls/certificateFiles.ts";
 import { RevocationLists } from "../../../src/server/tls/revocation.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";

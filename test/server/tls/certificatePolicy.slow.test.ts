@@ -8,9 +8,9 @@ import { type ConnectionOptions, connect, TLSSocket } from "node:tls";
 import { type Log, silentLog } from "../../../src/base/ports.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
+import { listenForPeers } from "../../../src/server/peers/peerListener.ts";
 import { PeerTls, type PeerTlsSettings } from "../../../src/server/tls/peerTls.ts";
 import { makeCertificate } from "../../../src/server/tls/selfSigned.ts";
-import { listenForPeers } from "../../../src/server/transport/peerListener.ts";
 import {
   CertificateFolder,
   hasOpenssl,

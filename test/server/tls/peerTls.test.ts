@@ -6,13 +6,13 @@ import { type TestContext, test } from "node:test";
 import { MemberId } from "../../../src/base/brand.ts";
 import { type Log, silentLog } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
+import { fetchMembers } from "../../../src/server/peers/fetchMembers.ts";
+import { membersPath } from "../../../src/server/peers/handshake.ts";
+import { listenForPeers } from "../../../src/server/peers/peerListener.ts";
+import { SocketLink } from "../../../src/server/peers/socket.ts";
 import { PeerTls, type PeerTlsSettings } from "../../../src/server/tls/peerTls.ts";
 import { makeCertificate } from "../../../src/server/tls/selfSigned.ts";
 import type { AutoTls } from "../../../src/server/tls/tlsAcceptor.ts";
-import { fetchMembers } from "../../../src/server/transport/fetchMembers.ts";
-import { membersPath } from "../../../src/server/transport/handshake.ts";
-import { listenForPeers } from "../../../src/server/transport/peerListener.ts";
-import { SocketLink } from "../../../src/server/transport/socket.ts";
 import {
   CertificateFolder,
   hasOpenssl,

@@ -3,7 +3,7 @@
 import { lookup } from "node:dns/promises";
 import { isIPv4 } from "node:net";
 import { errorCode } from "../../../base/builtins.ts";
-import { prepareSocketPath } from "../../transport/unixSocket.ts";
+import { prepareSocketPath } from "../../peers/unixSocket.ts";
 import { type Address, addressText } from "./address.ts";
 import { BindError, binding } from "./bindError.ts";
 

@@ -7,18 +7,18 @@
 // A proxy runs in the members' threads, so it works while a test blocks the main thread.
 
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import { listenOn } from "../../../protocol/net/listen.ts";
-import { ClientSocketServer } from "../../listener/clientSocketServer.ts";
-import { openHttpFrontend } from "../../listener/httpFrontend.ts";
-import { Listener } from "../../listener/listener.ts";
+import { listenOn } from "../../../net/listen.ts";
 import type {
   ProxyBinding,
   ProxyCommand,
   ProxyConditions,
   ProxyCounters,
-} from "../../proxy/protocol.ts";
-import { ProxyConnection } from "../../proxy/proxyConnection.ts";
-import { proxyMethods } from "../../proxy/proxyMethods.ts";
+} from "../../faultProxy/protocol.ts";
+import { ProxyConnection } from "../../faultProxy/proxyConnection.ts";
+import { proxyMethods } from "../../faultProxy/proxyMethods.ts";
+import { ClientSocketServer } from "../../listener/clientSocketServer.ts";
+import { openHttpFrontend } from "../../listener/httpFrontend.ts";
+import { Listener } from "../../listener/listener.ts";
 import { describeMemberFailure } from "../failure.ts";
 import type { HostResources } from "../resources.ts";
 import type { RunningMember } from "../startup.ts";

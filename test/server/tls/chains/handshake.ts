@@ -1,7 +1,7 @@
 // TLS handshakes in memory, in which one side presents a chain and the other verifies it.
 import { Duplex, PassThrough } from "node:stream";
 import { createServer, type TLSSocket, type TlsOptions } from "node:tls";
-import { type OutgoingTls, secureStream } from "../../../../src/protocol/net/secureStream.ts";
+import { type OutgoingTls, secureStream } from "../../../../src/net/secureStream.ts";
 import { asAnchors } from "../../../../src/server/tls/issuers.ts";
 import { buildChain, type Chain } from "./chain.ts";
 

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { connect, createServer, type PeerCertificate, TLSSocket } from "node:tls";
-import { secureStream } from "../../../../src/protocol/net/secureStream.ts";
+import { secureStream } from "../../../../src/net/secureStream.ts";
 import { certificateError } from "../../../../src/server/tls/certificatePolicy.ts";
 import { readRemoteCertificate } from "../../../../src/server/tls/remoteCertificate.ts";
 import { commonName, encodeCertificate, newKey } from "./certificate.ts";

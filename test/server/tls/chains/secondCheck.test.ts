@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createSecureContext } from "node:tls";
+import { incomingHint, outgoingHint } from "../../../../src/server/peers/setupHints.ts";
 import {
   type CertificatePolicy,
   certificateError,
 } from "../../../../src/server/tls/certificatePolicy.ts";
-import { incomingHint, outgoingHint } from "../../../../src/server/transport/setupHints.ts";
 import { buildChain, type Chain, goOnlyChanges } from "./chain.ts";
 import { dialChain, withCaller } from "./handshake.ts";
 

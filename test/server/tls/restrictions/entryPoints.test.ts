@@ -15,9 +15,9 @@ type EntryPoint = { readonly calls: number } & (
 const entryPoints: Readonly<Record<string, EntryPoint>> = {
   "server/tls/clientTls.ts": { calls: 1, way: "client port" },
   "server/tls/tunnelHandshakes.ts": { calls: 1, way: "peer as caller, tunnel" },
-  "server/transport/peerListener.ts": { calls: 3, way: "peer as caller" },
-  "server/transport/peerDialler.ts": { calls: 2, way: "peer as server" },
-  "server/transport/fetchMembers.ts": { calls: 1, way: "member list" },
+  "server/peers/peerListener.ts": { calls: 3, way: "peer as caller" },
+  "server/peers/peerDialler.ts": { calls: 2, way: "peer as server" },
+  "server/peers/fetchMembers.ts": { calls: 1, way: "member list" },
   "server/tls/ownPeerCertificate.ts": { calls: 2, exemption: "shakes hands with itself in memory" },
   "setup/request.ts": {
     calls: 1,
