@@ -47,7 +47,7 @@ export interface MethodProperties {
   /** Whether the dashboard's page may call it. */
   readonly isForDashboard?: true;
 
-  /** The paths in the JSON gateway. */
+  /** The paths in the JSON API. */
   readonly http?: readonly string[];
 }
 

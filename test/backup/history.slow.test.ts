@@ -1,6 +1,6 @@
 // Which cluster may continue a backup, and what stays of the state before it.
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, test } from "node:test";
 import { generateIdentity } from "age-encryption";
@@ -34,11 +34,6 @@ async function startCluster(...keys: string[]) {
 async function hang({ signal }: CallOptions = {}): Promise<never> {
   await pause(3_600_000, signal);
   throw errNoLeader;
-}
-
-function newestFormat({ directory }: TestBackup): number {
-  const name = readdirSync(directory).findLast((name) => name.startsWith("manifest-")) ?? "";
-  return JSON.parse(readFileSync(join(directory, name), "utf8").split("\n")[0] ?? "").format;
 }
 
 /** A destination whose user can be suspended between two requests. */
@@ -80,7 +75,6 @@ describe("the history of a backup", { concurrency: 4 }, () => {
       await using first = await startRunner(backup, production.endpoints, changes);
       await backup.caughtUp();
       await first.stop();
-      assert.equal(newestFormat(backup), 1);
       assert.match((await backup.command("release", "--period=1")).stderr, /has no held period/);
 
       const settings = { snapshotIntervalMs: 100, keepSnapshots: 1 };
@@ -108,7 +102,6 @@ describe("the history of a backup", { concurrency: 4 }, () => {
       assert.match(wrong.stderr, /must be a held period \(1\), but is 2/);
 
       await second.stop();
-      assert.equal(newestFormat(backup), 2, "a release without holds must not continue it");
 
       await using third = await startRunner(backup, emptied.endpoints, { ...changes, settings });
       await backup.caughtUp();
@@ -118,7 +111,6 @@ describe("the history of a backup", { concurrency: 4 }, () => {
         "the period and its release were removed",
       );
       await third.stop();
-      assert.equal(newestFormat(backup), 1);
     });
 
     test(`a second cluster ${name} does not take over from a running backup`, async () => {

@@ -10,7 +10,7 @@ export interface CallMetadata {
    * @returns the first value of the header; undefined if it is missing.
    */
   metadata(name: string): string | undefined;
-  /** The user in the client's certificate. Calls of the JSON gateway have none. */
+  /** The user in the client's certificate. Calls of the JSON API have none. */
   commonName?(): string | undefined;
   /** Whether the caller is the program that runs the member, which needs no user. */
   readonly isOwner?: boolean;

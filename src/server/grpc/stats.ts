@@ -77,13 +77,13 @@ export class GrpcStats {
     return this.#methods;
   }
 
-  /** Whether a request for a finite method is in progress, over gRPC or the JSON gateway. */
+  /** Whether a request for a finite method is in progress, over gRPC or the JSON API. */
   get hasOpenRequests(): boolean {
     if (this.#replies.some(({ isOver }) => !isOver)) return true;
     return [...this.#methods.values()].some((method) => method.isFinite && method.open > 0);
   }
 
-  /** Tracks a request of the JSON gateway, which does not report every way in which one ends. */
+  /** Tracks a request of the JSON API, which does not report every way in which one ends. */
   track(reply: { readonly isOver: boolean }): void {
     this.#replies.push(reply);
     if (this.#replies.length < this.#pruneThreshold) return;

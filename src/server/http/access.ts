@@ -1,4 +1,4 @@
-// The gateway's rules for Host names, against DNS rebinding (CVE-2018-1099), and for page origins.
+// The HTTP API's rules for Host names, against DNS rebinding (CVE-2018-1099), and for page origins.
 import { isFromOtherPage } from "./clientCertificate.ts";
 import type { Fields, HttpRequest } from "./exchange.ts";
 import { isOwnOrigin, type OwnNames, type PageRequest } from "./ownOrigin.ts";

@@ -1,11 +1,11 @@
-// The limits, counters and JSON readers that all calls of a gateway share.
+// The limits, counters and JSON readers that all calls of the HTTP API share.
 import type { DeadlineWheel } from "../grpc/deadlines.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
-import type { GatewayLimits } from "./exchange.ts";
+import type { HttpLimits } from "./exchange.ts";
 import { JsonReader } from "./jsonReader.ts";
 
 export class CallEnvironment {
-  readonly limits: GatewayLimits;
+  readonly limits: HttpLimits;
   readonly deadlines: DeadlineWheel;
   /** Counts calls over JSON together with those over gRPC. */
   readonly stats: GrpcStats;
@@ -18,7 +18,7 @@ export class CallEnvironment {
   readonly #utf8Reader = new JsonReader({ utf8: true });
 
   constructor(parts: {
-    readonly limits: GatewayLimits;
+    readonly limits: HttpLimits;
     readonly deadlines: DeadlineWheel;
     readonly stats: GrpcStats;
     readonly onInternalError: (error: unknown) => void;

@@ -1,4 +1,4 @@
-// A request and its response as the gateway sees them, for any version of HTTP.
+// A request and its response as the HTTP API sees them, for any version of HTTP.
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import type { CallMetadata } from "../api/call.ts";
 
@@ -57,7 +57,7 @@ export interface HttpReply {
   reserve?(bytes: number): boolean;
 }
 
-export interface GatewayLimits {
+export interface HttpLimits {
   /** Time from the first byte of a connection, or of a request, to the end of its headers. */
   readonly headersMsMax: number;
   /** Time from the first byte of a request to its last; not for streams. */
@@ -90,7 +90,7 @@ export interface GatewayLimits {
 const kib = 1024;
 const mib = 1024 * kib;
 
-export const defaultGatewayLimits: GatewayLimits = {
+export const defaultHttpLimits: HttpLimits = {
   headersMsMax: 10_000,
   requestMsMax: 300_000,
   idleMsMax: 120_000,
@@ -133,7 +133,7 @@ const unprefixedHeaders: ReadonlySet<string> = new Set([
  * Headers as gRPC metadata: `authorization` and the trace context under their own names, others
  * with the prefix `grpc-metadata-`.
  */
-export class GatewayMetadata implements CallMetadata {
+export class JsonCallMetadata implements CallMetadata {
   readonly #request: HttpRequest;
 
   constructor(request: HttpRequest) {

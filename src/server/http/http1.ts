@@ -1,4 +1,4 @@
-// HTTP/1.1 for the gateway: node:http on sockets whose protocol the listener has detected.
+// HTTP/1.1 for the HTTP API: node:http on sockets whose protocol the listener has detected.
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { Socket } from "node:net";
@@ -10,7 +10,7 @@ import { certificateUsers } from "./clientCertificate.ts";
 import { badRequest } from "./errors.ts";
 import {
   type Fields,
-  type GatewayLimits,
+  type HttpLimits,
   type HttpReply,
   type HttpRequest,
   headerValue,
@@ -19,14 +19,14 @@ import {
 import { JsonSockets } from "./jsonSockets.ts";
 import { compactUnreadBody, RequestBodies } from "./requestBodies.ts";
 import { readTarget } from "./requestTarget.ts";
-import type { JsonGateway } from "./server.ts";
+import type { HttpApi } from "./server.ts";
 import type { SocketMemories, SocketMemory } from "./socketMemory.ts";
 import { forSocket, SocketReply } from "./socketReply.ts";
 
 export type UpgradeHandler = (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
 
 export interface Http1Options {
-  readonly gateway: JsonGateway;
+  readonly httpApi: HttpApi;
   /**
    * Handlers of WebSocket upgrades by path, besides the calls. Other upgrade requests are ignored
    * (RFC 9110, 7.8).
@@ -56,7 +56,7 @@ const tunnelRejection =
   "content-type: text/plain; charset=utf-8\r\ncontent-length: 19\r\n\r\n404 page not found\n";
 
 export class Http1Server {
-  readonly #gateway: JsonGateway;
+  readonly #httpApi: HttpApi;
   readonly #upgrades: ReadonlyMap<string, UpgradeHandler>;
   readonly #jsonSockets: JsonSockets;
   readonly #server: Server;
@@ -76,11 +76,11 @@ export class Http1Server {
   /** This callback is set when the shutdown begins. */
   #onEmpty: (() => void) | undefined;
 
-  constructor({ gateway, upgrades, memory }: Http1Options) {
-    const { limits } = gateway;
-    this.#gateway = gateway;
+  constructor({ httpApi, upgrades, memory }: Http1Options) {
+    const { limits } = httpApi;
+    this.#httpApi = httpApi;
     this.#upgrades = upgrades;
-    this.#jsonSockets = new JsonSockets(gateway, memory);
+    this.#jsonSockets = new JsonSockets(httpApi, memory);
     this.#memory = memory;
     this.#bodies = new RequestBodies(limits, memory.shared);
 
@@ -197,7 +197,7 @@ export class Http1Server {
   #onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     const httpRequest = new Http1Request(request);
     const isForbidden =
-      this.#gateway.hasDisallowedHost(httpRequest) || this.#metricsOnlySockets.has(socket);
+      this.#httpApi.hasDisallowedHost(httpRequest) || this.#metricsOnlySockets.has(socket);
     const isWebSocket = request.headers.upgrade?.toLowerCase() === "websocket";
     const handler =
       isForbidden || !isWebSocket ? undefined : this.#selectUpgradeHandler(httpRequest);
@@ -220,8 +220,8 @@ export class Http1Server {
   }
 
   #selectUpgradeHandler(httpRequest: HttpRequest): UpgradeHandler | undefined {
-    if (!this.#gateway.isCall(httpRequest.path)) return this.#upgrades.get(httpRequest.path);
-    if (this.#gateway.hasDisallowedOrigin(httpRequest)) return undefined;
+    if (!this.#httpApi.isCall(httpRequest.path)) return this.#upgrades.get(httpRequest.path);
+    if (this.#httpApi.hasDisallowedOrigin(httpRequest)) return undefined;
     return (request, socket, head) => this.#jsonSockets.accept(httpRequest, request, socket, head);
   }
 
@@ -283,8 +283,8 @@ export class Http1Server {
     const request = new Http1Request(incoming, isOnMetricsPort);
     const reply = new Http1Reply(response, {
       socket: incoming.socket,
-      commonHeaders: this.#gateway.commonFields(request),
-      limits: this.#gateway.limits,
+      commonHeaders: this.#httpApi.commonFields(request),
+      limits: this.#httpApi.limits,
       memory: this.#memory.of(incoming.socket),
     });
 
@@ -295,8 +295,8 @@ export class Http1Server {
       !isHealthOrMetricsPath(request.path) &&
       !isVersion;
     const consumer = isHidden
-      ? this.#gateway.notFound(reply)
-      : this.#gateway.handle(request, reply);
+      ? this.#httpApi.notFound(reply)
+      : this.#httpApi.handle(request, reply);
 
     if (consumer.kind !== "parts") this.#limitBodyTime(incoming);
     if (consumer.kind === "none") {
@@ -314,7 +314,7 @@ export class Http1Server {
       if (!incoming.complete) this.#onBadRequest(incoming.socket);
     };
     // If the response came before the end of the request, `close` may never be emitted.
-    const timer = setTimeout(onLate, this.#gateway.limits.requestMsMax).unref();
+    const timer = setTimeout(onLate, this.#httpApi.limits.requestMsMax).unref();
     incoming.once("close", () => clearTimeout(timer));
   }
 
@@ -401,7 +401,7 @@ class Http1Reply extends SocketReply implements HttpReply {
   readonly #response: ServerResponse;
   readonly #socket: Duplex;
   readonly #commonHeaders: Fields;
-  readonly #limits: GatewayLimits;
+  readonly #limits: HttpLimits;
   readonly #memory: SocketMemory;
   /** The start of the next chunk. */
   #held: { parts: Buffer[]; bytes: number; reservedBytes: number } | undefined;
@@ -416,7 +416,7 @@ class Http1Reply extends SocketReply implements HttpReply {
     options: {
       readonly socket: Duplex;
       readonly commonHeaders: Fields;
-      readonly limits: GatewayLimits;
+      readonly limits: HttpLimits;
       readonly memory: SocketMemory;
     },
   ) {

@@ -1,4 +1,4 @@
-// HTTP/2 for the gateway: requests without gRPC's content type, on the listener's own server.
+// HTTP/2 for the HTTP API: requests without gRPC's content type, on the listener's own server.
 
 import { asBuffer, copyBytes } from "../../base/bytes.ts";
 import { type EtcdError, errMessageTooLarge } from "../../base/errors.ts";
@@ -22,26 +22,26 @@ import {
   type ReplyEvents,
 } from "./exchange.ts";
 import { readTarget } from "./requestTarget.ts";
-import type { BodyConsumer, JsonGateway } from "./server.ts";
+import type { BodyConsumer, HttpApi } from "./server.ts";
 
 type ConnectionFacts = Pick<HttpRequest, "isSecure" | "address" | "hasCertificate">;
 
 /**
- * As in etcd, the gateway serves every request over TLS that is not gRPC. Without TLS, it leaves
+ * As in etcd, the HTTP API serves every request over TLS that is not gRPC. Without TLS, it leaves
  * unknown paths to the gRPC server.
- * @returns undefined for a request that the gateway does not serve.
+ * @returns undefined for a request that the HTTP API does not serve.
  */
-export function gatewayRoute(
-  gateway: JsonGateway,
+export function routeToHttpApi(
+  httpApi: HttpApi,
   head: RequestHead,
   connection: ConnectionFacts,
 ): Route | undefined {
   const request = new Http2Request(head, connection);
-  if (!connection.isSecure && !gateway.knows(request.path)) return undefined;
+  if (!connection.isSecure && !httpApi.knows(request.path)) return undefined;
 
   return {
     open(stream, ended) {
-      const exchange = new Http2Exchange(gateway, request, stream);
+      const exchange = new Http2Exchange(httpApi, request, stream);
       return exchange.start(ended);
     },
   };
@@ -78,7 +78,7 @@ class Http2Request implements HttpRequest {
 
 /** One request and its response on one stream. */
 class Http2Exchange implements StreamReceiver, HttpReply {
-  readonly #gateway: JsonGateway;
+  readonly #httpApi: HttpApi;
   readonly #request: HttpRequest;
   readonly #stream: Http2Stream;
   readonly #body = new MessageParts();
@@ -87,15 +87,15 @@ class Http2Exchange implements StreamReceiver, HttpReply {
   #isFull = false;
   #events: ReplyEvents | undefined;
 
-  constructor(gateway: JsonGateway, request: HttpRequest, stream: Http2Stream) {
-    this.#gateway = gateway;
+  constructor(httpApi: HttpApi, request: HttpRequest, stream: Http2Stream) {
+    this.#httpApi = httpApi;
     this.#request = request;
     this.#stream = stream;
   }
 
   /** @returns itself, or undefined if the request is already answered. */
   start(ended: boolean): StreamReceiver | undefined {
-    this.#consumer = this.#gateway.handle(this.#request, this);
+    this.#consumer = this.#httpApi.handle(this.#request, this);
     if (ended) this.#onEnd();
     return this.#isOver && this.#stream.closed ? undefined : this;
   }
@@ -149,7 +149,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
   begin(status: number, fields: Fields): void {
     if (this.#isOver) return;
 
-    const allFields = [...this.#gateway.commonFields(this.#request), ...fields];
+    const allFields = [...this.#httpApi.commonFields(this.#request), ...fields];
     this.#stream.begin(
       literalFields([
         [":status", `${status}`],
@@ -166,7 +166,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
       return false;
     }
 
-    const { streamBacklogBytesMax } = this.#gateway.limits;
+    const { streamBacklogBytesMax } = this.#httpApi.limits;
     this.#isFull = this.#stream.backlogBytes > streamBacklogBytesMax;
     if (this.#isFull) this.#stream.notifyBelow(streamBacklogBytesMax / 2);
     return !this.#isFull;
@@ -211,7 +211,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
     const bufferedBytes = this.#body.length;
     const { initialWindowBytes } = this.#stream;
     // One more byte shows that a body is too long.
-    const bytesMax = this.#gateway.limits.bodyBytesMax + 1;
+    const bytesMax = this.#httpApi.limits.bodyBytesMax + 1;
     const announced = Number(this.#request.header("content-length") ?? Number.NaN);
 
     // A body of unknown length that fills the initial window may have any length.
@@ -221,7 +221,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
   }
 
   #bufferPart(part: Buffer): void {
-    const { bodyBytesMax, messageBytesMax } = this.#gateway.limits;
+    const { bodyBytesMax, messageBytesMax } = this.#httpApi.limits;
     if (this.#body.length + part.length > bodyBytesMax) {
       this.#rejectBody(errMessageTooLarge(this.#body.length + part.length, messageBytesMax));
       return;

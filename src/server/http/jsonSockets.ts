@@ -1,11 +1,11 @@
-// The gateway's calls over WebSockets: one JSON message per frame, in both directions. A call lives
+// The HTTP API's calls over WebSockets: one JSON message per frame, in both directions. A call lives
 // as long as its socket, so a client sends further watches or renewals on the same one.
 
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { WebSocket } from "ws";
 import type { Fields, HttpReply, HttpRequest, ReplyEvents } from "./exchange.ts";
-import type { JsonGateway } from "./server.ts";
+import type { HttpApi } from "./server.ts";
 import type { SocketMemories, SocketMemory } from "./socketMemory.ts";
 import { forSocket, SocketReply } from "./socketReply.ts";
 import { WebSockets } from "./webSockets.ts";
@@ -16,33 +16,33 @@ const bearer = "Bearer";
 const normalClosure = 1000;
 
 export class JsonSockets {
-  readonly #gateway: JsonGateway;
+  readonly #httpApi: HttpApi;
   readonly #sockets: WebSockets;
   readonly #memory: SocketMemories;
   /** Sockets with a request for a finite method. They close after its response. */
   readonly #closeAfterResponse = new WeakSet<WebSocket>();
 
-  constructor(gateway: JsonGateway, memory: SocketMemories) {
+  constructor(httpApi: HttpApi, memory: SocketMemories) {
     this.#memory = memory;
-    const { bodyBytesMax } = gateway.limits;
-    this.#gateway = gateway;
+    const { bodyBytesMax } = httpApi.limits;
+    this.#httpApi = httpApi;
     this.#sockets = new WebSockets({
-      origins: gateway.origins,
+      origins: httpApi.origins,
       messageBytesMax: bodyBytesMax,
       handleProtocols: (offered) => (offered.has(bearer) ? bearer : false),
     });
   }
 
-  /** @param httpRequest the gateway's view of `request`, whose path names a method. */
+  /** @param httpRequest the HTTP API's view of `request`, whose path names a method. */
   accept(httpRequest: HttpRequest, request: IncomingMessage, socket: Duplex, head: Buffer): void {
     this.#sockets.accept(request, socket, head, (opened) => {
-      const { streamBacklogBytesMax } = this.#gateway.limits;
+      const { streamBacklogBytesMax } = this.#httpApi.limits;
       const memory = this.#memory.of(request.socket);
       memory.countMessages(opened);
 
       const exchange = new SocketExchange(opened, streamBacklogBytesMax, memory);
-      exchange.start(this.#gateway, asSocketRequest(httpRequest));
-      if (this.#gateway.isFinite(httpRequest.path)) {
+      exchange.start(this.#httpApi, asSocketRequest(httpRequest));
+      if (this.#httpApi.isFinite(httpRequest.path)) {
         opened.once("message", () => this.#closeAfterResponse.add(opened));
       }
     });
@@ -91,8 +91,8 @@ class SocketExchange extends SocketReply implements HttpReply {
     this.#backlogBytesMax = backlogBytesMax;
   }
 
-  start(gateway: JsonGateway, request: HttpRequest): void {
-    const consumer = gateway.handle(request, this);
+  start(httpApi: HttpApi, request: HttpRequest): void {
+    const consumer = httpApi.handle(request, this);
 
     this.#socket.on("message", (message: Buffer) => {
       if (this.#isOver || consumer.kind === "none") return;

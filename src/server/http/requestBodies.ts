@@ -9,13 +9,13 @@ import { bytesPerPart, isWorthJoining, MessageParts } from "../../base/memory/pa
 import { type Account, SharedBudget } from "../../base/memory/sharedBudget.ts";
 import { type ClientMemory, reducedWindowBytes } from "../../protocol/http2/clientMemory.ts";
 import { errBodyBacklog, rejectRequest } from "./errors.ts";
-import type { GatewayLimits, HttpReply } from "./exchange.ts";
+import type { HttpLimits, HttpReply } from "./exchange.ts";
 
 /** Node reads up to two chunks of a body before it pauses the socket. */
 const readAheadBytesMax = 2 * 65_536;
 
 export class RequestBodies {
-  readonly #limits: GatewayLimits;
+  readonly #limits: HttpLimits;
   readonly #memory: ClientMemory;
   /**
    * The budget for the first bytes of waiting bodies. If they counted as unfinished requests, they
@@ -23,7 +23,7 @@ export class RequestBodies {
    */
   readonly #readAhead: SharedBudget;
 
-  constructor(limits: GatewayLimits, memory: ClientMemory) {
+  constructor(limits: HttpLimits, memory: ClientMemory) {
     this.#limits = limits;
     this.#memory = memory;
     this.#readAhead = new SharedBudget(() => memory.unfinishedRequests.usedMax / 2);

@@ -1,15 +1,15 @@
-// The routes of the v3 gateway.
+// The routes of the JSON API.
 
 import { methodProperties } from "../../protocol/methods.ts";
 import { findMethod, type MethodDescriptor } from "../../protocol/proto/descriptors.ts";
 import type { MethodTable, StreamMethod, UnaryMethod } from "../api/call.ts";
 
 /** The gRPC method for each HTTP path. */
-export const gatewayPaths: ReadonlyMap<string, string> = new Map(
+export const jsonPaths: ReadonlyMap<string, string> = new Map(
   [...methodProperties].flatMap(([rpc, { http = [] }]) => http.map((path) => [path, rpc] as const)),
 );
 
-export type GatewayRoute =
+export type JsonRoute =
   | {
       readonly kind: "unary";
       readonly method: UnaryMethod;
@@ -27,11 +27,11 @@ export type GatewayRoute =
   | { readonly kind: "missing"; readonly rpc: string };
 
 /** @returns routes by path. */
-export function gatewayRoutes(methods: MethodTable): ReadonlyMap<string, GatewayRoute> {
-  return new Map([...gatewayPaths].map(([path, rpc]) => [path, createRoute(rpc, methods)]));
+export function jsonRoutes(methods: MethodTable): ReadonlyMap<string, JsonRoute> {
+  return new Map([...jsonPaths].map(([path, rpc]) => [path, createRoute(rpc, methods)]));
 }
 
-function createRoute(rpc: string, methods: MethodTable): GatewayRoute {
+function createRoute(rpc: string, methods: MethodTable): JsonRoute {
   const messages = findMethod(rpc);
   const unary = methods.unary.get(rpc);
   const stream = methods.stream.get(rpc);

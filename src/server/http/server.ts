@@ -1,4 +1,4 @@
-// The gateway: responds to every request that is not gRPC, on any kind of connection.
+// The HTTP API: responds to every request that is not gRPC, on any kind of connection.
 
 import { unreachable } from "../../base/assert.ts";
 import { errDeadlineExceeded, errUnknownMethod } from "../../base/errors.ts";
@@ -19,26 +19,26 @@ import { CallEnvironment } from "./environment.ts";
 import { errBadTimeout, errMethodNotAllowed, errNotFound, rejectRequest } from "./errors.ts";
 import {
   type Fields,
-  type GatewayLimits,
+  type HttpLimits,
   type HttpReply,
   type HttpRequest,
   plainType,
 } from "./exchange.ts";
 import { cleanPath, escapedPath } from "./requestTarget.ts";
-import { type GatewayRoute, gatewayRoutes } from "./routes.ts";
+import { type JsonRoute, jsonRoutes } from "./routes.ts";
 import { JsonStreamCall } from "./streams.ts";
 import { type CallParts, callUnary } from "./unary.ts";
 
 /** Answers GET on a path that is not a call: health, version, metrics. */
 export type Page = (request: HttpRequest, reply: HttpReply) => void;
 
-export interface GatewayParts {
+export interface HttpApiParts {
   /** If undefined, only pages are served. */
   readonly methods: MethodTable | undefined;
   /** The pages, by path. */
   readonly pages: ReadonlyMap<string, Page>;
   readonly access: AccessRules;
-  readonly limits: GatewayLimits;
+  readonly limits: HttpLimits;
   readonly timers: Timers;
   readonly stats: GrpcStats;
   readonly onInternalError: (error: unknown) => void;
@@ -62,17 +62,17 @@ const toDashboard: Fields = [
   ["Vary", "Accept"],
 ];
 
-export class JsonGateway {
-  readonly limits: GatewayLimits;
+export class HttpApi {
+  readonly limits: HttpLimits;
   /** Decides which pages may call. */
   readonly origins: AccessRules;
   readonly #methods: MethodTable | undefined;
-  #knownRoutes: ReadonlyMap<string, GatewayRoute> | undefined;
+  #knownRoutes: ReadonlyMap<string, JsonRoute> | undefined;
   readonly #pages: ReadonlyMap<string, Page>;
   readonly #access: SiteAccess;
   readonly #environment: CallEnvironment;
 
-  constructor({ methods, pages, access, limits, timers, stats, onInternalError }: GatewayParts) {
+  constructor({ methods, pages, access, limits, timers, stats, onInternalError }: HttpApiParts) {
     this.limits = limits;
     this.#methods = methods;
     this.#pages = pages;
@@ -83,8 +83,8 @@ export class JsonGateway {
   }
 
   /** The routes are created for the first JSON request, since they need all descriptors. */
-  get #routes(): ReadonlyMap<string, GatewayRoute> {
-    this.#knownRoutes ??= this.#methods === undefined ? new Map() : gatewayRoutes(this.#methods);
+  get #routes(): ReadonlyMap<string, JsonRoute> {
+    this.#knownRoutes ??= this.#methods === undefined ? new Map() : jsonRoutes(this.#methods);
     return this.#knownRoutes;
   }
 
@@ -202,7 +202,7 @@ export class JsonGateway {
     }
 
     const timeoutText = request.header("grpc-timeout") ?? "";
-    const parsedMs = timeoutText === "" ? 0 : parseGatewayTimeoutMs(timeoutText);
+    const parsedMs = timeoutText === "" ? 0 : parseTimeoutHeaderMs(timeoutText);
     if (parsedMs === undefined) {
       rejectRequest(reply, errBadTimeout(timeoutText));
       return noBody;
@@ -235,12 +235,12 @@ const opensRoot = (request: HttpRequest): boolean =>
   /^text\/html\s*($|,(?! image\/gif))/i.test(request.header("accept") ?? "");
 
 // Accepts longer numbers than gRPC does.
-function parseGatewayTimeoutMs(text: string): number | undefined {
+function parseTimeoutHeaderMs(text: string): number | undefined {
   const [, count = "", unit = ""] = /^([+-]?\d{1,18})([HMSmun])$/.exec(text) ?? [];
   return unit === "" ? undefined : Number(count) * (parseTimeoutMs(`1${unit}`) ?? 0);
 }
 
-function begin(route: GatewayRoute, parts: CallParts): BodyConsumer {
+function begin(route: JsonRoute, parts: CallParts): BodyConsumer {
   switch (route.kind) {
     case "unary": {
       const { method } = route;

@@ -1,4 +1,4 @@
-// The memory of a call that has a socket to itself, over HTTP/1.1 or a WebSocket of the gateway.
+// The memory of a call that has a socket to itself, over HTTP/1.1 or a WebSocket of the HTTP API.
 import { type CapacityWaiter, smallResponseBytes } from "../../protocol/http2/responseQueue.ts";
 import type { SocketMemory } from "./socketMemory.ts";
 

@@ -24,7 +24,7 @@ import {
   rejectStream,
   streamRejection,
 } from "./errors.ts";
-import { type Fields, GatewayMetadata, responseFields } from "./exchange.ts";
+import { type Fields, JsonCallMetadata, responseFields } from "./exchange.ts";
 import { scanValue, unexpectedEnd } from "./jsonSyntax.ts";
 import { jsonRejection } from "./jsonTokens.ts";
 import { JsonParts, writeBufferedJson } from "./jsonWriter.ts";
@@ -52,7 +52,7 @@ const collectedBytesMax = 8_192;
 const textBytesPerByte = 5;
 
 /** Reads the request's body as it arrives. */
-export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expiring {
+export class JsonStreamCall extends JsonCallMetadata implements StreamCall, Expiring {
   readonly #parts: StreamParts;
   readonly #usesServerSentEvents: boolean;
   #handler: StreamHandler | undefined;

@@ -23,7 +23,7 @@ import type { MethodStats } from "../grpc/stats.ts";
 import { ChunkedResponse } from "./chunkedResponse.ts";
 import type { CallEnvironment } from "./environment.ts";
 import { errContextCanceled, rejectRequest } from "./errors.ts";
-import { GatewayMetadata, type HttpReply, type HttpRequest, responseFields } from "./exchange.ts";
+import { type HttpReply, type HttpRequest, JsonCallMetadata, responseFields } from "./exchange.ts";
 import { JsonParts, writeBufferedJson } from "./jsonWriter.ts";
 
 /** The request and the shared parts that a call needs. */
@@ -65,7 +65,7 @@ export function callUnary(method: UnaryMethod, parts: CallParts, body: Buffer): 
   new JsonUnaryCall(parts).run(method, message);
 }
 
-class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
+class JsonUnaryCall extends JsonCallMetadata implements UnaryCall, Expiring {
   readonly #reply: HttpReply;
   readonly #responseType: MessageDescriptor;
   readonly #environment: CallEnvironment;

@@ -1,24 +1,24 @@
-// Everything that a member serves over HTTP besides gRPC: JSON gateway, pages, upgrades.
+// Everything that a member serves over HTTP besides gRPC: JSON API, pages, upgrades.
 
 import { defaultEtcdVersion, type EtcdVersion } from "../../base/etcdVersion.ts";
 import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
 import type { MethodTable } from "../api/call.ts";
 import { GrpcStats } from "../grpc/stats.ts";
 import { type AccessRules, defaultAccess } from "../http/access.ts";
-import { defaultGatewayLimits, type GatewayLimits } from "../http/exchange.ts";
+import { defaultHttpLimits, type HttpLimits } from "../http/exchange.ts";
 import { Http1Server, type UpgradeHandler } from "../http/http1.ts";
 import { versionPage } from "../http/pages.ts";
-import { JsonGateway, type Page } from "../http/server.ts";
+import { HttpApi, type Page } from "../http/server.ts";
 import { SocketMemories } from "../http/socketMemory.ts";
 
 export interface HttpFrontendOptions {
   readonly methods: MethodTable;
-  /** Whether to serve the JSON gateway. Default: true. */
+  /** Whether to serve the JSON API. Default: true. */
   readonly json?: boolean;
   /** The version on the page `/version`. */
   readonly reportedVersion?: EtcdVersion;
   readonly access?: AccessRules;
-  readonly limits?: Partial<GatewayLimits>;
+  readonly limits?: Partial<HttpLimits>;
   /** By default, the frontend has a memory budget of its own. */
   readonly memory?: SocketMemories;
   readonly timers?: Timers;
@@ -32,28 +32,28 @@ export interface HttpFrontendOptions {
 }
 
 export interface HttpFrontend {
-  readonly gateway: JsonGateway;
+  readonly httpApi: HttpApi;
   readonly http1: Http1Server;
 }
 
 export function openHttpFrontend(options: HttpFrontendOptions): HttpFrontend {
-  const gateway = new JsonGateway({
+  const httpApi = new HttpApi({
     methods: options.json === false ? undefined : options.methods,
     pages: new Map([
       ["/version", versionPage(options.reportedVersion ?? defaultEtcdVersion)],
       ...(options.pages ?? []),
     ]),
     access: options.access ?? defaultAccess,
-    limits: { ...defaultGatewayLimits, ...options.limits },
+    limits: { ...defaultHttpLimits, ...options.limits },
     timers: options.timers ?? systemTimers,
     stats: options.stats ?? new GrpcStats(),
     onInternalError: options.onInternalError,
   });
 
   const http1 = new Http1Server({
-    gateway,
+    httpApi,
     upgrades: options.upgrades ?? new Map(),
     memory: options.memory ?? new SocketMemories(),
   });
-  return { gateway, http1 };
+  return { httpApi, http1 };
 }

@@ -7,14 +7,14 @@ import {
 } from "../../base/requestLimits.ts";
 import { defaultHttp2Limits, type Http2Limits } from "../../protocol/http2/limits.ts";
 import type { GrpcLimits } from "../grpc/exchange.ts";
-import { defaultGatewayLimits, type GatewayLimits } from "../http/exchange.ts";
+import { defaultHttpLimits, type HttpLimits } from "../http/exchange.ts";
 import { type ClientSocketLimits, defaultClientSocketLimits } from "./clientSocketServer.ts";
 import { defaultSessionLimits, type SessionLimits } from "./session.ts";
 
 export interface ServerLimits {
   readonly http2: Partial<Http2Limits>;
   readonly grpc: Partial<GrpcLimits>;
-  readonly gateway: Partial<GatewayLimits>;
+  readonly httpApi: Partial<HttpLimits>;
   readonly sockets: Partial<ClientSocketLimits>;
   readonly embedded: Partial<SessionLimits>;
 }
@@ -23,24 +23,24 @@ export function serverLimitsFor(requests: RequestLimits, memory: MemoryLimits): 
   const messageBytes = messageBytesMax(requests);
   const atLeast = (usualBytes: number): number =>
     Math.max(usualBytes, largeMessagesBytes(requests));
-  const gateway = defaultGatewayLimits;
+  const httpApi = defaultHttpLimits;
   const { session } = defaultClientSocketLimits;
   const streamBacklogBytesMax = memory.streamBacklogBytes;
 
   return {
     http2: { queuedBytesPerConnectionMax: atLeast(defaultHttp2Limits.queuedBytesPerConnectionMax) },
     grpc: { messageBytesMax: messageBytes, streamBacklogBytesMax },
-    gateway: {
+    httpApi: {
       messageBytesMax: messageBytes,
       // Base64 and white space make a body longer than its message.
       bodyBytesMax: 2 * messageBytes,
       // A longer body may need more time.
       requestMsMax: Math.ceil(
-        gateway.requestMsMax * Math.max(1, messageBytes / gateway.messageBytesMax),
+        httpApi.requestMsMax * Math.max(1, messageBytes / httpApi.messageBytesMax),
       ),
-      responseBytesMax: atLeast(gateway.responseBytesMax),
-      bufferedResponseBytesMax: atLeast(gateway.bufferedResponseBytesMax),
-      streamBacklogAbortBytes: atLeast(gateway.streamBacklogAbortBytes),
+      responseBytesMax: atLeast(httpApi.responseBytesMax),
+      bufferedResponseBytesMax: atLeast(httpApi.bufferedResponseBytesMax),
+      streamBacklogAbortBytes: atLeast(httpApi.streamBacklogAbortBytes),
       streamBacklogBytesMax,
       headerBytesMax: memory.headerBytes,
     },

@@ -26,8 +26,8 @@ import { GrpcStats } from "../grpc/stats.ts";
 import { usualFields } from "../grpc/status.ts";
 import { certificateUsers, hasRemoteCertificate } from "../http/clientCertificate.ts";
 import type { Http1Server } from "../http/http1.ts";
-import { gatewayRoute } from "../http/http2.ts";
-import type { JsonGateway } from "../http/server.ts";
+import { routeToHttpApi } from "../http/http2.ts";
+import type { HttpApi } from "../http/server.ts";
 import { ConnectionLimit } from "../peers/connectionLimit.ts";
 import { ClientTlsServer } from "../tls/clientTls.ts";
 import type { OpenConnections } from "../tls/openConnections.ts";
@@ -234,7 +234,7 @@ export class Listener {
     });
 
     this.#http2 = new Http2Server({
-      handler: http === undefined ? grpc : grpcOrGateway(grpc, http.gateway),
+      handler: http === undefined ? grpc : grpcOrHttpApi(grpc, http.httpApi),
       defaultFields: usualFields,
       limits: this.#http2Limits,
       memory: this.#options.memory,
@@ -501,7 +501,7 @@ function detectProtocol(first: Buffer): "http2" | "http1" | "garbage" | "unknown
 }
 
 // gRPC and JSON requests share a port and HTTP/2, so their content type tells them apart.
-function grpcOrGateway(grpc: GrpcServer, gateway: JsonGateway): RequestHandler {
+function grpcOrHttpApi(grpc: GrpcServer, httpApi: HttpApi): RequestHandler {
   const isGrpc = (head: RequestHead): boolean =>
     head.get("content-type")?.startsWith("application/grpc") === true;
 
@@ -512,7 +512,7 @@ function grpcOrGateway(grpc: GrpcServer, gateway: JsonGateway): RequestHandler {
       const { name, address } = caller;
       const json = isGrpc(head)
         ? undefined
-        : gatewayRoute(gateway, head, { isSecure, address, hasCertificate: name !== undefined });
+        : routeToHttpApi(httpApi, head, { isSecure, address, hasCertificate: name !== undefined });
 
       // A page can send a gRPC request with fetch(), and the browser adds its certificate.
       const isFromPage = head.get("origin") !== undefined;

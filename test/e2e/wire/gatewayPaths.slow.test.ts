@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { gatewayPaths } from "../../../src/server/http/routes.ts";
+import { jsonPaths } from "../../../src/server/http/routes.ts";
 import { GatewayClient, type GatewayResponse } from "../../support/clients/gatewayClient.ts";
 import { canonical, canonicalText } from "../../support/differential/canonicalJson.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
@@ -378,7 +378,7 @@ test("every gateway path responds to valid and invalid requests as etcd does", {
 
   assert.equal(differences.join("\n"), "");
 
-  const lacking = [...gatewayPaths.keys()]
+  const lacking = [...jsonPaths.keys()]
     .flatMap((path) =>
       errorOnlyPaths.includes(path) ? [`${path} wrong`] : [`${path} right`, `${path} wrong`],
     )

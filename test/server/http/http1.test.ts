@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { test } from "node:test";
 import type { MethodTable } from "../../../src/server/api/call.ts";
-import { defaultGatewayLimits } from "../../../src/server/http/exchange.ts";
+import { defaultHttpLimits } from "../../../src/server/http/exchange.ts";
 import type { UpgradeHandler } from "../../../src/server/http/http1.ts";
 import { textPage } from "../../../src/server/http/pages.ts";
 import { SocketMemories } from "../../../src/server/http/socketMemory.ts";
@@ -414,7 +414,7 @@ test("a client that reads its response slowly does not hit the idle timeout", as
 
 test("a response that exceeds the maximum string length is rejected", async (t) => {
   const { port, hung, streams, events } = await openListener(t);
-  const { bufferedResponseBytesMax } = defaultGatewayLimits;
+  const { bufferedResponseBytesMax } = defaultHttpLimits;
   const tooLong = Buffer.alloc(bufferedResponseBytesMax + 1);
   const rejection = `larger than max \\(${tooLong.length} vs. ${bufferedResponseBytesMax}\\)`;
 

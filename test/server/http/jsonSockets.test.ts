@@ -4,7 +4,7 @@ import { type TestContext, test } from "node:test";
 import { type ClientOptions, WebSocket } from "ws";
 import type { MethodTable, StreamCall, UnaryCall } from "../../../src/server/api/call.ts";
 import type { AccessRules } from "../../../src/server/http/access.ts";
-import type { GatewayLimits } from "../../../src/server/http/exchange.ts";
+import type { HttpLimits } from "../../../src/server/http/exchange.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
@@ -20,7 +20,7 @@ interface TestListener {
 
 async function openListener(
   t: TestContext,
-  options: { readonly limits?: Partial<GatewayLimits>; readonly access?: AccessRules } = {},
+  options: { readonly limits?: Partial<HttpLimits>; readonly access?: AccessRules } = {},
 ): Promise<TestListener> {
   const streams: StreamCall[] = [];
   const events: string[] = [];

@@ -11,7 +11,7 @@ import { Writer } from "../../../src/protocol/proto/writer.ts";
 import type { UnaryCall } from "../../../src/server/api/call.ts";
 import { DeadlineWheel } from "../../../src/server/grpc/deadlines.ts";
 import { ChunkedResponse } from "../../../src/server/http/chunkedResponse.ts";
-import { defaultGatewayLimits, type HttpReply } from "../../../src/server/http/exchange.ts";
+import { defaultHttpLimits, type HttpReply } from "../../../src/server/http/exchange.ts";
 import { JsonParts, writeJson } from "../../../src/server/http/jsonWriter.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
@@ -203,7 +203,7 @@ class SlowReply implements HttpReply {
 }
 
 test("a response respects backpressure, and a stalled client is disconnected", async () => {
-  const stallMsMax = defaultGatewayLimits.responseStallMsMax;
+  const stallMsMax = defaultHttpLimits.responseStallMsMax;
   const turn = (): Promise<void> => new Promise(setImmediate);
 
   for (const isUnresponsive of [false, true]) {

@@ -8,7 +8,7 @@ import type {
   UnaryCall,
 } from "../../../src/server/api/call.ts";
 import type { AccessRules } from "../../../src/server/http/access.ts";
-import type { GatewayLimits } from "../../../src/server/http/exchange.ts";
+import type { HttpLimits } from "../../../src/server/http/exchange.ts";
 import type { UpgradeHandler } from "../../../src/server/http/http1.ts";
 import type { SocketMemories } from "../../../src/server/http/socketMemory.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
@@ -27,7 +27,7 @@ export interface TestListener {
 export async function openListener(
   t: TestContext,
   options: {
-    readonly limits?: Partial<GatewayLimits>;
+    readonly limits?: Partial<HttpLimits>;
     readonly memory?: SocketMemories;
     readonly access?: AccessRules;
     readonly upgrades?: ReadonlyMap<string, UpgradeHandler>;

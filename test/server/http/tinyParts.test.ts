@@ -10,7 +10,7 @@ import { bytesPerPart, MessageParts } from "../../../src/base/memory/partCompact
 import { TunnelStream } from "../../../src/net/tunnelStream.ts";
 import { Flag, type Frame } from "../../../src/protocol/http2/frames.ts";
 import { HeaderAssembly } from "../../../src/protocol/http2/headerAssembly.ts";
-import type { GatewayLimits, HttpReply } from "../../../src/server/http/exchange.ts";
+import type { HttpLimits, HttpReply } from "../../../src/server/http/exchange.ts";
 import { compactUnreadBody, RequestBodies } from "../../../src/server/http/requestBodies.ts";
 import { SocketMemories } from "../../../src/server/http/socketMemory.ts";
 import { clientMemory } from "../../protocol/http2/memoryHost.ts";
@@ -126,7 +126,7 @@ test("a header block counts the memory of its CONTINUATION frames", () => {
 
 test("an HTTP/1.1 body counts the memory of its chunks", async () => {
   const memory = clientMemory({});
-  const bodies = new RequestBodies({ bodyBytesMax: 1 << 20 } as GatewayLimits, memory);
+  const bodies = new RequestBodies({ bodyBytesMax: 1 << 20 } as HttpLimits, memory);
   const incoming = new IncomingMessage(new Socket());
   const body = new Promise((resolve) => {
     bodies.read(incoming, {} as ServerResponse, {} as HttpReply, resolve);
