@@ -136,11 +136,11 @@ const state: readonly Mutant[] = [
     replace: `index.current(slot)`,
   },
   {
-    name: "a key without its value has the version of its latest put",
+    name: "an earlier key without its value has the lease of its latest put",
     trap: "own",
     file: "src/state/mvcc/queries/keyRows.ts",
-    find: `version: version.version`,
-    replace: `version: state.index.version(slot)`,
+    find: `isCurrent ? leases.leaseOf(slot) : undefined`,
+    replace: `leases.leaseOf(slot)`,
   },
   {
     name: "a compacted revision can be read",
