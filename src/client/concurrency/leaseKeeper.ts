@@ -18,7 +18,13 @@ import { Malformed } from "../../protocol/proto/reader.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { clientClosed, toCallError } from "../callError.ts";
 import type { CallOptions, Channel, ClientStream, StreamReader } from "../connection/channel.ts";
-import { Backoff, errStreamEnded, retryTransient, retryWithin } from "../connection/retry.ts";
+import {
+  Backoff,
+  errStreamEnded,
+  retryTransient,
+  retryWithin,
+  withTimeout,
+} from "../connection/retry.ts";
 import { checkLeaseId } from "../kv/requests.ts";
 import { parsed, serializable } from "../kv/results.ts";
 import { roundUpTtl, timerMsMax } from "../numbers.ts";
@@ -79,8 +85,23 @@ export class LeaseKeeper implements LeaseHost {
     // Do not repeat a request with a chosen id: if the first response was lost, the second request
     // would fail because the lease exists.
     const lease = await (id === undefined ? retryTransient(attempt, signal) : grant());
+    const remainingMs = lease.deadlineMs - realTime.nowMs();
+    if (remainingMs < (lease.ttl * 1_000) / 2) await this.#renewLateGrant(lease, signal);
     if (this.#channel.closed) throw clientClosed(true);
     return this.#keep(lease);
+  }
+
+  /**
+   * A lease whose grant was delayed could count as lost before its first keep-alive returns. If the
+   * renewal fails, the grant has still succeeded, and its deadline applies.
+   */
+  async #renewLateGrant(lease: Lease, signal: AbortSignal | undefined): Promise<void> {
+    const sentMs = realTime.nowMs();
+    const limit = { timeoutMs: lease.ttl * 1_000, ...(signal && { signal }) };
+    const renewal = withTimeout(limit, (wait) => this.renewOnce(lease.id, wait.signal));
+
+    const ttl = await renewal.catch(() => -1);
+    if (ttl > 0) lease.onRenewed(ttl, sentMs);
   }
 
   /** Checks that the lease exists, reads its remaining time, and renews it at once. */

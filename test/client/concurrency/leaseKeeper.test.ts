@@ -5,6 +5,7 @@ import { errNoLeader, errPermissionDenied } from "../../../src/base/errors.ts";
 import { LeaseKeeper } from "../../../src/client/concurrency/leaseKeeper.ts";
 import type { StreamReader } from "../../../src/client/connection/channel.ts";
 import { realTime } from "../../../src/client/platform.ts";
+import { turnsUntil } from "../../support/turns.ts";
 
 /** @returns a function that advances the client's clock to a time. */
 function mockClock(t: TestContext): (endMs: number) => void {
@@ -67,6 +68,40 @@ test("the time of the retries before a grant does not count against its lease", 
 
   assert.equal(lease.lost.aborted, false);
 });
+
+for (const isAnswered of [true, false]) {
+  const outcome = isAnswered ? "counts from that renewal" : "is lost without a response";
+
+  test(`a lease whose grant comes late is renewed first, and ${outcome}`, async (t) => {
+    const advanceTo = mockClock(t);
+    const response = Uint8Array.of(0x10, 1, 0x18, 9);
+    const readers: StreamReader[] = [];
+    const keeper = new LeaseKeeper({
+      closed: false,
+      unary: async () => {
+        advanceTo(8_500);
+        return response;
+      },
+      stream: (_path, reader, options) => {
+        readers.push(reader);
+        options?.signal?.addEventListener("abort", () => reader.onEnd(errNoLeader));
+        return { send() {}, halfClose() {}, cancel() {}, pause() {}, resume() {} };
+      },
+      close() {},
+    });
+    const grant = keeper.grant({ ttl: 9 });
+    await turnsUntil(() => readers.length === 1, "the keep-alive is sent");
+
+    advanceTo(isAnswered ? 10_000 : 17_500);
+    if (isAnswered) readers[0]?.onMessage(response);
+    const lease = await grant;
+
+    advanceTo(17_400);
+    assert.equal(lease.lost.aborted, !isAnswered);
+    advanceTo(17_600);
+    assert.equal(lease.lost.aborted, true);
+  });
+}
 
 test("a lease that may not be renewed does not end the other leases", async (t) => {
   const advanceTo = mockClock(t);
