@@ -19,7 +19,7 @@ import type {
 import { parsed } from "../../../src/client/kv/results.ts";
 import { realTime } from "../../../src/client/platform.ts";
 import { fencePath } from "../../../src/protocol/ordering/fence.ts";
-import { encodeHeaderIds } from "../../../src/protocol/proto/encodeResponses.ts";
+import { encodeHeaderIds, writeHeader } from "../../../src/protocol/proto/encodeResponses.ts";
 import {
   decodeStatusResponse,
   encodeStatusResponse,
@@ -46,6 +46,8 @@ export class BalancedMember {
   isBehindTokens = false;
   clusterId = "c1";
   historyId = "h1";
+  /** If it is set, a response is a header with this revision instead of the name. */
+  revision: number | undefined;
   /** If this is undefined, requests for its IDs stay open. */
   namesCluster: boolean | undefined = true;
   hasLeader = true;
@@ -186,7 +188,20 @@ export class BalancedMember {
 
     if (request === "slow" || (isTest && this.isSlow)) return undefined;
     if (request === "serializable") return bytes(name);
-    return this.rejection ?? (hasLeader ? bytes(name) : errNoLeader);
+    return this.rejection ?? (hasLeader ? this.#createResponse() : errNoLeader);
+  }
+
+  #createResponse(): Uint8Array {
+    if (this.revision === undefined) return bytes(this.name);
+
+    const writer = new Writer();
+    writeHeader(writer, this.#header);
+    return copyBytes(writer.finish());
+  }
+
+  get #header() {
+    const ids = encodeHeaderIds(BigInt(`0x${this.clusterId}`), 1n);
+    return { ids, revision: this.revision ?? 1, raftTerm: 1 };
   }
 
   #fence(request: string): Outcome {
@@ -197,10 +212,8 @@ export class BalancedMember {
   }
 
   #reportStatus(): Uint8Array {
-    const ids = encodeHeaderIds(BigInt(`0x${this.clusterId}`), 1n);
-    const header = { ids, revision: 1, raftTerm: 1 };
     const status = { ...parsed(decodeStatusResponse(emptyBytes)), historyId: this.historyId };
-    return copyBytes(encodeStatusResponse(new Writer(), header, status));
+    return copyBytes(encodeStatusResponse(new Writer(), this.#header, status));
   }
 }
 

@@ -31,6 +31,8 @@ const rareSeeds = {
   "a write leaves a silent connection behind a proxy that closes at other paths": 101_512,
   "a browser with short calls notices a second silence soon after its reconnection": 102_439,
   "a writer whose fences a proxy resets leaves a member without a quorum": 102_791,
+  "a browser with three endpoints requests a long value only twice": 1_501_380,
+  "a lease outlasts a grant that has waited behind a long message": 1_201_030,
 };
 
 for (const [title, seed] of Object.entries(rareSeeds)) {

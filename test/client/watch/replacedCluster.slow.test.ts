@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { type TestContext, test } from "node:test";
 import { Child } from "../../../bench/harness/child.ts";
+import { freePorts } from "../../../bench/harness/ports.ts";
 import { ProcessCluster } from "../../../bench/harness/processCluster.ts";
 import { type EtcdProgram, quorlet } from "../../../bench/harness/programs.ts";
 import { CompactedError, connect } from "../../../src/quorlet.ts";
@@ -56,3 +57,39 @@ for (const [name, program] of [["Quorlet", quorlet] as const, ["etcd", etcd] as 
     await copy.return();
   });
 }
+
+const needsEtcd = { skip: etcd === undefined && noEtcdReason };
+
+test("behind etcd's proxy, watches fail with or without a further call", needsEtcd, async (t) => {
+  const { endpoints, restart } = await start(t, quorlet);
+  const address = `127.0.0.1:${await freePorts(1)}`;
+  const proxy = new Child({
+    command: etcd?.path ?? "",
+    args: [
+      ...["grpc-proxy", "start", `--endpoints=${endpoints}`],
+      ...[`--listen-addr=${address}`, `--advertise-client-url=${address}`],
+    ],
+  });
+  const writer = connect(`http://${address}`, { retryForMs: 60_000 });
+  const watcher = connect(`http://${address}`, { retryForMs: 60_000 });
+  t.after(() => {
+    writer.close();
+    watcher.close();
+    return proxy.stop();
+  });
+  const copy = writer.follow({ prefix: "web/" }, wait);
+  const watch = watcher.watch("other", wait);
+  await Promise.all([copy.next(), watch.ready()]);
+  const failure = assert.rejects(watch[Symbol.asyncIterator]().next(), CompactedError);
+  // The clients learn the history ID in the background, after their second response.
+  for (let i = 0; i < 10; i++) await Promise.all([writer.get("key"), watcher.get("key")]);
+
+  await restart({ keepsData: false });
+  await writer.put("web/new", "new", { repeatable: true });
+
+  const reloaded = (await copy.next()).value;
+  assert.equal(reloaded?.isSnapshot, true);
+  assert.ok(reloaded.events.every(({ pair }) => pair.text() === "new"));
+  await failure;
+  await copy.return();
+});
