@@ -217,7 +217,10 @@ test("etcd starts from such a snapshot, and the commands say that it lacks them"
   assert.ok(binary);
   await using etcd = await Etcd.start({ binary, snapshot: file });
   assert.equal((await runAt(etcd.endpoints, "get /k/restored")).stdout, "/k/restored\nvalue\n");
-  assert.match((await runAt(etcd.endpoints, "config list")).stderr, /require Quorlet, but this server lacks them/);
+  assert.match(
+    (await runAt(etcd.endpoints, "config list")).stderr,
+    /require Quorlet, but this server lacks them/,
+  );
 });
 
 test("only root manages settings and quotas, and a user's limit applies at once", async (t) => {
