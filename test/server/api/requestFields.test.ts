@@ -52,6 +52,7 @@ const common: Fields = {
 
 const byType: Readonly<Record<string, Fields>> = {
   AuthUserAddRequest: { name: "new" },
+  AuthenticateRequest: { password: "secret" },
   AlarmRequest: { action: 2 },
   RangeRequest: { sort_order: 1 },
   ConfigSetRequest: { name: "retention", text: "1h" },

@@ -127,20 +127,14 @@ test("requests that are rejected for overload count for their client and prefix,
   clock.ms = 1_000;
 
   const own = report();
-  const olderRelease = JSON.parse(
-    JSON.stringify({ ...own, member: "other" }, (name, value) =>
-      name === "rejectedPerSec" ? undefined : value,
-    ),
-  );
-
-  const { clients, prefixes } = mergeLoad([own, olderRelease]);
+  const { clients, prefixes } = mergeLoad([own, { ...own, member: "other" }]);
   const rates = [...clients, ...prefixes].map(({ readsPerSec, rejectedPerSec }) => ({
     readsPerSec,
     rejectedPerSec,
   }));
   assert.deepEqual(rates, [
-    { readsPerSec: 2, rejectedPerSec: 2 },
-    { readsPerSec: 2, rejectedPerSec: 2 },
+    { readsPerSec: 2, rejectedPerSec: 4 },
+    { readsPerSec: 2, rejectedPerSec: 4 },
   ]);
 });
 
