@@ -1,5 +1,5 @@
 // A namespace: adds a prefix to the keys of requests and removes it from the keys of responses.
-import { joinBytes } from "../../base/bytes.ts";
+import { equalBytes, joinBytes } from "../../base/bytes.ts";
 import type {
   Compare,
   DeleteRangeRequest,
@@ -30,6 +30,10 @@ export class KeyScope {
 
   get isWhole(): boolean {
     return this.#prefix.length === 0;
+  }
+
+  equals(other: KeyScope): boolean {
+    return equalBytes(this.#prefix, other.#prefix);
   }
 
   within(prefix: Uint8Array): KeyScope {

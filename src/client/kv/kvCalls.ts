@@ -118,7 +118,9 @@ export class KvCalls {
   }
 
   txn(): Txn {
-    return new Txn((request, options) => this.#commit({ name: "txn" }, request, options));
+    return new Txn(this.#scope, (request, options) =>
+      this.#commit({ name: "txn" }, request, options),
+    );
   }
 
   async #commit(call: CallName, request: TxnRequest, options: CallOptions): Promise<TxnResult> {

@@ -12,6 +12,7 @@ import type { CallOptions } from "../connection/channel.ts";
 import { describe, lookUpChoice, requiredInteger } from "../numbers.ts";
 import { callOptions, deleteOpOptions, getOpOptions, putOpOptions } from "../options.ts";
 import { rejectUnknownOptions } from "../unknownOptions.ts";
+import type { KeyScope } from "./keyScope.ts";
 import {
   type Bytes,
   checkLeaseId,
@@ -112,10 +113,10 @@ export const op = {
     rejectUnknownOptions("op.delete", options, deleteOpOptions);
     return { kind: "deleteRange", request: deleteRequest(snapshotRange(range), options) };
   },
-  /** Nests an uncommitted `client.txn()`. Its result is a `TxnResult`. */
+  /** Nests an uncommitted `client.txn()` of the same namespace. Its result is a `TxnResult`. */
   txn: ((inner: Txn, options?: unknown): Op<"txn"> => {
     rejectUnknownOptions("op.txn", options, {});
-    if (inner?.request !== undefined) return { kind: "txn", request: inner.request };
+    if (inner?.asOperation !== undefined) return inner.asOperation;
     throw new TypeError(
       `op.txn() requires an uncommitted transaction; received ${describe(inner)}`,
     );
@@ -125,21 +126,30 @@ export const op = {
 /** Sends a complete transaction. */
 export type CommitTxn = (request: TxnRequest, options: CallOptions) => Promise<TxnResult>;
 
+type NestedTxn = Op<"txn"> & { readonly scope: KeyScope };
+
 /** Builds a transaction, which `commit` sends. Repeated calls of a method add to earlier ones. */
 export class Txn {
+  readonly #scope: KeyScope;
   readonly #commit: CommitTxn;
   readonly #compare: Compare[] = [];
   readonly #success: RequestOp[] = [];
   readonly #failure: RequestOp[] = [];
 
   /** @internal */
-  constructor(commit: CommitTxn) {
+  constructor(scope: KeyScope, commit: CommitTxn) {
+    this.#scope = scope;
     this.#commit = commit;
   }
 
   /** @internal */
   get request(): TxnRequest {
     return { compare: this.#compare, success: this.#success, failure: this.#failure };
+  }
+
+  /** @internal */
+  get asOperation(): NestedTxn {
+    return { kind: "txn", request: this.request, scope: this.#scope };
   }
 
   /** Adds conditions. The `then` branch is executed if all are true, or if there are none. */
@@ -156,14 +166,14 @@ export class Txn {
     if (typeof reject === "function") {
       reject(new TypeError("a transaction cannot be awaited; call commit() to send it"));
     } else {
-      for (const operation of ops.map(checkOperation)) this.#success.push(operation);
+      this.#add(this.#success, ops);
     }
     return this as With<this, "~then", Ops>;
   }
 
   /** Adds operations to execute if any condition is false. */
   else<Ops extends readonly RequestOp[]>(...ops: Ops): With<this, "~else", Ops> {
-    for (const operation of ops.map(checkOperation)) this.#failure.push(operation);
+    this.#add(this.#failure, ops);
     return this as With<this, "~else", Ops>;
   }
 
@@ -177,6 +187,11 @@ export class Txn {
   async commit(options: CallOptions = {}): Promise<ResultOf<this>> {
     rejectUnknownOptions("txn.commit", options, callOptions);
     return (await this.#commit(this.request, options)) as ResultOf<this>;
+  }
+
+  #add(branch: RequestOp[], ops: readonly RequestOp[]): void {
+    for (const operation of ops) checkOperation(operation, this.#scope);
+    for (const operation of ops) branch.push(operation);
   }
 }
 
@@ -192,9 +207,14 @@ export function checkCondition(condition: Compare): Compare {
 
 const operationKinds: readonly RequestOp["kind"][] = ["range", "put", "deleteRange", "txn"];
 
-function checkOperation(operation: RequestOp): RequestOp {
-  if (operationKinds.includes(operation?.kind) && "request" in operation) return operation;
-  throw new TypeError(
-    `operation must come from op.get(), op.put(), op.delete() or op.txn(); received ${describe(operation)}`,
-  );
+function checkOperation(operation: RequestOp | NestedTxn, scope: KeyScope): void {
+  if (!operationKinds.includes(operation?.kind) || !("request" in operation)) {
+    throw new TypeError(
+      `operation must come from op.get(), op.put(), op.delete() or op.txn(); received ${describe(operation)}`,
+    );
+  }
+  // The keys of all operations get the prefix of the outermost transaction.
+  if ("scope" in operation && !operation.scope.equals(scope)) {
+    throw new TypeError("a nested transaction must come from the same namespace as the outer one");
+  }
 }

@@ -349,6 +349,19 @@ withEachServer(({ server, client: root }) => {
     assert.equal((await client.get("count"))?.text(), "127");
   });
 
+  test("a transaction can be nested only in one of the same namespace", async () => {
+    const client = await spaceWith();
+    const data = client.namespace("data/");
+    const inner = op.txn(data.txn().then(op.put("k", "v")));
+    const error = { name: "TypeError", message: /must come from the same namespace/ };
+
+    assert.throws(() => client.txn().then(inner), error);
+    assert.throws(() => client.namespace("other/").txn().else(inner), error);
+
+    await client.namespace("da").namespace("ta/").txn().then(inner).commit();
+    assert.equal((await data.get("k"))?.text(), "v");
+  });
+
   test("the condition of a lock or leadership guards writes in every namespace", async () => {
     const client = await spaceWith();
     const locks = client.namespace("locks/");
