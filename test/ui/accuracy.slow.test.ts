@@ -150,4 +150,21 @@ test("the dashboard shows the data as it is", { skip }, async (t) => {
     await tab.button("Count keys").click();
     await tab.waitForText("This user may not write all keys with this prefix.");
   });
+
+  await t.test("an open search does not use up the user's rate limit", async () => {
+    const root = cluster.client({ user: "root", password: "r" });
+    const writer = cluster.client({ user: "writer", password: "w" });
+    for (let i = 10; i < 30; i++) await root.put(`found/many-${i}`, "");
+    await root.config.set("user.writer.requests-per-second", 5);
+    await tab.field("Search").fill("many-");
+
+    for (const key of ["found/many-10", "found/many-11"]) {
+      await row(key).waitFor();
+      await writer.delete(key);
+      await row(key).waitFor({ state: "detached" });
+    }
+
+    const metrics = await fetch(`http://${cluster.endpoints[0]}/metrics`);
+    assert.doesNotMatch(await metrics.text(), /^quorlet_slowed_client\{/m);
+  });
 });

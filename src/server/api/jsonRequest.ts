@@ -52,7 +52,7 @@ export class JsonRequest {
   }
 
   flag(name: string): boolean {
-    const value = this.#fields[name];
+    const value = this.#fields[name] ?? false;
     if (typeof value === "boolean") return value;
     throw errInvalid(`${name} must be true or false`);
   }

@@ -48,7 +48,8 @@ export function searchKeys(
   };
 
   const items: KeyEntry[] = [];
-  const next = walk(context, { from, to: undefined }, (key, version) => {
+  const to = request.isSingleKey ? `${from}\0` : undefined;
+  const next = walk(context, { from, to }, (key, version) => {
     const matches =
       version === undefined
         ? withDeleted && key.includes(text)

@@ -143,6 +143,7 @@ function createUnaryMethods(
       searchKeys(context, {
         text: request.pattern("text"),
         inValues: request.flag("inValues"),
+        isSingleKey: request.flag("isSingleKey"),
         from: request.latin1("from"),
         withDeleted: request.flag("withDeleted"),
       }),

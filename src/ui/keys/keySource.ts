@@ -1,5 +1,4 @@
 // Reads the rows of the key tree from the cluster: the folders, or the results of a search.
-import { fromLatin1 } from "../../base/bytes.ts";
 import { gather } from "../live/inspect.ts";
 import type { Session } from "../live/session.ts";
 import { unescapeBytes } from "../text/byteText.ts";
@@ -61,39 +60,29 @@ function createFolderSource(session: Session, { withDeleted, ...query }: Query):
 
 /**
  * The results of a search are a tree without folders. They show as soon as there is one. A search
- * may read the whole store, so it is repeated only for those keys in sight that have changed.
+ * may read the whole store, so it is repeated only for the keys in sight. Reading those keys instead
+ * would use up the user's rate limit.
  */
 function createSearchSource(session: Session, query: Query): KeySource {
   const { inValues, withDeleted } = query;
   const text = unescapeBytes(query.text);
-  const search = (from: string) => session.request("Search", { text, inValues, from, withDeleted });
+  const search = (from: string, isSingleKey = false) =>
+    session.request("Search", { text, inValues, from, withDeleted, isSingleKey });
   const tree = new KeyTree(({ from }, signal) => gather(search, { from, signal, count: 1 }));
-  const checkedRevisions = new Map<string, number>();
-
-  /** @returns the revision of the last change that could affect whether the key matches, or 0. */
-  async function readRevision(key: string): Promise<number> {
-    const pair = await session.client.get(fromLatin1(key), { serializable: true, keysOnly: true });
-    return (inValues ? pair?.modRevision : pair?.createRevision) ?? 0;
-  }
 
   return {
     tree,
     reveal: () => Promise.resolve(),
-    async refresh(rows, chosenKey, signal) {
+    async refresh(rows, chosenKey) {
       const keys = rows.flatMap(({ entry }) => entry?.key ?? []);
       // The user may create or restore the open key.
       if (chosenKey !== "") keys.push(chosenKey);
-      // A key that the user may not read counts as missing.
-      const revisions = await Promise.all(keys.map((key) => readRevision(key).catch(() => 0)));
+      const results = await Promise.all(keys.map((key) => search(key, true)));
 
       for (const [i, key] of keys.entries()) {
-        const revision = revisions[i] ?? 0;
-        if (signal.aborted || checkedRevisions.get(key) === revision) continue;
-
-        const { items } = await search(key);
-        const entry = items.find((item) => item.key === key);
-        tree.replace(key, entry);
-        checkedRevisions.set(key, revision);
+        const entry = results[i]?.items.find((item) => item.key === key);
+        const shown = rows.find((row) => row.entry?.key === key)?.entry;
+        if (entry?.kind !== shown?.kind || shown === undefined) tree.replace(key, entry);
       }
     },
   };

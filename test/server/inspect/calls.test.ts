@@ -108,6 +108,16 @@ test("requests that would block the member are rejected", async () => {
   await assert.rejects(root.unary(inspectPath("Hello"), nested), /too many JSON elements/);
 });
 
+test("a search can examine a single key", async () => {
+  for (const key of ["single/a", "single/a\0", "single/b"]) await client.put(key, "");
+  const fields = { text: "single", inValues: false, withDeleted: false, isSingleKey: true };
+
+  const found = await inspect(root, "Search", { ...fields, from: "single/a" });
+  assert.deepEqual(found, { items: [{ kind: "key", key: "single/a" }] });
+  assert.deepEqual(await inspect(root, "Search", { ...fields, from: "single/" }), { items: [] });
+  await client.delete({ prefix: "single/" });
+});
+
 test("a lease shows fewer keys if they are long", async () => {
   await using lease = await client.lease({ ttl: 600 });
   for (const letter of "xyz") await client.put(letter.repeat(70_000), "", { lease: lease.id });
