@@ -4,7 +4,7 @@ import { MemberId } from "../../base/brand.ts";
 import { type EtcdError, errMemberBadUrls } from "../../base/errors.ts";
 import type { ChangeRequest } from "../../member/membership/changeRequest.ts";
 import type { MemberInfo } from "../../member/membership/memberInfo.ts";
-import type { Completion, MemberService } from "../../member/service.ts";
+import type { Completion } from "../../member/service.ts";
 import {
   decodeMemberAddRequest,
   decodeMemberIdRequest,
@@ -12,27 +12,16 @@ import {
   encodeMemberAddResponse,
   encodeMemberListResponse,
 } from "../../protocol/proto/clusterCodec.ts";
-import type { Writer } from "../../protocol/proto/writer.ts";
 import type { UnaryCall } from "./call.ts";
 import { unaryMethod, whenCurrent } from "./handlers.ts";
-import type { Headers } from "./header.ts";
 import { checkPeerUrls } from "./peerUrls.ts";
+import { Service } from "./service.ts";
 
-export class ClusterService {
-  readonly #member: MemberService;
-  readonly #headers: Headers;
-  readonly #writer: Writer;
-
-  constructor(member: MemberService, headers: Headers, writer: Writer) {
-    this.#member = member;
-    this.#headers = headers;
-    this.#writer = writer;
-  }
-
+export class ClusterService extends Service {
   /** Responds from the local state, unless the caller requests a linearizable list. */
   readonly memberList = unaryMethod(decodeMemberListRequest, (call, request) => {
-    const respond = (): void => this.#respond(call, this.#member.members());
-    if (request.linearizable) whenCurrent(this.#member, call, respond);
+    const respond = (): void => this.#respond(call, this.member.members());
+    if (request.linearizable) whenCurrent(this.member, call, respond);
     else respond();
   });
 
@@ -42,7 +31,7 @@ export class ClusterService {
 
     const id = newMemberId(peerUrls, Math.floor(Date.now() / 1000));
     const kind = request.isLearner ? "addLearner" : "addVoter";
-    this.#member.changeMembership(
+    this.member.changeMembership(
       { kind, id, peerUrls },
       {
         onResult: (members) => this.#respondToAdd(call, id, members),
@@ -68,13 +57,13 @@ export class ClusterService {
       onResult: (members) => this.#respond(call, members),
       onRejected: (error: EtcdError) => call.fail(error),
     };
-    this.#member.changeMembership(request, completion);
+    this.member.changeMembership(request, completion);
   }
 
   #respond(call: UnaryCall, members: readonly MemberInfo[]): void {
-    const header = this.#headers.withoutRevision();
+    const header = this.headers.withoutRevision();
     const response = { members: members.toSorted(byId) };
-    call.respond(encodeMemberListResponse(this.#writer, header, response));
+    call.respond(encodeMemberListResponse(this.writer, header, response));
   }
 
   #respondToAdd(call: UnaryCall, id: MemberId, members: readonly MemberInfo[]): void {
@@ -82,9 +71,9 @@ export class ClusterService {
     // If the member was removed again in the meantime, the response has only its ID.
     const added = member ?? { id, name: "", peerUrls: [], clientUrls: [], isLearner: false };
 
-    const header = this.#headers.withoutRevision();
+    const header = this.headers.withoutRevision();
     const response = { member: added, members: members.toSorted(byId) };
-    call.respond(encodeMemberAddResponse(this.#writer, header, response));
+    call.respond(encodeMemberAddResponse(this.writer, header, response));
   }
 }
 

@@ -30,8 +30,9 @@ import { errNoLimit, errNoQuota } from "../../state/config/clusterConfig.ts";
 import { prefixText } from "../../state/config/quotaChecks.ts";
 import type { UnaryCall, UnaryMethod } from "./call.ts";
 import { unaryMethod, whenCurrent } from "./handlers.ts";
-import { Headers } from "./header.ts";
+import type { Headers } from "./header.ts";
 import { shortageWarnings } from "./quotaWarnings.ts";
+import { Service } from "./service.ts";
 
 const prefixBytesMax = 256;
 
@@ -41,22 +42,22 @@ export function readableQuotas(member: MemberService): readonly QuotaStatus[] {
   return member.config.replicated.quotas().filter(({ prefix }) => !guard(withPrefix(prefix)));
 }
 
-export class ConfigService {
-  readonly #member: MemberService;
-  readonly #headers: Headers;
-  readonly #writer: Writer;
+export class ConfigService extends Service {
   readonly #userLimitsFile: string | undefined;
 
-  constructor(member: MemberService, writer: Writer, userLimitsFile: string | undefined) {
-    this.#member = member;
-    this.#headers = new Headers(member);
-    this.#writer = writer;
+  constructor(
+    member: MemberService,
+    headers: Headers,
+    writer: Writer,
+    userLimitsFile: string | undefined,
+  ) {
+    super(member, headers, writer);
     this.#userLimitsFile = userLimitsFile;
   }
 
   readonly list = unary(listRequest, (call, { serializable }) =>
     this.#read(call, serializable, () => {
-      const { config } = this.#member;
+      const { config } = this.member;
       const fixed = Object.keys(settingTable).filter((name) => userOfSetting(name) === undefined);
       const names = [...new Set([...fixed, ...config.replicated.settings.keys()])].sort();
       const settings = names.map((name) => this.#describeSetting(name));
@@ -68,7 +69,7 @@ export class ConfigService {
       }
 
       const response = { settings, overrides, ...config.history() };
-      call.respond(configListResponse.encode(this.#writer, this.#headers.current(), response));
+      call.respond(configListResponse.encode(this.writer, this.headers.current(), response));
     }),
   );
 
@@ -85,16 +86,16 @@ export class ConfigService {
     const body = this.#encode(settingRequest, { name, text: "" });
     const respond = (): void => this.#respondWithSetting(call, name);
     this.#read(call, false, () => {
-      if (!this.#member.config.replicated.settings.has(name)) respond();
+      if (!this.member.config.replicated.settings.has(name)) respond();
       else this.#propose(call, CommandKind.setting, body, respond);
     });
   });
 
   readonly listQuotas = unary(listRequest, (call, { serializable }) => {
-    const respond = (): void => this.#respondWithQuotas(call, readableQuotas(this.#member));
+    const respond = (): void => this.#respondWithQuotas(call, readableQuotas(this.member));
     this.#read(call, serializable, () => {
       if (serializable) respond();
-      else this.#member.config.whenCounted(respond);
+      else this.member.config.whenCounted(respond);
     });
   });
 
@@ -102,7 +103,7 @@ export class ConfigService {
     checkQuota(request);
 
     const { prefix, bytesMax, keysMax } = request;
-    const { config } = this.#member;
+    const { config } = this.member;
     const body = this.#encode(quotaRequest, request);
     const respond = (): void => this.#respondWithQuotas(call, this.#findQuotas(prefix), prefix);
     const propose = (): void =>
@@ -122,17 +123,17 @@ export class ConfigService {
 
   /** The result outlives the shared writer's buffer. */
   #encode<T>(type: MessageType<T>, value: T): Uint8Array {
-    return copyBytes(type.encode(this.#writer, value));
+    return copyBytes(type.encode(this.writer, value));
   }
 
   #read(call: UnaryCall, serializable: boolean, onReady: () => void): void {
     if (serializable) onReady();
-    else if (this.#member.rejectsClients) call.fail(errLearnerRejects);
-    else whenCurrent(this.#member, call, onReady);
+    else if (this.member.rejectsClients) call.fail(errLearnerRejects);
+    else whenCurrent(this.member, call, onReady);
   }
 
   #withFeature(call: UnaryCall, feature: FeatureName, onResult: () => void): void {
-    this.#member.useFeature(feature, { onResult, onRejected: (error) => call.fail(error) });
+    this.member.useFeature(feature, { onResult, onRejected: (error) => call.fail(error) });
   }
 
   #withQuota(call: UnaryCall, prefix: string, onFound: () => void): void {
@@ -144,7 +145,7 @@ export class ConfigService {
 
   /** The completion omits the call, so that the command does not wait behind clients' writes. */
   #propose(call: UnaryCall, kind: CommandKind, body: Uint8Array, onDone: () => void): void {
-    this.#member.propose(kind, body, {
+    this.member.propose(kind, body, {
       onOutcome: (outcome) => {
         if (outcome.kind === "rejected") call.fail(outcome.error);
         else onDone();
@@ -154,11 +155,11 @@ export class ConfigService {
   }
 
   #findQuotas(prefix: string): readonly QuotaStatus[] {
-    return this.#member.config.replicated.quotas().filter((quota) => quota.prefix === prefix);
+    return this.member.config.replicated.quotas().filter((quota) => quota.prefix === prefix);
   }
 
   #describeSetting(name: string): SettingStatus {
-    const text = this.#member.config.replicated.settings.get(name);
+    const text = this.member.config.replicated.settings.get(name);
     return { name, text: text ?? requireSetting(name).fallback, isDefault: text === undefined };
   }
 
@@ -166,13 +167,13 @@ export class ConfigService {
     const setting = this.#describeSetting(name);
     const warnings = setting.isDefault ? [] : [...this.#settingWarnings(name)];
     call.respond(
-      settingResponse.encode(this.#writer, this.#headers.current(), { setting, warnings }),
+      settingResponse.encode(this.writer, this.headers.current(), { setting, warnings }),
     );
   }
 
   *#settingWarnings(name: string): Generator<string> {
-    const { auth, config } = this.#member;
-    const { dbQuotaBytes, dbSizeInUseBytes } = this.#member.status();
+    const { auth, config } = this.member;
+    const { dbQuotaBytes, dbSizeInUseBytes } = this.member.status();
 
     const user = userOfSetting(name);
     if (user !== undefined && !auth.users.has(user)) {
@@ -190,13 +191,13 @@ export class ConfigService {
     if (dbQuotaBytes > 0 && dbSizeInUseBytes >= dbQuotaBytes) {
       yield `the store already uses ${dbSizeInUseBytes} bytes, so writes are rejected`;
     }
-    yield* shortageWarnings(this.#member);
+    yield* shortageWarnings(this.member);
   }
 
   /** @param changed the prefix whose quota was set. */
   #respondWithQuotas(call: UnaryCall, quotas: readonly QuotaStatus[], changed?: string): void {
-    const isRoot = this.#member.access.root() === undefined;
-    const warnings = isRoot ? [...shortageWarnings(this.#member)] : [];
+    const isRoot = this.member.access.root() === undefined;
+    const warnings = isRoot ? [...shortageWarnings(this.member)] : [];
 
     for (const { prefix, usedBytes, bytesMax, keys, keysMax } of quotas) {
       if (prefix !== changed) continue;
@@ -213,7 +214,7 @@ export class ConfigService {
       }
     }
 
-    call.respond(quotaResponse.encode(this.#writer, this.#headers.current(), { quotas, warnings }));
+    call.respond(quotaResponse.encode(this.writer, this.headers.current(), { quotas, warnings }));
   }
 }
 

@@ -2,7 +2,6 @@
 // also tells Quorlet's clients the member's IDs, and whether its disk is full.
 import { noMember } from "../../base/brand.ts";
 import { errMalformed, errNoLeader, errUnknownService } from "../../base/errors.ts";
-import type { MemberService } from "../../member/service.ts";
 import {
   decodeHealthCheckRequest,
   detailsRequest,
@@ -12,30 +11,22 @@ import {
   ServingStatus,
 } from "../../protocol/proto/healthCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
-import type { Writer } from "../../protocol/proto/writer.ts";
 import type { MethodTable, StreamCall, StreamMethod, UnaryMethod } from "./call.ts";
 import { unaryMethod } from "./handlers.ts";
+import { Service } from "./service.ts";
 
 const overallService = "";
 const memberListPath = "/etcdserverpb.Cluster/MemberList";
 
-export class HealthService {
-  readonly #member: MemberService;
-  readonly #writer: Writer;
-
-  constructor(member: MemberService, writer: Writer) {
-    this.#member = member;
-    this.#writer = writer;
-  }
-
+export class HealthService extends Service {
   readonly check = unaryMethod(detailsRequest.decode, (call, request) => {
     if (request.service !== overallService) call.fail(errUnknownService);
     else if (request.wantsDetails) call.respond(this.#encodeDetails(ServingStatus.serving));
-    else call.respond(encodeHealthCheckResponse(this.#writer, ServingStatus.serving));
+    else call.respond(encodeHealthCheckResponse(this.writer, ServingStatus.serving));
   });
 
   readonly list: UnaryMethod = (call) => {
-    call.respond(encodeHealthListResponse(this.#writer, overallService, ServingStatus.serving));
+    call.respond(encodeHealthListResponse(this.writer, overallService, ServingStatus.serving));
   };
 
   /** Sends the status once. It does not change while the member runs. */
@@ -62,7 +53,7 @@ export class HealthService {
       if (!isProbe) return listMembers?.(call, message);
 
       const requiresLeader = call.metadata("hasleader") === "true";
-      if (requiresLeader && this.#member.status().leader === noMember) call.fail(errNoLeader);
+      if (requiresLeader && this.member.status().leader === noMember) call.fail(errNoLeader);
       // This status is not encoded, so a proxy can decode the response as an empty list.
       else call.respond(this.#encodeDetails(ServingStatus.unknown));
     };
@@ -70,9 +61,9 @@ export class HealthService {
   }
 
   #encodeDetails(status: ServingStatus): Uint8Array {
-    const { id, isDiskFull = false, historyId = "" } = this.#member.status();
-    const ids = { clusterId: this.#member.clusterId, memberId: id, historyId };
-    return healthDetails.encode(this.#writer, { status, isDiskFull, ...ids });
+    const { id, isDiskFull = false, historyId = "" } = this.member.status();
+    const ids = { clusterId: this.member.clusterId, memberId: id, historyId };
+    return healthDetails.encode(this.writer, { status, isDiskFull, ...ids });
   }
 
   #watch(call: StreamCall, message: Uint8Array): void {
@@ -84,6 +75,6 @@ export class HealthService {
 
     const known = request.service === overallService;
     const status = known ? ServingStatus.serving : ServingStatus.serviceUnknown;
-    call.write(encodeHealthCheckResponse(this.#writer, status));
+    call.write(encodeHealthCheckResponse(this.writer, status));
   }
 }

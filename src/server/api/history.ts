@@ -2,7 +2,6 @@
 // times. Its methods are linearizable reads.
 import { EtcdError, errCompacted, StatusCode } from "../../base/errors.ts";
 import { formatUtc } from "../../base/time/pointInTime.ts";
-import type { MemberService } from "../../member/service.ts";
 import { historyIdRequest, historyIdResponse } from "../../protocol/proto/historyCodec.ts";
 import {
   revisionAtRequest,
@@ -11,37 +10,26 @@ import {
   timedRevision,
   timedRevisionsMax,
 } from "../../protocol/proto/timeCodec.ts";
-import type { Writer } from "../../protocol/proto/writer.ts";
 import type { TimeLookup } from "../../state/apply/revisionTimes.ts";
 import { unaryMethod, whenCurrent } from "./handlers.ts";
-import { Headers } from "./header.ts";
+import { Service } from "./service.ts";
 
-export class HistoryService {
-  readonly #member: MemberService;
-  readonly #headers: Headers;
-  readonly #writer: Writer;
-
-  constructor(member: MemberService, writer: Writer) {
-    this.#member = member;
-    this.#headers = new Headers(member);
-    this.#writer = writer;
-  }
-
+export class HistoryService extends Service {
   readonly identity = unaryMethod(historyIdRequest.decode, (call, request) => {
     const respond = (): void => {
-      const { historyId = "", revision } = this.#member.status();
-      const identity = { historyId, configVersion: this.#member.config.replicated.version };
-      call.respond(historyIdResponse.encode(this.#writer, this.#headers.at(revision), identity));
+      const { historyId = "", revision } = this.member.status();
+      const identity = { historyId, configVersion: this.member.config.replicated.version };
+      call.respond(historyIdResponse.encode(this.writer, this.headers.at(revision), identity));
     };
     if (request.serializable) respond();
-    else whenCurrent(this.#member, call, respond);
+    else whenCurrent(this.member, call, respond);
   });
 
   readonly revisionAt = unaryMethod(revisionAtRequest.decode, (call, request) => {
-    whenCurrent(this.#member, call, () => {
+    whenCurrent(this.member, call, () => {
       const nowMs = Date.now();
-      const lookup = this.#member.lookUpTime(request.timeMs, nowMs);
-      if (lookup.kind === "found") call.respond(timedRevision.encode(this.#writer, lookup));
+      const lookup = this.member.lookUpTime(request.timeMs, nowMs);
+      if (lookup.kind === "found") call.respond(timedRevision.encode(this.writer, lookup));
       else call.fail(createLookupError(lookup, nowMs));
     });
   });
@@ -52,12 +40,12 @@ export class HistoryService {
       return call.fail(new EtcdError(StatusCode.invalidArgument, reason));
     }
 
-    whenCurrent(this.#member, call, () => {
+    whenCurrent(this.member, call, () => {
       const times = revisions.flatMap((revision) => {
-        const timeMs = this.#member.timeOf(revision);
+        const timeMs = this.member.timeOf(revision);
         return timeMs === undefined ? [] : { revision, timeMs };
       });
-      call.respond(revisionTimesResponse.encode(this.#writer, { times }));
+      call.respond(revisionTimesResponse.encode(this.writer, { times }));
     });
   });
 }

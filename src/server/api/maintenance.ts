@@ -38,6 +38,7 @@ import { CommandKind } from "../../state/apply/command.ts";
 import type { StreamMethod, UnaryCall } from "./call.ts";
 import { unaryMethod, whenCurrent } from "./handlers.ts";
 import type { Headers } from "./header.ts";
+import { Service } from "./service.ts";
 import { SnapshotCall } from "./snapshot.ts";
 
 interface DowngradeRules {
@@ -55,25 +56,20 @@ const downgradeRules: Readonly<Record<EtcdVersion, DowngradeRules>> = {
   "3.5.30": { target: "3.4.0", clusterVersion: "3.5.0", isCancelIdempotent: false },
 };
 
-export class MaintenanceService {
-  readonly #member: MemberService;
-  readonly #headers: Headers;
-  readonly #writer: Writer;
+export class MaintenanceService extends Service {
   readonly #version: EtcdVersion;
 
   constructor(member: MemberService, headers: Headers, writer: Writer, version: EtcdVersion) {
+    super(member, headers, writer);
     this.#version = version;
-    this.#member = member;
-    this.#headers = headers;
-    this.#writer = writer;
   }
 
   /** Responds from the local state, even without a leader. */
   readonly status = unaryMethod(decodeEmptyRequest, (call) => {
     // A client that asks for the size often compares it with a later one.
-    this.#member.keepStoreCurrent();
-    const status = this.#member.status();
-    const target = this.#member.downgradeTarget();
+    this.member.keepStoreCurrent();
+    const status = this.member.status();
+    const target = this.member.downgradeTarget();
     const response = {
       version: this.#version,
       dbSizeBytes: status.dbSizeBytes,
@@ -81,7 +77,7 @@ export class MaintenanceService {
       raftIndex: status.commit,
       raftTerm: status.term,
       raftAppliedIndex: status.applied,
-      errors: [...listStatusErrors(status), ...this.#member.alarms().map(formatAlarm)],
+      errors: [...listStatusErrors(status), ...this.member.alarms().map(formatAlarm)],
       dbSizeInUseBytes: status.dbSizeInUseBytes,
       isLearner: status.isLearner,
       storageVersion,
@@ -89,7 +85,7 @@ export class MaintenanceService {
       downgradeTarget: target && parseTarget(target),
       historyId: status.historyId,
     };
-    call.respond(encodeStatusResponse(this.#writer, this.#headers.current(), response));
+    call.respond(encodeStatusResponse(this.writer, this.headers.current(), response));
   });
 
   /** Unlike in etcd, a query does not enter the log, so it works on a full disk. */
@@ -97,12 +93,12 @@ export class MaintenanceService {
     if (!isKnownAlarm(request)) return call.fail(errUnknownAlarm);
     if (request.action === AlarmAction.get) return this.#listAlarms(call, request.alarm);
 
-    this.#member.propose(CommandKind.alarm, message, {
+    this.member.propose(CommandKind.alarm, message, {
       onOutcome: (outcome) => {
         if (outcome.kind === "rejected") return call.fail(outcome.error);
         assert(outcome.kind === "alarm", "outcome does not match the command");
-        const header = this.#headers.at(outcome.revision);
-        call.respond(encodeAlarmResponse(this.#writer, header, outcome.alarms));
+        const header = this.headers.at(outcome.revision);
+        call.respond(encodeAlarmResponse(this.writer, header, outcome.alarms));
       },
       onRejected: (error) => call.fail(error),
     });
@@ -110,7 +106,7 @@ export class MaintenanceService {
 
   /** Works only on the leader. As in etcd, the response is empty and has no header. */
   readonly moveLeader = unaryMethod(decodeMoveLeaderRequest, (call, target) => {
-    this.#member.transferLeadership(MemberId(target), {
+    this.member.transferLeadership(MemberId(target), {
       onResult: () => call.respond(emptyBytes),
       onRejected: (error: EtcdError) => call.fail(error),
     });
@@ -118,7 +114,7 @@ export class MaintenanceService {
 
   /** Affects only this member. As in etcd, the response is empty and has no header. */
   readonly defragment = unaryMethod(decodeEmptyRequest, (call) => {
-    this.#member.defragment({
+    this.member.defragment({
       onResult: () => call.respond(emptyBytes),
       onRejected: (error: EtcdError) => call.fail(error),
     });
@@ -136,7 +132,7 @@ export class MaintenanceService {
 
   /** Responds from the local state, even without a leader or on a learner. */
   readonly snapshot: StreamMethod = (call) =>
-    new SnapshotCall(this.#member.downloads, call, this.#writer);
+    new SnapshotCall(this.member.downloads, call, this.writer);
 
   /**
    * Queries for downgrades also enter the log, so the response reflects that position of the log.
@@ -146,27 +142,27 @@ export class MaintenanceService {
     const rejection = checkDowngrade(request, target);
     if (rejection !== undefined) return call.fail(rejection);
 
-    this.#member.propose(CommandKind.downgrade, message, {
+    this.member.propose(CommandKind.downgrade, message, {
       onOutcome: (outcome) => {
         if (outcome.kind === "rejected") {
           const isTolerated = isCancelIdempotent && outcome.error === errNoDowngrade;
           if (!isTolerated) return call.fail(outcome.error);
         }
 
-        const header = this.#headers.at(this.#member.state.revision);
-        call.respond(encodeDowngradeResponse(this.#writer, header, clusterVersion));
+        const header = this.headers.at(this.member.state.revision);
+        call.respond(encodeDowngradeResponse(this.writer, header, clusterVersion));
       },
       onRejected: (error) => call.fail(error),
     });
   });
 
   #listAlarms(call: UnaryCall, kind: number): void {
-    const member = this.#member;
+    const member = this.member;
     const respond = (): void => {
       const rejection = member.access.rejection ?? member.access.anyUser();
       const alarms = member.alarms().filter((one) => kind === AlarmKind.none || one.kind === kind);
       if (rejection !== undefined) call.fail(rejection);
-      else call.respond(encodeAlarmResponse(this.#writer, this.#headers.current(), alarms));
+      else call.respond(encodeAlarmResponse(this.writer, this.headers.current(), alarms));
     };
 
     // A member with a full disk may be unable to catch up, so it responds from its own state.
@@ -180,10 +176,10 @@ export class MaintenanceService {
     revision: number,
     buildResponse: (result: KeySpaceHash) => HashKvReply,
   ): void {
-    this.#member.hashKv(revision, {
+    this.member.hashKv(revision, {
       onResult: (result: KeySpaceHash) => {
-        const header = this.#headers.at(result.revision);
-        call.respond(encodeHashKvResponse(this.#writer, header, buildResponse(result)));
+        const header = this.headers.at(result.revision);
+        call.respond(encodeHashKvResponse(this.writer, header, buildResponse(result)));
       },
       onRejected: (error: EtcdError) => call.fail(error),
     });

@@ -116,7 +116,9 @@ export function bindMethods(
     reportedVersion,
   };
   const forCallers = removals.wrap(bindMore((userView) => bindHandlers(userView, shared)));
-  const methods = new HealthService(member, writer).extendMemberList(forCallers);
+  const methods = new HealthService(member, new Headers(member), writer).extendMemberList(
+    forCallers,
+  );
   return { ...methods, bindMore, observers, claims };
 }
 
@@ -150,9 +152,9 @@ function bindHandlers(member: MemberService, shared: SharedParts): MethodTable {
   const cluster = new ClusterService(member, headers, writer);
   const maintenance = new MaintenanceService(member, headers, writer, shared.reportedVersion);
   const auth = new AuthService(member, headers, writer, authParts);
-  const health = new HealthService(member, writer);
-  const history = new HistoryService(member, writer);
-  const config = new ConfigService(member, writer, userLimits?.file);
+  const health = new HealthService(member, headers, writer);
+  const history = new HistoryService(member, headers, writer);
+  const config = new ConfigService(member, headers, writer, userLimits?.file);
   const watch = new WatchService(member, headers, writer, observers, userLimits);
   const lease = new LeaseService(member, headers, writer, observers);
   const commands = new QueueCommands(member, writer, limits);

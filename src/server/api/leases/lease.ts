@@ -34,34 +34,30 @@ import type { Headers } from "../header.ts";
 import { type CallObservers, identifyClient } from "../observers/callObservers.ts";
 import type { ClientId } from "../observers/clientId.ts";
 import type { ReadContext } from "../reads/unaryRead.ts";
+import { Service } from "../service.ts";
 import { LeaseKeysRead, LeaseListRead, requireReadableLeases } from "./leaseReads.ts";
 
-export class LeaseService {
-  readonly #member: MemberService;
-  readonly #headers: Headers;
-  readonly #writer: Writer;
+export class LeaseService extends Service {
   readonly #readContext: ReadContext;
   readonly #observers: CallObservers;
 
   constructor(member: MemberService, headers: Headers, writer: Writer, observers: CallObservers) {
+    super(member, headers, writer);
     this.#observers = observers;
-    this.#member = member;
-    this.#headers = headers;
-    this.#writer = writer;
     this.#readContext = { member, headers, writer };
   }
 
   readonly grant = unaryMethod(decodeLeaseGrantRequest, (call, request) => {
-    const { leases } = this.#member;
+    const { leases } = this.member;
     // Record the chosen id and the raised TTL in the log, so that all members use the same ones.
     const id = request.id === noLease ? leases.pickId() : request.id;
     const ttlSec = Math.max(request.ttlSec, leases.ttlSecMin);
-    const body = encodeLeaseGrantRequest(this.#writer, { id, ttlSec });
+    const body = encodeLeaseGrantRequest(this.writer, { id, ttlSec });
     this.#propose(call, CommandKind.leaseGrant, body);
   });
 
   readonly revoke = unaryMethod(decodeLeaseIdRequest, (call, request) => {
-    this.#propose(call, CommandKind.leaseRevoke, encodeLeaseIdRequest(this.#writer, request));
+    this.#propose(call, CommandKind.leaseRevoke, encodeLeaseIdRequest(this.writer, request));
   });
 
   readonly timeToLive = unaryMethod(decodeLeaseTimeToLiveRequest, (call, request) => {
@@ -81,7 +77,7 @@ export class LeaseService {
         call.fail(rejection);
       } else {
         respond(call, () =>
-          encodeLeaseTimeToLiveResponse(this.#writer, this.#headers.current(), { id, ...times }),
+          encodeLeaseTimeToLiveResponse(this.writer, this.headers.current(), { id, ...times }),
         );
       }
     };
@@ -104,30 +100,30 @@ export class LeaseService {
     respond(call, () => {
       const ids = leases.list();
       requireReadableLeases(access, ids);
-      return encodeLeaseLeasesResponse(this.#writer, this.#headers.current(), ids);
+      return encodeLeaseLeasesResponse(this.writer, this.headers.current(), ids);
     });
   });
 
   readonly keepAlive: StreamMethod = (call) => {
-    if (!this.#member.rejectsClients) {
-      return new KeepAliveCall(call, this.#member, this.#encodeRenewal, this.#observers);
+    if (!this.member.rejectsClients) {
+      return new KeepAliveCall(call, this.member, this.#encodeRenewal, this.#observers);
     }
     call.fail(errLearnerRejects);
     return noopStreamHandler;
   };
 
   readonly #encodeRenewal: EncodeRenewal = (id, { ttlSec, revision }) =>
-    encodeLeaseTtlResponse(this.#writer, this.#headers.at(revision), { id, ttlSec });
+    encodeLeaseTtlResponse(this.writer, this.headers.at(revision), { id, ttlSec });
 
   #propose(call: UnaryCall, kind: CommandKind, body: Uint8Array): void {
-    this.#member.propose(kind, body, {
+    this.member.propose(kind, body, {
       call,
       // Without the revocation, the lease would keep its locks until it expires.
       outlivesCall: kind === CommandKind.leaseRevoke,
-      user: this.#member.access.userName,
+      user: this.member.access.userName,
       onOutcome: (outcome) => {
         if (outcome.kind === "leaseGrant") {
-          const client = identifyClient(call, this.#member.access);
+          const client = identifyClient(call, this.member.access);
           this.#observers.leaseHolders.hold(outcome.id, outcome.ttlSec, client, "grant");
         }
         if (outcome.kind === "rejected") call.fail(outcome.error);
@@ -139,10 +135,10 @@ export class LeaseService {
 
   #encode(outcome: Outcome): Uint8Array {
     if (outcome.kind === "leaseRevoke") {
-      return encodeHeaderOnly(this.#writer, this.#headers.at(outcome.revision));
+      return encodeHeaderOnly(this.writer, this.headers.at(outcome.revision));
     }
     if (outcome.kind !== "leaseGrant") return unreachable("outcome does not match the command");
-    return encodeLeaseTtlResponse(this.#writer, this.#headers.at(outcome.revision), outcome);
+    return encodeLeaseTtlResponse(this.writer, this.headers.at(outcome.revision), outcome);
   }
 }
 

@@ -9,7 +9,6 @@ import {
   errLearnerRejects,
   errNoLeaderKey,
 } from "../../../base/errors.ts";
-import type { MemberService } from "../../../member/service.ts";
 import {
   decodeCampaignRequest,
   decodeLeaderRequest,
@@ -24,21 +23,17 @@ import type { Writer } from "../../../protocol/proto/writer.ts";
 import { noopStreamHandler, type StreamMethod, type UnaryCall } from "../call.ts";
 import { fromCopy, unaryMethod } from "../handlers.ts";
 import type { Headers } from "../header.ts";
+import { Service } from "../service.ts";
 import { ObserveCall, readLeaderRow } from "./observe.ts";
 import { type KeyGeneration, toClientError } from "./queueCommands.ts";
 import type { WaitQueue } from "./waitQueue.ts";
 
-export class ElectionService {
-  readonly #member: MemberService;
+export class ElectionService extends Service {
   readonly #queue: WaitQueue;
-  readonly #headers: Headers;
-  readonly #writer: Writer;
 
   constructor(queue: WaitQueue, headers: Headers, writer: Writer) {
-    this.#member = queue.member;
+    super(queue.member, headers, writer);
     this.#queue = queue;
-    this.#headers = headers;
-    this.#writer = writer;
   }
 
   /** Responds when the caller is the leader. Name and value are needed while the call waits. */
@@ -50,9 +45,9 @@ export class ElectionService {
       {
         // As in etcd, the header has the revision at which the caller entered the queue.
         onFirst: ({ key, createRevision: revision, lease, enteredRevision }) => {
-          const header = this.#headers.at(enteredRevision);
+          const header = this.headers.at(enteredRevision);
           const leader = { name, key, revision, lease };
-          call.respond(encodeCampaignResponse(this.#writer, header, leader));
+          call.respond(encodeCampaignResponse(this.writer, header, leader));
         },
         onRejected: (error) => call.fail(error),
       },
@@ -72,9 +67,9 @@ export class ElectionService {
   });
 
   readonly leader = unaryMethod(fromCopy(decodeLeaderRequest), (call, request) => {
-    this.#member.readIndex({
+    this.member.readIndex({
       onReady: () => {
-        const first = readLeaderRow(this.#member.state, request.name);
+        const first = readLeaderRow(this.member.state, request.name);
         if (first === undefined) call.fail(errElectionNoLeader);
         else this.#respondWithLeader(call, first);
       },
@@ -94,9 +89,9 @@ export class ElectionService {
   });
 
   readonly observe: StreamMethod = (call) => {
-    if (!this.#member.rejectsClients) {
-      return new ObserveCall(this.#member, call, (row, revision) =>
-        encodeLeaderResponse(this.#writer, this.#headers.at(revision), row),
+    if (!this.member.rejectsClients) {
+      return new ObserveCall(this.member, call, (row, revision) =>
+        encodeLeaderResponse(this.writer, this.headers.at(revision), row),
       );
     }
 
@@ -125,7 +120,7 @@ export class ElectionService {
     { row, revision }: { row: Uint8Array; revision: number },
   ): void {
     try {
-      call.respond(encodeLeaderResponse(this.#writer, this.#headers.at(revision), row));
+      call.respond(encodeLeaderResponse(this.writer, this.headers.at(revision), row));
     } catch (error) {
       // The response exceeds the send limit.
       if (!(error instanceof EtcdError)) throw error;
@@ -134,7 +129,7 @@ export class ElectionService {
   }
 
   #respondWithHeader(call: UnaryCall, revision: number): void {
-    call.respond(encodeHeaderOnly(this.#writer, this.#headers.at(revision)));
+    call.respond(encodeHeaderOnly(this.writer, this.headers.at(revision)));
   }
 }
 

@@ -9,18 +9,16 @@ import {
 import type { Writer } from "../../../protocol/proto/writer.ts";
 import { fromCopy, unaryMethod } from "../handlers.ts";
 import type { Headers } from "../header.ts";
+import { Service } from "../service.ts";
 import { toClientError } from "./queueCommands.ts";
 import type { WaitQueue } from "./waitQueue.ts";
 
-export class LockService {
+export class LockService extends Service {
   readonly #queue: WaitQueue;
-  readonly #headers: Headers;
-  readonly #writer: Writer;
 
   constructor(queue: WaitQueue, headers: Headers, writer: Writer) {
+    super(queue.member, headers, writer);
     this.#queue = queue;
-    this.#headers = headers;
-    this.#writer = writer;
   }
 
   /**
@@ -32,7 +30,7 @@ export class LockService {
     const spec = { name, lease, value: undefined, errExpired: errMutexExpired };
     this.#queue.enter(call, spec, {
       onFirst: ({ key }, revision) =>
-        call.respond(encodeLockResponse(this.#writer, this.#headers.at(revision), key)),
+        call.respond(encodeLockResponse(this.writer, this.headers.at(revision), key)),
       onRejected: (error) => call.fail(error),
     });
   });
@@ -44,7 +42,7 @@ export class LockService {
     this.#queue.commands.remove(request.key, {
       call,
       onDone: ({ revision }) =>
-        call.respond(encodeHeaderOnly(this.#writer, this.#headers.at(revision))),
+        call.respond(encodeHeaderOnly(this.writer, this.headers.at(revision))),
       onRejected: (error) => call.fail(toClientError(error)),
     });
   });
