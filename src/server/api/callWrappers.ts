@@ -91,8 +91,35 @@ export class ForwardingCall extends UnaryWrapper {
   }
 }
 
+/** Passes everything on to the stream that it wraps. */
+export class ForwardingStream extends CallWrapper<StreamCall> implements StreamCall {
+  mustPostpone(bytes: number, sender: { onCapacity(): void }): boolean {
+    return this.call.mustPostpone?.(bytes, sender) === true;
+  }
+
+  get backlogBytes(): number {
+    return this.call.backlogBytes;
+  }
+
+  write(message: Uint8Array): boolean {
+    return this.call.write(message);
+  }
+
+  writeInParts(parts: readonly Uint8Array[], laterBytes: number): boolean {
+    return this.call.writeInParts(parts, laterBytes);
+  }
+
+  end(): void {
+    this.call.end();
+  }
+
+  fail(error: EtcdError): void {
+    this.call.fail(error);
+  }
+}
+
 /** Each of the abstract methods is called before its event is passed on. */
-export abstract class StreamWrapper extends CallWrapper<StreamCall> implements StreamCall {
+export abstract class StreamWrapper extends ForwardingStream {
   protected abstract onRequest(message: Uint8Array): void;
   protected abstract onResponse(message: Uint8Array): void;
   /** @param error undefined if the stream has ended with status OK. */
@@ -115,30 +142,18 @@ export abstract class StreamWrapper extends CallWrapper<StreamCall> implements S
     };
   }
 
-  mustPostpone(bytes: number, sender: { onCapacity(): void }): boolean {
-    return this.call.mustPostpone?.(bytes, sender) === true;
-  }
-
-  get backlogBytes(): number {
-    return this.call.backlogBytes;
-  }
-
-  write(message: Uint8Array): boolean {
+  override write(message: Uint8Array): boolean {
     this.onResponse(message);
     return this.call.write(message);
   }
 
   /** Does not call `onResponse`. */
-  writeInParts(parts: readonly Uint8Array[], laterBytes: number): boolean {
-    return this.call.writeInParts(parts, laterBytes);
-  }
-
-  end(): void {
+  override end(): void {
     this.onEnd(undefined);
     this.call.end();
   }
 
-  fail(error: EtcdError): void {
+  override fail(error: EtcdError): void {
     this.onEnd(error);
     this.call.fail(error);
   }

@@ -9,6 +9,7 @@ import {
   type StreamHandler,
   type StreamMethod,
 } from "./call.ts";
+import { ForwardingStream } from "./callWrappers.ts";
 
 export function leaderBoundStream(member: MemberService, method: StreamMethod): StreamMethod {
   return (call) => {
@@ -20,56 +21,35 @@ export function leaderBoundStream(member: MemberService, method: StreamMethod): 
 }
 
 /** Connects the call with its method, so that both can end the stream. */
-class LeaderBoundStream implements StreamCall, StreamHandler {
-  readonly #call: StreamCall;
+class LeaderBoundStream extends ForwardingStream implements StreamHandler {
   readonly #unsubscribe: () => void;
   readonly #handler: StreamHandler;
   #isEnded = false;
 
   constructor(member: MemberService, call: StreamCall, method: StreamMethod) {
-    this.#call = call;
+    super(call);
     this.#unsubscribe = member.onLeaderLost(() => this.#onLost());
     this.#handler = method(this);
   }
 
-  get address(): string {
-    return this.#call.address ?? "";
+  override get cancelled(): boolean {
+    return this.#isEnded || this.call.cancelled;
   }
 
-  get cancelled(): boolean {
-    return this.#isEnded || this.#call.cancelled;
+  override write(message: Uint8Array): boolean {
+    return !this.#isEnded && this.call.write(message);
   }
 
-  mustPostpone(bytes: number, sender: { onCapacity(): void }): boolean {
-    return this.#call.mustPostpone?.(bytes, sender) === true;
+  override writeInParts(parts: readonly Uint8Array[], laterBytes: number): boolean {
+    return !this.#isEnded && this.call.writeInParts(parts, laterBytes);
   }
 
-  get backlogBytes(): number {
-    return this.#call.backlogBytes;
+  override end(): void {
+    if (this.#finish()) this.call.end();
   }
 
-  metadata(name: string): string | undefined {
-    return this.#call.metadata(name);
-  }
-
-  commonName(): string | undefined {
-    return this.#call.commonName?.();
-  }
-
-  write(message: Uint8Array): boolean {
-    return !this.#isEnded && this.#call.write(message);
-  }
-
-  writeInParts(parts: readonly Uint8Array[], laterBytes: number): boolean {
-    return !this.#isEnded && this.#call.writeInParts(parts, laterBytes);
-  }
-
-  end(): void {
-    if (this.#finish()) this.#call.end();
-  }
-
-  fail(error: EtcdError): void {
-    if (this.#finish()) this.#call.fail(error);
+  override fail(error: EtcdError): void {
+    if (this.#finish()) this.call.fail(error);
   }
 
   onMessage(message: Uint8Array): void {
@@ -94,7 +74,7 @@ class LeaderBoundStream implements StreamCall, StreamHandler {
 
   #onLost(): void {
     if (!this.#finish()) return;
-    this.#call.fail(errNoLeader);
+    this.call.fail(errNoLeader);
     this.#handler.onCancel();
   }
 

@@ -14,7 +14,7 @@ import {
 import type { MemberService } from "../../member/service.ts";
 import { isFiniteMethod } from "../../protocol/methods.ts";
 import type { MethodTable, StreamCall, UnaryCall } from "./call.ts";
-import { ForwardingCall, StreamWrapper } from "./callWrappers.ts";
+import { ForwardingCall, ForwardingStream } from "./callWrappers.ts";
 import { isNoLeaderFinal, selectLoginError } from "./clientKinds.ts";
 
 const logInPath = "/etcdserverpb.Auth/Authenticate";
@@ -50,7 +50,7 @@ class LoginCall extends ForwardingCall {
   }
 }
 
-class ResumableStream extends StreamWrapper {
+class ResumableStream extends ForwardingStream {
   readonly #member: MemberService;
   readonly #path: string;
 
@@ -59,10 +59,6 @@ class ResumableStream extends StreamWrapper {
     this.#member = member;
     this.#path = path;
   }
-
-  protected onRequest(): void {}
-  protected onResponse(): void {}
-  protected onEnd(): void {}
 
   override fail(error: EtcdError): void {
     this.call.fail(this.#selectError(error));

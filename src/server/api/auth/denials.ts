@@ -25,7 +25,7 @@ import {
   type UnaryCall,
   type UnaryMethod,
 } from "../call.ts";
-import { CallWrapper, ForwardingCall } from "../callWrappers.ts";
+import { ForwardingCall, ForwardingStream } from "../callWrappers.ts";
 import { whenCurrent } from "../handlers.ts";
 import { BufferedStream } from "./bufferedStream.ts";
 
@@ -90,7 +90,7 @@ export class ConfirmingCall extends ForwardingCall {
 }
 
 /** Restarts a stream's handler if it denies the last request instead of responding to it. */
-export class ConfirmingStream extends CallWrapper<StreamCall> implements StreamCall, StreamHandler {
+export class ConfirmingStream extends ForwardingStream implements StreamHandler {
   readonly #member: MemberService;
   readonly #method: StreamMethod;
   #handler: StreamHandler = noopStreamHandler;
@@ -113,29 +113,17 @@ export class ConfirmingStream extends CallWrapper<StreamCall> implements StreamC
     return this;
   }
 
-  mustPostpone(bytes: number, sender: { onCapacity(): void }): boolean {
-    return this.call.mustPostpone?.(bytes, sender) === true;
-  }
-
-  get backlogBytes(): number {
-    return this.call.backlogBytes;
-  }
-
-  write(message: Uint8Array): boolean {
+  override write(message: Uint8Array): boolean {
     this.#onResponse();
     return this.call.write(message);
   }
 
-  writeInParts(parts: readonly Uint8Array[], laterBytes: number): boolean {
+  override writeInParts(parts: readonly Uint8Array[], laterBytes: number): boolean {
     this.#onResponse();
     return this.call.writeInParts(parts, laterBytes);
   }
 
-  end(): void {
-    this.call.end();
-  }
-
-  fail(error: EtcdError): void {
+  override fail(error: EtcdError): void {
     const { call } = this;
     if (!this.#mayRestart || !needsConfirmation(this.#member, call, error)) {
       call.fail(error);

@@ -21,7 +21,7 @@ import type {
   UnaryCall,
 } from "../call.ts";
 import { sumResponseBytes } from "../call.ts";
-import { StreamWrapper, UnaryWrapper } from "../callWrappers.ts";
+import { ForwardingCall, StreamWrapper } from "../callWrappers.ts";
 import { LeaseHolders } from "../leases/leaseHolders.ts";
 import type { ClientId } from "./clientId.ts";
 import { type RequestSummary, type Summarize, summarizers } from "./requestSummary.ts";
@@ -207,16 +207,12 @@ class ObservedRequest implements EndedRequest {
   }
 }
 
-class ObservedCall extends UnaryWrapper {
+class ObservedCall extends ForwardingCall {
   readonly #request: ObservedRequest;
 
   constructor(call: UnaryCall, request: ObservedRequest) {
     super(call);
     this.#request = request;
-  }
-
-  get takesSharedParts(): boolean {
-    return this.call.takesSharedParts === true;
   }
 
   override mustWait(bytes: number, waiter: CapacityWaiter): boolean {
@@ -235,13 +231,13 @@ class ObservedCall extends UnaryWrapper {
     });
   }
 
-  respond(message: Uint8Array): void {
+  override respond(message: Uint8Array): void {
     this.#request.responseBytes = message.length;
     this.#request.end();
     this.call.respond(message);
   }
 
-  respondInParts(parts: readonly Uint8Array[], later?: StreamedParts): void {
+  override respondInParts(parts: readonly Uint8Array[], later?: StreamedParts): void {
     this.#request.responseBytes = sumResponseBytes(parts, later);
     if (later === undefined) this.#request.end();
     else later.onEnd((error) => this.#request.end(error));
