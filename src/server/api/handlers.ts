@@ -1,5 +1,5 @@
 // The steps that the handlers of several services have in common.
-import { errMalformed } from "../../base/errors.ts";
+import { EtcdError, errMalformed } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import type { StreamCall, UnaryCall, UnaryMethod } from "./call.ts";
@@ -30,4 +30,14 @@ export function whenCurrent(
   onReady: () => void,
 ): void {
   member.readIndex({ onReady, onRejected: (error) => call.fail(error) });
+}
+
+/** Fails the call instead if `encode` throws a rejection, as for a response above the send limit. */
+export function respondOrFail(call: UnaryCall, encode: () => Uint8Array): void {
+  try {
+    call.respond(encode());
+  } catch (error) {
+    if (!(error instanceof EtcdError)) throw error;
+    call.fail(error);
+  }
 }

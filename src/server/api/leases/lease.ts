@@ -3,7 +3,7 @@
 
 import { unreachable } from "../../../base/assert.ts";
 import { type LeaseId, noLease, type Revision } from "../../../base/brand.ts";
-import { EtcdError, errLearnerRejects, errMalformed } from "../../../base/errors.ts";
+import { type EtcdError, errLearnerRejects, errMalformed } from "../../../base/errors.ts";
 import type { LeaseTimeToLive, RenewSink } from "../../../member/leases/leaseRequests.ts";
 import type { MemberService } from "../../../member/service.ts";
 import { encodeCompactionResponse as encodeHeaderOnly } from "../../../protocol/proto/encodeResponses.ts";
@@ -29,7 +29,7 @@ import {
   type StreamMethod,
   type UnaryCall,
 } from "../call.ts";
-import { unaryMethod } from "../handlers.ts";
+import { respondOrFail, unaryMethod } from "../handlers.ts";
 import type { Headers } from "../header.ts";
 import { type CallObservers, identifyClient } from "../observers/callObservers.ts";
 import type { ClientId } from "../observers/clientId.ts";
@@ -76,7 +76,7 @@ export class LeaseService extends Service {
       if (rejection !== undefined) {
         call.fail(rejection);
       } else {
-        respond(call, () =>
+        respondOrFail(call, () =>
           encodeLeaseTimeToLiveResponse(this.writer, this.headers.current(), { id, ...times }),
         );
       }
@@ -97,7 +97,7 @@ export class LeaseService extends Service {
       return;
     }
 
-    respond(call, () => {
+    respondOrFail(call, () => {
       const ids = leases.list();
       requireReadableLeases(access, ids);
       return encodeLeaseLeasesResponse(this.writer, this.headers.current(), ids);
@@ -145,16 +145,6 @@ export class LeaseService extends Service {
 type Renewal = Parameters<RenewSink["onRenewed"]>[1];
 /** The bytes are valid until the next call. */
 type EncodeRenewal = (id: LeaseId, renewal: Renewal) => Uint8Array;
-
-/** Sends a response, or refuses the call if the response exceeds the send limit. */
-function respond(call: UnaryCall, encode: () => Uint8Array): void {
-  try {
-    call.respond(encode());
-  } catch (error) {
-    if (!(error instanceof EtcdError)) throw error;
-    call.fail(error);
-  }
-}
 
 /**
  * The renewals of one stream. The responses keep the order of the requests, except for leases that

@@ -2,7 +2,6 @@
 // what it proclaims.
 import { noLease } from "../../../base/brand.ts";
 import {
-  EtcdError,
   errElectionExpired,
   errElectionNoLeader,
   errElectionNotLeader,
@@ -21,7 +20,7 @@ import {
 import { encodeCompactionResponse as encodeHeaderOnly } from "../../../protocol/proto/encodeResponses.ts";
 import type { Writer } from "../../../protocol/proto/writer.ts";
 import { noopStreamHandler, type StreamMethod, type UnaryCall } from "../call.ts";
-import { fromCopy, unaryMethod } from "../handlers.ts";
+import { fromCopy, respondOrFail, unaryMethod } from "../handlers.ts";
 import type { Headers } from "../header.ts";
 import { Service } from "../service.ts";
 import { ObserveCall, readLeaderRow } from "./observe.ts";
@@ -70,8 +69,9 @@ export class ElectionService extends Service {
     this.member.readIndex({
       onReady: () => {
         const first = readLeaderRow(this.member.state, request.name);
-        if (first === undefined) call.fail(errElectionNoLeader);
-        else this.#respondWithLeader(call, first);
+        if (first === undefined) return call.fail(errElectionNoLeader);
+        const header = this.headers.at(first.revision);
+        respondOrFail(call, () => encodeLeaderResponse(this.writer, header, first.row));
       },
       onRejected: (error) => call.fail(toClientError(error)),
     });
@@ -113,19 +113,6 @@ export class ElectionService extends Service {
         onRejected: (error) => call.fail(toClientError(error)),
       },
     );
-  }
-
-  #respondWithLeader(
-    call: UnaryCall,
-    { row, revision }: { row: Uint8Array; revision: number },
-  ): void {
-    try {
-      call.respond(encodeLeaderResponse(this.writer, this.headers.at(revision), row));
-    } catch (error) {
-      // The response exceeds the send limit.
-      if (!(error instanceof EtcdError)) throw error;
-      call.fail(error);
-    }
   }
 
   #respondWithHeader(call: UnaryCall, revision: number): void {
