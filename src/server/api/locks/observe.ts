@@ -5,7 +5,6 @@ import { queueEnd, queuePrefix } from "../../../base/queueKeys.ts";
 import type { MemberService, StateReader } from "../../../member/service.ts";
 import type { WatchCalls } from "../../../member/watches.ts";
 import { decodeLeaderRequest } from "../../../protocol/proto/electionCodec.ts";
-import { SortOrder, SortTarget } from "../../../protocol/proto/kv.ts";
 import { Malformed } from "../../../protocol/proto/reader.ts";
 import { rowKey, rowModRevision } from "../../../protocol/proto/row.ts";
 import type { WatchId } from "../../../protocol/proto/watch.ts";
@@ -13,7 +12,8 @@ import { eventRow } from "../../../protocol/proto/watchCodec.ts";
 import type { EventMessage } from "../../../state/watch/message.ts";
 import type { WatchSink, WatchSpec } from "../../../state/watch/stream.ts";
 import type { StreamCall, StreamHandler } from "../call.ts";
-import { plainRange, toClientError } from "./queueCommands.ts";
+import { toClientError } from "./queueCommands.ts";
+import { plainWatch, queueRequest } from "./queueReader.ts";
 
 /** The bytes are valid until the next call. */
 export type EncodeLeader = (row: Uint8Array, revision: number) => Uint8Array;
@@ -23,25 +23,10 @@ export function readLeaderRow(
   state: StateReader,
   name: Uint8Array,
 ): { readonly row: Uint8Array; readonly revision: number } | undefined {
-  const { rows, revision } = state.range({
-    ...plainRange,
-    key: queuePrefix(name),
-    rangeEnd: queueEnd(name),
-    sortTarget: SortTarget.create,
-    sortOrder: SortOrder.ascend,
-    limit: 1,
-  });
+  const { rows, revision } = state.range({ ...queueRequest(name), limit: 1 });
   const [row] = rows;
   return row === undefined ? undefined : { row, revision };
 }
-
-const watchAllOptions = {
-  prevKv: false,
-  noPut: false,
-  noDelete: false,
-  fragment: false,
-  progress: false,
-};
 
 export class ObserveCall implements StreamHandler, WatchSink {
   readonly #member: MemberService;
@@ -149,7 +134,7 @@ export class ObserveCall implements StreamHandler, WatchSink {
     if (first === undefined) {
       this.#leader = undefined;
       const range = { key: queuePrefix(name), rangeEnd: queueEnd(name) };
-      this.#watch({ ...range, start: 0, wants: { ...watchAllOptions, noDelete: true } });
+      this.#watch({ ...range, start: 0, wants: { ...plainWatch, noDelete: true } });
       return;
     }
 
@@ -167,7 +152,7 @@ export class ObserveCall implements StreamHandler, WatchSink {
     }
 
     this.#leader = leader;
-    this.#watch({ key: leader, rangeEnd: emptyBytes, start: from, wants: watchAllOptions });
+    this.#watch({ key: leader, rangeEnd: emptyBytes, start: from, wants: plainWatch });
   }
 
   #watch(spec: Omit<WatchSpec, "id">): void {

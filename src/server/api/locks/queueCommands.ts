@@ -25,8 +25,6 @@ import {
   type PutRequest,
   type RangeRequest,
   type RequestOp,
-  SortOrder,
-  SortTarget,
 } from "../../../protocol/proto/kv.ts";
 import {
   encodeLeaseGrantRequest,
@@ -35,6 +33,7 @@ import {
 import type { Writer } from "../../../protocol/proto/writer.ts";
 import { CommandKind } from "../../../state/apply/command.ts";
 import type { Outcome } from "../../../state/apply/outcome.ts";
+import { requestFor } from "../../../state/read/range.ts";
 import { checkDeleteRange, checkSize } from "../kv/validate.ts";
 
 /** TTL of the lease that is granted if a call has none, as in etcd. It is never renewed. */
@@ -222,17 +221,6 @@ export const isCreated = ({ key, createRevision }: KeyGeneration): Compare => ({
 
 /** A range over a single key in the current state. The caller sets `key`. */
 export const plainRange: RangeRequest = {
-  key: emptyBytes,
-  rangeEnd: emptyBytes,
-  limit: 0,
-  revision: 0,
-  sortOrder: SortOrder.none,
-  sortTarget: SortTarget.key,
+  ...requestFor({ key: emptyBytes, rangeEnd: emptyBytes }),
   serializable: true,
-  keysOnly: false,
-  countOnly: false,
-  minModRevision: 0,
-  maxModRevision: 0,
-  minCreateRevision: 0,
-  maxCreateRevision: 0,
 };

@@ -27,15 +27,7 @@ export class QueueReader {
 
   /** The keys of a queue in the order of their create revisions. */
   readQueue(name: Uint8Array, options: Partial<RangeRequest> = {}): RangeOutcome {
-    return this.#member.state.range({
-      ...plainRange,
-      key: queuePrefix(name),
-      rangeEnd: queueEnd(name),
-      sortTarget: SortTarget.create,
-      sortOrder: SortOrder.ascend,
-      keysOnly: true,
-      ...options,
-    });
+    return this.#member.state.range({ ...queueRequest(name), keysOnly: true, ...options });
   }
 
   /** Reads the whole queue only if its first key has changed. */
@@ -62,3 +54,21 @@ export class QueueReader {
     return row && { key: Buffer.from(rowKey(row)), createRevision: rowCreateRevision(row) };
   }
 }
+
+/** A request for the keys of a queue, with the oldest first. */
+export const queueRequest = (name: Uint8Array): RangeRequest => ({
+  ...plainRange,
+  key: queuePrefix(name),
+  rangeEnd: queueEnd(name),
+  sortTarget: SortTarget.create,
+  sortOrder: SortOrder.ascend,
+});
+
+/** The options of a watch that reports every event, and nothing else. */
+export const plainWatch = {
+  prevKv: false,
+  noPut: false,
+  noDelete: false,
+  fragment: false,
+  progress: false,
+};

@@ -17,21 +17,13 @@ import type { WatchSink } from "../../../state/watch/stream.ts";
 import type { UnaryCall } from "../call.ts";
 import { Claims } from "./claims.ts";
 import type { QueueCommands } from "./queueCommands.ts";
-import { QueueReader } from "./queueReader.ts";
+import { plainWatch, QueueReader } from "./queueReader.ts";
 import { type QueuePosition, QueueView } from "./queueView.ts";
 import { Removals } from "./removals.ts";
 import { type QueuePlace, type QueueSpec, Waiter, type WaiterCompletion } from "./waiter.ts";
 
 /** The limit on waiting calls of one member. Further calls are rejected. */
 const waitingCallsMax = 100_000;
-
-const watchOptions = {
-  prevKv: false,
-  noPut: false,
-  noDelete: false,
-  fragment: false,
-  progress: false,
-};
 
 export interface QueueOptions {
   /** Tracks the requests that the calls must not overtake. */
@@ -184,7 +176,7 @@ export class WaitQueue implements WatchSink {
   #open(name: Uint8Array, { rows, revision }: QueueRows): WatchedView | undefined {
     this.#stream ??= this.member.watches.open(this);
     const range = { key: queuePrefix(name), rangeEnd: queueEnd(name) };
-    const id = this.#stream.create({ ...range, start: revision + 1, wants: watchOptions, id: 0 });
+    const id = this.#stream.create({ ...range, start: revision + 1, wants: plainWatch, id: 0 });
     if (typeof id === "string") return undefined;
 
     const view = new QueueView<Waiter>(revision, (waiter) => this.scheduleCheck(waiter));
