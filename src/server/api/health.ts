@@ -11,7 +11,13 @@ import {
   ServingStatus,
 } from "../../protocol/proto/healthCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
-import type { MethodTable, StreamCall, StreamMethod, UnaryMethod } from "./call.ts";
+import {
+  type MethodTable,
+  noopStreamHandler,
+  type StreamCall,
+  type StreamMethod,
+  type UnaryMethod,
+} from "./call.ts";
 import { unaryMethod } from "./handlers.ts";
 import { Service } from "./service.ts";
 
@@ -33,14 +39,12 @@ export class HealthService extends Service {
   readonly watch: StreamMethod = (call) => {
     let hasResponded = false;
     return {
+      ...noopStreamHandler,
       onMessage: (message) => {
         // Accept one request. grpc-go's server also ignores further ones.
         if (!hasResponded) this.#watch(call, message);
         hasResponded = true;
       },
-      onHalfClose: () => {},
-      onDrain: () => {},
-      onCancel: () => {},
     };
   };
 

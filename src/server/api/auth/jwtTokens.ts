@@ -1,5 +1,6 @@
 // JSON Web Tokens (RFC 7519) with etcd's claims, signed with a key that all members share.
 import { constants, createPrivateKey, createPublicKey, verify } from "node:crypto";
+import { attempt } from "../../../base/attempt.ts";
 import { errAuthUnsigned } from "../../../base/errors.ts";
 import type { JwtMethod } from "../../../base/jwtMethods.ts";
 import type { Caller } from "../../../state/auth/caller.ts";
@@ -164,14 +165,11 @@ function createAnySaltVerifier(
   };
   const digest = `sha${method.slice(2)}`;
 
-  return (token) => {
-    try {
+  return (token) =>
+    attempt(() => {
       const { header, input, signature, payload } = decode(token);
       if (header.alg !== method || header.crit !== undefined) return undefined;
       const bytes = Buffer.from(signature, "base64url");
       return verify(digest, Buffer.from(input), options, bytes) ? payload : undefined;
-    } catch {
-      return undefined;
-    }
-  };
+    });
 }

@@ -40,6 +40,7 @@ import {
 import { mayHaveLongCompares } from "../../../state/read/longCompares.ts";
 import type { StreamMethod, UnaryCall, UnaryMethod } from "../call.ts";
 import { selectLearnerError } from "../clientKinds.ts";
+import { unaryMethod } from "../handlers.ts";
 import type { Headers } from "../header.ts";
 import { etcdErrorOrRethrow, ReadDriver } from "../reads/readDriver.ts";
 import type { ReadContext } from "../reads/unaryRead.ts";
@@ -129,9 +130,7 @@ export class KvService {
     }
   };
 
-  readonly compact: UnaryMethod = (call, message) => {
-    const request = decodeCompactionRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+  readonly compact = unaryMethod(decodeCompactionRequest, (call, request, message) => {
     const rejection = checkSize(message, this.#limits.requestBytesMax);
     if (rejection !== undefined) return call.fail(rejection);
 
@@ -151,7 +150,7 @@ export class KvService {
       ...(revision > this.#member.status().revision && { call, user: this.#responses.user }),
     };
     this.#member.propose(CommandKind.compact, message, completion);
-  };
+  });
 
   #proposeTxn(call: UnaryCall, request: TxnRequest, message: Uint8Array): void {
     const member = this.#member;

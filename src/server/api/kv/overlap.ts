@@ -8,6 +8,7 @@
 // conflicts with a delete in an earlier sibling, but a nested delete after a sibling's put is
 // accepted.
 import { toLatin1 } from "../../../base/bytes.ts";
+import { countLeading } from "../../../base/collections/binarySearch.ts";
 import type { DeleteRangeRequest, RequestOp, TxnRequest } from "../../../protocol/proto/kv.ts";
 
 /**
@@ -183,15 +184,7 @@ function mergeSpans(a: readonly Span[], b: readonly Span[]): readonly Span[] {
 
 function covers(spans: readonly Span[], key: string): boolean {
   // Only the last span that starts at or before the key can contain it.
-  let low = 0;
-  let high = spans.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((spans[middle]?.from ?? "") <= key) low = middle + 1;
-    else high = middle;
-  }
-
-  const span = spans[low - 1];
+  const span = spans[countLeading(spans, ({ from }) => from <= key) - 1];
   return span !== undefined && key < span.to;
 }
 

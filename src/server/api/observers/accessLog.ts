@@ -2,6 +2,7 @@
 import { utf8Text } from "../../../base/bytes.ts";
 import { type EtcdError, statusNames } from "../../../base/errors.ts";
 import { isWrite, type MethodProperties, pathsWhere } from "../../../protocol/methods.ts";
+import { readHeader } from "../../../protocol/proto/decodeResponses.ts";
 import { findMethod, type MessageDescriptor } from "../../../protocol/proto/descriptors.ts";
 import { Reader } from "../../../protocol/proto/reader.ts";
 import type { CallMetadata, MethodTable, StreamMethod, UnaryMethod } from "../call.ts";
@@ -130,7 +131,7 @@ class MethodLogger {
     let revision = 0;
     let tag = reader.tag();
     if (tag === headerTag) {
-      revision = readRevision(reader);
+      revision = readHeader(reader).revision;
       tag = reader.tag();
     }
 
@@ -153,19 +154,7 @@ class MethodLogger {
 }
 
 const headerTag = 0x0a;
-const revisionTag = 0x18;
 const secondNumberTag = 0x10;
-
-function readRevision(reader: Reader): number {
-  const outer = reader.enter();
-  let revision = 0;
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === revisionTag) revision = reader.int64();
-    else reader.skip(tag, 0);
-  }
-  reader.leave(outer);
-  return revision;
-}
 
 interface RequestInfo {
   readonly call: CallMetadata;
