@@ -7,6 +7,7 @@ import { errorCode, errorMessage } from "../../base/builtins.ts";
 import { fromLatin1 } from "../../base/bytes.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
+import { StartError } from "../../base/startError.ts";
 import { escapeLine } from "../../base/text/controlCharacters.ts";
 import { fieldValuesMax, keyText } from "../api/observers/accessFields.ts";
 import type { AccessLog } from "../api/observers/accessLog.ts";
@@ -24,11 +25,6 @@ const retryMsMax = 200;
 /** The longest wait for unwritten lines at a stop, since a pipe's reader may never continue. */
 const closeMsMax = 1_000;
 
-/** An error whose message is shown to the user. */
-export class AccessFileError extends Error {
-  override readonly name = "AccessFileError";
-}
-
 export class AccessFile implements AccessLog {
   readonly hasReads: boolean;
   readonly #output: AsyncOutput;
@@ -43,7 +39,7 @@ export class AccessFile implements AccessLog {
   #writing: Promise<void> | undefined;
   #isClosed = false;
 
-  /** @throws {AccessFileError} if the file cannot be written. */
+  /** @throws {StartError} if the file cannot be written. */
   constructor(
     { to, hasReads }: AccessLogSettings,
     { log, clock }: { readonly log: Log; readonly clock: Clock },
@@ -130,6 +126,6 @@ function tryToOpen(path: string): void {
   try {
     RotatedFile.check(path);
   } catch (error) {
-    throw new AccessFileError(`--access-log: ${errorMessage(error)}`);
+    throw new StartError(`--access-log: ${errorMessage(error)}`);
   }
 }

@@ -6,13 +6,14 @@ import { errorMessage } from "../../base/builtins.ts";
 import { namingFile } from "../../base/fileError.ts";
 import { fullMemoryLimits } from "../../base/memory/memoryLimits.ts";
 import type { Log } from "../../base/ports.ts";
+import { StartError } from "../../base/startError.ts";
 import { JwtTokens } from "../api/auth/jwtTokens.ts";
 import { SimpleTokens } from "../api/auth/simpleTokens.ts";
 import type { AuthOptions } from "../api/methods.ts";
 import { PasswordPool, threadsMaxDefault } from "./passwordPool.ts";
 import type { AuthSettings, JwtSettings } from "./settings.ts";
 
-/** @throws {AuthKeyError} for unusable key files. */
+/** @throws {StartError} for unusable key files. */
 export function createAuthOptions(
   { bcryptCost = bcryptCostDefault, tokenTtlSec, jwt }: AuthSettings = {},
   log: Log,
@@ -31,15 +32,10 @@ export function createAuthOptions(
   return { passwords, createTokens: (member) => new SimpleTokens(member, options) };
 }
 
-/** Its message is one line for the user. */
-export class AuthKeyError extends Error {
-  override readonly name = "AuthKeyError";
-}
-
 const readKey = (file: string | undefined): Buffer | undefined =>
   file === undefined ? undefined : namingFile("read", file, () => readFileSync(file));
 
-/** @throws {AuthKeyError} */
+/** @throws {StartError} */
 export function loadJwtTokens({
   method,
   privateKeyFile,
@@ -54,6 +50,6 @@ export function loadJwtTokens({
       publicKey: readKey(publicKeyFile),
     });
   } catch (error) {
-    throw new AuthKeyError(`--auth-token: ${errorMessage(error)}`);
+    throw new StartError(`--auth-token: ${errorMessage(error)}`);
   }
 }

@@ -9,11 +9,8 @@ import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
 import { remedies } from "../../storage/remedies.ts";
 import { LogFault } from "../../storage/wal/log.ts";
-import { AccessFileError } from "./accessFile.ts";
-import { AuthKeyError } from "./authOptions.ts";
 import type { MemberThreadData } from "./control.ts";
 import { BindError } from "./listeners/bindError.ts";
-import { UserLimitsError } from "./userLimitsFile.ts";
 
 /**
  * Errors that do not concern this member, such as a port in use or a package that does not load.
@@ -31,10 +28,7 @@ export function describeMemberFailure(error: unknown, data: MemberThreadData): s
     isEnvironmentError(error) ||
     error instanceof StartError ||
     error instanceof NotForcedError ||
-    error instanceof RestoreMismatchError ||
-    error instanceof AuthKeyError ||
-    error instanceof AccessFileError ||
-    error instanceof UserLimitsError;
+    error instanceof RestoreMismatchError;
   if (isSelfExplanatory) return error.message;
 
   const needsMemberName = [

@@ -10,9 +10,6 @@ import { RestoreMismatchError } from "../../state/apply/restoredState.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
 import { LogFault } from "../../storage/wal/log.ts";
-import { AccessFileError } from "./accessFile.ts";
-import { AuthKeyError } from "./authOptions.ts";
-import { UserLimitsError } from "./userLimitsFile.ts";
 
 /**
  * True if the next start would fail in the same way until a person intervenes, and after a failed
@@ -27,9 +24,6 @@ export function isPermanent(error: unknown, phase: "start" | "run"): boolean {
     ExcludedError,
     NotForcedError,
     RestoreMismatchError,
-    AuthKeyError,
-    AccessFileError,
-    UserLimitsError,
     DataDifferError,
     UnsupportedFeatureError,
   ];

@@ -3,6 +3,7 @@ import { readFileSync, statSync, unwatchFile, watchFile } from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
 import { fileErrorReason } from "../../base/fileError.ts";
 import type { Log } from "../../base/ports.ts";
+import { StartError } from "../../base/startError.ts";
 import { decodeText } from "../../base/text/text.ts";
 import type { UserLimit } from "../../state/config/clusterConfig.ts";
 import type { UserLimits } from "../api/auth/userLimits.ts";
@@ -15,15 +16,10 @@ const fields: readonly string[] = [
   "watchers",
 ] satisfies (keyof UserLimit)[];
 
-/** Its message is one line for the operator. */
-export class UserLimitsError extends Error {
-  override readonly name = "UserLimitsError";
-}
-
 /**
  * After the first read, an invalid file is logged and the previous limits stay in force.
  * @returns a function that stops following the file.
- * @throws {UserLimitsError} if the file is invalid now.
+ * @throws {StartError} if the file is invalid now.
  */
 export function followUserLimits(file: string, limits: UserLimits, log: Log): () => void {
   limits.set(readUserLimits(file));
@@ -52,7 +48,7 @@ export function readUserLimits(file: string): ReadonlyMap<string, UserLimit> {
     const users = requireEntries(JSON.parse(decodeText(readFileSync(file))), "the file");
     return new Map(users.map(([user, limit]) => [user, parseLimit(user, limit)]));
   } catch (cause) {
-    throw new UserLimitsError(`--user-limits-file ${file}: ${fileErrorReason(cause)}`, { cause });
+    throw new StartError(`--user-limits-file ${file}: ${fileErrorReason(cause)}`, { cause });
   }
 }
 

@@ -158,7 +158,7 @@ test("a file of limits may be UTF-16, and an invalid one is rejected with the re
 test("an invalid file stops the start with a message and no stack trace", async () => {
   await assert.rejects(serveMember([`--user-limits-file=${limitsFile("[]")}`]), (error: Error) => {
     assert.match(error.message, /the file must be a JSON object/);
-    assert.doesNotMatch(error.message, /UserLimitsError/);
+    assert.doesNotMatch(error.message, /StartError/);
     return true;
   });
 });
