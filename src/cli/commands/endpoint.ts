@@ -1,15 +1,11 @@
 // The commands endpoint health, status and hashkv, which call each member separately.
 
-import {
-  alarmName,
-  callMethod,
-  headerOf,
-  type MethodResult,
-} from "../../admin/connection/callMethod.ts";
+import { alarmName, callMethod, headerOf } from "../../admin/connection/callMethod.ts";
 import type { ClusterConnection } from "../../admin/connection/clusterConnection.ts";
 import { ExitCode, Failure } from "../../admin/failure.ts";
 import { EtcdError, errPermissionDenied, errUserEmpty } from "../../base/errors.ts";
 import { durationText } from "../../base/time/duration.ts";
+import type { Fields } from "../../protocol/proto/message.ts";
 import { command, type Tool } from "../command.ts";
 import {
   clusterFlag,
@@ -128,10 +124,7 @@ export const status = command(clusterFlag, async ({ flags, io, ...call }) => {
   const cluster = await call.cluster();
   const path = "/etcdserverpb.Maintenance/Status";
   const endpoints = await selectListing(call.tool)(cluster, flags);
-  const { found, failures } = await callEach(endpoints, async (endpoint) => {
-    const member = cluster.at(endpoint);
-    return await callMethod(member, path).finally(() => member.close());
-  });
+  const { found, failures } = await callEach(cluster, endpoints, path);
   for (const { endpoint, error } of failures) {
     io.writeError(`Failed to get the status of endpoint ${endpoint} (${error.message})`);
   }
@@ -150,10 +143,7 @@ export const hashKv = command(hashFlags, async ({ flags, io, ...call }) => {
   const cluster = await call.cluster();
   const path = "/etcdserverpb.Maintenance/HashKV";
   const endpoints = await selectListing(call.tool)(cluster, flags);
-  const { found, failures } = await callEach(endpoints, async (endpoint) => {
-    const member = cluster.at(endpoint);
-    return await callMethod(member, path, { revision: flags.rev }).finally(() => member.close());
-  });
+  const { found, failures } = await callEach(cluster, endpoints, path, { revision: flags.rev });
   for (const { endpoint, error } of failures) {
     io.writeError(`Failed to get the hash of endpoint ${endpoint} (${error.message})`);
   }
@@ -190,10 +180,15 @@ interface EndpointResults {
 
 /** Calls all members at the same time, and returns the results in the order of the endpoints. */
 async function callEach(
+  cluster: ClusterConnection,
   endpoints: readonly string[],
-  callOne: (endpoint: string) => Promise<MethodResult>,
+  path: string,
+  fields: Fields = {},
 ): Promise<EndpointResults> {
-  const responses = await Promise.allSettled(endpoints.map(callOne));
+  const members = endpoints.map((endpoint) => cluster.at(endpoint));
+  const responses = await Promise.allSettled(
+    members.map((member) => callMethod(member, path, fields).finally(() => member.close())),
+  );
 
   const found: EndpointResult[] = [];
   const failures: { endpoint: string; error: EtcdError }[] = [];

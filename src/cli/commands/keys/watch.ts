@@ -37,7 +37,6 @@ import {
 import { splitWords } from "../../input/words.ts";
 import { headerLines } from "../../output/fieldLines.ts";
 import { keyValueFields, keyValueLines } from "../../output/keyValues.ts";
-import type { Line } from "../../output/report.ts";
 
 const watchFlags = {
   interactive: {
@@ -285,26 +284,17 @@ class Watch {
     const style = globals();
     await print({
       simple: () =>
-        events.flatMap(({ type, kv, prevKv }) => {
-          const lines: Line[] = [nameOf(type)];
-          if (prevKv) {
-            for (const line of keyValueLines(prevKv, style)) lines.push(line);
-          }
-          if (kv) {
-            for (const line of keyValueLines(kv, style)) lines.push(line);
-          }
-          return lines;
-        }),
+        events.flatMap(({ type, kv, prevKv }) => [
+          nameOf(type),
+          ...(prevKv ? keyValueLines(prevKv, style) : []),
+          ...(kv ? keyValueLines(kv, style) : []),
+        ]),
       fields: () => {
         const lines = [...headerLines(header)];
         for (const { type, kv, prevKv } of events) {
           lines.push(`"Type" : ${nameOf(type)}`);
-          if (prevKv) {
-            for (const line of keyValueFields(prevKv, "Prev")) lines.push(line);
-          }
-          if (kv) {
-            for (const line of keyValueFields(kv)) lines.push(line);
-          }
+          if (prevKv) lines.push(...keyValueFields(prevKv, "Prev"));
+          if (kv) lines.push(...keyValueFields(kv));
         }
         return lines;
       },
