@@ -6,7 +6,7 @@ import { connect, isIP, type NetConnectOpts, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { errorCode, errorMessage, isError } from "../base/builtins.ts";
 import { signedByTrustedCa } from "./directIssuer.ts";
-import { resolveName } from "./nameResolver.ts";
+import { resolveName, untilAborted } from "./nameResolver.ts";
 import { throwIfPaused } from "./proxyBackoff.ts";
 import {
   defaultProxy,
@@ -319,15 +319,9 @@ function limitStep<T>(step: Promise<T>, timeoutMessage: string, options: DialOpt
   onStep?.(timeoutMessage, timeoutMessage === tlsTimeoutMessage);
 
   let timer: NodeJS.Timeout | undefined;
-  let onAbort: () => void;
-  return new Promise<T>((resolve, reject) => {
+  const limited = new Promise<T>((resolve, reject) => {
     step.then(resolve, reject);
-    onAbort = () => reject(signal?.reason);
-    if (signal?.aborted) onAbort();
-    signal?.addEventListener("abort", onAbort);
     if (timeoutMs) timer = setTimeout(() => reject(new Error(timeoutMessage)), timeoutMs);
-  }).finally(() => {
-    clearTimeout(timer);
-    signal?.removeEventListener("abort", onAbort);
   });
+  return untilAborted(limited, signal).finally(() => clearTimeout(timer));
 }

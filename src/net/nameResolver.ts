@@ -102,11 +102,12 @@ export class NameResolver {
 
 function ignore(): void {}
 
-function untilAborted<T>(result: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+export function untilAborted<T>(result: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   let onAbort: () => void;
   return new Promise<T>((resolve, reject) => {
     result.then(resolve, reject);
     onAbort = () => reject(signal?.reason);
+    if (signal?.aborted) onAbort();
     signal?.addEventListener("abort", onAbort);
   }).finally(() => signal?.removeEventListener("abort", onAbort));
 }

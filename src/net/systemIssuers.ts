@@ -31,10 +31,7 @@ export const issuersOfSystem = (environment: Environment): readonly X509Certific
  * skips invalid ones itself.
  */
 export const systemIssuerTexts = (environment: Environment): string[] =>
-  unparsedIssuers(environment).map((der) => {
-    const lines = der.toString("base64").replace(/.{1,64}/g, "$&\n");
-    return `-----BEGIN CERTIFICATE-----\n${lines}-----END CERTIFICATE-----\n`;
-  });
+  unparsedIssuers(environment).map((der) => formatPem("CERTIFICATE", der));
 
 /** Windows keeps its list in no file, and a slim container image has none. */
 export function lacksSystemIssuers(environment: Environment, files = systemFiles): boolean {
@@ -73,4 +70,9 @@ function certificatesAt(path: string): readonly Buffer[] | undefined {
   } catch {
     return undefined;
   }
+}
+
+export function formatPem(label: string, der: Buffer): string {
+  const lines = der.toString("base64").replace(/.{1,64}/g, "$&\n");
+  return `-----BEGIN ${label}-----\n${lines}-----END ${label}-----\n`;
 }

@@ -1,6 +1,7 @@
 // The trusted issuers of certificates, in the form that OpenSSL needs.
 import type { X509Certificate } from "node:crypto";
 import { isValidNow, permits } from "../../net/directIssuer.ts";
+import { formatPem } from "../../net/systemIssuers.ts";
 
 /** The object identifiers of the purposes, in DER. */
 const encodedPurposes = [
@@ -25,11 +26,5 @@ function formatAnchor({ raw, keyUsage: extendedUsages }: X509Certificate): strin
   const ids = Buffer.from(purposes.map(([, id]) => id).join(""), "hex");
   // OpenSSL's trust settings follow the certificate, as `SEQUENCE { SEQUENCE { purposes } }`.
   const header = Buffer.of(0x30, ids.length + 2, 0x30, ids.length);
-  const base64 = Buffer.concat([raw, header, ids]).toString("base64");
-  const lines = base64.match(/.{1,64}/g) ?? [];
-  return [
-    "-----BEGIN TRUSTED CERTIFICATE-----",
-    ...lines,
-    "-----END TRUSTED CERTIFICATE-----\n",
-  ].join("\n");
+  return formatPem("TRUSTED CERTIFICATE", Buffer.concat([raw, header, ids]));
 }
