@@ -7,6 +7,7 @@ import type { MemberNumbers } from "../../member/numbers.ts";
 import type { ClientMemory } from "../../protocol/http2/clientMemory.ts";
 import type { ExpiringClient } from "../enrollment/expiringClients.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
+import type { HealthCounters } from "../host/health.ts";
 import type { ServerSettings } from "../host/settings.ts";
 import type { PeerInstance } from "../peers/instances.ts";
 import { writeAgreement } from "./agreementFamilies.ts";
@@ -35,16 +36,6 @@ import { writeFrames, writeRoutes } from "./routeFamilies.ts";
 import { Runtime } from "./runtime.ts";
 import { byMember, MetricsText, type Series } from "./text.ts";
 
-export interface HealthNumbers {
-  readonly successes: number;
-  readonly failures: number;
-  /** By "livez name" or "readyz name": result of the last run, and number of runs by result. */
-  readonly checks: ReadonlyMap<
-    string,
-    { readonly last: boolean; readonly successes: number; readonly errors: number }
-  >;
-}
-
 export interface MetricsSources {
   /** All other members of the cluster. */
   readonly peers: () => readonly MemberId[];
@@ -53,7 +44,7 @@ export interface MetricsSources {
   readonly disk: DiskCounters;
   readonly diskUsage?: () => readonly DirectoryUsage[];
   readonly link: CountedLink;
-  readonly health: HealthNumbers;
+  readonly health: HealthCounters;
   readonly alarms: () => readonly { readonly memberId: bigint; readonly kind: number }[];
 
   readonly settings: ServerSettings;
@@ -221,7 +212,7 @@ function writeServer(text: MetricsText, numbers: MemberNumbers, sources: Metrics
   text.gauge("etcd_cluster_version", "Version of the cluster.", 1, clusterVersion);
 }
 
-function writeChecks(text: MetricsText, { checks }: HealthNumbers): void {
+function writeChecks(text: MetricsText, { checks }: HealthCounters): void {
   const results: Series[] = [];
   const runs: Series[] = [];
   for (const [key, { last, successes, errors }] of checks) {

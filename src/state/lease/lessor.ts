@@ -11,6 +11,7 @@ import { LeaseId, LogIndex, noLease } from "../../base/brand.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
 import { finalizeDigest, mixInteger, mixWord } from "../mvcc/checksums/digest.ts";
+import type { KeysOfSlots } from "../mvcc/leases.ts";
 import { Attachments, type Holder } from "./attachments.ts";
 import { Coverage, coveredKeysMin, type KeyFilter } from "./coverage.ts";
 
@@ -33,15 +34,6 @@ export interface GrantedLease {
 export interface LeaseSink {
   onGranted(lease: GrantedLease): void;
   onRemoved(id: LeaseId): void;
-}
-
-/** Finds the keys of slots. Keys that do not exist are left out. */
-export interface KeysOfSlots {
-  /** The key in latin1. */
-  text(slot: number): string;
-  isAlive(slot: number): boolean;
-  /** False while keys of a long deletion are still attached. */
-  readonly isSettled: boolean;
 }
 
 interface LeaseRecord extends Holder {

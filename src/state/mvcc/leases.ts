@@ -2,7 +2,7 @@
 // store reports every change.
 import type { LeaseId } from "../../base/brand.ts";
 
-/** Finds the keys of slots. */
+/** Finds the keys of slots. Keys that do not exist are left out. */
 export interface KeysOfSlots {
   /** The key in latin1. */
   text(slot: number): string;
