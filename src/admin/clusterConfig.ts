@@ -52,11 +52,8 @@ export const listConfig = async (
 ): Promise<ConfigList> =>
   parsed(configListResponse.decode(await list(cluster, configPaths.list, serializable)));
 
-export const listQuotas = async (
-  cluster: ClusterConnection,
-  serializable = false,
-): Promise<QuotaList> =>
-  parsed(quotaResponse.decode(await list(cluster, quotaPaths.list, serializable)));
+export const listQuotas = async (cluster: ClusterConnection): Promise<QuotaList> =>
+  parsed(quotaResponse.decode(await list(cluster, quotaPaths.list, false)));
 
 /** Reads from one endpoint. @returns undefined if it is unreachable or rejects the request. */
 async function readAt<T>(
