@@ -13,7 +13,7 @@ import {
 } from "../protocol/proto/authCodec.ts";
 import { decodeLeaseGrantRequest, encodeLeaseGrantRequest } from "../protocol/proto/leaseCodec.ts";
 import { Malformed, Reader } from "../protocol/proto/reader.ts";
-import { integer, leaseId, message as messageType } from "../protocol/proto/schema.ts";
+import { integer, leaseId, message as messageType, repeated } from "../protocol/proto/schema.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import { type Entry, EntryKind } from "../raft/types.ts";
 import { AuthenticatedCommandWriter } from "../state/apply/authenticatedCommand.ts";
@@ -174,21 +174,15 @@ function decodeCaller(header: Uint8Array): Caller {
 
 /** The request repeats field 1 { lease ID 1, remaining seconds 2 }. A renewal logs 0 seconds. */
 function decodeEtcdCheckpoints(message: Uint8Array): readonly Checkpoint[] {
-  const reader = new Reader(message);
-  const checkpoints: Checkpoint[] = [];
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 0x0a) checkpoints.push(decodeEtcdCheckpoint(reader.bytes()));
-    else reader.skip(tag, 1);
-  }
-  return wellFormed(reader.fault ?? checkpoints);
+  const { checkpoints } = wellFormed(etcdCheckpoints.decode(message));
+  return checkpoints.map(({ id, remainingSec }) => ({
+    id,
+    remainingSec: Math.max(0, remainingSec),
+  }));
 }
 
 const etcdCheckpoint = messageType({ id: leaseId, remainingSec: integer });
-
-function decodeEtcdCheckpoint(message: Uint8Array): Checkpoint {
-  const { id, remainingSec } = wellFormed(etcdCheckpoint.decode(message));
-  return { id, remainingSec: Math.max(0, remainingSec) };
-}
+const etcdCheckpoints = messageType({ checkpoints: repeated(etcdCheckpoint) });
 
 function withMinimumTtl(message: Uint8Array, leaseTtlSecMin: number): Uint8Array {
   const { id, ttlSec } = wellFormed(decodeLeaseGrantRequest(message));

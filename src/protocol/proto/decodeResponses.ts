@@ -12,7 +12,7 @@ import type {
   TxnResponse,
 } from "./responses.ts";
 
-const noHeader: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
+export const noHeader: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
 
 export function decodeRangeResponse(bytes: Uint8Array): RangeResponse | Malformed {
   const reader = new Reader(bytes);

@@ -118,7 +118,7 @@ function writeTxnBody(writer: Writer, reply: TxnReply): void {
   writer.bool(0x10, reply.succeeded);
 }
 
-function writeRows(writer: Writer, tag: number, rows: readonly Uint8Array[]): void {
+export function writeRows(writer: Writer, tag: number, rows: readonly Uint8Array[]): void {
   for (let i = rows.length - 1; i >= 0; i--) {
     const row = rows[i];
     if (row !== undefined) writer.bytesPresent(tag, row);

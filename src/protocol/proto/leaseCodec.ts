@@ -4,8 +4,8 @@
 
 import { unreachable } from "../../base/assert.ts";
 import { type LeaseId, noLease } from "../../base/brand.ts";
-import { readHeader } from "./decodeResponses.ts";
-import { writeHeader } from "./encodeResponses.ts";
+import { noHeader, readHeader } from "./decodeResponses.ts";
+import { writeHeader, writeRows } from "./encodeResponses.ts";
 import type {
   LeaseGrantRequest,
   LeaseIdRequest,
@@ -26,8 +26,6 @@ import {
   repeated,
 } from "./schema.ts";
 import type { Writer } from "./writer.ts";
-
-const noHeader: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
 
 const decodedHeader: Field<ResponseHeader> = {
   wireType: WireType.bytes,
@@ -107,7 +105,7 @@ export function encodeLeaseTimeToLiveResponse(
   header: ReplyHeader,
   reply: LeaseTimeToLiveReply,
 ): Uint8Array {
-  writeKeys(writer, reply.keys);
+  writeRows(writer, 0x2a, reply.keys);
   writer.integer(0x20, reply.grantedTtlSec);
   writer.integer(0x18, reply.ttlSec);
   writer.id(0x10, reply.id);
@@ -117,15 +115,8 @@ export function encodeLeaseTimeToLiveResponse(
 
 /** Encodes some of the keys in a response. */
 export function encodeLeaseKeys(writer: Writer, keys: readonly Uint8Array[]): Uint8Array {
-  writeKeys(writer, keys);
+  writeRows(writer, 0x2a, keys);
   return writer.finish();
-}
-
-function writeKeys(writer: Writer, keys: readonly Uint8Array[]): void {
-  for (let i = keys.length - 1; i >= 0; i--) {
-    const key = keys[i];
-    if (key !== undefined) writer.bytesPresent(0x2a, key);
-  }
 }
 
 export const { decode: decodeLeaseTimeToLiveResponse } = message({
