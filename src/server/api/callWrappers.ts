@@ -11,7 +11,7 @@ import type {
   UnaryCall,
 } from "./call.ts";
 
-export class CallWrapper<Call extends UnaryCall | StreamCall> implements CallMetadata {
+class CallWrapper<Call extends UnaryCall | StreamCall> implements CallMetadata {
   protected readonly call: Call;
 
   constructor(call: Call) {
