@@ -66,7 +66,6 @@ export interface FileDescriptor {
   readonly imports: readonly string[];
   /** Full names of its definitions: messages, enums, services and their methods, fields. */
   readonly symbols: readonly string[];
-  readonly services: readonly string[];
 }
 
 /** @param name full name without a leading dot. */
@@ -161,8 +160,8 @@ function readAll(): Catalogue {
     const scope = { prefix: `${file.text(2)}.`, all, links, symbols };
     for (const part of file.parts(4)) readMessage(part, scope);
     for (const part of file.parts(5)) readEnum(part, scope);
-    const services = file.parts(6).map((part) => readService(part, scope));
-    files.push({ name, encoded, imports: file.texts(3), symbols, services });
+    for (const part of file.parts(6)) readService(part, scope);
+    files.push({ name, encoded, imports: file.texts(3), symbols });
   }
 
   for (const link of links) link();
@@ -239,7 +238,7 @@ function readEnum(raw: Raw, scope: Scope): void {
   scope.symbols.push(name);
 }
 
-function readService(raw: Raw, scope: Scope): string {
+function readService(raw: Raw, scope: Scope): void {
   const name = `${scope.prefix}${raw.text(1)}`;
   scope.symbols.push(name);
 
@@ -255,7 +254,6 @@ function readService(raw: Raw, scope: Scope): string {
       });
     });
   }
-  return name;
 }
 
 function findIn(all: Catalogue, typeName: string): MessageDescriptor {
