@@ -131,7 +131,11 @@ export interface PeerIdentity {
   /** Only members of `init` and `join` have it; see formerCluster.ts. */
   readonly formerCluster?: {
     readonly isDrill: boolean;
-    onHandshake(self: PeerIdentity, headers: IncomingHttpHeaders): void;
+    onHandshake(
+      self: PeerIdentity,
+      headers: IncomingHttpHeaders,
+      kind: "request" | "response",
+    ): void;
   };
 }
 
@@ -237,7 +241,7 @@ export interface Introduction {
   readonly clusterId: bigint;
   readonly id: MemberId;
   readonly statement: Statement;
-  readonly isDrill: boolean;
+  readonly isDrill: boolean | undefined;
 }
 
 /** @returns undefined if a part is missing or malformed. */
@@ -248,7 +252,7 @@ export function parseIntroduction(headers: IncomingHttpHeaders): Introduction | 
   if (clusterId === undefined || id === undefined || statement === undefined) return undefined;
 
   const drill = headers[header.isDrill];
-  return drill === undefined ? undefined : { clusterId, id, statement, isDrill: drill === "1" };
+  return { clusterId, id, statement, isDrill: drill === undefined ? undefined : drill === "1" };
 }
 
 /** The acceptor's side: decides on a request to connect. */
