@@ -5,22 +5,6 @@ import type { Membership } from "./types.ts";
 /** The smallest number that is more than half of `voterCount`. */
 export const majorityOf = (voterCount: number): number => Math.floor(voterCount / 2) + 1;
 
-/**
- * Highest log index that a majority of `voters` has stored.
- *
- * @param acked  last index each member reported; a silent member counts as 0.
- * @param voters members of one configuration, without repeats, any order.
- * @returns an index, 0 if no majority reported; the largest safe integer for no voters,
- *          so that an empty half of a joint configuration never holds back the other.
- * @see Raft thesis, section 3.5 (commit rule) and 4.3 (joint consensus).
- */
-export function majorityIndex(
-  acked: ReadonlyMap<MemberId, LogIndex>,
-  voters: readonly MemberId[],
-): LogIndex {
-  return LogIndex(majorityNumber(acked, voters));
-}
-
 /** Highest index stored by a majority of both halves (thesis 4.3). */
 export function jointIndex(
   acked: ReadonlyMap<MemberId, LogIndex>,
@@ -88,6 +72,10 @@ export function areMajority(ids: readonly MemberId[], voters: readonly MemberId[
   return count >= majorityOf(voters.length);
 }
 
+/**
+ * The highest number that a majority has reported (thesis 3.5). A silent member counts as 0. Without
+ * voters there is no limit, so that an empty half of a joint configuration never delays the other.
+ */
 function majorityNumber(acked: ReadonlyMap<MemberId, number>, voters: readonly MemberId[]): number {
   if (voters.length === 0) return Number.MAX_SAFE_INTEGER;
   const majority = majorityOf(voters.length);

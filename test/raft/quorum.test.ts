@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { LogIndex, MemberId } from "../../src/base/brand.ts";
-import { jointIndex, jointVote, majorityIndex, voteResult } from "../../src/raft/quorum.ts";
+import { jointIndex, jointVote, voteResult } from "../../src/raft/quorum.ts";
 
 const voters = (count: number): MemberId[] =>
   Array.from({ length: count }, (_, i) => MemberId(BigInt(i + 1)));
@@ -11,7 +11,10 @@ const voters = (count: number): MemberId[] =>
 const ackedOf = (indexes: readonly number[]): Map<MemberId, LogIndex> =>
   new Map(indexes.map((index, i) => [MemberId(BigInt(i + 1)), LogIndex(index)]));
 
-test("majorityIndex returns the highest index stored by a majority", () => {
+const indexOfMajority = (acked: readonly number[], count: number): LogIndex =>
+  jointIndex(ackedOf(acked), { voters: voters(count), outgoing: [], learners: [] });
+
+test("jointIndex returns the highest index stored by a majority", () => {
   const rows = [
     { acked: [5], count: 1, want: 5, reason: "alone" },
     { acked: [5, 3], count: 2, want: 3, reason: "two of two" },
@@ -22,15 +25,15 @@ test("majorityIndex returns the highest index stored by a majority", () => {
   ];
 
   for (const { acked, count, want, reason } of rows) {
-    assert.equal(majorityIndex(ackedOf(acked), voters(count)), want, reason);
+    assert.equal(indexOfMajority(acked, count), want, reason);
   }
 });
 
-test("majorityIndex is the highest index that more than half of the voters reached", () => {
+test("jointIndex is the highest index that more than half of the voters reached", () => {
   const indexes = fc.array(fc.nat(20), { minLength: 1, maxLength: 9 });
   fc.assert(
     fc.property(indexes, (acked) => {
-      const index = majorityIndex(ackedOf(acked), voters(acked.length));
+      const index = indexOfMajority(acked, acked.length);
       const holders = (least: number): number => acked.filter((one) => one >= least).length;
       return holders(index) * 2 > acked.length && holders(index + 1) * 2 <= acked.length;
     }),
