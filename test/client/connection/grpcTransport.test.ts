@@ -5,7 +5,13 @@ import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { ClusterConnection } from "../../../src/admin/connection/clusterConnection.ts";
-import { errNoLeader, errServiceNotServed, errTimeout } from "../../../src/base/errors.ts";
+import {
+  errCanceled,
+  errNoLeader,
+  errServiceNotServed,
+  errTimeout,
+} from "../../../src/base/errors.ts";
+import { isTransient } from "../../../src/client/connection/retry.ts";
 import type { SocketChannel } from "../../../src/client/connection/socketChannel.ts";
 
 const put = "/etcdserverpb.KV/Put";
@@ -90,6 +96,13 @@ test("GOAWAY ends a stream, and a write in progress still completes", async (t) 
 
   assert.deepEqual(await cluster.call(put, message), message);
   assert.match(`${await ended}`, /the connection is draining/);
+});
+
+test("a stream that the server cancels ends with a temporary error", async (t) => {
+  const { cluster } = await serve(t, [failWith(errCanceled)]);
+  const ended = new Promise((onEnd) => cluster.channel.stream(range, { onMessage() {}, onEnd }));
+
+  assert.equal(isTransient(await ended), true);
 });
 
 test("the command line retries a read, but not a write that may have been applied", async (t) => {

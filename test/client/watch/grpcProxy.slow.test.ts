@@ -1,14 +1,28 @@
 // The typed client behind the real `etcd grpc-proxy`.
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { after, before, describe, test } from "node:test";
 import { Child } from "../../../bench/harness/child.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { type Client, Cluster, connect, StatusCode, type Watch } from "../../../src/quorlet.ts";
+import { loaderFlags, runnable } from "../../support/paths.ts";
 import { findCurrentEtcds } from "../../support/servers/etcd.ts";
 
 async function firstValue(watch: Watch): Promise<string | undefined> {
   for await (const { pair } of watch) return pair.text();
   return undefined;
+}
+
+/** The proxy cancels a stream for which 1,024 responses wait, besides those in its buffers. */
+const burstCount = 2_500;
+
+/** Blocks this process, so that its clients read nothing meanwhile. */
+function writeBurst(endpoints: string): void {
+  const script = `
+    import { connect } from "${runnable(new URL("../../../src/quorlet.ts", import.meta.url))}";
+    const client = connect("${endpoints}");
+    for (let i = 0; i < ${burstCount}; i++) await client.put("burst", "x".repeat(8_000));`;
+  execFileSync(process.execPath, [...loaderFlags, "--input-type=module", "-e", script]);
 }
 
 for (const { name, binary, skip } of findCurrentEtcds()) {
@@ -55,6 +69,21 @@ for (const { name, binary, skip } of findCurrentEtcds()) {
         assert.equal(await firstValue(own), "first");
         assert.equal(await firstValue(shared), `${round}`);
       }
+    });
+
+    test("a watch that the proxy cancels for reading late resumes without a gap", async () => {
+      const watch = client.watch("burst");
+      await watch.ready();
+
+      writeBurst(`${cluster.endpoints}`);
+
+      let count = 0;
+      for await (const { pair } of watch) {
+        count++;
+        assert.equal(pair.version, count);
+        if (count === burstCount) break;
+      }
+      assert.equal(count, burstCount);
     });
 
     test("errors keep their codes", async () => {
