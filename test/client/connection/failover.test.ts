@@ -6,6 +6,7 @@ import { errNoLeader, errStopped, errTimeout, errUnhealthy } from "../../../src/
 import type { UnaryMethod } from "../../../src/server/api/call.ts";
 import { turnsUntil } from "../../support/turns.ts";
 import { bytes, echo, first, put, range, silent, text, watchPath, world } from "../fakeMember.ts";
+import { start } from "./balancedClient.ts";
 
 for (const error of [errNoLeader, errStopped, errTimeout]) {
   test(`calls and watches leave a leader after "${error.message}"`, async (t) => {
@@ -42,6 +43,21 @@ test("a member on which a write times out does not get the next one", async (t) 
   await assert.rejects(client.unary(put, bytes("a"), { timeoutMs: 500 }), { reason: "deadline" });
   await client.unary(put, bytes("b"));
   assert.deepEqual(members[1]?.requests, ["b"]);
+});
+
+test("a read that moves just before its timeout does not count against the new leader", async (t) => {
+  const { b, call, pass, writeFor } = await start(t, { hasAllEndpoints: true });
+  call("slow", range, { timeoutMs: 1_000 });
+  await pass(900);
+
+  for (const connection of b.connections) {
+    connection.onActivity();
+    connection.onLeader({ leader: 2n, term: 2, self: 2n });
+  }
+  await pass(200);
+
+  assert.deepEqual(b.requests, ["slow"]);
+  assert.equal(await writeFor(100), "b");
 });
 
 test("an error about the whole cluster causes no failover", async (t) => {
