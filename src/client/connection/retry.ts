@@ -81,14 +81,18 @@ export async function retryTransient<T>(
 }
 
 /** Resolves after `delayMs`, or earlier if the signal is aborted. */
-export function pause(delayMs: number, signal: AbortSignal | undefined): Promise<void> {
+export function pause(
+  delayMs: number,
+  signal: AbortSignal | undefined,
+  startTimer: typeof timer = timer,
+): Promise<void> {
   return new Promise((resolve) => {
     const done = (): void => {
-      realTime.stop(timeout);
+      timeout.stop();
       stopListening();
       resolve();
     };
-    const timeout = realTime.start(done, delayMs);
+    const timeout = startTimer(done, delayMs);
     const stopListening = onAbort(signal, done);
     if (signal?.aborted) done();
   });

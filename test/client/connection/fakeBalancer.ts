@@ -200,7 +200,7 @@ export class BalancedMember {
   }
 
   get #header() {
-    const ids = encodeHeaderIds(BigInt(`0x${this.clusterId}`), 1n);
+    const ids = encodeHeaderIds(BigInt(`0x${this.clusterId}`), BigInt(`0x${this.name}`));
     return { ids, revision: this.revision ?? 1, raftTerm: 1 };
   }
 
@@ -222,6 +222,8 @@ export class FakeBalancer {
   /** The `firstAddress` of each connection so far. */
   readonly firstAddresses: number[] = [];
   readonly listeners: TransportListener[] = [];
+  /** Whether it refuses all connections. They are not counted. */
+  isDown = false;
   readonly #members: readonly BalancedMember[];
 
   constructor(members: readonly BalancedMember[]) {
@@ -233,6 +235,11 @@ export class FakeBalancer {
   }
 
   readonly dial: Dial = (url, listener) => {
+    if (this.isDown) {
+      queueMicrotask(() => listener.onClose("connection refused"));
+      return;
+    }
+
     const named = this.#members.find(({ name }) => name === url);
     const member = named ?? this.#members[this.dialCount % this.#members.length];
     this.listeners.push(listener);

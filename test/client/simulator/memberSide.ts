@@ -128,6 +128,7 @@ export class MemberSide implements Receiver {
   readonly #fenceLimit = new FenceLimit(1);
   #heartbeat: VirtualTimer | undefined;
   #isGreeted = false;
+  #isVanished = false;
   #isWebSocket = false;
   #isDrainAcknowledged = false;
   #cancelCount = 0;
@@ -160,11 +161,18 @@ export class MemberSide implements Receiver {
     return this.member.condition !== "frozen" || this.#proxy !== undefined;
   }
 
+  get responds(): boolean {
+    const { acceptsConnections, condition } = this.member;
+    const isOpen = !this.#socket.destroyed && !this.#socket.writableEnded && !this.#isVanished;
+    return isOpen && acceptsConnections && condition !== "frozen";
+  }
+
   reset(): void {
     this.#socket.resetAndDestroy();
   }
 
   setVanished(isVanished: boolean): void {
+    this.#isVanished = isVanished;
     for (const socket of [this.#socket, this.#socket.peer]) {
       if (isVanished) socket.pause();
       else socket.resume();
