@@ -180,8 +180,12 @@ export class SimSocket {
         this.#link.end(this.#direction);
         this.#isSending = false;
         // A closed socket responds to data with a reset.
-        if (this.peer.destroyed) this.resetAndDestroy();
-        else deliver();
+        if (this.peer.destroyed) {
+          this.#unsent.length = 0;
+          this.resetAndDestroy();
+        } else {
+          deliver();
+        }
         this.#send();
       });
     }
