@@ -25,7 +25,7 @@ test("clients and the gateway have their four properties in 200 seeds", () => {
 /** Few seeds contain these situations. */
 const rareSeeds = {
   "a long upload does not move a client to a stray member": 802_980,
-  "the search of a new client does not move it to a stray member": 1_101,
+  "the search of a new client does not move it to a stray member": 1_502,
   "a crowd accepts a successor although the server's handshakes are slow": 2_301_161,
   "an idle client keeps its cluster when a stray member takes an address": 2_383,
   "a stuck member is not preferred again after a proxy has closed its connection": 1_201_386,
