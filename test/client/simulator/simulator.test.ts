@@ -27,6 +27,7 @@ const rareSeeds = {
   "a long upload does not move a client to a stray member": 802_980,
   "the search of a new client does not move it to a stray member": 1_502,
   "a crowd accepts a successor although the server's handshakes are slow": 2_301_161,
+  "a crowd that waits for a successor pauses after its handshakes have timed out": 2_500_687,
   "an idle client keeps its cluster when a stray member takes an address": 2_383,
   "a stuck member is not preferred again after a proxy has closed its connection": 1_201_386,
   "a former etcd member without a leader does not hold a client with short timeouts": 901_288,
