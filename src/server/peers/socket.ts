@@ -3,7 +3,6 @@
 
 import { type IncomingMessage, STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
-import type { MessagePort } from "node:worker_threads";
 import { WebSocketServer } from "ws";
 import { remoteHostOf } from "../../base/addressOf.ts";
 import type { MemberId } from "../../base/brand.ts";
@@ -24,7 +23,6 @@ import {
   responseHeaders,
   senderIn,
 } from "./handshake.ts";
-import type { PortLink } from "./port.ts";
 import { RejectionLog } from "./rejectionLog.ts";
 import { type PeerLimits, SocketPeer } from "./socketPeer.ts";
 import { steadyClock } from "./steadyClock.ts";
@@ -72,11 +70,6 @@ export interface SocketLinkOptions {
   readonly limits?: Partial<SocketLinkLimits>;
   /** Returns the current memory budget for a connection's backlog, which may lower its limit. */
   readonly budgetBytes?: () => number;
-  /**
-   * The link to the peers in this process, which are those not given to `setPeer`. The SocketLink
-   * takes it over and closes it.
-   */
-  readonly local?: PortLink;
   /** The TLS settings for peers with https addresses. */
   readonly tls?: PeerTls;
   /** Whether `init` or `join` has set up this member. It selects the hints in the log. */
@@ -113,7 +106,6 @@ export class SocketLink implements PeerLink {
 
   constructor(options: SocketLinkOptions) {
     this.#options = options;
-    if (options.local) options.local.onFrame = (from, frame) => this.onFrame?.(from, frame);
     this.#rejections = new RejectionLog(options.log, steadyClock, options.isEnrolled);
     this.#errors = new RateLimitedLog(options.log, steadyClock);
     this.#peerStatus = options.peerStatus ?? ((id) => (this.#peers.has(id) ? "member" : "unknown"));
@@ -131,10 +123,9 @@ export class SocketLink implements PeerLink {
   }
 
   get counters(): LinkCounters & { readonly rejectedHandshakes: number } {
-    const { droppedFrames = 0, badFrames = 0 } = this.#options.local?.counters ?? {};
     return {
-      droppedFrames: this.#droppedFrames + droppedFrames,
-      badFrames: this.#badFrames + badFrames,
+      droppedFrames: this.#droppedFrames,
+      badFrames: this.#badFrames,
       rejectedHandshakes: this.#rejectedHandshakes,
     };
   }
@@ -147,7 +138,6 @@ export class SocketLink implements PeerLink {
    */
   setPeer(id: MemberId, ...addresses: readonly string[]): void {
     this.removePeer(id);
-    this.#options.local?.detach(id);
 
     const { self, random, log, tls, isEnrolled, isStarting } = this.#options;
     const target = {
@@ -176,12 +166,6 @@ export class SocketLink implements PeerLink {
 
     this.#peers.set(id, peer);
     peer.main.dialler.dial();
-  }
-
-  /** Connects a peer in this process through `port`, and closes an earlier connection. */
-  attach(id: MemberId, port: MessagePort): void {
-    this.removePeer(id);
-    this.#options.local?.attach(id, port);
   }
 
   /** Disconnects a member and rejects it from now on. */
@@ -243,8 +227,6 @@ export class SocketLink implements PeerLink {
 
   send(to: MemberId, frame: Uint8Array, isLong = false): boolean {
     const peer = this.#peers.get(to);
-    if (peer === undefined && this.#options.local) return this.#options.local.send(to, frame);
-
     const connection = (isLong ? peer?.bulk.connection : undefined) ?? peer?.main.connection;
     const { backlogBytesMax, longBacklogBytesMax } = this.#limits;
     const budgetBytes = (connection && this.#options.budgetBytes?.()) ?? Number.POSITIVE_INFINITY;
@@ -257,15 +239,14 @@ export class SocketLink implements PeerLink {
   }
 
   sendBulk(to: MemberId, frame: Uint8Array): boolean {
-    const slot = this.#peers.get(to)?.bulk;
-    if (slot === undefined) return this.#options.local?.sendBulk(to, frame) ?? false;
-    if (!canSend(slot.connection, this.#limits.bulkBacklogBytesMax)) return false;
-    sendFrame(slot.connection, frame, false);
+    const connection = this.#peers.get(to)?.bulk.connection;
+    if (!canSend(connection, this.#limits.bulkBacklogBytesMax)) return false;
+    sendFrame(connection, frame, false);
     return true;
   }
 
   bulkConnection(peer: MemberId): number {
-    return this.#peers.get(peer)?.bulk.number ?? this.#options.local?.bulkConnection(peer) ?? 0;
+    return this.#peers.get(peer)?.bulk.number ?? 0;
   }
 
   receivedLongBytes(peer: MemberId): number {
@@ -273,14 +254,11 @@ export class SocketLink implements PeerLink {
   }
 
   connected(peer: MemberId): boolean {
-    const slot = this.#peers.get(peer)?.main;
-    if (slot === undefined) return this.#options.local?.connected(peer) ?? false;
-    return slot.connection !== undefined;
+    return this.#peers.get(peer)?.main.connection !== undefined;
   }
 
   close(): void {
     this.#closed = true;
-    this.#options.local?.close();
     for (const id of [...this.#peers.keys()]) this.removePeer(id);
     this.#server.close();
   }

@@ -39,7 +39,7 @@ async function portPair(): Promise<Pair> {
   return joinedByPorts(new PortLink({ backlogBytesMax }), new PortLink({ backlogBytesMax }));
 }
 
-function joinedByPorts(one: Transport, two: Transport): Pair {
+function joinedByPorts(one: PortLink, two: PortLink): Pair {
   const connect = async (): Promise<void> => {
     const { port1, port2 } = new MessageChannel();
     one.attach(second, port1);
@@ -64,13 +64,12 @@ function joinedByPorts(one: Transport, two: Transport): Pair {
 
 const socketLimits = { backlogBytesMax, redialMsMin: 1, redialMsMax: 4 };
 
-const socketLinkOf = (id: MemberId, local?: PortLink): SocketLink =>
+const socketLinkOf = (id: MemberId): SocketLink =>
   new SocketLink({
     self: { clusterId: 9n, id },
     random: new Prng(7),
     log: silentLog,
     limits: socketLimits,
-    ...(local && { local }),
   });
 
 type Wrap = (link: SocketLink, self: MemberId) => PeerLink;
@@ -104,14 +103,6 @@ async function socketPair(wrap: Wrap = (link) => link): Promise<Pair> {
   };
 }
 
-/** A link to other processes that also serves peers in its own process. */
-const mixedLinkOf = (id: MemberId): SocketLink =>
-  socketLinkOf(id, new PortLink({ backlogBytesMax }));
-
-async function mixedPortPair(): Promise<Pair> {
-  return joinedByPorts(mixedLinkOf(first), mixedLinkOf(second));
-}
-
 /** A numbered frame in its own buffer. It begins like a Raft frame, which no wrapper translates. */
 function frameOf(number: number, lengthBytes = 8): Uint8Array {
   const frame = Buffer.allocUnsafeSlow(lengthBytes).fill(number % 251);
@@ -140,7 +131,6 @@ const wrappers: Record<string, Wrap> = {
 
 const implementations = [
   { name: "PortLink", open: portPair, hasLanes: false },
-  { name: "SocketLink with local ports", open: mixedPortPair, hasLanes: false },
   { name: "SocketLink", open: () => socketPair(), hasLanes: true },
   ...Object.entries(wrappers).map(([name, wrap]) => ({
     name,
@@ -348,53 +338,6 @@ for (const { name, open } of implementations) {
     });
   });
 }
-
-test("a mixed link reaches peers by port or socket, and a peer can switch between them", async (t) => {
-  const third = MemberId(3n);
-  const acceptor = socketLinkOf(third);
-  const listener = await listenForPeers(acceptor, { host: "127.0.0.1", port: 0 });
-  const one = mixedLinkOf(first);
-  const near = new PortLink();
-  const movedHere = new PortLink();
-  t.after(async () => {
-    for (const link of [one, near, movedHere, acceptor]) link.close();
-    await listener.close();
-  });
-
-  const heard: MemberId[] = [];
-  one.onFrame = (from) => heard.push(from);
-  const received = { near: collect(near), far: collect(acceptor) };
-
-  const ports = new MessageChannel();
-  one.attach(second, ports.port1);
-  near.attach(first, ports.port2);
-  acceptor.setPeer(first, "ws://127.0.0.1:1");
-  one.setPeer(third, `ws://127.0.0.1:${listener.port}`);
-  await turnsUntil(() => one.connected(third) && acceptor.connected(first), "the socket opens");
-
-  one.send(second, frameOf(2));
-  one.send(third, frameOf(3));
-  near.send(first, frameOf(4));
-  acceptor.send(first, frameOf(5));
-  await turnsUntil(() => heard.length === 2, "both are heard");
-  await turnsUntil(() => received.near.length + received.far.length === 2, "both hear");
-
-  assert.deepEqual(received.near.map(numberOf), [2]);
-  assert.deepEqual(received.far.map(numberOf), [3]);
-  assert.deepEqual(new Set(heard), new Set([second, third]));
-
-  const moved = new MessageChannel();
-  one.attach(third, moved.port1);
-  movedHere.attach(first, moved.port2);
-  const receivedHere = collect(movedHere);
-  await turnsUntil(() => !acceptor.connected(first), "the socket closes");
-  one.send(third, frameOf(6));
-  await turnsUntil(() => receivedHere.length === 1, "the port is used");
-
-  one.setPeer(second, "ws://127.0.0.1:1");
-  await turnsUntil(() => !near.connected(first), "the port closes");
-  assert.equal(one.connected(second), false);
-});
 
 function handles(): number {
   const ours = /MessagePort|TCP|Pipe|Timeout|Immediate/;
