@@ -8,7 +8,7 @@ import type { MessagePort } from "node:worker_threads";
 import type { MemberId } from "../../base/brand.ts";
 import { isUint8Array } from "../../base/builtins.ts";
 import { copyBytes } from "../../base/bytes.ts";
-import type { LinkCounters, PeerLink, PeerRoute } from "../../member/peer/link.ts";
+import type { PeerLink, PeerRoute } from "../../member/peer/link.ts";
 import { postBytes } from "../../protocol/batch/postBytes.ts";
 import { type LinkConditions, SlowLink } from "./slowLink.ts";
 
@@ -42,17 +42,11 @@ export class PortLink implements PeerLink {
   #slowLinks: ReadonlyMap<bigint, LinkConditions> = new Map();
 
   #attachedCount = 0;
-  #droppedFrames = 0;
-  #badFrames = 0;
 
   /** @param budgetBytes lowers `backlogBytesMax`, to no less than bulk frames may use. */
   constructor(limits: Partial<PortLinkLimits> = {}, budgetBytes = (): number => Infinity) {
     this.#budgetBytes = budgetBytes;
     this.#limits = { ...defaultPortLinkLimits, ...limits };
-  }
-
-  get counters(): LinkCounters {
-    return { droppedFrames: this.#droppedFrames, badFrames: this.#badFrames };
   }
 
   /** Sets the port of a peer and closes the earlier one, which then delivers nothing. */
@@ -64,9 +58,6 @@ export class PortLink implements PeerLink {
     peerPort.slow(this.#slowLinks.get(peer));
 
     port.on("message", (message: unknown) => this.#onMessage(peer, peerPort, message));
-    port.on("messageerror", () => {
-      this.#badFrames++;
-    });
     port.on("close", () => {
       if (this.#ports.get(peer) !== peerPort) return;
       this.#ports.delete(peer);
@@ -94,10 +85,8 @@ export class PortLink implements PeerLink {
   }
 
   send(to: MemberId, frame: Uint8Array): boolean {
-    const isSent =
-      !this.#muted.has(to) && this.#ports.get(to)?.send(frame, this.#budgetBytes()) === true;
-    if (!isSent) this.#droppedFrames++;
-    return isSent;
+    const peerPort = this.#muted.has(to) ? undefined : this.#ports.get(to);
+    return peerPort?.send(frame, this.#budgetBytes()) ?? false;
   }
 
   sendBulk(to: MemberId, frame: Uint8Array): boolean {
@@ -133,8 +122,6 @@ export class PortLink implements PeerLink {
       peerPort.postProbe("pong");
     } else if (message === "pong") {
       peerPort.onPong();
-    } else {
-      this.#badFrames++;
     }
   }
 }

@@ -9,7 +9,7 @@ import type { MemberId } from "../../base/brand.ts";
 import type { Log, Random } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { defaultFrameLimits } from "../../member/peer/frame.ts";
-import type { LinkCounters, PeerLink } from "../../member/peer/link.ts";
+import type { PeerLink } from "../../member/peer/link.ts";
 import { queuedBytes } from "../../net/directIo.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import { type FrameConnection, sendFrame } from "./directFrames.ts";
@@ -100,10 +100,6 @@ export class SocketLink implements PeerLink {
   readonly #rejections: RejectionLog;
   readonly #errors: RateLimitedLog;
 
-  #droppedFrames = 0;
-  #badFrames = 0;
-  #rejectedHandshakes = 0;
-
   constructor(options: SocketLinkOptions) {
     this.#options = options;
     this.#rejections = new RejectionLog(options.log, steadyClock, options.isEnrolled);
@@ -120,14 +116,6 @@ export class SocketLink implements PeerLink {
     this.#server.on("headers", (lines, request) => {
       lines.push(...responseHeaders(options.self, request.headers));
     });
-  }
-
-  get counters(): LinkCounters & { readonly rejectedHandshakes: number } {
-    return {
-      droppedFrames: this.#droppedFrames,
-      badFrames: this.#badFrames,
-      rejectedHandshakes: this.#rejectedHandshakes,
-    };
   }
 
   /**
@@ -154,9 +142,7 @@ export class SocketLink implements PeerLink {
 
     const peer = new SocketPeer(target, this.#limits, {
       link: this,
-      onText: () => this.#badFrames++,
       onError: ({ message: reason }) => {
-        this.#badFrames++;
         this.#errors.warn(`${id} ${reason}`, "peer connection failed", { peer: id, why: reason });
       },
       onConnected: () => this.onConnected?.(id),
@@ -197,7 +183,6 @@ export class SocketLink implements PeerLink {
     const peer = verdict.kind === "accepted" ? this.#peers.get(verdict.from) : undefined;
 
     if (verdict.kind === "refused") {
-      this.#rejectedHandshakes++;
       const remoteAddress = remoteHostOf(request.socket) ?? "unknown";
       const sender = senderIn(request.headers) || remoteAddress;
       this.#rejections.note(
@@ -234,7 +219,6 @@ export class SocketLink implements PeerLink {
 
     const isSent = canSend(connection, bytesMax);
     if (isSent) sendFrame(connection, frame, isLong);
-    else this.#droppedFrames++;
     return isSent;
   }
 

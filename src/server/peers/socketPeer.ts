@@ -33,8 +33,6 @@ export interface PeerLimits extends DialLimits {
 interface PeerEvents {
   /** Receives the frames. */
   readonly link: Pick<PeerLink, "onFrame">;
-  /** Called when the peer has sent a text message, for which its connection is closed. */
-  onText(): void;
   onError(error: Error): void;
   onConnected(): void;
   onDisconnected(): void;
@@ -187,7 +185,6 @@ export class SocketPeer {
     receiveFrames(connection, { peer: this.#id, link, frameBytesMax: this.#limits.frameBytesMax });
     socket.on("message", (data: Buffer, isBinary: boolean) => {
       if (!isBinary) {
-        this.#events.onText();
         socket.terminate();
       } else if (slot.connection === connection || slot.retired === socket) {
         connection.hasReceived = true;

@@ -16,14 +16,10 @@ import { PortLink } from "../../../src/server/peers/port.ts";
 import { SocketLink } from "../../../src/server/peers/socket.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
-type Transport = PortLink | SocketLink;
-
 /** Two members, 1 and 2, that can reach one another once `connect` resolved. */
 interface Pair {
   readonly one: PeerLink;
   readonly two: PeerLink;
-  /** The link that carries the frames of `one`, which may be a wrapper. */
-  readonly transport: Transport;
   connect(): Promise<void>;
   /** Cuts the connection as the death of member 2 would, and comes back with a new one. */
   reconnect(): Promise<void>;
@@ -48,7 +44,6 @@ function joinedByPorts(one: PortLink, two: PortLink): Pair {
   return {
     one,
     two,
-    transport: one,
     connect,
     reconnect: async () => {
       two.close();
@@ -83,7 +78,6 @@ async function socketPair(wrap: Wrap = (link) => link): Promise<Pair> {
   const bothConnected = (): boolean => one.connected(second) && two.connected(first);
   return {
     ...wrapped,
-    transport: one,
     connect: async () => {
       two.setPeer(first, "http://127.0.0.1:1");
       one.setPeer(second, address);
@@ -187,7 +181,9 @@ for (const { name, open } of implementations) {
       };
       const back = collect(pair.one);
 
-      for (let i = 0; i < 200; i++) pair.one.send(second, frameOf(i, 8 + (i % 7) * 100));
+      for (let i = 0; i < 200; i++) {
+        assert.ok(pair.one.send(second, frameOf(i, 8 + (i % 7) * 100)));
+      }
       pair.two.send(first, frameOf(77));
       await turnsUntil(() => received.length === 200 && back.length === 1, "all arrive");
 
@@ -197,7 +193,6 @@ for (const { name, open } of implementations) {
       );
       assert.deepEqual([...senders], [first]);
       assert.deepEqual(back.map(numberOf), [77]);
-      assert.equal(pair.transport.counters.droppedFrames, 0);
     });
 
     test("delivers frames of many sizes byte for byte", async (t) => {
@@ -257,7 +252,6 @@ for (const { name, open } of implementations) {
         Array.from({ length: sent }, (_, i) => i),
       );
       assert.ok(received.every((frame) => frame.length === 262_144));
-      assert.equal(pair.transport.counters.droppedFrames, 0, "what was refused is not lost");
     });
 
     test("drops frames for an unreachable peer, and returns false", async (t) => {
@@ -269,7 +263,6 @@ for (const { name, open } of implementations) {
 
       await pair.connect();
       assert.equal(pair.one.send(unknownPeer, frameOf(2)), false);
-      assert.equal(pair.transport.counters.droppedFrames, 2);
       assert.equal(pair.one.connected(unknownPeer), false);
 
       const received = collect(pair.two);
@@ -303,19 +296,15 @@ for (const { name, open } of implementations) {
       // The peer cannot read within this turn. The kernel may take some megabytes of a socket.
       const frameBytes = 65_536;
       let sent = 0;
-      while (pair.transport.counters.droppedFrames < 10 && sent < 1_000) {
-        pair.one.send(second, frameOf(sent++, frameBytes));
+      let dropped = 0;
+      for (; dropped < 10 && sent < 1_000; sent++) {
+        if (!pair.one.send(second, frameOf(sent, frameBytes))) dropped++;
       }
-      assert.equal(pair.transport.counters.droppedFrames, 10, "the bound was reached");
+      assert.equal(dropped, 10, "the bound was reached");
 
       await turnsUntil(() => received.length === sent - 10, "what was taken arrives");
 
-      const sendsAgain = (): boolean => {
-        const { droppedFrames } = pair.transport.counters;
-        pair.one.send(second, frameOf(4_000));
-        return pair.transport.counters.droppedFrames === droppedFrames;
-      };
-      await turnsUntil(sendsAgain, "there is room again");
+      await turnsUntil(() => pair.one.send(second, frameOf(4_000)), "there is room again");
       await turnsUntil(() => received.length === sent - 9, "the last arrives");
       assert.equal(numberOf(received.at(-1) ?? frameOf(0)), 4_000);
     });

@@ -25,8 +25,11 @@ function linkAndPort(
 
 test("the backlog limit applies to many small frames as well as to a few large ones", (t) => {
   const [link] = linkAndPort(t, 100 * frameOverheadBytes);
-  for (let i = 0; i < 1_000; i++) link.send(peer, Uint8Array.of(i));
-  assert.ok(link.counters.droppedFrames > 890, `${link.counters.droppedFrames} dropped`);
+  let dropped = 0;
+  for (let i = 0; i < 1_000; i++) {
+    if (!link.send(peer, Uint8Array.of(i))) dropped++;
+  }
+  assert.ok(dropped > 890, `${dropped} dropped`);
 });
 
 test("the backlog follows the memory budget, but is never below that of bulk frames", (t) => {
@@ -47,16 +50,14 @@ test("the backlog follows the memory budget, but is never below that of bulk fra
 
 test("a valid acknowledgement reduces the backlog, and an impossible one is ignored", async (t) => {
   const [link, port] = linkAndPort(t, 10_000);
-  const sendsNow = (): boolean => {
-    const before = link.counters.droppedFrames;
-    link.send(peer, new Uint8Array(20_000));
-    return link.counters.droppedFrames === before;
-  };
+  const sendsNow = (): boolean => link.send(peer, new Uint8Array(20_000));
   assert.equal(sendsNow(), true);
 
   for (const absurd of [1e9, -1, Number.NaN, Number.POSITIVE_INFINITY]) port.postMessage(absurd);
-  port.postMessage("marker");
-  await turnsUntil(() => link.counters.badFrames === 1, "all were seen");
+  port.postMessage(Uint8Array.of(1));
+  await new Promise((resolve) => {
+    link.onFrame = resolve;
+  });
   assert.equal(sendsNow(), false);
 
   port.postMessage(20_000 + frameOverheadBytes);
@@ -75,7 +76,7 @@ test("the round trip is measured only while the link has a delay", async (t) => 
   assert.equal(link.route(peer).roundTripMs, undefined);
 });
 
-test("a message that is not a frame is counted and ignored", async (t) => {
+test("a message that is not a frame is ignored", async (t) => {
   const [link, port] = linkAndPort(t);
   const frames: Uint8Array[] = [];
   link.onFrame = (_from, frame) => frames.push(frame);
@@ -84,7 +85,7 @@ test("a message that is not a frame is counted and ignored", async (t) => {
   port.postMessage(Uint8Array.of(9));
   await turnsUntil(() => frames.length === 1, "the frame arrives");
 
-  assert.equal(link.counters.badFrames, 5);
+  assert.deepEqual(frames, [Uint8Array.of(9)]);
 });
 
 test("a replaced port is closed and its late frames are ignored", async (t) => {
@@ -138,10 +139,9 @@ test("frames to a muted peer are dropped on every port, and frames from it are s
   port.on("message", (message) => arrived.push(message));
 
   link.mute(new Set([peer]));
-  for (let i = 0; i < 5; i++) link.send(peer, Uint8Array.of(i));
+  for (let i = 0; i < 5; i++) assert.equal(link.send(peer, Uint8Array.of(i)), false);
   port.postMessage(Uint8Array.of(7));
   await turnsUntil(() => received.length === 1, "the frame of the peer arrives");
-  assert.equal(link.counters.droppedFrames, 5);
 
   link.mute(new Set([MemberId(3n)]));
   link.send(peer, Uint8Array.of(9));

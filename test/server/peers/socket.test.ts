@@ -124,7 +124,6 @@ test("an invalid handshake is rejected with a reason", async (t) => {
     assert.match(response.reason, reason);
   }
 
-  assert.equal(link.counters.rejectedHandshakes, rows.length);
   assert.equal(link.connected(one), false);
 });
 
@@ -187,7 +186,9 @@ test("each address of a peer is dialled in turn, and its failure is logged once"
   const { link: target, address } = await acceptor(t);
   const warnings: string[] = [];
   const warn: Log["warn"] = (_message, fields) => void warnings.push(String(fields?.address));
-  const link = linkOf(t, one, { log: { ...silentLog, warn } });
+  const repeats: string[] = [];
+  const debug: Log["debug"] = (_message, fields) => void repeats.push(String(fields?.address));
+  const link = linkOf(t, one, { log: { ...silentLog, warn, debug } });
   const dead = ["ws://127.0.0.1:1", "http://127.0.0.1:2"];
 
   link.setPeer(two, ...dead, `http://${address}`);
@@ -196,8 +197,7 @@ test("each address of a peer is dialled in turn, and its failure is logged once"
 
   target.removePeer(one);
   await turnsUntil(() => !link.connected(two), "it is left");
-  const rejected = target.counters.rejectedHandshakes;
-  await turnsUntil(() => target.counters.rejectedHandshakes > rejected + 1, "it comes round again");
+  await turnsUntil(() => repeats.includes(`http://${address}`), "it comes round again");
   const each = new Set(warnings.slice(2));
   assert.deepEqual(each, new Set([...dead, `http://${address}`]));
 });
@@ -303,13 +303,12 @@ test("an invalid or oversized frame closes only its connection", async (t) => {
     { sent: new Uint8Array(1_001), reason: "too large" },
   ];
 
-  for (const [i, { sent, reason }] of rows.entries()) {
+  for (const { sent, reason } of rows) {
     const socket = await dialRaw(address);
     assert.ok(socket instanceof WebSocket, reason);
     socket.send(sent);
     await turnsUntil(() => socket.readyState === WebSocket.CLOSED, reason);
     await turnsUntil(() => !link.connected(one), `the link notices the end: ${reason}`);
-    assert.equal(link.counters.badFrames, i + 1, reason);
   }
 });
 
