@@ -37,7 +37,7 @@ export interface DialTarget {
   readonly addresses: readonly string[];
   readonly random: Random;
   readonly log: Log;
-  readonly tls: PeerTls | undefined;
+  readonly tls?: PeerTls | undefined;
   /** See `SocketLinkOptions`. */
   readonly isEnrolled?: boolean | undefined;
   readonly isStarting?: ((peer: MemberId) => boolean) | undefined;

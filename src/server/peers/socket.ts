@@ -127,19 +127,7 @@ export class SocketLink implements PeerLink {
   setPeer(id: MemberId, ...addresses: readonly string[]): void {
     this.removePeer(id);
 
-    const { self, random, log, tls, isEnrolled, isStarting } = this.#options;
-    const target = {
-      self,
-      peer: id,
-      addresses,
-      random,
-      log,
-      tls,
-      isEnrolled,
-      isStarting,
-      peerStatus: this.#peerStatus,
-    };
-
+    const target = { ...this.#options, peer: id, addresses, peerStatus: this.#peerStatus };
     const peer = new SocketPeer(target, this.#limits, {
       link: this,
       onError: ({ message: reason }) => {
