@@ -1,6 +1,8 @@
 // Sums the usage of keys by prefix. Keys arrive in ascending order, so each prefix is complete when
 // the first key outside it arrives. Memory holds only one prefix per level and the top entries.
+
 import { type ByteSpan, sliceToLatin1 } from "../../base/bytes.ts";
+import { countLeading } from "../../base/collections/binarySearch.ts";
 import {
   type KeyUsage,
   type NamedUsage,
@@ -130,13 +132,8 @@ class TopList<Entry extends Pick<NamedUsage, "name">> {
       entries.pop();
     }
 
-    let low = 0;
-    for (let high = entries.length; low < high; ) {
-      const middle = (low + high) >>> 1;
-      if (this.#precedes(entry, entries[middle])) high = middle;
-      else low = middle + 1;
-    }
-    entries.splice(low, 0, entry);
+    const position = countLeading(entries, (other) => !this.#precedes(entry, other));
+    entries.splice(position, 0, entry);
   }
 
   #precedes(a: Entry, b: Entry | undefined): boolean {

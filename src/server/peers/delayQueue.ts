@@ -1,30 +1,23 @@
 // Runs callbacks in order, each no earlier than its due time. It serves injected faults only.
+import { Fifo } from "../../base/collections/fifo.ts";
 
 interface Delayed {
   readonly dueMs: number;
   readonly run: () => void;
-  next?: Delayed;
 }
 
 export class DelayQueue {
-  #first: Delayed | undefined;
-  #last: Delayed | undefined;
+  readonly #waiting = new Fifo<Delayed>();
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   get isEmpty(): boolean {
-    return this.#first === undefined;
+    return this.#waiting.length === 0;
   }
 
   /** @param delayMs Infinity holds this callback and all later ones until `flush`. */
   add(delayMs: number, run: () => void): void {
-    const item = { dueMs: performance.now() + delayMs, run };
-    if (this.#first && this.#last) {
-      this.#last.next = item;
-    } else {
-      this.#first = item;
-      this.#schedule();
-    }
-    this.#last = item;
+    this.#waiting.push({ dueMs: performance.now() + delayMs, run });
+    if (this.#waiting.length === 1) this.#schedule();
   }
 
   /** Runs all waiting callbacks now. */
@@ -33,8 +26,8 @@ export class DelayQueue {
   }
 
   #runUntil(nowMs: number): void {
-    for (let item = this.#first; item && item.dueMs <= nowMs; item = this.#first) {
-      this.#first = item.next;
+    for (let item = this.#waiting.first; item && item.dueMs <= nowMs; item = this.#waiting.first) {
+      this.#waiting.shift();
       item.run();
     }
     this.#schedule();
@@ -42,9 +35,10 @@ export class DelayQueue {
 
   #schedule(): void {
     clearTimeout(this.#timer);
-    if (this.#first === undefined || !Number.isFinite(this.#first.dueMs)) return;
+    const { first } = this.#waiting;
+    if (first === undefined || !Number.isFinite(first.dueMs)) return;
 
-    const delayMs = Math.max(1, Math.ceil(this.#first.dueMs - performance.now()));
+    const delayMs = Math.max(1, Math.ceil(first.dueMs - performance.now()));
     this.#timer = setTimeout(() => this.#runUntil(performance.now()), delayMs).unref();
   }
 }
