@@ -19,6 +19,12 @@ export type MemberId = Brand<bigint, "MemberId">;
 export const MemberId = (value: bigint): MemberId => value as MemberId;
 export const noMember: MemberId = MemberId(0n);
 
+/** Parses the ID of a member or a cluster. @returns undefined unless it is hexadecimal text. */
+export function parseHexId(text: unknown): MemberId | undefined {
+  if (typeof text !== "string" || !/^[0-9a-f]{1,16}$/.test(text)) return undefined;
+  return MemberId(BigInt(`0x${text}`));
+}
+
 /** Lease id, signed 64 bits; 0 stands for "no lease". */
 export type LeaseId = Brand<bigint, "LeaseId">;
 export const LeaseId = (value: bigint): LeaseId => value as LeaseId;

@@ -1,7 +1,7 @@
 // Determines the identity of a member process. An existing data directory decides, whatever the
 // flags say. With a new directory, the member is one of the initial members according to its flags,
 // or was added to a running cluster, which then provides its id.
-import { MemberId } from "../base/brand.ts";
+import { parseHexId } from "../base/brand.ts";
 import { StartError } from "../base/startError.ts";
 import { shellWord } from "../base/text/shellWord.ts";
 import { fieldsOf, listOf } from "../server/enrollment/protocol.ts";
@@ -156,11 +156,5 @@ function parseMember(json: unknown): MemberSeed | undefined {
   const id = parseHexId(hexId);
   if (id === undefined || typeof name !== "string" || !Array.isArray(peerUrls)) return undefined;
   const urls = peerUrls.filter((url): url is string => typeof url === "string");
-  return urls.length === peerUrls.length ? { id: MemberId(id), name, peerUrls: urls } : undefined;
-}
-
-function parseHexId(value: unknown): bigint | undefined {
-  return typeof value === "string" && /^[0-9a-f]{1,16}$/.test(value)
-    ? BigInt(`0x${value}`)
-    : undefined;
+  return urls.length === peerUrls.length ? { id, name, peerUrls: urls } : undefined;
 }

@@ -37,7 +37,7 @@
 
 import { timingSafeEqual } from "node:crypto";
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
-import { MemberId } from "../../base/brand.ts";
+import { type MemberId, parseHexId } from "../../base/brand.ts";
 import { levelRejection, supportedLevel } from "../../base/features.ts";
 import type { Greeting, Statement } from "../../member/agreement/handshakes.ts";
 import { origins, standings } from "../../member/agreement/verdict.ts";
@@ -246,8 +246,8 @@ export interface Introduction {
 
 /** @returns undefined if a part is missing or malformed. */
 export function parseIntroduction(headers: IncomingHttpHeaders): Introduction | undefined {
-  const clusterId = parseMemberId(headers[header.cluster]);
-  const id = parseMemberId(headers[header.from]);
+  const clusterId = parseHexId(headers[header.cluster]);
+  const id = parseHexId(headers[header.from]);
   const { statement } = parseGreeting(headers);
   if (clusterId === undefined || id === undefined || statement === undefined) return undefined;
 
@@ -267,7 +267,7 @@ export function checkHandshake(
   const fault = checkCommonHeaders(headers, self);
   if (fault !== undefined) return fault;
 
-  const from = parseMemberId(headers[header.from]);
+  const from = parseHexId(headers[header.from]);
   if (from === undefined) return rejected(400, "the sender's id is missing or malformed");
   if (from === self.id) {
     return rejected(403, "the sender is not a member: it has the ID of this one");
@@ -308,13 +308,13 @@ function parseConnectionKind(headers: IncomingHttpHeaders): PeerConnectionKind |
 
 /** Returns the ID that the sender claims, or "" if it is missing or malformed. */
 export const senderIn = (headers: IncomingHttpHeaders): string =>
-  parseMemberId(headers[header.from])?.toString(16) ?? "";
+  parseHexId(headers[header.from])?.toString(16) ?? "";
 
 /** The cluster ID in hexadecimal and the peer URLs that a request names. */
 export const callerIn = (
   headers: IncomingHttpHeaders,
 ): { readonly clusterId: string; readonly peerUrls: readonly string[] } => ({
-  clusterId: parseMemberId(headers[header.cluster])?.toString(16) ?? "",
+  clusterId: parseHexId(headers[header.cluster])?.toString(16) ?? "",
   peerUrls: parsePeerUrls(headers),
 });
 
@@ -338,7 +338,7 @@ export function reportRejection(
   const isPeer =
     hasOwnKey(headers, self) &&
     headers[header.cluster] === self.clusterId.toString(16) &&
-    parseMemberId(headers[header.from]) === peer;
+    parseHexId(headers[header.from]) === peer;
   if (!isPeer || (statusCode !== 409 && statusCode !== 410 && statusCode !== 503)) return;
 
   const rejection = ({ 409: "logReplaced", 410: "removed", 503: undefined } as const)[statusCode];
@@ -350,7 +350,7 @@ export function responseHeaders(
   self: PeerIdentity,
   request: IncomingHttpHeaders,
 ): readonly string[] {
-  const from = parseMemberId(request[header.from]);
+  const from = parseHexId(request[header.from]);
   // The response contains the key of the member that the sender claims to be.
   if (from === undefined || !hasOwnKey(request, self)) return [];
   return Object.entries(handshakeHeaders(self, from)).map(([name, value]) => `${name}: ${value}`);
@@ -367,7 +367,7 @@ export function checkResponse(
 ): string | undefined {
   const fault = checkCommonHeaders(headers, self);
   if (fault !== undefined) return fault.reason;
-  if (parseMemberId(headers[header.from]) !== peer) return "another member responded";
+  if (parseHexId(headers[header.from]) !== peer) return "another member responded";
 
   const status = peerStatus(peer, { ...parseGreeting(headers), peerUrls: [] });
   if (status === "logReplaced") return "the peer lost the data directory with which it joined";
@@ -400,7 +400,7 @@ function checkCommonHeaders(
   if (headers[header.cluster] !== self.clusterId.toString(16)) {
     return rejected(412, "cluster ID mismatch");
   }
-  if (parseMemberId(headers[header.to]) !== self.id) {
+  if (parseHexId(headers[header.to]) !== self.id) {
     return rejected(412, "the request is addressed to another member");
   }
   return undefined;
@@ -412,11 +412,6 @@ function hasOwnKey(headers: IncomingHttpHeaders, { keys }: PeerIdentity): boolea
   const given = Buffer.from(`${headers[header.key]}`);
   const own = Buffer.from(keys.own);
   return given.length === own.length && timingSafeEqual(given, own);
-}
-
-function parseMemberId(text: string | readonly string[] | undefined): MemberId | undefined {
-  if (typeof text !== "string" || !/^[0-9a-f]{1,16}$/.test(text)) return undefined;
-  return MemberId(BigInt(`0x${text}`));
 }
 
 const rejected = (status: HandshakeRejection["status"], reason: string): HandshakeRejection => ({

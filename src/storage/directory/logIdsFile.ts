@@ -4,7 +4,7 @@
 import fs from "node:fs";
 import path from "node:path";
 import { attempt } from "../../base/attempt.ts";
-import { MemberId } from "../../base/brand.ts";
+import { type MemberId, parseHexId } from "../../base/brand.ts";
 import { readIfPresent } from "../jsonFile.ts";
 import { syncDirectory } from "../syncDirectory.ts";
 import { DataDirError, inDataDir } from "./dataDirError.ts";
@@ -63,9 +63,10 @@ function parse(text: string): Map<MemberId, number> | undefined {
   if (typeof json !== "object" || json === null) return undefined;
 
   const peerLogIds = new Map<MemberId, number>();
-  for (const [id, logId] of Object.entries(json)) {
-    if (!/^[0-9a-f]{1,16}$/.test(id) || !Number.isSafeInteger(logId)) return undefined;
-    peerLogIds.set(MemberId(BigInt(`0x${id}`)), Number(logId));
+  for (const [text, logId] of Object.entries(json)) {
+    const id = parseHexId(text);
+    if (id === undefined || !Number.isSafeInteger(logId)) return undefined;
+    peerLogIds.set(id, Number(logId));
   }
   return peerLogIds;
 }

@@ -9,7 +9,7 @@
 import { existsSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
-import { MemberId } from "../../base/brand.ts";
+import { type MemberId, parseHexId } from "../../base/brand.ts";
 import { readJson, writeJsonFile } from "../jsonFile.ts";
 import { makeDirectoryDurably, syncDirectoryAsync, syncFileAsync } from "../syncDirectory.ts";
 import { DataDirError } from "./dataDirError.ts";
@@ -171,17 +171,13 @@ async function readOwnerFile(directory: string): Promise<LogOwnership | undefine
   const json = await readJson(file);
   if (json === undefined) return undefined;
 
-  const { name, id, birth, incarnation } = json;
-  if (
-    typeof name !== "string" ||
-    typeof id !== "string" ||
-    !/^[0-9a-f]{1,16}$/.test(id) ||
-    typeof birth !== "number" ||
-    typeof incarnation !== "number"
-  ) {
+  const { name, birth, incarnation } = json;
+  const id = parseHexId(json.id);
+  const hasNumbers = typeof birth === "number" && typeof incarnation === "number";
+  if (typeof name !== "string" || id === undefined || !hasNumbers) {
     throw new DataDirError({ kind: "damaged", file });
   }
-  return { name, id: MemberId(BigInt(`0x${id}`)), birth, incarnation };
+  return { name, id, birth, incarnation };
 }
 
 async function writeOwnerFile(directory: string, owner: LogOwnership): Promise<void> {
