@@ -22,26 +22,10 @@ export const StatusCode = {
 } as const;
 export type StatusCode = (typeof StatusCode)[keyof typeof StatusCode];
 
-/** Names of the codes in Go's gRPC. */
-export const statusNames: readonly string[] = [
-  "OK",
-  "Canceled",
-  "Unknown",
-  "InvalidArgument",
-  "DeadlineExceeded",
-  "NotFound",
-  "AlreadyExists",
-  "PermissionDenied",
-  "ResourceExhausted",
-  "FailedPrecondition",
-  "Aborted",
-  "OutOfRange",
-  "Unimplemented",
-  "Internal",
-  "Unavailable",
-  "DataLoss",
-  "Unauthenticated",
-];
+/** Names of the codes in Go's gRPC, such as "NotFound", indexed by code. */
+export const statusNames: readonly string[] = Object.keys(StatusCode).map((name) =>
+  name === "ok" ? "OK" : name.charAt(0).toUpperCase() + name.slice(1),
+);
 
 /** A failed request; the client receives `code` and `message` unchanged. */
 export class EtcdError extends Error {
