@@ -1,38 +1,40 @@
-// MessageChannels between the members of one process: one for each pair, renewed after a restart.
-import { MessageChannel, type MessagePort } from "node:worker_threads";
+// The links between the members of one process: one for each pair, renewed after a restart.
+import { MessageChannel } from "node:worker_threads";
 import type { MemberId } from "../base/brand.ts";
+import type { Transport } from "../base/transport.ts";
+import type { Supervisor } from "./supervisor.ts";
 
-/**
- * Passes `port`, which leads to `peer`, to `member`. It replaces an earlier port to the same peer.
- */
-export type DeliverPort = (member: MemberId, link: PeerPort) => void;
-
-export interface PeerPort {
-  readonly peer: MemberId;
-  readonly port: MessagePort;
-}
+export type MeshMember = Pick<Supervisor, "id" | "peerAddress" | "post">;
 
 export class Mesh {
-  readonly #deliver: DeliverPort;
-  readonly #members = new Set<MemberId>();
+  readonly #transport: Transport;
+  readonly #members = new Map<MemberId, MeshMember>();
 
-  constructor(deliver: DeliverPort) {
-    this.#deliver = deliver;
+  constructor(transport: Transport) {
+    this.#transport = transport;
   }
 
-  /** Creates new channels between a member that has just started and all others. */
-  connect(member: MemberId): void {
-    this.#members.add(member);
-    for (const peer of this.#members) {
-      if (peer === member) continue;
-      const { port1, port2 } = new MessageChannel();
-      this.#deliver(member, { peer, port: port1 });
-      this.#deliver(peer, { peer: member, port: port2 });
+  /** Connects a member that has just started with all others, in place of its earlier links. */
+  connect(started: MeshMember): void {
+    this.#members.delete(started.id);
+    for (const other of this.#members.values()) {
+      if (this.#transport === "ws") {
+        other.post({ kind: "peerAddress", peer: started.id, address: started.peerAddress });
+        started.post({ kind: "peerAddress", peer: other.id, address: other.peerAddress });
+      } else {
+        const { port1, port2 } = new MessageChannel();
+        started.post({ kind: "peer", peer: other.id, port: port1 });
+        other.post({ kind: "peer", peer: started.id, port: port2 });
+      }
     }
+    this.#members.set(started.id, started);
   }
 
-  /** Removes a member that is down; its ports were closed with its thread. */
+  /** Stops the others from dialling a member that is down. Ports were closed with its thread. */
   remove(member: MemberId): void {
-    this.#members.delete(member);
+    if (!this.#members.delete(member) || this.#transport !== "ws") return;
+    for (const other of this.#members.values()) {
+      other.post({ kind: "peerAddress", peer: member, address: undefined });
+    }
   }
 }

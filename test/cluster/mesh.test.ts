@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId } from "../../src/base/brand.ts";
-import { Mesh } from "../../src/cluster/mesh.ts";
+import { Mesh, type MeshMember } from "../../src/cluster/mesh.ts";
 import { PortLink } from "../../src/server/peers/port.ts";
 import { turnsUntil } from "../support/turns.ts";
 
@@ -19,7 +19,15 @@ test("every member can reach every other member, including restarted ones", asyn
     const link = links.get(id) ?? new PortLink();
     link.onFrame = (from) => received.push(`${from}>${id}`);
   };
-  const mesh = new Mesh((member, { peer, port }) => links.get(member)?.attach(peer, port));
+  const memberOf = (id: MemberId): MeshMember => ({
+    id,
+    peerAddress: undefined,
+    post(message) {
+      assert.ok(message.kind === "peer");
+      links.get(id)?.attach(MemberId(message.peer), message.port);
+    },
+  });
+  const mesh = new Mesh("port");
 
   const everyone = ["1>2", "1>3", "2>1", "2>3", "3>1", "3>2"];
   const talk = async (): Promise<void> => {
@@ -32,7 +40,7 @@ test("every member can reach every other member, including restarted ones", asyn
   };
 
   ids.forEach(listen);
-  for (const id of ids) mesh.connect(id);
+  for (const id of ids) mesh.connect(memberOf(id));
   await talk();
 
   const second = MemberId(2n);
@@ -42,6 +50,6 @@ test("every member can reach every other member, including restarted ones", asyn
 
   links.set(second, new PortLink());
   listen(second);
-  mesh.connect(second);
+  mesh.connect(memberOf(second));
   await talk();
 });
