@@ -17,7 +17,7 @@ import {
   type EngineRequest,
   tryChooseEngine,
 } from "../storage/lmdb/engineChoice.ts";
-import { type ClusterSeed, type MemberSeed, seedCluster, seedFromMarker } from "./identity.ts";
+import { type ClusterSeed, seedCluster, seedFromMarker } from "./identity.ts";
 import { isSecured } from "./securedDirectory.ts";
 
 /** The parameters of one start of a member. */
@@ -39,17 +39,9 @@ export interface Boot {
 }
 
 export interface DataLocation {
+  /** Records added and removed members. It is missing if the data is in memory. */
+  readonly directory?: Pick<ClaimedDataDir, "addToMarker" | "retire">;
   boot(id: MemberId): Promise<Boot>;
-  /**
-   * Adds a member.
-   * @throws {DataDirError}
-   */
-  addToMarker(member: MemberSeed): Promise<void>;
-  /**
-   * Marks a member as removed.
-   * @throws {DataDirError}
-   */
-  retire(id: MemberId): Promise<void>;
   release(): Promise<void>;
 }
 
@@ -75,11 +67,13 @@ export async function planCluster(
   return seedCluster(memberCount, randomBytes(16).toString("hex"));
 }
 
+type LogDirectoryOf = (id: MemberId) => string;
+
 export interface DataLocationOptions extends ClaimOptions {
   /** The result of `chooseEngine`. Default: its automatic choice, in this thread. */
   readonly engine?: EngineName | undefined;
   /** Returns the new folder for a member's log. By default, the log stays where it is. */
-  readonly logDirectoryOf?: ((id: MemberId) => string) | undefined;
+  readonly logDirectoryOf?: LogDirectoryOf | undefined;
 }
 
 /**
@@ -106,7 +100,7 @@ export async function openDataLocation(
     if (basename(dataDir) === ".quorlet") {
       await writeFile(join(dataDir, ".gitignore"), "*\n", { flag: "wx" }).catch(() => {});
     }
-    return new DiskLocation(directory, { engine, logDirectoryOf });
+    return new DiskLocation(directory, engine, logDirectoryOf);
   } catch (error) {
     await directory.release();
     throw error;
@@ -147,25 +141,22 @@ export async function chooseEngine(
 }
 
 class DiskLocation implements DataLocation {
-  readonly #directory: ClaimedDataDir;
+  readonly directory: ClaimedDataDir;
   readonly #engine: EngineName;
-  readonly #logDirectoryOf: DataLocationOptions["logDirectoryOf"];
+  readonly #logDirectoryOf: LogDirectoryOf | undefined;
   /** Members whose stores this engine has already opened, and converted if necessary. */
   readonly #opened = new Set<MemberId>();
   /** Changes of the directory that are still being written. */
   #pendingWrites: Promise<unknown> = Promise.resolve();
 
-  constructor(
-    directory: ClaimedDataDir,
-    options: { readonly engine: EngineName } & Pick<DataLocationOptions, "logDirectoryOf">,
-  ) {
-    this.#directory = directory;
-    this.#engine = options.engine;
-    this.#logDirectoryOf = options.logDirectoryOf;
+  constructor(directory: ClaimedDataDir, engine: EngineName, logDirectoryOf?: LogDirectoryOf) {
+    this.directory = directory;
+    this.#engine = engine;
+    this.#logDirectoryOf = logDirectoryOf;
   }
 
   async boot(id: MemberId): Promise<Boot> {
-    const boot = await this.#directory.boot(id, { logDirectory: this.#logDirectoryOf?.(id) });
+    const boot = await this.directory.boot(id, { logDirectory: this.#logDirectoryOf?.(id) });
     return {
       incarnation: boot.incarnation,
       logId: boot.logId,
@@ -176,9 +167,9 @@ class DiskLocation implements DataLocation {
         isLocked: boot.isLocked,
       },
       mayCreate: boot.mayCreate,
-      isImported: this.#directory.marker.begunWith !== undefined,
+      isImported: this.directory.marker.begunWith !== undefined,
       started: () => this.#track(boot.markStarted().then(() => this.#onOpened(id))),
-      raiseFeatureLevel: (level) => this.#track(this.#directory.raiseFeatureLevel(level)),
+      raiseFeatureLevel: (level) => this.#track(this.directory.raiseFeatureLevel(level)),
     };
   }
 
@@ -187,27 +178,19 @@ class DiskLocation implements DataLocation {
     return write;
   }
 
-  addToMarker(member: MemberSeed): Promise<void> {
-    return this.#directory.addToMarker(member);
-  }
-
-  retire(id: MemberId): Promise<void> {
-    return this.#directory.retire(id);
-  }
-
   async release(): Promise<void> {
     await this.#pendingWrites;
-    await this.#directory.release();
+    await this.directory.release();
   }
 
   /** After the last store was converted, the format records the engine that `auto` chooses. */
   async #onOpened(member: MemberId): Promise<void> {
     this.#opened.add(member);
 
-    const { marker } = this.#directory;
+    const { marker } = this.directory;
     const format = formatByEngine[this.#engine];
     const areAllOpened = marker.members.every(({ id, removed }) => removed || this.#opened.has(id));
-    if (areAllOpened && format < (marker.format ?? 1)) await this.#directory.setFormat(format);
+    if (areAllOpened && format < (marker.format ?? 1)) await this.directory.setFormat(format);
   }
 }
 
@@ -226,14 +209,6 @@ class MemoryLocation implements DataLocation {
       started: () => Promise.resolve(),
       raiseFeatureLevel: () => Promise.resolve(),
     };
-  }
-
-  addToMarker(): Promise<void> {
-    return Promise.resolve();
-  }
-
-  retire(): Promise<void> {
-    return Promise.resolve();
   }
 
   release(): Promise<void> {
