@@ -46,6 +46,9 @@ export interface SupervisorHooks {
   onAction?(action: DashboardAction | undefined): Promise<ActionOutcome>;
 }
 
+/** What the owner of a member passes to each of its threads. */
+export type SupervisorData = Omit<MemberThreadData, "sharedFiles" | "gate" | "logFeed">;
+
 /** The parameters of a start that are not in `Boot`. */
 export type StartedIncarnation = Pick<
   Extract<ToMember, { kind: "start" }>,
@@ -55,8 +58,7 @@ export type StartedIncarnation = Pick<
 export class Supervisor {
   readonly id: MemberId;
   readonly name: string;
-  readonly #data: Omit<MemberThreadData, "listen" | "sharedFiles" | "gate" | "logFeed">;
-  readonly #listen: MemberThreadData["listen"];
+  readonly #data: SupervisorData;
   readonly #log: Log;
   readonly #hooks: SupervisorHooks;
   readonly #newLogFeed: (() => LogFeed) | undefined;
@@ -98,7 +100,7 @@ export class Supervisor {
   readonly connectedPeers = new Set<bigint>();
 
   constructor(
-    data: Omit<MemberThreadData, "sharedFiles" | "gate" | "logFeed">,
+    data: SupervisorData,
     parts: {
       log: Log;
       hooks: SupervisorHooks;
@@ -106,12 +108,10 @@ export class Supervisor {
       newLogFeed?: (() => LogFeed) | undefined;
     },
   ) {
-    const { listen, ...rest } = data;
     this.id = MemberId(data.id);
     this.name = data.name;
-    this.#data = rest;
-    this.#listen = listen;
-    this.#port = listen.port;
+    this.#data = data;
+    this.#port = data.listen.port;
     this.#log = parts.log;
     this.#hooks = parts.hooks;
     this.#newLogFeed = parts.newLogFeed;
@@ -137,7 +137,7 @@ export class Supervisor {
 
   /** The host:port for clients. The port is known once it is bound, and kept across restarts. */
   get endpoint(): string {
-    return addressText({ host: this.#listen.host, port: this.#port });
+    return addressText({ host: this.#data.listen.host, port: this.#port });
   }
 
   /** Starts a thread. It first binds its port, and does nothing else before `boot`. */
@@ -151,7 +151,7 @@ export class Supervisor {
     const thread = new MemberThread(
       {
         ...this.#data,
-        listen: { ...this.#listen, port: this.#port },
+        listen: { ...this.#data.listen, port: this.#port },
         sharedFiles: this.#sharedFiles,
         ...(this.#newLogFeed && { logFeed: this.#newLogFeed() }),
       },

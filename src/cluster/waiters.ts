@@ -22,7 +22,7 @@ export interface WaitersOptions {
   readonly eachSecond?: EachSecond;
   readonly log?: Log;
   /** Called regularly with what a start is waiting for. */
-  readonly onWaiting?: (awaited: string) => void;
+  readonly onWaiting?: ((awaited: string) => void) | undefined;
 }
 
 export class Waiters {
