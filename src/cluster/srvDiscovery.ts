@@ -53,11 +53,14 @@ export async function discoverMembers(
     throw new StartError(`no members found in DNS SRV records: ${failures.join("; ")}`);
   }
 
-  const own = await resolveOwnAddresses(self.peerUrls, resolver);
+  const resolved = await Promise.all(self.peerUrls.map((url) => resolveUrl(url, resolver)));
+  const own = resolved.flat();
   const members: Omit<MemberSeed, "id">[] = [];
   let found = false;
   for (const url of new Set(urls)) {
-    const isOwn = self.peerUrls.includes(url) || (await isAmong(own, url, resolver));
+    const isOwn =
+      self.peerUrls.includes(url) ||
+      (await resolveUrl(url, resolver)).some((endpoint) => own.includes(endpoint));
     found ||= isOwn;
     members.push({ name: isOwn ? self.name : String(members.length), peerUrls: [url] });
   }
@@ -70,22 +73,6 @@ export async function discoverMembers(
 
 const formatUrl = (scheme: string, { name, port }: SrvRecord): string =>
   `${scheme}://${addressText({ host: name.replace(/\.$/, ""), port })}`;
-
-async function resolveOwnAddresses(
-  urls: readonly string[],
-  resolver: SrvResolver,
-): Promise<ReadonlySet<string>> {
-  const endpoints = await Promise.all(urls.map((url) => resolveUrl(url, resolver)));
-  return new Set(endpoints.flat());
-}
-
-async function isAmong(
-  endpoints: ReadonlySet<string>,
-  url: string,
-  resolver: SrvResolver,
-): Promise<boolean> {
-  return (await resolveUrl(url, resolver)).some((endpoint) => endpoints.has(endpoint));
-}
 
 /** Returns the scheme, IP address and port for each address of the URL's host, if it has any. */
 async function resolveUrl(url: string, resolver: SrvResolver): Promise<readonly string[]> {
