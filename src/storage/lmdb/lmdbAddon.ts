@@ -83,12 +83,3 @@ export interface TableStat {
   readonly pages: number;
   readonly rows: number;
 }
-
-/** Closes an environment that failed to open. */
-export function closeQuietly(env: Pick<LmdbEnv, "close"> | undefined): void {
-  try {
-    env?.close();
-  } catch {
-    // The failure to open it is the one to report.
-  }
-}

@@ -7,9 +7,11 @@
 //
 // A commit or a replacement is one rename of data.mdb. After a crash, `incomingOutcome` decides
 // what happens to an incoming store.
+
 import fs from "node:fs";
 import path from "node:path";
 import { assert } from "../../base/assert.ts";
+import { attempt } from "../../base/attempt.ts";
 import type { ThreadGate } from "../../base/threadGate.ts";
 import type { EngineBatch } from "../engine.ts";
 import type { EngineName, StoreEngine } from "../engineNames.ts";
@@ -112,15 +114,8 @@ export class LmdbBackend implements StoreBackend {
 
   freeBytes(): number {
     const { directory } = this.#options;
-    try {
-      const { sizeBytes, availableBytes } = computeFileSystemSpace(
-        directory,
-        fs.statfsSync(directory),
-      );
-      return sizeBytes > 0 ? availableBytes : Number.POSITIVE_INFINITY;
-    } catch {
-      return Number.POSITIVE_INFINITY;
-    }
+    const space = attempt(() => computeFileSystemSpace(directory, fs.statfsSync(directory)));
+    return space && space.sizeBytes > 0 ? space.availableBytes : Number.POSITIVE_INFINITY;
   }
 
   begin(): IncomingStore {
@@ -179,7 +174,8 @@ export class LmdbBackend implements StoreBackend {
       onStep?.("opened");
 
       this.#incoming = undefined;
-      removeQuietly(incoming.directory);
+      // The next start removes it if this fails.
+      attempt(() => fs.rmSync(incoming.directory, { recursive: true, force: true }));
       onStep?.("removed");
       this.#trackRemoval(incoming.close());
     } catch (error) {
@@ -290,14 +286,5 @@ class LmdbIncoming {
     await writeJsonFile(path.join(this.directory, markerName), { index, term });
     await syncDirectoryAsync(path.dirname(this.directory));
     this.#onStep?.("finished");
-  }
-}
-
-// The next start removes it if this fails.
-function removeQuietly(directory: string): void {
-  try {
-    fs.rmSync(directory, { recursive: true, force: true });
-  } catch {
-    return;
   }
 }

@@ -2,8 +2,10 @@
 // interrupted, and sets a damaged store aside if its state can be restored.
 //
 // <member>/store.damaged-N/ the last store that was set aside, for a person to examine
+
 import fs from "node:fs";
 import path from "node:path";
+import { attempt } from "../../base/attempt.ts";
 import { LogIndex, Term } from "../../base/brand.ts";
 import type { Log, OnProgress } from "../../base/ports.ts";
 import { EngineFault } from "../engineFault.ts";
@@ -149,14 +151,8 @@ const parseTrailingNumber = (name: string): number => Number(/\d+$/.exec(name)?.
 
 /** @returns undefined if the store was never finished. */
 function readMarker(incoming: string): StorePosition | undefined {
-  try {
-    const json: unknown = JSON.parse(fs.readFileSync(path.join(incoming, markerName), "utf8"));
-    if (typeof json !== "object" || json === null) return undefined;
-
-    const { index, term } = { index: undefined, term: undefined, ...json };
-    const isValid = Number.isSafeInteger(index) && Number.isSafeInteger(term);
-    return isValid ? { index: LogIndex(Number(index)), term: Term(Number(term)) } : undefined;
-  } catch {
-    return undefined;
-  }
+  const file = path.join(incoming, markerName);
+  const { index, term } = attempt(() => JSON.parse(fs.readFileSync(file, "utf8"))) ?? {};
+  const isValid = Number.isSafeInteger(index) && Number.isSafeInteger(term);
+  return isValid ? { index: LogIndex(index), term: Term(term) } : undefined;
 }

@@ -4,9 +4,11 @@
 // Node would abort the whole process ("uv_loop_close() while having open handles"). A member thread
 // therefore always closes its engine and waits for it before it ends. Code that wants to terminate
 // the thread must close its gate first.
+
 import fs from "node:fs";
 import path from "node:path";
 import { AssertionFailure, assert } from "../../base/assert.ts";
+import { attempt } from "../../base/attempt.ts";
 import { compareBytes, precedes } from "../../base/bytes.ts";
 import { ThreadGate } from "../../base/threadGate.ts";
 import {
@@ -23,13 +25,7 @@ import type { StoreEngine } from "../engineNames.ts";
 import { useNativeCrc } from "../wal/nativeCrc.ts";
 import { type ColdReadsOptions, LmdbColdReads, ReadWeight } from "./coldReads.ts";
 import { chooseAddon } from "./engineChoice.ts";
-import {
-  closeQuietly,
-  type LmdbAddon,
-  type LmdbCursor,
-  type LmdbEnv,
-  type LmdbReader,
-} from "./lmdbAddon.ts";
+import type { LmdbAddon, LmdbCursor, LmdbEnv, LmdbReader } from "./lmdbAddon.ts";
 import { planBatch } from "./lmdbAppend.ts";
 import { storeFileIn } from "./lmdbBoot.ts";
 import { freeBytes, fullBelowBytes, toEngineFault } from "./lmdbFault.ts";
@@ -41,7 +37,7 @@ import { LmdbPin } from "./lmdbPin.ts";
 import { framedBytes, RowPacker, unframeRow, unframeValue } from "./lmdbRows.ts";
 import { scanLmdbFile } from "./lmdbScan.ts";
 import { openTables } from "./lmdbTables.ts";
-import type { LastLeaf, VisitRow } from "./lmdbTree.ts";
+import type { VisitRow } from "./lmdbTree.ts";
 
 export interface LmdbOptions {
   /** The package that binds LMDB; it must be able to read an existing file. Default: `auto`. */
@@ -316,15 +312,6 @@ export class LmdbEngine implements Engine {
     return row;
   }
 
-  /** A damaged page is left for LMDB and the checksums to report. */
-  #lastLeaf(): LastLeaf | undefined {
-    try {
-      return this.#pages.lastLeaf(Table.key);
-    } catch {
-      return undefined;
-    }
-  }
-
   /** Calls `begin`, which starts a batch. An error is reported like that of a failed batch. */
   #attempt(done: Done, begin: () => void): void {
     try {
@@ -338,7 +325,8 @@ export class LmdbEngine implements Engine {
     const fill = planBatch(batch, {
       reader: this.#reader,
       appendsPerRow: this.#addon.appendsPerRow,
-      lastLeaf: () => this.#lastLeaf(),
+      // A damaged page is left for LMDB and the checksums to report.
+      lastLeaf: () => attempt(() => this.#pages.lastLeaf(Table.key)),
       packer: this.#packer,
     });
 
@@ -475,7 +463,8 @@ function openStore(addon: LmdbAddon, { directory, owner, ...options }: LmdbOptio
     if (owner !== undefined) checkOwner(env, owner);
     return { env, reader: env.read(), mapBytes, pageBytes: env.pageBytes() };
   } catch (error) {
-    closeQuietly(env);
+    // The failure to open it is the one to report.
+    attempt(() => env?.close());
     throw toEngineFault(error, directory);
   }
 }

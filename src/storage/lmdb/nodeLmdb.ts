@@ -1,18 +1,19 @@
 // The package node-lmdb, which contains LMDB 0.9: types for the part that is used here, and the
 // port over it. It is loaded with the first store, since not every system has it.
+
 import { randomBytes } from "node:crypto";
 import { unreachable } from "../../base/assert.ts";
+import { attempt } from "../../base/attempt.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { loadPackage } from "../../base/loadPackage.ts";
-import {
-  closeQuietly,
-  type EnvOptions,
-  type LmdbAddon,
-  type LmdbCursor,
-  type LmdbEnv,
-  type LmdbReader,
-  type LmdbWriter,
-  type TableStat,
+import type {
+  EnvOptions,
+  LmdbAddon,
+  LmdbCursor,
+  LmdbEnv,
+  LmdbReader,
+  LmdbWriter,
+  TableStat,
 } from "./lmdbAddon.ts";
 
 interface Dbi {
@@ -148,7 +149,8 @@ class NodeLmdbEnv implements LmdbEnv {
         noSync: options.noSync === true,
       });
     } catch (error) {
-      closeQuietly(this.#env);
+      // The failure to open it is the one to report.
+      attempt(() => this.#env.close());
       throw error;
     }
   }
