@@ -36,7 +36,7 @@ import {
   type StoreBootOptions,
 } from "./lmdbBoot.ts";
 import { type ConvertOptions, clearConverted, convertStore } from "./lmdbConvert.ts";
-import { LmdbEngine } from "./lmdbEngine.ts";
+import { LmdbEngine, type LmdbOptions } from "./lmdbEngine.ts";
 import { toEngineFault } from "./lmdbFault.ts";
 import type { StoreOwner } from "./lmdbOwner.ts";
 import { readDataVersion } from "./lmdbPages.ts";
@@ -201,6 +201,8 @@ interface Owner {
   onAbandon(): void;
 }
 
+type IncomingOptions = LmdbOptions & { readonly onStep: LmdbBackendOptions["onStep"] };
+
 class LmdbIncoming {
   readonly directory: string;
   readonly engine: LmdbEngine;
@@ -212,18 +214,7 @@ class LmdbIncoming {
   readonly #onStep: ((step: BackendStep) => void) | undefined;
   #finishing: Promise<void> = Promise.resolve();
 
-  constructor(
-    options: {
-      engine: EngineName;
-      directory: string;
-      mapBytes: number;
-      owner: StoreOwner;
-      gate?: ThreadGate;
-      onStep: ((step: BackendStep) => void) | undefined;
-    },
-    oldPath: string,
-    backend: Owner,
-  ) {
+  constructor(options: IncomingOptions, oldPath: string, backend: Owner) {
     this.#oldPath = oldPath;
     this.directory = options.directory;
     this.#onStep = options.onStep;

@@ -61,7 +61,7 @@ export class LmdbTrees {
    * @throws {EngineFault} damaged; reading the rows may throw it, too.
    */
   rows(table: Table, { isChecked } = { isChecked: false }): TreeRows {
-    return this.#openRows(tableNames[table], table, isChecked);
+    return new TreeRows({ ...this.#findTree(table), isChecked });
   }
 
   /** The rows of a table at or above a key. @throws as `rows`. */
@@ -76,14 +76,13 @@ export class LmdbTrees {
 
   /** Where a table's tree starts. @throws {EngineFault} damaged. */
   layout(table: Table): TreeLayout {
-    const { layout, pageBytes, fileBytes } = this.#parts(table);
-    const { root, depth } = this.#findRecord(tableNames[table], table);
-    return { layout, pageBytes, fileBytes, root, depth };
+    const { layout, pageBytes, fileBytes, record } = this.#findTree(table);
+    return { layout, pageBytes, fileBytes, root: record.root, depth: record.depth };
   }
 
   /** Rows of the owner's table (lmdbOwner.ts). */
   ownerRows(): TreeRows {
-    return this.#openRows(ownerTableName, Table.meta);
+    return new TreeRows(this.#findTree(Table.meta, ownerTableName));
   }
 
   /**
@@ -101,30 +100,19 @@ export class LmdbTrees {
   }
 
   /** @param table the table that a fault names. */
-  #openRows(name: string, table: Table, isChecked = false): TreeRows {
-    return new TreeRows({
-      ...this.#parts(table, isChecked),
-      record: this.#findRecord(name, table),
-    });
-  }
-
-  #findTree(table: Table): TreeParts {
-    return { ...this.#parts(table), record: this.#findRecord(tableNames[table], table) };
-  }
-
-  #findRecord(name: string, table: Table): Database {
+  #findTree(table: Table, name: string = tableNames[table]): TreeParts {
     let record: Database | undefined;
     this.#eachTable(table, (found, itsRecord) => {
       if (found === name) record = itsRecord;
       return record === undefined;
     });
-    return record ?? emptyTree;
+    return this.#parts(table, record ?? emptyTree);
   }
 
   /** Visits the tables' records until `visit` returns false. */
   #eachTable(table: Table, visit: (name: string, record: Database) => boolean): void {
     const { layout, names, pageBytes } = this.#meta ?? fail(table);
-    const nodes = new TreeNodes({ ...this.#parts(table), record: names });
+    const nodes = new TreeNodes(this.#parts(table, names));
     nodes.next((page, at) => {
       const dataOffset = at + nodeHeadBytes + readU16(page, at + 6);
       const isRecord = readU16(page, at + 4) === NodeFlag.database;
@@ -134,7 +122,7 @@ export class LmdbTrees {
     });
   }
 
-  #parts(table: Table, isChecked = false): Omit<TreeParts, "record"> {
+  #parts(table: Table, record: Database): TreeParts {
     const { layout, pageBytes } = this.#meta ?? fail(table);
     return {
       reader: this.#reader,
@@ -142,7 +130,8 @@ export class LmdbTrees {
       layout,
       pageBytes,
       table,
-      isChecked,
+      isChecked: false,
+      record,
     };
   }
 }
