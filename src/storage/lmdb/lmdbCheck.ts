@@ -104,10 +104,8 @@ class Check {
   readonly #pageBytes: number;
   readonly #filePages: number;
 
-  /** One bit for each page that is referenced. */
+  /** One bit for each page that is referenced, by a tree or by the list of free pages. */
   readonly #referencedPages: Uint8Array;
-  /** One bit for each page in the list of free pages. */
-  readonly #freePages: Uint8Array;
   #freePagesPastEnd = 0;
 
   readonly #onProgress: OnProgress | undefined;
@@ -136,7 +134,6 @@ class Check {
     this.#filePages = Math.floor(fs.fstatSync(fd).size / this.#pageBytes);
     this.#usedPages = this.#filePages;
     this.#referencedPages = new Uint8Array((this.#filePages >>> 3) + 1);
-    this.#freePages = new Uint8Array(this.#referencedPages.length);
   }
 
   run(keyRows: RowSink | undefined): void {
@@ -433,9 +430,7 @@ class Check {
     const bit = 1 << (page & 7);
     const at = page >>> 3;
     const seen = this.#referencedPages[at] ?? 0;
-    if (((seen | (this.#freePages[at] ?? 0)) & bit) !== 0) {
-      this.#fail(from, `page ${page} is used twice`);
-    }
+    if ((seen & bit) !== 0) this.#fail(from, `page ${page} is used twice`);
     this.#referencedPages[at] = seen | bit;
   }
 
@@ -445,13 +440,7 @@ class Check {
       return;
     }
 
-    const bit = 1 << (page & 7);
-    const at = page >>> 3;
-    const free = this.#freePages[at] ?? 0;
-    if (((free | (this.#referencedPages[at] ?? 0)) & bit) !== 0) {
-      this.#fail(from, `page ${page} is used twice`);
-    }
-    this.#freePages[at] = free | bit;
+    this.#markSeen(page, from);
     this.#usedPages--;
   }
 
