@@ -80,10 +80,10 @@ export async function claimDataDir(
 
     const parts = { rootPath: absolute, lock, epochMs };
     if (state.kind === "ours" && state.complete) {
-      return new ClaimedDataDir(root, { ...parts, marker: state.marker, isNew: false });
+      return new ClaimedDataDir(root, { ...parts, marker: state.marker });
     }
     await initialize(root, marker);
-    return new ClaimedDataDir(root, { ...parts, marker, isNew: true });
+    return new ClaimedDataDir(root, { ...parts, marker });
   } catch (error) {
     await lock.release();
     throw DataDirError.from(absolute, error);

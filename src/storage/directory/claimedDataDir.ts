@@ -50,8 +50,6 @@ export interface MemberBoot {
 export class ClaimedDataDir {
   /** See `stateDirectory`. */
   readonly path: string;
-  /** Whether this claim created it. */
-  readonly isNew: boolean;
 
   #marker: DataMarker;
   /** The directory that the user named: `path` or its parent. */
@@ -71,7 +69,6 @@ export class ClaimedDataDir {
     parts: {
       rootPath: string;
       marker: DataMarker;
-      isNew: boolean;
       lock: DataDirLock;
       epochMs: () => number;
     },
@@ -79,7 +76,6 @@ export class ClaimedDataDir {
     this.path = directory;
     this.#rootPath = parts.rootPath;
     this.#marker = parts.marker;
-    this.isNew = parts.isNew;
     this.#lock = parts.lock;
     this.#epochMs = parts.epochMs;
   }

@@ -68,7 +68,6 @@ test("a claim creates the directory with owner-only permissions", async () => {
 
   const claimed = await claimDataDir(directory, marker);
 
-  assert.equal(claimed.isNew, true);
   assert.equal(fs.statSync(directory).mode & 0o777, 0o700);
   for (const name of Object.keys(treeOf(directory))) {
     assert.equal(fs.statSync(path.join(directory, name)).mode & 0o077, 0, name);
@@ -77,7 +76,6 @@ test("a claim creates the directory with owner-only permissions", async () => {
 
   await claimed.release();
   const again = await claimDataDir(directory, marker);
-  assert.equal(again.isNew, false);
   await again.release();
 });
 
@@ -183,7 +181,7 @@ test("an interrupted claim is completed by the next one", async () => {
   fs.writeFileSync(path.join(directory, "quorlet.json.tmp"), "half");
 
   const claimed = await claimDataDir(directory, marker, { epochMs: atZero });
-  assert.equal(claimed.isNew, true);
+  assert.deepEqual(await inspectDataDir(directory), { kind: "ours", marker, complete: true });
   assert.equal((await claimed.boot(firstId)).incarnation, 1);
   await claimed.release();
 
@@ -385,7 +383,6 @@ test("a flat directory stays flat, and is rejected if it also has nested data", 
   const claimed = await claimDataDir(directory, marker, nested);
   await claimed.release();
   assert.equal(claimed.path, directory);
-  assert.equal(claimed.isNew, false);
 
   fs.renameSync(await claimedOnce(), path.join(directory, "member"));
   assert.match((await rejection(inspectDataDir(directory))).message, /two sets of data/);
