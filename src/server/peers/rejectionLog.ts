@@ -1,8 +1,8 @@
 // Logs refused connections: the first of a kind as a warning, its repeats less often.
 import type { Clock, Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
+import { systemClock } from "../../base/system.ts";
 import { incomingHint } from "./setupHints.ts";
-import { steadyClock } from "./steadyClock.ts";
 
 export interface Rejected {
   /** The id that the sender claims, or its address. */
@@ -16,7 +16,7 @@ export class RejectionLog {
   readonly #isEnrolled: boolean;
   readonly #rateLimited: RateLimitedLog;
 
-  constructor(log: Log, clock: Clock = steadyClock, isEnrolled = false) {
+  constructor(log: Log, clock: Clock = systemClock, isEnrolled = false) {
     this.#isEnrolled = isEnrolled;
     this.#log = log;
     this.#rateLimited = new RateLimitedLog(log, clock);

@@ -8,6 +8,7 @@ import { remoteHostOf } from "../../base/addressOf.ts";
 import type { MemberId } from "../../base/brand.ts";
 import type { Log, Random } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
+import { systemClock } from "../../base/system.ts";
 import { defaultFrameLimits } from "../../member/peer/frame.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import { queuedBytes } from "../../net/directIo.ts";
@@ -25,7 +26,6 @@ import {
 } from "./handshake.ts";
 import { RejectionLog } from "./rejectionLog.ts";
 import { type PeerLimits, SocketPeer } from "./socketPeer.ts";
-import { steadyClock } from "./steadyClock.ts";
 
 export interface SocketLinkLimits extends PeerLimits {
   /**
@@ -102,8 +102,8 @@ export class SocketLink implements PeerLink {
 
   constructor(options: SocketLinkOptions) {
     this.#options = options;
-    this.#rejections = new RejectionLog(options.log, steadyClock, options.isEnrolled);
-    this.#errors = new RateLimitedLog(options.log, steadyClock);
+    this.#rejections = new RejectionLog(options.log, systemClock, options.isEnrolled);
+    this.#errors = new RateLimitedLog(options.log, systemClock);
     this.#peerStatus = options.peerStatus ?? ((id) => (this.#peers.has(id) ? "member" : "unknown"));
     this.#limits = { ...defaultSocketLinkLimits, ...options.limits };
 

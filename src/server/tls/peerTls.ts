@@ -4,9 +4,9 @@
 import type { Socket } from "node:net";
 import { checkServerIdentity, TLSSocket } from "node:tls";
 import type { Log } from "../../base/ports.ts";
+import { systemClock } from "../../base/system.ts";
 import { coversHost } from "../../net/hostNames.ts";
 import type { OutgoingTls } from "../../net/secureStream.ts";
-import { steadyClock } from "../peers/steadyClock.ts";
 import type { OpenConnections } from "./openConnections.ts";
 import { callerAddressFault } from "./peerAddress.ts";
 import { remoteCertificate } from "./remoteCertificate.ts";
@@ -38,7 +38,7 @@ export class PeerTls {
     this.#isAuto = "auto" in settings;
     this.#skipAddressCheck = "skipAddressCheck" in settings && settings.skipAddressCheck === true;
     this.#hasTrustedCa = "trustedCaFile" in settings && settings.trustedCaFile !== undefined;
-    this.gate = new TlsAcceptor({ settings, log, clock: steadyClock, connections });
+    this.gate = new TlsAcceptor({ settings, log, clock: systemClock, connections });
     this.#files = new TlsFiles(outgoingTlsSource(settings), log);
   }
 
