@@ -84,15 +84,13 @@ async function askOthers(group: Group, size: number): Promise<Others> {
     hosts.map((host) => group.coordination.ask(host, "state")),
   );
 
-  const withData = hosts.flatMap((host, at) => {
-    const state = states[at];
-    const hasData = state?.status === "fulfilled" && state.value.isEmpty !== true;
-    return hasData ? [[host, state.value.clusterId] as const] : [];
-  });
-  const reasons = states.flatMap((one) =>
-    one.status === "rejected" ? errorReason(one.reason) : [],
-  );
-  return { withData: new Map(withData), reasons };
+  const withData = new Map<string, unknown>();
+  const reasons: string[] = [];
+  for (const [at, state] of states.entries()) {
+    if (state.status === "rejected") reasons.push(errorReason(state.reason));
+    else if (state.value.isEmpty !== true) withData.set(hosts[at] ?? "", state.value.clusterId);
+  }
+  return { withData, reasons };
 }
 
 async function join(
