@@ -1,5 +1,9 @@
 // Byte strings: comparison, copies, and latin1 strings that sort like their bytes.
 
+// Browsers have no Buffer: functions that the client uses have an alternative, the others are for
+// servers only.
+const hasBuffer = typeof Buffer !== "undefined";
+
 export const emptyBytes: Uint8Array = new Uint8Array(0);
 
 /** Bytes [from, to) of an array, without creating a view. */
@@ -20,7 +24,8 @@ export function totalBytes(parts: readonly { readonly length: number }[]): numbe
 
 /** Compares byte by byte: negative, 0 or positive. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
-  return Buffer.compare(a, b);
+  if (hasBuffer) return Buffer.compare(a, b);
+  return Number(precedes(b, a)) - Number(precedes(a, b));
 }
 
 /**
@@ -35,7 +40,7 @@ export function precedes(a: Uint8Array, b: Uint8Array): boolean {
 }
 
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && Buffer.compare(a, b) === 0;
+  return a.length === b.length && compareBytes(a, b) === 0;
 }
 
 /** A Buffer over the same memory, without a copy. */
@@ -44,10 +49,6 @@ export function asBuffer(bytes: Uint8Array): Buffer {
     ? bytes
     : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
-
-// Browsers have no Buffer: functions that the client uses have an alternative, the others are for
-// servers only.
-const hasBuffer = typeof Buffer !== "undefined";
 
 /** @returns an array that owns its memory; its content is undefined. */
 export const allocateBytes: (length: number) => Uint8Array = hasBuffer

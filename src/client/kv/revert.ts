@@ -1,7 +1,7 @@
 // Puts a range back as it was at an earlier revision. Everything is read before the first write, so
 // that a compaction meanwhile cannot stop it halfway.
 import { type LeaseId, noLease } from "../../base/brand.ts";
-import { copyBytes } from "../../base/bytes.ts";
+import { compareBytes, copyBytes, equalBytes } from "../../base/bytes.ts";
 import { EtcdError, errLeaseNotFound, StatusCode } from "../../base/errors.ts";
 import { CallError } from "../callError.ts";
 import type { KeyStore } from "../concurrency/keyStore.ts";
@@ -200,7 +200,7 @@ async function* differences(
     let old = await next(before);
     let present = await next(now);
     while (old !== undefined || present !== undefined) {
-      const order = compareBytes(old?.key, present?.key);
+      const order = compareKeys(old, present);
       const difference = {
         old: order <= 0 ? old : undefined,
         present: order >= 0 ? present : undefined,
@@ -215,17 +215,10 @@ async function* differences(
   }
 }
 
-/** Compares two byte strings without `Buffer`, which browsers lack. A missing one comes last. */
-function compareBytes(a: Uint8Array | undefined, b: Uint8Array | undefined): number {
+/** A missing pair comes last. */
+function compareKeys(a: KeyValue | undefined, b: KeyValue | undefined): number {
   if (a === undefined) return 1;
-  if (b === undefined) return -1;
-
-  const length = Math.min(a.length, b.length);
-  for (let at = 0; at < length; at++) {
-    const difference = (a[at] ?? 0) - (b[at] ?? 0);
-    if (difference !== 0) return difference;
-  }
-  return a.length - b.length;
+  return b === undefined ? -1 : compareBytes(a.key, b.key);
 }
 
 /** @returns undefined if the key has its old value and lease again. */
@@ -253,7 +246,7 @@ function isDone(
   present: KeyValue | undefined,
 ): boolean {
   if (old === undefined || present === undefined) return old === present;
-  return present.lease === lease && compareBytes(old.value, present.value) === 0;
+  return present.lease === lease && equalBytes(old.value, present.value);
 }
 
 const estimateBytes = ({ key, old }: Step): number =>

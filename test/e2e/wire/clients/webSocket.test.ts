@@ -252,12 +252,16 @@ test("the client works without Buffer, and lets a finished program exit", async 
     // As a browser has it, while the client is loaded.
     globalThis.Buffer = globalThis.setImmediate = undefined;
     globalThis.WebSocket = WebSocket;
-    const { connect } = await import(${href(".build/src/browser.js")});
+    const { connect, op } = await import(${href(".build/src/browser.js")});
     Object.assign(globalThis, { Buffer, setImmediate });
     const client = connect(${JSON.stringify(urls())});
     const watch = client.watch("browser");
     await watch.ready();
     await client.put("browser", "grüß");
+    // The WebSocket needs Buffer, but building a nested transaction must not.
+    globalThis.Buffer = undefined;
+    client.txn().then(op.txn(client.txn()));
+    globalThis.Buffer = Buffer;
     for await (const { pair } of watch) { console.log(pair.keyText(), pair.text()); break; }
     client.close();
   `;
