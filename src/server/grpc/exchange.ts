@@ -6,7 +6,6 @@ import type { RequestHead } from "../../protocol/http2/requestHead.ts";
 import type { ConnectionCaller } from "../../protocol/http2/stream.ts";
 import type { DeadlineWheel } from "./deadlines.ts";
 import type { ClientCount, GrpcStats, MethodStats } from "./stats.ts";
-import type { StatusFields } from "./status.ts";
 
 export interface GrpcLimits {
   /** Longest request message: etcd's 1.5 MiB, and 512 KiB for the envelope. */
@@ -24,7 +23,6 @@ export const defaultGrpcLimits: GrpcLimits = {
 export interface CallContext {
   readonly limits: GrpcLimits;
   readonly deadlines: DeadlineWheel;
-  readonly status: StatusFields;
   /** Flag 0 and the length of a message; see `messagePrefix`. */
   readonly prefix: Buffer;
   readonly stats: GrpcStats;

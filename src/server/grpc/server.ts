@@ -9,7 +9,6 @@ import type {
   Http2Stream,
   RequestHandler,
   Route,
-  StreamReceiver,
 } from "../../protocol/http2/stream.ts";
 import type { Timers } from "../../protocol/http2/timers.ts";
 import {
@@ -31,7 +30,7 @@ import {
 import type { CallContext, CallHead, GrpcLimits } from "./exchange.ts";
 import { messagePrefixBytes } from "./messageReader.ts";
 import { GrpcStats } from "./stats.ts";
-import { StatusFields } from "./status.ts";
+import { statusFields } from "./status.ts";
 import { StreamExchange } from "./streaming.ts";
 import { UnaryExchange } from "./unary.ts";
 
@@ -66,7 +65,6 @@ export class GrpcServer implements RequestHandler {
     this.#context = {
       limits,
       deadlines: new DeadlineWheel(timers),
-      status: new StatusFields(),
       prefix: Buffer.alloc(messagePrefixBytes),
       stats: stats ?? new GrpcStats(),
       clock: timers,
@@ -76,27 +74,22 @@ export class GrpcServer implements RequestHandler {
 
   route(head: RequestHead, _isSecure: boolean, caller: ConnectionCaller): Route {
     const rejection = checkHead(head);
-    if (rejection !== undefined) return this.#rejected(rejection.error, rejection.httpStatus);
-
-    const timeoutText = head.get("grpc-timeout");
-    const timeoutMs = timeoutText === undefined ? undefined : parseTimeoutMs(timeoutText);
+    if (rejection !== undefined) return rejectedRoute(rejection.error, rejection.httpStatus);
 
     const unary = this.#methods.unary.get(head.path);
     if (unary !== undefined) {
       const method = this.#withSession(head, caller, unary);
-      return new UnaryRoute({ ...this.#callHead(head, "unary", timeoutMs), caller }, method);
+      return unaryRoute(this.#callHead(head, "unary", caller), method);
     }
 
     const stream = this.#methods.stream.get(head.path);
-    if (stream !== undefined) {
-      return new StreamRoute({ ...this.#callHead(head, "stream", timeoutMs), caller }, stream);
-    }
+    if (stream !== undefined) return streamRoute(this.#callHead(head, "stream", caller), stream);
 
-    return this.#rejected(this.#notServed(head.path), 200);
+    return rejectedRoute(this.#notServed(head.path), 200);
   }
 
   reject(_head: RequestHead, stream: Http2Stream): void {
-    stream.endWith(this.#context.status.of(errTooManyStreams), 200);
+    stream.endWith(statusFields(errTooManyStreams), 200);
   }
 
   connect(caller: ConnectionCaller, ping: () => void): ConnectionObserver | undefined {
@@ -120,16 +113,14 @@ export class GrpcServer implements RequestHandler {
     return (call, message) => writes.run(name, method, call, message);
   }
 
-  #callHead(
-    head: RequestHead,
-    kind: "unary" | "stream",
-    timeoutMs: number | undefined,
-  ): Omit<CallHead, "caller"> {
+  #callHead(head: RequestHead, kind: "unary" | "stream", caller: ConnectionCaller): CallHead {
     const context = this.#context;
     const stats = context.stats.of(head.path);
     const client = context.stats.client(kind, head.get("client-api-version"));
     const isGzip = head.get("grpc-encoding") === "gzip";
-    return { context, head, timeoutMs, isGzip, stats, client };
+    const timeoutText = head.get("grpc-timeout");
+    const timeoutMs = timeoutText === undefined ? undefined : parseTimeoutMs(timeoutText);
+    return { context, head, timeoutMs, isGzip, stats, client, caller };
   }
 
   #notServed(path: string): EtcdError {
@@ -139,57 +130,27 @@ export class GrpcServer implements RequestHandler {
       ? errUnknownMethod(parts.service, parts.method)
       : errServiceNotServed(parts.service);
   }
-
-  #rejected(error: EtcdError, httpStatus: number): Route {
-    return new RejectedRoute(this.#context.status.of(error), httpStatus);
-  }
 }
 
-class UnaryRoute implements Route {
-  readonly #call: CallHead;
-  readonly #method: UnaryMethod;
-
-  constructor(call: CallHead, method: UnaryMethod) {
-    this.#call = call;
-    this.#method = method;
-  }
-
-  open(stream: Http2Stream, ended: boolean): StreamReceiver {
-    const exchange = new UnaryExchange(this.#call, this.#method, stream);
+const unaryRoute = (call: CallHead, method: UnaryMethod): Route => ({
+  open(stream, ended) {
+    const exchange = new UnaryExchange(call, method, stream);
     if (ended) exchange.onData(noBytes, 0, 0, true);
     return exchange;
-  }
-}
+  },
+});
 
-class StreamRoute implements Route {
-  readonly #call: CallHead;
-  readonly #method: StreamMethod;
-
-  constructor(call: CallHead, method: StreamMethod) {
-    this.#call = call;
-    this.#method = method;
-  }
-
-  open(stream: Http2Stream, ended: boolean): StreamReceiver {
-    const exchange = new StreamExchange(this.#call, stream);
-    exchange.start(this.#method, ended);
+const streamRoute = (call: CallHead, method: StreamMethod): Route => ({
+  open(stream, ended) {
+    const exchange = new StreamExchange(call, stream);
+    exchange.start(method, ended);
     return exchange;
-  }
-}
+  },
+});
 
-class RejectedRoute implements Route {
-  readonly #fields: Uint8Array;
-  readonly #httpStatus: number;
-
-  constructor(fields: Uint8Array, httpStatus: number) {
-    this.#fields = fields;
-    this.#httpStatus = httpStatus;
-  }
-
-  open(stream: Http2Stream): undefined {
-    stream.endWith(this.#fields, this.#httpStatus);
-  }
-}
+const rejectedRoute = (error: EtcdError, httpStatus: number): Route => ({
+  open: (stream) => void stream.endWith(statusFields(error), httpStatus),
+});
 
 interface HeadRejection {
   readonly error: EtcdError;

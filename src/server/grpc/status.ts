@@ -11,21 +11,19 @@ export const usualFields: DefaultFields = new DefaultFields({
 /** Longest grpc-message after encoding; the rest is truncated. */
 export const grpcMessageBytesMax = 4096;
 
-export class StatusFields {
-  // Most rejections are constants, so cache their trailers.
-  readonly #encoded = new WeakMap<EtcdError, Buffer>();
+// Most rejections are constants, so cache their trailers.
+const fieldsByError = new WeakMap<EtcdError, Buffer>();
 
-  of(error: EtcdError): Buffer {
-    const known = this.#encoded.get(error);
-    if (known !== undefined) return known;
+export function statusFields(error: EtcdError): Buffer {
+  const known = fieldsByError.get(error);
+  if (known !== undefined) return known;
 
-    const fields = literalFields([
-      ["grpc-status", `${error.code}`],
-      ["grpc-message", percentEncode(error.message).slice(0, grpcMessageBytesMax)],
-    ]);
-    this.#encoded.set(error, fields);
-    return fields;
-  }
+  const fields = literalFields([
+    ["grpc-status", `${error.code}`],
+    ["grpc-message", percentEncode(error.message).slice(0, grpcMessageBytesMax)],
+  ]);
+  fieldsByError.set(error, fields);
+  return fields;
 }
 
 /**

@@ -14,6 +14,7 @@ import type { Deadline, Expiring } from "./deadlines.ts";
 import { errRequestBacklog, errTooManyStreams, errTruncatedMessage } from "./errors.ts";
 import { type CallHead, messagePrefix, readGrpcMetadata, rejectionIn } from "./exchange.ts";
 import { MessageReader, type MessageSink } from "./messageReader.ts";
+import { statusFields } from "./status.ts";
 
 export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, Expiring {
   readonly #call: CallHead;
@@ -211,7 +212,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
 
     // A status cannot follow half a message. Clients report the reset as UNAVAILABLE and may retry.
     if (this.#isMidMessage) this.#stream.reset(ErrorCode.refusedStream);
-    else this.#stream.endWith(this.#call.context.status.of(error), 200);
+    else this.#stream.endWith(statusFields(error), 200);
   }
 
   #guard(run: () => void): void {

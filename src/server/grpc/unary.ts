@@ -33,6 +33,7 @@ import {
   messagePrefixBytes,
   prefixRejection,
 } from "./messageReader.ts";
+import { statusFields } from "./status.ts";
 import { StreamedSender } from "./streamedSender.ts";
 
 export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Expiring {
@@ -271,7 +272,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
 
   #endWith(error: EtcdError): void {
     this.#count(error.code);
-    this.#stream.endWith(this.#call.context.status.of(error), 200);
+    this.#stream.endWith(statusFields(error), 200);
   }
 
   #disarm(): void {

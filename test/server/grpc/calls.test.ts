@@ -15,7 +15,7 @@ import { Flag } from "../../../src/protocol/http2/frames.ts";
 import {
   grpcMessageBytesMax,
   percentEncode,
-  StatusFields,
+  statusFields,
 } from "../../../src/server/grpc/status.ts";
 import type { Pair } from "../../protocol/http2/hpackEncoder.ts";
 import { ManualTimers } from "../../protocol/http2/manualTimers.ts";
@@ -504,9 +504,8 @@ test("percentEncode escapes the bytes that grpc-message does not allow", () => {
 });
 
 test("a long grpc-message is truncated, and each error is encoded once", () => {
-  const status = new StatusFields();
   const error = new EtcdError(StatusCode.internal, "x".repeat(50_000));
-  const fields = status.of(error);
+  const fields = statusFields(error);
   assert.ok(fields.length < grpcMessageBytesMax + 60);
-  assert.equal(status.of(error), fields);
+  assert.equal(statusFields(error), fields);
 });
