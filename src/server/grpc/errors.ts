@@ -1,5 +1,6 @@
 // Errors of the gRPC layer itself, with the codes and texts of grpc-go that etcd's clients know.
-import { EtcdError, StatusCode } from "../../base/errors.ts";
+import { EtcdError, errServiceNotServed, errUnknownMethod, StatusCode } from "../../base/errors.ts";
+import type { MethodTable } from "../api/call.ts";
 
 const { internal, invalidArgument, resourceExhausted, unimplemented } = StatusCode;
 
@@ -48,8 +49,20 @@ export const errNoDecompressor = (encoding: string): EtcdError =>
   );
 export const errMalformedTimeout = (text: string): EtcdError =>
   new EtcdError(internal, `malformed grpc-timeout: ${JSON.stringify(text)}`);
-export const errMalformedPath = (path: string): EtcdError =>
-  new EtcdError(unimplemented, `malformed method name: ${JSON.stringify(path)}`);
+
+/** The error for a path that is not in the table. */
+export function errNotServed(path: string, { unary, stream }: MethodTable): EtcdError {
+  const from = path.startsWith("/") ? 1 : 0;
+  const slash = path.lastIndexOf("/");
+  if (slash < from) {
+    return new EtcdError(unimplemented, `malformed method name: ${JSON.stringify(path)}`);
+  }
+
+  const service = path.slice(from, slash);
+  const isServed = [...unary.keys(), ...stream.keys()].some((one) => one.split("/")[1] === service);
+  return isServed ? errUnknownMethod(service, path.slice(slash + 1)) : errServiceNotServed(service);
+}
+
 export const errContentType = (contentType: string): EtcdError =>
   new EtcdError(
     invalidArgument,

@@ -1,6 +1,3 @@
-// What unary and stream calls have in common: the request's head, and the parts that all calls of a
-// server share.
-import { EtcdError } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { RequestHead } from "../../protocol/http2/requestHead.ts";
 import type { ConnectionCaller } from "../../protocol/http2/stream.ts";
@@ -59,9 +56,4 @@ export function readGrpcMetadata(head: RequestHead, name: string): string | unde
   const value = head.get(name);
   if (value === undefined || !name.endsWith("-bin")) return value;
   return Buffer.from(value, "base64").toString("latin1");
-}
-
-/** A method should reject its call with `fail`, but may also throw the error. */
-export function rejectionIn(thrown: unknown): EtcdError | undefined {
-  return thrown instanceof EtcdError ? thrown : undefined;
 }

@@ -1,6 +1,6 @@
 // gRPC on top of our HTTP/2 server: checks request heads and passes calls to their methods.
 
-import { type EtcdError, errServiceNotServed, errUnknownMethod } from "../../base/errors.ts";
+import type { EtcdError } from "../../base/errors.ts";
 import type { NamedSessions } from "../../member/ordering/namedSessions.ts";
 import type { RequestHead } from "../../protocol/http2/requestHead.ts";
 import type {
@@ -22,9 +22,9 @@ import { DeadlineWheel, parseTimeoutMs } from "./deadlines.ts";
 import {
   errContentType,
   errHttpMethod,
-  errMalformedPath,
   errMalformedTimeout,
   errNoDecompressor,
+  errNotServed,
   errTooManyStreams,
 } from "./errors.ts";
 import type { CallContext, CallHead, GrpcLimits } from "./exchange.ts";
@@ -51,7 +51,6 @@ export interface GrpcServerOptions {
 
 export class GrpcServer implements RequestHandler {
   readonly #methods: MethodTable;
-  readonly #services: ReadonlySet<string>;
   readonly #context: CallContext;
   readonly #sessions: NamedSessions | undefined;
   readonly #sessionWrites = new WeakMap<ConnectionCaller, SessionWrites>();
@@ -60,8 +59,6 @@ export class GrpcServer implements RequestHandler {
     const { methods, limits, timers, stats, onInternalError } = options;
     this.#methods = methods;
     this.#sessions = options.sessions;
-    const paths = [...methods.unary.keys(), ...methods.stream.keys()];
-    this.#services = new Set(paths.map((path) => splitPath(path)?.service ?? ""));
     this.#context = {
       limits,
       deadlines: new DeadlineWheel(timers),
@@ -85,7 +82,7 @@ export class GrpcServer implements RequestHandler {
     const stream = this.#methods.stream.get(head.path);
     if (stream !== undefined) return streamRoute(this.#callHead(head, "stream", caller), stream);
 
-    return rejectedRoute(this.#notServed(head.path), 200);
+    return rejectedRoute(errNotServed(head.path, this.#methods), 200);
   }
 
   reject(_head: RequestHead, stream: Http2Stream): void {
@@ -121,14 +118,6 @@ export class GrpcServer implements RequestHandler {
     const timeoutText = head.get("grpc-timeout");
     const timeoutMs = timeoutText === undefined ? undefined : parseTimeoutMs(timeoutText);
     return { context, head, timeoutMs, isGzip, stats, client, caller };
-  }
-
-  #notServed(path: string): EtcdError {
-    const parts = splitPath(path);
-    if (parts === undefined) return errMalformedPath(path);
-    return this.#services.has(parts.service)
-      ? errUnknownMethod(parts.service, parts.method)
-      : errServiceNotServed(parts.service);
   }
 }
 
@@ -179,18 +168,6 @@ function isGrpc(contentType: string): boolean {
   const base = "application/grpc";
   if (contentType === base) return true;
   return contentType.startsWith(`${base}+`) || contentType.startsWith(`${base};`);
-}
-
-interface PathParts {
-  readonly service: string;
-  readonly method: string;
-}
-
-function splitPath(path: string): PathParts | undefined {
-  const from = path.startsWith("/") ? 1 : 0;
-  const slash = path.lastIndexOf("/");
-  if (slash < from) return undefined;
-  return { service: path.slice(from, slash), method: path.slice(slash + 1) };
 }
 
 const noBytes = Buffer.alloc(0);

@@ -2,7 +2,7 @@
 
 import { emptyBytes, totalBytes } from "../../base/bytes.ts";
 import {
-  type EtcdError,
+  EtcdError,
   errDeadlineExceeded,
   errResponseBacklog,
   StatusCode,
@@ -12,7 +12,7 @@ import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts
 import type { StreamCall, StreamHandler, StreamMethod } from "../api/call.ts";
 import type { Deadline, Expiring } from "./deadlines.ts";
 import { errRequestBacklog, errTooManyStreams, errTruncatedMessage } from "./errors.ts";
-import { type CallHead, messagePrefix, readGrpcMetadata, rejectionIn } from "./exchange.ts";
+import { type CallHead, messagePrefix, readGrpcMetadata } from "./exchange.ts";
 import { MessageReader, type MessageSink } from "./messageReader.ts";
 import { statusFields } from "./status.ts";
 
@@ -223,10 +223,10 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
     }
   }
 
+  /** A method should reject its call with `fail`, but may also throw the error. */
   #onThrown(thrown: unknown): void {
-    const rejection = rejectionIn(thrown);
-    if (rejection !== undefined && !this.#ended) {
-      this.#abort(rejection);
+    if (thrown instanceof EtcdError && !this.#ended) {
+      this.#abort(thrown);
       return;
     }
 

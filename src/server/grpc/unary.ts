@@ -2,7 +2,7 @@
 
 import { assert } from "../../base/assert.ts";
 import {
-  type EtcdError,
+  EtcdError,
   errDeadlineExceeded,
   errResponseBacklog,
   errTooManyRequests,
@@ -26,7 +26,7 @@ import {
   errRequestBacklog,
   errTruncatedMessage,
 } from "./errors.ts";
-import { type CallHead, messagePrefix, readGrpcMetadata, rejectionIn } from "./exchange.ts";
+import { type CallHead, messagePrefix, readGrpcMetadata } from "./exchange.ts";
 import {
   MessageReader,
   type MessageSink,
@@ -221,10 +221,10 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     }
   }
 
+  /** A method should reject its call with `fail`, but may also throw the error. */
   #onThrown(thrown: unknown): void {
-    const rejection = rejectionIn(thrown);
-    if (rejection !== undefined && !this.#hasResponded) {
-      this.fail(rejection);
+    if (thrown instanceof EtcdError && !this.#hasResponded) {
+      this.fail(thrown);
       return;
     }
 

@@ -5,11 +5,9 @@ import {
   EtcdError,
   errNoLeader,
   errResponseBacklog,
-  errServiceNotServed,
   errStopped,
   errTimeoutLeaderFail,
   errTooManyRequests,
-  errUnknownMethod,
 } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { NamedSessions } from "../../member/ordering/namedSessions.ts";
@@ -42,7 +40,7 @@ import {
   singlePartBytesMax,
   type UnaryMethod,
 } from "../api/call.ts";
-import { errNotStream, errNotUnary } from "../grpc/errors.ts";
+import { errNotServed, errNotStream, errNotUnary } from "../grpc/errors.ts";
 import { LargeResponses } from "./largeResponses.ts";
 import { type CallOwner, SessionCall, SessionStream } from "./sessionCalls.ts";
 import { SessionMemory } from "./sessionMemory.ts";
@@ -423,11 +421,11 @@ export class Session implements CallVisitor, CallOwner {
     return this.#headers.get(name);
   }
 
-  guard(stream: SessionStream | undefined, run: () => void): void {
+  guard(stream: SessionStream, run: () => void): void {
     try {
       run();
     } catch (error) {
-      if (error instanceof EtcdError && stream !== undefined) stream.abort(error);
+      if (error instanceof EtcdError) stream.abort(error);
       else this.#host.onInternalError(error);
     }
   }
@@ -547,14 +545,5 @@ function findRoute(path: string, table: MethodTable): Route {
     return { kind: "stream", method: stream, isFinite: isFiniteMethod(path) };
   }
 
-  return { kind: "none", rejection: rejectionFor(path, table) };
-}
-
-function rejectionFor(path: string, table: MethodTable): EtcdError {
-  const slash = path.lastIndexOf("/");
-  const service = path.slice(1, slash);
-  const isServed = [...table.unary.keys(), ...table.stream.keys()].some((known) =>
-    known.startsWith(`/${service}/`),
-  );
-  return isServed ? errUnknownMethod(service, path.slice(slash + 1)) : errServiceNotServed(service);
+  return { kind: "none", rejection: errNotServed(path, table) };
 }
