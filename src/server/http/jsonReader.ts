@@ -14,17 +14,6 @@ import { ProtoBytes } from "./protoBytes.ts";
 /** The maximum depth of nested messages. etcd's 10,000 would exceed our stack. */
 const messageDepthMax = 1000;
 
-export interface JsonReadOptions {
-  /** Bytes fields are plain text; those whose name ends in `_base64` are base64. */
-  readonly utf8: boolean;
-}
-
-/** A converted message: its bytes, valid until the next call, and the end of its text. */
-interface JsonMessage {
-  readonly bytes: Buffer;
-  readonly end: number;
-}
-
 const openBrace = 0x7b;
 const closeBrace = 0x7d;
 const openBracket = 0x5b;
@@ -34,29 +23,27 @@ const letterN = 0x6e;
 const base64Suffix = "_base64";
 
 export class JsonReader {
-  readonly #options: JsonReadOptions;
   readonly #out = new ProtoBytes();
   #tokens = new JsonTokens(Buffer.alloc(0), 0);
   #depth = 0;
-
-  constructor(options: JsonReadOptions) {
-    this.#options = options;
-  }
+  #utf8 = false;
 
   /**
    * Reads the first value of `text` as a message and ignores what follows.
-   * @returns undefined if there is only white space.
+   * @param utf8 whether bytes fields are plain text. Those whose name ends in `_base64` are base64.
+   * @returns the message, which is valid until the next call, and empty for white space.
    * @throws {EtcdError} INVALID_ARGUMENT, with etcd's text.
    */
-  read(text: Buffer, type: MessageDescriptor, from = 0): JsonMessage | undefined {
+  read(text: Buffer, type: MessageDescriptor, utf8 = false, from = 0): Buffer {
+    this.#utf8 = utf8;
     this.#out.clear();
     this.#depth = 0;
     this.#tokens = new JsonTokens(text, from);
 
     try {
-      if (this.#tokens.peek() === 0 && this.#tokens.at >= text.length) return undefined;
-      this.#readMessage(type);
-      return { bytes: this.#out.view(), end: this.#tokens.at };
+      const isBlank = this.#tokens.peek() === 0 && this.#tokens.at >= text.length;
+      if (!isBlank) this.#readMessage(type);
+      return this.#out.view();
     } catch (rejection) {
       // etcd's encoding/json checks the whole value before protojson sees it, so its error wins.
       const scanned = scanValue(text, from);
@@ -112,7 +99,7 @@ export class JsonReader {
       }
 
       if (field.repeated) this.#readList(field);
-      else this.#readValue(field, field.oneof !== undefined, this.#options.utf8);
+      else this.#readValue(field, field.oneof !== undefined, this.#utf8);
     }
 
     this.#depth--;
@@ -120,7 +107,7 @@ export class JsonReader {
 
   // Handles a name that no field has.
   #readUnknownField(name: string, type: MessageDescriptor): void {
-    if (this.#options.utf8 && name.endsWith(base64Suffix)) {
+    if (this.#utf8 && name.endsWith(base64Suffix)) {
       const field = type.byName.get(name.slice(0, -base64Suffix.length));
       if (field?.kind === FieldKind.bytes && !field.repeated) {
         this.#readValue(field, field.oneof !== undefined, false);
@@ -134,7 +121,7 @@ export class JsonReader {
     const tokens = this.#tokens;
     tokens.expect(openBracket);
     for (let first = true; tokens.more(first, closeBracket); first = false) {
-      this.#readValue(field, true, this.#options.utf8);
+      this.#readValue(field, true, this.#utf8);
     }
   }
 

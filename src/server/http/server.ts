@@ -15,7 +15,7 @@ import {
   SiteAccess,
   unlistedOriginText,
 } from "./access.ts";
-import { CallEnvironment } from "./environment.ts";
+import type { CallEnvironment } from "./environment.ts";
 import { errBadTimeout, errMethodNotAllowed, errNotFound, rejectRequest } from "./errors.ts";
 import {
   type Fields,
@@ -24,6 +24,7 @@ import {
   type HttpRequest,
   plainType,
 } from "./exchange.ts";
+import { JsonReader } from "./jsonReader.ts";
 import { cleanPath, escapedPath } from "./requestTarget.ts";
 import { type JsonRoute, jsonRoutes } from "./routes.ts";
 import { JsonStreamCall } from "./streams.ts";
@@ -79,7 +80,7 @@ export class HttpApi {
     this.#access = new SiteAccess(access);
     this.origins = access;
     const deadlines = new DeadlineWheel(timers);
-    this.#environment = new CallEnvironment({ limits, deadlines, stats, onInternalError });
+    this.#environment = { limits, deadlines, stats, onInternalError, reader: new JsonReader() };
   }
 
   /** The routes are created for the first JSON request, since they need all descriptors. */

@@ -29,7 +29,7 @@ import { scanValue, unexpectedEnd } from "./jsonSyntax.ts";
 import { jsonRejection } from "./jsonTokens.ts";
 import { JsonParts, writeBufferedJson } from "./jsonWriter.ts";
 import { StreamLines } from "./streamLines.ts";
-import type { CallParts } from "./unary.ts";
+import { type CallParts, readRequest } from "./unary.ts";
 
 export interface StreamParts extends CallParts {
   /** Whether only the client ends the stream. */
@@ -307,35 +307,13 @@ export class JsonStreamCall extends JsonCallMetadata implements StreamCall, Expi
   }
 
   #deliverMessage(at: number): void {
-    const { environment, messages, stats } = this.#parts;
     this.#messageCount++;
     // Without a stream of requests, only the first message counts.
-    if (this.#messageCount > 1 && !messages.clientStreaming) return;
+    if (this.#messageCount > 1 && !this.#parts.messages.clientStreaming) return;
 
-    const bytes = this.#read(at);
-    if (bytes instanceof EtcdError) {
-      this.#abort(bytes, rejectRequest);
-      return;
-    }
-
-    stats.received++;
-    environment.stats.receivedBytes += bytes.length;
-    this.#guard(() => this.#handler?.onMessage(bytes));
-  }
-
-  #read(at: number): Buffer | EtcdError {
-    const { environment, messages, utf8 } = this.#parts;
-    const { messageBytesMax } = environment.limits;
-
-    try {
-      const read = environment.reader(utf8).read(this.#incompleteMessage, messages.request, at);
-      const bytes = read?.bytes ?? noBody;
-      if (bytes.length <= messageBytesMax) return bytes;
-      return errMessageTooLarge(bytes.length, messageBytesMax);
-    } catch (rejection) {
-      if (rejection instanceof EtcdError) return rejection;
-      throw rejection;
-    }
+    const message = readRequest(this.#parts, this.#incompleteMessage, at);
+    if (message instanceof EtcdError) this.#abort(message, rejectRequest);
+    else this.#guard(() => this.#handler?.onMessage(message));
   }
 
   #begin(): void {

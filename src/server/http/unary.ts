@@ -38,31 +38,33 @@ export interface CallParts {
   readonly utf8: boolean;
 }
 
-const noBytes = new Uint8Array(0);
-
-export function callUnary(method: UnaryMethod, parts: CallParts, body: Buffer): void {
-  const { environment, reply, messages, stats, utf8 } = parts;
-  let message: Uint8Array;
+/** Converts and counts the request message that begins at `from`. */
+export function readRequest(parts: CallParts, text: Buffer, from = 0): Buffer | EtcdError {
+  const { environment, messages, stats, utf8 } = parts;
+  let message: Buffer;
   try {
-    message = environment.reader(utf8).read(body, messages.request)?.bytes ?? noBytes;
+    message = environment.reader.read(text, messages.request, utf8, from);
   } catch (rejection) {
-    if (!(rejection instanceof EtcdError)) throw rejection;
-    stats.finish(rejection.code);
-    rejectRequest(reply, rejection);
-    return;
+    if (rejection instanceof EtcdError) return rejection;
+    throw rejection;
   }
 
   const { messageBytesMax } = environment.limits;
-  if (message.length > messageBytesMax) {
-    const rejection = errMessageTooLarge(message.length, messageBytesMax);
-    stats.finish(rejection.code);
-    rejectRequest(reply, rejection);
-    return;
-  }
+  if (message.length > messageBytesMax) return errMessageTooLarge(message.length, messageBytesMax);
 
   stats.received++;
   environment.stats.receivedBytes += message.length;
-  new JsonUnaryCall(parts).run(method, message);
+  return message;
+}
+
+export function callUnary(method: UnaryMethod, parts: CallParts, body: Buffer): void {
+  const message = readRequest(parts, body);
+  if (message instanceof EtcdError) {
+    parts.stats.finish(message.code);
+    rejectRequest(parts.reply, message);
+  } else {
+    new JsonUnaryCall(parts).run(method, message);
+  }
 }
 
 class JsonUnaryCall extends JsonCallMetadata implements UnaryCall, Expiring {

@@ -84,7 +84,7 @@ test("base64 may be broken into lines, as many encoders do", async (t) => {
 });
 
 test("an unknown enum name is rejected in any position, and enum numbers are accepted", () => {
-  const reader = new JsonReader({ utf8: false });
+  const reader = new JsonReader();
   const read = (rpc: string, text: string): unknown => {
     const type = findMethod(rpc)?.request;
     assert.ok(type);
