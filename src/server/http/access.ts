@@ -29,38 +29,27 @@ const headersField = [
   "accept, content-type, authorization",
 ] as const;
 const none: Fields = [];
+const anyOriginFields = fieldsAllowing("*");
 
-export class SiteAccess {
-  readonly #origins: ReadonlySet<string>;
-  readonly #hosts: ReadonlySet<string>;
-  readonly #anyOriginHeaders: Fields = corsFields("*");
+/** @returns the Host name if it is rejected, else undefined. */
+export function disallowedHost(request: HttpRequest, rules: AccessRules): string | undefined {
+  const hosts = rules.hostWhitelist;
+  if (request.isSecure || hosts.length === 0 || hosts.includes("*")) return undefined;
+  const host = hostName(request.header("host") ?? "");
+  return hosts.includes(host) ? undefined : host;
+}
 
-  constructor(rules: AccessRules) {
-    this.#origins = new Set(rules.cors);
-    this.#hosts = new Set(rules.hostWhitelist);
-  }
+/** Whether a page would gain access through the browser's certificate. `*` does not allow that. */
+export function hasDisallowedOrigin(request: HttpRequest, { cors }: AccessRules): boolean {
+  if (!request.hasCertificate || cors.includes(request.header("origin") ?? "")) return false;
+  return isFromOtherPage((name) => request.header(name));
+}
 
-  /** @returns the Host name if it is rejected, else undefined. */
-  disallowedHost(request: HttpRequest): string | undefined {
-    if (request.isSecure || this.#hosts.size === 0 || this.#hosts.has("*")) return undefined;
-    const host = hostName(request.header("host") ?? "");
-    return this.#hosts.has(host) ? undefined : host;
-  }
-
-  /**
-   * Whether a page would gain access through the browser's certificate. `*` does not allow that.
-   */
-  hasDisallowedOrigin(request: HttpRequest): boolean {
-    if (!request.hasCertificate || this.#origins.has(request.header("origin") ?? "")) return false;
-    return isFromOtherPage((name) => request.header(name));
-  }
-
-  /** Headers for every response to the request. */
-  corsFields(request: HttpRequest): Fields {
-    if (this.#origins.has("*")) return this.#anyOriginHeaders;
-    const origin = request.header("origin");
-    return origin !== undefined && this.#origins.has(origin) ? corsFields(origin) : none;
-  }
+/** Headers for every response to the request. */
+export function corsFields(request: HttpRequest, { cors }: AccessRules): Fields {
+  if (cors.includes("*")) return anyOriginFields;
+  const origin = request.header("origin");
+  return origin !== undefined && cors.includes(origin) ? fieldsAllowing(origin) : none;
 }
 
 export const disallowedOriginText =
@@ -80,7 +69,7 @@ export const disallowedHostText = (host: string): string =>
     "",
   ].join("\n");
 
-function corsFields(origin: string): Fields {
+function fieldsAllowing(origin: string): Fields {
   return [headersField, methodsField, ["Access-Control-Allow-Origin", origin]];
 }
 

@@ -6,6 +6,7 @@ import { Duplex, Readable } from "node:stream";
 import { addressOf } from "../../base/addressOf.ts";
 import { immediateBytesMax } from "../../protocol/http2/limits.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
+import { corsFields, disallowedHost, hasDisallowedOrigin } from "./access.ts";
 import { certificateUsers } from "./clientCertificate.ts";
 import { badRequest } from "./errors.ts";
 import {
@@ -197,7 +198,8 @@ export class Http1Server {
   #onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     const httpRequest = new Http1Request(request);
     const isForbidden =
-      this.#httpApi.hasDisallowedHost(httpRequest) || this.#metricsOnlySockets.has(socket);
+      disallowedHost(httpRequest, this.#httpApi.access) !== undefined ||
+      this.#metricsOnlySockets.has(socket);
     const isWebSocket = request.headers.upgrade?.toLowerCase() === "websocket";
     const handler =
       isForbidden || !isWebSocket ? undefined : this.#selectUpgradeHandler(httpRequest);
@@ -221,7 +223,7 @@ export class Http1Server {
 
   #selectUpgradeHandler(httpRequest: HttpRequest): UpgradeHandler | undefined {
     if (!this.#httpApi.isCall(httpRequest.path)) return this.#upgrades.get(httpRequest.path);
-    if (this.#httpApi.hasDisallowedOrigin(httpRequest)) return undefined;
+    if (hasDisallowedOrigin(httpRequest, this.#httpApi.access)) return undefined;
     return (request, socket, head) => this.#jsonSockets.accept(httpRequest, request, socket, head);
   }
 
@@ -283,7 +285,7 @@ export class Http1Server {
     const request = new Http1Request(incoming, isOnMetricsPort);
     const reply = new Http1Reply(response, {
       socket: incoming.socket,
-      commonHeaders: this.#httpApi.commonFields(request),
+      commonHeaders: corsFields(request, this.#httpApi.access),
       limits: this.#httpApi.limits,
       memory: this.#memory.of(incoming.socket),
     });

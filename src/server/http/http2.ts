@@ -13,6 +13,7 @@ import type {
   Route,
   StreamReceiver,
 } from "../../protocol/http2/stream.ts";
+import { corsFields } from "./access.ts";
 import { errBodyBacklog, rejectRequest } from "./errors.ts";
 import {
   type Fields,
@@ -149,7 +150,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
   begin(status: number, fields: Fields): void {
     if (this.#isOver) return;
 
-    const allFields = [...this.#httpApi.commonFields(this.#request), ...fields];
+    const allFields = [...corsFields(this.#request, this.#httpApi.access), ...fields];
     this.#stream.begin(
       literalFields([
         [":status", `${status}`],

@@ -27,7 +27,7 @@ export class JsonSockets {
     const { bodyBytesMax } = httpApi.limits;
     this.#httpApi = httpApi;
     this.#sockets = new WebSockets({
-      origins: httpApi.origins,
+      origins: httpApi.access,
       messageBytesMax: bodyBytesMax,
       handleProtocols: (offered) => (offered.has(bearer) ? bearer : false),
     });

@@ -9,10 +9,11 @@ import { DeadlineWheel, parseTimeoutMs } from "../grpc/deadlines.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
 import {
   type AccessRules,
+  disallowedHost,
   disallowedHostText,
   disallowedOriginText,
+  hasDisallowedOrigin,
   isOriginAllowed,
-  SiteAccess,
   unlistedOriginText,
 } from "./access.ts";
 import type { CallEnvironment } from "./environment.ts";
@@ -65,20 +66,18 @@ const toDashboard: Fields = [
 
 export class HttpApi {
   readonly limits: HttpLimits;
-  /** Decides which pages may call. */
-  readonly origins: AccessRules;
+  /** Decides which pages may call, and under which host names. */
+  readonly access: AccessRules;
   readonly #methods: MethodTable | undefined;
   #knownRoutes: ReadonlyMap<string, JsonRoute> | undefined;
   readonly #pages: ReadonlyMap<string, Page>;
-  readonly #access: SiteAccess;
   readonly #environment: CallEnvironment;
 
   constructor({ methods, pages, access, limits, timers, stats, onInternalError }: HttpApiParts) {
     this.limits = limits;
     this.#methods = methods;
     this.#pages = pages;
-    this.#access = new SiteAccess(access);
-    this.origins = access;
+    this.access = access;
     const deadlines = new DeadlineWheel(timers);
     this.#environment = { limits, deadlines, stats, onInternalError, reader: new JsonReader() };
   }
@@ -87,20 +86,6 @@ export class HttpApi {
   get #routes(): ReadonlyMap<string, JsonRoute> {
     this.#knownRoutes ??= this.#methods === undefined ? new Map() : jsonRoutes(this.#methods);
     return this.#knownRoutes;
-  }
-
-  /** Headers that are added to every response. */
-  commonFields(request: HttpRequest): Fields {
-    return this.#access.corsFields(request);
-  }
-
-  /** Whether the request uses a Host name that is not allowed. */
-  hasDisallowedHost(request: HttpRequest): boolean {
-    return this.#access.disallowedHost(request) !== undefined;
-  }
-
-  hasDisallowedOrigin(request: HttpRequest): boolean {
-    return this.#access.hasDisallowedOrigin(request);
   }
 
   /** Whether the path belongs to a page or to the API. */
@@ -124,12 +109,12 @@ export class HttpApi {
    * @returns what to do with the body.
    */
   handle(request: HttpRequest, reply: HttpReply): BodyConsumer {
-    const disallowedHost = this.#access.disallowedHost(request);
-    if (disallowedHost !== undefined) {
-      reply.respond(421, plainType, `${disallowedHostText(disallowedHost)}\n`);
-    } else if (this.hasDisallowedOrigin(request)) {
+    const host = disallowedHost(request, this.access);
+    if (host !== undefined) {
+      reply.respond(421, plainType, `${disallowedHostText(host)}\n`);
+    } else if (hasDisallowedOrigin(request, this.access)) {
       reply.respond(403, plainType, disallowedOriginText);
-    } else if (!isOriginAllowed(request, this.origins)) {
+    } else if (!isOriginAllowed(request, this.access)) {
       reply.respond(403, plainType, unlistedOriginText);
     } else if (request.path === "") {
       // An empty path stands for an invalid request target.

@@ -2,7 +2,12 @@
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
-import { isOriginAllowed, SiteAccess } from "../../../src/server/http/access.ts";
+import {
+  corsFields,
+  disallowedHost,
+  hasDisallowedOrigin,
+  isOriginAllowed,
+} from "../../../src/server/http/access.ts";
 import { certificateUsers, webSocketUser } from "../../../src/server/http/clientCertificate.ts";
 import type { HttpRequest } from "../../../src/server/http/exchange.ts";
 import { SiteRules } from "../../../src/server/inspect/siteRules.ts";
@@ -19,9 +24,9 @@ test("without TLS, the gateway serves only listed host names", () => {
     { hostWhitelist: ["a"], host: "b.a:2379", rejected: "b.a" },
     { hostWhitelist: ["a"], host: "", rejected: "" },
   ] as const) {
-    const access = new SiteAccess({ cors: [], hostWhitelist });
-    assert.equal(access.disallowedHost(requestOf({ host })), rejected);
-    assert.equal(access.disallowedHost(requestOf({ host }, { isSecure: true })), undefined);
+    const access = { cors: [], hostWhitelist };
+    assert.equal(disallowedHost(requestOf({ host }), access), rejected);
+    assert.equal(disallowedHost(requestOf({ host }, { isSecure: true }), access), undefined);
   }
 });
 
@@ -34,18 +39,21 @@ test("another page may use a certificate only if its origin is listed by name", 
     { cors: ["https://page"], allowed: "https://page" },
     { cors: ["https://other"], allowed: undefined },
   ] as const) {
-    const access = new SiteAccess({ cors, hostWhitelist: [] });
+    const access = { cors, hostWhitelist: [] };
     assert.equal(
-      new Map(access.corsFields(requestOf(headers))).get("Access-Control-Allow-Origin"),
+      new Map(corsFields(requestOf(headers), access)).get("Access-Control-Allow-Origin"),
       allowed,
     );
-    assert.equal(access.hasDisallowedOrigin(requestOf(headers)), false);
+    assert.equal(hasDisallowedOrigin(requestOf(headers), access), false);
     assert.equal(
-      access.hasDisallowedOrigin(requestOf(headers, { hasCertificate: true })),
+      hasDisallowedOrigin(requestOf(headers, { hasCertificate: true }), access),
       allowed !== headers.origin,
     );
     assert.equal(
-      access.hasDisallowedOrigin(requestOf({ ...headers, host: "page" }, { hasCertificate: true })),
+      hasDisallowedOrigin(
+        requestOf({ ...headers, host: "page" }, { hasCertificate: true }),
+        access,
+      ),
       false,
     );
   }
