@@ -30,14 +30,11 @@ export function statusFields(error: EtcdError): Buffer {
  * UTF-8 in which `%` and everything except printable ASCII is written as `%XX` (gRPC over HTTP/2).
  */
 export function percentEncode(text: string): string {
-  if (/^[ -$&-~]*$/.test(text)) return text;
-
-  let encoded = "";
-  for (const byte of Buffer.from(text)) {
-    const plain = byte >= 0x20 && byte <= 0x7e && byte !== 0x25;
-    encoded += plain
-      ? String.fromCharCode(byte)
-      : `%${byte.toString(16).toUpperCase().padStart(2, "0")}`;
-  }
-  return encoded;
+  return Buffer.from(text)
+    .toString("latin1")
+    .replace(/[^ -$&-~]/g, percentEscape);
 }
+
+/** The `%XX` form of a character that stands for one byte. */
+export const percentEscape = (char: string): string =>
+  `%${char.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`;

@@ -1,5 +1,8 @@
 // The target of a request (RFC 9112, 3.2), with its path in the one form that the server compares.
 
+import { posix } from "node:path";
+import { percentEscape } from "../grpc/status.ts";
+
 export interface RequestTarget {
   /**
    * The unescaped path, with one character per byte. It is `*` for the server itself, and empty for
@@ -35,22 +38,10 @@ export function readTarget(text: string): RequestTarget {
 }
 
 /** Returns the canonical form of a path, without empty segments and dot segments. */
-export function cleanPath(path: string): string {
-  const segments: string[] = [];
-  for (const segment of path.split("/")) {
-    if (segment === "..") segments.pop();
-    else if (segment !== "" && segment !== ".") segments.push(segment);
-  }
-
-  const end = segments.length > 0 && /\/$/.test(path) ? "/" : "";
-  return `/${segments.join("/")}${end}`;
-}
+export const cleanPath = (path: string): string => posix.join("/", path);
 
 export function escapedPath(path: string): string {
-  return path.replace(
-    /[^\w$&+,/:;=@.~-]/g,
-    (char) => `%${char.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`,
-  );
+  return path.replace(/[^\w$&+,/:;=@.~-]/g, percentEscape);
 }
 
 function unescaped(path: string): string | undefined {
