@@ -37,10 +37,6 @@ export const badRequest =
 export const errBadTimeout = (text: string): EtcdError =>
   new EtcdError(StatusCode.invalidArgument, `invalid grpc-timeout: ${text}`);
 
-function httpStatusOf(error: EtcdError): number {
-  return httpStatuses[error.code];
-}
-
 /** Clients of 3.4 read `error`, later ones `message`. */
 function rejectionBody({ code, message }: EtcdError): string {
   return JSON.stringify({ error: message, message, code });
@@ -52,7 +48,7 @@ function rejectionBody({ code, message }: EtcdError): string {
  */
 export function streamRejection(error: EtcdError): string {
   const { code, message } = error;
-  const status = httpStatusOf(error);
+  const status = httpStatuses[error.code];
   const fields = {
     grpc_code: code,
     http_code: status,
@@ -64,12 +60,12 @@ export function streamRejection(error: EtcdError): string {
 }
 
 export function rejectRequest(reply: HttpReply, error: EtcdError): void {
-  reply.respond(httpStatusOf(error), rejectionFields(error), rejectionBody(error));
+  reply.respond(httpStatuses[error.code], rejectionFields(error), rejectionBody(error));
 }
 
 /** Rejects a stream that has not sent anything yet. */
 export function rejectStream(reply: HttpReply, error: EtcdError): void {
-  reply.respond(httpStatusOf(error), rejectionFields(error), streamRejection(error));
+  reply.respond(httpStatuses[error.code], rejectionFields(error), streamRejection(error));
 }
 
 function rejectionFields({ code, message }: EtcdError): Fields {

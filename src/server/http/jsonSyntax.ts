@@ -200,11 +200,10 @@ class Scanner {
   }
 
   #fault(where: string): never {
-    throw stopAt(`invalid character ${quoted(this.#peek())} ${where}`);
+    const reason = `invalid character ${quoted(this.#peek())} ${where}`;
+    throw new Stop({ kind: "fault", reason });
   }
 }
-
-const stopAt = (reason: string): Stop => new Stop({ kind: "fault", reason });
 
 // Quotes a byte as Go quotes the character of the same number.
 function quoted(byte: number): string {

@@ -1,6 +1,5 @@
 // The HTTP API: responds to every request that is not gRPC, on any kind of connection.
 
-import { unreachable } from "../../base/assert.ts";
 import { errDeadlineExceeded, errUnknownMethod } from "../../base/errors.ts";
 import type { Timers } from "../../protocol/http2/timers.ts";
 import { isFiniteMethod } from "../../protocol/methods.ts";
@@ -226,18 +225,12 @@ function parseTimeoutHeaderMs(text: string): number | undefined {
   return unit === "" ? undefined : Number(count) * (parseTimeoutMs(`1${unit}`) ?? 0);
 }
 
-function begin(route: JsonRoute, parts: CallParts): BodyConsumer {
-  switch (route.kind) {
-    case "unary": {
-      const { method } = route;
-      return { kind: "buffered", onBody: (body) => callUnary(method, parts, body) };
-    }
-    case "stream": {
-      const call = new JsonStreamCall({ ...parts, isEndless: route.isEndless });
-      call.start(route.method);
-      return { kind: "parts", onPart: (part, ended) => call.onBody(part, ended) };
-    }
-    default:
-      return unreachable("a missing method is refused before");
+function begin(route: Exclude<JsonRoute, { kind: "missing" }>, parts: CallParts): BodyConsumer {
+  if (route.kind === "unary") {
+    return { kind: "buffered", onBody: (body) => callUnary(route.method, parts, body) };
   }
+
+  const call = new JsonStreamCall({ ...parts, isEndless: route.isEndless });
+  call.start(route.method);
+  return { kind: "parts", onPart: (part, ended) => call.onBody(part, ended) };
 }

@@ -30,27 +30,14 @@ const originLengthMax = 60;
 const closeMsMax = 2_000;
 
 export class WebSockets {
-  readonly #origins: AccessRules;
-  readonly #explainsOriginRejection: boolean;
-  readonly #serverOptions: ServerOptions;
+  readonly #options: WebSocketsOptions;
   /** The server is created for the first client, so that a member starts without loading ws. */
   #server: WebSocketServer | undefined;
   readonly #open = new Set<WebSocket>();
   #isClosed = false;
 
   constructor(options: WebSocketsOptions) {
-    const { origins, messageBytesMax, explainsOriginRejection = false } = options;
-    const { handleProtocols } = options;
-
-    this.#origins = origins;
-    this.#explainsOriginRejection = explainsOriginRejection;
-    this.#serverOptions = {
-      noServer: true,
-      clientTracking: false,
-      perMessageDeflate: false,
-      maxPayload: messageBytesMax,
-      ...(handleProtocols && { handleProtocols }),
-    };
+    this.#options = options;
   }
 
   /** Handles an HTTP server's `upgrade` event, after Host and path were checked. */
@@ -60,13 +47,20 @@ export class WebSockets {
     head: Buffer,
     onOpen: (opened: WebSocket) => void,
   ): void {
-    const isAllowed = isOriginAllowed(toPageRequest(request), this.#origins);
-    if (!isAllowed && !this.#explainsOriginRejection) {
+    const { origins, explainsOriginRejection, messageBytesMax, handleProtocols } = this.#options;
+    const isAllowed = isOriginAllowed(toPageRequest(request), origins);
+    if (!isAllowed && !explainsOriginRejection) {
       reject(socket, "403 Forbidden");
     } else if (this.#isClosed) {
       reject(socket, "503 Service Unavailable");
     } else {
-      this.#server ??= new WebSocketServer(this.#serverOptions);
+      this.#server ??= new WebSocketServer({
+        noServer: true,
+        clientTracking: false,
+        perMessageDeflate: false,
+        maxPayload: messageBytesMax,
+        ...(handleProtocols && { handleProtocols }),
+      });
       this.#server.handleUpgrade(request, socket, head, (opened) => {
         this.#open.add(opened);
         // A `close` event follows, which does everything needed.
