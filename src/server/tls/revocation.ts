@@ -1,8 +1,10 @@
 // Certificate revocation lists (RFC 5280, section 5), used as in etcd: serials are looked up, but
 // neither the age nor the signature of a list is checked.
+
 import type { X509Certificate } from "node:crypto";
 import type { Name } from "@peculiar/asn1-x509";
 import type { BerReader } from "asn1";
+import { attempt } from "../../base/attempt.ts";
 import { loadX509 } from "../../base/x509Library.ts";
 import { CertificateFileError, pemBlocks, pemBytes, readBytes } from "./certificateFiles.ts";
 
@@ -66,11 +68,7 @@ const normalizeSerial = ({ serialNumber }: X509Certificate): string =>
 /** @returns undefined for a certificate that OpenSSL accepts although it is malformed. */
 function parseIssuer({ raw }: X509Certificate): string | undefined {
   const { AsnConvert, Certificate } = loadX509();
-  try {
-    return nameKey(AsnConvert.parse(raw, Certificate).tbsCertificate.issuer);
-  } catch {
-    return undefined;
-  }
+  return attempt(() => nameKey(AsnConvert.parse(raw, Certificate).tbsCertificate.issuer));
 }
 
 /**

@@ -1,8 +1,10 @@
 // A TLS context from files, rebuilt when they change, or when a CA expires or becomes valid.
+
 import { constants, type X509Certificate } from "node:crypto";
 import { statSync } from "node:fs";
 import type { SecureContext, SecureContextOptions, TLSSocket } from "node:tls";
 import { createSecureContext } from "node:tls";
+import { attempt } from "../../base/attempt.ts";
 import { errorMessage } from "../../base/builtins.ts";
 import type { Log } from "../../base/ports.ts";
 import { isValidNow } from "../../net/directIssuer.ts";
@@ -128,10 +130,8 @@ export class TlsFiles {
       this.#log.info("reloaded TLS certificates");
     } catch (error) {
       // A certificate may be replaced some moments before its key.
-      const reason = errorMessage(error);
-      this.#log.error("failed to reload TLS certificates; keeping the previous ones", {
-        why: reason,
-      });
+      const why = errorMessage(error);
+      this.#log.error("failed to reload TLS certificates; keeping the previous ones", { why });
     }
   }
 }
@@ -196,10 +196,6 @@ function readStamp({ certFile, keyFile, trustedCaFile, crlFile }: TlsSource): st
 }
 
 function readFileStamp(path: string): string {
-  try {
-    const { ino, mtimeMs, size } = statSync(path);
-    return `${ino} ${mtimeMs} ${size}`;
-  } catch {
-    return "missing";
-  }
+  const stats = attempt(() => statSync(path));
+  return stats ? `${stats.ino} ${stats.mtimeMs} ${stats.size}` : "missing";
 }
