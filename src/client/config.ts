@@ -1,5 +1,5 @@
 // Calls for the settings and quotas that a cluster replicates. etcd lacks them.
-import { fromLatin1, sliceToBase64, toLatin1, utf8Bytes, utf8Text } from "../base/bytes.ts";
+import { toLatin1 } from "../base/bytes.ts";
 import { requireSetting, type SettingName } from "../protocol/config/settings.ts";
 import { count, off, parseValue, size, type ValueType } from "../protocol/config/values.ts";
 import {
@@ -20,7 +20,7 @@ import { Writer } from "../protocol/proto/writer.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
 import type { KeyScope } from "./kv/keyScope.ts";
 import { type Bytes, toBytes } from "./kv/requests.ts";
-import { parsed } from "./kv/results.ts";
+import { parsed, toReadableName } from "./kv/results.ts";
 import { callOptions } from "./options.ts";
 import { unaryCall } from "./unaryCall.ts";
 import { rejectUnknownOptions } from "./unknownOptions.ts";
@@ -229,13 +229,10 @@ export function toQuota(
   { prefix: whole, bytesMax, keysMax, ...use }: QuotaStatus,
   namespaceBytes = 0,
 ): Quota {
-  const bytes = fromLatin1(whole.slice(namespaceBytes));
-  const prefix = utf8Text(bytes);
-  const isText = toLatin1(utf8Bytes(prefix)) === toLatin1(bytes);
-
+  const { name, nameBase64 } = toReadableName(whole.slice(namespaceBytes));
   return {
-    prefix,
-    ...(!isText && { prefixBase64: sliceToBase64(bytes, 0, bytes.length) }),
+    prefix: name,
+    ...(nameBase64 && { prefixBase64: nameBase64 }),
     ...(bytesMax > 0 && { bytesMax }),
     ...(keysMax > 0 && { keysMax }),
     ...use,

@@ -1,14 +1,7 @@
 // Reads the stored bytes by prefix. A member counts them itself. For etcd, which lacks that call,
 // the client reads the current keys and values and counts those.
 
-import {
-  fromLatin1,
-  sliceToBase64,
-  spanOf,
-  toLatin1,
-  utf8Bytes,
-  utf8Text,
-} from "../../base/bytes.ts";
+import { fromLatin1, spanOf, toLatin1, utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import {
   type NamedUsage,
   type UsageCounts,
@@ -29,6 +22,7 @@ import { waitOptions } from "../options.ts";
 import type { OptionsOf } from "../unknownOptions.ts";
 import { readRangePages } from "./pages.ts";
 import { type Bytes, toBytes } from "./requests.ts";
+import { toReadableName } from "./results.ts";
 
 export interface UsageOptions extends WaitOptions {
   /** The number of levels below the prefix to list, from 1 to 32. Default: 1. */
@@ -163,17 +157,10 @@ export function toUsageResult(report: UsageReport, namespaceBytes = 0): UsageRes
     ...(report.hasHistory && { historyBytes, revisions }),
   });
 
-  const toEntry = (entry: NamedUsage): UsageEntry => {
-    const latin1 = entry.name.slice(namespaceBytes);
-    const bytes = fromLatin1(latin1);
-    const name = utf8Text(bytes);
-    const isText = toLatin1(utf8Bytes(name)) === latin1;
-    return {
-      name,
-      ...(!isText && { nameBase64: sliceToBase64(bytes, 0, bytes.length) }),
-      ...toTotal(entry),
-    };
-  };
+  const toEntry = (entry: NamedUsage): UsageEntry => ({
+    ...toReadableName(entry.name.slice(namespaceBytes)),
+    ...toTotal(entry),
+  });
 
   const toKeyEntries = (keys: UsageReport["largestKeys"]): KeyUsageEntry[] =>
     keys.map((key) => ({ ...toEntry(key), version: key.version, isTruncated: key.isTruncated }));
