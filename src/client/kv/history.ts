@@ -1,11 +1,13 @@
 // Reads the retained changes of one key by replaying a watch, which also finds deletions.
+
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import type { WatchResponse } from "../../protocol/proto/watch.ts";
 import { decodeWatchResponse, encodeWatchRequest } from "../../protocol/proto/watchCodec.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import type { KeyStore } from "../concurrency/keyStore.ts";
-import type { Channel } from "../connection/channel.ts";
+import type { Channel, ClientStream } from "../connection/channel.ts";
 import { errStreamEnded, retryTransient, type WaitOptions } from "../connection/retry.ts";
+import { readServerStream } from "../messages.ts";
 import { checkBound } from "../numbers.ts";
 import { timer } from "../platform.ts";
 import { unaryCall } from "../unaryCall.ts";
@@ -100,7 +102,7 @@ async function readEvents(
   return retained;
 }
 
-function replay(
+async function replay(
   { channel, scope }: Source,
   { key, from, to, endsWithEvent, limit, ...wait }: Replay,
 ): Promise<readonly WatchEvent[]> {
@@ -122,44 +124,36 @@ function replay(
     return isProgress && response.header.revision >= to;
   }
 
-  return new Promise((resolve, reject) => {
-    let progressTimer: { stop(): void } | undefined;
-
-    function end(error?: unknown): void {
-      if (error === undefined) resolve(events);
-      else reject(error);
-      progressTimer?.stop();
-      stream.cancel();
-    }
-
-    function onMessage(message: Uint8Array): void {
-      try {
-        if (receive(parsed(decodeWatchResponse(new Uint8Array(message))))) end();
-      } catch (error) {
-        end(error);
-      }
-    }
-
-    function requestProgress(): void {
-      progressTimer = timer(requestProgress, progressIntervalMs);
+  let progressTimer: { stop(): void } | undefined;
+  function requestProgressLater(stream: ClientStream): void {
+    progressTimer = timer(() => {
+      requestProgressLater(stream);
       stream.send(encodeWatchRequest(new Writer(), { kind: "progress" }));
-    }
+    }, progressIntervalMs);
+  }
 
-    const stream = channel.stream(
-      "/etcdserverpb.Watch/Watch",
-      { onMessage, onEnd: (error) => end(error ?? errStreamEnded) },
-      { followsLeader: true, ...wait },
-    );
-    const create = {
-      ...scope.keys(parseKeyRange(key)),
-      startRevision: from,
-      progressNotify: false,
-      filters: [],
-      prevKv: false,
-      watchId: 0,
-      fragment: false,
-    };
-    stream.send(encodeWatchRequest(new Writer(), { kind: "create", create }));
-    if (!endsWithEvent) progressTimer = timer(requestProgress, progressIntervalMs);
+  const create = {
+    ...scope.keys(parseKeyRange(key)),
+    startRevision: from,
+    progressNotify: false,
+    filters: [],
+    prevKv: false,
+    watchId: 0,
+    fragment: false,
+  };
+  const messages = readServerStream(channel, {
+    path: "/etcdserverpb.Watch/Watch",
+    request: encodeWatchRequest(new Writer(), { kind: "create", create }),
+    options: { followsLeader: true, ...wait },
+    onOpen: endsWithEvent ? () => {} : requestProgressLater,
   });
+
+  try {
+    for await (const message of messages) {
+      if (receive(parsed(decodeWatchResponse(message)))) return events;
+    }
+    throw errStreamEnded;
+  } finally {
+    progressTimer?.stop();
+  }
 }
