@@ -100,10 +100,8 @@ export class Client extends CoordinationClient implements Disposable {
 
     const keys = snapshotRange(range);
     const reverted = withTimeout(options, async (wait) => {
-      const resolved = await new TimeResolver(this.#channel).resolveWithRetries({
-        ...options,
-        ...wait,
-      });
+      const times = new TimeResolver(this.#channel);
+      const resolved = await times.resolve({ ...options, ...wait }, { retries: true });
       return revertRange(this, keys, resolved as RevertOptions);
     });
     return await named({ name: "revert", keys }, reverted);

@@ -9,7 +9,6 @@ import {
   type TimedRevision,
   type TimeOptions,
   toEpochMs,
-  withRevision,
 } from "./times.ts";
 
 export class TimeResolver {
@@ -26,21 +25,22 @@ export class TimeResolver {
     );
   }
 
-  resolve<Options extends TimeOptions & CallOptions>(
-    options: Options,
+  /** @param retries whether to retry while the cluster is unavailable. */
+  async resolve<Options extends TimeOptions & CallOptions & { readonly revision?: number }>(
+    given: Options,
+    { retries = false } = {},
   ): Promise<Omit<Options, "at">> {
-    return withRevision(options, (at) => this.revisionAt(at, options));
-  }
+    const { at, ...options } = given;
+    if (at === undefined) return options;
+    if (options.revision !== undefined) {
+      throw new TypeError("the options at and revision must not be combined");
+    }
 
-  /** Like `resolve`, but retries while the cluster is unavailable. */
-  resolveWithRetries<Options extends TimeOptions & WaitOptions>(
-    options: Options,
-  ): Promise<Omit<Options, "at">> {
-    return withRevision(options, (at) => {
-      // An age such as "1h" must mean the same time in every attempt.
-      const time = new Date(toEpochMs(at));
-      return retryWithin(options, (wait) => this.revisionAt(time, wait));
-    });
+    // An age such as "1h" must mean the same time in every attempt.
+    const time = new Date(toEpochMs(at));
+    const lookUp = (wait: CallOptions): Promise<TimedRevision> => this.revisionAt(time, wait);
+    const { revision } = await (retries ? retryWithin(given, lookUp) : lookUp(given));
+    return { ...options, revision };
   }
 
   iterate<Options extends TimeOptions & WaitOptions, T>(
@@ -48,7 +48,7 @@ export class TimeResolver {
     open: (options: Omit<Options, "at">) => AsyncGenerator<T, void>,
   ): AsyncGenerator<T, void> {
     if (options.at === undefined) return open(options);
-    const resolve = (): Promise<Omit<Options, "at">> => this.resolveWithRetries(options);
+    const resolve = (): Promise<Omit<Options, "at">> => this.resolve(options, { retries: true });
     return (async function* () {
       yield* open(await resolve());
     })();

@@ -88,15 +88,3 @@ export async function fetchRevisionTimes(
   }
   return found;
 }
-
-/** Replaces the option `at` with the revision that `resolve` finds for it. */
-export async function withRevision<Options extends TimeOptions & { readonly revision?: number }>(
-  { at, ...options }: Options,
-  resolve: (at: PointInTime) => Promise<TimedRevision>,
-): Promise<Omit<Options, "at">> {
-  if (at === undefined) return options;
-  if (options.revision !== undefined) {
-    throw new TypeError("the options at and revision must not be combined");
-  }
-  return { ...options, revision: (await resolve(at)).revision };
-}
