@@ -8,7 +8,6 @@ import {
   leaseOptions,
   type TimeToLive,
 } from "./concurrency/lease.ts";
-import type { LeaseKeeper } from "./concurrency/leaseKeeper.ts";
 import {
   acquireLock,
   type Lock,
@@ -20,33 +19,24 @@ import {
 import type { CallOptions, Channel } from "./connection/channel.ts";
 import { type WaitOptions, withTimeout } from "./connection/retry.ts";
 import { requireFunction } from "./helpers/backgroundTask.ts";
-import type { CleanupTimeout } from "./helpers/cleanupTimeout.ts";
 import type { HelperStore } from "./helpers/helperStore.ts";
 import { LiveView, type ViewOptions } from "./helpers/liveView.ts";
 import { type RegisterOptions, Registration } from "./helpers/registration.ts";
 import { type ClientParts, KeyClient } from "./keyClient.ts";
-import type { KeyScope } from "./kv/keyScope.ts";
 import { type Bytes, checkLeaseId } from "./kv/requests.ts";
 import { callOptions, timeToLiveOptions, waitOptions } from "./options.ts";
 import { named } from "./unaryCall.ts";
 import { rejectUnknownOptions } from "./unknownOptions.ts";
-import type { WatchPool } from "./watch/watchPool.ts";
 
 export abstract class CoordinationClient extends KeyClient implements KeyStore {
   readonly #channel: Channel;
-  readonly #watches: WatchPool;
-  readonly #leases: LeaseKeeper;
-  readonly #scope: KeyScope;
-  readonly #cleanupTimeout: CleanupTimeout;
+  readonly #parts: ClientParts;
 
   /** @internal */
   constructor(channel: Channel, parts: ClientParts) {
     super(channel, parts);
     this.#channel = channel;
-    this.#watches = parts.watches;
-    this.#leases = parts.leases;
-    this.#scope = parts.scope;
-    this.#cleanupTimeout = parts.cleanupTimeout;
+    this.#parts = parts;
   }
 
   /**
@@ -58,7 +48,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    */
   async lease(options: LeaseOptions): Promise<Lease> {
     rejectUnknownOptions("client.lease", options, leaseOptions);
-    return await withTimeout(options, (wait) => this.#leases.grant({ ...options, ...wait }));
+    return await withTimeout(options, (wait) => this.#parts.leases.grant({ ...options, ...wait }));
   }
 
   /**
@@ -69,7 +59,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    */
   async keepLease(id: bigint, options: CallOptions = {}): Promise<Lease> {
     rejectUnknownOptions("client.keepLease", options, callOptions);
-    return await named({ name: "keepLease" }, this.#leases.adopt(checkLeaseId(id), options));
+    return await named({ name: "keepLease" }, this.#parts.leases.adopt(checkLeaseId(id), options));
   }
 
   /**
@@ -81,7 +71,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
   async renewLease(id: bigint, options: WaitOptions = {}): Promise<number> {
     rejectUnknownOptions("client.renewLease", options, waitOptions);
     const ttl = withTimeout(options, (wait) =>
-      this.#leases.renewOnce(checkLeaseId(id), wait.signal),
+      this.#parts.leases.renewOnce(checkLeaseId(id), wait.signal),
     );
     return await named({ name: "renewLease" }, ttl);
   }
@@ -94,7 +84,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    */
   async revokeLease(id: bigint, options: CallOptions = {}): Promise<void> {
     rejectUnknownOptions("client.revokeLease", options, callOptions);
-    return this.#leases.revokeId(checkLeaseId(id), options);
+    return this.#parts.leases.revokeId(checkLeaseId(id), options);
   }
 
   /**
@@ -104,7 +94,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    */
   async leases(options: CallOptions = {}): Promise<readonly bigint[]> {
     rejectUnknownOptions("client.leases", options, callOptions);
-    return await this.#leases.list(options);
+    return await this.#parts.leases.list(options);
   }
 
   /**
@@ -120,7 +110,10 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
     } & CallOptions = {},
   ): Promise<TimeToLive> {
     rejectUnknownOptions("client.timeToLive", options, timeToLiveOptions);
-    return this.#leases.timeToLive(checkLeaseId(id), { ...options, keys: options.keys ?? false });
+    return this.#parts.leases.timeToLive(checkLeaseId(id), {
+      ...options,
+      keys: options.keys ?? false,
+    });
   }
 
   /**
@@ -215,12 +208,12 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    * @internal
    */
   fullKey(key: Uint8Array): Uint8Array {
-    return this.#scope.key(key);
+    return this.#parts.scope.key(key);
   }
 
   #helperStore(): HelperStore {
     return {
-      cleanupTimeout: this.#cleanupTimeout,
+      cleanupTimeout: this.#parts.cleanupTimeout,
       onUnreported: () => this.#channel.onUnreportedFailure?.(),
       fullKey: this.fullKey.bind(this),
       get: this.get.bind(this),
@@ -231,8 +224,8 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
       revokeLease: this.revokeLease.bind(this),
       historyId: this.historyId.bind(this),
       watch: (range, options) => {
-        const settings = { ...options, channel: this.#channel, scope: this.#scope, resumes: false };
-        return this.#watches.watch(range, settings);
+        const { watches, scope } = this.#parts;
+        return watches.watch(range, { ...options, channel: this.#channel, scope, resumes: false });
       },
     };
   }
