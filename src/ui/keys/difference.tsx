@@ -62,21 +62,14 @@ function renderChanges({ old, now }: Texts) {
   ];
 
   return changes.map(({ value, added, removed }, i) => {
-    if (added) {
-      return (
-        <ins key={i} class="good">
-          {truncate(value)}
-        </ins>
-      );
-    }
-    if (removed) {
-      return (
-        <del key={i} class="bad">
-          {truncate(value)}
-        </del>
-      );
-    }
-    return <span key={i}>{truncate(foldUnchanged(value))}</span>;
+    if (!added && !removed) return <span key={i}>{truncate(foldUnchanged(value))}</span>;
+
+    const Change = added ? "ins" : "del";
+    return (
+      <Change key={i} class={added ? "good" : "bad"}>
+        {truncate(value)}
+      </Change>
+    );
   });
 }
 

@@ -272,12 +272,8 @@ export class Session {
 
   #deriveState(id: Id): Omit<SceneMember, "id" | "name"> {
     const { sample: own, isResponsive = false, electedAtMs, sampleAtMs } = this.links.of(id) ?? {};
-    if (this.#activeFaults.down.includes(id)) {
-      return { health: "down", raft: own?.raft, lastSeenAtMs: sampleAtMs };
-    }
-    if (this.#activeFaults.paused.includes(id)) {
-      return { health: "paused", raft: own?.raft, lastSeenAtMs: sampleAtMs };
-    }
+    const fault = (["down", "paused"] as const).find((one) => this.#activeFaults[one].includes(id));
+    if (fault !== undefined) return { health: fault, raft: own?.raft, lastSeenAtMs: sampleAtMs };
 
     const state = memberState(id, { own, isResponsive, all: this.links.currentSamples() });
     return isResponsive ? { ...state, electedAtMs } : { ...state, lastSeenAtMs: sampleAtMs };
