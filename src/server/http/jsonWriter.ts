@@ -1,5 +1,8 @@
 // Converts protobuf to JSON, for any message, in the form of etcd's gateway: original names, fields
 // in the order of the definition, no zero values, 64-bit numbers as strings.
+//
+// With `utf8`, bytes fields are plain text. If they are not valid text, or longer than
+// `textBytesMax`, they are written as base64, and `_base64` is added to their name.
 import { isUtf8 } from "node:buffer";
 import { assert, unreachable } from "../../base/assert.ts";
 import { isRangeError } from "../../base/builtins.ts";
@@ -15,24 +18,16 @@ import { Reader, WireType } from "../../protocol/proto/reader.ts";
 /** JSON text may be six times as long as its bytes, and V8's strings end at 512 MiB. */
 const textBytesMax = 32 << 20;
 
-export interface JsonWriteOptions {
-  /**
-   * Write bytes fields as plain text. If they are not valid text, or longer than `textBytesMax`,
-   * write them as base64 and add `_base64` to their name.
-   */
-  readonly utf8: boolean;
-}
-
 /** Converts a whole message, unless it is too long; `JsonParts` writes longer ones. */
 export function writeBufferedJson(
   bytes: Uint8Array,
   type: MessageDescriptor,
-  { bytesMax, ...options }: JsonWriteOptions & { readonly bytesMax: number },
+  { utf8, bytesMax }: { readonly utf8: boolean; readonly bytesMax: number },
 ): string | EtcdError {
   if (bytes.length > bytesMax) return errResponseTooLarge(bytes.length, bytesMax);
 
   try {
-    return writeJson(bytes, type, options);
+    return writeJson(bytes, type, utf8);
   } catch (error) {
     // The text of many short fields can exceed V8's longest string.
     if (isRangeError(error)) return errResponseTooLarge(bytes.length, bytesMax);
@@ -41,13 +36,9 @@ export function writeBufferedJson(
 }
 
 /** @param bytes a valid message: our own response, or a part of a request that was checked. */
-export function writeJson(
-  bytes: Uint8Array,
-  type: MessageDescriptor,
-  options: JsonWriteOptions,
-): string {
+export function writeJson(bytes: Uint8Array, type: MessageDescriptor, utf8: boolean): string {
   const reader = new Reader(bytes);
-  const text = writeMessage(reader, type, options);
+  const text = writeMessage(reader, type, utf8);
   if (reader.fault !== undefined) unreachable(`malformed response: ${reader.fault.reason}`);
   return text;
 }
@@ -67,14 +58,14 @@ interface OpenMessage {
  * which again consist of whole fields.
  */
 export class JsonParts {
-  readonly #options: JsonWriteOptions;
+  readonly #utf8: boolean;
   /** The outer message, and the open messages within it. */
   readonly #open: [OpenMessage, ...OpenMessage[]];
   #convertedBytes = 0;
 
-  constructor(type: MessageDescriptor, options: JsonWriteOptions) {
+  constructor(type: MessageDescriptor, utf8: boolean) {
     this.#open = [{ type, endOffset: Number.POSITIVE_INFINITY, last: -1 }];
-    this.#options = options;
+    this.#utf8 = utf8;
   }
 
   /**
@@ -98,7 +89,7 @@ export class JsonParts {
     }
 
     const reader = new Reader(rest);
-    const members = readMembers(reader, this.#innermost.type, this.#options);
+    const members = readMembers(reader, this.#innermost.type, this.#utf8);
     if (reader.fault !== undefined) unreachable(`malformed response: ${reader.fault.reason}`);
     for (const [i, member] of members.entries()) {
       if (member !== undefined) text += this.#joinMember(i, member);
@@ -148,8 +139,8 @@ export class JsonParts {
   }
 }
 
-function writeMessage(reader: Reader, type: MessageDescriptor, options: JsonWriteOptions): string {
-  const members = readMembers(reader, type, options);
+function writeMessage(reader: Reader, type: MessageDescriptor, utf8: boolean): string {
+  const members = readMembers(reader, type, utf8);
 
   let text = "{";
   for (let i = 0; i < members.length; i++) {
@@ -166,7 +157,7 @@ function writeMessage(reader: Reader, type: MessageDescriptor, options: JsonWrit
 function readMembers(
   reader: Reader,
   type: MessageDescriptor,
-  options: JsonWriteOptions,
+  utf8: boolean,
 ): (string | undefined)[] {
   const members: (string | undefined)[] = [];
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
@@ -177,15 +168,15 @@ function readMembers(
     }
 
     const { index } = field;
-    if (field.repeated) members[index] = withElement(members[index], reader, field, tag, options);
-    else members[index] = writeMember(reader, field, options);
+    if (field.repeated) members[index] = withElement(members[index], reader, field, tag, utf8);
+    else members[index] = writeMember(reader, field, utf8);
   }
   return members;
 }
 
-function writeMember(reader: Reader, field: FieldDescriptor, options: JsonWriteOptions): string {
-  if (!options.utf8 || field.kind !== FieldKind.bytes) {
-    return `"${field.name}":${writeValue(reader, field, options)}`;
+function writeMember(reader: Reader, field: FieldDescriptor, utf8: boolean): string {
+  if (!utf8 || field.kind !== FieldKind.bytes) {
+    return `"${field.name}":${writeValue(reader, field, utf8)}`;
   }
 
   const bytes = reader.bytes();
@@ -201,7 +192,7 @@ function withElement(
   reader: Reader,
   field: FieldDescriptor,
   tag: number,
-  options: JsonWriteOptions,
+  utf8: boolean,
 ): string {
   let text = openArray ?? `"${field.name}":[`;
   const isPacked = (tag & 7) === WireType.bytes && !isDelimited(field.kind);
@@ -209,7 +200,7 @@ function withElement(
 
   let separator = openArray === undefined ? "" : ",";
   do {
-    text += separator + writeValue(reader, field, options);
+    text += separator + writeValue(reader, field, utf8);
     separator = ",";
   } while (isPacked && !reader.atEnd);
 
@@ -221,12 +212,12 @@ function isDelimited(kind: FieldKind): boolean {
   return kind === FieldKind.bytes || kind === FieldKind.string || kind === FieldKind.message;
 }
 
-function writeValue(reader: Reader, field: FieldDescriptor, options: JsonWriteOptions): string {
+function writeValue(reader: Reader, field: FieldDescriptor, utf8: boolean): string {
   switch (field.kind) {
     case FieldKind.message: {
       const outer = reader.enter();
       const type = field.message ?? unreachable("message field without a type");
-      const text = writeMessage(reader, type, options);
+      const text = writeMessage(reader, type, utf8);
       reader.leave(outer);
       return text;
     }

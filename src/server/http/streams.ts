@@ -141,7 +141,7 @@ export class JsonStreamCall extends JsonCallMetadata implements StreamCall, Expi
     const { messages, utf8, environment } = this.#parts;
     const { responseBytesMax } = environment.limits;
     this.#lines ??= new StreamLines({
-      newJson: () => new JsonParts(messages.response, { utf8 }),
+      newJson: () => new JsonParts(messages.response, utf8),
       frame: this.#frame,
       mustWait: (bytes) => this.mustPostpone(Math.min(bytes, singlePartBytesMax)),
       write: (text) => this.#writeText(text),

@@ -166,7 +166,7 @@ class JsonUnaryCall extends JsonCallMetadata implements UnaryCall, Expiring {
 
     this.#countResponse(length + (later?.length ?? 0), later);
     const { deadlines, limits } = this.#environment;
-    const json = new JsonParts(this.#responseType, { utf8: this.#utf8 });
+    const json = new JsonParts(this.#responseType, this.#utf8);
     const stallMsMax = limits.responseStallMsMax;
     new ChunkedResponse({
       reply: this.#reply,

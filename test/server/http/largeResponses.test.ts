@@ -51,9 +51,9 @@ test("a response converted in parts gives the same JSON as one converted at once
 
   for (const parts of responses) {
     for (const utf8 of [false, true]) {
-      const json = new JsonParts(type, { utf8 });
+      const json = new JsonParts(type, utf8);
       const got = parts.map((part) => json.next(part)).join("") + json.end();
-      assert.equal(got, writeJson(Buffer.concat(parts), type, { utf8 }));
+      assert.equal(got, writeJson(Buffer.concat(parts), type, utf8));
       JSON.parse(got);
     }
   }
@@ -78,9 +78,9 @@ test("a txn response converted in parts gives the same JSON as one converted at 
     const response = { succeeded: random.oneIn(2), results };
     const parts = encodeTxnParts(new Writer(), header, response);
 
-    const json = new JsonParts(txn, { utf8: false });
+    const json = new JsonParts(txn, false);
     const got = parts.map((part) => json.next(part)).join("") + json.end();
-    assert.equal(got, writeJson(Buffer.concat(parts), txn, { utf8: false }));
+    assert.equal(got, writeJson(Buffer.concat(parts), txn, false));
     JSON.parse(got);
     longest = Math.max(longest, parts.length);
   }
@@ -129,7 +129,7 @@ test("a large response is identical over each HTTP version, and yields between i
     Array.from({ length: 40 }, () => 200),
     300,
   );
-  const want = writeJson(Buffer.concat(parts), type, { utf8: true });
+  const want = writeJson(Buffer.concat(parts), type, true);
   const port = await serve(t, parts);
   const client = new GatewayClient(`127.0.0.1:${port}`);
 
@@ -210,7 +210,7 @@ test("a response respects backpressure, and a stalled client is disconnected", a
     const timers = new ManualTimers();
     const reply = new SlowReply();
     const message = responseOf([1, 1, 1]);
-    const json = new JsonParts(type, { utf8: false });
+    const json = new JsonParts(type, false);
     const deadlines = new DeadlineWheel(timers);
     new ChunkedResponse({ reply, json, message, deadlines, stallMsMax }).start();
 
@@ -238,7 +238,7 @@ test("a response respects backpressure, and a stalled client is disconnected", a
     timers.advance(2_000);
     assert.equal(reply.ended, isUnresponsive ? "abort" : "end");
     if (isUnresponsive) continue;
-    assert.equal(reply.taken, writeJson(Buffer.concat(message), type, { utf8: false }));
+    assert.equal(reply.taken, writeJson(Buffer.concat(message), type, false));
     assert.equal(deadlines.count, 0);
   }
 });
