@@ -283,19 +283,14 @@ export class Http1Server {
     const isOnMetricsPort =
       this.#metricsOnlySockets.has(socket) && !this.#singleUseSockets.has(socket);
     const request = new Http1Request(incoming, isOnMetricsPort);
-    const reply = new Http1Reply(response, {
-      socket: incoming.socket,
-      commonHeaders: corsFields(request, this.#httpApi.access),
-      limits: this.#httpApi.limits,
-      memory: this.#memory.of(incoming.socket),
-    });
+    const { access, limits } = this.#httpApi;
+    const memory = this.#memory.of(socket);
+    const reply = new Http1Reply(response, corsFields(request, access), limits, memory);
 
     // A client port states the version even while the member waits for its data.
-    const isVersion = request.path === "/version" && this.#singleUseSockets.has(incoming.socket);
+    const isVersion = request.path === "/version" && this.#singleUseSockets.has(socket);
     const isHidden =
-      this.#metricsOnlySockets.has(incoming.socket) &&
-      !isHealthOrMetricsPath(request.path) &&
-      !isVersion;
+      this.#metricsOnlySockets.has(socket) && !isHealthOrMetricsPath(request.path) && !isVersion;
     const consumer = isHidden
       ? this.#httpApi.notFound(reply)
       : this.#httpApi.handle(request, reply);
@@ -415,20 +410,17 @@ class Http1Reply extends SocketReply implements HttpReply {
 
   constructor(
     response: ServerResponse,
-    options: {
-      readonly socket: Duplex;
-      readonly commonHeaders: Fields;
-      readonly limits: HttpLimits;
-      readonly memory: SocketMemory;
-    },
+    commonHeaders: Fields,
+    limits: HttpLimits,
+    memory: SocketMemory,
   ) {
-    super(options.memory);
+    super(memory);
     response.once("close", () => this.releaseMemory());
     this.#response = response;
-    this.#socket = options.socket;
-    this.#commonHeaders = options.commonHeaders;
-    this.#limits = options.limits;
-    this.#memory = options.memory;
+    this.#socket = response.req.socket;
+    this.#commonHeaders = commonHeaders;
+    this.#limits = limits;
+    this.#memory = memory;
   }
 
   get isOver(): boolean {

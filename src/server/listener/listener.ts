@@ -94,6 +94,7 @@ export interface ListenerRules {
 }
 
 type Serves = "all" | "grpc" | "http" | "metrics";
+type Protocol = "http2" | "http1" | "garbage";
 
 /** Three bytes are enough to recognize HTTP/2; with fewer, wait for more. */
 const http2Mark = connectionPreface.subarray(0, 3);
@@ -200,9 +201,9 @@ export class Listener {
     // Half-open connections are allowed because a client that has sent everything may still wait
     // for its response.
     const server = createServer({ noDelay: true, pauseOnConnect: true, allowHalfOpen: true });
-    server.on("connection", (socket) =>
-      this.#onConnection(socket, { serves, secure, allowsPlain }),
-    );
+    server.on("connection", (socket) => {
+      if (this.#track(socket, serves)) this.#register(socket, { serves, secure, allowsPlain });
+    });
 
     await listenOn(server, address);
     server.on("error", (error) => this.#log.warn("accept failed", { why: `${error}` }));
@@ -302,10 +303,6 @@ export class Listener {
         this.#http2?.hasOutputInTransit === true ||
         this.#http1?.hasOutputInTransit === true,
     };
-  }
-
-  #onConnection(socket: Socket, setup: ConnectionSetup): void {
-    if (this.#track(socket, setup.serves)) this.#register(socket, setup);
   }
 
   /** @returns false if the socket is closed, as at a limit. */
@@ -429,7 +426,7 @@ export class Listener {
         socket.pause().unshift(first);
         this.#holdUntilServing(socket, setup);
       } else {
-        this.#handOver(socket, isServed(kind, setup) ? kind : "garbage", { first, setup });
+        this.#handOver(socket, isServed(kind, setup) ? kind : "garbage", first, setup);
       }
     };
     const onEnd = (): void => {
@@ -442,11 +439,7 @@ export class Listener {
     socket.resume();
   }
 
-  #handOver(
-    socket: Socket,
-    kind: "http2" | "http1" | "garbage",
-    { first, setup }: PendingConnection,
-  ): void {
+  #handOver(socket: Socket, kind: Protocol, first: Buffer, setup: ConnectionSetup): void {
     const user = setup.callerName ?? (hasRemoteCertificate(socket) ? "" : undefined);
     if (user !== undefined) certificateUsers.set(socket, user);
 
@@ -476,20 +469,15 @@ interface ConnectionSetup {
   readonly callerName?: string | undefined;
 }
 
-interface PendingConnection {
-  readonly first: Buffer;
-  readonly setup: ConnectionSetup;
-}
-
 const isForHealth = (first: Buffer, { serves }: ConnectionSetup): boolean =>
   serves === "metrics" || healthRequestStart.test(first.toString("latin1", 0, 16));
 
-function isServed(kind: "http2" | "http1" | "garbage", { serves }: ConnectionSetup): boolean {
+function isServed(kind: Protocol, { serves }: ConnectionSetup): boolean {
   if (serves === "metrics") return kind === "http1";
   return kind !== "http1" || serves !== "grpc";
 }
 
-function detectProtocol(first: Buffer): "http2" | "http1" | "garbage" | "unknown" {
+function detectProtocol(first: Buffer): Protocol | "unknown" {
   const known = first.subarray(0, http2Mark.length);
   if (known.equals(http2Mark.subarray(0, known.length))) {
     return known.length === http2Mark.length ? "http2" : "unknown";
