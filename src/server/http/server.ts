@@ -1,13 +1,14 @@
 // The HTTP API: responds to every request that is not gRPC, on any kind of connection.
 
 import { errDeadlineExceeded, errUnknownMethod } from "../../base/errors.ts";
-import type { Timers } from "../../protocol/http2/timers.ts";
+import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
 import { isFiniteMethod } from "../../protocol/methods.ts";
 import type { MethodTable } from "../api/call.ts";
 import { DeadlineWheel, parseTimeoutMs } from "../grpc/deadlines.ts";
-import type { GrpcStats } from "../grpc/stats.ts";
+import { GrpcStats } from "../grpc/stats.ts";
 import {
   type AccessRules,
+  defaultAccess,
   disallowedHost,
   disallowedHostText,
   disallowedOriginText,
@@ -18,6 +19,7 @@ import {
 import type { CallEnvironment } from "./environment.ts";
 import { errBadTimeout, errMethodNotAllowed, errNotFound, rejectRequest } from "./errors.ts";
 import {
+  defaultHttpLimits,
   type Fields,
   type HttpLimits,
   type HttpReply,
@@ -33,15 +35,17 @@ import { type CallParts, callUnary } from "./unary.ts";
 /** Answers GET on a path that is not a call: health, version, metrics. */
 export type Page = (request: HttpRequest, reply: HttpReply) => void;
 
-export interface HttpApiParts {
-  /** If undefined, only pages are served. */
-  readonly methods: MethodTable | undefined;
+export interface HttpApiOptions {
+  readonly methods: MethodTable;
+  /** Whether to serve the JSON API besides the pages. Default: true. */
+  readonly json?: boolean;
   /** The pages, by path. */
-  readonly pages: ReadonlyMap<string, Page>;
-  readonly access: AccessRules;
-  readonly limits: HttpLimits;
-  readonly timers: Timers;
-  readonly stats: GrpcStats;
+  readonly pages?: ReadonlyMap<string, Page>;
+  readonly access?: AccessRules;
+  readonly limits?: Partial<HttpLimits>;
+  readonly timers?: Timers;
+  /** Counts the calls. */
+  readonly stats?: GrpcStats;
   readonly onInternalError: (error: unknown) => void;
 }
 
@@ -72,13 +76,18 @@ export class HttpApi {
   readonly #pages: ReadonlyMap<string, Page>;
   readonly #environment: CallEnvironment;
 
-  constructor({ methods, pages, access, limits, timers, stats, onInternalError }: HttpApiParts) {
-    this.limits = limits;
-    this.#methods = methods;
-    this.#pages = pages;
-    this.access = access;
-    const deadlines = new DeadlineWheel(timers);
-    this.#environment = { limits, deadlines, stats, onInternalError, reader: new JsonReader() };
+  constructor(options: HttpApiOptions) {
+    this.limits = { ...defaultHttpLimits, ...options.limits };
+    this.access = options.access ?? defaultAccess;
+    this.#methods = options.json === false ? undefined : options.methods;
+    this.#pages = options.pages ?? new Map();
+    this.#environment = {
+      limits: this.limits,
+      deadlines: new DeadlineWheel(options.timers ?? systemTimers),
+      stats: options.stats ?? new GrpcStats(),
+      onInternalError: options.onInternalError,
+      reader: new JsonReader(),
+    };
   }
 
   /** The routes are created for the first JSON request, since they need all descriptors. */
