@@ -4,8 +4,7 @@
 import { EtcdError, errLeaseNotFound, StatusCode } from "../../base/errors.ts";
 import { queuePrefix } from "../../base/queueKeys.ts";
 import { retryTransient } from "../connection/retry.ts";
-import type { Bytes } from "../kv/requests.ts";
-import { toBytes } from "../kv/requests.ts";
+import { type Bytes, toBytes } from "../kv/requests.ts";
 import type { RangeResult } from "../kv/results.ts";
 import { CompactedError } from "../watch/watchEvent.ts";
 import type { KeyStore } from "./keyStore.ts";

@@ -3,8 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { withPrefix } from "../../base/collections/intervals.ts";
 import type { Interval } from "../../base/collections/rangeTree.ts";
-import type { WatchStream } from "../../state/watch/stream.ts";
-import { Pace, type Watcher } from "../../state/watch/stream.ts";
+import { Pace, type Watcher, type WatchStream } from "../../state/watch/stream.ts";
 import type { LeaseHolders } from "../api/leases/leaseHolders.ts";
 import type { CallObservers } from "../api/observers/callObservers.ts";
 import type { ClientId } from "../api/observers/clientId.ts";
