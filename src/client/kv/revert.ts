@@ -138,7 +138,7 @@ export async function revertRange(
     onChange?.(change);
   };
 
-  const leases = new LeaseFinder(store, read);
+  const findLease = createLeaseFinder(store, read);
   const steps: Step[] = [];
   let heldBytes = 0;
   for await (const { old, present } of differences(
@@ -157,7 +157,7 @@ export async function revertRange(
       continue;
     }
 
-    const step = await planStep(old, present, leases);
+    const step = await planStep(old, present, findLease);
     if (step === undefined) continue;
     heldBytes += estimateBytes(step);
     if (heldBytes > heldBytesMax) {
@@ -174,7 +174,7 @@ export async function revertRange(
     for (const step of steps) report(toChange(step));
   } else {
     for (const part of splitIntoTransactions(steps)) {
-      await write(part, { store, leases, read, report });
+      await write(part, { store, read, report });
     }
   }
   return { put: counts.put, deleted: counts.delete, kept: counts.kept, skipped: counts.skipped };
@@ -225,12 +225,12 @@ function compareKeys(a: KeyValue | undefined, b: KeyValue | undefined): number {
 async function planStep(
   old: KeyValue | undefined,
   present: KeyValue | undefined,
-  leases: LeaseFinder,
+  findLease: FindLease,
 ): Promise<Step | undefined> {
   const key = old?.key ?? present?.key;
   if (key === undefined) return undefined;
 
-  const lease = await leases.find(old);
+  const lease = await findLease(old);
   const step = { key, old, lease, readRevision: present?.modRevision ?? 0 };
   if (isDone(step, present)) return undefined;
 
@@ -277,7 +277,6 @@ function toChange({ key, old, lease }: Step): RevertChange {
 
 interface WriteContext {
   readonly store: RevertStore;
-  readonly leases: LeaseFinder;
   readonly read: { readonly signal?: AbortSignal };
   readonly report: (change: RevertChange) => void;
 }
@@ -289,7 +288,7 @@ async function write(part: readonly Step[], context: WriteContext): Promise<void
   while (steps.length > 0) {
     const result = await commit(steps, context);
     if (result === undefined) {
-      steps = await withoutLostLeases(steps, context.leases);
+      steps = await withoutLostLeases(steps, createLeaseFinder(store, read));
       continue;
     }
     if (result.succeeded) {
@@ -343,14 +342,12 @@ const modRevisionIn = (result: TxnOpResult | undefined): number =>
 /** @throws {EtcdError} NOT_FOUND if all leases exist, since the transaction would fail again. */
 async function withoutLostLeases(
   steps: readonly Step[],
-  leases: LeaseFinder,
+  findLease: FindLease,
 ): Promise<readonly Step[]> {
-  leases.forget();
-
   let lost = 0;
   const found: Step[] = [];
   for (const step of steps) {
-    const lease = await leases.find(step.old);
+    const lease = await findLease(step.old);
     if (lease !== step.lease) lost++;
     found.push({ ...step, lease });
   }
@@ -359,34 +356,19 @@ async function withoutLostLeases(
   return found;
 }
 
+/** @returns the lease of the pair; noLease if it has none or its lease no longer exists. */
+type FindLease = (pair: KeyValue | undefined) => Promise<LeaseId>;
+
 /** Finds out which old leases still exist, with one request for each. */
-class LeaseFinder {
-  readonly #store: RevertStore;
-  readonly #read: { readonly signal?: AbortSignal };
-  readonly #found = new Map<LeaseId, LeaseId>();
+function createLeaseFinder(store: RevertStore, read: WriteContext["read"]): FindLease {
+  const found = new Map<LeaseId, LeaseId>();
 
-  constructor(store: RevertStore, read: { readonly signal?: AbortSignal }) {
-    this.#store = store;
-    this.#read = read;
-  }
-
-  /** @returns the lease of the pair; noLease if it has none or its lease no longer exists. */
-  async find(pair: KeyValue | undefined): Promise<LeaseId> {
-    if (pair === undefined || pair.lease === noLease) return noLease;
-    const { lease } = pair;
-    const known = this.#found.get(lease);
-    if (known !== undefined) return known;
-
-    const { ttl } = await retryTransient(
-      () => this.#store.timeToLive(lease, this.#read),
-      this.#read.signal,
-    );
-    const found = ttl < 0 ? noLease : lease;
-    this.#found.set(lease, found);
-    return found;
-  }
-
-  forget(): void {
-    this.#found.clear();
-  }
+  return async (pair) => {
+    const lease = pair?.lease ?? noLease;
+    if (lease !== noLease && !found.has(lease)) {
+      const { ttl } = await retryTransient(() => store.timeToLive(lease, read), read.signal);
+      found.set(lease, ttl < 0 ? noLease : lease);
+    }
+    return found.get(lease) ?? noLease;
+  };
 }
