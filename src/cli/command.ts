@@ -80,7 +80,6 @@ export interface CommandDescription {
 
 /** A command with etcdctl's flag syntax. */
 export interface ClientRow extends CommandDescription {
-  readonly syntax?: "client";
   /** Index of the first argument that may contain any bytes. By default, all must be UTF-8. */
   readonly firstBinaryArgument?: number;
   load(): Promise<Command>;
@@ -88,7 +87,6 @@ export interface ClientRow extends CommandDescription {
 
 /** A command with the flag syntax of etcd's server. */
 export interface ServerRow extends CommandDescription {
-  readonly syntax: "server";
   /**
    * A table in serve/flags.ts whose flags it also accepts. Client commands must not load that file.
    */
@@ -96,12 +94,8 @@ export interface ServerRow extends CommandDescription {
   readonly flags: ServerFlagTable;
 }
 
-/** A command that passes its arguments to a program with its own commands and help. */
-interface DelegatedRow extends CommandDescription {
-  readonly syntax: "delegated";
-}
-
-export type CommandRow = ClientRow | ServerRow | DelegatedRow;
+/** A command of neither kind passes its arguments to a program with its own commands and help. */
+export type CommandRow = ClientRow | ServerRow | CommandDescription;
 
 /** The keys are the full names of the commands, such as "lease grant". */
 export type CommandTable<Row = ClientRow> = Readonly<Record<string, Row>>;

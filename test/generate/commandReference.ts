@@ -31,8 +31,8 @@ const baseFlagLinks = {
 };
 
 async function ownFlags(row: CommandRow): Promise<FlagTable> {
-  if (row.syntax === "delegated") return {};
-  return row.syntax === "server" ? row.flags : (await row.load()).flags;
+  if ("load" in row) return (await row.load()).flags;
+  return "flags" in row ? row.flags : {};
 }
 
 const link = (name: string, text = name): string => `[${text}](#${name.replaceAll(" ", "-")})`;
@@ -76,7 +76,7 @@ const detailsOf = (name: string): readonly Detail[] =>
     : (commandDetails[name] ?? []);
 
 function introduction(row: CommandRow): string {
-  const base = row.syntax === "server" ? row.baseFlags : undefined;
+  const base = "flags" in row ? row.baseFlags : undefined;
   const sentences = [
     `${plain(row.summary)}.`,
     row.aliases && `Also available as ${codeList(row.aliases)}.`,

@@ -20,7 +20,7 @@ export function buildCommandTree(tool: Tool): CommandTable<CommandRow> {
 
   const aliases = [...toolAliases].map(([word, other]): [string, CommandRow] => [
     word,
-    { syntax: "delegated", usage: "COMMAND", summary: `Behave as ${other}`, example: word },
+    { usage: "COMMAND", summary: `Behave as ${other}`, example: word },
   ]);
   return { ...serverCommands, ...commandsOf(tool), ...Object.fromEntries(aliases) };
 }

@@ -6,7 +6,6 @@ import { setupCommands } from "../setup/commandTable.ts";
 
 export const serverCommands = {
   dev: {
-    syntax: "server",
     usage: "[-- COMMAND]",
     summary: "Run a local multi-member cluster for development and testing",
     example: "dev --members 1 --memory",
@@ -15,7 +14,6 @@ export const serverCommands = {
     flags: {},
   },
   serve: {
-    syntax: "server",
     summary: "Run one member of a cluster; the word serve is optional",
     example: "serve --name m1 --data-dir /var/lib/quorlet",
     topic: "Start",
@@ -24,13 +22,11 @@ export const serverCommands = {
   },
   ...setupCommands,
   "gateway start": {
-    syntax: "server",
     summary: "Forward a local port to the members, also through tunnels",
     example: "gateway start --credentials app",
     flags: gatewayFlags,
   },
   bench: {
-    syntax: "delegated",
     usage: "COMMAND",
     summary: "Measure throughput and latency",
     example: "bench run --duration 30s",

@@ -13,7 +13,7 @@ export function flagsOfCommand(name: string): ServerFlagTable {
   const flags: ServerFlagTable = {};
   for (const [other, row] of Object.entries(table)) {
     const isSelected = other === name || other.startsWith(`${name} `);
-    if (row.syntax !== "server" || !isSelected) continue;
+    if (!("flags" in row) || !isSelected) continue;
 
     if (row.baseFlags) Object.assign(flags, baseTables[row.baseFlags]);
     Object.assign(flags, row.flags);

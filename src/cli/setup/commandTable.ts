@@ -39,7 +39,6 @@ const ownHost = {
 
 export const setupCommands = {
   init: {
-    syntax: "server",
     summary: "Create a cluster with mutual TLS and run its first member",
     example: "init --data-dir /var/lib/quorlet --advertise host1",
     topic: "Start",
@@ -55,7 +54,6 @@ export const setupCommands = {
     },
   },
   join: {
-    syntax: "server",
     usage: "[TOKEN]",
     summary: "Join a cluster that init created and run a member",
     example: "join --token-file token --data-dir /var/lib/quorlet --advertise host2",
@@ -72,7 +70,6 @@ export const setupCommands = {
     },
   },
   autojoin: {
-    syntax: "server",
     summary: "Create, join or leave a cluster of numbered containers, and run a member",
     example: "autojoin --hosts m{} --advertise m1 --shared-dir /s --data-dir /data",
     topic: "Members",
@@ -94,33 +91,28 @@ export const setupCommands = {
     },
   },
   leave: {
-    syntax: "server",
     summary: "Remove this host's member from its cluster",
     example: "leave",
     topic: "Members",
     flags: directory,
   },
   "token create": {
-    syntax: "server",
     summary: "Create a join token",
     example: "token create --ttl 1h",
     flags: { ...directory, ttl: flag("24h", "lifetime of the token") },
   },
   "token list": {
-    syntax: "server",
     summary: "List the join tokens",
     example: "token list",
     flags: directory,
   },
   "token revoke": {
-    syntax: "server",
     usage: "ID",
     summary: "Revoke a join token",
     example: "token revoke 1f0c9a7e52b4",
     flags: directory,
   },
   credentials: {
-    syntax: "server",
     usage: "NAME",
     summary: "Write a client certificate for a user",
     example: "credentials app --prefix /app/ --out app",
@@ -141,20 +133,17 @@ export const setupCommands = {
     },
   },
   "credentials env": {
-    syntax: "server",
     usage: "DIR",
     summary: "Print the ETCDCTL_ variables for a directory of credentials",
     example: "credentials env app",
     flags: {},
   },
   "credentials list": {
-    syntax: "server",
     summary: "List the client certificates",
     example: "credentials list",
     flags: anyMember,
   },
   "credentials renew": {
-    syntax: "server",
     usage: "DIR",
     summary: "Replace the client certificate in a directory with a new one",
     example: "credentials renew alice --daemon --exec 'systemctl reload app'",
@@ -169,14 +158,12 @@ export const setupCommands = {
     },
   },
   "credentials revoke": {
-    syntax: "server",
     usage: "NAME|SERIAL",
     summary: "Revoke a user's certificates, or one certificate",
     example: "credentials revoke alice",
     flags: anyMember,
   },
   "ca rotate": {
-    syntax: "server",
     summary: "Start to replace the certificate authorities",
     example: "ca rotate",
     flags: {
@@ -186,19 +173,16 @@ export const setupCommands = {
     },
   },
   "ca status": {
-    syntax: "server",
     summary: "Show the certificate authorities and the state of a rotation",
     example: "ca status",
     flags: directory,
   },
   "ca finish": {
-    syntax: "server",
     summary: "Stop accepting the certificates of the old client CA",
     example: "ca finish",
     flags: directory,
   },
   probe: {
-    syntax: "server",
     summary: "Check the health of this host's member, without credentials",
     example: "probe",
     topic: "Diagnosis",

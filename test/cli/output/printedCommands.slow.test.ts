@@ -33,16 +33,17 @@ test("each command in a message or an example exists and has the flags shown", a
     const name = first + second in tree ? first + second : first;
     const row = tree[name];
     const flags = rest.match(/(?<= --)(?!help)[a-z-]+/g) ?? [];
+    const isDelegated = row !== undefined && !("flags" in row || "load" in row);
     // Otherwise, the words are part of a sentence.
-    if (!groups.has(first) || flags.length === 0 || row?.syntax === "delegated") continue;
+    if (!groups.has(first) || flags.length === 0 || isDelegated) continue;
     // `quorlet member --name` starts a server, and a template may supply the second word.
     if (first + second === "member" || (!row && rest.startsWith(" $"))) continue;
 
     assert.ok(row, text);
     const known =
-      row.syntax === "server"
-        ? flagsOfCommand(name)
-        : { ...globalFlags, ...addClientFlags("quorlet", (await row.load()).flags) };
+      "load" in row
+        ? { ...globalFlags, ...addClientFlags("quorlet", (await row.load()).flags) }
+        : flagsOfCommand(name);
     for (const flag of flags) assert.ok(flag in known, text);
     checked++;
   }
