@@ -55,12 +55,8 @@ export interface Conversion extends InPlaceOptions {
 export function convertEtcd(conversion: Conversion): Promise<void> {
   return replaceInPlace(conversion, async (staging) => {
     const file = latestDatabase(conversion.dataDir);
-    const opened = new SnapshotFile(file);
-    try {
-      await build(new EtcdDatabase(opened), { ...conversion, file, staging });
-    } finally {
-      opened.close();
-    }
+    using opened = new SnapshotFile(file);
+    await build(new EtcdDatabase(opened), { ...conversion, file, staging });
   });
 }
 
@@ -71,12 +67,8 @@ function latestDatabase(dataDir: string): string {
   const received = path.join(path.dirname(file), `${index.toString(16).padStart(16, "0")}.snap.db`);
   if (!existsSync(received)) return file;
 
-  const opened = new SnapshotFile(file);
-  try {
-    return new EtcdDatabase(opened).meta.lastEntry < index ? received : file;
-  } finally {
-    opened.close();
-  }
+  using opened = new SnapshotFile(file);
+  return new EtcdDatabase(opened).meta.lastEntry < index ? received : file;
 }
 
 interface Target extends Conversion {

@@ -73,53 +73,45 @@ export async function importEtcd(options: EtcdImport): Promise<number> {
 
 /** The flags of a cluster that has grown list only its earlier members. */
 function warnOfFewerMembers(file: string, { source, members, onWarning }: EtcdImport): void {
-  const opened = new SnapshotFile(file);
-  try {
-    const count = [...new EtcdDatabase(opened).rows("members")].length;
-    if (count <= members.length) return;
-    onWarning?.(
-      `${source} lists ${count} members, but the new cluster gets ${members.length} from this member's flags. To keep etcd's members, give each one its own etcd data directory as both --data-dir and --from-etcd`,
-    );
-  } finally {
-    opened.close();
-  }
+  using opened = new SnapshotFile(file);
+  const count = [...new EtcdDatabase(opened).rows("members")].length;
+  if (count <= members.length) return;
+  onWarning?.(
+    `${source} lists ${count} members, but the new cluster gets ${members.length} from this member's flags. To keep etcd's members, give each one its own etcd data directory as both --data-dir and --from-etcd`,
+  );
 }
 
 async function beginWithDirectory(file: string, options: EtcdImport): Promise<number> {
   const { source, dataDir, storeEngine = "auto", onProgress, onStatus, onWarning } = options;
-  const opened = new SnapshotFile(file);
+  using opened = new SnapshotFile(file);
   const folder = path.join(dataDir, replayingName);
-  try {
-    const database = new EtcdDatabase(opened);
-    await opened.checkIntegrity(onProgress);
+  const database = new EtcdDatabase(opened);
+  await opened.checkIntegrity(onProgress);
 
-    const { lastEntry, compacted, sweptRevision: swept } = database.meta;
-    const logFolder = path.join(source, "member", "wal");
-    const log = existsSync(logFolder) ? new EtcdLog(logFolder, lastEntry) : undefined;
-    const count = (log?.lastIndex ?? lastEntry) - lastEntry;
-    if (log === undefined) {
-      onWarning?.(
-        `${logFolder} is missing: if etcd crashed, its most recent writes are not imported`,
-      );
-    } else {
-      warnOfV2Keys({ snapDir: path.dirname(file), logFolder }, options);
-    }
-    if (count === 0 && swept === compacted) return await beginWithFile(file, options);
-
-    if (count > 0) {
-      onStatus?.(`replaying entries ${lastEntry + 1} to ${lastEntry + count} of ${logFolder}`);
-    }
-    // This module loads late, since only this start needs the state machine in the main thread.
-    const { replayEtcd } = await import("./replay.ts");
-    // Uncommitted entries count too, because a member that is elected would commit them.
-    const entries = log?.entries() ?? [];
-    return await withScratch(folder, async () => {
-      const replay = { database, entries, folder, storeEngine, onProgress, onWarning };
-      return beginWithFile(await replayEtcd(replay), options);
-    });
-  } finally {
-    opened.close();
+  const { lastEntry, compacted, sweptRevision: swept } = database.meta;
+  const logFolder = path.join(source, "member", "wal");
+  const log = existsSync(logFolder) ? new EtcdLog(logFolder, lastEntry) : undefined;
+  const count = (log?.lastIndex ?? lastEntry) - lastEntry;
+  if (log === undefined) {
+    onWarning?.(
+      `${logFolder} is missing: if etcd crashed, its most recent writes are not imported`,
+    );
+  } else {
+    warnOfV2Keys({ snapDir: path.dirname(file), logFolder }, options);
   }
+  if (count === 0 && swept === compacted) return await beginWithFile(file, options);
+
+  if (count > 0) {
+    onStatus?.(`replaying entries ${lastEntry + 1} to ${lastEntry + count} of ${logFolder}`);
+  }
+  // This module loads late, since only this start needs the state machine in the main thread.
+  const { replayEtcd } = await import("./replay.ts");
+  // Uncommitted entries count too, because a member that is elected would commit them.
+  const entries = log?.entries() ?? [];
+  return await withScratch(folder, async () => {
+    const replay = { database, entries, folder, storeEngine, onProgress, onWarning };
+    return beginWithFile(await replayEtcd(replay), options);
+  });
 }
 
 function warnOfV2Keys(
@@ -184,20 +176,16 @@ async function fingerprintSource(
   path: string,
   onProgress: EtcdImport["onProgress"],
 ): Promise<SourceState> {
-  const file = new SnapshotFile(path);
-  try {
-    const database = new EtcdDatabase(file);
-    await file.checkIntegrity(onProgress);
+  using file = new SnapshotFile(path);
+  const database = new EtcdDatabase(file);
+  await file.checkIntegrity(onProgress);
 
-    const rows = new EtcdRows(database, { members: [], bumpRevision: 0 });
-    let count = 0;
-    for (const _ of rows.rows()) {
-      count++;
-      // Yielding lets a signal end the process.
-      if (count % rowsPerTurn === 0) await nextTurn();
-    }
-    return { begunWith: rows.fingerprint, hasSum: file.hasSum };
-  } finally {
-    file.close();
+  const rows = new EtcdRows(database, { members: [], bumpRevision: 0 });
+  let count = 0;
+  for (const _ of rows.rows()) {
+    count++;
+    // Yielding lets a signal end the process.
+    if (count % rowsPerTurn === 0) await nextTurn();
   }
+  return { begunWith: rows.fingerprint, hasSum: file.hasSum };
 }

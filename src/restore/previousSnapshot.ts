@@ -32,18 +32,16 @@ export async function keepIfNotSuperseded(
 }
 
 function reasonToKeep(path: string, nextPath: string): string | undefined {
-  const files: SnapshotFile[] = [];
+  let isOpen = false;
   try {
-    for (const each of [path, nextPath]) files.push(new SnapshotFile(each));
-    const [previous, next] = files;
-    if (!previous?.length || next === undefined) return undefined;
+    using previous = new SnapshotFile(path);
+    isOpen = true;
+    using next = new SnapshotFile(nextPath);
+    if (previous.length === 0) return undefined;
     return findDivergence(new EtcdDatabase(previous), new EtcdDatabase(next));
   } catch (error) {
-    const isUnreadable = error instanceof BoltFileError || files.length === 0;
-    if (isUnreadable) return `${path} was not a readable snapshot`;
+    if (error instanceof BoltFileError || !isOpen) return `${path} was not a readable snapshot`;
     throw error;
-  } finally {
-    for (const file of files) file.close();
   }
 }
 

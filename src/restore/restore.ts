@@ -123,30 +123,26 @@ export interface RestoreOptions extends Omit<NewCluster, "members"> {
  */
 export async function restoreSnapshot(restoration: RestoreOptions): Promise<number> {
   const { dataDir, walDir, skipHashCheck, onProgress = () => {} } = restoration;
-  const file = new SnapshotFile(restoration.file);
-  try {
-    if (!skipHashCheck) await file.check(onProgress);
-    const database = new EtcdDatabase(file);
+  using file = new SnapshotFile(restoration.file);
+  if (!skipHashCheck) await file.check(onProgress);
+  const database = new EtcdDatabase(file);
 
-    const directories = walDir === undefined ? [dataDir] : [dataDir, walDir];
-    const newDirectories = directories.filter((directory) => !existsSync(directory));
-    await makeDirectoryDurably(dataDir);
-    const lock = await lockDirectory(dataDir);
-    try {
-      return await fill(restoration, database);
-    } catch (error) {
-      await remove(path.join(dataDir, restoringName));
-      // Another process may have filled the directory before this one got the lock.
-      const isTaken = error instanceof DataDirError && error.failure.kind === "foreign";
-      if (!isTaken) {
-        for (const directory of newDirectories) await remove(directory);
-      }
-      throw error;
-    } finally {
-      await lock.release();
+  const directories = walDir === undefined ? [dataDir] : [dataDir, walDir];
+  const newDirectories = directories.filter((directory) => !existsSync(directory));
+  await makeDirectoryDurably(dataDir);
+  const lock = await lockDirectory(dataDir);
+  try {
+    return await fill(restoration, database);
+  } catch (error) {
+    await remove(path.join(dataDir, restoringName));
+    // Another process may have filled the directory before this one got the lock.
+    const isTaken = error instanceof DataDirError && error.failure.kind === "foreign";
+    if (!isTaken) {
+      for (const directory of newDirectories) await remove(directory);
     }
+    throw error;
   } finally {
-    file.close();
+    await lock.release();
   }
 }
 

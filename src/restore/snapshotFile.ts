@@ -21,7 +21,7 @@ export class SnapshotFileError extends Error {
   override readonly name = "SnapshotFileError";
 }
 
-export class SnapshotFile implements ByteSource {
+export class SnapshotFile implements ByteSource, Disposable {
   readonly length: number;
   readonly #fd: number;
 
@@ -106,7 +106,7 @@ export class SnapshotFile implements ByteSource {
     }
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
     closeSync(this.#fd);
   }
 }

@@ -31,12 +31,8 @@ export function isSnapshot(path: string): boolean {
 
 /** The first bytes of a regular file, which identify its format. */
 export function readFileHead(path: string): Uint8Array {
-  const file = new SnapshotFile(openSync(path, "r"));
-  try {
-    return file.read(0, headBytes);
-  } finally {
-    file.close();
-  }
+  using file = new SnapshotFile(openSync(path, "r"));
+  return file.read(0, headBytes);
 }
 
 /** Iterations throw a `BoltFileError` if the file is damaged. Only one may run at a time. */
@@ -77,7 +73,7 @@ export class SnapshotKeys {
       await file.checkIntegrity();
       return keys;
     } catch (error) {
-      file?.close();
+      file?.[Symbol.dispose]();
       await lock.release();
       throw error;
     }
@@ -125,7 +121,7 @@ export class SnapshotKeys {
   }
 
   async close(): Promise<void> {
-    this.#file.close();
+    this.#file[Symbol.dispose]();
     await this.#release();
   }
 

@@ -103,7 +103,7 @@ export async function servedKeys(client: Client, revision = 0): Promise<string[]
 
 /** @returns the live keys, and the IDs of their leases that the file lacks. */
 export function readRestored(path: string): { keys: string[]; missingLeases: bigint[] } {
-  const file = new SnapshotFile(path);
+  using file = new SnapshotFile(path);
   const live = new Map<string, KeyValue>();
   const leases = new Set([0n]);
   for (const { name, rows } of new BoltFile(file).buckets()) {
@@ -116,7 +116,7 @@ export function readRestored(path: string): { keys: string[]; missingLeases: big
       else live.set(text(keyValue.key), keyValue);
     }
   }
-  file.close();
+
   const all = [...live.values()];
   const missingLeases = all.map(({ lease }) => lease).filter((id) => !leases.has(id));
   return { keys: all.map(lineOf).sort(), missingLeases };
