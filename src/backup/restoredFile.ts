@@ -1,10 +1,6 @@
-// Writes a snapshot file from an earlier snapshot and the changes after it. etcd orders its rows by
-// revision, so the changes are appended, and no key is held in memory. The leases are merged, and
-// the other buckets are copied.
-import { createHash } from "node:crypto";
-import type { FileHandle } from "node:fs/promises";
 import { LeaseId, noLease } from "../base/brand.ts";
 import { Writer } from "../protocol/proto/writer.ts";
+import { SnapshotFile } from "../restore/snapshotFile.ts";
 import { decodeEtcdLease, type EtcdLease, encodeEtcdLease } from "../state/etcdFormat/etcdLease.ts";
 import { EtcdKeyWriter } from "../state/mvcc/rows/etcdRow.ts";
 import { RowFlag } from "../state/mvcc/rows/row.ts";
@@ -81,7 +77,7 @@ export class RestoredFile {
 
   /** Writes the other buckets, the first pages and the checksum. */
   async finish(): Promise<void> {
-    const { file } = this.#transfer;
+    const { file, signal, onTransfer } = this.#transfer;
     for (const { name, rows } of this.#snapshot.buckets()) {
       const bucket = name.toString("latin1");
       if (bucket === "key") continue;
@@ -92,7 +88,12 @@ export class RestoredFile {
     const head = Buffer.concat(headPages(this.#database.finish()));
     await this.#writePages();
     await this.#writeAt(0, Buffer.concat([head], headBytes));
-    await this.#writeAt(this.#writtenBytes, await this.#checksum(file));
+
+    const checksum = await new SnapshotFile(file.fd).sha256(this.#writtenBytes, (done, total) => {
+      signal?.throwIfAborted();
+      onTransfer("computing the checksum", done, total);
+    });
+    await this.#writeAt(this.#writtenBytes, checksum);
   }
 
   *#mergeLeases(rows: Iterable<BoltEntry>): Generator<BoltEntry, void> {
@@ -161,19 +162,6 @@ export class RestoredFile {
     for (let at = 0; at < bytes.length; ) {
       const written = await this.#transfer.file.write(bytes, at, bytes.length - at, position + at);
       at += written.bytesWritten;
-    }
-  }
-
-  async #checksum(file: FileHandle): Promise<Buffer> {
-    const hash = createHash("sha256");
-    const chunk = Buffer.allocUnsafe(chunkBytes);
-    for (let at = 0; ; ) {
-      this.#transfer.signal?.throwIfAborted();
-      const { bytesRead } = await file.read(chunk, 0, chunkBytes, at);
-      if (bytesRead === 0) return hash.digest();
-      hash.update(chunk.subarray(0, bytesRead));
-      at += bytesRead;
-      this.#transfer.onTransfer("computing the checksum", at, this.#writtenBytes);
     }
   }
 }

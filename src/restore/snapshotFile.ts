@@ -88,6 +88,15 @@ export class SnapshotFile implements ByteSource, Disposable {
     }
 
     const end = this.length - sumBytes;
+    const found = await this.sha256(end, onProgress);
+    const wanted = this.read(end, sumBytes);
+    if (!equalBytes(found, wanted)) {
+      throw new SnapshotFileError(`expected sha256 ${goBytes(wanted)}, got ${goBytes(found)}`);
+    }
+  }
+
+  /** Computes the hash of the bytes before `end`. */
+  async sha256(end: number, onProgress: OnProgress): Promise<Buffer> {
     const hash = createHash("sha256");
     const chunk = Buffer.allocUnsafe(chunkBytes);
     for (let at = 0; at < end; ) {
@@ -98,12 +107,7 @@ export class SnapshotFile implements ByteSource, Disposable {
       at += bytesRead;
       onProgress(at, end);
     }
-
-    const found = hash.digest();
-    const wanted = this.read(end, sumBytes);
-    if (!equalBytes(found, wanted)) {
-      throw new SnapshotFileError(`expected sha256 ${goBytes(wanted)}, got ${goBytes(found)}`);
-    }
+    return hash.digest();
   }
 
   [Symbol.dispose](): void {
