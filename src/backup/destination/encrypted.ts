@@ -71,7 +71,7 @@ export function encrypted(inner: Destination, { file, encrypter, decrypter }: Ke
   let hasDecrypted = false;
 
   async function* encrypt(content: Chunks): AsyncGenerator<Uint8Array, void> {
-    yield* await encrypter.encrypt(toReadableStream(content));
+    yield* await encrypter.encrypt(ReadableStream.from(content));
   }
 
   async function* decrypt(name: string): AsyncGenerator<Uint8Array, void> {
@@ -82,7 +82,7 @@ export function encrypted(inner: Destination, { file, encrypter, decrypter }: Ke
     });
 
     try {
-      const content = await decrypter.decrypt(toReadableStream(source));
+      const content = await decrypter.decrypt(ReadableStream.from(source));
       hasDecrypted = true;
       yield* content;
     } catch (cause) {
@@ -119,20 +119,5 @@ export function encrypted(inner: Destination, { file, encrypter, decrypter }: Ke
   return withMethods(inner, {
     create: (name, content) => inner.create(name, encrypt(content)),
     read,
-  });
-}
-
-function toReadableStream(chunks: Chunks): ReadableStream<Uint8Array> {
-  const iterator =
-    Symbol.asyncIterator in chunks ? chunks[Symbol.asyncIterator]() : chunks[Symbol.iterator]();
-  return new ReadableStream({
-    async pull(controller) {
-      const { done, value } = await iterator.next();
-      if (done) controller.close();
-      else controller.enqueue(value);
-    },
-    async cancel() {
-      await iterator.return?.();
-    },
   });
 }
