@@ -1,6 +1,7 @@
 // Looks up the TTLs of leases. A watch event has only the ID of its lease, and a short lease may be
 // gone when its segment is stored, so each lookup starts when the event arrives.
 import type { LeaseId } from "../base/brand.ts";
+import { Fifo } from "../base/collections/fifo.ts";
 import { EtcdError } from "../base/errors.ts";
 import type { Segment } from "./segment.ts";
 import type { Source } from "./source.ts";
@@ -12,9 +13,8 @@ export class LeaseTtls {
   readonly #source: Pick<Source, "leaseTtl">;
   /** The TTL of each lease in seconds, or undefined until the cluster has responded. */
   readonly #ttls = new Map<LeaseId, number | undefined>();
-  readonly #queue: LeaseId[] = [];
+  readonly #queue = new Fifo<LeaseId>();
   readonly #workers = new Set<Promise<void>>();
-  #nextIndex = 0;
 
   constructor(source: Pick<Source, "leaseTtl">) {
     this.#source = source;
@@ -48,23 +48,15 @@ export class LeaseTtls {
 
   async #work(onIdle: () => void): Promise<void> {
     try {
-      for (let id = this.#take(); id !== undefined; id = this.#take()) {
+      for (let id = this.#queue.shift(); id !== undefined; id = this.#queue.shift()) {
         this.#ttls.set(id, await this.#source.leaseTtl(id));
       }
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
       // The cluster may be lost. Storing the segment must not wait for a timeout per lease.
-      this.#nextIndex = this.#queue.length;
+      this.#queue.clear();
     } finally {
       onIdle();
     }
-  }
-
-  #take(): LeaseId | undefined {
-    if (this.#nextIndex >= this.#queue.length) return undefined;
-
-    const id = this.#queue[this.#nextIndex];
-    this.#nextIndex++;
-    return id;
   }
 }
