@@ -27,7 +27,7 @@ import type { Head } from "./source.ts";
 const takeoverDelayMs = 2_000;
 /** The time that a writer usually needs at most to store a manifest. */
 const uploadMs = 1_000;
-/** The default flush interval. Release 0.4 has no idle interval, and writes at each flush. */
+/** The default flush interval. */
 const usualFlushIntervalMs = 5_000;
 
 /** What does not change while a process waits. */
@@ -319,18 +319,13 @@ function isWriterGone(state: TakeoverState, seen: ClusterObservation, nowMs: num
   const { manifest, seenMs, ageMs } = requireBackup(state);
   const writer = writerOf(manifest);
   const isOwn = manifest.writerId === self.written?.writerId;
-  if (isOwn || writer?.isStopped || seen.hasWriterExited) return true;
+  // A manifest without a writer was stored by release 0.4, which no longer runs.
+  if (isOwn || writer === undefined || writer.isStopped || seen.hasWriterExited) return true;
 
   const silenceMs = nowMs - seenMs;
   const delayMs = takeoverDelayMs * (0.75 + self.jitter / 2);
   const flushTimeoutMs = self.flushIntervalMs + delayMs;
   const isDiverged = standing.name === "diverged";
-
-  // Release 0.4 does not describe itself in the manifest.
-  if (writer === undefined) {
-    if (isDiverged) return silenceMs >= Math.max(flushTimeoutMs, 2 * usualFlushIntervalMs);
-    return self.written === undefined || silenceMs >= flushTimeoutMs;
-  }
 
   if (standing.name === "behind" && state.writer === "peer") {
     if (Math.min(silenceMs, nowMs - standing.sinceMs) >= flushTimeoutMs) return true;

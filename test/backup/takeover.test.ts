@@ -216,11 +216,7 @@ const newProcess: Record<string, readonly Round[]> = {
     [66, {}, "diverged"],
     [67, {}, holds],
   ],
-  "with another history waits for two flushes of release 0.4": [
-    [0, { gap: restored, isRelease04: true }, "diverged"],
-    [9, {}, "diverged"],
-    [10, {}, holds],
-  ],
+  "with another history takes over from release 0.4 at once": [[0, { gap: restored, isRelease04: true }, holds]],
   "stays in a conflict after the other writer has stopped": [
     ...inConflict,
     [999, { isStopped: true }, "conflict"],
