@@ -2,6 +2,7 @@
 import { readFileSync, readlinkSync } from "node:fs";
 import { hostname } from "node:os";
 import { pause } from "../client/connection/retry.ts";
+import { processExists } from "../storage/directory/dataDirLock.ts";
 
 export interface Clocks {
   /** Milliseconds since 1970. It can be wrong, and can step in both directions. */
@@ -45,11 +46,3 @@ export const systemRuntime = (): Runtime => ({
 
 export const sharesScope = ({ scope }: Clocks, other: Pick<Clocks, "scope">): boolean =>
   scope !== "" && scope === other.scope;
-
-function processExists(pid: number): boolean {
-  try {
-    return process.kill(pid, 0);
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code !== "ESRCH";
-  }
-}

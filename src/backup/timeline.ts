@@ -5,8 +5,10 @@
 // downtime. Otherwise only its wall clock shows the downtime, which then becomes `unmeasuredMs` and
 // is not included in ages. A clock that is behind the last recorded time counts as a step, and so
 // does one that is ahead of a manifest which a standby saw appear.
+
+import { maxOf } from "../base/collections/extremes.ts";
 import { type Clocks, sharesScope } from "./clocks.ts";
-import { type ClockSpan, type Manifest, spansOf, writerOf } from "./format.ts";
+import { type ClockSpan, endTimeOf, type Manifest, spansOf, writerOf } from "./format.ts";
 
 /** A smaller difference between the two clocks is not a step. */
 const stepMsMin = 500;
@@ -120,10 +122,5 @@ export class Timeline {
   }
 }
 
-function lastRecordedMs({ periods }: Manifest): number {
-  return periods.reduce(
-    (lastMs, { end, snapshots }) =>
-      Math.max(lastMs, end.receivedMs, end.confirmedMs, snapshots.at(-1)?.timeMs ?? 0),
-    0,
-  );
-}
+const lastRecordedMs = ({ periods }: Manifest): number =>
+  maxOf([0, ...periods.map((period) => Math.max(period.end.receivedMs, endTimeOf(period)))]);

@@ -6,7 +6,8 @@ import { createReadStream } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
 import { assert } from "../../base/assert.ts";
-import { isError } from "../../base/builtins.ts";
+import { errorCode } from "../../base/builtins.ts";
+import { isSystemError } from "../../base/fileError.ts";
 import {
   makeDirectoryDurably,
   syncDirectoryAsync,
@@ -35,10 +36,8 @@ const configurationCodes = ["EACCES", "EPERM", "EROFS", "ENOTDIR", "EEXIST", "EN
 /** How file systems without hard links, such as exFAT and some network mounts, reject one. */
 const noLinkCodes = ["EPERM", "ENOTSUP", "ENOSYS", "EISDIR"];
 
-const codeOf = (error: unknown): string => (error as NodeJS.ErrnoException | undefined)?.code ?? "";
-
 function ignoreMissing(error: unknown): undefined {
-  if (codeOf(error) !== "ENOENT") throw error;
+  if (errorCode(error) !== "ENOENT") throw error;
   return undefined;
 }
 
@@ -94,7 +93,7 @@ export class DirectoryDestination implements Destination {
       const highWaterMark = Math.min((await fs.stat(file)).size + 1, readChunkBytes);
       yield* createReadStream(file, { highWaterMark });
     } catch (error) {
-      if (codeOf(error) !== "ENOENT") throw this.#wrapError(`read ${name} from`, error);
+      if (errorCode(error) !== "ENOENT") throw this.#wrapError(`read ${name} from`, error);
       throw new DestinationError("missing", `${name} is missing from ${this.location}`);
     }
   }
@@ -126,7 +125,7 @@ export class DirectoryDestination implements Destination {
     const directory = path.join(this.location, partialName);
     // Parents are not created, since a removed or unmounted destination must not reappear empty.
     await fs.mkdir(directory, { mode: 0o700 }).catch((error: unknown) => {
-      if (codeOf(error) !== "EEXIST") throw error;
+      if (errorCode(error) !== "EEXIST") throw error;
     });
 
     for (const name of (await fs.readdir(directory)).filter((name) => partialFile.test(name))) {
@@ -151,8 +150,10 @@ export class DirectoryDestination implements Destination {
   }
 
   #wrapError(action: string, cause: unknown): unknown {
-    if (!(isError(cause) && "syscall" in cause)) return cause;
-    const kind = configurationCodes.includes(codeOf(cause)) ? "configuration" : "unavailable";
+    if (!isSystemError(cause)) return cause;
+    const kind = configurationCodes.includes(`${errorCode(cause)}`)
+      ? "configuration"
+      : "unavailable";
     const message = `cannot ${action} ${this.location}: ${cause.message}`;
     return new DestinationError(kind, message, { cause });
   }
@@ -164,9 +165,9 @@ async function publish(partial: string, file: string): Promise<boolean> {
     await fs.link(partial, file);
     return true;
   } catch (error) {
-    if (codeOf(error) === "EEXIST") return false;
-    if (!noLinkCodes.includes(codeOf(error))) throw error;
-    const message = `${path.dirname(file)} must be on a file system with hard links, which keep two writers from replacing each other's files (${codeOf(error)})`;
+    if (errorCode(error) === "EEXIST") return false;
+    if (!noLinkCodes.includes(`${errorCode(error)}`)) throw error;
+    const message = `${path.dirname(file)} must be on a file system with hard links, which keep two writers from replacing each other's files (${errorCode(error)})`;
     throw new DestinationError("configuration", message, { cause: error });
   }
 }

@@ -287,9 +287,12 @@ async function isHeld(file: string): Promise<boolean> {
     if (actualStart !== "" && actualStart !== recordedStart) return false;
   }
 
+  return processExists(pid);
+}
+
+export function processExists(pid: number): boolean {
   try {
-    process.kill(pid, 0);
-    return true;
+    return process.kill(pid, 0);
   } catch (error) {
     // EPERM: the process exists and belongs to another user.
     return errorCode(error) === "EPERM";
