@@ -1,6 +1,7 @@
 // The clocks, pauses and randomness of a backup process, and what identifies it on its host.
 import { readFileSync, readlinkSync } from "node:fs";
 import { hostname } from "node:os";
+import { attempt } from "../base/attempt.ts";
 import { pause } from "../client/connection/retry.ts";
 import { processExists } from "../storage/directory/dataDirLock.ts";
 
@@ -25,18 +26,14 @@ export interface Runtime extends Clocks {
 }
 
 function linuxScope(): string {
-  try {
-    const bootId = readFileSync("/proc/sys/kernel/random/boot_id", "latin1").trim();
-    return `${bootId} ${readlinkSync("/proc/self/ns/pid")}`;
-  } catch {
-    return "";
-  }
+  const bootId = readFileSync("/proc/sys/kernel/random/boot_id", "latin1").trim();
+  return `${bootId} ${readlinkSync("/proc/self/ns/pid")}`;
 }
 
 export const systemRuntime = (): Runtime => ({
   wallMs: () => Date.now(),
   uptimeMs: () => Number(process.hrtime.bigint() / 1_000n) / 1_000,
-  scope: linuxScope(),
+  scope: attempt(linuxScope) ?? "",
   host: hostname(),
   pid: process.pid,
   pause,

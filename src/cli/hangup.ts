@@ -2,6 +2,7 @@
 // runs, so nohup is recognized by the standard streams that it leaves. A command whose output goes
 // to the pipes of a task runner must end with that runner.
 import { fstatSync, readSync, statSync } from "node:fs";
+import { attempt } from "../base/attempt.ts";
 
 /** This must be called at startup, since a closed terminal is no longer recognized as one. */
 export function ignoresHangup(): boolean {
@@ -43,15 +44,8 @@ function isNull(descriptor: number): boolean {
 }
 
 /** GNU nohup replaces a terminal's input with a write-only /dev/null, also in a pipeline. */
-function hasNohupInput(): boolean {
-  if (!isNull(0)) return false;
-  try {
-    readSync(0, new Uint8Array(1));
-    return false;
-  } catch {
-    return true;
-  }
-}
+const hasNohupInput = (): boolean =>
+  isNull(0) && attempt(() => readSync(0, new Uint8Array(1))) === undefined;
 
 /** The signals that request the end of a command. */
 export const stopSignals = (): readonly NodeJS.Signals[] =>

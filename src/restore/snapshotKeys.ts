@@ -1,5 +1,6 @@
 // Reads the keys of a snapshot of Quorlet or etcd without restoring it.
 import { openSync, statSync } from "node:fs";
+import { attempt } from "../base/attempt.ts";
 import { emptyBytes } from "../base/bytes.ts";
 import { decodeKeyValue } from "../protocol/proto/keyValue.ts";
 import type { KeyValue } from "../protocol/proto/kv.ts";
@@ -21,13 +22,8 @@ export interface SnapshotChange {
 }
 
 /** Returns false for an unreadable file, and for a pipe, whose contents a read would consume. */
-export function isSnapshot(path: string): boolean {
-  try {
-    return statSync(path).isFile() && startsLikeBoltFile(readFileHead(path));
-  } catch {
-    return false;
-  }
-}
+export const isSnapshot = (path: string): boolean =>
+  attempt(() => statSync(path).isFile() && startsLikeBoltFile(readFileHead(path))) ?? false;
 
 /** The first bytes of a regular file, which identify its format. */
 export function readFileHead(path: string): Uint8Array {

@@ -2,6 +2,7 @@
 // every value. A syntax tree takes 40 times the size of its text, so the entries are taken from the
 // parser in batches.
 import type { CST, Scalar } from "yaml";
+import { attempt } from "../../base/attempt.ts";
 import { type FilePair, parseFilePair } from "../../client/kv/transfer.ts";
 import { describe } from "../../client/numbers.ts";
 import { loadYaml } from "../../server/libraries.ts";
@@ -50,13 +51,10 @@ export function* mapPairs(text: string): Generator<FilePair, void> {
 }
 
 /** @returns undefined for an invalid entry, which the YAML parser reports with its line. */
-function jsonPair([, key = "", quoted, plain]: RegExpExecArray): FilePair | undefined {
-  try {
-    return parseFilePair({ key: JSON.parse(key), value: quoted ? JSON.parse(quoted) : plain });
-  } catch {
-    return undefined;
-  }
-}
+const jsonPair = ([, key = "", quoted, plain]: RegExpExecArray): FilePair | undefined =>
+  attempt(() =>
+    parseFilePair({ key: JSON.parse(key), value: quoted ? JSON.parse(quoted) : plain }),
+  );
 
 function* yamlPairs(text: string): Generator<FilePair, void> {
   const { Composer, isAlias, isMap, isNode, isScalar } = loadYaml();
