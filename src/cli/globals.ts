@@ -85,7 +85,7 @@ export const toEtcdctlVariable = (flag: string): string =>
  */
 export function parseGlobals(
   given: ReadonlyMap<string, string>,
-  environment: Readonly<Record<string, string | undefined>>,
+  environment: NodeJS.ProcessEnv,
   { isStrict }: { readonly isStrict: boolean },
 ): Globals {
   const all = new Map(given);
@@ -116,7 +116,7 @@ export function parseGlobals(
 /** @throws {Failure} */
 export function parseProxyFlag(
   text: string,
-  environment: Readonly<Record<string, string | undefined>>,
+  environment: NodeJS.ProcessEnv,
 ): ProxyRules | undefined {
   try {
     return parseProxyOption(text, "--http-proxy", environment);

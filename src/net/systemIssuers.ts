@@ -16,31 +16,29 @@ const systemFiles = [
 /** All files in all of these folders are read, too. */
 const systemFolders = ["/etc/ssl/certs", "/etc/pki/tls/certs"];
 
-type Environment = Readonly<Record<string, string | undefined>>;
-
 /**
  * The system's trusted issuers. SSL_CERT_FILE and SSL_CERT_DIR replace the usual places;
  * NODE_EXTRA_CA_CERTS adds a file. Unreadable files are skipped.
  * @returns an empty list on systems that keep theirs elsewhere.
  */
-export const issuersOfSystem = (environment: Environment): readonly X509Certificate[] =>
+export const issuersOfSystem = (environment: NodeJS.ProcessEnv): readonly X509Certificate[] =>
   unparsedIssuers(environment).flatMap((der) => attempt(() => new X509Certificate(der)) ?? []);
 
 /**
  * The same issuers in PEM, for a TLS context. They are not parsed, which is slow, since the context
  * skips invalid ones itself.
  */
-export const systemIssuerTexts = (environment: Environment): string[] =>
+export const systemIssuerTexts = (environment: NodeJS.ProcessEnv): string[] =>
   unparsedIssuers(environment).map((der) => formatPem("CERTIFICATE", der));
 
 /** Windows keeps its list in no file, and a slim container image has none. */
-export function lacksSystemIssuers(environment: Environment, files = systemFiles): boolean {
+export function lacksSystemIssuers(environment: NodeJS.ProcessEnv, files = systemFiles): boolean {
   if (environment.SSL_CERT_FILE) return false;
   if (process.platform === "win32") return true;
   return !environment.SSL_CERT_DIR && !files.some((file) => existsSync(file));
 }
 
-function unparsedIssuers(environment: Environment): readonly Buffer[] {
+function unparsedIssuers(environment: NodeJS.ProcessEnv): readonly Buffer[] {
   const { SSL_CERT_FILE: file, SSL_CERT_DIR: folders, NODE_EXTRA_CA_CERTS: extra } = environment;
   const found = new Map<string, Buffer>();
   const add = (path: string): boolean => {

@@ -4,7 +4,7 @@ import { type Destination, DestinationError } from "./destination.ts";
 import { DirectoryDestination } from "./directory.ts";
 import { plain } from "./plain.ts";
 import { checkRights } from "./rights.ts";
-import { type Environment, parseS3Settings } from "./s3Settings.ts";
+import { parseS3Settings } from "./s3Settings.ts";
 
 export interface DestinationOptions {
   /**
@@ -14,7 +14,7 @@ export interface DestinationOptions {
   /** A file from `age-keygen`, with which all objects are encrypted. */
   readonly keyFile?: string | undefined;
   /** The variables that configure S3. Without keys in them, the SDK reads those of the process. */
-  readonly environment?: Environment;
+  readonly environment?: NodeJS.ProcessEnv;
   /** Replaces the proxy that the variables name. Default: that of the server. */
   readonly proxy?: ProxyRules | undefined;
   /**

@@ -4,8 +4,6 @@ import { errorMessage } from "../../base/builtins.ts";
 import { type ProxyRules, proxyVariables } from "../../net/proxyRules.ts";
 import { DestinationError } from "./destination.ts";
 
-export type Environment = Readonly<Record<string, string | undefined>>;
-
 export interface S3Keys {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
@@ -39,7 +37,7 @@ const invalid = (message: string): DestinationError =>
   new DestinationError("configuration", message);
 
 /** @throws {DestinationError} */
-export function parseS3Settings(location: string, environment: Environment): S3Settings {
+export function parseS3Settings(location: string, environment: NodeJS.ProcessEnv): S3Settings {
   const [, bucket, path = ""] = /^s3:\/\/([a-z0-9][\w.-]*)(?:\/(.*))?$/i.exec(location) ?? [];
   const segments = path.split("/").filter((segment) => segment !== "");
   if (bucket === undefined || segments.some((segment) => /^\.\.?$/.test(segment))) {

@@ -4,7 +4,6 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { shellWord } from "../../base/text/shellWord.ts";
 import { pkiName } from "../../storage/directory/dataDir.ts";
-import type { CommandIo } from "../environment.ts";
 import { serviceDataDir } from "./target.ts";
 
 /**
@@ -19,7 +18,7 @@ const thisHost = /^(https?:\/\/)?(127\.[\d.]+|localhost|\[::1\])?:/;
  */
 export function dataDirHint(
   failures: ReadonlyMap<string, string>,
-  environment: CommandIo["environment"],
+  environment: NodeJS.ProcessEnv,
 ): string | undefined {
   const needsTls = [...failures.values()].some((reason) => tlsError.test(reason));
   const isLocal = [...failures.keys()].every((endpoint) => thisHost.test(endpoint));

@@ -1,5 +1,3 @@
-// Suggests --endpoints after the default endpoint has refused a client command.
-import type { CommandIo } from "../environment.ts";
 import { globalFlags } from "../globals.ts";
 
 /**
@@ -8,7 +6,7 @@ import { globalFlags } from "../globals.ts";
  */
 export function endpointsHint(
   failures: ReadonlyMap<string, string>,
-  environment: CommandIo["environment"],
+  environment: NodeJS.ProcessEnv,
 ): string | undefined {
   const { fallback } = globalFlags.endpoints;
   const isRefused = failures.get(fallback)?.includes("ECONNREFUSED");

@@ -3,7 +3,6 @@ import { existsSync } from "node:fs";
 import { badArguments } from "../../admin/failure.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
 import { directoryFlags } from "../../client/credentialDirectory.ts";
-import type { CommandIo } from "../environment.ts";
 import { globalFlags, toEtcdctlVariable } from "../globals.ts";
 
 type GivenFlags = ReadonlyMap<string, string>;
@@ -51,7 +50,7 @@ export function withCredentials(given: GivenFlags): GivenFlags {
  */
 export async function findHostMember(
   given: GivenFlags,
-  environment: CommandIo["environment"],
+  environment: NodeJS.ProcessEnv,
 ): Promise<string | undefined> {
   if (namesTarget(given) || environment.QUORLET_NO_HOST_MEMBER) return undefined;
   const dataDir = environment.ETCD_DATA_DIR || serviceDataDir;

@@ -68,7 +68,7 @@ export async function readTlsFiles(
  */
 export async function withIssuers(
   tls: TlsOptions,
-  environment: Readonly<Record<string, string | undefined>>,
+  environment: NodeJS.ProcessEnv,
 ): Promise<TlsOptions> {
   if (tls.ca !== undefined || tls.rejectUnauthorized === false) return tls;
   const { issuersOfSystem } = await import("../../net/systemIssuers.ts");

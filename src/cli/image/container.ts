@@ -1,8 +1,6 @@
 // Recognizes a container of Quorlet's image, and finds its volumes.
 import { readFileSync } from "node:fs";
 
-type Environment = Readonly<Record<string, string | undefined>>;
-
 export interface Mount {
   readonly path: string;
   readonly isWritable: boolean;
@@ -18,7 +16,8 @@ export interface Container {
   readonly mounts: readonly Mount[];
 }
 
-export const isImage = (environment: Environment): boolean => environment.QUORLET_IMAGE === "1";
+export const isImage = (environment: NodeJS.ProcessEnv): boolean =>
+  environment.QUORLET_IMAGE === "1";
 
 export const thisContainer = (): Container => ({
   root: "/",

@@ -5,17 +5,16 @@ import type { CommandText } from "../../admin/text/commandText.ts";
 import { assert } from "../../base/assert.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
 import { withoutLogin } from "../../net/proxyRules.ts";
-import type { CommandIo } from "../environment.ts";
 import type { ParsedLine } from "../flags/clientSyntax.ts";
 
 /** The command that the user must type: npm does not add it to the shell's path. */
-export const ownName = (environment: CommandIo["environment"]): string =>
+export const ownName = (environment: NodeJS.ProcessEnv): string =>
   environment.npm_command === undefined ? "quorlet" : "npx quorlet";
 
 export function createCommandFormatter(
   commands: Readonly<Record<string, unknown>>,
   line: ParsedLine,
-  environment: CommandIo["environment"],
+  environment: NodeJS.ProcessEnv,
 ): CommandText {
   return (name, ...args) => {
     assert(name in commands, `there is no command ${name}`);

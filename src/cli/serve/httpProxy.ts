@@ -2,11 +2,11 @@
 import { errorMessage } from "../../base/builtins.ts";
 import { type ProxyRules, parseProxyOption } from "../../net/proxyRules.ts";
 import { usageError } from "../flags/serverSyntax.ts";
-import type { SettingSources, Settings } from "./settings.ts";
+import type { Settings } from "./settings.ts";
 
 export function readHttpProxy(
   settings: Settings,
-  environment: SettingSources["environment"],
+  environment: NodeJS.ProcessEnv,
 ): ProxyRules | undefined {
   const source = settings.sourceOf("http-proxy");
   try {

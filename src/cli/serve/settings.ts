@@ -22,7 +22,7 @@ import { type FlagChoices, fileOnlySettings, serverFlags } from "./flags.ts";
 export interface SettingSources {
   /** Arguments after the command. */
   readonly args: readonly string[];
-  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly environment: NodeJS.ProcessEnv;
   /** @throws if the file does not exist. */
   readonly readFile: (path: string) => Uint8Array;
   /** Whether the directory contains the data of a member. By default, none does. */
@@ -294,7 +294,7 @@ interface Variable {
 }
 
 /** Variables that start with ETCD_ and have a value, or whose lack of one causes a warning. */
-function findEtcdVariables(environment: SettingSources["environment"]): readonly Variable[] {
+function findEtcdVariables(environment: NodeJS.ProcessEnv): readonly Variable[] {
   return Object.entries(environment).flatMap(([name, text = ""]) =>
     variablePattern.test(name) && (text !== "" || name.includes("_CERT_ALLOWED_"))
       ? [{ name, text, flag: flagOfVariable(name) }]

@@ -6,7 +6,7 @@ import { buffer } from "node:stream/consumers";
 import { after } from "node:test";
 import { S3Destination } from "../../../src/backup/destination/s3.ts";
 import type { S3Options } from "../../../src/backup/destination/s3Bucket.ts";
-import { type Environment, parseS3Settings } from "../../../src/backup/destination/s3Settings.ts";
+import { parseS3Settings } from "../../../src/backup/destination/s3Settings.ts";
 
 // Also when a test file runs without the test runner.
 process.env.AWS_EC2_METADATA_DISABLED = "true";
@@ -38,7 +38,7 @@ export async function listen(server: Server): Promise<number> {
 }
 
 export interface OpenOptions extends Partial<S3Options> {
-  readonly variables?: Environment;
+  readonly variables?: NodeJS.ProcessEnv;
   readonly idleTimeoutMs?: number;
 }
 
