@@ -1,8 +1,9 @@
 // Loads the printer for the selected output format, and no other.
 import { badFeature } from "../../admin/failure.ts";
+import { stringToBytes } from "../../admin/text/byteStrings.ts";
+import { joinBytes } from "../../base/bytes.ts";
 import type { JsonStyle } from "./json.ts";
-import type { Format, Report } from "./report.ts";
-import { printSimple } from "./simple.ts";
+import type { Format, Line, Report } from "./report.ts";
 
 /** @returns undefined if the report does not support the format. */
 export type Printer = (report: Report) => string | Uint8Array | undefined;
@@ -13,13 +14,13 @@ export async function printerFor(
 ): Promise<Printer> {
   switch (format) {
     case "simple":
-      return printSimple;
+      return ({ simple }) => simple && printLines(simple());
     case "json": {
       const { printJson } = await import("./jsonPrinter.ts");
       return (report) => printJson(report, { hasGoNames });
     }
     case "fields":
-      return (await import("./fields.ts")).printFields;
+      return ({ fields }) => fields && printLines(fields());
     case "table": {
       const { printTable } = await import("./table.ts");
       return (report) => printTable(report, isAscii);
@@ -28,6 +29,14 @@ export async function printerFor(
       return ({ encoded }) => encoded?.bytes;
   }
 }
+
+const lineEnd = stringToBytes("\n");
+
+/** Writes keys and values as unchanged bytes. */
+const printLines = (lines: readonly Line[]): Uint8Array =>
+  joinBytes(
+    lines.flatMap((line) => [typeof line === "string" ? stringToBytes(line) : line, lineEnd]),
+  );
 
 export const unsupported = (format: Format): Error =>
   badFeature(`${format} not supported as output format`);
