@@ -13,8 +13,7 @@ import {
 } from "../protocol/proto/configCodec.ts";
 import type { Malformed } from "../protocol/proto/reader.ts";
 import { Writer } from "../protocol/proto/writer.ts";
-import { advertisedUrls } from "./connection/advertisedUrls.ts";
-import { callMethod } from "./connection/callMethod.ts";
+import { advertisedUrls, fetchMemberList } from "./connection/callMethod.ts";
 import type { ClusterConnection } from "./connection/clusterConnection.ts";
 import { ExitCode, Failure } from "./failure.ts";
 
@@ -79,7 +78,7 @@ export interface MemberConfig {
 }
 
 export async function surveyConfig(cluster: ClusterConnection): Promise<readonly MemberConfig[]> {
-  const { message } = await callMethod(cluster, "/etcdserverpb.Cluster/MemberList");
+  const message = await fetchMemberList(cluster);
   const members = message.parts("members");
 
   // The given endpoints may be reachable from here when the advertised ones are not.

@@ -34,6 +34,16 @@ export async function callMethod(
   return { message: Message.decode(encoded.type, bytes), encoded };
 }
 
+export const fetchMemberList = async (
+  cluster: ClusterConnection,
+  { linearizable = false } = {},
+): Promise<Message> =>
+  (await callMethod(cluster, "/etcdserverpb.Cluster/MemberList", { linearizable })).message;
+
+/** The client URLs in a response to MemberList. */
+export const advertisedUrls = (cluster: ClusterConnection, list: Message): readonly string[] =>
+  list.parts("members").flatMap((member) => cluster.usableUrls(member.texts("clientURLs")));
+
 export const alarmName = (alarm: Message): string =>
   ["NONE", "NOSPACE", "CORRUPT"][alarm.number("alarm")] ?? "UNKNOWN";
 

@@ -9,7 +9,7 @@ import { parseEndpoint } from "../../net/endpoint.ts";
 import { differ } from "../../protocol/clusterIds.ts";
 import type { Message } from "../../protocol/proto/message.ts";
 import { Failure } from "../failure.ts";
-import { callMethod, headerOf } from "./callMethod.ts";
+import { fetchMemberList, headerOf } from "./callMethod.ts";
 import type { ClusterConnection } from "./clusterConnection.ts";
 import { identify } from "./clusterIdentity.ts";
 
@@ -28,8 +28,7 @@ export class MemberEndpoints {
   /** @throws {EtcdError | Failure} without a quorum. */
   async list(): Promise<readonly string[]> {
     const cluster = this.#cluster;
-    const path = "/etcdserverpb.Cluster/MemberList";
-    const { message } = await callMethod(cluster, path, { linearizable: true });
+    const message = await fetchMemberList(cluster, { linearizable: true });
     const members = message.parts("members");
 
     const clusterId = headerOf(message).clusterId.toString(16);

@@ -7,9 +7,7 @@ import { differ } from "../../protocol/clusterIds.ts";
 import { decodeStatusResponse } from "../../protocol/proto/maintenanceCodec.ts";
 import type { Message } from "../../protocol/proto/message.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
-import { advertisedUrls } from "../connection/advertisedUrls.ts";
-import { callMethod, headerOf } from "../connection/callMethod.ts";
-import type { ClusterConnection } from "../connection/clusterConnection.ts";
+import { advertisedUrls, callMethod, fetchMemberList, headerOf } from "../connection/callMethod.ts";
 import type { Page } from "../connection/page.ts";
 import { Failure } from "../failure.ts";
 import { type MetricValues, metricValues } from "../metrics/metricValues.ts";
@@ -153,9 +151,6 @@ function dropForeignLoopbackUrls(list: Message, samples: Samples, inquiry: Inqui
     }
   }
 }
-
-const fetchMemberList = async (cluster: ClusterConnection): Promise<Message> =>
-  (await callMethod(cluster, "/etcdserverpb.Cluster/MemberList")).message;
 
 async function fetchSample(inquiry: Inquiry, url: string): Promise<Sample | Failure> {
   const request = inquiry.at(url, (one) => callMethod(one, "/etcdserverpb.Maintenance/Status"));

@@ -1,7 +1,6 @@
 // Lists the endpoints for commands that call members one by one: the given ones, or all members.
 
-import { advertisedUrls } from "../../admin/connection/advertisedUrls.ts";
-import { callMethod } from "../../admin/connection/callMethod.ts";
+import { advertisedUrls, fetchMemberList } from "../../admin/connection/callMethod.ts";
 import type { ClusterConnection } from "../../admin/connection/clusterConnection.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 
@@ -16,9 +15,7 @@ export async function listCheckedEndpoints(
 ): Promise<readonly string[]> {
   if (!isAll) return cluster.endpoints;
 
-  const path = "/etcdserverpb.Cluster/MemberList";
-  const { message } = await callMethod(cluster, path, { linearizable: true });
-  return advertisedUrls(cluster, message);
+  return advertisedUrls(cluster, await fetchMemberList(cluster, { linearizable: true }));
 }
 
 /** Lists addresses that reach the members from here, which may include a port forward. */

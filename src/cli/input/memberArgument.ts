@@ -1,6 +1,6 @@
 // Resolves an argument that names a member.
 
-import { callMethod } from "../../admin/connection/callMethod.ts";
+import { fetchMemberList } from "../../admin/connection/callMethod.ts";
 import { badArguments, type Failure } from "../../admin/failure.ts";
 import { hexId, parseHexId, quoted } from "../../admin/text/goText.ts";
 import { escapeControls } from "../../base/text/controlCharacters.ts";
@@ -20,8 +20,8 @@ export async function resolveMember(
 ): Promise<bigint> {
   if (call.tool !== "quorlet" || completeId.test(text)) return parseHexId(text, invalid);
 
-  const { message } = await callMethod(await call.cluster(), "/etcdserverpb.Cluster/MemberList");
-  const members = message
+  const list = await fetchMemberList(await call.cluster());
+  const members = list
     .parts("members")
     .map((one) => ({ id: one.id("ID"), name: one.text("name") }));
   return selectMember(members, text);
