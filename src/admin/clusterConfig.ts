@@ -54,15 +54,14 @@ export const listConfig = async (
 export const listQuotas = async (cluster: ClusterConnection): Promise<QuotaList> =>
   parsed(quotaResponse.decode(await list(cluster, quotaPaths.list, false)));
 
-/** Reads from one endpoint. @returns undefined if it is unreachable or rejects the request. */
-async function readAt<T>(
+/** @returns undefined if the endpoint is unreachable or rejects the request. */
+async function listConfigAt(
   cluster: ClusterConnection,
   url: string,
-  read: (member: ClusterConnection) => Promise<T>,
-): Promise<T | undefined> {
+): Promise<ConfigList | undefined> {
   const member = cluster.at(url);
   try {
-    return await read(member);
+    return await listConfig(member, true);
   } catch (error) {
     if (error instanceof EtcdError || error instanceof Failure) return undefined;
     throw error;
@@ -83,9 +82,7 @@ export async function surveyConfig(cluster: ClusterConnection): Promise<readonly
 
   // The given endpoints may be reachable from here when the advertised ones are not.
   const urls = new Set([...cluster.endpoints, ...advertisedUrls(cluster, message)]);
-  const configs = await Promise.all(
-    [...urls].map((url) => readAt(cluster, url, (member) => listConfig(member, true))),
-  );
+  const configs = await Promise.all([...urls].map((url) => listConfigAt(cluster, url)));
 
   return members
     .map((member) => ({

@@ -1,7 +1,7 @@
 // Finds the problems that only comparing members reveals: different settings, and running copies.
 
 import { settingTable } from "../../protocol/config/settings.ts";
-import type { MemberState, Status } from "./memberState.ts";
+import type { MemberState } from "./memberState.ts";
 import { see } from "./runbooks.ts";
 
 export type Problem = { readonly problem: string; readonly remedy: string };
@@ -10,7 +10,7 @@ export type Problem = { readonly problem: string; readonly remedy: string };
 export function* settingProblems(members: readonly MemberState[]): Generator<Problem> {
   const flags = new Set(members.flatMap(({ status }) => Object.keys(status?.settings ?? {})));
   for (const flag of flags) {
-    const values = differences(members, ({ settings }) => settings?.[flag]);
+    const values = differences(members, flag);
     if (values === undefined) continue;
 
     const [setting] =
@@ -25,14 +25,11 @@ export function* settingProblems(members: readonly MemberState[]): Generator<Pro
   }
 }
 
-/** Lists each value with the members that report it; undefined if they agree. */
-function differences(
-  members: readonly MemberState[],
-  select: (status: Status) => string | undefined,
-): string | undefined {
+/** Lists each value of a flag with the members that report it; undefined if they agree. */
+function differences(members: readonly MemberState[], flag: string): string | undefined {
   const namesByValue = new Map<string, string[]>();
   for (const { name, status } of members) {
-    const value = status && select(status);
+    const value = status?.settings?.[flag];
     if (value !== undefined) namesByValue.set(value, [...(namesByValue.get(value) ?? []), name]);
   }
 
