@@ -17,9 +17,7 @@ import {
 import { labelValue } from "../metrics/metricValues.ts";
 import type { CommandText } from "../text/commandText.ts";
 import type { Problem } from "./comparison.ts";
-import type { Agreement, MemberState } from "./memberState.ts";
-
-type Members = readonly MemberState[];
+import type { Agreement, MemberState, Members } from "./memberState.ts";
 
 /** @returns undefined for etcd. */
 export function parseAgreement(metrics: string): Agreement | undefined {

@@ -2,7 +2,7 @@
 import { callMethod } from "../connection/callMethod.ts";
 import { Failure } from "../failure.ts";
 import type { Inquiry } from "./inquiry.ts";
-import type { MemberState } from "./memberState.ts";
+import type { Members } from "./memberState.ts";
 
 /**
  * Returns no note if the request is rejected: etcd 3.5 allows it only to root while
@@ -10,7 +10,7 @@ import type { MemberState } from "./memberState.ts";
  */
 export async function authenticationNotes(
   inquiry: Inquiry,
-  members: readonly MemberState[],
+  members: Members,
 ): Promise<readonly string[]> {
   // etcd needs a leader for this request.
   const url = members.find(

@@ -5,16 +5,13 @@ import type { ClusterConnection } from "../connection/clusterConnection.ts";
 import { Failure } from "../failure.ts";
 import { isDrill } from "./diagnosis.ts";
 import type { Inquiry } from "./inquiry.ts";
-import type { MemberState } from "./memberState.ts";
+import type { MemberState, Members } from "./memberState.ts";
 
 const listWatchers = async (member: ClusterConnection): Promise<WatcherList> =>
   JSON.parse(utf8Text(await member.call(inspectPath("Watchers"), utf8Bytes("{}"))));
 
 /** Returns no note if no member reports backups, as with etcd. */
-export async function backupNotes(
-  inquiry: Inquiry,
-  members: readonly MemberState[],
-): Promise<readonly string[]> {
+export async function backupNotes(inquiry: Inquiry, members: Members): Promise<readonly string[]> {
   if (isDrill(members)) return [];
 
   const hasBackup = async ({ status }: MemberState): Promise<boolean | undefined> => {

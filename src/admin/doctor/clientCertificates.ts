@@ -1,7 +1,7 @@
 // Reports the clients that the members expect to lose access soon.
 
 import type { Problem } from "./comparison.ts";
-import type { MemberState } from "./memberState.ts";
+import type { Members } from "./memberState.ts";
 import { see } from "./runbooks.ts";
 
 /** Reads the expiry time of each such client from a page of metrics. */
@@ -17,7 +17,7 @@ export function parseClientExpiries(
   ]);
 }
 
-export function clientCertificateProblems(members: readonly MemberState[]): readonly Problem[] {
+export function clientCertificateProblems(members: Members): readonly Problem[] {
   const expiries = new Map(members.flatMap(({ status }) => status?.clientExpiries ?? []));
   return [...expiries].map(([user, atMs]) => {
     const hasExpired = atMs <= Date.now();

@@ -1,13 +1,13 @@
 // Finds the problems that only comparing members reveals: different settings, and running copies.
 
 import { settingTable } from "../../protocol/config/settings.ts";
-import type { MemberState } from "./memberState.ts";
+import type { MemberState, Members } from "./memberState.ts";
 import { see } from "./runbooks.ts";
 
 export type Problem = { readonly problem: string; readonly remedy: string };
 
 /** A member that does not report a setting, such as etcd, is left out. */
-export function* settingProblems(members: readonly MemberState[]): Generator<Problem> {
+export function* settingProblems(members: Members): Generator<Problem> {
   const flags = new Set(members.flatMap(({ status }) => Object.keys(status?.settings ?? {})));
   for (const flag of flags) {
     const values = differences(members, flag);
@@ -26,7 +26,7 @@ export function* settingProblems(members: readonly MemberState[]): Generator<Pro
 }
 
 /** Lists each value of a flag with the members that report it; undefined if they agree. */
-function differences(members: readonly MemberState[], flag: string): string | undefined {
+function differences(members: Members, flag: string): string | undefined {
   const namesByValue = new Map<string, string[]>();
   for (const { name, status } of members) {
     const value = status?.settings?.[flag];
@@ -37,7 +37,7 @@ function differences(members: readonly MemberState[], flag: string): string | un
   return [...namesByValue].map(([value, names]) => `${value} on ${names.join(", ")}`).join("; ");
 }
 
-export function* copyProblems(members: readonly MemberState[]): Generator<Problem> {
+export function* copyProblems(members: Members): Generator<Problem> {
   for (const member of members) {
     const evidence = copyEvidence(member, members);
     if (evidence === undefined) continue;
@@ -48,10 +48,7 @@ export function* copyProblems(members: readonly MemberState[]): Generator<Proble
   }
 }
 
-function copyEvidence(
-  { id, status, copyUrls }: MemberState,
-  members: readonly MemberState[],
-): string | undefined {
+function copyEvidence({ id, status, copyUrls }: MemberState, members: Members): string | undefined {
   if (copyUrls !== undefined) return `different instances respond at ${copyUrls.join(" and ")}`;
   const own = status?.instance;
   if (own === undefined) return undefined;

@@ -9,7 +9,7 @@ import { waitProblem } from "./clientWait.ts";
 import { copyProblems, type Problem, settingProblems } from "./comparison.ts";
 import { connectionRemedy } from "./connectionRemedy.ts";
 import { diskProblems } from "./disks.ts";
-import type { MemberState, Status } from "./memberState.ts";
+import type { MemberState, Members, Status } from "./memberState.ts";
 import { leaseProblems, memoryProblems } from "./memory.ts";
 import {
   cannotVote,
@@ -33,8 +33,6 @@ const skewMsMax = 1_000;
 const tolerantVotersMin = 3;
 const certificateDaysMin = 14;
 const quotaPercentMax = 100 * nearlyFullShare;
-
-type Members = readonly MemberState[];
 
 export type Diagnosis = Tolerance & {
   readonly members: Members;

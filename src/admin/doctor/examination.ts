@@ -7,7 +7,7 @@ import { backupNotes } from "./backup.ts";
 import { waitProblems } from "./clientWait.ts";
 import { type Diagnosis, diagnose, voterNotes } from "./diagnosis.ts";
 import type { Inquiry } from "./inquiry.ts";
-import type { MemberState } from "./memberState.ts";
+import type { Members } from "./memberState.ts";
 import { memoryNotes } from "./memory.ts";
 import { arbiterNotes, drillNotes, settingNotes, slowedClientNotes } from "./notes.ts";
 import { policyProblems } from "./policies.ts";
@@ -47,7 +47,7 @@ export async function surveyAfterComparison(inquiry: Inquiry): Promise<readonly 
 
 export async function examineMembers(
   inquiry: Inquiry,
-  members: readonly MemberState[],
+  members: Members,
   { commandText, isFromInit, dataDir }: ExaminationOptions,
 ): Promise<Examination> {
   const [access, backup, space, policies] = await Promise.all([

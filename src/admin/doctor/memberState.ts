@@ -132,3 +132,5 @@ export type MemberState = {
   /** Why there is no status. */
   readonly error?: string;
 };
+
+export type Members = readonly MemberState[];

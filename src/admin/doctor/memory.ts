@@ -8,7 +8,7 @@ import { majorityOf } from "../../raft/quorum.ts";
 import { labelValue, type MetricValues } from "../metrics/metricValues.ts";
 import type { CommandText } from "../text/commandText.ts";
 import type { Problem } from "./comparison.ts";
-import type { MemberState, MemoryState } from "./memberState.ts";
+import type { MemberState, Members, MemoryState } from "./memberState.ts";
 import { see } from "./runbooks.ts";
 
 /** The threshold that the member's log also uses. */
@@ -37,14 +37,12 @@ export function parseMemoryState(values: MetricValues): MemoryState | undefined 
   };
 }
 
-const membersWithBudget = (
-  members: readonly MemberState[],
-): readonly (MemberState & MemoryState)[] =>
+const membersWithBudget = (members: Members): readonly (MemberState & MemoryState)[] =>
   members.flatMap((member) =>
     member.status?.memory ? [{ ...member, ...member.status.memory }] : [],
   );
 
-export function* memoryProblems(members: readonly MemberState[]): Generator<Problem> {
+export function* memoryProblems(members: Members): Generator<Problem> {
   for (const { name, responseWaitSec = 0 } of membersWithBudget(members)) {
     if (responseWaitSec <= responseWaitSecMax) continue;
     yield {
@@ -79,10 +77,7 @@ export function* memoryProblems(members: readonly MemberState[]): Generator<Prob
   }
 }
 
-export function* leaseProblems(
-  members: readonly MemberState[],
-  commandText: CommandText,
-): Generator<Problem> {
+export function* leaseProblems(members: Members, commandText: CommandText): Generator<Problem> {
   const floods = membersWithBudget(members).flatMap(({ leaseFlood }) => leaseFlood ?? []);
   const flood = floods.find(({ client }) => client !== "") ?? floods[0];
   if (flood === undefined) return;
@@ -97,7 +92,7 @@ export function* leaseProblems(
   };
 }
 
-export function memoryNotes(members: readonly MemberState[]): readonly string[] {
+export function memoryNotes(members: Members): readonly string[] {
   const all = membersWithBudget(members);
   const sizes = all.map(({ budgetBytes }) => sizeText(budgetBytes));
   if (all.length === 0) return [];

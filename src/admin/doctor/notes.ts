@@ -4,7 +4,7 @@ import { escapeControls } from "../../base/text/controlCharacters.ts";
 import { slowedText } from "../metrics/slowedClients.ts";
 import type { CommandText } from "../text/commandText.ts";
 import { isDrill } from "./diagnosis.ts";
-import type { MemberState } from "./memberState.ts";
+import type { Members } from "./memberState.ts";
 import { acceptsEntries } from "./observations.ts";
 
 const disabledSettings = [
@@ -20,10 +20,10 @@ const disabledSettings = [
   },
 ];
 
-export const drillNotes = (members: readonly MemberState[]): readonly string[] =>
+export const drillNotes = (members: Members): readonly string[] =>
   isDrill(members) ? ["This cluster is a drill. Erase its data when you have checked it."] : [];
 
-export const arbiterNotes = (members: readonly MemberState[]): readonly string[] =>
+export const arbiterNotes = (members: Members): readonly string[] =>
   members
     .filter(({ isArbiter, status }) => isArbiter && status === undefined)
     .map((arbiter) => {
@@ -31,7 +31,7 @@ export const arbiterNotes = (members: readonly MemberState[]): readonly string[]
       return `Only the links${checked} of the arbiter ${escapeControls(arbiter.name)} were checked. To check the rest, add its address to --endpoints, or run doctor on its host.`;
     });
 
-export const slowedClientNotes = (members: readonly MemberState[]): readonly string[] =>
+export const slowedClientNotes = (members: Members): readonly string[] =>
   members.flatMap(({ name, status }) =>
     (status?.slowedClients ?? []).map(
       (slowed) => `${escapeControls(name)} is ${slowedText(slowed)}.`,
@@ -42,10 +42,7 @@ export const slowedClientNotes = (members: readonly MemberState[]): readonly str
  * Names the settings that are off in a cluster of `init`. Settings that differ between the members
  * are reported as problems instead.
  */
-export function settingNotes(
-  members: readonly MemberState[],
-  commandText: CommandText,
-): readonly string[] {
+export function settingNotes(members: Members, commandText: CommandText): readonly string[] {
   const disabled = disabledSettings.filter(({ flag }) => {
     const values = members.flatMap(({ status }) => status?.settings?.[flag] ?? []);
     return values.length > 0 && values.every((value) => value === "0");

@@ -1,9 +1,7 @@
 // What the members' reports show about one member or link. A report that is missing shows nothing.
-import type { MemberState, Status } from "./memberState.ts";
+import type { MemberState, Members, Status } from "./memberState.ts";
 
 export type Observation = "yes" | "no" | "unknown";
-
-type Members = readonly MemberState[];
 
 const noLeader = "0";
 

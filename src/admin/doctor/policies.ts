@@ -22,13 +22,13 @@ import type { CommandText } from "../text/commandText.ts";
 import { nameText } from "../usage/nameText.ts";
 import type { Problem } from "./comparison.ts";
 import type { Inquiry } from "./inquiry.ts";
-import type { MemberState } from "./memberState.ts";
+import type { MemberState, Members } from "./memberState.ts";
 import { see } from "./runbooks.ts";
 
 /** Works without a quorum. */
 export async function policyProblems(
   inquiry: Inquiry,
-  members: readonly MemberState[],
+  members: Members,
   commandText: CommandText,
 ): Promise<readonly Problem[]> {
   const rank = ({ id, status }: MemberState): number => (status?.leader === id ? 0 : 1);

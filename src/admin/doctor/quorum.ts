@@ -2,7 +2,7 @@
 
 import { majorityOf } from "../../raft/quorum.ts";
 import type { Problem } from "./comparison.ts";
-import type { MemberState } from "./memberState.ts";
+import type { Members } from "./memberState.ts";
 import {
   cannotVote,
   hasLeader,
@@ -13,8 +13,6 @@ import {
   observeDirectLink,
 } from "./observations.ts";
 import { see } from "./runbooks.ts";
-
-type Members = readonly MemberState[];
 
 export type Tolerance = {
   /** Whether the cluster has a quorum, possibly among members that have not responded. */

@@ -13,7 +13,7 @@ import { Failure } from "../failure.ts";
 import { shortened } from "../text/columns.ts";
 import { nameText } from "../usage/nameText.ts";
 import type { Inquiry } from "./inquiry.ts";
-import type { MemberState } from "./memberState.ts";
+import type { Members } from "./memberState.ts";
 
 const nameWidthMax = 64;
 
@@ -23,7 +23,7 @@ const nameWidthMax = 64;
  */
 export async function surveySpace(
   inquiry: Inquiry,
-  members: readonly MemberState[],
+  members: Members,
 ): Promise<SpaceAdvice | undefined> {
   const [fullest] = members.toSorted(
     (a, b) => (b.status?.quotaPercent ?? 0) - (a.status?.quotaPercent ?? 0),

@@ -23,6 +23,7 @@ import {
   type Link,
   linkStates,
   type MemberState,
+  type Members,
   type Status,
   writeObstacles,
 } from "./memberState.ts";
@@ -37,7 +38,7 @@ export type SurveyedCluster = {
   readonly historyId: string | undefined;
   /** One URL of each member that has responded. */
   readonly urls: readonly string[];
-  readonly members: readonly MemberState[];
+  readonly members: Members;
 };
 
 /** What one URL has responded. */
@@ -188,7 +189,7 @@ function buildMemberStates(
   clusterSamples: readonly Sample[],
   samples: Samples,
   { cluster, skipped }: Inquiry,
-): readonly MemberState[] {
+): Members {
   const members = list.parts("members");
   const ids = members.map((member) => member.id("ID").toString(16));
   const statuses = new Map<string, Status>();

@@ -3,7 +3,7 @@
 import { tunnelErrorText } from "../../net/tunnelUrl.ts";
 import type { Problem } from "./comparison.ts";
 import type { Skipped } from "./inquiry.ts";
-import type { MemberState } from "./memberState.ts";
+import type { MemberState, Members } from "./memberState.ts";
 import { see } from "./runbooks.ts";
 
 /**
@@ -22,7 +22,7 @@ export function* tunnelProblems({ name, tunnel }: MemberState): Generator<Proble
   };
 }
 
-export function* uncheckedTunnels(members: readonly MemberState[]): Generator<Skipped> {
+export function* uncheckedTunnels(members: Members): Generator<Skipped> {
   for (const { name, tunnel } of members) {
     if (tunnel?.error === undefined || wrongResponse.test(tunnel.error)) continue;
     yield {

@@ -3,7 +3,7 @@
 import type { Problem } from "../../admin/doctor/comparison.ts";
 import { computeLag, computeSkewMs, type Diagnosis } from "../../admin/doctor/diagnosis.ts";
 import type { Skipped } from "../../admin/doctor/inquiry.ts";
-import type { Link, MemberState } from "../../admin/doctor/memberState.ts";
+import type { Link, MemberState, Members } from "../../admin/doctor/memberState.ts";
 import type { Tolerance } from "../../admin/doctor/quorum.ts";
 import { operationText } from "../../admin/metrics/operations.ts";
 import { alignedLines } from "../../admin/text/columns.ts";
@@ -77,7 +77,7 @@ export function skippedLines(skipped: readonly Skipped[]): readonly string[] {
   });
 }
 
-export function memberTable(members: readonly MemberState[]): string[] {
+export function memberTable(members: Members): string[] {
   const head = ["MEMBER", "ROLE", "VERSION", "DISK", "LAG", "SKEW", "CERT", "QUOTA"];
   return alignedLines([head, ...members.map((member) => memberRow(member, members))]);
 }
@@ -109,7 +109,7 @@ const activities = new Map([
 ]);
 
 /** The sender of a snapshot reports its progress, but the receiver is the one that waits. */
-function operationLines(member: MemberState, members: readonly MemberState[]): readonly string[] {
+function operationLines(member: MemberState, members: Members): readonly string[] {
   return (member.status?.operations ?? []).map((operation) => {
     const { kind, peer } = operation;
     const subject = peer === undefined ? member : members.find(({ id }) => id === peer);
@@ -128,7 +128,7 @@ function wrapRemedy(remedy: string): string {
   return wrap(joined, 9).replaceAll("\0", " ");
 }
 
-function memberRow(member: MemberState, members: readonly MemberState[]): readonly string[] {
+function memberRow(member: MemberState, members: Members): readonly string[] {
   const { status, isArbiter } = member;
   if (member.isWaiting) return [formatName(member), "waiting"];
   if (status === undefined) return [formatName(member), isArbiter ? "arbiter" : "unknown"];
