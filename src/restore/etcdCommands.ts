@@ -13,7 +13,13 @@ import {
 } from "../protocol/proto/authCodec.ts";
 import { decodeLeaseGrantRequest, encodeLeaseGrantRequest } from "../protocol/proto/leaseCodec.ts";
 import { Malformed, Reader } from "../protocol/proto/reader.ts";
-import { integer, leaseId, message as messageType, repeated } from "../protocol/proto/schema.ts";
+import {
+  integer,
+  leaseId,
+  message as messageType,
+  repeated,
+  string,
+} from "../protocol/proto/schema.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import { type Entry, EntryKind } from "../raft/types.ts";
 import { AuthenticatedCommandWriter } from "../state/apply/authenticatedCommand.ts";
@@ -160,16 +166,11 @@ export function translateEtcdRequest(
   return { kind, body, caller: uncheckedKinds.has(kind) ? internalCaller : decodeCaller(header) };
 }
 
+const requestHeader = messageType({ requestId: integer, user: string, authRevision: integer });
+
 function decodeCaller(header: Uint8Array): Caller {
-  const reader = new Reader(header);
-  let user = "";
-  let authRevision = 0;
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 0x12) user = reader.string();
-    else if (tag === 0x18) authRevision = reader.uint64();
-    else reader.skip(tag, 0);
-  }
-  return wellFormed(reader.fault ?? { user, authRevision });
+  const { user, authRevision } = wellFormed(requestHeader.decode(header));
+  return { user, authRevision };
 }
 
 /** The request repeats field 1 { lease ID 1, remaining seconds 2 }. A renewal logs 0 seconds. */

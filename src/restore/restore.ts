@@ -150,8 +150,7 @@ const remove = (directory: string): Promise<void> =>
   fs.rm(directory, { recursive: true, force: true });
 
 async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promise<number> {
-  const { dataDir, walDir, seed, self, storeEngine, bumpRevision, begunWith } = restoration;
-  const { continuation } = restoration;
+  const { dataDir, walDir, seed, self, storeEngine, begunWith, continuation } = restoration;
   const staging = path.join(dataDir, restoringName);
   await remove(staging);
   // Another process may have filled the directory before this one got the lock.
@@ -171,21 +170,14 @@ async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promis
   try {
     const { folders, started, raiseFeatureLevel } = await location.boot(self.id);
     assert(folders !== undefined, "a data directory has folders");
-    const cluster: NewCluster = {
-      continuation,
-      members:
-        continuation?.members ??
-        members.map(({ id, name, peerUrls }) => ({
-          id,
-          name,
-          peerUrls,
-          logId: 0,
-          clientUrls: [],
-        })),
-      bumpRevision,
-      revisionFloor: restoration.revisionFloor,
-      isRestoredByEtcd: restoration.isRestoredByEtcd,
-    };
+    const initial = members.map(({ id, name, peerUrls }) => ({
+      id,
+      name,
+      peerUrls,
+      logId: 0,
+      clientUrls: [],
+    }));
+    const cluster: NewCluster = { ...restoration, members: continuation?.members ?? initial };
 
     const rows = new EtcdRows(database, cluster);
     const owner = { clusterId, memberId: self.id };
