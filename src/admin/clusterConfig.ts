@@ -59,14 +59,12 @@ async function listConfigAt(
   cluster: ClusterConnection,
   url: string,
 ): Promise<ConfigList | undefined> {
-  const member = cluster.at(url);
+  using member = cluster.at(url);
   try {
     return await listConfig(member, true);
   } catch (error) {
     if (error instanceof EtcdError || error instanceof Failure) return undefined;
     throw error;
-  } finally {
-    member.close();
   }
 }
 

@@ -116,7 +116,7 @@ export class SnapshotKeys {
     };
   }
 
-  async close(): Promise<void> {
+  async [Symbol.asyncDispose](): Promise<void> {
     this.#file[Symbol.dispose]();
     await this.#release();
   }

@@ -329,6 +329,10 @@ export class ClusterConnection {
     this.#channel?.close();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   #openChannel(): Channel {
     const { credentials, token, idleTimeoutMs, commandTimeoutMs, dialTimeoutMs } = this.#settings;
     const tlsError = this.#tlsError();

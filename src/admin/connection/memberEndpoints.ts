@@ -80,8 +80,8 @@ export class MemberEndpoints {
   ): Promise<ServerIds | undefined> {
     if (this.#servers.has(address)) return this.#servers.get(address);
 
-    const anonymous = this.#cluster.anonymousAt(address);
-    const confirmed = this.#cluster.at(address);
+    using anonymous = this.#cluster.anonymousAt(address);
+    using confirmed = this.#cluster.at(address);
     let server: ServerIds | undefined;
     try {
       server = await within(
@@ -90,9 +90,6 @@ export class MemberEndpoints {
       );
     } catch (error) {
       if (!(error instanceof EtcdError || error instanceof Failure)) throw error;
-    } finally {
-      anonymous.close();
-      confirmed.close();
     }
 
     this.#servers.set(address, server);

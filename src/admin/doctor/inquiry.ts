@@ -90,7 +90,7 @@ export class Inquiry {
     }
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
     for (const connection of this.#connections.values()) connection.close();
   }
 

@@ -18,7 +18,7 @@ export async function withSnapshot<T>(
     throw new Failure(message, ExitCode.invalidInput, { cause });
   };
 
-  const snapshot = await open(path).catch(fail);
+  await using snapshot = await open(path).catch(fail);
   try {
     if (!snapshot.hasChecksum) {
       warn(`Warning: ${path} has no checksum, so its contents cannot be verified`);
@@ -27,8 +27,6 @@ export async function withSnapshot<T>(
   } catch (error) {
     if (error instanceof BoltFileError || error instanceof SnapshotFileError) fail(error);
     throw error;
-  } finally {
-    await snapshot.close();
   }
 }
 

@@ -39,14 +39,12 @@ export const doctor = command(flags, async (call) => {
     }
   }
 
-  const inquiry = new Inquiry(await call.cluster(), call.globals()["command-timeout"]);
+  using inquiry = new Inquiry(await call.cluster(), call.globals()["command-timeout"]);
   try {
     await checkCluster(call, inquiry);
   } catch (error) {
     if (!(error instanceof ClientWait)) throw error;
     await reportWait(call, error);
-  } finally {
-    inquiry.close();
   }
 });
 

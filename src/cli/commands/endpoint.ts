@@ -83,7 +83,7 @@ async function checkHealth(
   endpoint: string,
   allowsAnonymous: boolean,
 ): Promise<Health> {
-  const member = all.at(endpoint);
+  using member = all.at(endpoint);
   const startMs = performance.now();
   const took = (): string => durationText(performance.now() - startMs);
 
@@ -108,8 +108,6 @@ async function checkHealth(
       return { endpoint, took: took(), error: page ? "" : `${error.message}, and /health failed` };
     }
     return { endpoint, took: took(), error: error.message };
-  } finally {
-    member.close();
   }
 }
 

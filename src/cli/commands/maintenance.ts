@@ -72,7 +72,7 @@ export const defrag = command(defragFlags, async ({ tool, flags, io, ...call }) 
   let failures = 0;
   // One member at a time, since a member may not respond during a defragmentation.
   for (const endpoint of await listMemberEndpoints(cluster, flags)) {
-    const member = cluster.at(endpoint);
+    using member = cluster.at(endpoint);
     try {
       const path = "/etcdserverpb.Maintenance/Defragment";
       await callWithProgress(member, { tool, io }, { kind: "defragment", path });
@@ -81,8 +81,6 @@ export const defrag = command(defragFlags, async ({ tool, flags, io, ...call }) 
       if (!(error instanceof EtcdError)) throw error;
       io.writeError(`Failed to defragment etcd member[${endpoint}] (${error.message})`);
       failures++;
-    } finally {
-      member.close();
     }
   }
   if (failures > 0) throw new Failure("", ExitCode.error);
@@ -101,23 +99,19 @@ export const moveLeader = command({}, async ({ words, ...call }) => {
   const cluster = await call.cluster();
 
   for (const endpoint of cluster.endpoints) {
-    const member = cluster.at(endpoint);
-    try {
-      const { message } = await callMethod(member, "/etcdserverpb.Maintenance/Status");
-      const leader = message.id("leader");
-      if (headerOf(message).memberId !== leader) continue;
+    using member = cluster.at(endpoint);
+    const { message } = await callMethod(member, "/etcdserverpb.Maintenance/Status");
+    const leader = message.id("leader");
+    if (headerOf(message).memberId !== leader) continue;
 
-      const { encoded } = await callMethod(member, "/etcdserverpb.Maintenance/MoveLeader", {
-        targetID,
-      });
-      await call.print({
-        encoded,
-        simple: () => [`Leadership transferred from ${hexId(leader)} to ${hexId(targetID)}`],
-      });
-      return;
-    } finally {
-      member.close();
-    }
+    const { encoded } = await callMethod(member, "/etcdserverpb.Maintenance/MoveLeader", {
+      targetID,
+    });
+    await call.print({
+      encoded,
+      simple: () => [`Leadership transferred from ${hexId(leader)} to ${hexId(targetID)}`],
+    });
+    return;
   }
   throw badArguments(`no leader endpoint given at [${cluster.endpoints.join(" ")}]`);
 });

@@ -21,24 +21,19 @@ export const ui = command(uiFlags, async ({ flags: { port, write }, words, io, .
   }
   if (port < 0 || port > 65_535) throw badArguments(`--port must be 0 to 65535, got ${port}`);
 
-  const locator = new MemberLocator(await call.cluster());
-  const server = new DashboardServer((id) => forwardedMethods(locator, { id, mayWrite: write }));
-  try {
-    await checkCredentials(locator);
-    const url = await server.listen(port).catch((cause: Error) => {
-      throw new Failure(`cannot use --port ${port}: ${cause.message}`, undefined, { cause });
-    });
+  using locator = new MemberLocator(await call.cluster());
+  using server = new DashboardServer((id) => forwardedMethods(locator, { id, mayWrite: write }));
+  await checkCredentials(locator);
+  const url = await server.listen(port).catch((cause: Error) => {
+    throw new Failure(`cannot use --port ${port}: ${cause.message}`, undefined, { cause });
+  });
 
-    const interrupted = io.interrupted();
-    io.writeError(
-      `Anyone with this URL can ${write ? "read and write" : "read"} with your credentials. Ctrl-C stops.`,
-    );
-    io.write(`${url}\n`);
-    if (!interrupted.aborted) await once(interrupted, "abort");
-  } finally {
-    server.close();
-    locator.close();
-  }
+  const interrupted = io.interrupted();
+  io.writeError(
+    `Anyone with this URL can ${write ? "read and write" : "read"} with your credentials. Ctrl-C stops.`,
+  );
+  io.write(`${url}\n`);
+  if (!interrupted.aborted) await once(interrupted, "abort");
 });
 
 /** Reports a wrong address or user in the terminal, where the user can correct it. */

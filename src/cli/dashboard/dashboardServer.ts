@@ -59,7 +59,7 @@ export class DashboardServer {
     return `http://127.0.0.1:${(this.#http.address() as AddressInfo).port}/${this.#token}/`;
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
     this.#sockets.close();
     this.#sessions.close();
     this.#http.close();

@@ -53,7 +53,7 @@ export class MemberLocator {
     }
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
     for (const connection of this.#connections.values()) connection.close();
   }
 
