@@ -54,17 +54,19 @@ export interface Call<Table extends FlagTable = FlagTable> {
   print(report: Report): Promise<void>;
 }
 
-/** A heading of `quorlet --help`. */
-export type Topic =
-  | "Start"
-  | "Keys"
-  | "Leases"
-  | "Members"
-  | "Access"
-  | "Diagnosis"
-  | "Storage"
-  | "Testing"
-  | "Other";
+/** The headings of `quorlet --help`, in their order. */
+export const topics = [
+  "Start",
+  "Keys",
+  "Leases",
+  "Members",
+  "Access",
+  "Diagnosis",
+  "Storage",
+  "Testing",
+  "Other",
+] as const;
+export type Topic = (typeof topics)[number];
 
 export interface CommandDescription {
   /** The arguments without the flags, if the command takes any. */

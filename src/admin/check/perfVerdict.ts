@@ -10,20 +10,11 @@ export const perfLoads = {
 
 export type LoadName = keyof typeof perfLoads;
 
-const longNames: Readonly<Record<string, LoadName>> = {
-  small: "s",
-  medium: "m",
-  large: "l",
-  xLarge: "xl",
-  s: "s",
-  m: "m",
-  l: "l",
-  xl: "xl",
-};
+const longNames = { s: "small", m: "medium", l: "large", xl: "xLarge" } as const;
 
 /** @returns undefined for an unknown name. */
 export const loadNamed = (text: string): LoadName | undefined =>
-  Object.hasOwn(longNames, text) ? longNames[text] : undefined;
+  (Object.keys(perfLoads) as LoadName[]).find((name) => text === name || text === longNames[name]);
 
 const slowestSecMax = 0.5;
 const stddevSecMax = 0.1;

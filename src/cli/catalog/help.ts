@@ -2,7 +2,7 @@
 
 import { ExitCode } from "../../admin/failure.ts";
 import { toolAliases } from "../clientLine.ts";
-import type { Tool, Topic } from "../command.ts";
+import { type Tool, type Topic, topics } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { parseLine, UsageError } from "../flags/clientSyntax.ts";
 import { type FlagTable, nearestFlag } from "../flags/flag.ts";
@@ -120,32 +120,19 @@ const listText = (group: string, tool: Tool): string =>
 /** The text of `quorlet --help`, which fits on a screen of 80 by 24 characters. */
 export function overview(): string {
   const tree = buildCommandTree("quorlet");
-  const byTopic: Record<Topic, string[]> = {
-    Start: [],
-    Keys: [],
-    Leases: [],
-    Members: [],
-    Access: [],
-    Diagnosis: [],
-    Storage: [],
-    Testing: [],
-    Other: [],
-  };
-  for (const word of nextWords(tree, "").keys()) {
-    const tool = toolAliases.get(word);
-    const topic = (tree[word] ?? groups[word])?.topic ?? "Other";
-    byTopic[topic].push(tool ? `${word} (as ${tool})` : word);
-  }
-
-  const { Start: starters, ...others } = byTopic;
+  const wordsOf = (topic: Topic): string[] =>
+    [...nextWords(tree, "").keys()]
+      .filter((word) => ((tree[word] ?? groups[word])?.topic ?? "Other") === topic)
+      .map((word) => (toolAliases.has(word) ? `${word} (as ${toolAliases.get(word)})` : word));
+  const others = topics.filter((topic) => topic !== "Start");
   return `Quorlet is a distributed key-value store compatible with etcd's v3 API.
 
 Usage: quorlet COMMAND [flags]
 
 Start a cluster:
-${twoColumns(starters.map((word) => [word, tree[word]?.summary ?? ""]))}
+${twoColumns(wordsOf("Start").map((word) => [word, tree[word]?.summary ?? ""]))}
 Work with a cluster:
-${twoColumns(Object.entries(others).map(([topic, words]) => [topic, words.sort().join(", ")]))}
+${twoColumns(others.map((topic) => [topic, wordsOf(topic).sort().join(", ")]))}
 Begin with 'quorlet dev'. 'quorlet COMMAND --help' describes a command, and
 'quorlet serve --help' lists the server's flags.
 `;

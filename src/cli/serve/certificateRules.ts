@@ -3,18 +3,9 @@
 import { parseBool } from "../flags/values.ts";
 
 /** The flags of one port. */
-export interface PortFlags {
-  readonly listen: string;
-  readonly certFile: string;
-  readonly autoTls: string;
-  readonly certAuth: string;
-  readonly caFile: string;
-  readonly crlFile: string;
-  readonly allowedHostname: string;
-  readonly allowedCn: string;
-}
+export type PortFlags = Readonly<typeof clientFlags>;
 
-export const clientFlags: PortFlags = {
+export const clientFlags = {
   listen: "listen-client-urls",
   certFile: "cert-file",
   autoTls: "auto-tls",
