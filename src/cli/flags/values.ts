@@ -2,23 +2,11 @@
 import { parseDuration } from "../../base/time/duration.ts";
 import type { ServerFlag } from "./serverFlag.ts";
 
-const switches: Readonly<Record<string, boolean>> = {
-  true: true,
-  t: true,
-  "1": true,
-  yes: true,
-  on: true,
-  false: false,
-  f: false,
-  "0": false,
-  no: false,
-  off: false,
-};
-
 /** @returns undefined for an invalid value, as the other functions here do. */
 export function parseBool(text: string): boolean | undefined {
   const word = text.trim().toLowerCase();
-  return Object.hasOwn(switches, word) ? switches[word] : undefined;
+  if (["true", "t", "1", "yes", "on"].includes(word)) return true;
+  return ["false", "f", "0", "no", "off"].includes(word) ? false : undefined;
 }
 
 /** 10000, 10_000, 0x2710 and 1e4 are equal. So is 023420, which Go reads as octal. */
