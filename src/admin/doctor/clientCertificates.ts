@@ -1,18 +1,18 @@
 // Reports the clients that the members expect to lose access soon.
 
+import { formatUtc } from "../../base/time/pointInTime.ts";
+import { labelValue } from "../metrics/metricValues.ts";
 import type { Problem } from "./comparison.ts";
-import type { Members } from "./memberState.ts";
+import type { Members, Status } from "./memberState.ts";
 import { see } from "./runbooks.ts";
 
 /** Reads the expiry time of each such client from a page of metrics. */
-export function parseClientExpiries(
-  page: string,
-): readonly (readonly [user: string, atMs: number])[] {
+export function parseClientExpiries(page: string): NonNullable<Status["clientExpiries"]> {
   const samples = page.matchAll(
     /^quorlet_client_certificate_expiry_seconds\{user="(.*)"\} (\S+)$/gm,
   );
   return [...samples].map(([, label = "", seconds]) => [
-    label.replace(/\\(.)/g, "$1"),
+    labelValue(label),
     1_000 * Number(seconds),
   ]);
 }
@@ -21,7 +21,7 @@ export function clientCertificateProblems(members: Members): readonly Problem[] 
   const expiries = new Map(members.flatMap(({ status }) => status?.clientExpiries ?? []));
   return [...expiries].map(([user, atMs]) => {
     const hasExpired = atMs <= Date.now();
-    const time = new Date(atMs).toISOString().replace(".000", "");
+    const time = formatUtc(atMs);
     const step = hasExpired
       ? "Issue a new certificate with quorlet credentials"
       : 'Run "quorlet credentials renew DIR" on its host, or issue a new certificate';

@@ -6,14 +6,12 @@ import { errorCode, errorMessage } from "../../base/builtins.ts";
 import { utf8Text } from "../../base/bytes.ts";
 import { fileErrorReason } from "../../base/fileError.ts";
 import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
+import type { Globals } from "../globals.ts";
 
-export interface TlsFlags {
-  readonly cacert: string;
-  readonly cert: string;
-  readonly key: string;
-  readonly "insecure-skip-tls-verify": boolean;
-  readonly "insecure-transport": boolean;
-}
+export type TlsFlags = Pick<
+  Globals,
+  "cacert" | "cert" | "key" | "insecure-skip-tls-verify" | "insecure-transport"
+>;
 
 /**
  * @returns undefined if no flag requires TLS.

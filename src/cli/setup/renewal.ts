@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { errorCode } from "../../base/builtins.ts";
 import { StatusCode } from "../../base/errors.ts";
 import { StartError } from "../../base/startError.ts";
+import { formatUtc } from "../../base/time/pointInTime.ts";
 import {
   expiresMsOf,
   parseClientTerms,
@@ -41,8 +42,6 @@ const finalCodes: readonly unknown[] = [StatusCode.permissionDenied, StatusCode.
 
 /** Daemons that started or failed together must not keep asking together. */
 const withJitter = (ms: number): number => ms * (0.5 + Math.random() / 2);
-
-const timeText = (ms: number): string => new Date(ms).toISOString().replace(".000", "");
 
 /** The files of a directory as they were at one moment, and a connection that uses them. */
 class LoadedCredentials {
@@ -103,14 +102,14 @@ class LoadedCredentials {
     const expiresMs = expiresMsOf(renewed);
     if (Date.now() < fromMs || expiresMs <= Date.now()) {
       throw new StartError(
-        `the new certificate would be valid only from ${timeText(fromMs)} to ${timeText(expiresMs)}: correct the clock of this host or of the member`,
+        `the new certificate would be valid only from ${formatUtc(fromMs)} to ${formatUtc(expiresMs)}: correct the clock of this host or of the member`,
       );
     }
 
     await this.#files.replace(credentials);
     await this.#saveEndpoints(endpoints);
     const name = commonNameIn(this.certificate);
-    printInfo(`Renewed the certificate of ${name} until ${timeText(expiresMs)}.`);
+    printInfo(`Renewed the certificate of ${name} until ${formatUtc(expiresMs)}.`);
   }
 
   close(): void {
@@ -135,7 +134,7 @@ class LoadedCredentials {
   async #connect(): Promise<RemoteCredentials> {
     const files = this.#files;
     if (this.hasExpired) {
-      const time = timeText(expiresMsOf(this.certificate));
+      const time = formatUtc(expiresMsOf(this.certificate));
       throw new StartError(
         `${files.file("cert")} has expired at ${time}: issue a new certificate with quorlet credentials NAME`,
       );
