@@ -186,11 +186,5 @@ export function* listPeriodFiles(period: Period, snapshotIndex = 0): Generator<s
 }
 
 /** Lists the damage that was found when the backup was opened. */
-export const listArchiveDamage = ({
-  damagedManifests,
-  damagedSegment,
-}: Archive): BackupFileError[] => {
-  const damage = [...damagedManifests];
-  if (damagedSegment) damage.push(damagedSegment);
-  return damage;
-};
+export const listArchiveDamage = (archive: Archive): BackupFileError[] =>
+  archive.damagedManifests.concat(archive.damagedSegment ?? []);

@@ -7,10 +7,6 @@ import type { BackupStatus } from "./runner.ts";
 
 const connectionsMax = 64;
 
-export interface MetricsListener {
-  close(): void;
-}
-
 export function metricsPage(status: BackupStatus): string {
   const page = new MetricsText();
   const gauge = (name: string, help: string, value: number): void =>
@@ -54,11 +50,14 @@ export function metricsPage(status: BackupStatus): string {
   return page.take();
 }
 
-/** @throws a system error if the address cannot be used. */
+/**
+ * @returns a function that closes the listener.
+ * @throws a system error if the address cannot be used.
+ */
 export async function listenForMetrics(
   { hostname, port }: URL,
   status: () => BackupStatus,
-): Promise<MetricsListener> {
+): Promise<() => void> {
   const server = createServer(({ url = "" }, response) => {
     if (url.split("?")[0] !== "/metrics") {
       response.writeHead(404).end();
@@ -70,7 +69,5 @@ export async function listenForMetrics(
   server.maxConnections = connectionsMax;
 
   await listenOn(server, { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port || 80) });
-  return {
-    close: () => server.close().closeAllConnections(),
-  };
+  return () => server.close().closeAllConnections();
 }

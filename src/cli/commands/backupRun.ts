@@ -2,7 +2,7 @@
 import { tmpdir } from "node:os";
 import { badArguments } from "../../admin/failure.ts";
 import type { BundleSource } from "../../backup/bundles.ts";
-import { listenForMetrics, type MetricsListener } from "../../backup/metrics.ts";
+import { listenForMetrics } from "../../backup/metrics.ts";
 import type { BackupSettings } from "../../backup/recording.ts";
 import { BackupRunner } from "../../backup/runner.ts";
 import { systemLog } from "../../base/system.ts";
@@ -86,13 +86,13 @@ export const run = backupCommand(runFlags, async (call) => {
     onTransfer: progress.onTransfer,
   });
 
-  const listeners: MetricsListener[] = [];
+  const closers: (() => void)[] = [];
   try {
-    for (const url of metricsUrls) listeners.push(await listenForMetrics(url, () => runner.status));
+    for (const url of metricsUrls) closers.push(await listenForMetrics(url, () => runner.status));
     await runner.run(io.interrupted());
   } finally {
     progress.end();
-    for (const listener of listeners) listener.close();
+    for (const close of closers) close();
   }
 });
 
