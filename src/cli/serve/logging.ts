@@ -3,6 +3,7 @@
 import { attempt } from "../../base/attempt.ts";
 import { ConfigError } from "../../base/configError.ts";
 import type { LogOutputs, LogRotation, LogTarget } from "../../server/logging/outputs.ts";
+import { isRecord } from "./configFile.ts";
 import type { Settings } from "./settings.ts";
 
 /** systemd writes stderr to its journal. */
@@ -56,8 +57,8 @@ export function preferTextAtTerminal(settings: Settings): void {
 
 function readRotation(settings: Settings): LogRotation {
   const flag = "log-rotation-config-json";
-  const given = parseRecord(settings.text(flag));
-  if (given === undefined) throw settings.invalid(flag, "a JSON object");
+  const given: unknown = attempt(() => JSON.parse(settings.text(flag)));
+  if (!isRecord(given)) throw settings.invalid(flag, "a JSON object");
 
   const number = (name: string): number => {
     const value = given[name] ?? 0;
@@ -77,10 +78,4 @@ function readRotation(settings: Settings): LogRotation {
     localtime: isOn("localtime"),
     compress: isOn("compress"),
   };
-}
-
-function parseRecord(text: string): Readonly<Record<string, unknown>> | undefined {
-  const value: unknown = attempt(() => JSON.parse(text));
-  const isRecord = typeof value === "object" && value !== null && !Array.isArray(value);
-  return isRecord ? (value as Readonly<Record<string, unknown>>) : undefined;
 }
