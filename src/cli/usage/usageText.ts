@@ -2,7 +2,6 @@
 
 import { alignedLines, shortened } from "../../admin/text/columns.ts";
 import { nameText } from "../../admin/usage/nameText.ts";
-import { maxOf } from "../../base/collections/extremes.ts";
 import { sizeText } from "../../base/text/sizeText.ts";
 import { size } from "../../protocol/config/values.ts";
 import { type QuotaStatus, quotaShare } from "../../protocol/proto/configCodec.ts";
@@ -58,15 +57,10 @@ export function usageLines(report: UsageReport, columns: number | undefined): st
     keyTable("MOST REWRITTEN KEYS", mostRewrittenKeys),
   ].filter(({ rows }) => rows.length > 0);
 
+  // The tables share the widths of their columns.
   const allRows = tables.flatMap(({ head, rows }) => [head, ...rows]);
-  const widths = [0, 1, 2, 3].map((at) => maxOf(allRows.map((row) => row[at]?.length ?? 0)));
-  const formatRow = (row: readonly string[]): string => {
-    const numbers = widths.map((width, at) => `${row[at]?.padStart(width)}  `).join("");
-    const nameWidth = Math.max(nameWidthMin, (columns ?? Infinity) - numbers.length);
-    return numbers + shortened(row.at(-1) ?? "", nameWidth);
-  };
-
-  const [prefixes = [], ...keys] = tables.map(({ head, rows }) => [head, ...rows].map(formatRow));
+  const allLines = fittedLines(allRows, columns);
+  const [prefixes = [], ...keys] = tables.map(({ rows }) => allLines.splice(0, 1 + rows.length));
   if (omittedPrefixes > 0) {
     const subject = omittedPrefixes === 1 ? "prefix is" : "prefixes are";
     prefixes.push(`${countText(omittedPrefixes)} smaller ${subject} not listed; see --limit.`);
@@ -96,10 +90,14 @@ export function quotaLines(quotas: readonly QuotaStatus[], columns: number | und
   if (quotas.length === 0) return [];
 
   const { head, rows } = quotaTable(quotas);
-  const all = [head, ...rows];
-  const numberRows = all.map((row) => row.slice(0, -1));
-  return alignedLines(numberRows, head.length).map((numbers, at) => {
+  return fittedLines([head, ...rows], columns);
+}
+
+/** Aligns the numbers to the right, and shortens the name at the end of each row to fit. */
+function fittedLines(rows: Table["rows"], columns: number | undefined): string[] {
+  const numberRows = rows.map((row) => row.slice(0, -1));
+  return alignedLines(numberRows, Infinity).map((numbers, at) => {
     const nameWidth = Math.max(nameWidthMin, (columns ?? Infinity) - numbers.length - 2);
-    return `${numbers}  ${shortened(all[at]?.at(-1) ?? "", nameWidth)}`;
+    return `${numbers}  ${shortened(rows[at]?.at(-1) ?? "", nameWidth)}`;
   });
 }
