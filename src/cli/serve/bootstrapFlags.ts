@@ -72,11 +72,12 @@ type Bootstrap = Pick<BootstrapFlags, "initialCluster" | "discovery">;
 
 function firstStart(settings: Settings, name: string, advertised: readonly ServerUrl[]): Bootstrap {
   const discovery = readDiscovery(settings);
-  const isNamed = discovery.srv === undefined && discovery.registry === undefined;
-  return {
-    initialCluster: isNamed ? initialCluster(settings, name, advertised) : [],
-    discovery,
-  };
+  if (discovery.srv || discovery.registry) return { initialCluster: [], discovery };
+
+  const initialCluster = settings.isChanged("initial-cluster")
+    ? initialMembers(settings.list("initial-cluster"), { name, advertised })
+    : [{ name, peerUrls: advertised }];
+  return { initialCluster, discovery };
 }
 
 function laterStart(settings: Settings, name: string, advertised: readonly ServerUrl[]): Bootstrap {
@@ -84,19 +85,11 @@ function laterStart(settings: Settings, name: string, advertised: readonly Serve
   if (!settings.isChanged("initial-cluster")) return nothing;
 
   try {
-    return { ...nothing, initialCluster: initialCluster(settings, name, advertised) };
+    const initialCluster = initialMembers(settings.list("initial-cluster"), { name, advertised });
+    return { ...nothing, initialCluster };
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     settings.warnings.push(`${error.message}: ignored, since the member has data`);
     return nothing;
   }
-}
-
-function initialCluster(
-  settings: Settings,
-  name: string,
-  advertised: readonly ServerUrl[],
-): readonly InitialMember[] {
-  if (!settings.isChanged("initial-cluster")) return [{ name, peerUrls: advertised }];
-  return initialMembers(settings.list("initial-cluster"), { name, advertised });
 }
