@@ -145,10 +145,7 @@ async function withScratch<T>(folder: string, work: () => Promise<T>): Promise<T
 
 async function beginWithFile(file: string, options: EtcdImport): Promise<number> {
   const { name, members, token } = options;
-  const { begunWith, hasSum } = await fingerprintSource(file, options.onProgress);
-  if (!hasSum && file === options.source) {
-    options.onStatus?.(`${file} has no checksum, so its contents cannot be verified`);
-  }
+  const begunWith = await fingerprintSource(file, options);
 
   const seed = seedMembers(members, tokenFor(token, begunWith));
   const self = seed.members.find((member) => member.name === name);
@@ -166,19 +163,11 @@ async function beginWithFile(file: string, options: EtcdImport): Promise<number>
   });
 }
 
-interface SourceState {
-  readonly begunWith: string;
-  readonly hasSum: boolean;
-}
-
 /** Reads the whole file first, as the member IDs depend on it and a store needs its member's ID. */
-async function fingerprintSource(
-  path: string,
-  onProgress: EtcdImport["onProgress"],
-): Promise<SourceState> {
+async function fingerprintSource(path: string, options: EtcdImport): Promise<string> {
   using file = new SnapshotFile(path);
   const database = new EtcdDatabase(file);
-  await file.checkIntegrity(onProgress);
+  await file.checkIntegrity(options.onProgress);
 
   const rows = new EtcdRows(database, { members: [], bumpRevision: 0 });
   let count = 0;
@@ -187,5 +176,9 @@ async function fingerprintSource(
     // Yielding lets a signal end the process.
     if (count % rowsPerTurn === 0) await nextTurn();
   }
-  return { begunWith: rows.fingerprint, hasSum: file.hasSum };
+
+  if (!file.hasSum && path === options.source) {
+    options.onStatus?.(`${path} has no checksum, so its contents cannot be verified`);
+  }
+  return rows.fingerprint;
 }
