@@ -1,7 +1,7 @@
 // Finds the latest row of each key in a file. A row costs its key and about 30 bytes outside the
 // JavaScript heap. A Map would need several times as much, and holds at most 16 million keys.
 
-export interface RowPlace {
+interface RowPlace {
   readonly at: number;
   readonly bytes: number;
 }
@@ -36,8 +36,8 @@ export class RowPlaces {
     this.#rows.set([to, place?.at ?? 0, place?.bytes ?? 0], slot);
   }
 
-  /** The last row of each key that was not deleted, sorted by key. */
-  latest(): Iterable<RowPlace> {
+  /** The last row of each key that was not deleted, sorted by key. Each iteration reads them. */
+  latest<T>(read: (at: number, bytes: number) => T): Iterable<T> {
     const rows = this.#rows;
     const order = new Uint32Array(this.#count).map((_, row) => row);
     order.sort((a, b) => this.#compareKeys(a, b) || a - b);
@@ -51,7 +51,7 @@ export class RowPlaces {
     return {
       *[Symbol.iterator]() {
         for (const row of kept) {
-          yield { at: rows[fieldsPerRow * row + 1] ?? 0, bytes: rows[fieldsPerRow * row + 2] ?? 0 };
+          yield read(rows[fieldsPerRow * row + 1] ?? 0, rows[fieldsPerRow * row + 2] ?? 0);
         }
       },
     };

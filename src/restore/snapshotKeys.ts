@@ -107,13 +107,7 @@ export class SnapshotKeys {
       places.add(key, isDeletion ? undefined : { at, bytes: row.length });
     }
 
-    const file = this.#file;
-    const latest = places.latest();
-    return {
-      *[Symbol.iterator]() {
-        for (const { at, bytes } of latest) yield decode(file.read(at, bytes));
-      },
-    };
+    return places.latest((at, bytes) => decode(this.#file.read(at, bytes)));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

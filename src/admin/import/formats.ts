@@ -28,7 +28,7 @@ const errorField =
 const errorText =
   /^(Error: |curl: |rpc error: |upstream connect error|<(!doctype|html|\?xml)|\{"level":"(warn|error|fatal)","ts":)/i;
 
-const repeatable = (pairs: () => Iterator<FilePair>): Iterable<FilePair> => ({
+export const repeatable = (pairs: () => Iterator<FilePair>): Iterable<FilePair> => ({
   [Symbol.iterator]: pairs,
 });
 

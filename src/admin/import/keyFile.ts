@@ -16,7 +16,7 @@ import { compare, op } from "../../client/kv/txn.ts";
 import type { KeyValue } from "../../protocol/proto/kv.ts";
 import { ExitCode, Failure } from "../failure.ts";
 import type { FormatName } from "./formatNames.ts";
-import { parseFile } from "./formats.ts";
+import { parseFile, repeatable } from "./formats.ts";
 import { KeyHashes } from "./keyHashes.ts";
 import { type PreviewOutput, previewPairs } from "./preview.ts";
 import { openText } from "./textFile.ts";
@@ -102,11 +102,9 @@ export async function readKeyFile(
 
 function withPrefix({ pairs, largest, warnings }: KeyFile, prefix: Uint8Array): KeyFile {
   const moved = (pair: FilePair): FilePair => ({ ...pair, key: joinBytes([prefix, pair.key]) });
-  const all = {
-    *[Symbol.iterator]() {
-      for (const pair of pairs) yield moved(pair);
-    },
-  };
+  const all = repeatable(function* () {
+    for (const pair of pairs) yield moved(pair);
+  });
   return { pairs: all, largest: largest && moved(largest), warnings };
 }
 
@@ -114,11 +112,9 @@ function withPrefix({ pairs, largest, warnings }: KeyFile, prefix: Uint8Array): 
 export function buildKeyFile(keyValues: Iterable<KeyValue>): KeyFile {
   let largest: FilePair | undefined;
   let leased = 0;
-  const all = {
-    *[Symbol.iterator]() {
-      for (const { key, value, lease } of keyValues) yield { key, value, isLeased: lease !== 0n };
-    },
-  };
+  const all = repeatable(function* () {
+    for (const { key, value, lease } of keyValues) yield { key, value, isLeased: lease !== 0n };
+  });
 
   for (const pair of all) {
     if (pair.isLeased) leased++;
