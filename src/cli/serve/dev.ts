@@ -11,7 +11,7 @@ import { isImage } from "../image/container.ts";
 import { devOnLoopback } from "../image/warnings.ts";
 import { devFlags } from "./flags.ts";
 import { readLine, Settings } from "./settings.ts";
-import { readCors, readHostWhitelist, sharedOptions } from "./sharedOptions.ts";
+import { readSites, sharedOptions } from "./sharedOptions.ts";
 
 /** What to do with the cluster once it has started. */
 export interface DevScenario {
@@ -74,8 +74,7 @@ export function devConfig(args: readonly string[], environment: NodeJS.ProcessEn
   const defaultUi = isLoopback(host) ? "write" : "off";
   return {
     ...sharedOptions(settings),
-    ...readCors(settings),
-    ...readHostWhitelist(settings),
+    ...readSites(settings),
     ...(settings.isChanged("max-client-connections") && {
       clientConnectionsMax: settings.integer("max-client-connections"),
     }),

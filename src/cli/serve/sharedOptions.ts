@@ -32,13 +32,11 @@ export function sharedOptions(settings: Settings): SharedOptions {
   };
 }
 
-export const readCors = (settings: Settings): { readonly cors?: readonly string[] } =>
-  settings.isChanged("cors") ? { cors: settings.list("cors") } : {};
-
-export const readHostWhitelist = (
-  settings: Settings,
-): { readonly hostWhitelist?: readonly string[] } =>
-  settings.isChanged("host-whitelist") ? { hostWhitelist: settings.list("host-whitelist") } : {};
+/** The web pages and host names that may reach a member over HTTP. */
+export const readSites = (settings: Settings): Pick<ClusterOptions, "cors" | "hostWhitelist"> => ({
+  ...(settings.isChanged("cors") && { cors: settings.list("cors") }),
+  ...(settings.isChanged("host-whitelist") && { hostWhitelist: settings.list("host-whitelist") }),
+});
 
 const hourMs = 3_600_000;
 const nsPerMs = 1_000_000;
