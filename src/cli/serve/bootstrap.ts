@@ -41,10 +41,13 @@ export async function bootstrap(
   if (members === undefined) return undefined;
 
   // Unusable certificates must be found before the data of etcd are converted.
-  const tls = tlsForCalls(config);
+  const { peerTls } = config;
+  const tls =
+    peerTls &&
+    orStartError("cannot load the peer certificates", () => new PeerTls(peerTls, silentLog));
   await importEtcdData(config, { members, token, manager: server.manager });
 
-  const planned = await planMember({ ...config, peerUrls, members, token, ...tls });
+  const planned = await planMember({ ...config, peerUrls, members, token, ...(tls && { tls }) });
   if (planned.warning !== undefined) printWarning(planned.warning);
   return planned;
 }
@@ -167,14 +170,4 @@ async function findInitialMembers(
     if (!(error instanceof EtcdError)) throw error;
     throw new StartError(`failed to join discovery cluster (${error.message})`, { cause: error });
   }
-}
-
-/** @throws {StartError} if the certificates cannot be used. */
-function tlsForCalls({ peerTls }: ServeConfig): { readonly tls?: PeerTls } {
-  if (peerTls === undefined) return {};
-  const tls = orStartError(
-    "cannot load the peer certificates",
-    () => new PeerTls(peerTls, silentLog),
-  );
-  return { tls };
 }
