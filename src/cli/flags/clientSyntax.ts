@@ -69,7 +69,7 @@ interface Reading {
 function readLong(arg: string, remaining: string[], reading: Reading): void {
   const [, name = "", value] = /^--([^=]*)(?:=(.*))?$/s.exec(arg) ?? [];
   if (name === "" || name.startsWith("-")) throw new UsageError(`bad flag syntax: ${arg}`);
-  const flag = flagOf(reading.table, name);
+  const flag = Object.hasOwn(reading.table, name) ? reading.table[name] : undefined;
   if (flag === undefined) throw new UsageError(`unknown flag: --${name}`);
 
   const text = value ?? (flag.kind === "bool" ? "true" : remaining.shift());
@@ -128,9 +128,6 @@ const joinLists = (first: string, second: string): string =>
   [...parseList(first), ...parseList(second)]
     .map((item) => `"${item.replaceAll('"', '""')}"`)
     .join();
-
-const flagOf = (table: FlagTable, name: string): Flag | undefined =>
-  Object.hasOwn(table, name) ? table[name] : undefined;
 
 const switches: ReadonlyMap<string, boolean> = new Map([
   ...["1", "t", "T", "true", "TRUE", "True"].map((text) => [text, true] as const),

@@ -2,7 +2,7 @@
 
 import { selectBcryptCost } from "../../base/bcryptCost.ts";
 import { ConfigError } from "../../base/configError.ts";
-import { type JwtMethod, jwtMethods } from "../../base/jwtMethods.ts";
+import { jwtMethods } from "../../base/jwtMethods.ts";
 import { parseDuration } from "../../base/time/duration.ts";
 import type { AuthSettings, JwtSettings } from "../../server/host/settings.ts";
 import type { Settings } from "./settings.ts";
@@ -30,8 +30,8 @@ function jwtSettings(options: readonly string[]): JwtSettings {
   const unknown = [...given.keys()].find((name) => !optionNames.has(name));
   if (unknown !== undefined) throw invalid(`has no option ${unknown}`);
 
-  const method = given.get("sign-method") ?? "";
-  if (!isMethod(method)) throw invalid(`needs sign-method, one of ${jwtMethods.join(", ")}`);
+  const method = jwtMethods.find((known) => known === given.get("sign-method"));
+  if (method === undefined) throw invalid(`needs sign-method, one of ${jwtMethods.join(", ")}`);
 
   const publicKeyFile = given.get("pub-key");
   const privateKeyFile = given.get("priv-key");
@@ -62,5 +62,3 @@ function parseOption(option: string): readonly [string, string] {
 }
 
 const invalid = (what: string): ConfigError => new ConfigError(`--auth-token: jwt ${what}`);
-
-const isMethod = (name: string): name is JwtMethod => jwtMethods.some((known) => known === name);
