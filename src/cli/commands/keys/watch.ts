@@ -289,15 +289,14 @@ class Watch {
           ...(prevKv ? keyValueLines(prevKv, style) : []),
           ...(kv ? keyValueLines(kv, style) : []),
         ]),
-      fields: () => {
-        const lines = [...headerLines(header)];
-        for (const { type, kv, prevKv } of events) {
-          lines.push(`"Type" : ${nameOf(type)}`);
-          if (prevKv) lines.push(...keyValueFields(prevKv, "Prev"));
-          if (kv) lines.push(...keyValueFields(kv));
-        }
-        return lines;
-      },
+      fields: () => [
+        ...headerLines(header),
+        ...events.flatMap(({ type, kv, prevKv }) => [
+          `"Type" : ${nameOf(type)}`,
+          ...(prevKv ? keyValueFields(prevKv, "Prev") : []),
+          ...(kv ? keyValueFields(kv) : []),
+        ]),
+      ],
       json: () => {
         const message = Message.decode("etcdserverpb.WatchResponse", bytes);
         return {
