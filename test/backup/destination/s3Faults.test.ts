@@ -105,7 +105,9 @@ test("a reader retries for longer than a writer, and a lasting error is reported
   await assert.rejects(s3.open([busy, busy, busy, reply(502, "no XML")]), lasting);
   await assert.rejects(s3.open([busy, busy, reply(502)], { write: true }), lasting);
 
-  await assert.rejects(s3.open([silent, silent, silent], { idleTimeoutMs: 20 }), {
+  // A request that has timed out may arrive late, and must not take a response of the next test.
+  const slow = await ScriptedS3.start();
+  await assert.rejects(slow.open([silent, silent, silent], { idleTimeoutMs: 20 }), {
     kind: "unavailable",
     message: /no response for/,
   });
