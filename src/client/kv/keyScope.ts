@@ -1,5 +1,5 @@
 // A namespace: adds a prefix to the keys of requests and removes it from the keys of responses.
-import { equalBytes, joinBytes } from "../../base/bytes.ts";
+import { emptyBytes, equalBytes, joinBytes } from "../../base/bytes.ts";
 import type {
   Compare,
   DeleteRangeRequest,
@@ -32,8 +32,9 @@ export class KeyScope {
     return this.#prefix.length === 0;
   }
 
+  /** `other` may come from the CommonJS copy of this class, whose private fields are hidden. */
   equals(other: KeyScope): boolean {
-    return equalBytes(this.#prefix, other.#prefix);
+    return equalBytes(this.#prefix, other.key(emptyBytes));
   }
 
   within(prefix: Uint8Array): KeyScope {
