@@ -4,6 +4,9 @@ import { execFileSync } from "node:child_process";
 import { after, before, describe, test } from "node:test";
 import { Child } from "../../../bench/harness/child.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
+import { DelayProxy } from "../../../bench/harness/proxy.ts";
+import { GrpcConnection } from "../../../bench/load/grpcConnection.ts";
+import { callMethod } from "../../../bench/load/requests.ts";
 import { type Client, Cluster, connect, StatusCode, type Watch } from "../../../src/quorlet.ts";
 import { loaderFlags, runnable } from "../../support/paths.ts";
 import { findCurrentEtcds } from "../../support/servers/etcd.ts";
@@ -25,15 +28,25 @@ function writeBurst(endpoints: string): void {
   execFileSync(process.execPath, [...loaderFlags, "--input-type=module", "-e", script]);
 }
 
+async function requireRoot(endpoint: string, password: string): Promise<void> {
+  const service = "/etcdserverpb.Auth/";
+  using connection = await GrpcConnection.open(endpoint, {});
+  await callMethod(connection, `${service}UserAdd`, { name: "root", password });
+  await callMethod(connection, `${service}UserGrantRole`, { user: "root", role: "root" });
+  await callMethod(connection, `${service}AuthEnable`, {});
+}
+
 for (const { name, binary, skip } of findCurrentEtcds()) {
   describe(`behind the proxy of etcd ${name}`, { skip }, () => {
     let cluster: Cluster;
     let proxy: Child;
+    let port: number;
     let client: Client;
 
     before(async () => {
       cluster = await Cluster.start({ members: 1 });
-      const address = `127.0.0.1:${await freePorts(1)}`;
+      [port = 0] = await freePorts(1);
+      const address = `127.0.0.1:${port}`;
       proxy = new Child({
         command: binary?.path ?? "",
         args: [
@@ -91,6 +104,18 @@ for (const { name, binary, skip } of findCurrentEtcds()) {
       await assert.rejects(client.get("key", { revision: 2 ** 52 }), {
         code: StatusCode.outOfRange,
       });
+    });
+
+    // This test comes last, because it enables authentication.
+    test("a client recognizes its cluster on a new connection that needs a login", async () => {
+      await using relay = await DelayProxy.start({ listenPort: 0, port, delayMs: 0 });
+      using root = connect(`http://127.0.0.1:${relay.port}`, { user: "root", password: "secret" });
+      for (const value of ["1", "2", "3"]) await root.put("key", value, { retryForMs: 60_000 });
+
+      await requireRoot(cluster.endpoints[0] ?? "", "secret");
+      relay.closeConnections();
+
+      assert.equal((await root.get("key", { retryForMs: 30_000 }))?.text(), "3");
     });
   });
 }
