@@ -300,7 +300,7 @@ export class MemberSide implements Receiver {
 
   #lacks(path: string): boolean {
     const { options, isAnonymous } = this.member.cluster;
-    if (isAnonymous && /\/(Hello|Status|Check|MemberList)$/.test(path)) return true;
+    if (isAnonymous && /\/(Hello|(Auth)?Status|Check|MemberList)$/.test(path)) return true;
     if (options.release === "etcd") return path.startsWith("/quorlet.");
     // Only gRPC serves the methods of the dashboard.
     return this.#isWebSocket && path.startsWith("/quorlet.Inspect/");
@@ -366,6 +366,9 @@ export class MemberSide implements Receiver {
         break;
       case "/etcdserverpb.Auth/Authenticate":
         this.#logIn(id);
+        break;
+      case "/etcdserverpb.Auth/AuthStatus":
+        this.#afterQuorum(id, false, () => this.#respond(id));
         break;
       case "/etcdserverpb.Cluster/MemberList":
         if (cluster.options.release === "current" && wantsDetails(message)) this.#checkHealth(id);
