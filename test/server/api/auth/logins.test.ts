@@ -236,8 +236,8 @@ test("a change that is rejected when it is applied is reported as rejected", () 
   assert.match(`${calls.map(({ result }) => result)}`, /^ok,.*already exists$/);
 });
 
-test("a JWT whose revision is ahead reads nothing, and does not outlive a password", () => {
-  const { send, change, get } = start("jwt");
+test("a JWT whose revision is ahead is rejected for reads and writes alike", () => {
+  const { send, get } = start("jwt");
   const ahead = { token: "" };
   new JwtTokens({
     ttlSec,
@@ -251,10 +251,11 @@ test("a JWT whose revision is ahead reads nothing, and does not outlive a passwo
 
   assert.match(get(ahead), /invalid auth token/);
   assert.match(`${send(ahead, "Auth/UserAdd", { name: "eve" }).result}`, /invalid auth token/);
-  assert.equal(send(ahead, "KV/Put", { key: "k" }).result, "ok");
-
-  change("UserChangePassword", { name: "root", password: "new" });
   assert.match(`${send(ahead, "KV/Put", { key: "k" }).result}`, /invalid auth token/);
+  assert.match(`${send(ahead, "KV/DeleteRange", { key: "k" }).result}`, /invalid auth token/);
+
+  const txn = { success: [{ request_put: { key: "k" } }] };
+  assert.match(`${send(ahead, "KV/Txn", txn).result}`, /invalid auth token/);
 });
 
 const keepAlive = "Lease/LeaseKeepAlive";
