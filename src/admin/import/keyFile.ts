@@ -28,8 +28,10 @@ export interface KeyFile {
 }
 
 interface ReadOptions {
-  /** Accept an incomplete dump, or a map that looks like an error response. */
+  /** Accept a file that has a defect, such as an incomplete dump. */
   readonly force?: boolean;
+  /** Whether the pairs will replace existing values. */
+  readonly overwrites?: boolean;
   /** Without one of these two, a key with a lease is an error. */
   readonly skipLeased?: boolean;
   readonly keepLeased?: boolean;
@@ -48,12 +50,13 @@ const describeError = (error: unknown): string => escapeControls(fileErrorReason
 /** @throws {Failure} if any part of the file is invalid. */
 export async function readKeyFile(
   source: string | AsyncIterable<Uint8Array>,
-  { force, skipLeased, keepLeased, format, prefix = emptyBytes }: ReadOptions = {},
+  { force, overwrites, skipLeased, keepLeased, format, prefix = emptyBytes }: ReadOptions = {},
 ): Promise<KeyFile> {
   const path = typeof source === "string" ? source : undefined;
   try {
     const parsed = parseFile(await openText(source), format, path);
-    const { defect, warning = defect } = parsed;
+    const defect = parsed.defect ?? (overwrites ? parsed.overwriteDefect : undefined);
+    const warning = parsed.warning ?? parsed.defect ?? parsed.overwriteDefect;
     if (defect !== undefined && !force) {
       throw new SyntaxError(`${defect} (quorlet import --force accepts it)`);
     }

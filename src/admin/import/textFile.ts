@@ -13,6 +13,8 @@ export interface ParsedFile {
   readonly pairs: Iterable<FilePair>;
   /** The reason why the file is probably not what the user meant to save. */
   readonly defect?: string | undefined;
+  /** A defect that is harmful only if the pairs replace existing values. */
+  readonly overwriteDefect?: string | undefined;
   readonly warning?: string | undefined;
 }
 

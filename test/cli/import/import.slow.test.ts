@@ -140,7 +140,27 @@ test("an incomplete dump is imported only with --force", async () => {
   }
 
   assert.equal((await quorlet("import - --force", limited)).stdout, "0 written, 2 skipped\n");
-  assert.match((await quorlet("import -", await dump("--keys-only"))).stderr, /values are empty/);
+});
+
+test("a dump without values creates keys, but replaces values only with --force", async () => {
+  await client.put("blank/a", "1");
+  await client.put("blank/b", "2");
+  const { stdout: dump } = await quorlet("get --prefix blank/ --keys-only -w json");
+  const response = JSON.parse(dump);
+  const filtered = JSON.stringify({ ...response, kvs: response.kvs.slice(0, 1) });
+
+  for (const text of [dump, filtered]) {
+    const { code, stderr } = await quorlet("import - --overwrite", text);
+    assert.equal(code, 3);
+    assert.match(stderr, /all values are empty.*--force/);
+  }
+  assert.equal((await client.get("blank/a"))?.value.length, 1);
+
+  await client.delete("blank/b");
+  assert.equal((await quorlet("import -", dump)).stdout, "1 written, 1 skipped\n");
+
+  await quorlet("import - --overwrite --force", dump);
+  assert.equal((await client.get("blank/a"))?.value.length, 0);
 });
 
 test("keys with a lease are imported only if a flag says to skip or to keep them", async () => {
