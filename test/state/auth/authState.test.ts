@@ -284,3 +284,27 @@ test("the digest of users and roles has the value that earlier releases compute"
 
   assert.equal(fixture.state.digest, 3728237736);
 });
+
+test("users share the keys of a role, also after an unrelated change", () => {
+  const fixture = new Fixture();
+  for (const role of ["app", "extra"]) fixture.apply(roleAdd(role));
+  fixture.apply(roleGrant("app", permission(0, "a")));
+  fixture.apply(roleGrant("extra", permission(0, "x")));
+  for (const user of ["ann", "bob", "eve"]) {
+    fixture.apply(userAdd(user));
+    fixture.apply(userGrant(user, "app"));
+  }
+  fixture.apply(userGrant("eve", "extra"));
+  const firstInterval = (user: string): unknown => fixture.state.rightsOf(user)?.read.intervals[0];
+
+  const shared = firstInterval("ann");
+  assert.equal(fixture.state.rightsOf("bob"), fixture.state.rightsOf("ann"));
+  assert.equal(firstInterval("eve"), shared);
+  assert.equal(fixture.state.rightsOf("ann")?.read.has("x"), false);
+
+  fixture.apply(roleAdd("unrelated"));
+  assert.equal(firstInterval("bob"), shared);
+
+  fixture.apply({ kind: "roleRevoke", request: { role: "app", ...permission(0, "a") } });
+  assert.equal(fixture.state.rightsOf("bob")?.read.has("a"), false);
+});

@@ -1,8 +1,10 @@
 // Which ranges a set of permissions covers.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Prng } from "../../../src/base/prng.ts";
 import type { KeySpan } from "../../../src/protocol/proto/auth.ts";
-import { KeySet, spanToInterval } from "../../../src/state/auth/keySet.ts";
+import { KeySet, sharedPartsMax, spanToInterval } from "../../../src/state/auth/keySet.ts";
+import { scaled } from "../../support/scale.ts";
 
 const span = (key: string, rangeEnd = ""): KeySpan => ({
   key: Buffer.from(key),
@@ -41,4 +43,32 @@ test("a range is covered only if the union of the permissions has no gap in it",
 
 test("an empty permission set covers no key", () => {
   assert.equal(KeySet.of([]).covers(spanToInterval(span("a"))), false);
+});
+
+test("a union of sets covers the same keys as one set of all their permissions", (t) => {
+  const seed = Number(process.env.QUORLET_SEED ?? 1);
+  t.diagnostic(`QUORLET_SEED=${seed}`);
+  const random = new Prng(seed);
+  const keyAt = (position: number): string => `${position}`.padStart(3, "0");
+  const chooseSpan = (lengthMax: number): KeySpan => {
+    const from = random.integer(100);
+    if (random.oneIn(4)) return span(keyAt(from));
+    if (random.oneIn(40)) return span(keyAt(from), "\0");
+    return span(keyAt(from), keyAt(from + 1 + random.integer(lengthMax)));
+  };
+
+  for (let round = 0; round < scaled(200); round++) {
+    const roles = Array.from({ length: random.integer(2 * sharedPartsMax) }, () =>
+      Array.from({ length: random.integer(8) }, () => chooseSpan(6)),
+    );
+    const union = KeySet.union(roles.map(KeySet.of));
+    const whole = KeySet.of(roles.flat());
+    assert.deepEqual(union.intervals, whole.intervals);
+
+    for (let check = 0; check < 50; check++) {
+      const interval = spanToInterval(chooseSpan(20));
+      assert.equal(union.covers(interval), whole.covers(interval));
+      assert.equal(union.has(interval.from), whole.has(interval.from));
+    }
+  }
 });
