@@ -49,6 +49,8 @@ export class WatchView {
   #next: number;
   /** Events of an incomplete, fragmented response. */
   #fragments: WatchEventMessage[] = [];
+  /** Whether it now takes the revision in a header for progress, as etcd's gRPC proxy does. */
+  isProxy = false;
 
   constructor(title: string, watched: Watched, parts: { checker: WatchChecker; next: number }) {
     this.watched = watched;
@@ -90,6 +92,12 @@ export class WatchView {
     this.#check(revision >= last, () => `events up to ${last} under the header of ${revision}`);
     this.#compare(received, this.#expected(last));
     this.#next = last + 1;
+
+    const [unsent] = this.isProxy ? this.#expected(revision) : [];
+    this.#check(
+      unsent === undefined,
+      () => `a proxy has the header of ${revision} before the events of ${unsent?.revision}`,
+    );
   }
 
   /** The member claims to have sent all events up to `revision`. */

@@ -29,8 +29,15 @@ const futureRevisionsMax = 15;
 /** The longest time between two actions: leaving, replacing a watcher, or requesting progress. */
 const actionUsMax = 2_000_000;
 
+interface Created {
+  readonly kind: "created";
+  readonly id: WatchId;
+  readonly view: WatchView;
+  readonly isProxy: boolean;
+}
+
 type Received =
-  | { readonly kind: "created"; readonly id: WatchId; readonly view: WatchView }
+  | Created
   | { readonly kind: "events"; readonly id: WatchId; readonly message: EventMessage }
   | { readonly kind: "progress"; readonly id: WatchId | undefined; readonly revision: number }
   | { readonly kind: "compacted"; readonly id: WatchId; readonly floor: number }
@@ -246,7 +253,7 @@ export class WatchClient {
     if (typeof id === "string") throw new Violation(name, `a watch of ${from} is rejected: ${id}`);
 
     connection.lag.onCreate(id, start);
-    connection.inbox.push({ kind: "created", id, view });
+    connection.inbox.push({ kind: "created", id, view, isProxy: prevKv && wants.progress });
     if (connection.inbox.length === 1) this.#readLater();
     if (trace.on) {
       trace.line(
@@ -374,6 +381,7 @@ export class WatchClient {
   #handle(connection: Connection, received: Exclude<Received, { kind: "stopped" }>): void {
     if (received.kind === "created") {
       connection.views.set(received.id, received.view);
+      received.view.isProxy = received.isProxy;
       return;
     }
     if (received.kind === "progress" && received.id === undefined) {

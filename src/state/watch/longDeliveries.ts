@@ -4,7 +4,7 @@
 import { FairQueue } from "../../base/collections/fairQueue.ts";
 import type { Store } from "../mvcc/store.ts";
 import { createEventFromRow } from "./event.ts";
-import { Want, wantsKind } from "./flags.ts";
+import { mayBeProxy, Want, wantsKind } from "./flags.ts";
 import { costOfBytes, seekRows } from "./indexedCatchUp.ts";
 import {
   eventPartBytesMin,
@@ -88,7 +88,7 @@ export class LongDeliveries {
       store,
       watcher,
       message,
-      revision: store.revision,
+      revision: mayBeProxy(watcher.wants) ? message.source.revision : store.revision,
       reader: undefined,
       nextSub: message.firstSub,
       partCount: 0,

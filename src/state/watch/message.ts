@@ -3,7 +3,7 @@
 
 import { totalBytes } from "../../base/bytes.ts";
 import type { EventCoding, KeyEvent } from "./event.ts";
-import { sharedWants, Want, wantsKind } from "./flags.ts";
+import { mayBeProxy, sharedWants, Want, wantsKind } from "./flags.ts";
 
 /** The maximum number of revisions in one message (etcd's limit for watchers that catch up). */
 export const messageRevisionsMax = 1000;
@@ -66,7 +66,10 @@ export class Backlog {
     return true;
   }
 
-  /** @param revision goes into the headers. If undefined, each message uses its last revision. */
+  /**
+   * @param revision goes into the headers. If undefined, each message uses its last revision. So
+   * does each message for a proxy, except the final one.
+   */
   messages(
     options: MessageOptions,
     coding: EventCoding,
@@ -76,7 +79,9 @@ export class Backlog {
     // Watchers with the same options and position share their messages. The position is relative,
     // since a multiple of a restored revision may not be a safe integer.
     const skipped = oldest === undefined ? 0 : Math.max(0, options.next - oldest.revision);
-    const cacheKey = skipped * (sharedWants + 1) + (options.wants & sharedWants);
+    const hasOwnHeaders = revision !== undefined && mayBeProxy(options.wants);
+    const variant = 2 * skipped + Number(hasOwnHeaders);
+    const cacheKey = variant * (sharedWants + 1) + (options.wants & sharedWants);
 
     let messages = this.#shared.get(cacheKey);
     if (messages === undefined) {
@@ -122,8 +127,9 @@ function buildMessages(
       bytes += part.length;
     }
 
+    const mustNameLast = from < events.length && mayBeProxy(wants);
     const unfragmented = {
-      revision: revision ?? last,
+      revision: mustNameLast ? last : (revision ?? last),
       first,
       last,
       events: encoded,

@@ -98,6 +98,14 @@ export const watchMutants: readonly Mutant[] = [
     focus: { ...slow, features: { watchRows: 3 } },
   },
   {
+    name: "a proxy receives the current revision before its events",
+    trap: "own",
+    file: "src/state/watch/catchUp.ts",
+    find: `mayBeProxy(watcher.wants) ? last : revision`,
+    replace: `revision`,
+    focus: { ...slow, features: { watchRows: 3 } },
+  },
+  {
     name: "a revision is split across responses",
     trap: "own",
     file: "src/state/watch/message.ts",

@@ -1,9 +1,10 @@
 // Watchers that are behind: how they take turns, and which work they share.
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { Want } from "../../../src/state/watch/flags.ts";
 import { keptChangesMax } from "../../../src/state/watch/indexedCatchUp.ts";
 import type { WatchStream } from "../../../src/state/watch/stream.ts";
-import { spec, TestSink, WatchHarness } from "./support.ts";
+import { spec, TestSink, WatchHarness, watch } from "./support.ts";
 
 /** A stream that stalls after every message. */
 function openSlow(harness: WatchHarness): ReturnType<WatchHarness["open"]> {
@@ -275,3 +276,48 @@ test("a watcher of one unchanged key is cancelled if its start is compacted", ()
   harness.settle();
   assert.equal(sink.record(0).compacted, floor);
 });
+
+const backlogs: Readonly<Record<string, (harness: WatchHarness) => void>> = {
+  "several chunks of the index": (harness) => {
+    for (let i = 0; i < 600; i++) harness.put("k");
+  },
+  "several chunks of the history": (harness) => {
+    for (let i = 0; i < 2_500; i++) harness.put(`k${i}`);
+  },
+  "several messages of one chunk": (harness) => {
+    // The encoding of these bytes is six times as long as their rows.
+    for (let i = 0; i < 1_200; i++) harness.put(`k${i}`, "\0".repeat(500));
+  },
+  "a long revision": (harness) => {
+    harness.txn(Array.from({ length: 600 }, (_, i) => ({ put: `k${i}`, value: "v" })));
+    harness.put("k");
+  },
+};
+
+for (const [name, write] of Object.entries(backlogs)) {
+  test(`with the options of etcd's proxy, no header overtakes an event in ${name}`, () => {
+    const harness = new WatchHarness();
+    write(harness);
+    const current = harness.put("other");
+
+    const { sink, stream } = harness.open();
+    const proxy = watch(stream, "k..l", { start: 2, wants: Want.prevKv | Want.progress });
+    const others = [Want.prevKv, Want.progress].map((wants) =>
+      watch(stream, "k..l", { start: 2, wants }),
+    );
+    harness.settle();
+
+    const { messages } = sink.record(proxy);
+    assert.ok(messages.length > 1);
+    for (const [at, { revision }] of messages.entries()) {
+      const next = messages[at + 1]?.events[0]?.revision ?? current + 1;
+      assert.ok(revision < next, `the header of ${revision} precedes the event of ${next}`);
+    }
+    assert.equal(messages.at(-1)?.revision, current);
+
+    for (const id of others) {
+      const headers = sink.record(id).messages.map(({ revision }) => revision);
+      assert.deepEqual(new Set(headers), new Set([current]));
+    }
+  });
+}
