@@ -1,6 +1,7 @@
 // gRPC on top of our HTTP/2 server: checks request heads and passes calls to their methods.
 
 import type { EtcdError } from "../../base/errors.ts";
+import { type Log, silentLog } from "../../base/ports.ts";
 import type { NamedSessions } from "../../member/ordering/namedSessions.ts";
 import type { RequestHead } from "../../protocol/http2/requestHead.ts";
 import type {
@@ -18,6 +19,7 @@ import {
 } from "../../protocol/ordering/fence.ts";
 import type { MethodTable, StreamMethod, UnaryMethod } from "../api/call.ts";
 import { SessionWrites } from "../api/sessionWrites.ts";
+import { findProxyHeader } from "../http/clientCertificate.ts";
 import { DeadlineWheel, parseTimeoutMs } from "./deadlines.ts";
 import {
   errContentType,
@@ -42,6 +44,7 @@ export interface GrpcServerOptions {
   readonly sessions?: NamedSessions | undefined;
   /** Counts the calls. */
   readonly stats?: GrpcStats;
+  readonly log?: Log;
   /**
    * Called when a method throws an error that is not a rejection. If this callback throws, the
    * server does not catch that.
@@ -54,11 +57,14 @@ export class GrpcServer implements RequestHandler {
   readonly #context: CallContext;
   readonly #sessions: NamedSessions | undefined;
   readonly #sessionWrites = new WeakMap<ConnectionCaller, SessionWrites>();
+  readonly #log: Log;
+  #hasLoggedProxy = false;
 
   constructor(options: GrpcServerOptions) {
     const { methods, limits, timers, stats, onInternalError } = options;
     this.#methods = methods;
     this.#sessions = options.sessions;
+    this.#log = options.log ?? silentLog;
     this.#context = {
       limits,
       deadlines: new DeadlineWheel(timers),
@@ -117,7 +123,26 @@ export class GrpcServer implements RequestHandler {
     const isGzip = head.get("grpc-encoding") === "gzip";
     const timeoutText = head.get("grpc-timeout");
     const timeoutMs = timeoutText === undefined ? undefined : parseTimeoutMs(timeoutText);
-    return { context, head, timeoutMs, isGzip, stats, client, caller };
+    const certificateUser = this.#identifyByCertificate(head, caller);
+    return { context, head, timeoutMs, isGzip, stats, client, caller, certificateUser };
+  }
+
+  /** A reverse proxy presents its certificate for all its clients, so their calls have no user. */
+  #identifyByCertificate(head: RequestHead, caller: ConnectionCaller): string | undefined {
+    if (caller.name === undefined) return undefined;
+    const header = findProxyHeader((name) => head.get(name));
+    if (header === undefined) return caller.name;
+
+    // The error that the caller receives, "user name is empty", does not name the cause.
+    if (!this.#hasLoggedProxy) {
+      this.#hasLoggedProxy = true;
+      this.#log.info("calls with a forwarding header do not run as the certificate's user", {
+        header,
+        user: caller.name,
+        address: caller.address,
+      });
+    }
+    return undefined;
   }
 }
 

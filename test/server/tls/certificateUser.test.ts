@@ -11,10 +11,17 @@ import { SocketChannel } from "../../../src/client/connection/socketChannel.ts";
 import { Client, connect, connectFromEnv } from "../../../src/client.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
 import { startMutualTls } from "../../support/servers/mutualTls.ts";
+import { turnsUntil } from "../../support/turns.ts";
 
 const listed = "https://listed.example";
 const other = "https://other.example";
-const { cluster, variablesOf } = await startMutualTls({ members: 1, cors: [listed, "*"] });
+const logLines: string[] = [];
+const { cluster, variablesOf } = await startMutualTls({
+  members: 1,
+  cors: [listed, "*"],
+  logLevel: "info",
+  onLog: (line) => logLines.push(line),
+});
 after(() => cluster.close());
 
 const [endpoint = ""] = cluster.endpoints;
@@ -97,20 +104,44 @@ test("the JSON API and its WebSockets reject a page whose origin --cors does not
   }
 });
 
-test("a gRPC request of a page does not get the certificate's user", async () => {
+/** Sends a request for the key app/a. @returns the response's headers and body, as text. */
+async function callGrpc(method: "KV/Put" | "Watch/Watch", headers: object): Promise<string> {
   const session = connectHttp2(`https://${host}`, tls);
   after(() => session.close());
   const stream = session.request({
     ":method": "POST",
-    ":path": "/etcdserverpb.KV/Put",
+    ":path": `/etcdserverpb.${method}`,
     "content-type": "application/grpc",
-    origin: listed,
+    ...headers,
   });
 
-  stream.end(Buffer.from("\0\0\0\0\x07\x0a\x05app/a", "latin1")).resume();
+  const key = "\x0a\x05app/a";
+  const message = method === "KV/Put" ? `\0\0\0\0\x07${key}` : `\0\0\0\0\x09\x0a\x07${key}`;
+  stream.end(Buffer.from(message, "latin1"));
 
-  const [headers] = await once(stream, "response");
-  assert.match(headers["grpc-message"], /user name is empty/);
+  const [response] = await once(stream, "response");
+  const [body] = response["grpc-status"] === undefined ? await once(stream, "data") : [];
+  stream.destroy();
+  return `${response["grpc-message"]} ${body}`;
+}
+
+test("a gRPC request of a page does not get the certificate's user", async () => {
+  assert.match(await callGrpc("KV/Put", { origin: listed }), /user name is empty/);
+});
+
+test("a forwarded gRPC call does not get the certificate's user, which is logged once", async () => {
+  for (const method of ["KV/Put", "Watch/Watch"] as const) {
+    assert.doesNotMatch(await callGrpc(method, {}), /user name is empty|permission denied/);
+
+    for (const name of ["x-forwarded-for", "forwarded", "x-real-ip", "via"]) {
+      assert.match(await callGrpc(method, { [name]: "10.0.0.1" }), /user name is empty/, name);
+    }
+  }
+
+  const findLines = () => logLines.filter((line) => line.includes("forwarding header"));
+  await turnsUntil(() => findLines().length > 0, "the header is logged");
+  assert.equal(findLines().length, 1);
+  assert.match(findLines().join(), /x-forwarded-for.*alice/);
 });
 
 test("a client without TLS or without a certificate reports what the port requires", async () => {
