@@ -50,16 +50,64 @@ test("compaction discards the history before a time, and never more", async (t) 
   assert.equal(again.stdout, "revision 3 is already compacted\n");
 });
 
-test("del with two keys reports the range, and prints a revert that finds its keys", async () => {
-  for (const key of ["my app/a", "my app/b", "my app/c"]) await client.put(key, "1");
+const unconfirmedRanges = [
+  ["--prefix", ""],
+  ["--from-key", ""],
+  ["app/a", "app/c"],
+  ["", "app/c"],
+];
 
-  const args = ["del", "my app/a", "my app/c", ...where];
-  const { stdout, stderr } = await ownCtl({ tool: "quorlet", args });
+/** Runs `del` on its own and as the request of a transaction, each time with a key in its range. */
+async function* deleteInBothWays(tool: "quorlet" | "etcdctl", words: readonly string[]) {
+  const request = words.map((word) => (word.startsWith("--") ? word : JSON.stringify(word)));
+  for (const { args, input } of [
+    { args: ["del", ...words], input: "" },
+    { args: ["txn"], input: `\ndel ${request.join(" ")}\n\n\n` },
+  ]) {
+    await client.put("app/b", "1");
+    const { code, stderr } = await ownCtl({ tool, args: [...args, ...where], input });
+    yield { code, stderr, isKept: (await client.get("app/b")) !== undefined };
+  }
+}
 
-  assert.equal(stdout, "2\n");
-  assert.match(stderr, /deleted all keys from "my app\/a" to "my app\/c"/);
-  assert.match(await runPrinted(/quorlet revert.*/.exec(stderr)?.[0]), /^2 put back, 0 deleted/m);
-  assert.equal((await quorlet("del --range my my~")).stderr, "");
+test("del refuses two keys and an empty prefix, also in a transaction", async () => {
+  for (const words of unconfirmedRanges) {
+    for await (const { code, stderr, isKept } of deleteInBothWays("quorlet", words)) {
+      assert.equal(code, 128, stderr);
+      assert.match(stderr, /all keys.*add --range/);
+      assert.ok(isKept);
+    }
+  }
+});
+
+test("del deletes such a range with --range, or under the name etcdctl", async () => {
+  for (const words of unconfirmedRanges.slice(0, 3)) {
+    for await (const outcome of deleteInBothWays("quorlet", [...words, "--range"])) {
+      assert.deepEqual(outcome, { code: 0, stderr: "", isKept: false });
+    }
+    for await (const { code, isKept } of deleteInBothWays("etcdctl", words)) {
+      assert.equal(code, 0);
+      assert.ok(!isKept);
+    }
+  }
+});
+
+test("role grant-permission refuses an empty prefix, except under the name etcdctl", async () => {
+  const grant = (tool: "quorlet" | "etcdctl", role: string, flag: string) =>
+    ownCtl({ tool, args: ["role", "grant-permission", role, "read", "", flag, ...where] });
+  await quorlet("role add explicit");
+  await quorlet("role add compatible");
+
+  const refused = await grant("quorlet", "explicit", "--prefix");
+  assert.equal(refused.code, 128);
+  assert.match(refused.stderr, /pass "" --from-key/);
+  assert.doesNotMatch((await quorlet("role get explicit")).stdout, /open ended/);
+
+  await grant("quorlet", "explicit", "--from-key");
+  await grant("etcdctl", "compatible", "--prefix");
+  for (const role of ["explicit", "compatible"]) {
+    assert.match((await quorlet(`role get ${role}`)).stdout, /open ended/);
+  }
 });
 
 test("check deletes only its own keys, and its advice names the same cluster", async () => {

@@ -14,7 +14,7 @@ import {
   type RequestOp,
 } from "../../../protocol/proto/kv.ts";
 import { Writer } from "../../../protocol/proto/writer.ts";
-import { command } from "../../command.ts";
+import { command, type Tool } from "../../command.ts";
 import {
   type FlagTable,
   parseFlagValues,
@@ -50,12 +50,9 @@ export const txn = command(flags, async ({ flags, words, io, ...call }) => {
   };
 
   const compare = await readSection("compares", parseCompare);
-  const success = await readSection("success requests (get, put, del)", (line) =>
-    parseOperation(line, io.writeError),
-  );
-  const failure = await readSection("failure requests (get, put, del)", (line) =>
-    parseOperation(line, io.writeError),
-  );
+  const readOperation = (line: string) => parseOperation(line, call.tool, io.writeError);
+  const success = await readSection("success requests (get, put, del)", readOperation);
+  const failure = await readSection("failure requests (get, put, del)", readOperation);
 
   const message = encodeTxnRequest(new Writer(), { compare, success, failure });
   const bytes = await cluster.call("/etcdserverpb.KV/Txn", message);
@@ -140,7 +137,11 @@ function parseOperand(
  * Parses an operation: `put key "a value"`
  * @throws {Failure}
  */
-async function parseOperation(line: string, warn: (text: string) => void): Promise<RequestOp> {
+async function parseOperation(
+  line: string,
+  tool: Tool,
+  warn: (text: string) => void,
+): Promise<RequestOp> {
   const [name = "", ...args] = splitWords(line);
   if (args.length === 0) throw invalid(`invalid txn compare request: ${line}`);
 
@@ -161,7 +162,7 @@ async function parseOperation(line: string, warn: (text: string) => void): Promi
     }
     if (name === "del") {
       const { values, words } = read(delFlags);
-      return { kind: "deleteRange", request: deleteRequest(values, words) };
+      return { kind: "deleteRange", request: deleteRequest(values, words, tool) };
     }
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
