@@ -44,7 +44,7 @@ export class SecuredCluster implements AsyncDisposable {
       const [clientPort] = await freePorts(1);
       const tunnel = tunnelUrl(proxyPort, peerPort);
       const name = `m${i}`;
-      const command = token === undefined ? ["init"] : ["join", token];
+      const command = token === undefined ? ["init", "--token-ttl=1h"] : ["join", token];
       const child = this.#spawn([
         ...command,
         hasTunnels ? `--tunnel=${tunnel}` : "--advertise=127.0.0.1",

@@ -8,7 +8,7 @@ import { isLongRunning } from "./longRunning.ts";
 import { StandardOutput } from "./output/standardOutput.ts";
 import { processIo } from "./processIo.ts";
 import { run } from "./run.ts";
-import { hideProxyPassword } from "./serve/processName.ts";
+import { hideSecrets } from "./serve/processName.ts";
 
 export async function runInProcess(line: ClientLine): Promise<void> {
   if (isLongRunning(line)) explainHangup();
@@ -17,7 +17,7 @@ export async function runInProcess(line: ClientLine): Promise<void> {
   let code: number;
   try {
     const args = exactArguments(line.args);
-    hideProxyPassword();
+    hideSecrets();
     code = await run({ ...line, args }, processIo(stdout, line.tool), {
       exitsProcess: isKeyValueLine(line),
     });

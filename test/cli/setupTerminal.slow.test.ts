@@ -2,11 +2,12 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { Child } from "../../bench/harness/child.ts";
 import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { serverEntry } from "../support/paths.ts";
+import { printedToken, ready } from "../support/servers/setupHost.ts";
 import { hasTmux, noTmuxReason, Terminal } from "../support/terminal.ts";
 import { turnsUntil } from "../support/turns.ts";
 
@@ -66,15 +67,30 @@ test("a terminal gets the log format or level that the user has set", { skip }, 
   await verbose.shows(" INFO ");
 });
 
-test("without a terminal, init logs JSON, and prints the token before ready", async (t) => {
-  const child = new Child({
-    command: process.execPath,
-    args: [serverEntry, ...(await initLine())],
-  });
+async function startPiped(t: TestContext, args: readonly string[]): Promise<Child> {
+  const env = { JOURNAL_STREAM: undefined };
+  const child = new Child({ command: process.execPath, args: [serverEntry, ...args], env });
   t.after(() => child.stop());
+  return await ready(child);
+}
 
-  await child.line({ pattern: /^ready/, timeoutMs: 60_000 });
+test("without a terminal, init logs JSON, and prints the command that creates a token", async (t) => {
+  const child = await startPiped(t, await initLine());
 
-  assert.match(child.output, /quorlet join \S+ --data-dir \S+ --advertise HOST\n/);
+  assert.match(child.output, /quorlet token create --data-dir \S+\n/);
+  assert.doesNotMatch(child.output, /qjt1/);
   await turnsUntil(() => child.output.includes('{"level":"info"'), "the log is JSON");
+});
+
+test("with --token-ttl, init prints the token before ready, and join hides it from ps", async (t) => {
+  const first = await startPiped(t, [...(await initLine()), "--token-ttl=1h"]);
+  assert.match(first.output, /quorlet join \S+ --data-dir \S+ --advertise HOST\n/);
+  if (process.platform !== "linux") return;
+
+  const [, ...flags] = await initLine();
+  const second = await startPiped(t, ["join", printedToken(first), ...flags]);
+
+  const commandLine = readFileSync(`/proc/${second.pid}/cmdline`, "utf8");
+  assert.ok(commandLine.includes(`join * ${flags.join(" ")}`), commandLine);
+  assert.doesNotMatch(commandLine, /qjt1/);
 });

@@ -47,7 +47,7 @@ export const setupCommands = {
       ...ownHost,
       "token-ttl": flag(
         "24h",
-        "lifetime of the join token that the first start prints; 0 for none",
+        "lifetime of the join token that the first start prints at a terminal, or with this flag; 0 for none",
       ),
       production: flag(false, "enable authentication, and set a retention and a storage quota"),
       ...recoveryFlags,

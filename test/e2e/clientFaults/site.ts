@@ -82,7 +82,8 @@ export class TrialSite {
       if (hasTunnels) flags.push(`--tunnel=${host.tunnelUrl}`);
       return flags;
     };
-    const token = printedToken(await this.victim.startMember(["init", ...flagsFor(this.victim)]));
+    const init = ["init", "--token-ttl=24h", ...flagsFor(this.victim)];
+    const token = printedToken(await this.victim.startMember(init));
     await Promise.all([
       ...this.healthyHosts.map((host) => host.startMember(["join", token, ...flagsFor(host)])),
       succeeds(this.victim.quorlet(["credentials", "root", `--out=${this.credentials}`])),

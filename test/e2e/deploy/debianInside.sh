@@ -62,9 +62,10 @@ create() {
   apt-get -qq install -y /quorlet.deb >/dev/null
   fails "run this as root" runuser -u nobody -- quorlet init --advertise 127.0.0.1
   quorlet init --advertise 127.0.0.1 --name one >/root/init.out
-  sed 's/qjt1[^ ]*/TOKEN/' /root/init.out
+  cat /root/init.out
+  [[ $(</root/init.out) != *qjt1* ]]
   [[ $(stat -c %U "/proc/$(systemctl show --value -p MainPID quorlet)") == quorlet ]]
-  for n in 2 3; do other $n join "$(grep -o 'qjt1[^ ]*' /root/init.out)" --advertise 127.0.0.$n; done
+  for n in 2 3; do other $n join "$(quorlet token create --data-dir $data)" --advertise 127.0.0.$n; done
   eventually has_three_voters
   quorlet put greeting hello --data-dir $data
   [[ $(journalctl -u quorlet) != *qjt1* ]]

@@ -175,7 +175,7 @@ export class ProductionCluster implements AsyncDisposable {
     for (const { flags } of this.members) flags.push(...(layout.flags ?? []));
     arbiter.flags.push("--arbiter");
     await layout.prepare?.(this);
-    const token = printedToken(await first.start(["init"]));
+    const token = printedToken(await first.start(["init", "--token-ttl=24h"]));
     const issue = (
       user: User,
       name: User | "daemon" = user,

@@ -12,9 +12,11 @@ export class SetupHost extends MemberProcess {
     super({ prefix });
   }
 
-  /** Replaces a --data-dir in `args`. */
+  /** Replaces a --data-dir in `args`. `init` prints its token, as it does at a terminal. */
   quorlet(args: readonly string[], env: Environment = {}): Child {
     const rest = args.filter((word, at) => word !== "--data-dir" && args[at - 1] !== "--data-dir");
+    const hasTokenTtl = args.some((word) => word.startsWith("--token-ttl"));
+    if (args[0] === "init" && !hasTokenTtl) rest.push("--token-ttl=24h");
     return this.spawn([...this.executable, ...rest, "--data-dir", this.dataDir], env);
   }
 }
