@@ -1,10 +1,11 @@
-// Requests a usage report from a member's handler, and checks it.
+// Requests a usage report from a member's handler, and checks it and the member's other counts.
 import { utf8Bytes } from "../../base/bytes.ts";
 import type { MemberService, StateReader } from "../../member/service.ts";
 import { usageDefaults, usagePath } from "../../protocol/usage/report.ts";
 import { usageStream } from "../../server/api/usage.ts";
 import type { Store } from "../../state/mvcc/store.ts";
 import type { History } from "../checkers/history.ts";
+import { checkPageCounts } from "../checkers/pageCounts.ts";
 import { checkUsage, type ScanResult } from "../checkers/usage.ts";
 import { check } from "../checkers/violation.ts";
 import { override } from "../doubles.ts";
@@ -54,6 +55,7 @@ export function requestUsage({ random, sites, config }: World, parts: UsageCallP
         () => `m${member.id} scans revision ${result.revision}, requested at ${revisionMin}`,
       );
       checkUsage(result, history);
+      if (member.applier !== undefined) checkPageCounts(member.applier.store, history);
 
       sites.count("usage.verified");
       if (member.applier?.store.compactedRevision !== compacted) {

@@ -7,6 +7,7 @@ import { StoreCounters } from "./counters.ts";
 import type { Index } from "./index/index.ts";
 import type { LeaseIndex } from "./leases.ts";
 import { PrefixQuotas } from "./prefixQuotas.ts";
+import { PageCounts } from "./queries/pageCounts.ts";
 import { RevisionHolds } from "./revisionHolds.ts";
 import type { RowPlace, RowWriter } from "./rows/row.ts";
 import type { Rows } from "./rows/rows.ts";
@@ -76,6 +77,7 @@ export class StoreState {
   readonly sinks: ChangeSink[] = [];
   readonly counters = new StoreCounters();
   readonly quotas: PrefixQuotas;
+  readonly pageCounts: PageCounts;
   readonly holds = new RevisionHolds();
   readonly longDeletes: LongDeleteBounds;
   /** See `StoreOptions`. */
@@ -120,6 +122,7 @@ export class StoreState {
     this.engine = parts.engine;
     this.index = parts.index;
     this.quotas = new PrefixQuotas(parts.index);
+    this.pageCounts = new PageCounts(parts.index);
     this.rows = parts.rows;
     this.writer = parts.writer;
     this.leases = parts.leases;

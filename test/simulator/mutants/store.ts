@@ -136,6 +136,20 @@ const state: readonly Mutant[] = [
     replace: `index.current(slot)`,
   },
   {
+    name: "a page at a past revision subtracts the keys that exist now",
+    trap: "own",
+    file: "src/state/mvcc/queries/rangeSteps.ts",
+    find: `if (this.#findVersion(slot) !== undefined) this.#count--;`,
+    replace: `if (index.isAlive(slot)) this.#count--;`,
+  },
+  {
+    name: "a page derives its count from one at another revision",
+    trap: "own",
+    file: "src/state/mvcc/queries/pageCounts.ts",
+    find: `page.revision !== revision || `,
+    replace: ``,
+  },
+  {
     name: "an earlier key without its value has the lease of its latest put",
     trap: "own",
     file: "src/state/mvcc/queries/keyRows.ts",
