@@ -1,6 +1,7 @@
 // The messages of a server stream as an async iterator. The member sends more as they are read.
 import type { EtcdError } from "../base/errors.ts";
 import type { Channel, ClientStream, StreamOptions } from "./connection/channel.ts";
+import { pauseIfDue } from "./timeSlice.ts";
 
 interface StreamCall {
   readonly path: string;
@@ -43,6 +44,7 @@ export async function* readServerStream(
     for (;;) {
       const message = messages.shift();
       if (message !== undefined) {
+        await pauseIfDue();
         yield message;
       } else if (end !== undefined) {
         break;
