@@ -1,7 +1,7 @@
 // Keys of the queue for a lock or an election, in etcd's layout: name/lease in hexadecimal. Clients
 // and the server's own services use the same queue.
 import type { LeaseId } from "./brand.ts";
-import { joinBytes, utf8Bytes } from "./bytes.ts";
+import { joinBytes, toLatin1, utf8Bytes } from "./bytes.ts";
 
 const slash = utf8Bytes("/");
 /** The byte after the slash. */
@@ -20,6 +20,14 @@ export function queueEnd(name: Uint8Array): Uint8Array {
 /** A negative lease has its sign before the digits, as in Go. */
 export function queueKey(name: Uint8Array, lease: LeaseId): Uint8Array {
   return joinBytes([queuePrefix(name), utf8Bytes(lease.toString(16))]);
+}
+
+/**
+ * Whether a key with the prefix of a queue is one of its own. Any other, such as a key of the queue
+ * "db/replica" under the prefix of "db", blocks the queue without holding its lock.
+ */
+export function isQueueKey(name: Uint8Array, key: Uint8Array): boolean {
+  return /^-?[0-9a-f]+$/.test(toLatin1(key.subarray(name.length + slash.length)));
 }
 
 /**
