@@ -1,6 +1,6 @@
-// Lets the concurrent `modify` calls of one client take turns for each key. Otherwise all but one
-// of them would conflict, and a busy counter would need many attempts for each change.
-import { toLatin1 } from "../../base/bytes.ts";
+// Lets concurrent calls of one program take turns for each key. Without that, all but one `modify`
+// of a busy counter would conflict, and `withLock` calls that share a lease would run together.
+import { toLatin1 } from "../base/bytes.ts";
 
 export interface Turn {
   /** Resolves when all earlier turns for the key have ended. */
