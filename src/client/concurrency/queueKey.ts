@@ -11,9 +11,10 @@
 // 4. A call whose key was written while it waited writes it again once it is the first.
 //
 // The members recognize these transactions by their form; see server/api/locks/claim.ts.
-import { toLatin1 } from "../../base/bytes.ts";
+import { unreachable } from "../../base/assert.ts";
+import { equalBytes, toLatin1 } from "../../base/bytes.ts";
 import { errLeaseNotFound } from "../../base/errors.ts";
-import { callTagMin, exactAttemptsMax, queueKey } from "../../base/queueKeys.ts";
+import { callTagMin, exactAttemptsMax, queueKey, queuePrefix } from "../../base/queueKeys.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import { CallError } from "../callError.ts";
 import { retryTransient, within } from "../connection/retry.ts";
@@ -49,7 +50,11 @@ interface WriteResult {
   readonly isWritten: boolean;
   /** The key after the request; undefined if it does not exist. */
   readonly entry: QueueEntry | undefined;
+  /** Whether nothing was written because another key is the first. */
+  readonly isBlocked?: boolean;
 }
+
+const firstKey = { sortBy: "create", order: "ascend", limit: 1, keysOnly: true } as const;
 
 /** The usage of each key, by lease and then by the key with its namespace. */
 const usages = new WeakMap<Lease, Map<string, KeyUsage>>();
@@ -69,6 +74,8 @@ export class QueueKey implements QueueLease {
   readonly #usages: Map<string, KeyUsage>;
   #lastWrite: Promise<unknown> | undefined;
   #isClosed = false;
+  /** Whether the key is written only if no other one is ahead of it. */
+  #mustBeFirst = false;
 
   constructor(client: KeyStore, name: Uint8Array, { lease, owns }: QueueLease) {
     this.key = queueKey(name, lease.id);
@@ -86,9 +93,23 @@ export class QueueKey implements QueueLease {
 
   /** Enters the queue. If the lease already has a key there, that keeps its place. */
   async enter(value: Bytes, signal: AbortSignal): Promise<QueueEntry> {
+    return (await this.#enter(value, signal)) ?? unreachable("only enterIfFirst is blocked");
+  }
+
+  /**
+   * Enters the queue only if it is empty, or if the lease's key is the first. The keys of calls that
+   * are about to fail would otherwise make all later calls fail too.
+   */
+  enterIfFirst(signal: AbortSignal): Promise<QueueEntry | undefined> {
+    this.#mustBeFirst = true;
+    return this.#enter("", signal);
+  }
+
+  async #enter(value: Bytes, signal: AbortSignal): Promise<QueueEntry | undefined> {
     let current: QueueEntry | undefined;
     for (let attempts = 0; ; attempts++) {
-      const { isWritten, entry } = await this.#attempt(value, current, attempts, signal);
+      const { isWritten, entry, isBlocked } = await this.#attempt(value, current, attempts, signal);
+      if (isBlocked) return undefined;
       current = entry;
       if (entry === undefined) continue;
 
@@ -263,6 +284,14 @@ export class QueueKey implements QueueLease {
         : [this.#isCreated(expected.revision), this.#tag];
 
     const get = op.get(key, { keysOnly: true });
+    let getIfFailed = get;
+    if (this.#mustBeFirst) {
+      const queue = { prefix: queuePrefix(this.name) };
+      // A key that was the first remains so until it is deleted.
+      if (expected === undefined) conditions.push(compare(queue).createRevision("=", 0));
+      getIfFailed = op.get(queue, firstKey);
+    }
+
     const { header, succeeded, results } = await this.#client
       .txn()
       .if(...conditions)
@@ -270,7 +299,7 @@ export class QueueKey implements QueueLease {
         get,
         op.put(key, value ?? "", { lease: this.lease.id, ignoreValue: value === undefined }),
       )
-      .else(get)
+      .else(getIfFailed)
       .commit({ retryForMs: 0 })
       .catch((error: unknown) => {
         const maybeApplied = error instanceof CallError && error.maybeApplied;
@@ -279,6 +308,9 @@ export class QueueKey implements QueueLease {
       });
 
     const [pair] = results[0].pairs;
+    if (pair !== undefined && !equalBytes(pair.key, key)) {
+      return { isWritten: false, entry: undefined, isBlocked: true };
+    }
     if (!succeeded) {
       if (pair !== undefined && this.#isOwn(pair, usage)) usage.ownRevision = pair.modRevision;
       const entry = pair && { key, revision: pair.createRevision, modRevision: pair.modRevision };
