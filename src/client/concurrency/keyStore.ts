@@ -14,5 +14,7 @@ export interface KeyStore {
   watch(range: KeyRange, options?: WatchOptions): Watch;
   lease(options: LeaseOptions): Promise<Lease>;
   /** @internal */
+  watchHeldKey(key: Uint8Array, options: WatchOptions): Watch;
+  /** @internal */
   fullKey(key: Uint8Array): Uint8Array;
 }

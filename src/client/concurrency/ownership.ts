@@ -169,7 +169,8 @@ export class Ownership implements LeaseDependent {
       const startMs = realTime.nowMs();
       try {
         const from = (revision ?? (await this.#read(signal))) + 1;
-        for await (const { kind, pair } of this.#client.watch(this.key, { from, signal })) {
+        const watch = this.#client.watchHeldKey(this.key, { from, signal });
+        for await (const { kind, pair } of watch) {
           this.verify(kind === "put" ? pair : undefined);
         }
       } catch (error) {

@@ -195,8 +195,10 @@ async function keepUntilLost(
   show: (response: Uint8Array) => Promise<void>,
 ): Promise<void> {
   const failed = new AbortController();
-  const keeper = new LeaseKeeper(channel, (response) => {
-    show(response).catch((error: unknown) => failed.abort(error));
+  const keeper = new LeaseKeeper(channel, {
+    onRenewal: (response) => {
+      show(response).catch((error: unknown) => failed.abort(error));
+    },
   });
 
   try {
