@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { z } from "zod";
 import { noLease } from "../../../src/base/brand.ts";
+import { Prng } from "../../../src/base/prng.ts";
 import { json } from "../../../src/client/codecs/codec.ts";
 import { type Bytes, toBytes } from "../../../src/client/kv/requests.ts";
 import { KeyValue } from "../../../src/client/kv/results.ts";
@@ -165,4 +166,52 @@ test("decoding errors name the key and the path", () => {
   const codec = json(z.object({ ports: z.array(z.number()) }));
   assert.throws(() => stored('{"ports":[1,"x"]}').as(codec), /^TypeError: .*"config".*ports\.1: /);
   assert.throws(() => stored("{").json(), /^SyntaxError: .*"config"/);
+});
+
+test("a field with a few random values never counts as converted", () => {
+  const random = new Prng(1);
+  for (const odds of [2, 3, 50]) {
+    const schema = z.object({ name: z.string() }).transform(({ name }) => ({
+      name,
+      isSampled: random.oneIn(odds),
+      names: new Set([name]),
+    }));
+    const codec = json(schema);
+    for (let i = 0; i < 500; i++) assert.equal(codec.encode({ name: "a" }), '{"name":"a"}');
+  }
+});
+
+test("a list that the schema sorts does not count as converted, unless one of its fields is", () => {
+  const id = z.number().transform(BigInt);
+  const byId = (a: { id: bigint }, b: { id: bigint }): number => Number(a.id - b.id);
+  const input = [
+    { id: 3, delay: 30 },
+    { id: 1, delay: 10 },
+  ];
+
+  const sorted = z.array(z.object({ id, delay: z.number() })).transform((all) => all.sort(byId));
+  assert.equal(json(sorted).encode(input), JSON.stringify(input));
+
+  const ids = z.array(z.coerce.bigint()).transform((all) => all.sort((a, b) => Number(a - b)));
+  assert.equal(json(ids).encode([10, "9"]), '[10,"9"]');
+
+  const ms = z.number().transform((seconds) => seconds * 1000);
+  const converted = z.array(z.object({ id, delay: ms })).transform((all) => all.sort(byId));
+  assert.throws(() => json(converted).encode(input), /the field "0.delay" again/);
+});
+
+test("a date that was read from a string is written back", () => {
+  const at = z.iso.datetime().transform((text) => new Date(text));
+  const codec = json(z.object({ at, percent: z.number().max(100) }));
+  const flag = stored('{"at":"2030-01-01T00:00:00.000Z","percent":10}').as(codec);
+
+  const text = codec.encode({ ...flag, percent: 50 });
+  assert.equal(text, '{"at":"2030-01-01T00:00:00.000Z","percent":50}');
+  assert.throws(() => codec.encode({ ...flag, percent: 200 }), /percent: [^;]*$/);
+});
+
+test("the error asks for the inverse if the schema rejects what it has returned", () => {
+  const codec = json(z.object({ tags: z.string().transform((text) => text.split(",")) }));
+  const record = stored('{"tags":"a,b"}').as(codec);
+  assert.throws(() => codec.encode(record), /^TypeError: .*tags: .*json\(schema, inverse\)$/);
 });
