@@ -3,11 +3,12 @@
 /** Any subset of the settings. A group of settings, such as `timing`, may also be incomplete. */
 export type Overrides<Settings> = {
   readonly [Name in keyof Settings]?:
-    | (undefined extends Settings[Name] ? Settings[Name] : Incomplete<Settings[Name]>)
+    | (undefined extends Settings[Name] ? Settings[Name] : Optional<Settings[Name]>)
     | undefined;
 };
 
-type Incomplete<Group> = { readonly [Name in keyof Group]?: Group[Name] | undefined };
+/** Like `Partial`, but a field may also be given as undefined. */
+export type Optional<Group> = { readonly [Name in keyof Group]?: Group[Name] | undefined };
 
 /**
  * @returns a value for each name in `defaults`. Other names in `overrides` are left out, so it may
@@ -23,6 +24,21 @@ export function withDefaults<Settings extends object>(
     return [name, isGroup(given) ? merge(fallback, given) : fallback];
   });
   return Object.fromEntries(entries);
+}
+
+/**
+ * Like `{ ...base, ...overrides }`, but a field that is undefined or null counts as omitted. On
+ * Node 20, it is also several times faster than a spread that adds fields.
+ */
+export function overlay<Base extends object, Given extends object>(
+  base: Base,
+  overrides: Given | undefined,
+): Base & Given {
+  const result = Object.assign({}, base);
+  for (const [name, value] of Object.entries(overrides ?? {})) {
+    if (value !== undefined && value !== null) Reflect.set(result, name, value);
+  }
+  return result as Base & Given;
 }
 
 const isGroup = (value: unknown): value is object => typeof value === "object" && value !== null;

@@ -1,4 +1,5 @@
 // Connects with the settings that etcdctl reads from its environment variables.
+import { overlay } from "../base/withDefaults.ts";
 import type { Client } from "./client.ts";
 import { type ConnectOptions, connect } from "./connect.ts";
 import type { Credentials } from "./connection/channel.ts";
@@ -18,11 +19,11 @@ type Variables = Readonly<Record<string, string | undefined>>;
 export function connectFromEnv(options: ConnectOptions = {}, env: Variables = process.env): Client {
   if (!env.ETCDCTL_ENDPOINTS) throw new TypeError("ETCDCTL_ENDPOINTS must be set");
 
-  const tls = { ...readTlsVariables(env), ...options.tls };
+  const tls = overlay(readTlsVariables(env), options.tls);
+  const credentials = options.user === undefined ? parseCredentials(env, options.password) : {};
+  const fromVariables = { httpProxy: env.ETCDCTL_HTTP_PROXY || undefined, ...credentials };
   return connect(env.ETCDCTL_ENDPOINTS, {
-    ...(options.user === undefined && parseCredentials(env, options.password)),
-    ...(env.ETCDCTL_HTTP_PROXY && { httpProxy: env.ETCDCTL_HTTP_PROXY }),
-    ...options,
+    ...overlay(fromVariables, options),
     ...(Object.keys(tls).length > 0 && { tls }),
   });
 }

@@ -278,7 +278,7 @@ test("helpers that close in turn wait for an outage only once", async (t) => {
   t.mock.method(realTime, "nowMs", () => 0);
   const cleanup = new CleanupTimeout();
   const timeouts: unknown[] = [];
-  const timeOut = ({ timeoutMs }: { timeoutMs?: number }): Promise<never> => {
+  const timeOut = ({ timeoutMs }: { timeoutMs?: number | undefined }): Promise<never> => {
     timeouts.push(timeoutMs);
     return Promise.reject(deadlineExceeded());
   };

@@ -133,9 +133,9 @@ export interface WaitOptions {
    * Limits the whole wait, including retries, in milliseconds. The call then fails with the reason
    * "deadline". Default: no overall limit, unless the method documents one.
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /** Aborts the wait. The call then fails with the reason "aborted". Default: none. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Runs an operation of several steps with a signal that also aborts at the timeout. */
@@ -167,7 +167,7 @@ export interface IterationOptions extends WaitOptions {
    * does not count. To limit the total duration, pass `AbortSignal.timeout(ms)` as `signal`. After
    * a timeout or abort, the iteration fails and its stream is closed. Default: no limit.
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
 }
 
 /** Runs an iteration with a signal that also aborts if one item takes longer than the timeout. */

@@ -22,9 +22,9 @@ export type TlsOptions = Pick<
  */
 export interface TlsFileOptions {
   /** The file with the CAs to trust, unless `ca` is given. Default: Node's trusted CAs. */
-  readonly caFile?: string;
+  readonly caFile?: string | undefined;
   /** The file with the client's certificate chain, unless `cert` is given. Default: none. */
-  readonly certFile?: string;
+  readonly certFile?: string | undefined;
   /** The file with the client's private key, unless `key` is given. Default: none. */
-  readonly keyFile?: string;
+  readonly keyFile?: string | undefined;
 }

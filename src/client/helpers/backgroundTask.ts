@@ -24,9 +24,9 @@ export interface HelperOptions {
    * however many helpers share it. Default: these errors are not shown, except for one process
    * warning if no member has ever been reached.
    */
-  readonly onError?: (error: Error) => void;
+  readonly onError?: ((error: Error) => void) | undefined;
   /** Closes the helper when it aborts. Default: none. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 export const helperOptions = { onError: true, signal: true } as const;

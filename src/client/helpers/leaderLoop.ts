@@ -22,7 +22,7 @@ import type { HelperStore } from "./helperStore.ts";
 
 export interface LeadOptions extends HelperOptions {
   /** The seconds until another process takes over if this one fails. Default: 10. */
-  readonly ttl?: number;
+  readonly ttl?: number | undefined;
 }
 
 const leadOptions: OptionsOf<LeadOptions> = { ttl: true, ...helperOptions };

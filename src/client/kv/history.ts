@@ -19,7 +19,7 @@ import { fetchRevisionTimes } from "./times.ts";
 
 export interface HistoryOptions extends WaitOptions {
   /** The maximum number of changes, at least 1. The most recent ones are returned. Default: all. */
-  readonly limit?: number;
+  readonly limit?: number | undefined;
 }
 
 /** A past put or deletion of the key. */
@@ -62,7 +62,10 @@ export async function readHistory(
       ),
     events.map(({ pair }) => pair.modRevision),
   );
-  return events.map((event) => ({ ...event, time: times.get(event.pair.modRevision) }));
+  return events.map((event) => {
+    const { kind, pair, previous } = event;
+    return { kind, pair, previous, time: times.get(pair.modRevision) };
+  });
 }
 
 async function readEvents(

@@ -26,10 +26,9 @@ export class TimeResolver {
   }
 
   /** @param retries whether to retry while the cluster is unavailable. */
-  async resolve<Options extends TimeOptions & CallOptions & { readonly revision?: number }>(
-    given: Options,
-    { retries = false } = {},
-  ): Promise<Omit<Options, "at">> {
+  async resolve<
+    Options extends TimeOptions & CallOptions & { readonly revision?: number | undefined },
+  >(given: Options, { retries = false } = {}): Promise<Omit<Options, "at">> {
     const { at, ...options } = given;
     if (at === undefined) return options;
     if (options.revision !== undefined) {

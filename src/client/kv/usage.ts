@@ -26,13 +26,13 @@ import { toReadableName } from "./results.ts";
 
 export interface UsageOptions extends WaitOptions {
   /** The number of levels below the prefix to list, from 1 to 32. Default: 1. */
-  readonly depth?: number;
+  readonly depth?: number | undefined;
   /** The maximum number of entries in each list, from 1 to 1,000. Default: 10. */
-  readonly limit?: number;
+  readonly limit?: number | undefined;
   /** The text or bytes that end each level of a key. Default: "/". */
-  readonly separator?: Bytes;
+  readonly separator?: Bytes | undefined;
   /** Whether to read without a quorum. The result may then be stale. Default: false. */
-  readonly serializable?: boolean;
+  readonly serializable?: boolean | undefined;
 }
 
 export const usageOptions: OptionsOf<UsageOptions> = {

@@ -26,7 +26,7 @@ import { Transaction } from "./transaction.ts";
 
 export interface TransactionOptions extends WaitOptions {
   /** Limits all runs of the function and the commit together, in milliseconds. Default: 30,000. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /**
    * Conditions that must hold at the commit, such as `lock.held`. If one is false, the transaction
    * rejects with the code FAILED_PRECONDITION. An explicit `undefined`, as from `lock?.held`,
@@ -38,7 +38,7 @@ export interface TransactionOptions extends WaitOptions {
    * it. A transaction without writes reports the revision of its reads, or 0 if it has none. If
    * this function throws, that is an unhandled rejection. Default: none.
    */
-  readonly onCommit?: (revision: number) => void;
+  readonly onCommit?: ((revision: number) => void) | undefined;
 }
 
 export const transactionOptions: OptionsOf<TransactionOptions> = {
@@ -67,7 +67,7 @@ export async function runTransaction<T>(
   if (onCommit) requireFunction("onCommit", onCommit);
 
   const runs = new Runs();
-  const limits = { ...options, timeoutMs: timeoutMs ?? timeoutMsDefault };
+  const limits = { signal: options.signal, timeoutMs: timeoutMs ?? timeoutMsDefault };
   return await withTimeout(limits, async (wait) => {
     const signal = wait.signal as AbortSignal;
     for (const backoff = new Backoff(); !signal.aborted; await pause(backoff.failed(), signal)) {
