@@ -91,20 +91,22 @@ test("range options are encoded as the correct key and range end", async () => {
     { range: Uint8Array.of(0x61), want: { key: "a" } },
     { range: { prefix: "a/" }, want: { key: "a/", rangeEnd: "a0" } },
     { range: { prefix: Uint8Array.of(1, 255) }, want: { key: "\x01\xff", rangeEnd: "\x02" } },
-    { range: { prefix: "" }, want: { key: "\0", rangeEnd: "\0" } },
+    { range: { prefix: "" }, want: { key: "\0", rangeEnd: "\0" }, isOnlyRead: true },
     { range: { from: "a", to: "c" }, want: { key: "a", rangeEnd: "c" } },
     { range: { from: "a" }, want: { key: "a", rangeEnd: "\0" } },
-    { range: { from: "" }, want: { key: "\0", rangeEnd: "\0" } },
+    { range: { from: "" }, want: { key: "\0", rangeEnd: "\0" }, isOnlyRead: true },
     { range: { all: true }, want: { key: "\0", rangeEnd: "\0" } },
   ] as const;
 
-  for (const { range, want } of rows) {
+  for (const row of rows) {
+    const { range, want } = row;
     const channel = new FakeChannel();
     const client = new Client(channel);
 
     await client.getAll(range);
     assert.equal(channel.path, "/etcdserverpb.KV/Range");
     assert.deepEqual(fieldsOf(decodeRangeRequest(channel.message)), want);
+    if ("isOnlyRead" in row) continue;
 
     await client.delete(range);
     assert.equal(channel.path, "/etcdserverpb.KV/DeleteRange");

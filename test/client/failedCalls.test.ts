@@ -50,7 +50,9 @@ async function createObjects(client: Client) {
 
 /** These methods send no request. */
 const localMethods = [
-  ...["namespace", "on", "close", "election", "fullKey"].map((name) => `client.${name}`),
+  ...["namespace", "on", "close", "election", "fullKey", "watchHeldKey"].map(
+    (name) => `client.${name}`,
+  ),
   ...["stopKeepAlive", "toJSON", "onRenewed", "onLost"].map((name) => `lease.${name}`),
 ];
 

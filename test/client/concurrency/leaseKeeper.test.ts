@@ -3,12 +3,19 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { errNoLeader, errPermissionDenied } from "../../../src/base/errors.ts";
 import { LeaseKeeper } from "../../../src/client/concurrency/leaseKeeper.ts";
-import type { StreamReader } from "../../../src/client/connection/channel.ts";
+import type {
+  Channel,
+  ClientStream,
+  StreamReader,
+} from "../../../src/client/connection/channel.ts";
+import { parsed } from "../../../src/client/kv/results.ts";
 import { realTime } from "../../../src/client/platform.ts";
+import { decodeLeaseIdRequest } from "../../../src/protocol/proto/leaseCodec.ts";
+import { encode } from "../../../src/protocol/proto/message.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
 /** @returns a function that advances the client's clock to a time. */
-function mockClock(t: TestContext): (endMs: number) => void {
+function mockClock(t: TestContext, stepMs = 100): (endMs: number) => void {
   let nowMs = 0;
   t.mock.method(realTime, "nowMs", () => nowMs);
   t.mock.timers.enable({ apis: ["setTimeout"] });
@@ -16,8 +23,8 @@ function mockClock(t: TestContext): (endMs: number) => void {
   t.mock.method(realTime, "stop", clearTimeout);
   return (endMs) => {
     while (nowMs < endMs) {
-      nowMs += 100;
-      t.mock.timers.tick(100);
+      nowMs += stepMs;
+      t.mock.timers.tick(stepMs);
     }
   };
 }
@@ -146,4 +153,119 @@ test("a lease that may not be renewed does not end the other leases", async (t) 
   );
   assert.equal(streams.size, 1, "the remaining leases share a stream again");
   keeper.close();
+});
+
+/** A channel to a member that grants leases with a TTL of 9 seconds. */
+class FakeChannel implements Channel {
+  closed = false;
+  /** Whether the program's own traffic delays the responses to keep-alives. */
+  isCongested = false;
+  readonly bypasses: FakeChannel[] = [];
+  #lastId = 0n;
+  readonly #unanswered: (() => void)[] = [];
+
+  async unary(path: string): Promise<Uint8Array> {
+    if (path.endsWith("/LeaseGrant")) this.#lastId++;
+    const lease = { ID: this.#lastId, TTL: 9n };
+    return path.endsWith("/LeaseTimeToLive")
+      ? encode("etcdserverpb.LeaseTimeToLiveResponse", { ...lease, grantedTTL: 9n })
+      : encode("etcdserverpb.LeaseGrantResponse", lease);
+  }
+
+  stream(_path: string, reader: StreamReader): ClientStream {
+    const send = (message: Uint8Array): void => {
+      const { id } = parsed(decodeLeaseIdRequest(message));
+      const response = encode("etcdserverpb.LeaseKeepAliveResponse", { ID: id, TTL: 9n });
+      this.#unanswered.push(() => reader.onMessage(response));
+    };
+    return { send, halfClose() {}, cancel() {}, pause() {}, resume() {} };
+  }
+
+  openBypass(): Channel | undefined {
+    if (!this.isCongested) return undefined;
+    const bypass = new FakeChannel();
+    this.bypasses.push(bypass);
+    return bypass;
+  }
+
+  respond(): void {
+    for (const bypass of this.bypasses) bypass.respond();
+    if (this.isCongested) return;
+    for (const respond of this.#unanswered.splice(0)) respond();
+  }
+
+  close(): void {
+    this.closed = true;
+  }
+}
+
+/** @returns a function that lets time pass until the given time, while the channel responds. */
+function startRun(t: TestContext, channel: FakeChannel): (endMs: number) => void {
+  const advanceTo = mockClock(t);
+  return (endMs) => {
+    while (realTime.nowMs() < endMs) {
+      advanceTo(realTime.nowMs() + 100);
+      channel.respond();
+    }
+  };
+}
+
+for (const isAnswered of [true, false]) {
+  const outcome = isAnswered ? "the renewal" : "the loss";
+
+  test(`leases that come and go do not postpone ${outcome} of another one`, async (t) => {
+    const advanceTo = mockClock(t, 10);
+    const channel = new FakeChannel();
+    const keeper = new LeaseKeeper(channel);
+    t.after(() => keeper.close());
+    const { lost } = await keeper.grant({ ttl: 9 });
+
+    for (let nowMs = 10; nowMs <= 9_050; nowMs += 10) {
+      advanceTo(nowMs);
+      if (isAnswered) channel.respond();
+      (await keeper.grant({ ttl: 9 })).stopKeepAlive();
+    }
+
+    assert.equal(lost.aborted, !isAnswered);
+    if (!isAnswered) return;
+    advanceTo(12_000);
+    assert.equal(lost.aborted, false);
+  });
+}
+
+test("a lease that is adopted again outlives its release", async (t) => {
+  const channel = new FakeChannel();
+  const runUntil = startRun(t, channel);
+  const keeper = new LeaseKeeper(channel);
+  t.after(() => keeper.close());
+  const released = await keeper.grant({ ttl: 9 });
+  released.stopKeepAlive();
+
+  const adopted = await keeper.adopt(released.id, {});
+  runUntil(30_000);
+
+  assert.ok(adopted.deadlineMs > 30_000);
+});
+
+test("a second connection renews a lease only while the first one is congested", async (t) => {
+  const channel = new FakeChannel();
+  const runUntil = startRun(t, channel);
+  const routes: Channel[] = [];
+  const keeper = new LeaseKeeper(channel, { onRoute: (route) => routes.push(route) });
+  t.after(() => keeper.close());
+  const lease = await keeper.grant({ ttl: 9 });
+  runUntil(10_000);
+  assert.equal(routes.length, 0);
+
+  channel.isCongested = true;
+  runUntil(40_000);
+  const [bypass] = channel.bypasses;
+  assert.equal(lease.lost.aborted, false);
+  assert.equal(bypass?.closed, false);
+
+  channel.isCongested = false;
+  runUntil(45_000);
+  assert.equal(lease.lost.aborted, false);
+  assert.equal(bypass?.closed, true);
+  assert.deepEqual(routes, [bypass, channel]);
 });

@@ -194,10 +194,32 @@ for (const [kind, acquire] of Object.entries(kinds)) {
   });
 }
 
-const tryLock = async (client: Client, name: string, options: LockOptions) =>
-  (await client.tryLock(name, options)) ?? assert.fail("the lock is busy");
+test("a tryLock writes an existing key again, and does not starve", async () => {
+  const lease = await other.lease({ ttl });
+  const holder = await other.lock("tried", { lease });
+  let writeRevision = 0;
+  using busy = faultyClient(async () => {
+    writeRevision = (await other.put(holder.key, "progress", { lease: lease.id })).header.revision;
+  });
 
-for (const [kind, acquire] of Object.entries({ ...kinds, tryLock })) {
+  const again = await busy.client.tryLock("tried", {
+    lease: await busy.client.keepLease(lease.id),
+  });
+
+  assert.equal(again?.revision, holder.revision);
+  assert.ok(((await other.get(holder.key))?.modRevision ?? 0) > writeRevision);
+});
+
+test("a tryLock whose response was lost recognizes its own key", async () => {
+  using link = faultyClient();
+  link.faults.push("loseResponse");
+
+  const lock = (await link.client.tryLock("tried twice", { ttl })) ?? assert.fail("it is free");
+
+  assert.ok((await other.txn().if(lock.held).commit()).succeeded);
+});
+
+for (const [kind, acquire] of Object.entries(kinds)) {
   test(`a ${kind} writes its key again if a later call could delete it, and does not starve`, async () => {
     const name = `claimed ${kind}`;
     const first = await other.lock(name, { ttl });
