@@ -17,6 +17,7 @@ import type { OnProgress } from "../base/ports.ts";
 import type { Entry } from "../raft/types.ts";
 import { Applier } from "../state/apply/applier.ts";
 import { releaseRows } from "../state/apply/outcome.ts";
+import { unflushedBytesMax } from "../state/apply/remainingEntries.ts";
 import type { EtcdDatabase } from "../state/etcdFormat/etcdDatabase.ts";
 import { EtcdFile } from "../state/etcdFormat/etcdFile.ts";
 import { EtcdRows } from "../state/etcdFormat/etcdRows.ts";
@@ -29,7 +30,7 @@ import { defaultMapBytes, LmdbEngine } from "../storage/lmdb/lmdbEngine.ts";
 import { translateEtcdEntry } from "./etcdCommands.ts";
 import type { EtcdEntry } from "./etcdLog.ts";
 import { createOutcomeCheck } from "./uncertainReplays.ts";
-import { flushState, unflushedBytesMax, writeRows } from "./writeRows.ts";
+import { flushState, writeRows } from "./writeRows.ts";
 
 /** Steps are limited, so that a signal can end the process between two of them. */
 const stepRowsMax = 10_000;

@@ -1,6 +1,6 @@
-// Checks that every engine applies to a batch.
+// What all engines share in writing a batch.
 import { unreachable } from "../base/assert.ts";
-import type { EngineBatch } from "./engine.ts";
+import type { Engine, EngineBatch } from "./engine.ts";
 import { PackedRow } from "./packedRow.ts";
 
 /** LMDB's limit; callers split or hash longer keys. */
@@ -17,4 +17,11 @@ function checkKeys(rows: readonly { readonly key: Uint8Array }[]): void {
     const bytes = row instanceof PackedRow ? row.keyBytes : row.key.length;
     if (bytes === 0 || bytes > engineKeyBytesMax) unreachable(`an engine key of ${bytes} bytes`);
   }
+}
+
+/** Resolves when the engine has completed the batch. */
+export function writeBatch(engine: Engine, batch: EngineBatch): Promise<void> {
+  return new Promise((resolve, reject) => {
+    engine.submit(batch, (error) => (error ? reject(error) : resolve()));
+  });
 }

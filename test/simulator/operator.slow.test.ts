@@ -22,6 +22,7 @@ test("an operator's mistakes keep the rules, and the advice leads to a healthy c
     "converted",
     "corrected",
     "forced",
+    "forceInterrupted",
     "frozenHost",
     "majorityEmptied",
     "oldMajority",

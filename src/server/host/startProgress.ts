@@ -2,7 +2,7 @@
 import { percentText } from "../../base/time/remainingTime.ts";
 
 /** The steps that may take long, in their order. */
-export type StartStep = "log" | "check" | "sort" | "convert" | "rows";
+export type StartStep = "log" | "check" | "sort" | "convert" | "rows" | "force";
 
 export interface StartProgress {
   readonly step: StartStep;
@@ -20,6 +20,7 @@ const words: Readonly<Record<StartStep, { readonly description: string; readonly
     sort: { description: "is sorting its keys", unit: "keys" },
     convert: { description: "is converting its store", unit: "MiB" },
     rows: { description: "is loading its keys", unit: "revisions" },
+    force: { description: "is applying its log", unit: "entries" },
   };
 
 /**

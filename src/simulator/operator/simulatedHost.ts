@@ -4,7 +4,7 @@ import type { MemberId } from "../../base/brand.ts";
 import { silentLog } from "../../base/ports.ts";
 import type { Prng } from "../../base/prng.ts";
 import { ExcludedError } from "../../member/agreement/handshakes.ts";
-import { bootMember } from "../../member/boot.ts";
+import { bootMember, type LocalPorts, loadState, runForce } from "../../member/boot.ts";
 import { defaultTiming, type MemberEvent } from "../../member/events.ts";
 import type { Member } from "../../member/member.ts";
 import { NotForcedError } from "../../member/membership/forceAlone.ts";
@@ -16,6 +16,7 @@ import type { MemoryBackend } from "../../storage/memory/memoryBackend.ts";
 import type { MemoryLog } from "../../storage/wal/memoryLog.ts";
 import type { EventQueue } from "../eventQueue.ts";
 import type { Exit } from "./hosts.ts";
+import { checkForced, readSurvivor, writeUntilPowerCut } from "./interruptedForce.ts";
 
 export interface DataDirectory {
   readonly clusterId: bigint;
@@ -33,6 +34,7 @@ interface HostParts {
   readonly random: Prng;
   /** Whether the log is compacted after a few entries, so that members receive snapshots. */
   readonly compacts: boolean;
+  readonly onForceInterrupted: () => void;
 }
 
 const tickUs = defaultTiming.tickMs * 1_000;
@@ -61,41 +63,57 @@ export class SimulatedHost {
   }
 
   start(directory: DataDirectory, forceAlone: boolean): void {
-    const { queue, random, compacts } = this.#parts;
-    const { clusterId, id, logId, members, isImported } = directory;
-    const attributes = { logId, name: this.name, clientUrls: [] };
-    const incarnation = 1 + queue.nowUs;
-    const identity = { clusterId, id, incarnation, members, attributes, isImported, forceAlone };
-    const compaction = compacts ? { snapshotEntries: 4, catchUpEntries: 4 } : {};
+    const { random, onForceInterrupted } = this.#parts;
+    const { id, log, backend } = directory;
+    const survivor = forceAlone ? readSurvivor(id, log, backend.engine) : undefined;
 
     this.directory = directory;
     this.exit = undefined;
     this.links = [];
     try {
-      this.member = bootMember(
-        { identity, settings: memberSettings({ compaction }) },
-        {
-          clock: { nowMs: () => queue.nowUs / 1_000 },
-          random,
-          log: silentLog,
-          link: this.#link(id),
-          raftLog: directory.log,
-          backend: directory.backend,
-          peerLogIds: directory.peerLogIds,
-          requestTurn: () => this.#requestTurn(),
-          onLinks: (links) => this.#updateLinks(links),
-          onRemoved: () => this.#exitSoon("removed"),
-          fail: (error) => this.#exitSoon(classifyExit(error)),
-        },
-      );
+      this.member = this.#boot(directory, forceAlone);
+      while (this.member === undefined) {
+        onForceInterrupted();
+        this.stop();
+        this.member = this.#boot(directory, forceAlone && random.oneIn(2));
+      }
     } catch (error) {
       this.stop();
       this.exit = classifyExit(error);
       return;
     }
 
+    if (survivor !== undefined) checkForced(this.member, survivor);
     this.#requestTurn();
     this.#tickLater(this.member, random.integer(tickUs));
+  }
+
+  /** @returns undefined if the power has failed during a force. */
+  #boot(directory: DataDirectory, forceAlone: boolean): Member | undefined {
+    const { queue, random, compacts } = this.#parts;
+    const { clusterId, id, logId, members, isImported, backend } = directory;
+    const attributes = { logId, name: this.name, clientUrls: [] };
+    const incarnation = 1 + queue.nowUs;
+    const identity = { clusterId, id, incarnation, members, attributes, isImported, forceAlone };
+    const compaction = compacts ? { snapshotEntries: 4, catchUpEntries: 4 } : {};
+    const config = { identity, settings: memberSettings({ compaction }) };
+    const ports: LocalPorts = {
+      clock: { nowMs: () => queue.nowUs / 1_000 },
+      random,
+      log: silentLog,
+      raftLog: directory.log,
+      backend,
+      peerLogIds: directory.peerLogIds,
+      requestTurn: () => this.#requestTurn(),
+      onLinks: (links) => this.#updateLinks(links),
+      onRemoved: () => this.#exitSoon("removed"),
+      fail: (error) => this.#exitSoon(classifyExit(error)),
+    };
+
+    const loaded = loadState(config, ports);
+    const writes = runForce(config, ports, loaded);
+    if (!writeUntilPowerCut(writes, backend.engine, random)) return undefined;
+    return bootMember(config, { ...ports, link: this.#link(id) }, loaded);
   }
 
   /** Cuts the power. */

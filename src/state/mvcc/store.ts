@@ -284,9 +284,7 @@ export class Store {
     return rejection;
   }
 
-  /**
-   * Skips to a higher revision and compacts there. It must precede the first write after a restore.
-   */
+  /** Skips to a higher revision and compacts there. The engine must have all earlier writes. */
   raiseRevision(revision: number): void {
     const state = this.#state;
     state.rows.recent.skipTo(revision + 1);

@@ -41,26 +41,60 @@ test("a follower forced into a new cluster keeps all acknowledged writes and rem
   cluster.settle();
   assert.deepEqual(new Set(results.map(({ text }) => text)), new Set(["done"]));
 
-  const before = cluster.member(id).service.status().revision;
   force(cluster, id);
   assertAlone(cluster, id);
-  assert.equal(cluster.member(id).service.status().revision, before + 1);
+  assert.equal(cluster.member(id).internals.applier.store.liveKeyCount, results.length + 1);
   for (const other of cluster.ids.filter((one) => one !== id)) {
     assert.equal(cluster.member(id).internals.directory.determineListing(other, 0), "removed");
   }
 });
 
-test("a forced member connects to no former member, even before it has applied their removal", () => {
+test("a force that removes a voter continues above the revisions that the survivor has missed", () => {
   const cluster = started(3, 1);
   const { id } = followerOf(cluster);
-  for (const other of cluster.ids) cluster.crash(other);
+  cluster.crash(id);
+  for (let i = 0; i < 5; i++) put(cluster.leader(), `discarded${i}`);
+  cluster.settle();
+  const seen = cluster.leader().service.status().revision;
 
-  const { directory } = cluster.start(id, { forceAlone: true }).internals;
-  assert.equal(directory.list().length, 3);
+  force(cluster, id);
+  const { store } = cluster.member(id).internals.applier;
+  const raised = store.revision;
+  assert.ok(raised > seen, `${raised} follows ${seen}`);
+  assert.equal(store.compactedRevision, raised);
+
+  cluster.crash(id);
+  cluster.start(id);
+  cluster.tick(30);
+  change(cluster.member(id), addVoter(7));
+  cluster.settle();
+  cluster.join(memberId(7));
+  cluster.tick(30);
+  for (const one of [id, memberId(7)]) {
+    assert.equal(cluster.member(one).service.status().revision, raised, `m${one}`);
+  }
+});
+
+test("a force that removes only learners keeps the history, and connects to none of them", () => {
+  const cluster = started(1, 1);
+  const id = memberId(1);
+  change(cluster.leader(), addLearner(2));
+  put(cluster.leader(), "key");
+  cluster.tick(30);
+  const { revision } = cluster.member(id).service.status();
+  cluster.crash(id);
+
+  const { directory, applier } = cluster.start(id, { forceAlone: true }).internals;
+  assert.equal(directory.list().length, 2, "the removal is not applied yet");
   assert.deepEqual(
     directory.links().map((link) => link.id),
     [id],
   );
+
+  cluster.tick(30);
+  assert.equal(applier.revision, revision);
+  assert.equal(applier.store.compactedRevision, -1);
+  assertAlone(cluster, id);
 });
 
 test("the members that a force asks include one that only the log has", () => {

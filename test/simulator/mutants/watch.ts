@@ -29,8 +29,8 @@ export const watchMutants: readonly Mutant[] = [
     name: "a watcher with a past start revision starts at the current one",
     trap: "own",
     file: "src/state/watch/hub.ts",
-    find: `    const next = startsNow ? Math.max(spec.start, revision + 1) : spec.start;`,
-    replace: `    const next = Math.max(spec.start, revision + 1);`,
+    find: `    const next = startsNow ? Math.max(start, revision + 1) : start;`,
+    replace: `    const next = Math.max(start, revision + 1);`,
     focus: busy,
   },
   {

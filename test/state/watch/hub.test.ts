@@ -178,6 +178,26 @@ test("a watch is either complete or cancelled with the compacted revision (#1778
   assert.equal(stream.create(spec("a", { id })), id);
 });
 
+test("in a compacted store, a start from another history gets the compaction error", () => {
+  const harness = new WatchHarness();
+  for (let i = 0; i < 20; i++) harness.put("a");
+  const revision = harness.put("a");
+  const { sink, stream } = harness.open();
+  const resultOf = (start: number): number | undefined => {
+    const id = watch(stream, "a", { start });
+    harness.settle();
+    return sink.record(id).compacted;
+  };
+
+  assert.equal(resultOf(revision + 1e9), undefined, "the store is not compacted");
+  harness.compact(10);
+  assert.equal(resultOf(revision + 1e9 - 1), undefined);
+  assert.equal(resultOf(revision + 1e9), 10);
+  assert.equal(resultOf(1e15 - 1), 10);
+  assert.equal(resultOf(1e15), undefined);
+  assert.equal(resultOf(2 ** 63), undefined, "the watch of etcd's gRPC proxy");
+});
+
 test("a compaction during catch-up cancels the watcher instead of skipping events", () => {
   const harness = new WatchHarness();
   for (let i = 0; i < 3000; i++) harness.put("a", String(i));
