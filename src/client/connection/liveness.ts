@@ -13,7 +13,7 @@ export const checksPerSilence = 5;
 interface MeasuredConnection {
   readonly isBusy: boolean;
   readonly wasOpen: boolean;
-  probe(): Promise<void>;
+  readonly health: { probe(): Promise<void> };
   calls(): Iterable<{ readonly attempts: number }>;
   onClose(reason: string): void;
 }
@@ -79,7 +79,7 @@ export class Liveness {
     const mayBeReceiving = this.hidesProgress && this.isProbeOverdue && this.#expectsLongMessage;
     if (!hasProgress && !mayBeReceiving) this.quietChecks++;
 
-    if (this.quietChecks === quietChecksMax) void this.#connection.probe();
+    if (this.quietChecks === quietChecksMax) void this.#connection.health.probe();
     return this.quietChecks === checksPerSilence;
   }
 
@@ -134,7 +134,7 @@ export class Liveness {
   onRepeatedRead(): void {
     if (!this.hidesProgress || this.#isRepeatUnconfirmed) return;
     this.#isRepeatUnconfirmed = true;
-    void this.#connection.probe();
+    void this.#connection.health.probe();
   }
 
   /** A connection that is replaced because it is silent counts as silent from then on. */
