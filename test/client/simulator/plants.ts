@@ -22,14 +22,14 @@ export const plants: readonly Mutant[] = [
   {
     name: "reads are not repeated after a lost connection",
     trap,
-    file: `${connection}/batchChannel.ts`,
+    file: `${connection}/dispatcher.ts`,
     find: "else if (this.#mayRepeat(call))",
     replace: "else if (false)",
   },
   {
     name: "a caller's timeout never moves the client",
     trap,
-    file: `${connection}/batchChannel.ts`,
+    file: `${connection}/dispatcher.ts`,
     find: "for (const connection of stalled)",
     replace: "for (const connection of [])",
   },
