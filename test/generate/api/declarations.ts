@@ -227,12 +227,15 @@ class DeclarationReader {
   }
 
   #writeFieldType(symbols: readonly TsSymbol[]): string {
+    const isOptional = symbols.some(({ flags }) => flags & SymbolFlags.Optional);
     const texts = symbols.map((symbol) => {
       const { type } = nodeOf(symbol);
       if (type === undefined) return this.#types.writeType(this.#checker.getTypeOfSymbol(symbol));
 
       const text = this.#types.writeAnnotation(type);
-      return symbol.flags & SymbolFlags.Optional ? text.replace(/ \| undefined$/, "") : text;
+      if (!isOptional) return text;
+      // A function type needs its parentheses only beside `undefined`.
+      return text.replace(/^\((\(.*)\) \| undefined$/, "$1").replace(/ \| undefined$/, "");
     });
     return [...new Set(texts)].filter((text) => text !== "undefined").join(" | ");
   }
