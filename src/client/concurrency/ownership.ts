@@ -8,6 +8,7 @@ import type { KeyValue } from "../kv/results.ts";
 import { compare } from "../kv/txn.ts";
 import { realTime } from "../platform.ts";
 import { warnOnce } from "../warnOnce.ts";
+import type { Watch } from "../watch/watch.ts";
 import type { KeyStore } from "./keyStore.ts";
 import { type Lease, type LeaseDependent, leaveMsMax } from "./lease.ts";
 import type { FirstRead, QueueEntry } from "./queue.ts";
@@ -168,11 +169,8 @@ export class Ownership implements LeaseDependent {
     for (let revision: number | undefined = verifiedAt; !signal.aborted; revision = undefined) {
       const startMs = realTime.nowMs();
       try {
-        const from = (revision ?? (await this.#read(signal))) + 1;
-        const watch = this.#client.watchHeldKey(this.key, { from, signal });
-        for await (const { kind, pair } of watch) {
-          this.verify(kind === "put" ? pair : undefined);
-        }
+        if (revision === undefined) await this.#watchAndRead(signal);
+        else await this.#follow(this.#client.watchHeldKey(this.key, { from: revision + 1, signal }));
       } catch (error) {
         if (signal.aborted) return;
 
@@ -188,10 +186,20 @@ export class Ownership implements LeaseDependent {
     }
   }
 
-  async #read(signal: AbortSignal): Promise<number> {
-    const { pairs, header } = await this.#client.getAll(this.key, { signal });
-    this.verify(pairs[0]);
-    return header.revision;
+  /** The watch starts first, since the read may wait behind the program's own traffic. */
+  async #watchAndRead(signal: AbortSignal): Promise<void> {
+    const watch = this.#client.watchHeldKey(this.key, { signal });
+    const read = async (): Promise<void> => this.verify(await this.#client.get(this.key, { signal }));
+    try {
+      // While the watch is rejected, only the read can show a loss.
+      await Promise.all([this.#follow(watch), watch.ready().finally(read)]);
+    } finally {
+      watch.close();
+    }
+  }
+
+  async #follow(watch: Watch): Promise<void> {
+    for await (const { kind, pair } of watch) this.verify(kind === "put" ? pair : undefined);
   }
 
   /** A program need not release what it has lost, so the lease must not be renewed forever. */
