@@ -170,7 +170,7 @@ export class Ownership implements LeaseDependent {
       const startMs = realTime.nowMs();
       try {
         if (revision === undefined) await this.#watchAndRead(signal);
-        else await this.#follow(this.#client.watchHeldKey(this.key, { from: revision + 1, signal }));
+        else await this.#watchAfter(revision, signal);
       } catch (error) {
         if (signal.aborted) return;
 
@@ -186,10 +186,15 @@ export class Ownership implements LeaseDependent {
     }
   }
 
+  #watchAfter(revision: number, signal: AbortSignal): Promise<void> {
+    return this.#follow(this.#client.watchHeldKey(this.key, { from: revision + 1, signal }));
+  }
+
   /** The watch starts first, since the read may wait behind the program's own traffic. */
   async #watchAndRead(signal: AbortSignal): Promise<void> {
     const watch = this.#client.watchHeldKey(this.key, { signal });
-    const read = async (): Promise<void> => this.verify(await this.#client.get(this.key, { signal }));
+    const read = async (): Promise<void> =>
+      this.verify(await this.#client.get(this.key, { signal }));
     try {
       // While the watch is rejected, only the read can show a loss.
       await Promise.all([this.#follow(watch), watch.ready().finally(read)]);

@@ -27,6 +27,11 @@ export class Liveness {
   /** The transport, once the connection has opened. */
   #transport: Transport | undefined;
   #progress = 0;
+  /** A browser reports no progress for what it receives. */
+  #receivedBatchBytes = 0;
+  /** The values of `#transferredBytes` at the last two checks. */
+  #bytesAtLastCheck = 0;
+  #bytesAtEarlierCheck = 0;
   /** The checks since the program first used the connection. */
   #checkCount = 0;
   #wasUsed = false;
@@ -55,6 +60,15 @@ export class Liveness {
     return this.#transport?.hidesProgress === true;
   }
 
+  /** About the bytes that the connection has carried in the last one or two periods of checks. */
+  get recentBytes(): number {
+    return Math.abs(this.#transferredBytes - this.#bytesAtEarlierCheck);
+  }
+
+  get #transferredBytes(): number {
+    return this.hidesProgress ? this.#receivedBatchBytes : (this.#transport?.progress() ?? 0);
+  }
+
   /**
    * Must be called at regular intervals while the connection is busy.
    * @returns true once, when the member starts to count as silent.
@@ -64,6 +78,8 @@ export class Liveness {
     const progress = this.#transport?.progress() ?? 0;
     const hasProgress = progress !== this.#progress;
     this.#progress = progress;
+    this.#bytesAtEarlierCheck = this.#bytesAtLastCheck;
+    this.#bytesAtLastCheck = this.#transferredBytes;
     if (hasProgress || (this.isSilent && !isBusy)) this.quietChecks = 0;
 
     if (wasOpen && this.#wasUsed) this.#checkCount++;
@@ -121,6 +137,10 @@ export class Liveness {
 
   onUsed(): void {
     this.#wasUsed = true;
+  }
+
+  onBatch(bytes: number): void {
+    this.#receivedBatchBytes += bytes;
   }
 
   onActivity(): void {

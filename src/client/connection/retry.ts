@@ -29,6 +29,8 @@ export function isTransient(error: unknown): boolean {
 
 /** The error if a member ends a stream that should continue. */
 export const errStreamEnded = new EtcdError(StatusCode.unavailable, "the stream was ended");
+/** Ends the streams of a working connection that is replaced, as for a renewed certificate. */
+export const errReconnected = new EtcdError(StatusCode.unavailable, "the client has reconnected");
 
 /**
  * Pauses between attempts. The first retry is immediate, then the pauses double. Half of each pause

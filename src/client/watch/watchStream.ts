@@ -14,7 +14,7 @@ import { Writer } from "../../protocol/proto/writer.ts";
 import { clientClosed, isTooLarge } from "../callError.ts";
 import { isLoggedOut } from "../connection/authChannel.ts";
 import type { Channel, ClientStream } from "../connection/channel.ts";
-import { Backoff, errStreamEnded, isTransient } from "../connection/retry.ts";
+import { Backoff, errReconnected, errStreamEnded, isTransient } from "../connection/retry.ts";
 import { ownResponse } from "../kv/results.ts";
 import { realTime } from "../platform.ts";
 import { warnOnce } from "../warnOnce.ts";
@@ -300,7 +300,7 @@ export class WatchStream {
     this.#ids.clear();
     this.#unconfirmed.clear();
     for (const watch of interrupted) {
-      if (watch.resumes || needsFragments) this.#waiting.add(watch);
+      if (watch.resumes || needsFragments || error === errReconnected) this.#waiting.add(watch);
       else watch.onFailed(error);
     }
     if (this.#isExpired) this.#owner.resumeElsewhere(this.takeAll());

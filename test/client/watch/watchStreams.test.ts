@@ -4,7 +4,10 @@ import { test } from "node:test";
 import { errInvalidAuthToken, errLeaderChanged } from "../../../src/base/errors.ts";
 import { Client } from "../../../src/client/client.ts";
 import type { Channel, StreamReader } from "../../../src/client/connection/channel.ts";
+import { errReconnected } from "../../../src/client/connection/retry.ts";
+import { allKeys } from "../../../src/client/kv/keyScope.ts";
 import { parsed } from "../../../src/client/kv/results.ts";
+import { WatchPool } from "../../../src/client/watch/watchPool.ts";
 import { encode } from "../../../src/protocol/proto/message.ts";
 import { decodeWatchRequest } from "../../../src/protocol/proto/watchCodec.ts";
 import { testCluster } from "../../../src/testing.ts";
@@ -55,7 +58,7 @@ function createMember() {
     close() {},
   };
   const listKeys = (): string[] => [...member.streams].map(({ keys }) => keys.join());
-  return { member, client: new Client(channel), listKeys };
+  return { member, channel, client: new Client(channel), listKeys };
 }
 
 test("running watches stay on a stream whose token has expired, until it ends", async (t) => {
@@ -81,6 +84,19 @@ test("running watches stay on a stream whose token has expired, until it ends", 
 
   client.close();
   assert.deepEqual(listKeys(), []);
+});
+
+test("a watch that does not resume after faults resumes after a reconnection", async (t) => {
+  const { member, channel, listKeys } = createMember();
+  const pool = new WatchPool(channel);
+  t.after(() => pool.close());
+  await pool.watch("a", { options: {}, channel, scope: allKeys, resumes: false }).ready();
+
+  const [first = assert.fail()] = member.streams;
+  member.streams.delete(first);
+  first.reader.onEnd(errReconnected);
+
+  await turnsUntil(() => listKeys().join() === "a", "the watch resumes");
 });
 
 test("the number of streams with expired tokens is limited, and no watch is lost", async (t) => {
