@@ -39,9 +39,9 @@ export class RenewalStream {
     this.#stream = channel.stream(keepAlivePath, reader, { followsLeader: true });
   }
 
-  /** Whether a keep-alive of the lease has had no response. */
-  isPending({ id }: Lease): boolean {
-    return this.#pending.has(id);
+  /** @returns the oldest keep-alive of the lease that has had no response. */
+  findPending({ id }: Lease): KeepAlive | undefined {
+    return this.#pending.get(id)?.[0];
   }
 
   send(request: KeepAlive): void {

@@ -14,7 +14,7 @@ import { onAbort } from "../signals.ts";
 import type { BatchStream } from "./batchStream.ts";
 import type { BatchChannelLimits } from "./channelLimits.ts";
 import type { ConnectionHooks, MemberConnection, PendingCall } from "./memberConnection.ts";
-import { type Failover, MemberPool } from "./memberPool.ts";
+import { type Failover, MemberPool, type MemberPoolHooks } from "./memberPool.ts";
 import { classifyCall, maySucceedElsewhere } from "./verdict.ts";
 import { WaitingCalls } from "./waitingCalls.ts";
 import { type InternalCaller, WriteOrder } from "./writeOrder.ts";
@@ -40,7 +40,10 @@ export interface DispatchOptions {
   explain?(error: EtcdError): EtcdError;
 }
 
-type DispatcherOptions = DispatchOptions & Pick<ConnectionHooks, "paths"> & InternalCaller;
+type DispatcherOptions = DispatchOptions &
+  Pick<ConnectionHooks, "paths"> &
+  Pick<MemberPoolHooks, "onCheck"> &
+  InternalCaller;
 
 export class Dispatcher {
   /** The program's pending calls, and the total size of their requests. */
@@ -68,6 +71,7 @@ export class Dispatcher {
     this.pool = new MemberPool(limits.idleTimeoutMs, {
       failover: options.failover,
       onSilent: (key) => options.onSilent?.(key) ?? false,
+      onCheck: options.onCheck,
       moveReads: (connection) => this.moveReads(connection),
       giveUp: (connection) => {
         for (const call of connection.take(() => true)) {

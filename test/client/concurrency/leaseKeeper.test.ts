@@ -5,6 +5,7 @@ import { errNoLeader, errPermissionDenied } from "../../../src/base/errors.ts";
 import { LeaseKeeper } from "../../../src/client/concurrency/leaseKeeper.ts";
 import type {
   Channel,
+  ChannelListener,
   ClientStream,
   StreamReader,
 } from "../../../src/client/connection/channel.ts";
@@ -161,6 +162,7 @@ class FakeChannel implements Channel {
   /** Whether the program's own traffic delays the responses to keep-alives. */
   isCongested = false;
   readonly bypasses: FakeChannel[] = [];
+  #listener: ChannelListener | undefined;
   #lastId = 0n;
   readonly #unanswered: (() => void)[] = [];
 
@@ -181,6 +183,10 @@ class FakeChannel implements Channel {
     return { send, halfClose() {}, cancel() {}, pause() {}, resume() {} };
   }
 
+  listen(listener: ChannelListener): void {
+    this.#listener = listener;
+  }
+
   openBypass(): Channel | undefined {
     if (!this.isCongested) return undefined;
     const bypass = new FakeChannel();
@@ -189,6 +195,7 @@ class FakeChannel implements Channel {
   }
 
   respond(): void {
+    this.#listener?.onCheck?.(this.isCongested);
     for (const bypass of this.bypasses) bypass.respond();
     if (this.isCongested) return;
     for (const respond of this.#unanswered.splice(0)) respond();
@@ -268,4 +275,23 @@ test("a second connection renews a lease only while the first one is congested",
   assert.equal(lease.lost.aborted, false);
   assert.equal(bypass?.closed, true);
   assert.deepEqual(routes, [bypass, channel]);
+});
+
+test("congestion opens the second connection before a renewal is due only for a lock", async (t) => {
+  const channel = new FakeChannel();
+  const runUntil = startRun(t, channel);
+  const keeper = new LeaseKeeper(channel);
+  t.after(() => keeper.close());
+  const lease = await keeper.grant({ ttl: 9 });
+  channel.isCongested = true;
+  runUntil(1_400);
+  assert.equal(channel.bypasses.length, 0);
+
+  lease.dependents.add({ onLost() {}, onKeepAliveStopped() {} });
+  runUntil(2_600);
+  assert.equal(channel.bypasses[0]?.closed, false);
+
+  channel.isCongested = false;
+  runUntil(2_900);
+  assert.equal(channel.bypasses[0]?.closed, true);
 });
