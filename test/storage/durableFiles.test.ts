@@ -15,7 +15,7 @@ import { Cluster } from "../../src/quorlet.ts";
 import { defragmentDataDir } from "../../src/restore/defragment.ts";
 import { PkiDirectory } from "../../src/server/enrollment/pkiDirectory.ts";
 import { hashSecret, TokenStore } from "../../src/server/enrollment/tokenStore.ts";
-import { appendRenewals, writeTrust } from "../../src/server/enrollment/trustFiles.ts";
+import { appendToJournal, writeTrust } from "../../src/server/enrollment/trustFiles.ts";
 import { type CertificateRecord, emptyTrust } from "../../src/server/enrollment/trustState.ts";
 import { SharedDirectory } from "../../src/setup/autojoin/platform.ts";
 import { CredentialFiles, type Credentials } from "../../src/setup/credentialFiles.ts";
@@ -210,8 +210,8 @@ const writers: Readonly<Record<string, readonly ((directory: string) => unknown)
   "the record that a member has given way": [(at) => recordSuperseded(at, "m2")],
   "the trust state and its journal": [
     (at) => writeTrust(join(at, "trust.json"), emptyTrust),
-    (at) => appendRenewals(join(at, "trust.json"), [renewal]),
-    (at) => appendRenewals(join(at, "trust.json"), [renewal]),
+    (at) => appendToJournal(join(at, "trust.json"), [renewal]),
+    (at) => appendToJournal(join(at, "trust.json"), [renewal]),
     (at) => writeTrust(join(at, "trust.json"), emptyTrust),
   ],
   "join tokens and their revocations": [false, true].map(

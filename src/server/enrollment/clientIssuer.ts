@@ -207,7 +207,7 @@ export class ClientIssuer {
       purposes: ["clientAuth"],
       issuer,
       serialPrefix: order.family,
-      nowMs: issueTimeMs(store.index.restrictions, order.name),
+      nowMs: issueTimeMs(store.index.revocationOf(order.name)),
       validMs: order.lifetimeMs,
     });
 

@@ -127,7 +127,7 @@ export class PkiDirectory {
     validMs: number,
     hosts: readonly string[] = [],
   ): CertificatePair {
-    const nowMs = issueTimeMs(this.readTrust(), commonName);
+    const nowMs = issueTimeMs(this.readTrust().names.find(({ name }) => name === commonName));
     const issuer = this.read("client-ca");
     return issueCertificate({
       commonName,

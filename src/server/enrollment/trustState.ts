@@ -89,8 +89,8 @@ const retentionMs = 86_400_000;
 export const familyRecordsMax = 100;
 
 /** A certificate is dated after a revocation of its name, whatever this host's clock shows. */
-export function issueTimeMs({ names }: TrustState, name: string): number {
-  return Math.max(Date.now(), (names.find((one) => one.name === name)?.untilMs ?? 0) + 1000);
+export function issueTimeMs(revocation: NameRevocation | undefined): number {
+  return Math.max(Date.now(), (revocation?.untilMs ?? 0) + 1000);
 }
 
 /** Without terms, a certificate was issued before any revocation that this release makes. */
@@ -230,9 +230,6 @@ const hasFields = (value: unknown, types: Readonly<Record<string, string>>): boo
   return Object.entries(types).every(([name, type]) => typeof fields[name] === type);
 };
 
-const isListOf = (value: unknown, types: Readonly<Record<string, string>>): boolean =>
-  Array.isArray(value) && value.every((item) => hasFields(item, types));
-
 function isRotation(value: unknown): boolean {
   const { authorities, previous, formerFingerprints, removedMembers } = fieldsOf(value);
   return (
@@ -259,12 +256,16 @@ const recordTypes = { ...commonTypes, serial: "string", expiresMs: "number", rev
 export const isCertificateRecord = (value: unknown): value is CertificateRecord =>
   hasFields(value, recordTypes) && hasValidTerms(value);
 
+export const isNameRevocation = (value: unknown): value is NameRevocation =>
+  hasFields(value, { ...commonTypes, untilMs: "number" });
+
 export function isTrustState(value: unknown): value is TrustState {
   const { rotation, certificates, names } = fieldsOf(value);
   return (
     (rotation === undefined || isRotation(rotation)) &&
     Array.isArray(certificates) &&
     certificates.every(isCertificateRecord) &&
-    isListOf(names, { ...commonTypes, untilMs: "number" })
+    Array.isArray(names) &&
+    names.every(isNameRevocation)
   );
 }

@@ -2,11 +2,13 @@
 // The tests build on each other.
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { connect } from "node:tls";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { CredentialFiles } from "../../../src/setup/credentialFiles.ts";
+import { LocalMember } from "../../../src/setup/localMember.ts";
 import { serverEntry } from "../../support/paths.ts";
 import {
   fails,
@@ -100,6 +102,16 @@ test("the revocation survives a crash of all members, and reaches one that was d
   await asRoot("user get kim", c);
 
   for (const member of [b, c]) assert.equal(await isAdmitted(former, member), false);
+});
+
+test("after a shutdown, trust.json has the revocation, which a rollback to 0.16.0 needs", async () => {
+  await asRoot("user delete kim", b);
+  const { pki } = new LocalMember(b.host.dataDir);
+  const { names } = pki.readTrust();
+
+  await b.host.stop();
+  assert.deepEqual(JSON.parse(readFileSync(pki.file("trust.json"), "utf8")).names, names);
+  await ready(b.host.quorlet([]));
 });
 
 test("ca rotate fails at a member that cannot know whether the last rotation has ended", async () => {
