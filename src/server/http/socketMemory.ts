@@ -12,9 +12,11 @@ import { defaultHttp2Limits } from "../../protocol/http2/limits.ts";
 import { ResponseCapacity } from "../../protocol/http2/responseCapacity.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import { systemTimers } from "../../protocol/http2/timers.ts";
-import { pieceBytesMax, writeInPieces } from "./piecewiseWrites.ts";
+import { readEncryptedQueue, smallPieceBytes, writeInPieces } from "./piecewiseWrites.ts";
 
 const sweepEveryMs = 1_000;
+/** TLS completes only one write per turn, so small pieces would delay a response on a busy member. */
+const largePieceBytes = 1 << 20;
 
 export class SocketMemories {
   readonly shared: ClientMemory;
@@ -68,8 +70,11 @@ export class SocketMemory {
   /** The calls that are waiting for capacity, or have waited. */
   readonly #waiting = new Set<object>();
   /** TLS keeps the piece that is being sent also in encrypted form. */
-  readonly #encryptedBytesMax: number;
+  readonly #isEncrypted: boolean;
 
+  #pieceBytes = smallPieceBytes;
+  /** What the kernel had yet to accept of that piece at the last look. */
+  #queuedBytes: number | undefined;
   #reservedBytes = 0;
   #streamCallCount = 0;
   #stalledMs = 0;
@@ -80,9 +85,17 @@ export class SocketMemory {
     const drop = (): void => this.close();
     this.shared = shared;
     this.#socket = socket;
-    this.#encryptedBytesMax = "encrypted" in socket ? pieceBytesMax : 0;
-    writeInPieces(socket, () => {
-      this.#stalledMs = 0;
+    this.#isEncrypted = "encrypted" in socket;
+    writeInPieces(socket, {
+      beginPiece: () => this.#beginPiece(),
+      onPieceQueued: () => {
+        this.#queuedBytes = readEncryptedQueue(socket);
+      },
+      onPieceSent: () => {
+        this.#pieceBytes = smallPieceBytes;
+        this.#queuedBytes = undefined;
+        this.#stalledMs = 0;
+      },
     });
 
     this.#unfinished = shared.unfinishedRequests.open({ group, reclaim: drop });
@@ -133,9 +146,7 @@ export class SocketMemory {
     this.shared.onTransfer?.();
     this.#reservedBytes = reservedBytes;
 
-    const { writableLength } = this.#socket;
-    const unsentBytes = writableLength + Math.min(writableLength, this.#encryptedBytesMax);
-    const growthBytes = unsentBytes + reservedBytes - this.#responses.bytes;
+    const growthBytes = this.#measureGrowth(this.#pieceBytes);
     if (growthBytes > 0 && !this.#responses.take(growthBytes)) this.close();
     if (growthBytes < 0) {
       this.#stalledMs = 0;
@@ -149,8 +160,29 @@ export class SocketMemory {
    * would then be in use. So no other response has to wait for it.
    */
   tryReserve(bytes: number): boolean {
+    return this.#isSpare(bytes) && this.update(this.#reservedBytes + bytes);
+  }
+
+  #isSpare(bytes: number): boolean {
     const { used, usedMax } = this.shared.responses.budget;
-    return used + bytes <= usedMax / 2 && this.update(this.#reservedBytes + bytes);
+    return used + bytes <= usedMax / 2;
+  }
+
+  /** Returns how much more than its account the socket uses while it sends a piece of this size. */
+  #measureGrowth(pieceBytes: number): number {
+    const { writableLength } = this.#socket;
+    const encryptedBytes = this.#isEncrypted ? Math.min(writableLength, pieceBytes) : 0;
+    return writableLength + encryptedBytes + this.#reservedBytes - this.#responses.bytes;
+  }
+
+  /** A large piece needs spare memory for its encrypted copy. */
+  #beginPiece(): number {
+    if (this.#isEncrypted && !this.#isClosed) {
+      const growthBytes = Math.max(0, this.#measureGrowth(largePieceBytes));
+      const isLarge = this.#isSpare(growthBytes) && this.#responses.take(growthBytes);
+      if (isLarge) this.#pieceBytes = largePieceBytes;
+    }
+    return this.#pieceBytes;
   }
 
   /** Like `UnaryCall.mustWait`. */
@@ -168,6 +200,13 @@ export class SocketMemory {
   /** Closes the connection if its client does not read, while others wait for the memory. */
   sweep(elapsedMs: number): void {
     this.update();
+    // A slow client can need longer than the limit for one large piece.
+    if (this.#queuedBytes !== undefined) {
+      const queuedBytes = readEncryptedQueue(this.#socket);
+      if (queuedBytes !== this.#queuedBytes) this.#stalledMs = 0;
+      this.#queuedBytes = queuedBytes;
+    }
+
     this.#stalledMs = this.#socket.writableLength > 0 ? this.#stalledMs + elapsedMs : 0;
     const { contendedStallMsMax } = this.shared.limits;
     if (this.#stalledMs > contendedStallMsMax && this.#responses.isInTheWay) this.close();

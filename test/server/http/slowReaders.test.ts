@@ -8,14 +8,17 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import tls from "node:tls";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { pieceBytesMax } from "../../../src/server/http/piecewiseWrites.ts";
+import { smallPieceBytes } from "../../../src/server/http/piecewiseWrites.ts";
 import { SocketMemory } from "../../../src/server/http/socketMemory.ts";
 import { clientMemory } from "../../protocol/http2/memoryHost.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
 
-/** More than the buffers of a Unix socket hold, so the server must have sent a part of it. */
-const stepBytes = 2 << 20;
-const message = randomBytes(5 * stepBytes);
+/**
+ * More than the buffers of a Unix socket hold, so the server must have sent a part of it, but less
+ * than a large piece.
+ */
+const stepBytes = 600 << 10;
+const message = randomBytes(10 << 20);
 
 interface SocketPair {
   readonly served: net.Socket;
@@ -57,9 +60,10 @@ function contendedMemory(t: TestContext, { served, client }: SocketPair): Socket
   return memory;
 }
 
+const noTls = !hasOpenssl() && noOpensslReason;
 const transports = [
   { name: "without TLS", open: openPlain, skip: false },
-  { name: "over TLS", open: openSecure, skip: !hasOpenssl() && noOpensslReason },
+  { name: "over TLS", open: openSecure, skip: noTls },
 ];
 
 for (const { name, open, skip } of transports) {
@@ -96,12 +100,12 @@ for (const { name, open, skip } of transports) {
     const pair = await open(t);
     contendedMemory(t, pair);
     const writes: readonly (readonly [string | Buffer, BufferEncoding])[] = [
-      [message.subarray(0, pieceBytesMax), "utf8"],
+      [message.subarray(0, smallPieceBytes), "utf8"],
       ["é", "latin1"],
-      ["€".repeat(pieceBytesMax), "utf8"],
+      ["€".repeat(smallPieceBytes), "utf8"],
       ["", "utf8"],
-      ["é".repeat(pieceBytesMax), "latin1"],
-      [message.subarray(0, 3 * pieceBytesMax + 1), "utf8"],
+      ["é".repeat(smallPieceBytes), "latin1"],
+      [message.subarray(0, 3 * smallPieceBytes + 1), "utf8"],
     ];
 
     pair.served.cork();
@@ -112,5 +116,26 @@ for (const { name, open, skip } of transports) {
       typeof chunk === "string" ? Buffer.from(chunk, encoding) : chunk,
     );
     assert.ok(Buffer.concat(expected).equals(Buffer.concat(await pair.client.toArray())));
+  });
+}
+
+for (const { state, budgetBytes, pieceCount } of [
+  { state: "spare", budgetBytes: 64 << 20, pieceCount: 10 },
+  { state: "short", budgetBytes: 16 << 20, pieceCount: 160 },
+]) {
+  const title = `while memory is ${state}, TLS sends 10 MiB in ${pieceCount} pieces`;
+  test(title, { skip: noTls }, async (t) => {
+    const { served, client } = await openSecure(t);
+    const writeMany = t.mock.method(served as Required<net.Socket>, "_writev");
+    const memory = new SocketMemory(clientMemory({ bufferedResponseBytes: budgetBytes }), served);
+    t.after(() => memory.close());
+
+    const pieceBytes = message.length / pieceCount;
+    served.end(message);
+    memory.update();
+    assert.equal(memory.shared.responses.budget.used, message.length + pieceBytes);
+
+    assert.ok(message.equals(Buffer.concat(await client.toArray())));
+    assert.equal(writeMany.mock.callCount(), pieceCount);
   });
 }
