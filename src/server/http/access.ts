@@ -13,6 +13,13 @@ export interface AccessRules extends OwnNames {
 export const defaultAccess: AccessRules = { cors: [], hostWhitelist: [] };
 export const openAccess: AccessRules = { cors: ["*"], hostWhitelist: [] };
 
+/** Converts a page's URL to the form in which browsers send its origin. Other texts stay the same. */
+export function toOrigin(text: string): string {
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  // `url.origin` is "null" for the schemes of browser extensions and apps.
+  return url?.host ? `${url.protocol}//${url.host}` : text;
+}
+
 /**
  * A browser lets any page send a simple POST request or open a WebSocket, without a preflight
  * request. Programs send no origin.

@@ -7,6 +7,7 @@ import {
   disallowedHost,
   hasDisallowedOrigin,
   isOriginAllowed,
+  toOrigin,
 } from "../../../src/server/http/access.ts";
 import { certificateUsers, webSocketUser } from "../../../src/server/http/clientCertificate.ts";
 import type { HttpRequest } from "../../../src/server/http/exchange.ts";
@@ -160,4 +161,18 @@ test("the dashboard accepts only names that cannot be rebound, and only the memb
     `${rules.fields(site)}`,
     /connect-src 'self' ws:\/\/m1:1 ws:\/\/m2:2;.*frame-ancestors 'none'/,
   );
+});
+
+test("a listed page stands for the origin that browsers send", () => {
+  for (const [listed, origin] of [
+    ["http://localhost:5173/", "http://localhost:5173"],
+    ["HTTPS://App.example:443/admin", "https://app.example"],
+    ["http://[::1]:443", "http://[::1]:443"],
+    ["chrome-extension://abc/", "chrome-extension://abc"],
+    ["localhost:5173", "localhost:5173"],
+    ["file:///page.html", "file:///page.html"],
+    ["*", "*"],
+  ] as const) {
+    assert.equal(toOrigin(listed), origin);
+  }
 });
