@@ -17,9 +17,18 @@ export type FlagTable = Readonly<Record<string, Flag>>;
 
 /** @returns the name most similar to a misspelled one, if any is close enough to suggest. */
 export function nearestFlag(typed: string, flags: FlagTable): string | undefined {
+  const longer = Object.keys(flags).find((name) => lacksOneWord(typed, name));
+  if (longer !== undefined) return longer;
+
   const limit = Math.min(4, Math.ceil(typed.length / 3) + 1);
   return Object.keys(flags)
     .map((name) => ({ name, edits: editDistance(typed, name, limit) }))
     .filter(({ edits }) => edits < limit)
     .sort((a, b) => a.edits - b.edits)[0]?.name;
+}
+
+/** A single word, such as "file", is a part of too many names. */
+function lacksOneWord(typed: string, name: string): boolean {
+  const words = name.split("-");
+  return words.length > 2 && words.some((_, at) => words.toSpliced(at, 1).join("-") === typed);
 }

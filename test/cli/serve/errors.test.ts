@@ -62,6 +62,8 @@ test("every configuration error is one line and has etcd's exit code", () => {
       message: /did you mean --listen-client-urls\?/,
       exitCode: 2,
     },
+    { args: ["--ca-file", "x"], message: /did you mean --trusted-ca-file\?/, exitCode: 2 },
+    { args: ["--peer-ca-file=x"], message: /did you mean --peer-trusted-ca-file\?/, exitCode: 2 },
     { args: ["--zzzzzzzzzz"], message: /not defined: --zzzzzzzzzz$/, exitCode: 2 },
     { args: ["name"], message: /'name' is not a valid flag$/, exitCode: 1 },
     { args: ["--", "--name=a"], message: /'--' is not a valid flag$/, exitCode: 1 },
