@@ -39,6 +39,19 @@ const spellings = [
 export const rulesOf = (port: PortFlags): readonly string[] =>
   spellings.map(([rule]) => port[rule]);
 
+/** The rules that make a port require a certificate, and limit which ones it admits. */
+export const limitsOf = (port: PortFlags): readonly string[] => [
+  port.caFile,
+  port.allowedHostname,
+  port.allowedCn,
+];
+
+/** Returns the flags of which each puts a rule in force. */
+export function listEnforcers(flag: string): readonly string[] {
+  const port = [clientFlags, peerFlags].find(({ certAuth }) => certAuth === flag);
+  return port === undefined ? [flag] : [flag, ...limitsOf(port)];
+}
+
 /** A setting that is empty or false asks for nothing. */
 export const asksForSomething = (text: string): boolean => text !== "" && parseBool(text) !== false;
 

@@ -2,12 +2,12 @@
 // contradiction, and then serves everyone.
 
 import { ConfigError } from "../../base/configError.ts";
-import { type PortFlags, rulesOf } from "./certificateRules.ts";
+import { limitsOf, type PortFlags, rulesOf } from "./certificateRules.ts";
 import type { Settings } from "./settings.ts";
 
 interface PortUse {
   readonly listensWithTls: boolean;
-  /** Whether the member calls servers with TLS, to whose certificates the rules also apply. */
+  /** Whether the member may call servers with TLS, to whose certificates the rules also apply. */
   readonly dialsWithTls?: boolean;
 }
 
@@ -24,7 +24,10 @@ export function checkCertificateRules(
   };
 
   if (!listensWithTls && (rule === port.certAuth || !dialsWithTls)) {
-    reject(`cannot be enforced without TLS: use https in --${port.listen}, or remove the setting`);
+    const until = dialsWithTls ? " until this port has TLS" : "";
+    reject(
+      `cannot be enforced without TLS: use https in --${port.listen}, or remove the setting${until}`,
+    );
   }
   if (settings.bool(port.autoTls) && !settings.isSet(port.certFile)) {
     reject(
@@ -32,8 +35,7 @@ export function checkCertificateRules(
     );
   }
 
-  const limits = [port.caFile, port.allowedHostname, port.allowedCn];
-  if (!limits.some((flag) => settings.isChanged(flag))) {
+  if (!limitsOf(port).some((flag) => settings.isChanged(flag))) {
     reject(
       `needs --${port.caFile} or allowed names: name the file of your CA, or the system's file to admit the certificates of all public CAs`,
     );

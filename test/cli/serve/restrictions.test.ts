@@ -30,7 +30,8 @@ for (const { prefix, https, anchors, others } of ports) {
   test(`rules for ${prefix}cert-file need a port with TLS and its own certificate`, () => {
     for (const rule of [...anchors, ...others]) {
       const [name] = rule.split("=");
-      const plain = rejection(withLine(`${pair} ${rule}`)).message;
+      // With a certificate, a member applies the rules to the peers that it calls.
+      const plain = rejection(withLine(prefix === "--" ? `${pair} ${rule}` : rule)).message;
       assert.ok(plain.startsWith(`${name} cannot be enforced without TLS`), plain);
 
       const auto = rejection(withLine(`${https} ${prefix}auto-tls ${rule}`)).message;
@@ -63,6 +64,17 @@ test("behind a proxy that ends TLS, the rules for peers apply to the member's ow
   assert.match(rejection(withLine(`${line} --peer-client-cert-auth`)).message, /without TLS/);
 });
 
+test("in the first round of a move to TLS, a member has its files but only http URLs", () => {
+  const line = "--peer-cert-file=c --peer-key-file=k --peer-trusted-ca-file=a --peer-crl-file=r";
+
+  const { peerTls, warnings } = config(withLine(line));
+  assert.deepEqual(peerTls, { certFile: "c", keyFile: "k", trustedCaFile: "a", crlFile: "r" });
+  assert.match(warnings.join(), /served without .*--peer-trusted-ca-file, --peer-crl-file/);
+
+  const { message } = rejection(withLine(`${line} --peer-client-cert-auth`));
+  assert.match(message, /remove the setting until this port has TLS/);
+});
+
 test("a variable that restricts access only in other servers stops the start", () => {
   for (const [name, remedy] of [
     ["ETCD_ROOT_PASSWORD", /etcdctl auth enable/],
@@ -85,6 +97,29 @@ client-transport-security:
   key-file: k
 `;
 
+const securedPeers = `listen-peer-urls: https://127.0.0.1:2
+peer-transport-security:
+  cert-file: c
+  key-file: k
+  trusted-ca-file: a
+`;
+
+test("an ignored setting whose restriction is in force causes only a warning", () => {
+  const securedClients = `${secured}  trusted-ca-file: a\n`;
+  for (const given of [
+    withFile(`${securedPeers}  peer-client-cert-auth: true`),
+    withFile(`${securedPeers}  ca-file: a`),
+    withFile(`${securedPeers}  peer-auto-tls: true`),
+    withFile(securedPeers, "--peer-client-cert-auth"),
+    withFile(`${securedClients}  ca-file: ./a`),
+    withFile(`${securedClients}  client_cert_auth: true`),
+    withFile(`${securedClients}  crl-file: r\nclient-crl-file: r`),
+    withFile(`${secured}  allowed-cn: [a]\n`, "--client-cert-auth"),
+  ]) {
+    assert.match(config(given).warnings.join(), /ignored/, `${given.file}`);
+  }
+});
+
 test("a restriction beside a configuration file must be in the file too", () => {
   for (const rule of ["--client-cert-auth", "--peer-cert-allowed-cn=a", "--host-whitelist=a"]) {
     assert.match(rejection(withFile(secured, rule)).message, /ignored beside --config-file/, rule);
@@ -103,9 +138,12 @@ test("a restriction beside a configuration file must be in the file too", () => 
 
 test("a restriction in a configuration file must be where it is read", () => {
   for (const [file, message] of [
-    [`${secured}  ca-file: a`, /ca-file is not a setting.*trusted-ca-file/],
+    [`${secured}  ca-file: a`, /set client-transport-security.trusted-ca-file/],
     [`${secured}  verify: true`, /verify is not a setting/],
-    ["peer-transport-security: {ca-file: a}", /ca-file is not a setting/],
+    ["peer-transport-security: {ca-file: a}", /set peer-transport-security.trusted-ca-file/],
+    ["peer-transport-security: {peer-client-cert-auth: true}", /has no effect/],
+    [`${secured}  peer-client-cert-auth: true\n${securedPeers}`, /set client-transport-security/],
+    [`${secured}  trusted-ca-file: a\n  crl-file: r\nclient-crl-file: other`, /has no effect/],
     [`${secured}ca-file: a`, /set client-transport-security.trusted-ca-file/],
     [`${secured}client-cert-allowed-cn: [a]`, /set client-transport-security.allowed-cn/],
     [`${secured}ClientTLSInfo: {ClientCertAuth: true}`, /has no effect/],
