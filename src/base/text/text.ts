@@ -1,12 +1,17 @@
 // Decodes text files: UTF-8, or UTF-16 with a byte order mark, as Windows PowerShell writes it.
 import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js";
 
+const messages = {
+  invalid: "the text is not valid UTF-8; save the file as UTF-8",
+  nul: "the text contains a NUL byte; remove it, or if the encoding is UTF-16 or UTF-32, save the file as UTF-8",
+};
+
 /** The caller adds the name of the file to the message. */
 export class TextEncodingError extends Error {
   override readonly name = "TextEncodingError";
 
-  constructor(options?: ErrorOptions) {
-    super("the text is not valid UTF-8; save the file as UTF-8", options);
+  constructor(fault: keyof typeof messages, options?: ErrorOptions) {
+    super(messages[fault], options);
   }
 }
 
@@ -38,10 +43,10 @@ function decode(decoder: Decoder, chunk?: Uint8Array): string {
   try {
     text = decoder.decode(chunk, { stream: chunk !== undefined });
   } catch (cause) {
-    throw new TextEncodingError({ cause });
+    throw new TextEncodingError("invalid", { cause });
   }
 
   // The decoder accepts UTF-32, and UTF-16 without a mark, and returns their zero bytes as NUL.
-  if (text.includes("\0")) throw new TextEncodingError();
+  if (text.includes("\0")) throw new TextEncodingError("nul");
   return text;
 }

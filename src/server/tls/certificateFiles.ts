@@ -48,7 +48,7 @@ export function pemBlocks(path: string, bytes: Buffer): readonly PemBlock[] {
     throw new CertificateFileError(path, "a PEM block has no END line");
   }
   if (blocks.length === 0 && text.includes("\0") && !startsLikeDer(bytes)) {
-    throw new CertificateFileError(path, new TextEncodingError().message);
+    throw new CertificateFileError(path, new TextEncodingError("nul").message);
   }
   return blocks;
 }

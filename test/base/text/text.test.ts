@@ -41,3 +41,7 @@ test("any other encoding is rejected", () => {
     assert.throws(() => decodeText(bytes), /save the file as UTF-8$/, what);
   }
 });
+
+test("the error for valid UTF-8 with a NUL byte names that byte", () => {
+  assert.throws(() => decodeText(Buffer.from("a: 1\0")), { message: /^the text contains a NUL/ });
+});
