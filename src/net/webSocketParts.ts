@@ -11,7 +11,7 @@ import { PartCompactor } from "../base/memory/partCompactor.ts";
 interface Parser {
   /** The payloads of the message's complete frames. */
   readonly _fragments?: Uint8Array[];
-  /** The reads that are not parsed yet. */
+  /** The reads that are not parsed yet. It also has parsed ones, but only while ws parses a read. */
   readonly _buffers?: Uint8Array[];
   /** The mask of an incomplete frame, which is a view of a read. */
   _mask?: Uint8Array;
