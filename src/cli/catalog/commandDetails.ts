@@ -148,7 +148,8 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
     "The flags for the name, addresses and certificates work as in init. If two hosts join with the same name at the same time, one of them leaves again and fails.",
   ],
   lock: [
-    "If the lock is lost while the command runs, the command receives SIGTERM, and on Linux so do the processes that it has started. lock waits for the command, and then exits with 1. Otherwise, it exits with the command's code.",
+    "If the lock is lost while the command runs, the command receives SIGTERM, and except on Windows so do the processes that it has started. lock waits for the command, and then exits with 1. Otherwise, it exits with the command's code.",
+    "The signal does not reach a daemon, which is a process whose parent has exited, as after setsid --fork or (program &). Nor does it reach the processes of other users, or those that a service starts for the command, as with docker run or systemd-run. The command must stop these itself.",
   ],
   probe: [
     "If --data-dir or ETCD_DATA_DIR is a directory of init or join, the check uses the member's own keys, and fails without a quorum or while an alarm is active. Otherwise it runs endpoint health with the ETCDCTL_ variables.",
