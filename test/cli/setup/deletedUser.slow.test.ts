@@ -105,11 +105,16 @@ test("the revocation survives a crash of all members, and reaches one that was d
 });
 
 test("after a shutdown, trust.json has the revocation, which a rollback to 0.16.0 needs", async () => {
-  await asRoot("user delete kim", b);
+  await b.host.kill();
+  const server = await ready(b.host.quorlet([]));
+  await retryTransient(() => asRoot("user list", b), "a quorum");
+  await asRoot("user add lee --no-password", b);
+  // The first save after a start may write the whole state anyway.
+  for (const name of ["kim", "lee"]) await asRoot(`user delete ${name}`, b);
   const { pki } = new LocalMember(b.host.dataDir);
   const { names } = pki.readTrust();
 
-  await b.host.stop();
+  await server.stop();
   assert.deepEqual(JSON.parse(readFileSync(pki.file("trust.json"), "utf8")).names, names);
   await ready(b.host.quorlet([]));
 });

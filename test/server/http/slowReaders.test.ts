@@ -127,7 +127,7 @@ for (const { state, budgetBytes, pieceCount } of [
   test(title, { skip: noTls }, async (t) => {
     const { served, client } = await openSecure(t);
     const writeMany = t.mock.method(served as Required<net.Socket>, "_writev");
-    const memory = new SocketMemory(clientMemory({ bufferedResponseBytes: budgetBytes }), served);
+    const memory = new SocketMemory(clientMemory({ responseBytes: budgetBytes }), served);
     t.after(() => memory.close());
 
     const pieceBytes = message.length / pieceCount;
