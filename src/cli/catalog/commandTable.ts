@@ -381,7 +381,7 @@ export const commands: CommandTable = {
     load: async () => put,
   },
   revert: {
-    summary: "Restore keys to their state at an earlier revision or time",
+    summary: "Undo one revision, or restore keys to an earlier state",
     example: "revert --prefix app/ --to-time 1h --dry-run",
     topic: "Keys",
     load: async () => (await import("../commands/keys/revert.ts")).revert,

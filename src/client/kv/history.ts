@@ -13,7 +13,7 @@ import { timer } from "../platform.ts";
 import { unaryCall } from "../unaryCall.ts";
 import { CompactedError, toEvent, type WatchEvent } from "../watch/watchEvent.ts";
 import type { KeyScope } from "./keyScope.ts";
-import { parseKeyRange } from "./requests.ts";
+import { type KeyRange, parseKeyRange } from "./requests.ts";
 import { parsed } from "./results.ts";
 import { fetchRevisionTimes } from "./times.ts";
 
@@ -28,26 +28,26 @@ export interface HistoryEvent extends WatchEvent {
   readonly time: Date | undefined;
 }
 
-interface Source {
+export interface HistorySource {
   readonly channel: Channel;
   readonly scope: KeyScope;
   readonly store: Pick<KeyStore, "getAll">;
 }
 
 interface Replay extends Pick<WaitOptions, "signal"> {
-  readonly key: Uint8Array;
+  readonly range: KeyRange;
+  readonly filters?: readonly number[];
   readonly from: number;
   readonly to: number;
-  /** Whether the key has an event at `to`. Otherwise only a progress response marks the end. */
+  /** Whether the range has an event at `to`. Otherwise only a progress response marks the end. */
   readonly endsWithEvent: boolean;
-  readonly limit: number;
 }
 
 /** etcd ignores progress requests while a watch is catching up. */
 const progressIntervalMs = 50;
 
 export async function readHistory(
-  source: Source,
+  source: HistorySource,
   key: Uint8Array,
   options: HistoryOptions,
 ): Promise<readonly HistoryEvent[]> {
@@ -69,7 +69,7 @@ export async function readHistory(
 }
 
 async function readEvents(
-  source: Source,
+  source: HistorySource,
   key: Uint8Array,
   { limit = Number.POSITIVE_INFINITY, signal }: HistoryOptions,
 ): Promise<readonly WatchEvent[]> {
@@ -82,13 +82,16 @@ async function readEvents(
   });
   const [current] = currentPairs;
   const to = current?.modRevision ?? header.revision;
-  const wanted = { key, to, limit, endsWithEvent: current !== undefined, ...wait };
+  const wanted = { range: key, to, endsWithEvent: current !== undefined, ...wait };
 
   let retained: readonly WatchEvent[] = [];
   let from = 1;
   while (from <= to) {
     try {
-      const events = await retryTransient(() => replay(source, { ...wanted, from }), signal);
+      const events = await retryTransient(
+        () => readLast(source, { ...wanted, from }, limit),
+        signal,
+      );
       return [...retained, ...events].slice(-limit);
     } catch (error) {
       if (!(error instanceof CompactedError)) throw error;
@@ -105,26 +108,38 @@ async function readEvents(
   return retained;
 }
 
-async function replay(
-  { channel, scope }: Source,
-  { key, from, to, endsWithEvent, limit, ...wait }: Replay,
+/** @returns at least the last `limit` events, if there are that many. */
+async function readLast(
+  source: HistorySource,
+  replay: Replay,
+  limit: number,
 ): Promise<readonly WatchEvent[]> {
   const events: WatchEvent[] = [];
+  await replayEvents(source, replay, (event) => {
+    events.push(event);
+    if (events.length > 2 * limit) events.splice(0, events.length - limit);
+  });
+  return events;
+}
 
+/** Passes the events of the revisions `from` to `to` to `onEvent`, in their order. */
+export async function replayEvents(
+  { channel, scope }: HistorySource,
+  { range, filters = [], from, to, endsWithEvent, ...wait }: Replay,
+  onEvent: (event: WatchEvent) => void,
+): Promise<void> {
   /** @returns whether the replay is complete. */
   function receive(response: WatchResponse): boolean {
     if (response.compactRevision > 0) throw new CompactedError(response.compactRevision);
     if (response.canceled) throw new EtcdError(StatusCode.unknown, response.cancelReason);
 
+    let reached = response.created || response.events.length > 0 ? 0 : response.header.revision;
     for (const message of response.events) {
       const event = toEvent(message, scope);
-      if (event.pair.modRevision <= to) events.push(event);
-      if (event.pair.modRevision >= to) return true;
+      reached = event.pair.modRevision;
+      if (reached <= to) onEvent(event);
     }
-    if (events.length > 2 * limit) events.splice(0, events.length - limit);
-
-    const isProgress = !response.created && response.events.length === 0;
-    return isProgress && response.header.revision >= to;
+    return reached >= to;
   }
 
   let progressTimer: { stop(): void } | undefined;
@@ -136,10 +151,10 @@ async function replay(
   }
 
   const create = {
-    ...scope.keys(parseKeyRange(key)),
+    ...scope.keys(parseKeyRange(range)),
     startRevision: from,
     progressNotify: false,
-    filters: [],
+    filters,
     prevKv: false,
     watchId: 0,
     fragment: false,
@@ -153,7 +168,7 @@ async function replay(
 
   try {
     for await (const message of messages) {
-      if (receive(parsed(decodeWatchResponse(message)))) return events;
+      if (receive(parsed(decodeWatchResponse(message)))) return;
     }
     throw errStreamEnded;
   } finally {

@@ -1,8 +1,9 @@
-// Puts a range back as it was at an earlier revision. Everything is read before the first write, so
-// that a compaction meanwhile cannot stop it halfway.
+// Puts a range back as it was at an earlier revision, or undoes one revision. Everything is read
+// before the first write, so that a compaction meanwhile cannot stop it halfway.
 import { type LeaseId, noLease } from "../../base/brand.ts";
-import { compareBytes, copyBytes, equalBytes } from "../../base/bytes.ts";
+import { compareBytes, copyBytes, equalBytes, toLatin1 } from "../../base/bytes.ts";
 import { EtcdError, errLeaseNotFound, StatusCode } from "../../base/errors.ts";
+import { WatchFilter } from "../../protocol/proto/watch.ts";
 import { CallError } from "../callError.ts";
 import type { KeyStore } from "../concurrency/keyStore.ts";
 import type { TimeToLive } from "../concurrency/lease.ts";
@@ -11,8 +12,10 @@ import { retryTransient, type WaitOptions } from "../connection/retry.ts";
 import { checkBound, requiredInteger } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
 import type { OptionsOf } from "../unknownOptions.ts";
+import type { WatchEvent } from "../watch/watchEvent.ts";
+import { type HistorySource, replayEvents } from "./history.ts";
 import type { KeyRange } from "./requests.ts";
-import { KeyValue, type TxnOpResult, type TxnResult } from "./results.ts";
+import { KeyValue, type RangeResult, type TxnOpResult, type TxnResult } from "./results.ts";
 import type { ScanOptions } from "./scan.ts";
 import type { PointInTime } from "./times.ts";
 import { compare, op } from "./txn.ts";
@@ -21,13 +24,25 @@ import { compare, op } from "./txn.ts";
 export interface RevertToTimeOptions extends Omit<RevertOptions, "revision"> {
   /**
    * The time to restore: a `Date`, a timestamp, or an age such as "1h". It is rounded down to a
-   * full second. etcd records no times, so this does not work with it. Required without `revision`.
+   * full second. etcd records no times, so this does not work with it. It replaces `revision`.
    */
   readonly at: PointInTime;
 }
 
+/** Options for a revert of the changes of one revision. */
+export interface RevertOneRevisionOptions extends Omit<RevertOptions, "revision"> {
+  /**
+   * The revision to undo. Keys that have changed since are kept. The revision before it must not
+   * have been compacted. It excludes `revision` and `at`.
+   */
+  readonly onlyRevision: number;
+}
+
 export interface RevertOptions extends WaitOptions {
-  /** The revision to restore. It must not have been compacted. Required without `at`. */
+  /**
+   * The revision to restore. It must not have been compacted. Required without `at` or
+   * `onlyRevision`.
+   */
   readonly revision: number;
   /** Whether to write nothing, and only report what would change. Default: false. */
   readonly dryRun?: boolean;
@@ -38,16 +53,19 @@ export interface RevertOptions extends WaitOptions {
    */
   readonly includeLeased?: boolean;
   /**
-   * Receives the outcome for each key that differs: before the first write if the key is skipped,
-   * and otherwise after its transaction. A dry run also calls it. Default: none.
+   * Receives the outcome for each key that differs: after its transaction, or before the first write
+   * if it needs none. A dry run also calls it. Default: none.
    */
   readonly onChange?: (change: RevertChange) => void;
   /** Aborts the revert. Committed transactions are not rolled back. Default: none. */
   readonly signal?: AbortSignal;
 }
 
-export const revertOptions: OptionsOf<RevertOptions & RevertToTimeOptions> = {
+export const revertOptions: OptionsOf<
+  RevertOptions & RevertToTimeOptions & RevertOneRevisionOptions
+> = {
   at: true,
+  onlyRevision: true,
   revision: true,
   dryRun: true,
   includeLeased: true,
@@ -72,7 +90,7 @@ export type RevertChange =
       readonly key: Uint8Array;
     }
   | {
-      /** The key was written after it was read, and stays as it is. */
+      /** The key was written after `onlyRevision` or after it was read, and stays as it is. */
       readonly kind: "kept";
       readonly key: Uint8Array;
       /** The present pair; undefined if the key was deleted. */
@@ -90,7 +108,7 @@ export type RevertChange =
 export interface RevertResult {
   readonly put: number;
   readonly deleted: number;
-  /** Keys that were modified concurrently and were left unchanged. */
+  /** Keys that were modified concurrently or after `onlyRevision`, and were left unchanged. */
   readonly kept: number;
   /** Keys that differ and were left unchanged because of a lease. See `includeLeased`. */
   readonly skipped: number;
@@ -102,6 +120,8 @@ export interface RevertStore extends Pick<KeyStore, "get" | "txn"> {
   timeToLive(id: bigint, options?: CallOptions): Promise<TimeToLive>;
 }
 
+/** A store begins with revision 1, which has no changes. */
+const firstWrittenRevision = 2;
 /** etcd accepts 128 operations in a transaction by default. */
 const txnOpsMax = 100;
 /** etcd takes requests of 1.5 MiB by default. A larger pair gets a transaction of its own. */
@@ -122,15 +142,65 @@ interface Step {
   readonly readRevision: number;
 }
 
+/** What a revert has to compare. */
+interface Target {
+  /** The revision whose values are restored. */
+  readonly revision: number;
+  readonly differences: AsyncIterable<Difference>;
+  /** Finds the steps whose keys have changed without a trace in the present state. */
+  readonly findOutdated?: (steps: readonly Step[]) => Promise<ReadonlySet<Step>>;
+}
+
 export async function revertRange(
   store: RevertStore,
   range: KeyRange,
   options: RevertOptions,
   heldBytesMax = heldBytesMaxDefault,
 ): Promise<RevertResult> {
-  const { dryRun = false, includeLeased = false, onChange, signal } = options;
   const revision = checkBound("revision", requiredInteger("revision", options.revision));
-  const read = signal === undefined ? {} : { signal };
+  const read = readOptionsOf(options);
+  const before = store.scan(range, { ...read, revision });
+  const target = { revision, differences: differences(before, store.scan(range, read)) };
+  return await revert(store, target, options, heldBytesMax);
+}
+
+export async function revertOneRevision(
+  source: HistorySource & { readonly store: RevertStore },
+  range: KeyRange,
+  options: RevertOneRevisionOptions & Partial<RevertOptions & RevertToTimeOptions>,
+): Promise<RevertResult> {
+  if ((options.revision ?? options.at ?? undefined) !== undefined) {
+    throw new TypeError("onlyRevision must not be combined with revision or at");
+  }
+
+  const { store } = source;
+  const given = requiredInteger("onlyRevision", options.onlyRevision);
+  const undone = checkBound("onlyRevision", given, firstWrittenRevision);
+  const read = readOptionsOf(options);
+  const changes = differences(
+    store.scan(range, { ...read, revision: undone - 1 }),
+    store.scan(range, { ...read, revision: undone, keysOnly: true }),
+  );
+
+  const target: Target = {
+    revision: undone - 1,
+    differences: withPresentPairs(changes, store.scan(range, read)),
+    findOutdated: (steps) => findDeletedAgain(source, { range, undone, steps, read }),
+  };
+  return await revert(store, target, options, heldBytesMaxDefault);
+}
+
+const readOptionsOf = ({ signal }: WaitOptions): WriteContext["read"] =>
+  signal === undefined ? {} : { signal };
+
+async function revert(
+  store: RevertStore,
+  target: Target,
+  options: Omit<RevertOptions, "revision">,
+  heldBytesMax: number,
+): Promise<RevertResult> {
+  const { dryRun = false, includeLeased = false, onChange } = options;
+  const read = readOptionsOf(options);
 
   const counts = { put: 0, delete: 0, kept: 0, skipped: 0 };
   const report = (change: RevertChange): void => {
@@ -139,13 +209,10 @@ export async function revertRange(
   };
 
   const findLease = createLeaseFinder(store, read);
-  const steps: Step[] = [];
+  const planned: Step[] = [];
   let heldBytes = 0;
-  for await (const { old, present } of differences(
-    store.scan(range, { ...read, revision }),
-    store.scan(range, read),
-  )) {
-    const leased = includeLeased ? undefined : [present, old].find(hasLease);
+  for await (const { old, present, hasChangedSince } of target.differences) {
+    const leased = includeLeased || hasChangedSince ? undefined : [present, old].find(hasLease);
     if (leased !== undefined) {
       if (!isDone({ old, lease: old?.lease ?? noLease }, present)) {
         report({
@@ -159,16 +226,25 @@ export async function revertRange(
 
     const step = await planStep(old, present, findLease);
     if (step === undefined) continue;
+    if (hasChangedSince) {
+      report({ kind: "kept", key: step.key, pair: present && copyKeyValue(present) });
+      continue;
+    }
+
     heldBytes += estimateBytes(step);
     if (heldBytes > heldBytesMax) {
       throw new CallError(
         StatusCode.resourceExhausted,
-        `more than ${heldBytesMax} bytes have changed since revision ${revision}: revert smaller ranges`,
+        `more than ${heldBytesMax} bytes have changed since revision ${target.revision}: revert smaller ranges`,
         { reason: "refused", operation: "revert" },
       );
     }
-    steps.push(step);
+    planned.push(step);
   }
+
+  const outdated = await target.findOutdated?.(planned);
+  for (const { key } of outdated ?? []) report({ kind: "kept", key, pair: undefined });
+  const steps = planned.filter((step) => !outdated?.has(step));
 
   if (dryRun) {
     for (const step of steps) report(toChange(step));
@@ -186,6 +262,8 @@ const hasLease = (pair: KeyValue | undefined): boolean =>
 interface Difference {
   readonly old: KeyValue | undefined;
   readonly present: KeyValue | undefined;
+  /** Whether the key was written after the revision that is undone. */
+  readonly hasChangedSince?: boolean;
 }
 
 /** Pairs the keys of two sorted lists, and leaves out those that were not written in between. */
@@ -213,6 +291,63 @@ async function* differences(
   } finally {
     await Promise.all([before.return(), now.return()]);
   }
+}
+
+/** Takes the changes of one revision, and replaces the pairs that it wrote by the present ones. */
+async function* withPresentPairs(
+  changes: AsyncIterable<Difference>,
+  now: AsyncGenerator<KeyValue, void>,
+): AsyncGenerator<Difference, void> {
+  try {
+    let next: IteratorResult<KeyValue, void> | undefined;
+    for await (const { old, present: written } of changes) {
+      next ??= await now.next();
+      while (!next.done && compareKeys(next.value, old ?? written) < 0) next = await now.next();
+
+      const found = next.done ? undefined : next.value;
+      const present = compareKeys(found, old ?? written) === 0 ? found : undefined;
+      yield { old, present, hasChangedSince: present?.modRevision !== written?.modRevision };
+    }
+  } finally {
+    await now.return();
+  }
+}
+
+interface Undo extends Pick<WriteContext, "read"> {
+  readonly range: KeyRange;
+  readonly undone: number;
+  readonly steps: readonly Step[];
+}
+
+/** Only the history shows that a missing key was created and deleted again after the revision. */
+async function findDeletedAgain(
+  source: HistorySource,
+  { range, undone, steps, read }: Undo,
+): Promise<ReadonlySet<Step>> {
+  const missing = new Map<string, Step>();
+  for (const step of steps) {
+    if (step.readRevision === 0) missing.set(toLatin1(step.key), step);
+  }
+
+  const found = new Set<Step>();
+  const [first] = missing.values();
+  if (first === undefined) return found;
+
+  const readHead = (): Promise<RangeResult> =>
+    source.store.getAll(first.key, { ...read, countOnly: true });
+  const { revision: to } = (await retryTransient(readHead, read.signal)).header;
+  if (to === undone) return found;
+
+  const replay = { range, filters: [WatchFilter.noPut], from: undone + 1, to, ...read };
+  const onDeleted = ({ pair }: WatchEvent): void => {
+    const step = missing.get(toLatin1(pair.key));
+    if (step !== undefined) found.add(step);
+  };
+  await retryTransient(
+    () => replayEvents(source, { ...replay, endsWithEvent: false }, onDeleted),
+    read.signal,
+  );
+  return found;
 }
 
 /** A missing pair comes last. */

@@ -10,7 +10,7 @@ import { connect } from "../../../src/client/connect.ts";
 import type { CallOptions } from "../../../src/client/connection/channel.ts";
 import type { TxnResult } from "../../../src/client/kv/results.ts";
 import { type RevertChange, type RevertStore, revertRange } from "../../../src/client/kv/revert.ts";
-import { Txn } from "../../../src/client/kv/txn.ts";
+import { op, Txn } from "../../../src/client/kv/txn.ts";
 import { Cluster } from "../../../src/cluster/cluster.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
@@ -131,6 +131,93 @@ for (const { name, skip, start } of servers) {
     });
     assert.deepEqual(await valuesOf(client), before);
     client.close();
+  });
+
+  test(`${name}: a revert of one revision keeps everything that has changed since`, {
+    skip,
+  }, async () => {
+    await using server = await start();
+    using client = connect(server.endpoints);
+    const lease = await client.lease({ ttl: 600 });
+    const deleted = ["app/back", "app/deleted", "app/recreated", "app/twice"];
+    const overwritten = ["app/changed", "app/removed", "app/rewritten", "other"];
+    for (const key of [...deleted, ...overwritten, "app/untouched"]) await client.put(key, "1");
+    await client.put("app/leased", "1", { lease: lease.id });
+
+    const accident = await client
+      .txn()
+      .then(
+        ...[...deleted, "app/leased"].map((key) => op.delete(key)),
+        ...[...overwritten, "app/new", "app/used"].map((key) => op.put(key, "2")),
+      )
+      .commit();
+    const onlyRevision = accident.header.revision;
+
+    await client.put("app/back", "1");
+    for (const key of ["later", "recreated", "rewritten", "twice", "untouched", "used"]) {
+      await client.put(`app/${key}`, "3");
+    }
+    await client.delete("app/twice");
+    const { header } = await client.delete("app/removed");
+
+    for (const dryRun of [true, false]) {
+      assert.equal((await client.getAll("other")).header.revision, header.revision);
+      const changes: string[] = [];
+      const onChange = (change: RevertChange): void => void changes.push(describeChange(change));
+      const counts = await client
+        .namespace("app/")
+        .revert({ all: true }, { onlyRevision, dryRun, onChange });
+
+      assert.deepEqual(counts, { put: 2, deleted: 1, kept: 5, skipped: 1 });
+      assert.deepEqual(changes, [
+        "skipped leased=undefined",
+        "kept recreated=3",
+        "kept removed=undefined",
+        "kept rewritten=3",
+        "kept used=3",
+        "kept twice=undefined",
+        "put changed=1",
+        "put deleted=1",
+        "delete new",
+      ]);
+    }
+    assert.equal((await client.get("other"))?.text(), "2");
+
+    const args = ["revert", `--endpoints=${server.endpoints}`, `--only-revision=${onlyRevision}`];
+    const { code, stdout } = await ownCtl({ tool: "quorlet", args: [...args, "--include-leased"] });
+    assert.equal(code, 0);
+    assert.match(stdout, /^keep "app\/used" "3".*^2 put back, 0 deleted, 5 kept$/ms);
+    assert.equal((await client.get("app/leased"))?.lease, lease.id);
+    assert.equal((await client.get("other"))?.text(), "1");
+    assert.deepEqual(await valuesOf(client), {
+      "app/back": "1",
+      "app/changed": "1",
+      "app/deleted": "1",
+      "app/later": "3",
+      "app/leased": "1",
+      "app/recreated": "3",
+      "app/rewritten": "3",
+      "app/untouched": "3",
+      "app/used": "3",
+    });
+  });
+
+  test(`${name}: a revert of one revision needs it and the one before`, { skip }, async () => {
+    await using server = await start();
+    using client = connect(server.endpoints);
+    await client.put("app/a", "1");
+    await client.put("app/a", "2");
+    const { revision } = (await client.delete("app/a")).header;
+    await client.compact(revision - 1);
+
+    await assert.rejects(client.revert(range, { onlyRevision: revision - 1 }), /been compacted/);
+    await assert.rejects(client.revert(range, { onlyRevision: revision + 1 }), /future revision/);
+    await assert.rejects(client.revert(range, { onlyRevision: 1 }), RangeError);
+    await assert.rejects(client.revert(range, { onlyRevision: revision, revision }), TypeError);
+    assert.deepEqual(await valuesOf(client), {});
+
+    await client.revert(range, { onlyRevision: revision });
+    assert.deepEqual(await valuesOf(client), { "app/a": "2" });
   });
 
   test(`${name}: revert leaves locks and other keys with leases unchanged`, { skip }, async () => {
@@ -492,6 +579,11 @@ test("quorlet revert rejects a command line that does not specify what to revert
     { args: [], reason: 'required flag(s) "prefix", "to-revision" not set' },
     { args: ["--to-revision=3"], reason: 'required flag(s) "prefix" not set' },
     { args: ["--prefix=a", "--to-revision=0"], reason: "--to-revision must be at least 1, got 0" },
+    { args: ["--only-revision=1"], reason: "--only-revision must be at least 2, got 1" },
+    {
+      args: ["--only-revision=3", "--to-time=1h"],
+      reason: "--only-revision and --to-time must not be combined",
+    },
     {
       args: ["--prefix=a", "--to-revision=3", "b"],
       reason: "revert takes no arguments, only flags",
