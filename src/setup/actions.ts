@@ -14,7 +14,7 @@ type Rejection = (dataDir: string) => string;
 const keysIn = (dataDir: string): string => path.join(dataDir, pkiName);
 
 const saveFirst = (dataDir: string): string =>
-  `If no other member has this data, first run quorlet snapshot save FILE --data-dir ${shellWord(dataDir)}`;
+  `If no other member has this data, first run quorlet snapshot save FILE --data-dir ${shellWord(dataDir)} --allow-stale`;
 
 export const unfinished: Rejection = (dataDir) =>
   `${dataDir} holds an unfinished init or join: repeat that command, or remove ${keysIn(dataDir)} to discard it`;

@@ -1,7 +1,7 @@
 // What an operator can do about a damaged or missing file that stops a member's start.
 
 const replace = "replace the member. If no other member has its data,";
-const save = "quorlet snapshot save FILE --data-dir DIR";
+const save = "quorlet snapshot save FILE --data-dir DIR --allow-stale";
 
 export const remedies = {
   /** For the log, and for the small files without which it cannot be trusted. */

@@ -115,7 +115,7 @@ test("a removed member's data can be saved, and doctor advises that first", asyn
 
   assert.match(await savedFrom(dataDir), allWrites);
   const { problems } = await stoppedReport(dataDir);
-  assert.match(problems[0]?.remedy ?? "", /snapshot save FILE --data-dir .* empty data directory/);
+  assert.match(problems[0]?.remedy ?? "", /save FILE --data-dir .* --allow-stale.* empty data dir/);
 });
 
 test("a log that was moved is reported as missing, and is read from --wal-dir", async (t) => {

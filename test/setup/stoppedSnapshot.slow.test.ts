@@ -146,3 +146,17 @@ test("after a partition, the snapshot comes from the log with the latest term, n
   const exported = await quorlet(["export", "--from-snapshot", file]);
   assert.deepEqual(exported.match(/(?<="key":")\w+/g), ["acknowledged", "before"]);
 });
+
+test("a stopped member needs --allow-stale if the other voters are a majority", async () => {
+  await using cluster = await ProcessCluster.start({ members: 3 });
+  await using client = connect(cluster.endpoints);
+  await client.put("key", "value");
+  await cluster.kill9(2);
+
+  const folder = tempDir();
+  const args = ["snapshot", "save", join(folder, "state.db"), "--data-dir", cluster.dataDir(2)];
+  assert.match(await quorlet(args), /^1 Error: the member \S+ is stopped.* add --allow-stale/);
+  assert.deepEqual(readdirSync(folder), []);
+
+  assert.match(await quorlet([...args, "--allow-stale"]), /^0 Snapshot saved/);
+});

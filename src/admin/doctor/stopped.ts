@@ -53,7 +53,7 @@ export async function diagnoseStopped(
   });
   if (directory === undefined) return undefined;
 
-  const command = `quorlet snapshot save FILE --data-dir ${shellWord(dataDir)}`;
+  const command = `quorlet snapshot save FILE --data-dir ${shellWord(dataDir)} --allow-stale`;
   const save = `Before you erase this directory, save its data with "${command}", because it may have the only copy of some writes.`;
   const superseded = directory.members[0]?.superseded;
   const remedy = superseded

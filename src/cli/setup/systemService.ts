@@ -165,7 +165,7 @@ async function checkService(line: SetupLine): Promise<void> {
 
   if (isInUse(dataDir) && !(await isSecured(dataDir)) && (await isRunning())) {
     throw new StartError(
-      `${unit} already runs a member that init or join did not create: to replace it, run systemctl stop quorlet, save its data with quorlet snapshot save FILE --data-dir ${dataDir}, and empty ${dataDir}`,
+      `${unit} already runs a member that init or join did not create: to replace it, run systemctl stop quorlet, save its data with quorlet snapshot save FILE --data-dir ${dataDir} --allow-stale, and empty ${dataDir}`,
     );
   }
 }
