@@ -133,6 +133,8 @@ export interface FollowerOptions {
   readonly period: () => Period;
   /** Called when a new stream is known to continue the period. */
   readonly onVerified?: () => void;
+  /** Called with each read of the cluster's revision. */
+  readonly onHead?: (head: Head) => void;
   /** Called when the buffer is full. The stream is paused until the result resolves. */
   readonly whenFull: () => Promise<void>;
   /** Reports a failed request, which is repeated unless this throws. */
@@ -293,6 +295,7 @@ export class Follower {
     if (this.#heads.length === 0) this.#lastMessageMs = this.#runtime.uptimeMs();
     this.#heads.push(head);
     this.#confirm();
+    this.#options.onHead?.(head);
     return head;
   }
 

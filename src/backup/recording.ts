@@ -8,8 +8,15 @@ import { type BundleSource, BundleWriter } from "./bundles.ts";
 import { ChangeBuffer, type SegmentContent } from "./changeBuffer.ts";
 import type { Runtime } from "./clocks.ts";
 import { Follower, HistoryGap } from "./follower.ts";
-import { type Period, type Position, type SnapshotRecord, snapshotName } from "./format.ts";
+import {
+  endTimeOf,
+  type Period,
+  type Position,
+  type SnapshotRecord,
+  snapshotName,
+} from "./format.ts";
 import { findReleases, withoutHolds } from "./holds.ts";
+import { LagSignal, lagMsMax } from "./lag.ts";
 import { type Retention, retainedPeriods, unneededFiles } from "./retention.ts";
 import {
   downloadSnapshot,
@@ -18,7 +25,7 @@ import {
   openScratchFile,
   uploadSnapshot,
 } from "./snapshots.ts";
-import type { Source } from "./source.ts";
+import type { Head, Source } from "./source.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** How long a flush waits for the watch to reach the cluster's revision. */
@@ -72,6 +79,7 @@ export class Recording {
   readonly #runtime: Runtime;
   readonly #buffer: ChangeBuffer;
   readonly #follower: Follower;
+  readonly #lagSignal: LagSignal;
 
   /** Ends all loops. */
   readonly #stop = new AbortController();
@@ -82,6 +90,8 @@ export class Recording {
   /** The ends of the segments that were stored since the running snapshot began. */
   #endsDuringSnapshot: Position[] | undefined;
   #hasMissingFiles = false;
+  /** The uptime at which a snapshot first failed. */
+  #snapshotFailedMs = Infinity;
   /** Until this uptime, a flush without new writes stores nothing. */
   #manifestDueMs = 0;
 
@@ -99,10 +109,12 @@ export class Recording {
         throw error;
       });
     this.#buffer = new ChangeBuffer({ leaseTtl }, writer.period.end);
+    this.#lagSignal = new LagSignal(source.channel);
     this.#follower = new Follower({
       source,
       buffer: this.#buffer,
       period: () => writer.period,
+      onHead: (head) => this.#lagSignal.update(this.#isFarBehind(head)),
       whenFull: () => this.#flushFullBuffer(),
       onError,
     });
@@ -128,6 +140,7 @@ export class Recording {
       }),
     );
     await Promise.all(loops);
+    this.#lagSignal.close();
 
     const [failure] = failures;
     if (failure instanceof HistoryGap) await this.#flush();
@@ -135,6 +148,16 @@ export class Recording {
 
     this.#writer.announceStop();
     await this.#flush(unchanged);
+  }
+
+  /** The first snapshot of a period may take any time, unless it fails. */
+  #isFarBehind({ revision, sentMs }: Head): boolean {
+    const { period } = this.#writer;
+    const limitMs = lagMsMax(this.#options.settings.idleIntervalMs);
+    if (revision > period.end.revision && sentMs - endTimeOf(period) > limitMs) return true;
+
+    const failingMs = this.#runtime.uptimeMs() - this.#snapshotFailedMs;
+    return period.snapshots.length === 0 && failingMs > limitMs;
   }
 
   async #stopAfter(signal: AbortSignal): Promise<void> {
@@ -264,6 +287,7 @@ export class Recording {
       try {
         await this.#takeSnapshot(auth, configVersion, reason);
       } catch (error) {
+        this.#snapshotFailedMs = Math.min(this.#snapshotFailedMs, this.#runtime.uptimeMs());
         throw namingScratchDirectory(error, settings.scratchDirectory);
       } finally {
         snapshotAllowedMs =

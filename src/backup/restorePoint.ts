@@ -41,7 +41,7 @@ export interface ResolvedTarget extends RestorePoint {
 }
 
 /** How long a process may need to store a manifest that is due. */
-const manifestDelayMs = 5_000;
+export const manifestDelayMs = 5_000;
 const reportedStepsMax = 4;
 
 export const wallMoment = (clock: WallClock, { revision, timeMs }: Moment): Moment => ({

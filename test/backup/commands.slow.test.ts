@@ -12,8 +12,10 @@ import {
 import { dirname, join } from "node:path";
 import { after, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { freePorts } from "../../bench/harness/ports.ts";
 import { ProcessCluster } from "../../bench/harness/processCluster.ts";
 import { openArchive } from "../../src/backup/archive.ts";
+import type { Chunks, Destination } from "../../src/backup/destination/destination.ts";
 import { openDestination } from "../../src/backup/destination/open.ts";
 import { encodeFile, manifestName, segmentName } from "../../src/backup/format.ts";
 import { Cluster, connect } from "../../src/quorlet.ts";
@@ -77,7 +79,7 @@ describe("continuous backup", { concurrency: 3 }, () => {
     assert.deepEqual(readdirSync(dirname(backup.out)), ["state.db"]);
   });
 
-  test("writes during a downtime are backed up later, and --to-time warns about their times", async () => {
+  test("writes during a downtime are backed up later, and --to-time does not guess their times", async () => {
     await using member = await startMember();
     const backup = new TestBackup();
     await using first = backup.start(member.endpoints);
@@ -87,6 +89,7 @@ describe("continuous backup", { concurrency: 3 }, () => {
 
     const before = await servedKeys(member.client);
     const stoppedMs = Date.now();
+    const confirmedMs = (await backup.periods())[0]?.end.confirmedMs ?? assert.fail();
     for (const value of ["a", "b", "c"]) await member.client.put("during", value);
     await sleep(stoppedMs + 3_100 - Date.now());
 
@@ -94,10 +97,52 @@ describe("continuous backup", { concurrency: 3 }, () => {
     assert.equal((await backup.caughtUp()).number, 1);
 
     assert.deepEqual(await backup.restoredKeys(), await servedKeys(member.client));
-    assert.deepEqual(await backup.restoredKeys(toTime(stoppedMs + 2_000)), before);
+    assert.deepEqual(await backup.restoredKeys(toTime(confirmedMs + 2_000)), before);
 
-    const { stderr } = await backup.command("restore", toTime(stoppedMs + 2_000));
-    assert.match(stderr, /^Warning: the backup was stopped or disconnected from/);
+    const { code, stderr } = await backup.command("restore", toTime(stoppedMs + 3_050));
+    assert.equal(code, 1);
+    assert.match(stderr, /^Error: the backup was stopped or disconnected from.*--to-revision 2 /);
+  });
+
+  test("doctor, and verify with a cluster, report a backup that stores nothing", async () => {
+    await using member = await startMember();
+    const backup = new TestBackup();
+    const cluster = `--endpoints=${member.endpoints}`;
+    let isReadOnly = false;
+    const destination = (real: Destination): Destination =>
+      Object.assign(Object.create(real), {
+        list: real.list.bind(real),
+        read: real.read.bind(real),
+        remove: real.remove.bind(real),
+        create: (name: string, content: Chunks) =>
+          isReadOnly ? Promise.reject(new Error("EROFS")) : real.create(name, content),
+      });
+    const doctorReports = (text: RegExp): Promise<void> =>
+      retryTransient(async () => {
+        await sleep(250);
+        assert.match((await quorlet("doctor", cluster)).stdout, text);
+      }, `${text}`);
+
+    await using _ = await startRunner(backup, [member.endpoints], { destination });
+    await backup.caughtUp();
+    assert.equal((await backup.command("verify", cluster)).code, 0);
+
+    isReadOnly = true;
+    await member.client.put("late", "1");
+    await doctorReports(/^Problem: A backup is following the cluster, but is far behind/m);
+    const behind = await backup.command("verify", cluster);
+    assert.equal(behind.code, 1);
+    assert.match(behind.stderr, /^Error: the backup is behind the cluster/);
+    assert.equal((await backup.command("verify")).code, 0);
+
+    const [closedPort] = await freePorts(1);
+    const unknown = await backup.command("verify", `--endpoints=127.0.0.1:${closedPort}`);
+    assert.equal(unknown.code, 1);
+    assert.match(unknown.stderr, /^Error: cannot compare the backup with the cluster/);
+
+    isReadOnly = false;
+    await doctorReports(/A backup is following the cluster;/);
+    assert.equal((await backup.command("verify", cluster)).code, 0);
   });
 
   test("a lease granted after the snapshot keeps its TTL, and its keys expire after a restore", async () => {
@@ -286,8 +331,13 @@ describe("continuous backup", { concurrency: 3 }, () => {
       const period = await backup.until("a period began", ({ number }) => number === index + 1);
       assert.match(period.gapReason, reason);
       const warning = new RegExp(index === 0 ? "^$" : `--period ${index} `);
-      assert.match((await backup.command("restore")).stderr, warning);
-      assert.deepEqual(await backup.restoredKeys(), await servedKeys(client));
+      const { code, stderr } = await backup.command("restore");
+      assert.match(stderr, warning);
+      assert.equal(code, /fell/.test(period.gapReason) ? 1 : 0, stderr);
+      assert.deepEqual(
+        await backup.restoredKeys(`--period=${index + 1}`),
+        await servedKeys(client),
+      );
     }
 
     const ambiguous = await backup.command("restore", "--to-revision=4");

@@ -4,6 +4,8 @@ import { test } from "node:test";
 import { openArchive } from "../../src/backup/archive.ts";
 import { segmentName, snapshotName } from "../../src/backup/format.ts";
 import { releasePeriod } from "../../src/backup/holds.ts";
+import { requireUnambiguousPeriod } from "../../src/backup/restore.ts";
+import type { RestoreTarget } from "../../src/backup/restorePoint.ts";
 import { reset, start, twoSnapshots } from "./recordingSupport.ts";
 import { ScriptedCluster } from "./scriptedCluster.ts";
 import type { SteppedBackup } from "./steppedBackup.ts";
@@ -98,6 +100,28 @@ test("the last three manifests stay, and an older one from which the segments le
   assert.equal(revision, 9);
   assert.match(warnings, /manifest-\d+ is damaged/);
   await assert.rejects(backup.verify(), /manifest-\d+ is damaged/);
+});
+
+test("a restore requires a period while a held state is higher than the latest one", async () => {
+  const backup = await start();
+  const check = async (target: RestoreTarget = {}): Promise<void> =>
+    requireUnambiguousPeriod((await openArchive(backup.destination)).manifest, target);
+
+  await backup.record("b=1", "c=1");
+  await check();
+
+  await reset(backup, "y=1", "y=2");
+  await reset(backup, "z=1");
+  assert.equal(await backup.outline(), "2..4 held 4 | 3..3 held 3 | 2..2");
+  await assert.rejects(
+    check(),
+    /required.* revision 4: --period 1 selects .* --period 3 the latest/,
+  );
+  await check({ period: 3 });
+  await check({ revision: 4 });
+
+  await reset(backup, "a=1", "b=1", "c=1", "recovered=1");
+  await check();
 });
 
 test("the state before a reset is held until its release, whatever the retention", async () => {

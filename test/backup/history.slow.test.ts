@@ -197,7 +197,7 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     suspension.resume();
     await backup.until("the original took it back", ({ number }) => number === 3);
 
-    const { stderr } = await backup.command("restore", "--to-revision=3");
+    const { stderr } = await backup.command("restore", "--period=2", "--to-revision=3");
     assert.match(stderr, /period 2 has the data of another cluster/);
     assert.match((await backup.command("restore")).stderr, /--period 2 selects the other one/);
   });
@@ -286,7 +286,8 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     await using _ = await startRunner(backup, production.endpoints);
     const { gapReason } = await backup.until("it has returned", ({ number }) => number === 3);
     assert.match(gapReason, /the cluster of period 1 returned/);
-    assert.deepEqual(await backup.restoredKeys(), await servedKeys(production.client));
+    assert.match((await backup.command("restore")).stderr, /^Error: --period is required/);
+    assert.deepEqual(await backup.restoredKeys("--period=3"), await servedKeys(production.client));
     assert.deepEqual(await backup.restoredKeys("--period=2"), await servedKeys(staging.client));
 
     for (const command of ["restore", "list", "verify"]) {

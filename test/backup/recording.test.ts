@@ -42,9 +42,11 @@ test("a restarted backup continues its period, and knows no exact times for its 
   assert.equal(await backup.outline(), "2..6");
   assert.equal((await backup.restore()).revision, 6);
 
-  const { revision, warnings } = await backup.restore({ timeMs: epochMs + 2_500 });
-  assert.equal(revision, 2);
-  assert.match(warnings, /stopped or disconnected/);
+  assert.equal((await backup.restore({ timeMs: epochMs + 3_500 })).revision, 2);
+  await assert.rejects(
+    backup.restore({ timeMs: epochMs + 3_501 }),
+    /stopped or disconnected.* --period 1 --to-revision 2 selects the state before/,
+  );
 });
 
 test("a stop waits for the acknowledged writes, and reports if it cannot store them", async () => {

@@ -9,6 +9,7 @@ import type {
   StreamReader,
 } from "../../src/client/connection/channel.ts";
 import { parsed } from "../../src/client/kv/results.ts";
+import { laggingBackupWatchId } from "../../src/protocol/backupWatch.ts";
 import { encodeHeaderIds } from "../../src/protocol/proto/encodeResponses.ts";
 import { historyIdPath, historyIdResponse } from "../../src/protocol/proto/historyCodec.ts";
 import { decodeLeaseTimeToLiveRequest } from "../../src/protocol/proto/leaseCodec.ts";
@@ -51,6 +52,8 @@ export class ScriptedCluster implements Channel {
   readonly watchRequests: { startRevision: number; fragment: boolean }[] = [];
   /** The member that sends a snapshot. */
   snapshotSender = (): ScriptedCluster => this;
+  /** The open watches with which a backup reports that it is far behind. */
+  readonly lagSignals = new Set<StreamReader>();
   readonly #watches = new Set<StreamReader>();
 
   constructor(...history: string[]) {
@@ -141,6 +144,7 @@ export class ScriptedCluster implements Channel {
       cancel: () => {
         signal?.removeEventListener("abort", abort);
         this.#watches.delete(reader);
+        this.lagSignals.delete(reader);
       },
       halfClose: () => {},
       pause: () => {},
@@ -167,6 +171,11 @@ export class ScriptedCluster implements Channel {
   #watch(message: Uint8Array, reader: StreamReader): void {
     const request = parsed(decodeWatchRequest(message));
     assert.ok(request.kind === "create");
+    if (request.create.watchId === laggingBackupWatchId) {
+      this.lagSignals.add(reader);
+      return;
+    }
+
     const { key, rangeEnd, filters, startRevision, fragment } = request.create;
     assert.deepEqual([[...key], [...rangeEnd], [...filters]], [[0], [0], []]);
     this.watchRequests.push({ startRevision, fragment });

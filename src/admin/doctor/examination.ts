@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { CommandText } from "../text/commandText.ts";
 import { agreementNotes, isComparing } from "./agreement.ts";
 import { authenticationNotes } from "./authentication.ts";
-import { backupNotes } from "./backup.ts";
+import { examineBackups } from "./backup.ts";
 import { waitProblems } from "./clientWait.ts";
 import { type Diagnosis, diagnose, voterNotes } from "./diagnosis.ts";
 import type { Inquiry } from "./inquiry.ts";
@@ -52,7 +52,7 @@ export async function examineMembers(
 ): Promise<Examination> {
   const [access, backup, space, policies] = await Promise.all([
     authenticationNotes(inquiry, members),
-    backupNotes(inquiry, members),
+    examineBackups(inquiry, members),
     surveySpace(inquiry, members),
     policyProblems(inquiry, members, commandText),
   ]);
@@ -60,7 +60,8 @@ export async function examineMembers(
 
   const found = diagnose(members, commandText, { space, isOfInit, dataDir });
   const waits = waitProblems(inquiry.waitingEndpoints);
-  const diagnosis = { ...found, problems: [...waits, ...found.problems, ...policies] };
+  const problems = [...waits, ...found.problems, ...policies, ...backup.problems];
+  const diagnosis = { ...found, problems };
 
   const notes = [
     ...drillNotes(members),
@@ -71,7 +72,7 @@ export async function examineMembers(
   if (isOfInit) {
     for (const note of settingNotes(members, commandText)) notes.push(note);
   }
-  for (const note of [...backup, ...memoryNotes(members)]) notes.push(note);
+  for (const note of [...backup.notes, ...memoryNotes(members)]) notes.push(note);
 
   const voters = voterNotes(members, commandText, { isOfInit, dataDir });
   return { diagnosis, voters, access, notes };

@@ -10,6 +10,7 @@ export const runbooks = {
   withoutLog: ["guide/recovery.md", "A store without its log"],
   differentData: ["guide/recovery.md", "Members with different data"],
   virtualMachines: ["guide/recovery.md", "Virtual machines"],
+  backupLag: ["reference/backup.md", "Lag"],
   upgrade: ["guide/operations.md", "Upgrade"],
   freeSpace: ["guide/operations.md", "Free space"],
   quotas: ["guide/operations.md", "Give each team a quota"],

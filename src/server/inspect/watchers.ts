@@ -1,5 +1,5 @@
 // Lists this member's watchers, as far as the user may read the watched keys.
-import { backupWatchId } from "../../protocol/backupWatch.ts";
+import { backupWatchId, laggingBackupWatchId } from "../../protocol/backupWatch.ts";
 import { Pace } from "../../state/watch/stream.ts";
 import type { WatcherEntry, WatcherList } from "./protocol.ts";
 import type { QueryContext } from "./view.ts";
@@ -8,12 +8,13 @@ export function listWatchers({ hub, access, budget }: QueryContext): WatcherList
   const guard = access.guard();
   const isRoot = access.root() === undefined;
   const watchers: WatcherEntry[] = [];
-  const hasBackup = [...hub.streams].some((stream) => stream.watchers.has(backupWatchId));
+  const isOpen = (id: number): boolean => [...hub.streams].some(({ watchers }) => watchers.has(id));
+  const backup = { hasBackup: isOpen(backupWatchId), isBackupBehind: isOpen(laggingBackupWatchId) };
 
   for (const stream of hub.streams) {
     const address = isRoot ? stream.sink.client?.address : undefined;
     for (const { span, pace } of stream.watchers.values()) {
-      if (budget.isSpent) return { watchers, hasBackup, isComplete: false };
+      if (budget.isSpent) return { watchers, ...backup, isComplete: false };
 
       const { from, to } = span.interval;
       budget.onStep(from.length);
@@ -23,5 +24,5 @@ export function listWatchers({ hub, access, budget }: QueryContext): WatcherList
       budget.onItem(from.length + (to?.length ?? 0));
     }
   }
-  return { watchers, hasBackup, isComplete: true };
+  return { watchers, ...backup, isComplete: true };
 }
