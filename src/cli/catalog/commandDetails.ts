@@ -28,6 +28,9 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
     "--scratch-dir holds one uncompressed, unencrypted snapshot while it is stored. The file is private and has no name. Avoid a directory in memory.",
     "--include-cas checks the CAs for changes at each flush interval. Snapshot files never contain them.",
   ],
+  "backup verify": [
+    "With --endpoints, --discovery-srv, --credentials or --data-dir, it also fails if the backup is far behind that cluster, or has last recorded another one. Variables alone select no cluster.",
+  ],
   "config set": [
     'Every setting is off by default, and accepts the value off. History is a duration such as 72h or 7d, or a count such as "10000 revisions". Sizes are written as 500MB or 2GiB.',
     Object.entries(settingTable).map(([name, { help }]) => [name, help] as const),
@@ -155,13 +158,14 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
     "If --data-dir or ETCD_DATA_DIR is a directory of init or join, the check uses the member's own keys, and fails without a quorum or while an alarm is active. Otherwise it runs endpoint health with the ETCDCTL_ variables.",
   ],
   revert: [
-    "--to-revision is one less than the mod_revision of the first unwanted write. To list the writes since revision M, run: quorlet watch --prefix app/ --rev M -w json",
+    "--only-revision undoes one put, deletion or transaction. It lists and keeps the keys that have changed since, which does not affect the exit code. --to-revision and --to-time also undo every later write below the prefix.",
+    "--only-revision is the mod_revision of the unwanted write, and --to-revision is one less than that of the first. To list the writes since revision M, run: quorlet watch --prefix app/ --rev M -w json",
     "A key that has a lease, or had one at that revision, is skipped, because it can belong to a lock, an election or a service registration. Before you pass --include-leased, stop the programs that use such keys. A key whose lease has expired is restored without a lease, and never expires.",
     "A revert is not atomic. If another client writes a key meanwhile, that key is kept and the exit code is 1. Run the command again to restore such keys or to resume after an interruption; replace an age with the printed revision.",
   ],
   "snapshot save": [
     "The snapshot has every write that was acknowledged before the command began. That needs a member with a quorum, and the command fails if no endpoint has one. --allow-stale omits this check for a single endpoint, and so does the name etcdctl.",
-    "If the member in --data-dir is stopped, its files are read instead of connecting, unless --endpoints is given. This needs no quorum, keys or password, and changes nothing in the directory. The snapshot includes the whole log, also the last entries, which the member did not know to be committed: clients may have received an acknowledgement for them. Other members may have later writes. Of a directory of dev, the member with the newest log is saved. A damaged log or store is an error. The command temporarily needs twice the size of the data beside the file.",
+    "If the member in --data-dir is stopped, its files are read instead of connecting, unless --endpoints is given. This needs no quorum, keys or password, and changes nothing in the directory. The snapshot includes the whole log, also the last entries, which the member did not know to be committed: clients may have received an acknowledgement for them. If the other voters are a majority, they may have later writes, so --allow-stale is required. Of a directory of dev, the member with the newest log is saved. A damaged log or store is an error. The command temporarily needs twice the size of the data beside the file.",
     "--store-only needs no file but the store, and checks it as a start does. The snapshot lacks the writes that only the log has, even acknowledged ones. Of a directory of dev, the newest intact store is saved. snapshot restore --skip-hash-check reads a store's file data.mdb in the same way.",
     "An existing file is replaced only by a later snapshot of the same data. If the revision went back, the history differs, the cluster was restored, or the file is not a snapshot, it is kept as FILE.previous, followed by a number if that name is taken. A compaction can hide the difference between two clusters with the same members.",
   ],
