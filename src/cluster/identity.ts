@@ -17,6 +17,13 @@ export interface ClusterSeed {
   readonly members: readonly MemberSeed[];
 }
 
+/** The peer URL of a member that shares its process with the others. */
+export const formatLocalPeerUrl = (name: string): string => `inproc://${name}`;
+
+/** @returns the member's name, or undefined if `Cluster` gives no member such a URL. */
+export const parseLocalPeerUrl = (url: string): string | undefined =>
+  /^inproc:\/\/(m\d+)$/.exec(url)?.[1];
+
 /**
  * Creates the members m1, m2, ... of one process. With either transport, their peer URLs are
  * `inproc://NAME`.
@@ -26,7 +33,7 @@ export interface ClusterSeed {
 export function seedCluster(memberCount: number, token: string): ClusterSeed {
   const names = Array.from({ length: memberCount }, (_, i) => `m${i + 1}`);
   return seedMembers(
-    names.map((name) => ({ name, peerUrls: [`inproc://${name}`] })),
+    names.map((name) => ({ name, peerUrls: [formatLocalPeerUrl(name)] })),
     token,
   );
 }
@@ -58,7 +65,7 @@ export function seedFromMarker(marker: {
 }): ClusterSeed {
   const members = marker.members.map((member) => ({
     ...member,
-    peerUrls: [`inproc://${member.name}`],
+    peerUrls: [formatLocalPeerUrl(member.name)],
   }));
   return { clusterId: marker.clusterId, members };
 }

@@ -113,3 +113,17 @@ test("addMember returns although the member cannot catch up", async () => {
 
   assert.equal((await adding).name, "m2");
 });
+
+test("a member that the cluster lists without a thread starts, and is kept across a restart", async () => {
+  const options = { dataDir: tempDir(), timing };
+  await using first = await Cluster.start({ ...options, members: 1 });
+
+  // A request of addMember that takes effect after its timeout leaves the same state.
+  await first.client().maintenance.addMember(["inproc://m2"]);
+  await first.client().put("key", "value", { retryForMs: 30_000, repeatable: true });
+  assert.equal(namesOf(first), "m1 m2");
+  await first.close();
+
+  await using again = await Cluster.start(options);
+  assert.equal(namesOf(again), "m1 m2");
+});

@@ -1,7 +1,9 @@
 // Executes the actions of the dashboard, `quorlet fault` and `quorlet dev --chaos`.
 
+import { parseHexId } from "../../base/brand.ts";
 import { errorMessage } from "../../base/builtins.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
+import { CallError } from "../../client/callError.ts";
 import type { ActionKind, ActionParameters, DashboardAction } from "../../protocol/faultActions.ts";
 import type { ActionOutcome } from "../../server/host/control.ts";
 import type { MemberHandle } from "../clusterOptions.ts";
@@ -79,7 +81,12 @@ const actions: {
     if (cluster.members.length < membersMax) return cluster.addMember();
     throw new RangeError(`cannot add a member: one process runs at most ${membersMax} members`);
   },
-  remove: ({ member }, { cluster }) => cluster.removeMember(findById(cluster, member).id),
+  // A member that a client has added has no thread in this process.
+  remove: ({ member }, { cluster }) => {
+    const id = parseHexId(member);
+    if (id === undefined) throw unknownMember(member);
+    return cluster.removeMember(id);
+  },
 };
 
 /** @param pauseMs how long the action `pause` lasts. */
@@ -117,7 +124,8 @@ export async function runDashboardAction(
     }
     return { kind: "done", faults: cluster.faults.inForce() };
   } catch (error) {
-    return { kind: "refused", reason: errorMessage(error) };
+    const maybeApplied = error instanceof CallError && error.maybeApplied;
+    return { kind: maybeApplied ? "unknown" : "refused", reason: errorMessage(error) };
   }
 }
 
@@ -128,6 +136,9 @@ function requireAnotherMember({ members }: ActionTarget, killed: string): void {
 
 function findById({ members }: ActionTarget, id: string): MemberHandle {
   const found = members.find((member) => member.id.toString(16) === id);
-  if (found === undefined) throw new RangeError(`unknown member ID ${JSON.stringify(id)}`);
+  if (found === undefined) throw unknownMember(id);
   return found;
 }
+
+const unknownMember = (id: string): RangeError =>
+  new RangeError(`unknown member ID ${JSON.stringify(id)}`);

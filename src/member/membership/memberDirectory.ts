@@ -33,6 +33,8 @@ export class MemberDirectory {
   /** Whether the list may have changed since the last `takeChanged`. */
   #hasChanged = true;
   #seenIndex = 0;
+  /** The latest change that `takeAwaitedVoter` has examined. */
+  #examinedIndex = 0;
 
   constructor({ identity, ports, raft, state }: MemberContext) {
     this.#self = identity.id;
@@ -148,6 +150,21 @@ export class MemberDirectory {
     this.#hasChanged = false;
     this.#seenIndex = index;
     return hasChanged;
+  }
+
+  /**
+   * Returns the second voter of a cluster, once, if it has never started and its addition is on
+   * this member's disk. Nobody can undo that addition. If the first voter has lost its leadership
+   * meanwhile, nobody can apply it either until the second one votes.
+   */
+  takeAwaitedVoter(): LinkInfo | undefined {
+    const index = this.#raft.latestMembershipIndex;
+    if (index === this.#examinedIndex || index > this.#raft.durableIndex) return undefined;
+    this.#examinedIndex = index;
+
+    const voters = this.links().filter(({ isLearner }) => !isLearner);
+    if (voters.length !== 2 || voters.every(({ id }) => id !== this.#self)) return undefined;
+    return voters.find(({ id, name }) => id !== this.#self && name === "");
   }
 
   /**

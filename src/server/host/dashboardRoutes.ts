@@ -147,9 +147,10 @@ export class DashboardRoutes {
       this.#pendingActions.set(requestId, resolve),
     );
 
-    if (outcome.kind === "refused") {
-      throw new EtcdError(StatusCode.failedPrecondition, outcome.reason);
-    }
-    return outcome.faults;
+    if (outcome.kind === "done") return outcome.faults;
+
+    const { failedPrecondition, deadlineExceeded } = StatusCode;
+    const code = outcome.kind === "refused" ? failedPrecondition : deadlineExceeded;
+    throw new EtcdError(code, outcome.reason);
   }
 }
