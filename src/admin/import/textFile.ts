@@ -1,5 +1,4 @@
 // Reads a text file as often as needed, without holding all of it in memory.
-import { closeSync, createReadStream, openSync, readSync, statSync } from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
 import { decodeChunks } from "../../base/text/text.ts";
 import type { FilePair } from "../../client/kv/transfer.ts";
@@ -18,13 +17,13 @@ export interface ParsedFile {
   readonly warning?: string | undefined;
 }
 
-const chunkBytes = 1 << 16;
+export const chunkBytes = 1 << 16;
 /**
  * Limits what is held in memory: one line, one JSON or YAML document, or the contents of a pipe.
  */
 export const bufferedMiBMax = 256;
 
-function checkBuffered(length: number): void {
+export function checkBuffered(length: number): void {
   if (length > bufferedMiBMax << 20) {
     throw new RangeError(
       `input larger than ${bufferedMiBMax} MiB must be a regular file in the format of quorlet export`,
@@ -32,7 +31,7 @@ function checkBuffered(length: number): void {
   }
 }
 
-function rejectBinary(head: Uint8Array): void {
+export function rejectBinary(head: Uint8Array): void {
   if (startsLikeBoltFile(head)) {
     throw new SyntaxError(
       "it is a snapshot; extract its keys with quorlet export --from-snapshot FILE, or start a new cluster from it with quorlet snapshot restore",
@@ -45,37 +44,17 @@ function rejectBinary(head: Uint8Array): void {
 /** Each call starts at the beginning, and yields the text in pieces. Line breaks become LF. */
 export type TextFile = () => Iterable<string>;
 
-export async function openText(source: string | AsyncIterable<Uint8Array>): Promise<TextFile> {
-  if (typeof source === "string" && statSync(source).isFile()) {
-    return () => decodeFile(readChunks(source));
-  }
-
+/** Reads a file that is in memory. */
+export function bytesAsText(bytes: Uint8Array): TextFile {
+  rejectBinary(bytes);
   const chunks: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of typeof source === "string" ? createReadStream(source) : source) {
-    if (length === 0) rejectBinary(chunk);
-    length += chunk.length;
-    checkBuffered(length);
-    chunks.push(chunk);
+  for (let at = 0; at < bytes.length; at += chunkBytes) {
+    chunks.push(bytes.subarray(at, at + chunkBytes));
   }
   return () => decodeFile(chunks);
 }
 
-function* readChunks(path: string): Generator<Uint8Array, void> {
-  const fd = openSync(path, "r");
-  const buffer = new Uint8Array(chunkBytes);
-  try {
-    let count = readSync(fd, buffer);
-    rejectBinary(buffer.subarray(0, count));
-    for (; count > 0; count = readSync(fd, buffer)) {
-      yield buffer.subarray(0, count);
-    }
-  } finally {
-    closeSync(fd);
-  }
-}
-
-function* decodeFile(chunks: Iterable<Uint8Array>): Generator<string, void> {
+export function* decodeFile(chunks: Iterable<Uint8Array>): Generator<string, void> {
   let isAfterCr = false;
   for (const text of decodeChunks(chunks)) {
     // A CRLF can span two chunks.

@@ -1,13 +1,9 @@
 // Starts the cluster of `quorlet dev --seed` with the keys of key files and snapshots.
 
 import { Failure } from "../../admin/failure.ts";
-import {
-  buildKeyFile,
-  importKeyFile,
-  type KeyFile,
-  readKeyFile,
-} from "../../admin/import/keyFile.ts";
+import { buildKeyFile, importKeyFile, readKeyFile } from "../../admin/import/keyFile.ts";
 import { withSnapshot } from "../../admin/import/snapshot.ts";
+import type { KeyFile } from "../../admin/import/validation.ts";
 import { defaultRequestLimits } from "../../base/requestLimits.ts";
 import { StartError } from "../../base/startError.ts";
 import { Client } from "../../client/client.ts";
