@@ -31,7 +31,7 @@ const allowedImports = {
   admin: setupLayers,
   cli: [...setupLayers, "gateway", "admin", "bench"],
   simulator: serverLayers,
-  ui: ["base", "protocol", "member", "server", "client"],
+  ui: ["base", "protocol", "member", "server", "client", "admin"],
   src: [...clusterLayers, "cli"],
   bench: [...clusterLayers, "restore", "backup", "admin", "cli", "src"],
   workers: [...serverLayers, "simulator", "bench"],

@@ -3,11 +3,13 @@ import { type ComponentType, Fragment } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import type { Credentials } from "../client/connection/channel.ts";
 import { ClusterView } from "./cluster/clusterView.tsx";
+import { Connecting } from "./connecting.tsx";
 import { KeysView } from "./keys/keysView.tsx";
 import { discardEdit, unsavedEdit } from "./keys/unsavedEdit.ts";
-import { Empty, Problem } from "./kit/parts.tsx";
+import { Problem } from "./kit/parts.tsx";
 import { QuestionDialog } from "./kit/question.tsx";
 import { returnCount, route, useUnloadWarning } from "./kit/route.ts";
+import { useKeptScroll } from "./kit/scroll.ts";
 import { LeasesView } from "./lists/leasesView.tsx";
 import { LocksView } from "./lists/locksView.tsx";
 import { UsersView } from "./lists/usersView.tsx";
@@ -50,6 +52,7 @@ export function App() {
   }, [session.isDevelopment]);
 
   const { view: viewName, subject } = route.value;
+  useKeptScroll();
   useUnloadWarning(() => unsavedEdit.peek() !== undefined);
   const view = views.find(({ name }) => name === viewName) ?? views[0];
   useEffect(() => {
@@ -97,7 +100,7 @@ export function App() {
             <QuestionDialog />
           </Fragment>
         )}
-        {phase === "connecting" && <Empty>Connecting… {session.connectionError}</Empty>}
+        {phase === "connecting" && <Connecting session={session} />}
         {phase === "needsLogin" && (
           <Login rejectedUser={credentials?.user} onLogIn={setCredentials} />
         )}

@@ -6,7 +6,7 @@ import { explainWriteObstacles } from "./drawing/quorum.ts";
 import { findSceneLeader, leaderTermOf } from "./drawing/story.ts";
 import { Problem } from "./kit/parts.tsx";
 import type { Session } from "./live/session.ts";
-import { NoSpaceAdvice } from "./usage/noSpace.tsx";
+import { NoSpaceAdvice, NoSpaceAlarm } from "./usage/noSpace.tsx";
 
 function describeMissingLeader(members: readonly SceneMember[]): string {
   if (!members.some(({ health }) => health === "up")) return "Cluster unreachable";
@@ -14,16 +14,34 @@ function describeMissingLeader(members: readonly SceneMember[]): string {
   return members.some(({ health }) => health === "silent") ? "No leader reachable" : "No leader";
 }
 
+/** Describes each problem of the members, other than the alarm NOSPACE. */
+function listProblems(session: Session): readonly string[] {
+  const scene = session.history.scenes.value.at(-1);
+  const conflict = session.conflict.value;
+  const differences = session.differences.value;
+  const alarms = session.alarms.value.filter((name) => name !== "NOSPACE").join(", ");
+
+  const texts = [
+    conflict && `${conflict} ${conflictRemedy}.`,
+    differences && `${differences} See ${runbookText}.`,
+    scene ? explainWriteObstacles(scene).join(" ") : "",
+    alarms && `The cluster has raised an alarm: ${alarms}`,
+  ];
+  return texts.filter((text) => text !== "");
+}
+
 export function Status({ session }: { readonly session: Session }) {
   const scene = session.history.scenes.value.at(-1);
   const leader = scene && findSceneLeader(scene);
   const noLeaderText = describeMissingLeader(scene?.members ?? []);
+  const hasProblem = listProblems(session).length > 0 || session.alarms.value.length > 0;
+  const toneWithLeader = hasProblem ? "warn" : "good";
 
   return (
     <>
       {session.writable.isEmpty && <span class="tag">read only</span>}
       {session.sampleLoad.isRunning.value && <span class="tag">sample load</span>}
-      <span role="status" aria-label="Cluster" class={`status ${leader ? "good" : "bad"}`}>
+      <span role="status" aria-label="Cluster" class={`status ${leader ? toneWithLeader : "bad"}`}>
         {leader ? `${leader.name} is leader in term ${leaderTermOf(leader)}` : noLeaderText}
       </span>
     </>
@@ -31,24 +49,20 @@ export function Status({ session }: { readonly session: Session }) {
 }
 
 export function Banners({ session }: { readonly session: Session }) {
-  const alarms = session.alarms.value;
-  const differences = session.differences.value;
+  const isFull = session.alarms.value.includes("NOSPACE");
   const address = session.reopenAt.value;
   const runningAt = session.runningAt.value;
-  const scene = session.history.scenes.value.at(-1);
-  const members = scene?.members ?? [];
-  const conflict = session.conflict.value;
-  const obstacles = scene ? explainWriteObstacles(scene) : [];
+  const members = session.history.scenes.value.at(-1)?.members ?? [];
   const isUnreachable = members.length > 0 && members.every(({ health }) => health !== "up");
 
   return (
     <>
       <Problem text={isUnreachable ? session.connectionError.value : ""} />
-      <Problem text={conflict && `${conflict} ${conflictRemedy}.`} />
-      <Problem text={differences && `${differences} See ${runbookText}.`} />
-      <Problem text={obstacles.join(" ")} />
-      <Problem text={alarms && `The cluster has raised an alarm: ${alarms}`} />
-      {alarms.includes("NOSPACE") && <NoSpaceAdvice session={session} />}
+      {listProblems(session).map((text, i) => (
+        <Problem key={i} text={text} />
+      ))}
+      {isFull && <NoSpaceAlarm session={session} />}
+      {isFull && <NoSpaceAdvice session={session} />}
       {runningAt && !address && (
         <p class="note">
           The member that served this page does not respond, so a reload would fail.{" "}

@@ -1,6 +1,7 @@
 // What the views of the data show is complete and current, and they offer only permitted actions.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { leaseIdText } from "../../src/base/text/leaseIdText.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { enableTestUsers } from "../../src/cluster/testing/users.ts";
 import { encodePairRequest } from "../../src/protocol/proto/authCodec.ts";
@@ -61,7 +62,7 @@ test("the dashboard shows the data as it is", { skip }, async (t) => {
     assert.equal(await tab.card("Full key").textContent(), key);
   });
 
-  await t.test("a lock counts the waiters that it does not list", async () => {
+  await t.test("a lock can list all of its waiters", async () => {
     for (let i = 0; i < 24; i++) {
       const { id } = await client.lease({ ttl: 600 });
       await client.put(`queue/${id.toString(16)}`, "", { lease: id });
@@ -69,7 +70,66 @@ test("the dashboard shows the data as it is", { skip }, async (t) => {
 
     await tab.visit("Locks");
     await tab.waitForText("23 waiting", "queue");
-    await tab.waitForText("and 4 more", "queue");
+    await tab.button("Show 4 more").click();
+    await tab.card("queue").getByRole("link").nth(23).waitFor();
+  });
+
+  await t.test("a key links to its lease, which can list and counts all of its keys", async () => {
+    const { id } = await client.lease({ ttl: 600, id: 0xabn });
+    await Promise.all(
+      Array.from({ length: 30 }, (_, i) => client.put(`l/${i}`, "", { lease: id })),
+    );
+    const keyLinks = tab.card("Leases").getByRole("link", { name: /^l\// });
+
+    await tab.visit("Leases");
+    await tab.button("Show 10 more").click();
+    await keyLinks.nth(29).click();
+    await page.getByRole("link", { name: "00000000000000ab" }).click();
+    await tab.button("Show 10 more").click();
+    await keyLinks.nth(29).waitFor();
+
+    await tab.button("Revoke").click();
+    await tab.waitForText(`Revoke the lease ${leaseIdText(id)}, and delete its 30 keys?`);
+    await tab.confirm();
+    await tab.waitForText("The lease 00000000000000ab does not exist.");
+  });
+
+  await t.test("a watch shows whole keys on a phone, and the change of a long value", async () => {
+    const key = "config/payments/provider/europe/timeout";
+    const padded = (word: string): string => `${"x".repeat(60_000)}${word}${"y".repeat(900)}`;
+    await client.put(key, padded("one"));
+    await page.goto(`${url}/watch/config/`);
+    await tab.waitForText("Waiting for a change…");
+    await client.put(key, padded("two"));
+
+    const size = page.viewportSize() ?? assert.fail();
+    await page.setViewportSize({ width: 360, height: 740 });
+    await tab.card("Changes").locator("mark", { hasText: "two" }).click();
+    await page.locator("del mark", { hasText: "one" }).waitFor();
+    const clipped = `[...document.querySelectorAll("td, .scroller")].filter((box) => box.scrollWidth > box.clientWidth)`;
+    assert.equal(await page.evaluate(`${clipped}.length`), 0);
+    await page.setViewportSize(size);
+  });
+
+  await t.test("the history shows a difference at the end of a long line", async () => {
+    await tab.card("Changes").getByRole("link").click();
+    assert.match((await page.locator("ins").textContent()) ?? "", /^…x{200}twoy{200}…\n$/);
+
+    await tab.button("Show all").click();
+    assert.equal((await page.locator("ins").textContent())?.length, 60_904);
+  });
+
+  await t.test("the last revision of a page is compared with the one before it", async () => {
+    await Promise.all(Array.from({ length: 205 }, (_, i) => client.put("busy", `${i}`)));
+    await page.goto(`${url}/keys/busy`);
+    await tab.button("Older").waitFor();
+
+    await tab.card("List of revisions").getByRole("button").last().click();
+    await tab.card("Difference").getByText("6", { exact: true }).waitFor();
+    assert.equal(await page.locator("del").textContent(), "5\n");
+
+    await tab.button("Older").click();
+    await tab.button(/version 6$/).waitFor();
   });
 
   await t.test("the password field has the focus after a wrong password", async () => {

@@ -309,7 +309,7 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
       .field("File to import")
       .setInputFiles({ name: "keys", mimeType: "text/plain", buffer });
     await tab.button("Import 1 key").click();
-    await tab.waitForText(/stopped at out\/new: .*permission denied/);
+    await tab.waitForText(/cannot import key "out\/new": .*permission denied/);
 
     await tab.visit("Usage");
     await tab.waitForText("Only the keys that this user may read are counted.");

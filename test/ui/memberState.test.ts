@@ -207,6 +207,20 @@ test("a follower lacks a quorum only if it reaches neither a majority nor a lead
   assert.deepEqual(explain(ofFive), []);
 });
 
+test("a learner that has never started does not count towards the quorum", () => {
+  const routes = { 2: { state: "down", roundTripMs: undefined } } as const;
+  const voter = { id: "1", name: "m1", health: "up", raft, routes } as const;
+  const learner = {
+    id: "2",
+    name: "2",
+    health: "silent",
+    raft: undefined,
+    isLearner: true,
+  } as const;
+
+  assert.deepEqual(explainWriteObstacles(sceneOf(0, voter, learner)), []);
+});
+
 test("a recovery is an event even if the member's last state is lost, but a first start is not", () => {
   const m1 = { id: "1", name: "m1", health: "up", raft } as const;
   const m2 = { ...m1, id: "2", name: "m2" };

@@ -142,6 +142,81 @@ test("the dashboard keeps the user's place", { skip }, async (t) => {
     await waitForSearch(copy);
   });
 
+  await t.test("a copied address opens the folders that were opened by clicking", async () => {
+    await client.put("a,b/c/key", "");
+    await page.goto(`${url}/leases`);
+    await tab.visit("Keys");
+    for (const folder of [/^app\//, /^a,b\//, /^c\//, /^app\//]) await row(folder).click();
+
+    await using copy = await Tab.open(browser, page.url());
+    await copy.page.getByRole("treeitem", { name: "key" }).waitFor();
+    await copy.page.getByRole("treeitem", { name: /^app\//, expanded: false }).waitFor();
+  });
+
+  await t.test("Back and a reload restore the position in Leases and Locks", async () => {
+    await Promise.all(
+      Array.from({ length: 45 }, async (_, i) => {
+        const { id } = await client.lease({ ttl: 600 });
+        await client.put(`lock-${i}/${id.toString(16)}`, "", { lease: id });
+      }),
+    );
+
+    for (const view of ["Leases", "Locks"]) {
+      await tab.visit(view);
+      const link = page.getByRole("main").getByRole("link").nth(44);
+      await link.scrollIntoViewIfNeeded();
+      const box = await link.boundingBox();
+      const waitForPosition = () =>
+        retryTransient(
+          async () => assert.deepEqual(await link.boundingBox(), box),
+          `the link is in its former place in ${view}`,
+        );
+
+      await link.click();
+      await tab.card("Value").waitFor();
+      await page.goBack();
+      await waitForPosition();
+      await page.reload();
+      await waitForPosition();
+    }
+  });
+
+  async function waitForAppliedIndex(): Promise<void> {
+    const { raftAppliedIndex } = await client.status();
+    const cell = tab.card("Logs").getByRole("cell").last();
+    await retryTransient(
+      async () => assert.ok(Number(await cell.textContent()) >= raftAppliedIndex),
+      "the page has the latest sample",
+    );
+  }
+
+  await t.test("a list stands still while one of its keys has the focus", async () => {
+    for (const [view, card] of [
+      ["watch/live/", "Changes"],
+      ["cluster", "Changed keys"],
+    ] as const) {
+      await page.goto(`${url}/${view}`);
+      if (card === "Changes") await tab.waitForText("Waiting for a change…");
+      const links = tab.card(card).getByRole("link");
+      await client.put("live/focused", "");
+      await links.filter({ hasText: "live/focused" }).first().focus();
+      await tab.waitForText("Paused", card);
+      const shown = await links.allTextContents();
+
+      await putMany("live/", 100, 60);
+      if (card === "Changes") await tab.waitForText("61 events");
+      else await waitForAppliedIndex();
+      assert.equal(await tab.focusedName(), "live/focused");
+      assert.deepEqual(await links.allTextContents(), shown);
+
+      await links.last().press("Tab");
+      await links
+        .filter({ hasText: /live\/1\d\d/ })
+        .first()
+        .waitFor();
+    }
+  });
+
   await t.test("a reload keeps the choices of other views", async () => {
     await tab.visit("Usage");
     await tab.field("Separator").fill("p");

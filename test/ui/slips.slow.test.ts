@@ -1,6 +1,11 @@
 // No slip of the mouse or the keyboard destroys data, and the keyboard keeps its focus.
 import assert from "node:assert/strict";
+import { utimesSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
+import type { Locator } from "playwright-core";
+import { tempDir } from "../../bench/harness/tempDir.ts";
+import { leaseIdText } from "../../src/base/text/leaseIdText.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { launch, skip, Tab } from "./browser.ts";
 
@@ -105,7 +110,7 @@ test("the dashboard destroys nothing by accident", { skip }, async (t) => {
     assert.equal(await client.get("lock"), undefined);
 
     await tab.button("Restore").click();
-    await tab.waitForText(`The lease ${lease.id.toString(16)} of this key has ended.`);
+    await tab.waitForText(`The lease ${leaseIdText(lease.id)} of this key has ended.`);
     await tab.confirm();
     await tab.waitForText("first", "Value");
     assert.equal((await client.get("lock"))?.lease, 0n);
@@ -161,9 +166,123 @@ test("the dashboard destroys nothing by accident", { skip }, async (t) => {
     await tab.waitForText(/Stored as text.* 9 bytes/);
 
     await tab.button("Bytes").click();
+    await tab.waitForText(/Stored as bytes.* 9 bytes/);
+    await tab.field("New value").fill("A\\x00\\xff");
     await tab.waitForText(/Stored as bytes.* 3 bytes/);
     await tab.button("Save").click();
     await tab.waitForText("41 00 ff", "Value");
     assert.deepEqual([...((await client.get("typed"))?.value ?? [])], [0x41, 0x00, 0xff]);
+  });
+
+  await t.test("switching the input format never changes the value", async () => {
+    for (const [key, value, format] of [
+      ["crlf", "one\r\ntwo\r\n", "Text"],
+      ["escape", "a\\x41\t", "Bytes"],
+    ] as const) {
+      await client.put(key, value);
+      await openKey(key);
+      await tab.button("Edit").click();
+      await tab.field("Input format").getByText(format).click();
+      await tab.button("Save").click();
+      await tab.card("Value").waitFor();
+
+      const saved = await client.get(key);
+      assert.deepEqual([saved?.text(), saved?.version], [value, 2]);
+    }
+  });
+
+  await t.test("a held Enter key neither types into the editor nor reopens it", async () => {
+    async function holdEnter(button: string, effect: Locator): Promise<void> {
+      await tab.button(button).focus();
+      await page.keyboard.down("Enter");
+      await effect.waitFor();
+      for (let i = 0; i < 3; i++) await page.keyboard.down("Enter");
+      await page.keyboard.up("Enter");
+    }
+
+    await client.put("held", "old");
+    await openKey("held");
+    await holdEnter("Edit", tab.field("New value"));
+    assert.equal(await tab.field("New value").inputValue(), "old");
+
+    await tab.field("New value").fill("new");
+    await holdEnter("Save", tab.card("Value"));
+    assert.equal(await tab.field("New value").count(), 0);
+    assert.equal(await tab.card("Value").textContent(), "new");
+  });
+
+  await t.test("an error ends with a later action", async () => {
+    await tab.button("Delete").click();
+    await client.put("held", "theirs");
+    await tab.confirm();
+    await tab.waitForText("Another client changed the key.");
+    await tab.waitForText("theirs", "Value");
+
+    await tab.button("Edit").click();
+    await tab.button("Save").click();
+    await tab.card("Value").waitFor();
+    assert.equal(await page.getByRole("alert").count(), 0);
+  });
+
+  await t.test("a question shows its key exactly", async () => {
+    const ending = "k".repeat(600);
+    await client.put(`a  b\u00a0${ending}`, "");
+    await page.goto(`${url}/keys/a%20%20b%c2%a0${ending}`);
+    await tab.waitForText(ending, "Full key");
+    await tab.button("Delete").click();
+
+    // biome-ignore lint/performance/useDomNodeTextContent: only the rendered text can lose a space.
+    const question = await page.locator("#question").innerText();
+    assert.equal(question, `Delete the key a  b\\xc2\\xa0${ending}?`);
+    await tab.button("Cancel").click();
+  });
+
+  await t.test("an import writes the file as it is now, or nothing", async () => {
+    const path = join(tempDir(), "keys.jsonl");
+    writeFileSync(path, '{"key":"imported","value":"typo"}');
+    await tab.visit("Keys");
+    await tab.field("File to import").setInputFiles(path);
+    await tab.button("Import 1 key").waitFor();
+
+    writeFileSync(path, '{"key":"imported","value":"right"}\n{"key":"added","value":""}');
+    // Chromium detects a change by the time of modification.
+    utimesSync(path, 0, 1);
+    await tab.button("Import 1 key").click();
+    await tab.waitForText("If it has changed, choose it again.");
+
+    await tab.field("File to import").setInputFiles(path);
+    await tab.button("Import 2 keys").click();
+    await tab.waitForText("2 written");
+    assert.equal((await client.get("imported"))?.text(), "right");
+  });
+
+  await t.test("an import accepts and refuses the same files as the command", async () => {
+    async function choose(name: string, contents: string | Buffer): Promise<void> {
+      const file = { name, mimeType: "text/plain", buffer: Buffer.from(contents) };
+      await tab.field("File to import").setInputFiles(file);
+    }
+
+    await choose("twice", '{"key":"a","value":"1"}\n{"key":"a","value":"2"}');
+    await tab.waitForText('key "a" must appear only once');
+    await choose("broken", '{"key":"a","value":"1"}\n\n{');
+    await tab.waitForText("Cannot import broken: line 3");
+    await choose("app.env", "A=1");
+    await tab.waitForText("pass --format env");
+
+    await choose("large.json", JSON.stringify({ small: "", large: "x".repeat(1_600_000) }));
+    await tab.button("Import 2 keys").click();
+    await tab.waitForText(/cannot import key "large": .* \(0 written\)/);
+    assert.equal(await client.get("small"), undefined);
+
+    await choose("map.yaml", Buffer.from("\ufeffyaml: é\r\n", "utf16le"));
+    await tab.button("Import 1 key").click();
+    await tab.waitForText("1 written");
+    assert.equal((await client.get("yaml"))?.text(), "é");
+
+    await choose("dump", JSON.stringify({ header: { revision: 1 }, kvs: [{ key: btoa("yaml") }] }));
+    await tab.waitForText("Warning: all values are empty");
+    await tab.field("Overwrite existing keys").check();
+    await tab.button("Import 1 key").click();
+    await tab.waitForText("Cannot import dump: all values are empty");
   });
 });

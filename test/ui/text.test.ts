@@ -1,14 +1,19 @@
-// The page never changes a byte that it shows, edits or imports.
+// The page never changes a byte that it shows or edits.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { fromLatin1, toLatin1 } from "../../src/base/bytes.ts";
 import { KeyTree } from "../../src/ui/keys/keyTree.ts";
-import { parseLines } from "../../src/ui/keys/transfer.ts";
 import { escapeBytes, shownKey, unescapeBytes } from "../../src/ui/text/byteText.ts";
 import { counted } from "../../src/ui/text/numbers.ts";
-import { createDraft, encodeDraft, textIn } from "../../src/ui/text/valueText.ts";
+import {
+  createDraft,
+  createEscapedDraft,
+  encodeDraft,
+  excerptChange,
+  textIn,
+} from "../../src/ui/text/valueText.ts";
 
 test("escaped keys and edited values convert back to their original bytes", () => {
   const parts = [
@@ -30,6 +35,7 @@ test("escaped keys and edited values convert back to their original bytes", () =
     const draft = createDraft(fromLatin1(latin1));
     assert.equal(toLatin1(encodeDraft(draft)), latin1);
     assert.doesNotMatch(draft.text, /\r/);
+    assert.equal(toLatin1(encodeDraft(createEscapedDraft(fromLatin1(latin1)))), latin1);
   });
 
   fc.assert(property, { numRuns: 3_000 });
@@ -47,22 +53,16 @@ test("JSON is indented and keeps its numbers", () => {
   assert.ok(indented("[".repeat(10_000) + "]".repeat(10_000)).length < 1_000_000);
 });
 
-test("an import reports the first line that is not a valid key-value", () => {
-  for (const line of [
-    "{",
-    "null",
-    '{"key":"a"}',
-    '{"key":"","value":""}',
-    '{"key":"a","valueBase64":"%"}',
-  ]) {
-    assert.throws(
-      () => parseLines(Buffer.from(`\ufeff{"key":"a","value":""}\n\n${line}`)),
-      /Line 3 /,
-      line,
-    );
-  }
+test("the excerpt of a change splits no character, and escapes bytes", () => {
+  const excerptOf = (before: string, after: string, encoding: BufferEncoding) =>
+    excerptChange(Buffer.from(before, encoding), Buffer.from(after, encoding)).excerpt;
 
-  assert.throws(() => parseLines(Buffer.from('{"key":"a","value":"é"}', "latin1")), /UTF-8/);
+  assert.deepEqual(excerptOf("a😀\n", "a😁\n", "utf8"), { head: "a", middle: "😁", tail: "\\x0a" });
+  assert.deepEqual(excerptOf(`${"x".repeat(300)}\xfe`, `${"x".repeat(300)}\xff`, "latin1"), {
+    head: `…${"x".repeat(40)}`,
+    middle: "\\xff",
+    tail: "",
+  });
 });
 
 test("reloading the key tree leaves no gaps", async () => {

@@ -9,6 +9,3 @@ import { parseInt64 } from "../../admin/text/goText.ts";
 export function parseLeaseId(text: string, name = "bad lease ID arg"): bigint {
   return parseInt64(text, 16, (reason) => badArguments(`${name} (${reason}), expecting ID in Hex`));
 }
-
-export const leaseIdText = (id: bigint): string =>
-  BigInt.asUintN(64, id).toString(16).padStart(16, "0");

@@ -120,7 +120,8 @@ export class Activity {
         differingParts(comparison).map((part) => ({ peer: id.toString(16), part })),
       ),
     ];
-    const { leader, historyId } = member.service.status();
+    const { leader, historyId, isOutOfMemory } = member.service.status();
+    const alarms = member.service.alarms();
 
     return {
       leader: leader.toString(16),
@@ -131,16 +132,21 @@ export class Activity {
         obstacle: member.internals.writeObstacle,
         usedBytes,
         quotaBytes: Number.isFinite(bytes) ? bytes : undefined,
+        isOutOfMemory,
       },
       routes: Object.fromEntries(peers.map(({ id }) => [id.toString(16), link.route?.(id)])),
       raft: buildRaftView(member),
       revision: member.internals.applier.revision,
-      roster: member.service
-        .members()
-        .map(({ id, name, clientUrls }) => ({ id: id.toString(16), name, clientUrls })),
-      alarms: [
-        ...new Set(member.service.alarms().map(({ kind }) => alarmNames[kind] ?? `${kind}`)),
-      ],
+      roster: member.service.members().map(({ id, name, clientUrls, isLearner }) => ({
+        id: id.toString(16),
+        name,
+        clientUrls,
+        isLearner,
+      })),
+      alarms: [...new Set(alarms.map(({ kind }) => alarmNames[kind] ?? `${kind}`))],
+      noSpaceRaisers: alarms
+        .filter(({ kind }) => alarmNames[kind] === "NOSPACE")
+        .map(({ memberId }) => memberId.toString(16)),
       agreement: { isIsolated: member.service.isIsolated, differences, conflict },
       flights: probe.takeFlights(),
       work: { ...probe.takeBatches(), syncMs: this.#takeSyncs() },

@@ -128,6 +128,7 @@ function createUnaryMethods(
       historyId: member.service.status().historyId,
       id: member.id.toString(16),
       mayWrite,
+      requiresLogin: member.service.auth.isEnabled,
       hasFaults: requestAction !== undefined,
       transport: parts.transport,
     })),

@@ -12,17 +12,23 @@ export interface Scene {
   /** The messages that were sent since the previous scene. */
   readonly flights: readonly Flight[];
   readonly cuts: readonly Link[];
+  /** The names of the active alarms. The simulator's scenes have none. */
+  readonly alarms?: readonly string[];
 }
 
 export interface SceneMember {
   readonly id: Id;
   readonly name: string;
+  /** Whether the member list says so. This is known even without a report of the member. */
+  readonly isLearner?: boolean | undefined;
   /** A member is "silent" if neither the dashboard nor a peer reaches it, for an unknown reason. */
   readonly health: "up" | "paused" | "down" | "silent";
   /** The last known Raft state, or undefined if the member has never reported one. */
   readonly raft: RaftView | undefined;
   readonly routes?: Routes | undefined;
   readonly storage?: StorageView | undefined;
+  /** Whether it reports that it knows no leader. */
+  readonly lacksLeader?: boolean;
   /** Whether it serves no data, because its history differs. */
   readonly isIsolated?: boolean | undefined;
   /** This is set if the dashboard does not reach the member, but a peer does. */
@@ -39,6 +45,8 @@ export interface StorageView {
   /** The bytes that count against the quota. */
   readonly usedBytes: number;
   readonly quotaBytes?: number | undefined;
+  /** Whether the member has raised NOSPACE because its index of keys has no memory left. */
+  readonly isOutOfMemory?: boolean | undefined;
 }
 
 /** How a member reaches each peer. */

@@ -9,7 +9,7 @@ import { Logs } from "../drawing/logs.tsx";
 import { Ring } from "../drawing/ring.tsx";
 import { collectLeaderTerms, positionAt } from "../drawing/story.ts";
 import { Timeline } from "../drawing/timeline.tsx";
-import { Card, Empty, KeyLink, Scroller } from "../kit/parts.tsx";
+import { Card, Empty, KeyLink, LiveList } from "../kit/parts.tsx";
 import { useKeptState } from "../kit/route.ts";
 import type { LiveScene } from "../live/history.ts";
 import type { ViewProps } from "../live/session.ts";
@@ -123,21 +123,31 @@ export function ClusterView({ session }: ViewProps) {
   );
 }
 
-function Changes({ changes }: { readonly changes: readonly KeyChange[] }) {
+interface ChangesProps {
+  readonly changes: readonly KeyChange[];
+}
+
+function Changes({ changes }: ChangesProps) {
   return (
     <Card title="Changed keys" class="feed" aside="sampled">
-      <Scroller label="List of changed keys">
-        {changes.length === 0 && <Empty>Keys appear here as they are written.</Empty>}
-        <ol>
-          {changes.map(({ key, revision, isDeleted }) => (
-            <li key={`${revision} ${key}`}>
-              <KeyLink name={key} />
-              {isDeleted && <span class="tag">deleted</span>}
-              <span class="muted">revision {numberText(revision)}</span>
-            </li>
-          ))}
-        </ol>
-      </Scroller>
+      <LiveList label="List of changed keys" items={changes}>
+        {(shown) => <ChangeList changes={shown} />}
+      </LiveList>
     </Card>
+  );
+}
+
+function ChangeList({ changes }: ChangesProps) {
+  if (changes.length === 0) return <Empty>Keys appear here as they are written.</Empty>;
+  return (
+    <ol>
+      {changes.map(({ key, revision, isDeleted }) => (
+        <li key={`${revision} ${key}`}>
+          <KeyLink name={key} />
+          {isDeleted && <span class="tag">deleted</span>}
+          <span class="muted">revision {numberText(revision)}</span>
+        </li>
+      ))}
+    </ol>
   );
 }

@@ -28,7 +28,7 @@ export function FaultButtons({
   member: { id: member, name, health },
   isPast,
 }: FaultProps) {
-  const action = useAction();
+  const action = useAction(member);
   const [chosenPeer, choosePeer] = useState<Id>();
   const [preset, choosePreset] = useState<(typeof linkPresets)[number]>(linkPresets[0]);
 

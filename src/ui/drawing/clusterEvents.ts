@@ -80,6 +80,7 @@ export function deriveClusterEvents(scenes: readonly Scene[]): readonly ClusterE
 
 const withoutRaftState = (scene: Scene): Scene => ({
   ...scene,
+  alarms: [],
   members: scene.members.map(({ id, name, health }) => ({ id, name, health, raft: undefined })),
 });
 
@@ -125,12 +126,23 @@ function eventsBetween(
     added.push({ text: `Partition: ${cutsText({ ...now, cuts })}`, tone: "bad" });
   }
 
+  added.push(...alarmEvents(before, now));
+
   // Within one scene, faults precede the steps of an election, and its result is last.
   const stageOf = ({ term, tone }: EventSummary): number => {
     if (term !== undefined) return 2;
     return tone === "warn" ? 1 : 0;
   };
   return added.sort((a, b) => stageOf(a) - stageOf(b));
+}
+
+function alarmEvents({ alarms: before = [] }: Scene, { alarms: now = [] }: Scene): EventSummary[] {
+  const ended = before.filter((name) => !now.includes(name));
+  const raised = now.filter((name) => !before.includes(name));
+  return [
+    ...ended.map((name): EventSummary => ({ text: `The alarm ${name} ended`, tone: "good" })),
+    ...raised.map((name): EventSummary => ({ text: `The alarm ${name} was raised`, tone: "bad" })),
+  ];
 }
 
 function memberEvents(

@@ -1,8 +1,9 @@
 // Lists elections and faults, newest first. Each has a link that moves the timeline to it.
-import { Card, Empty, Omitted, Scroller } from "../kit/parts.tsx";
+import { useState } from "preact/hooks";
+import { Card, Empty, Scroller, ShowMore } from "../kit/parts.tsx";
 import type { ClusterEvent } from "./clusterEvents.ts";
 
-const shownMax = 50;
+const shownAtFirst = 50;
 
 interface EventsProps {
   readonly events: readonly ClusterEvent[];
@@ -11,13 +12,14 @@ interface EventsProps {
 }
 
 export function Events({ events, timeText, onSeek }: EventsProps) {
+  const [limit, setLimit] = useState(shownAtFirst);
   return (
     <Card title="Events" class="feed">
       <Scroller label="List of events">
         {events.length === 0 && <Empty>No elections or faults in this period.</Empty>}
         <ol>
           {events
-            .slice(-shownMax)
+            .slice(-limit)
             .reverse()
             .map(({ position, atMs, isTimeUpperBound, text, tone }) => (
               <li key={`${atMs} ${text}`}>
@@ -28,7 +30,7 @@ export function Events({ events, timeText, onSeek }: EventsProps) {
                 </button>
               </li>
             ))}
-          <Omitted count={events.length - shownMax} />
+          <ShowMore shown={limit} total={events.length} onShow={setLimit} />
         </ol>
       </Scroller>
     </Card>

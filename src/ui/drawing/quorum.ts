@@ -14,6 +14,8 @@ export function explainWriteObstacles(scene: Scene): readonly string[] {
     const obstacle = isExplained ? undefined : describeWriteObstacle(member);
     return obstacle ? `${member.name} ${obstacle}.` : [];
   });
+  const others = reporting.filter((member) => !cutOff.includes(member));
+  sentences.push(...others.flatMap((member) => explainMissingLeader(scene, member) ?? []));
   if (cutOff.length === 0) return sentences;
 
   const names = nameList.format(cutOff.map(({ name }) => name));
@@ -22,6 +24,18 @@ export function explainWriteObstacles(scene: Scene): readonly string[] {
     ? `${isOne ? "is" : "are"} cut off from the majority`
     : `${isOne ? "has" : "have"} no quorum and cannot write`;
   return [`${names} ${state}.`, ...sentences];
+}
+
+/** A member that reaches a majority still needs its own link to the leader. */
+function explainMissingLeader(scene: Scene, member: SceneMember): string | undefined {
+  const leader = findSceneLeader(scene);
+  if (leader === undefined) return undefined;
+
+  const effect = "so it serves no writes and no linearizable reads";
+  if (!reaches(scene, member, leader)) {
+    return `${member.name} is cut off from the leader ${leader.name}, ${effect}.`;
+  }
+  return member.lacksLeader ? `${member.name} reports no leader, ${effect}.` : undefined;
 }
 
 /** Whether the scene has the member's own current report. */
@@ -40,7 +54,9 @@ export function lacksQuorum(scene: Scene, member: SceneMember): boolean {
 }
 
 export function reachesMajority(scene: Scene, member: SceneMember): boolean {
-  const voters = scene.members.filter(({ raft }) => raft?.role !== "learner");
+  const voters = scene.members.filter(
+    ({ raft, isLearner }) => !isLearner && raft?.role !== "learner",
+  );
   return voters.filter((voter) => reaches(scene, member, voter)).length > voters.length / 2;
 }
 

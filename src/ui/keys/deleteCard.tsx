@@ -5,11 +5,11 @@ import { fromLatin1 } from "../../base/bytes.ts";
 import { withPrefix } from "../../base/collections/intervals.ts";
 import { compare, op } from "../../client/kv/txn.ts";
 import { Button, Field, Form } from "../kit/inputs.tsx";
-import { Card, Problem } from "../kit/parts.tsx";
+import { Card, ExactKey, Problem } from "../kit/parts.tsx";
 import { ask } from "../kit/question.tsx";
 import { useAction } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
-import { shownKey, unescapeBytes } from "../text/byteText.ts";
+import { unescapeBytes } from "../text/byteText.ts";
 import { counted } from "../text/numbers.ts";
 
 interface Preview {
@@ -23,11 +23,12 @@ export function DeleteCard({ session }: { readonly session: Session }) {
   const [prefix, setPrefix] = useState("");
   const [preview, setPreview] = useState<Preview>();
   const [status, setStatus] = useState("");
-  const action = useAction();
+  const action = useAction(prefix);
   const latin1Prefix = unescapeBytes(prefix);
   const range = { prefix: fromLatin1(latin1Prefix) };
 
   async function countKeys(): Promise<void> {
+    setStatus("");
     if (!writable.covers(withPrefix(latin1Prefix))) {
       throw new Error("This user may not write all keys with this prefix.");
     }
@@ -38,7 +39,11 @@ export function DeleteCard({ session }: { readonly session: Session }) {
   }
 
   async function deleteKeys({ count, revision }: Preview): Promise<void> {
-    const text = `Delete ${counted(count, "key")} with the prefix ${shownKey(latin1Prefix)}?`;
+    const text = (
+      <>
+        Delete {counted(count, "key")} with the prefix <ExactKey name={latin1Prefix} />?
+      </>
+    );
     if (!(await ask({ text, verb: "delete" }))) return;
     setPreview(undefined);
 

@@ -1,19 +1,35 @@
 // The lines in which two values differ.
 
 import { diffLines } from "diff";
-import { useMemo } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import { Scroller } from "../kit/parts.tsx";
 import { markWhiteSpace } from "../text/byteText.ts";
+import {
+  type Excerpt,
+  elide,
+  joinExcerpt,
+  shortenExcerpt,
+  splitAtDifference,
+} from "../text/excerpt.ts";
 import { detectForms, textIn } from "../text/valueText.ts";
 
 /** Values that take longer to compare are shown as replaced. */
 const compareMsMax = 200;
 const contextLines = 6;
-const partCharsMax = 50_000;
+const limits = { contextChars: 200, middleChars: 50_000 };
 
-interface Sides {
+export interface Sides {
   readonly before: Uint8Array;
   readonly after: Uint8Array;
+}
+
+/** Consecutive lines that were added, removed or kept, without the last line break. */
+interface Part {
+  readonly kind: "ins" | "del" | "span";
+  readonly whole: Excerpt;
+  readonly short: Excerpt;
+  /** Whether the lines replace others, or are replaced. */
+  readonly isPaired: boolean;
 }
 
 interface Texts {
@@ -24,15 +40,53 @@ interface Texts {
 
 export function Difference({ label, before, after }: Sides & { readonly label: string }) {
   const texts = useMemo(() => formatSides({ before, after }), [before, after]);
-  const parts = useMemo(() => renderChanges(texts), [texts]);
+  const parts = useMemo(() => findParts(texts), [texts]);
+  const isShortened = useMemo(
+    () => parts.some(({ whole, short }) => joinExcerpt(whole) !== joinExcerpt(short)),
+    [parts],
+  );
+  const [expanded, setExpanded] = useState<Texts>();
+  const isWhole = expanded === texts;
+
   return (
     <>
       {texts.isWhiteSpaceOnly && (
         <p class="muted">Only white space differs: · is a space, → a tab, and ↵ a line break.</p>
       )}
       <Scroller label={label}>
-        <pre class="value difference">{parts}</pre>
+        <pre class="value difference">
+          {parts.map((part, i) => (
+            <Lines key={i} part={part} isWhole={isWhole} />
+          ))}
+        </pre>
       </Scroller>
+      {isShortened && (
+        <button type="button" onClick={() => setExpanded(isWhole ? undefined : texts)}>
+          {isWhole ? "Show less" : "Show all"}
+        </button>
+      )}
+    </>
+  );
+}
+
+function Lines({ part, isWhole }: { readonly part: Part; readonly isWhole: boolean }) {
+  const { kind: Element, isPaired } = part;
+  const excerpt = isWhole ? part.whole : part.short;
+  return (
+    <Element>
+      {isPaired ? <Marked excerpt={excerpt} /> : joinExcerpt(excerpt)}
+      {"\n"}
+    </Element>
+  );
+}
+
+/** A text whose differing part is highlighted. */
+export function Marked({ excerpt: { head, middle, tail } }: { readonly excerpt: Excerpt }) {
+  return (
+    <>
+      {head}
+      <mark>{middle}</mark>
+      {tail}
     </>
   );
 }
@@ -55,29 +109,31 @@ function formatSides({ before, after }: Sides): Texts {
   return { old: toLines(old), now: toLines(now), isWhiteSpaceOnly };
 }
 
-function renderChanges({ old, now }: Texts) {
+function findParts({ old, now }: Texts): readonly Part[] {
   const changes = diffLines(old, now, { timeout: compareMsMax }) ?? [
     { value: old, added: false, removed: true },
     { value: now, added: true, removed: false },
   ];
 
-  return changes.map(({ value, added, removed }, i) => {
-    if (!added && !removed) return <span key={i}>{truncate(foldUnchanged(value))}</span>;
+  return changes.map(({ value, added, removed }, i): Part => {
+    const text = value.slice(0, -1);
+    if (!added && !removed) {
+      const whole = { head: text, middle: "", tail: "" };
+      const short = { ...whole, head: foldUnchanged(text) };
+      return { kind: "span", whole, short, isPaired: false };
+    }
 
-    const Change = added ? "ins" : "del";
-    return (
-      <Change key={i} class={added ? "good" : "bad"}>
-        {truncate(value)}
-      </Change>
-    );
+    const neighbor = changes[added ? i - 1 : i + 1];
+    const isPaired = neighbor !== undefined && (neighbor.added || neighbor.removed);
+    const whole = splitAtDifference(text, isPaired ? neighbor.value.slice(0, -1) : "");
+    return { kind: added ? "ins" : "del", whole, short: shortenExcerpt(whole, limits), isPaired };
   });
 }
 
-const truncate = (text: string): string =>
-  text.length > partCharsMax ? `${text.slice(0, partCharsMax)}…\n` : text;
-
 function foldUnchanged(text: string): string {
-  const lines = text.split("\n");
-  if (lines.length <= 3 * contextLines) return text;
-  return [...lines.slice(0, contextLines), "⋮", ...lines.slice(-contextLines - 1)].join("\n");
+  let lines = text.split("\n");
+  if (lines.length >= 3 * contextLines) {
+    lines = [...lines.slice(0, contextLines), "⋮", ...lines.slice(-contextLines)];
+  }
+  return lines.map((line) => elide(line, limits.contextChars, 0)).join("\n");
 }

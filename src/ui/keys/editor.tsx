@@ -1,34 +1,46 @@
 // Edits a value. If the key changes meanwhile, the draft stays, and the other change is shown.
 
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { emptyBytes } from "../../base/bytes.ts";
+import { emptyBytes, equalBytes, utf8Text } from "../../base/bytes.ts";
 import type { Client } from "../../client/client.ts";
 import { Button, Choice, Form } from "../kit/inputs.tsx";
 import { Problem } from "../kit/parts.tsx";
 import { useAction } from "../kit/tasks.ts";
 import { counted } from "../text/numbers.ts";
-import { createDraft, type Draft, encodeDraft, indented, isJson } from "../text/valueText.ts";
+import {
+  createDraft,
+  createEscapedDraft,
+  type Draft,
+  encodeDraft,
+  indented,
+  isJson,
+} from "../text/valueText.ts";
 import { Difference } from "./difference.tsx";
-import { putIfUnchanged, type Seen } from "./guardedWrite.ts";
+import { isOwnChange, putIfUnchanged, type Seen } from "./guardedWrite.ts";
 import { discardEdit, unsavedEdit } from "./unsavedEdit.ts";
 
 interface EditorProps {
   readonly client: Client;
-  /** The version to edit. Changes of this property after the editor has opened are ignored. */
+  /** The current version. The editor edits the one with which it has opened. */
   readonly seen: Seen;
-  readonly onDone: () => void;
+  /** The editor stays busy until this resolves. */
+  readonly onSaved: () => Promise<void>;
+  readonly onClose: () => void;
 }
 
-export function Editor({ client, seen, onDone }: EditorProps) {
+export function Editor({ client, seen, onSaved, onClose }: EditorProps) {
   const [initial] = useState(unsavedEdit.peek()?.initial ?? seen);
   const before = initial.pair?.value ?? emptyBytes;
-  const original = useMemo(() => createDraft(before), []);
-  const [draft, setDraft] = useState(unsavedEdit.peek()?.draft ?? original);
+  const [draft, setDraft] = useState(() => unsavedEdit.peek()?.draft ?? createDraft(before));
+  const [isTextRefused, setTextRefused] = useState(false);
   const value = useMemo(() => encodeDraft(draft), [draft]);
-  const wasJson = useMemo(() => isJson(original.text), []);
+  const wasJson = useMemo(() => isJson(utf8Text(before)), []);
   const [conflict, setConflict] = useState<Seen>();
   const [formerLease, setFormerLease] = useState(initial.pair?.lease ?? 0n);
-  const action = useAction();
+  /** The version that a failed Save or Overwrite has replaced after all. */
+  const ownBase = [initial, conflict].find((base) => base && isOwnChange(base, seen));
+  const hasTakenEffect = ownBase !== undefined;
+  const action = useAction(hasTakenEffect && seen);
 
   const area = useRef<HTMLTextAreaElement>(null);
   useLayoutEffect(() => {
@@ -42,7 +54,18 @@ export function Editor({ client, seen, onDone }: EditorProps) {
   function edit(change: Partial<Draft>): void {
     const edited = { ...draft, ...change };
     setDraft(edited);
-    unsavedEdit.value = edited.text === original.text ? undefined : { initial, draft: edited };
+    setTextRefused(false);
+    const isChanged = !equalBytes(encodeDraft(edited), before);
+    unsavedEdit.value = isChanged ? { initial, draft: edited } : undefined;
+  }
+
+  /** The text changes, so that the value does not. */
+  function switchFormat(isEscaped: boolean): void {
+    if (isEscaped === draft.isEscaped) return;
+
+    const converted = isEscaped ? createEscapedDraft(value) : createDraft(value);
+    if (converted.isEscaped === isEscaped) edit(converted);
+    else setTextRefused(true);
   }
 
   async function saveOver(replaced: Seen): Promise<void> {
@@ -56,21 +79,22 @@ export function Editor({ client, seen, onDone }: EditorProps) {
 
     // During a slow write, the user may have started to edit another key.
     if (unsavedEdit.peek()?.initial === initial) unsavedEdit.value = undefined;
-    onDone();
+    await onSaved();
+    onClose();
   }
 
   function cancel(): void {
-    if (discardEdit()) onDone();
+    if (discardEdit()) onClose();
   }
 
   return (
-    <Form class="stack" onSubmit={() => action.run(() => saveOver(initial))}>
+    <Form class="stack" onSubmit={() => action.run(() => saveOver(ownBase ?? initial))}>
       <Choice
         label="Input format"
         value={draft.isEscaped}
         options={[false, true]}
         textOf={(isEscaped) => (isEscaped ? "Bytes" : "Text")}
-        onInput={(isEscaped) => edit({ isEscaped })}
+        onInput={switchFormat}
       />
       <textarea
         ref={area}
@@ -86,10 +110,17 @@ export function Editor({ client, seen, onDone }: EditorProps) {
         <code>\xNN</code> is {draft.isEscaped ? "one byte" : "four characters"}. The value has{" "}
         {counted(value.length, "byte")}.
       </p>
-      {wasJson && !isJson(draft.text) && (
+      {isTextRefused && (
+        <p class="note">
+          This value can be edited only as bytes: it has a carriage return, another control
+          character or invalid UTF-8.
+        </p>
+      )}
+      {wasJson && !isJson(utf8Text(value)) && (
         <p class="note">The previous value was JSON, but the new value is not valid JSON.</p>
       )}
-      {conflict && (
+      {hasTakenEffect && <p class="note">Your earlier Save has taken effect.</p>}
+      {conflict && !hasTakenEffect && (
         <>
           <Problem
             text={`Not saved: another client ${conflict.pair ? "changed" : "deleted"} the key while you were editing.`}
@@ -107,7 +138,7 @@ export function Editor({ client, seen, onDone }: EditorProps) {
           Save
         </Button>
         <Button onPress={cancel}>Cancel</Button>
-        {conflict && (
+        {conflict && !hasTakenEffect && (
           <Button
             class="danger"
             isDisabled={action.isBusy}

@@ -38,7 +38,9 @@ export function Revisions(props: RevisionsProps) {
   const kept = useRef(value);
   kept.current = value ?? kept.current;
   const { items = [], next } = kept.current ?? {};
-  const chosen = items.find(({ revision }) => revision === picked) ?? items[0];
+  // The last revision of a page is only compared with. It is listed first on the next page.
+  const listed = next === undefined || items.length === 1 ? items : items.slice(0, -1);
+  const chosen = listed.find(({ revision }) => revision === picked) ?? listed[0];
   if (chosen === undefined && from === 0) return <Problem text={problem} />;
 
   const paging = (
@@ -63,7 +65,7 @@ export function Revisions(props: RevisionsProps) {
       <Problem text={problem} />
       <div class="revisions">
         <Scroller label="List of revisions">
-          {items.map((item) => (
+          {listed.map((item) => (
             <button
               key={item.revision}
               type="button"
@@ -95,6 +97,11 @@ interface ComparisonProps extends RevisionsProps {
   readonly items: readonly KeyRevision[];
 }
 
+interface Sides {
+  readonly before: KeyValue | undefined;
+  readonly after: KeyValue | undefined;
+}
+
 function Comparison({ session, name, current, onRestore, chosen, items }: ComparisonProps) {
   const others = items.filter((item) => item !== chosen).map(({ revision }) => revision);
   const options = [...others, noRevision];
@@ -106,11 +113,13 @@ function Comparison({ session, name, current, onRestore, chosen, items }: Compar
   const baseItem = items.find(({ revision }) => revision === base);
 
   const { value: sides, problem } = useLoaded(
-    async () => ({
-      before: await readRevision(session, name, baseItem),
-      after: await readRevision(session, name, chosen),
-    }),
+    async (_signal, known: Sides | undefined) =>
+      known ?? {
+        before: await readRevision(session, name, baseItem),
+        after: await readRevision(session, name, chosen),
+      },
     [baseItem?.readAt, chosen.readAt],
+    refreshMs,
   );
   const restorable = chosen.revision === current ? undefined : sides?.after;
 

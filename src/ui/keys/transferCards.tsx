@@ -2,14 +2,17 @@
 
 import { useState } from "preact/hooks";
 
-import { fromLatin1 } from "../../base/bytes.ts";
+import { bytesAsText } from "../../admin/import/textFile.ts";
 import {
-  exportLines,
-  importPairs,
-  leasedWarning,
-  withoutLeased,
-} from "../../client/kv/transfer.ts";
-import { Button, Check, Field, Form } from "../kit/inputs.tsx";
+  type CountedKeyFile,
+  checkAccepted,
+  parseKeyFile,
+  type ReadOptions,
+} from "../../admin/import/validation.ts";
+import { errorMessage } from "../../base/builtins.ts";
+import { fromLatin1 } from "../../base/bytes.ts";
+import { exportLines, importPairs, leasedWarning } from "../../client/kv/transfer.ts";
+import { Button, Check, Field, FileButton, Form } from "../kit/inputs.tsx";
 import { Card, Problem } from "../kit/parts.tsx";
 import { ask } from "../kit/question.tsx";
 import { useUnloadWarning } from "../kit/route.ts";
@@ -17,7 +20,6 @@ import { useAction, useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
 import { unescapeBytes } from "../text/byteText.ts";
 import { counted, numberText } from "../text/numbers.ts";
-import { type ParsedLines, parseLines } from "./transfer.ts";
 
 /** A file is held in the browser's memory. */
 const fileMiBMax = 500;
@@ -28,7 +30,7 @@ const downloadMsMax = 60_000;
 export function ExportCard({ session }: { readonly session: Session }) {
   const [prefix, setPrefix] = useState("");
   const [notice, setNotice] = useState("");
-  const action = useAction();
+  const action = useAction(prefix);
 
   async function run(): Promise<void> {
     setNotice("");
@@ -56,24 +58,36 @@ export function ExportCard({ session }: { readonly session: Session }) {
   );
 }
 
-export function ImportCard({ session }: { readonly session: Session }) {
+export function ImportCard({ session: { client } }: { readonly session: Session }) {
   const [file, setFile] = useState<File>();
   const [overwrites, setOverwrites] = useState(false);
-  const [skipsLeased, setSkipsLeased] = useState(true);
+  const [skipLeased, setSkipLeased] = useState(true);
   const [notice, setNotice] = useState("");
-  const action = useAction();
+  const action = useAction(file);
   useUnloadWarning(() => action.isBusy);
 
-  const { value: parsed, problem } = useLoaded(async () => file && pairsIn(file), [file]);
-  const { pairs: all = [], count: total = 0, leased = 0 } = parsed ?? {};
-  const count = skipsLeased ? total - leased : total;
+  const { value: summary, problem } = useLoaded(async () => file && summarize(file), [file]);
+  const { leased = 0, warnings = [] } = summary ?? {};
+  const countImported = ({ count, leased }: Summary): number =>
+    skipLeased ? count - leased : count;
+  const count = summary ? countImported(summary) : 0;
+
+  function choose(chosen: File): void {
+    setFile(chosen);
+    setNotice("");
+  }
 
   async function run(): Promise<void> {
-    const text = `Import ${counted(count, "key")}? Existing keys with the same names lose their values and their leases.`;
+    if (file === undefined) return;
+    setNotice("");
+
+    // The file is read again, since it may have changed, and since the options affect the checks.
+    const parsed = await readKeys(file, { overwrites, skipLeased, keepLeased: !skipLeased });
+    const text = `Import ${counted(countImported(parsed), "key")}? Existing keys with the same names lose their values and their leases.`;
     if (overwrites && !(await ask({ text, verb: "overwrite" }))) return;
 
-    const pairs = skipsLeased ? withoutLeased(all) : all;
-    for await (const { written, kept } of importPairs(session.client, pairs, { overwrites })) {
+    if (parsed.largest !== undefined) await checkAccepted(client, parsed.largest);
+    for await (const { written, kept } of importPairs(client, parsed.pairs, { overwrites })) {
       setNotice(`${numberText(written)} written, ${numberText(kept)} skipped.`);
     }
   }
@@ -81,28 +95,47 @@ export function ImportCard({ session }: { readonly session: Session }) {
   return (
     <Card title="Import" aside={<span role="status">{notice}</span>}>
       <Form class="row" onSubmit={() => action.run(run)}>
-        <input
-          type="file"
-          aria-label="File to import"
-          onChange={(event) => setFile(event.currentTarget.files?.[0])}
-        />
+        <FileButton label="File to import" value={file} onInput={choose} />
         <Check label="Overwrite existing keys" value={overwrites} onInput={setOverwrites} />
         {leased > 0 && (
-          <Check label="Skip keys with a lease" value={skipsLeased} onInput={setSkipsLeased} />
+          <Check label="Skip keys with a lease" value={skipLeased} onInput={setSkipLeased} />
         )}
         <Button class="apart" isDisabled={action.isBusy || count === 0}>
           Import {count > 0 && counted(count, "key")}
         </Button>
       </Form>
-      <Problem text={leased > 0 && !skipsLeased ? leasedWarning(leased) : undefined} />
+      {warnings.map((warning) => (
+        <p key={warning} class="note">
+          Warning: {warning}
+        </p>
+      ))}
+      <Problem text={leased > 0 && !skipLeased ? leasedWarning(leased) : undefined} />
       <Problem text={problem ?? action.problem} />
     </Card>
   );
 }
 
-async function pairsIn(file: File): Promise<ParsedLines> {
+type Summary = Pick<CountedKeyFile, "count" | "leased" | "warnings">;
+
+/** The summary keeps no contents of the file in memory. */
+async function summarize(file: File): Promise<Summary> {
+  const { count, leased, warnings } = await readKeys(file, { keepLeased: true });
+  return { count, leased, warnings };
+}
+
+async function readKeys(file: File, options: ReadOptions): Promise<CountedKeyFile> {
   if (file.size > fileMiBMax << 20) throw new RangeError(tooLarge);
-  return parseLines(new Uint8Array(await file.arrayBuffer()));
+  const buffer = await file.arrayBuffer().catch((cause: unknown) => {
+    throw new Error(`Cannot read ${file.name}. If it has changed, choose it again.`, { cause });
+  });
+
+  try {
+    return parseKeyFile(bytesAsText(new Uint8Array(buffer)), file.name, options);
+  } catch (cause) {
+    const reason = errorMessage(cause);
+    const hint = reason.includes("--format") ? ". Only quorlet import has this flag." : "";
+    throw new Error(`Cannot import ${file.name}: ${reason}${hint}`, { cause });
+  }
 }
 
 function download(file: File): void {

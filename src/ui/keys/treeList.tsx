@@ -7,6 +7,7 @@ import { refreshMs, useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
 import { shownKey } from "../text/byteText.ts";
 import { numberText } from "../text/numbers.ts";
+import { useAddressedFolders } from "./addressedFolders.ts";
 import { createKeySource, type KeySource, type Query } from "./keySource.ts";
 import type { Extent, Row } from "./keyTree.ts";
 
@@ -65,25 +66,35 @@ export function TreeList({ session, query, chosenKey, emptyText }: TreeProps) {
   // The user may have scrolled away from the key of the bookmark, or closed its folder.
   const hasChosenAnew = useRef(false);
   hasChosenAnew.current ||= chosenKey !== bookmark?.chosenKey;
-  const revealedKey = isRestored && hasChosenAnew.current ? chosenKey : "";
+  const addressed = useAddressedFolders(source);
+  // A copied address leads to the folder that was opened last, until the user chooses a key.
+  const lastFolder = useRef(bookmark ? "" : (addressed.folders.at(-1) ?? ""));
+  if (chosenKey !== "") lastFolder.current = "";
+  const revealedKey = isRestored && hasChosenAnew.current ? chosenKey || lastFolder.current : "";
   useLoaded(async (signal) => revealedKey && source.reveal(revealedKey, signal), [revealedKey]);
 
   // A key that has the name of a folder follows it, and takes precedence.
-  const chosenRow = rows.findLastIndex(({ entry }) => entry?.key === chosenKey);
+  const findRow = (key: string): number => rows.findLastIndex(({ entry }) => entry?.key === key);
+  const chosenRow = findRow(chosenKey);
+  const revealedRow = findRow(revealedKey);
   const isFolderLoaded =
-    rows[chosenRow]?.isOpen === true && rows[chosenRow + 1]?.entry !== undefined;
+    rows[revealedRow]?.isOpen === true && rows[revealedRow + 1]?.entry !== undefined;
   useLayoutEffect(() => {
-    if (revealedKey === "" || chosenRow < 0) return;
+    if (revealedRow < 0) return;
 
-    moveTo(chosenRow);
+    moveTo(revealedRow);
     // A folder moves to the top, so that its keys are in sight.
-    if (isFolderLoaded) box.current?.scrollTo(0, chosenRow * rowPx);
-  }, [revealedKey, chosenRow >= 0, isFolderLoaded]);
+    if (isFolderLoaded) box.current?.scrollTo(0, revealedRow * rowPx);
+  }, [revealedKey, revealedRow >= 0, isFolderLoaded]);
 
-  function choose({ id, entry }: Row): void {
+  function choose({ id, entry, isOpen }: Row): void {
     setCursorId(id);
-    if (entry?.kind === "folder") tree.toggle(entry.key);
-    else if (entry !== undefined) location.hash = formatHref("keys", entry.key);
+    if (entry?.kind === "folder") {
+      tree.toggle(entry.key);
+      addressed.setOpen(entry.key, !isOpen);
+    } else if (entry !== undefined) {
+      location.hash = formatHref("keys", entry.key);
+    }
   }
 
   function moveTo(wanted: number): void {

@@ -48,6 +48,31 @@ export function Check({ label, value, onInput }: Control<boolean>) {
   );
 }
 
+interface FileButtonProps extends Omit<Control<File>, "value"> {
+  readonly value: File | undefined;
+}
+
+/** A browser reports no change if the same path is chosen again, so the input is kept empty. */
+export function FileButton({ label, value, onInput }: FileButtonProps) {
+  function onChange(input: HTMLInputElement): void {
+    const file = input.files?.[0];
+    input.value = "";
+    if (file !== undefined) onInput(file);
+  }
+
+  return (
+    <label class="file">
+      <input
+        type="file"
+        class="unseen"
+        aria-label={label}
+        onChange={(event) => onChange(event.currentTarget)}
+      />
+      <span>Choose a file</span> {value?.name}
+    </label>
+  );
+}
+
 interface ChoiceProps<Value> extends Control<Value> {
   readonly options: readonly Value[];
   readonly textOf?: (option: Value) => string;
@@ -107,7 +132,7 @@ export function Form(props: Parent & { readonly class: string; readonly onSubmit
   }
 
   return (
-    <form class={props.class} onSubmit={onSubmit} onKeyDown={ignoreHeldEnter}>
+    <form class={props.class} onSubmit={onSubmit}>
       {props.children}
     </form>
   );
@@ -122,8 +147,8 @@ interface ButtonProps extends Parent {
 }
 
 /**
- * A button that changes something. A double click or a held key presses it once, because its
- * meaning may change with the first press. It keeps the focus while it is disabled.
+ * A button that changes something. A double click presses it once, because its meaning may change
+ * with the first press. It keeps the focus while it is disabled.
  */
 export function Button({ onPress, isDisabled = false, ...attributes }: ButtonProps) {
   function onClick(event: MouseEvent): void {
@@ -137,12 +162,25 @@ export function Button({ onPress, isDisabled = false, ...attributes }: ButtonPro
       {...attributes}
       aria-disabled={isDisabled}
       onClick={onClick}
-      onKeyDown={ignoreHeldEnter}
     />
   );
 }
 
-function ignoreHeldEnter(event: KeyboardEvent): void {
-  const isTyping = event.target instanceof HTMLTextAreaElement;
-  if (event.key === "Enter" && event.repeat && !isTyping) event.preventDefault();
+/**
+ * Makes a held Enter key act once, even if it moves the focus. It repeats only in the text area in
+ * which it was pressed.
+ */
+export function ignoreHeldEnter(): void {
+  let pressedIn: EventTarget | null = null;
+
+  function onKeyDown(event: KeyboardEvent): void {
+    if (event.key !== "Enter") return;
+    if (!event.repeat) pressedIn = event.target;
+
+    const isTyping = event.target === pressedIn && pressedIn instanceof HTMLTextAreaElement;
+    if (!event.repeat || isTyping) return;
+    event.preventDefault();
+    event.stopPropagation();
+  }
+  addEventListener("keydown", onKeyDown, { capture: true });
 }

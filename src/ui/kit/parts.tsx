@@ -1,7 +1,9 @@
 // The components that all views share.
 
 import type { ComponentChildren } from "preact";
-import { shownKey } from "../text/byteText.ts";
+import { useState } from "preact/hooks";
+import { leaseIdText } from "../../base/text/leaseIdText.ts";
+import { shownKey, wholeKey } from "../text/byteText.ts";
 import { numberText } from "../text/numbers.ts";
 import { formatHref } from "./route.ts";
 
@@ -32,9 +34,30 @@ export function Empty({ children }: Parent) {
   return <p class="empty">{children}</p>;
 }
 
+/** Each press of `ShowMore` doubles a list, but adds at least this many items. */
+const addedItemsMin = 100;
+
+interface ShowMoreProps {
+  readonly shown: number;
+  readonly total: number;
+  /** Receives the new limit on the number of items. */
+  readonly onShow: (limit: number) => void;
+}
+
 /** The last item of a list that does not show all of its items. */
-export function Omitted({ count }: { readonly count: number }) {
-  return count > 0 ? <li class="muted">and {numberText(count)} more</li> : null;
+export function ShowMore({ shown, total, onShow }: ShowMoreProps) {
+  const omitted = total - shown;
+  if (omitted <= 0) return null;
+
+  const added = Math.max(shown, addedItemsMin);
+  const share = added < omitted ? `${numberText(added)} of ` : "";
+  return (
+    <li>
+      <button type="button" class="link" onClick={() => onShow(shown + added)}>
+        {`Show ${share}${numberText(omitted)} more`}
+      </button>
+    </li>
+  );
 }
 
 export function Problem({ text }: { readonly text: string | undefined }) {
@@ -43,6 +66,33 @@ export function Problem({ text }: { readonly text: string | undefined }) {
       {text}
     </p>
   ) : null;
+}
+
+interface LiveListProps<Items> {
+  readonly label: string;
+  readonly items: Items;
+  readonly children: (items: Items) => ComponentChildren;
+}
+
+/** A list that new items would move. It stands still while one of its items has the focus. */
+export function LiveList<Items>({ label, items, children }: LiveListProps<Items>) {
+  const [held, setHeld] = useState<Items>();
+
+  function onFocusIn({ target }: FocusEvent): void {
+    const isOnItem = target instanceof Element && !target.matches(".scroller");
+    setHeld(isOnItem ? (held ?? items) : undefined);
+  }
+
+  function onFocusOut({ currentTarget, relatedTarget }: FocusEvent): void {
+    if (!(currentTarget as Node).contains(relatedTarget as Node | null)) setHeld(undefined);
+  }
+
+  return (
+    <div class="live-list" onFocusIn={onFocusIn} onFocusOut={onFocusOut}>
+      <Scroller label={label}>{children(held ?? items)}</Scroller>
+      {held !== undefined && <small class="muted">Paused until the focus leaves the list.</small>}
+    </div>
+  );
 }
 
 /** A box that scrolls, by keyboard too. */
@@ -77,6 +127,19 @@ export function KeyLink({ name }: { readonly name: string }) {
   return (
     <a class="code" href={formatHref("keys", name)}>
       {shownKey(name)}
+    </a>
+  );
+}
+
+/** A key or a prefix in a question, where nothing of it may be lost. */
+export function ExactKey({ name }: { readonly name: string }) {
+  return <code class="exact">{wholeKey(name)}</code>;
+}
+
+export function LeaseLink({ id }: { readonly id: bigint }) {
+  return (
+    <a href={formatHref("leases", leaseIdText(id))}>
+      <code>{leaseIdText(id)}</code>
     </a>
   );
 }

@@ -1,11 +1,12 @@
 // The question that precedes every destructive action. Repeating the input that opened it cannot
 // confirm it: the focus is on Cancel, and the dialog opens away from the pointer.
 import { signal } from "@preact/signals";
+import type { ComponentChild } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { Button } from "./inputs.tsx";
 
 interface Question {
-  readonly text: string;
+  readonly text: ComponentChild;
   /** The verb on the button that confirms. */
   readonly verb: string;
 }

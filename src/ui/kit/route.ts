@@ -35,7 +35,7 @@ export function formatHref(view: string, subject: string, options?: Options): st
   const percent = (char: string): string => `%${char.charCodeAt(0).toString(16).padStart(2, "0")}`;
   const path = `#/${view}/${subject.replace(/[^\w./:-]/g, percent)}`;
   const current = view === route.value.view ? route.value.options : {};
-  const query = new URLSearchParams(options ?? current).toString();
+  const query = new URLSearchParams(options ?? current).toString().replaceAll("%2F", "/");
   return query === "" ? path : `${path}?${query}`;
 }
 
@@ -82,16 +82,20 @@ export function useOption(name: string, fallback: string): [string, (value: stri
   return [route.value.options[name] ?? fallback, set];
 }
 
-/** Returns what `useDetail` has kept for the current history entry. */
+/** Returns what `keepDetail` has kept for the current history entry. */
 export const recallDetail = <T>(name: string): T | undefined =>
   shown.details[name] as T | undefined;
 
-/** Keeps a JSON value for the current history entry. Undefined leaves the kept value unchanged. */
+/** Keeps a JSON value for the current history entry. */
+export function keepDetail(name: string, value: unknown): void {
+  shown.details[name] = value;
+  storeEntry();
+}
+
+/** Calls `keepDetail` for each new value and entry. Undefined leaves the kept value unchanged. */
 export function useDetail(name: string, value: unknown): void {
   useLayoutEffect(() => {
-    if (value === undefined) return;
-    shown.details[name] = value;
-    storeEntry();
+    if (value !== undefined) keepDetail(name, value);
   }, [name, JSON.stringify(value), route.value]);
 }
 

@@ -65,7 +65,7 @@ async function openWatch(
 ): Promise<{ readonly watch: Watch; readonly feed: Feed }> {
   const { prefix, start, signal } = request;
   const { revision: from = 0, count = 0 } = start ?? {};
-  const watch = client.watch({ prefix: fromLatin1(prefix) }, { from, signal });
+  const watch = client.watch({ prefix: fromLatin1(prefix) }, { from, signal, previous: true });
 
   try {
     const revision = await watch.ready();

@@ -1,33 +1,72 @@
 // Leases with their keys and the time that the leader still gives them.
 
+import { errorMessage } from "../../base/builtins.ts";
+import { toLatin1 } from "../../base/bytes.ts";
+import { errLeaseNotFound } from "../../base/errors.ts";
+import { leaseIdText } from "../../base/text/leaseIdText.ts";
 import { durationText } from "../../base/time/duration.ts";
 import type { LeaseEntry } from "../../server/inspect/protocol.ts";
 import { Button } from "../kit/inputs.tsx";
-import { Card, Empty, KeyLink, Omitted, Problem, Table } from "../kit/parts.tsx";
+import { Card, Empty, KeyLink, Problem, ShowMore, Table } from "../kit/parts.tsx";
 import { ask } from "../kit/question.tsx";
-import { useKeptState } from "../kit/route.ts";
+import { formatHref, useKeptState } from "../kit/route.ts";
 import { refreshMs, useAction, useLoaded } from "../kit/tasks.ts";
 import { gather } from "../live/inspect.ts";
 import type { Session, ViewProps } from "../live/session.ts";
+import { counted } from "../text/numbers.ts";
 
 const listedAtOnce = 100;
+const keysAtFirst = 20;
+/** All keys of a lease are read to show more of them. The member rests for each of them. */
+const restMsPerKey = 0.1;
 
-export function LeasesView({ session }: ViewProps) {
+interface TimedLease extends LeaseEntry {
+  readonly leftSec: number;
+}
+
+interface LeaseList {
+  readonly leases: readonly TimedLease[];
+  readonly next: number | undefined;
+  readonly pauseMs: number;
+}
+
+interface LeaseQuery {
+  /** The ID of the only lease to list, in hexadecimal, or else "". */
+  readonly subject: string;
+  readonly from: number;
+  /** How many keys are shown of each lease that the user has extended, by its ID. */
+  readonly keyLimits: Readonly<Record<string, number>>;
+}
+
+export function LeasesView({ session, subject }: ViewProps) {
   const [from, setFrom] = useKeptState("from", 0);
+  const [keyLimits, setKeyLimits] = useKeptState<LeaseQuery["keyLimits"]>("keys", {});
   const { value, problem, reload } = useLoaded(
-    (signal) => readLeases(session, from, signal),
-    [session, from],
-    refreshMs,
+    (signal) => readLeases(session, { subject, from, keyLimits }, signal),
+    [session, subject, from],
+    (list) => refreshMs + (list?.pauseMs ?? 0),
   );
-  const action = useAction();
+  const action = useAction(subject || from);
   const { writable } = session;
 
-  async function revoke(id: bigint): Promise<void> {
-    const text = `Revoke the lease ${id.toString(16)}, and delete all of its keys?`;
+  function showKeys({ id }: LeaseEntry, limit: number): void {
+    setKeyLimits({ ...keyLimits, [id]: limit });
+    void reload();
+  }
+
+  async function revoke({ id, keyCount }: LeaseEntry): Promise<void> {
+    const effect =
+      keyCount === 0 ? "which has no keys" : `and delete its ${counted(keyCount, "key")}`;
+    const text = `Revoke the lease ${leaseIdText(BigInt(id))}, ${effect}?`;
     if (!(await ask({ text, verb: "revoke" }))) return;
 
-    await session.client.revokeLease(id);
-    reload();
+    try {
+      await session.client.revokeLease(BigInt(id));
+    } catch (error) {
+      // An earlier attempt may have taken effect.
+      if (errorMessage(error) !== errLeaseNotFound.message) throw error;
+    }
+    void reload();
   }
 
   const columns = ["Lease", "Time left", "Keys"];
@@ -36,7 +75,8 @@ export function LeasesView({ session }: ViewProps) {
   const next = value?.next;
   const paging = (
     <>
-      {from > 0 && (
+      {subject !== "" && <a href={formatHref("leases", "")}>All leases</a>}
+      {subject === "" && from > 0 && (
         <button type="button" onClick={() => setFrom(0)}>
           First
         </button>
@@ -51,29 +91,29 @@ export function LeasesView({ session }: ViewProps) {
 
   return (
     <Card title="Leases" class="leases" aside={paging}>
-      <Problem text={problem ?? action.problem} />
+      <Problem text={problem} />
+      <Problem text={action.problem} />
       {value?.leases.length === 0 ? (
-        <Empty>No leases to show.</Empty>
+        <Empty>
+          {subject === "" ? "No leases to show." : `The lease ${subject} does not exist.`}
+        </Empty>
       ) : (
         <Table columns={columns}>
           {value?.leases.map((lease) => (
             <tr key={lease.id}>
               <td>
-                <code>{BigInt(lease.id).toString(16)}</code>
+                <code>{leaseIdText(BigInt(lease.id))}</code>
               </td>
               <td>
                 <Countdown lease={lease} />
               </td>
               <td>
-                <Keys lease={lease} />
+                <Keys lease={lease} onShow={(limit) => showKeys(lease, limit)} />
               </td>
               {!writable.isEmpty && (
                 <td>
                   {lease.keys.every((key) => writable.has(key)) && (
-                    <Button
-                      class="danger"
-                      onPress={() => action.run(() => revoke(BigInt(lease.id)))}
-                    >
+                    <Button class="danger" onPress={() => action.run(() => revoke(lease))}>
                       Revoke
                     </Button>
                   )}
@@ -88,7 +128,7 @@ export function LeasesView({ session }: ViewProps) {
 }
 
 interface LeaseProps {
-  readonly lease: LeaseEntry & { readonly leftSec: number };
+  readonly lease: TimedLease;
 }
 
 function Countdown({ lease: { leftSec, ttlSec } }: LeaseProps) {
@@ -103,7 +143,10 @@ function Countdown({ lease: { leftSec, ttlSec } }: LeaseProps) {
   );
 }
 
-function Keys({ lease: { keys, keyCount } }: LeaseProps) {
+function Keys({
+  lease: { keys, keyCount },
+  onShow,
+}: LeaseProps & { readonly onShow: (limit: number) => void }) {
   return (
     <ul>
       {keys.map((key) => (
@@ -111,19 +154,48 @@ function Keys({ lease: { keys, keyCount } }: LeaseProps) {
           <KeyLink name={key} />
         </li>
       ))}
-      <Omitted count={keyCount - keys.length} />
+      <ShowMore shown={keys.length} total={keyCount} onShow={onShow} />
       {keyCount === 0 && <li class="muted">none</li>}
     </ul>
   );
 }
 
-async function readLeases(session: Session, from: number, signal: AbortSignal) {
-  const list = (from: number) => session.request("Leases", { from });
-  const { items, next } = await gather(list, { from, signal, count: listedAtOnce });
+async function readLeases(
+  session: Session,
+  { subject, from, keyLimits }: LeaseQuery,
+  signal: AbortSignal,
+): Promise<LeaseList> {
+  let pauseMs = 0;
 
-  const timed = items.map(async (lease) => {
+  async function readWithKeys(id: string): Promise<TimedLease> {
+    const lease = await session.client.timeToLive(BigInt(id), { keys: true, signal });
+    const keyCount = lease.keys.length;
+    pauseMs += keyCount * restMsPerKey;
+
+    const keys = lease.keys.map((key) => toLatin1(key)).sort();
+    const shown = keys.slice(0, keyLimits[id] ?? keysAtFirst);
+    return { id, ttlSec: lease.grantedTtl, leftSec: lease.ttl, keyCount, keys: shown };
+  }
+
+  async function complete(lease: LeaseEntry): Promise<TimedLease> {
+    if (lease.id in keyLimits) return await readWithKeys(lease.id);
     const { ttl } = await session.client.timeToLive(BigInt(lease.id), { signal });
     return { ...lease, leftSec: ttl };
-  });
-  return { leases: (await Promise.all(timed)).filter(({ leftSec }) => leftSec >= 0), next };
+  }
+
+  const exists = ({ leftSec }: TimedLease): boolean => leftSec >= 0;
+  if (subject !== "") {
+    const lease = await readWithKeys(`${parseLeaseId(subject)}`);
+    return { leases: [lease].filter(exists), next: undefined, pauseMs };
+  }
+
+  const list = (from: number) => session.request("Leases", { from });
+  const { items, next } = await gather(list, { from, signal, count: listedAtOnce });
+  const leases = await Promise.all(items.map(complete));
+  return { leases: leases.filter(exists), next, pauseMs };
+}
+
+function parseLeaseId(text: string): bigint {
+  if (/^[\da-f]{1,16}$/i.test(text)) return BigInt.asIntN(64, BigInt(`0x${text}`));
+  throw new SyntaxError(`A lease ID must have up to 16 hexadecimal digits; received ${text}.`);
 }

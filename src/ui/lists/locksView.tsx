@@ -1,9 +1,9 @@
 // Locks and elections, with their holders and waiters. Both are queues of keys, the oldest first.
 
 import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
-import { pause } from "../../client/connection/retry.ts";
+import { leaseIdText } from "../../base/text/leaseIdText.ts";
 import type { RangeResult } from "../../client/kv/results.ts";
-import { Card, Empty, Omitted, Problem } from "../kit/parts.tsx";
+import { Card, Empty, Problem, ShowMore } from "../kit/parts.tsx";
 import { formatHref, useKeptState } from "../kit/route.ts";
 import { refreshMs, useLoaded } from "../kit/tasks.ts";
 import { gather } from "../live/inspect.ts";
@@ -13,7 +13,13 @@ import { numberText } from "../text/numbers.ts";
 
 const listedAtOnce = 50;
 const restMsPerCall = 150;
-const placesShownMax = 20;
+const placesAtFirst = 20;
+
+/** How many queues are listed, and how many places of each queue that the user has extended. */
+interface Limits {
+  readonly queues: number;
+  readonly places: readonly (readonly [name: string, limit: number])[];
+}
 
 interface Queue extends RangeResult {
   readonly name: string;
@@ -27,15 +33,17 @@ interface Queues {
 }
 
 export function LocksView({ session }: ViewProps) {
-  const [count, setCount] = useKeptState("count", listedAtOnce);
-  const { value, problem } = useLoaded(
-    async (signal, known: Queues | undefined) => {
-      await pause(known?.pauseMs ?? 0, signal);
-      return readQueues(session, count, signal);
-    },
-    [session, count],
-    refreshMs,
+  const [limits, setLimits] = useKeptState<Limits>("limits", { queues: listedAtOnce, places: [] });
+  const { value, problem, reload } = useLoaded(
+    (signal) => readQueues(session, limits, signal),
+    [session],
+    (queues) => refreshMs + (queues?.pauseMs ?? 0),
   );
+
+  function extend(change: Partial<Limits>): void {
+    setLimits({ ...limits, ...change });
+    void reload();
+  }
 
   return (
     <>
@@ -47,11 +55,15 @@ export function LocksView({ session }: ViewProps) {
       )}
       <div class="tiles">
         {value?.queues.map((queue) => (
-          <QueueCard key={queue.name} queue={queue} />
+          <QueueCard
+            key={queue.name}
+            queue={queue}
+            onShow={(limit) => extend({ places: [...limits.places, [queue.name, limit]] })}
+          />
         ))}
       </div>
       {value?.hasMore && (
-        <button type="button" onClick={() => setCount(2 * count)}>
+        <button type="button" onClick={() => extend({ queues: 2 * limits.queues })}>
           Show more
         </button>
       )}
@@ -59,7 +71,12 @@ export function LocksView({ session }: ViewProps) {
   );
 }
 
-function QueueCard({ queue: { name, pairs, count } }: { readonly queue: Queue }) {
+interface QueueProps {
+  readonly queue: Queue;
+  readonly onShow: (limit: number) => void;
+}
+
+function QueueCard({ queue: { name, pairs, count }, onShow }: QueueProps) {
   // Service registrations can have the same keys and values as candidates, so the user decides.
   const isLock = pairs.every(({ value }) => value.length === 0);
   const [isElection, setIsElection] = useKeptState(`election ${name}`, false);
@@ -80,12 +97,12 @@ function QueueCard({ queue: { name, pairs, count } }: { readonly queue: Queue })
               <span class={i === 0 ? "tag good" : "tag"}>{i === 0 ? first : "waiting"}</span>
             )}
             <a class="code" href={formatHref("keys", toLatin1(key))}>
-              {shownValue(value) || lease.toString(16)}
+              {shownValue(value) || leaseIdText(lease)}
             </a>
             <small class="muted apart">revision {numberText(createRevision)}</small>
           </li>
         ))}
-        <Omitted count={count - pairs.length} />
+        <ShowMore shown={pairs.length} total={count} onShow={onShow} />
       </ol>
       {!isLock && (
         <button type="button" onClick={() => setIsElection(!isElection)}>
@@ -96,7 +113,9 @@ function QueueCard({ queue: { name, pairs, count } }: { readonly queue: Queue })
   );
 }
 
-async function readQueues(session: Session, count: number, signal: AbortSignal): Promise<Queues> {
+async function readQueues(session: Session, limits: Limits, signal: AbortSignal): Promise<Queues> {
+  const count = limits.queues;
+  const places = new Map(limits.places);
   let pauseMs = 0;
   function list(from: number) {
     pauseMs += restMsPerCall;
@@ -108,16 +127,13 @@ async function readQueues(session: Session, count: number, signal: AbortSignal):
   const oldestFirst = {
     sortBy: "create",
     order: "ascend",
-    limit: placesShownMax,
     serializable: true,
     signal,
   } as const;
-  const read = names.slice(0, count).map(
-    async (name): Promise<Queue> => ({
-      name,
-      ...(await session.client.getAll({ prefix: fromLatin1(`${name}/`) }, oldestFirst)),
-    }),
-  );
+  const read = names.slice(0, count).map(async (name): Promise<Queue> => {
+    const options = { ...oldestFirst, limit: places.get(name) ?? placesAtFirst };
+    return { name, ...(await session.client.getAll({ prefix: fromLatin1(`${name}/`) }, options)) };
+  });
 
   const queues = (await Promise.all(read)).filter(({ pairs }) => pairs.length > 0);
   return { queues, pauseMs, hasMore: next !== undefined || names.length > count };

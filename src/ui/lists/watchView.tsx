@@ -2,15 +2,15 @@
 
 import { signal } from "@preact/signals";
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
-import { toLatin1 } from "../../base/bytes.ts";
 import { Button, Field, Form } from "../kit/inputs.tsx";
-import { Card, Empty, KeyLink, Problem, Scroller, Table } from "../kit/parts.tsx";
+import { Card, Empty, Problem } from "../kit/parts.tsx";
 import { formatHref, recallDetail, useDetail, useOption } from "../kit/route.ts";
 import { useLoaded } from "../kit/tasks.ts";
 import type { Session, ViewProps } from "../live/session.ts";
-import { escapeBytes, shownValue, unescapeBytes } from "../text/byteText.ts";
+import { escapeBytes, unescapeBytes } from "../text/byteText.ts";
 import { counted, numberText } from "../text/numbers.ts";
 import { type Feed, type FeedPosition, followChanges, shownMax } from "./changeFeed.ts";
+import { ChangeTable } from "./changeTable.tsx";
 import { Watchers } from "./watchers.tsx";
 
 /** The events that a history entry has shown. Revisions mean nothing in another history. */
@@ -56,7 +56,7 @@ export function WatchView({ session, subject }: ViewProps) {
           </p>
         )}
         {isRunning && feed?.events.length === 0 && <Empty>Waiting for a change…</Empty>}
-        {feed !== undefined && feed.events.length > 0 && <EventTable events={feed.events} />}
+        {feed !== undefined && feed.events.length > 0 && <ChangeTable events={feed.events} />}
       </Card>
       <Watchers session={session} />
     </>
@@ -91,28 +91,4 @@ function useFeed(session: Session, prefix: string, isRunning: boolean) {
 function summarizeFeed({ count }: Feed): string {
   const total = counted(count, "event");
   return count > shownMax ? `${total}, the last ${shownMax} below` : total;
-}
-
-function EventTable({ events }: Pick<Feed, "events">) {
-  return (
-    <Scroller label="List of changes">
-      <Table columns={["Revision", "Key", "Value"]}>
-        {events.map(({ kind, pair }, i) => (
-          <tr key={i}>
-            <td>{numberText(pair.modRevision)}</td>
-            <td>
-              <KeyLink name={toLatin1(pair.key)} />
-            </td>
-            <td>
-              {kind === "put" ? (
-                <code>{shownValue(pair.value)}</code>
-              ) : (
-                <span class="tag bad">deleted</span>
-              )}
-            </td>
-          </tr>
-        ))}
-      </Table>
-    </Scroller>
-  );
 }

@@ -49,12 +49,11 @@ export class History {
   }
 
   /** Adds a scene with the activity sampled since the last one. */
-  add({ members, cuts }: Pick<Scene, "members" | "cuts">): void {
+  add(state: Pick<Scene, "members" | "cuts" | "alarms">): void {
     const atMs = nowMs();
     const scene: LiveScene = {
       atMs,
-      members,
-      cuts,
+      ...state,
       spanMs: atMs - this.#lastMs,
       flights: this.#samples.flatMap(({ flights }) => flights),
       works: this.#samples.map(({ work }) => work),

@@ -15,7 +15,13 @@ interface Reports {
 export function memberState(id: Id, { own, isResponsive, all }: Reports): MemberState {
   const last = { raft: own?.raft, routes: own?.routes };
   if (isResponsive) {
-    return { ...last, health: "up", storage: own?.storage, isIsolated: own?.agreement?.isIsolated };
+    return {
+      ...last,
+      health: "up",
+      storage: own?.storage,
+      lacksLeader: own?.leader === "0",
+      isIsolated: own?.agreement?.isIsolated,
+    };
   }
 
   const peers = all.filter(({ routes }) => (routes[id]?.state ?? "down") !== "down");

@@ -8,6 +8,7 @@ import {
   errPermissionDenied,
   errUserEmpty,
 } from "../../base/errors.ts";
+import { explainCallError } from "../../client/callError.ts";
 import { Client } from "../../client/client.ts";
 import type { Credentials } from "../../client/connection/channel.ts";
 import { pause } from "../../client/connection/retry.ts";
@@ -59,7 +60,8 @@ export class Session {
   readonly connectionError = signal("");
   readonly hello = signal<Hello | undefined>(undefined);
   readonly isRoot = signal(false);
-  readonly alarms = signal("");
+  readonly alarms = signal<readonly string[]>([]);
+  readonly noSpaceRaisers = signal<readonly Id[]>([]);
   /** Names the members whose data differ. */
   readonly differences = signal("");
   /** Describes the histories that accept writes, if there are several. */
@@ -86,7 +88,7 @@ export class Session {
   /** The permissions of a user other than root. */
   readonly #granted = signal(WritableKeys.none);
   #directory: readonly MemberDirectoryEntry[] = [];
-  /** The sample from which `#directory` was taken. */
+  /** The sample from which `#directory` and the alarms were taken. */
   #listing: ActivitySample | undefined;
   #activeFaults: ActiveFaults = { down: [], paused: [], cuts: [] };
 
@@ -139,7 +141,11 @@ export class Session {
   async order(order: DashboardAction): Promise<void> {
     const avoided = [...this.#activeFaults.paused];
     if ("member" in order) avoided.push(order.member);
-    this.#activeFaults = await inspect(this.links.best(avoided).channel, "Order", order);
+    try {
+      this.#activeFaults = await inspect(this.links.best(avoided).channel, "Order", order);
+    } catch (error) {
+      throw explainCallError(error, { operation: order.kind, isWrite: true });
+    }
   }
 
   get faultDescriptions(): readonly string[] {
@@ -230,9 +236,10 @@ export class Session {
     const isHomeDown = nowMs() - (home.sampleAtMs ?? 0) > homeSilenceMsMax && !home.isResponsive;
     this.runningAt.value = isHomeDown && !this.#isProxy ? responsiveUrl : undefined;
 
-    const members = this.#directory.map(({ id, name }) => ({
+    const members = this.#directory.map(({ id, name, isLearner }) => ({
       id,
-      name: name || id.slice(0, 6),
+      isLearner,
+      name: name || id,
       ...this.#deriveState(id),
     }));
     this.slowedClients.value = members.flatMap(({ id, name }) =>
@@ -250,19 +257,20 @@ export class Session {
     this.conflict.value = describeConflict(reports.flatMap(({ conflict = [] }) => conflict)) ?? "";
     this.differences.value = differenceSentences(reports).join(" ");
 
-    this.history.add({ members, cuts: this.#activeFaults.cuts });
+    this.history.add({ members, cuts: this.#activeFaults.cuts, alarms: this.alarms.value });
   }
 
   #updateFromSample(sample: ActivitySample): void {
-    const { isRoot, alarms, historyId } = sample;
+    const { isRoot, historyId } = sample;
     this.#listing = chooseListing(this.#listing, sample);
-    const directory = this.#listing.roster;
+    const { roster: directory, alarms, noSpaceRaisers = [] } = this.#listing;
 
     this.#directory = directory.toSorted(compareMembers);
     this.links.follow(directory, this.#isProxy);
     this.isRoot.value = isRoot;
     this.historyId.value = historyId;
-    this.alarms.value = alarms.join(", ");
+    this.alarms.value = alarms;
+    this.noSpaceRaisers.value = noSpaceRaisers;
 
     // Members admit only the pages of members.
     if (!this.#isProxy && !directory.some(({ id }) => id === this.links.home.id)) {

@@ -26,7 +26,7 @@ export function escapeBytes(latin1: string): string {
 
   const text = decodeStrictUtf8(fromLatin1(plain));
   if (text === undefined) return plain.replace(/[^ -~]/g, (char) => escapeAll(fromLatin1(char)));
-  return text.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (char) => escapeAll(encoder.encode(char)));
+  return text.replace(/(?! )[\p{C}\p{Z}]/gu, (char) => escapeAll(encoder.encode(char)));
 }
 
 /** Returns the bytes that a typed text stands for, as a latin1 string. */
@@ -38,9 +38,12 @@ export function unescapeBytes(text: string): string {
 
 export const isShortened = (latin1: string): boolean => latin1.length > shownCharsMax;
 
-/** Escapes a key and shortens it for a list. A space at either end is made visible. */
+/** Escapes a key. A space at either end is made visible. */
+export const wholeKey = (latin1: string): string => escapeBytes(latin1).replace(/^ | $/g, "\\x20");
+
+/** Escapes a key and shortens it for a list. */
 export function shownKey(latin1: string): string {
-  if (!isShortened(latin1)) return escapeBytes(latin1).replace(/^ | $/g, "\\x20");
+  if (!isShortened(latin1)) return wholeKey(latin1);
 
   // Do not cut within a character.
   const head = latin1.slice(0, shownCharsMax).replace(/[\xc0-\xff][\x80-\xbf]*$/, "");

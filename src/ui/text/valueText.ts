@@ -3,6 +3,7 @@
 import { attempt } from "../../base/attempt.ts";
 import { fromLatin1, toLatin1, utf8Bytes } from "../../base/bytes.ts";
 import { decodeStrictUtf8, escapeBytes, formatHexByte, unescapeBytes } from "./byteText.ts";
+import { type Excerpt, joinExcerpt, shortenExcerpt, splitAtDifference } from "./excerpt.ts";
 
 export type ValueForm = "JSON" | "Text" | "Bytes";
 
@@ -15,6 +16,9 @@ export interface Draft {
 const bytesPerLine = 16;
 /** Deeper JSON is indented no further, or its text would grow with the square of its size. */
 const indentsMax = 16;
+const changeLimits = { contextChars: 40, middleChars: 120 };
+/** A value of up to this many characters is shown whole, wherever it has changed. */
+const shortValueChars = 200;
 
 /** The forms that suit a value, the best first. */
 export function detectForms(bytes: Uint8Array): readonly ValueForm[] {
@@ -33,11 +37,36 @@ export function textIn(form: ValueForm, bytes: Uint8Array): string {
 export function createDraft(bytes: Uint8Array): Draft {
   const text = decodeStrictUtf8(bytes);
   if (text !== undefined && !/[^\P{Cc}\t\n]/u.test(text)) return { text, isEscaped: false };
+  return createEscapedDraft(bytes);
+}
+
+export function createEscapedDraft(bytes: Uint8Array): Draft {
   return { text: toLatin1(bytes).split("\n").map(escapeBytes).join("\n"), isEscaped: true };
 }
 
 export const encodeDraft = ({ text, isEscaped }: Draft): Uint8Array =>
   isEscaped ? fromLatin1(unescapeBytes(text)) : utf8Bytes(text);
+
+/** The part of a value around its change, in one line. */
+export function excerptChange(
+  before: Uint8Array,
+  after: Uint8Array,
+): { readonly excerpt: Excerpt; readonly isWhole: boolean } {
+  const text = decodeStrictUtf8(after);
+  const whole =
+    text === undefined
+      ? splitAtDifference(toLatin1(after), toLatin1(before))
+      : splitAtDifference(text, decodeStrictUtf8(before) ?? "");
+  const isWhole = joinExcerpt(whole).length <= shortValueChars;
+  const { head, middle, tail } = isWhole ? whole : shortenExcerpt(whole, changeLimits);
+
+  // Escaping a whole value would take too long for a busy watch.
+  const escapePiece = (piece: string): string =>
+    escapeBytes(text === undefined ? piece : toLatin1(utf8Bytes(piece)));
+  const escapePart = (part: string): string => part.split("…").map(escapePiece).join("…");
+  const excerpt = { head: escapePart(head), middle: escapePart(middle), tail: escapePart(tail) };
+  return { excerpt, isWhole };
+}
 
 /** Whether the text is an object or an array in JSON. */
 export function isJson(text: string): boolean {

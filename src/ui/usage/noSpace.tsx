@@ -1,4 +1,4 @@
-// During a NOSPACE alarm: what fills the store, and how to free space.
+// During a NOSPACE alarm: its effect, what fills the store, and how to free space.
 
 import { sizeText } from "../../base/text/sizeText.ts";
 import { requestUsage } from "../../client/kv/usage.ts";
@@ -8,6 +8,8 @@ import {
   type SpaceAdvice,
   spaceAdvice,
 } from "../../protocol/usage/advice.ts";
+import type { Id, SceneMember } from "../../server/inspect/scene.ts";
+import { Problem } from "../kit/parts.tsx";
 import { formatHref } from "../kit/route.ts";
 import { useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
@@ -22,6 +24,30 @@ const nextSteps: Readonly<Record<SpaceAdvice["step"], string>> = {
   delete: "Deleted keys become history, so compact afterwards.",
   unknown: "",
 };
+
+export function NoSpaceAlarm({ session }: { readonly session: Session }) {
+  const members = session.history.scenes.value.at(-1)?.members ?? [];
+  const raisers = session.noSpaceRaisers.value;
+  const lacksMemory = members.some(({ storage }) => storage?.isOutOfMemory);
+
+  const sentences = [
+    "The alarm NOSPACE is active: writes that need space are rejected, but reads and deletions work.",
+    ...raisers.map((id) => describeRaiser(id, members)),
+    lacksMemory
+      ? "The index of keys has no memory left; run quorlet doctor for the remedy."
+      : "Free space, or raise the quota: the setting storage-quota, or --quota-backend-bytes on a member with that flag.",
+  ];
+  return <Problem text={sentences.join(" ")} />;
+}
+
+/** Only the member that has raised an alarm clears it automatically. */
+function describeRaiser(id: Id, members: readonly SceneMember[]): string {
+  const { name = `Member ${id}`, health } = members.find((member) => member.id === id) ?? {};
+  if (health === "up") return `${name} raised it.`;
+
+  const state = health === "down" || health === "paused" ? health : "unreachable";
+  return `${name} raised it and is ${state}, so it lasts until that member returns or you run quorlet alarm disarm.`;
+}
 
 export function NoSpaceAdvice({ session }: { readonly session: Session }) {
   const [fullest] = (session.history.scenes.value.at(-1)?.members ?? [])
