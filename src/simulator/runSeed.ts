@@ -11,8 +11,6 @@ import { Violation } from "./checkers/violation.ts";
 import { checkVoids } from "./checkers/voids.ts";
 import { SimCluster } from "./cluster.ts";
 import type { Doubles } from "./doubles.ts";
-import { checkOperatorSequence } from "./operator/simulatedHosts.ts";
-import { checkRestores } from "./restores/restores.ts";
 import { describeConfig, drawConfig, type SeedConfig } from "./seedConfig.ts";
 import type { TraceSink } from "./trace.ts";
 
@@ -25,6 +23,8 @@ export interface SeedOptions {
   readonly traceSink?: TraceSink | undefined;
   /** A hook that runs before the cluster starts. */
   readonly onCluster?: (cluster: SimCluster) => void;
+  /** Further checks, which run last. What they throw is the seed's violation. */
+  readonly checkMore?: (cluster: SimCluster) => void;
 }
 
 /** The result has only plain values, so that it can be sent to another thread. */
@@ -70,8 +70,7 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedResult {
     const { operations, keys } = cluster.workload;
     checkRegisters(operations, keys, (op) => cluster.checkers.writes.revisionOf(op));
 
-    if (config.features.restores > 0) checkRestores(cluster.world, config.features.restores, seed);
-    checkOperatorSequence(cluster.world, seed);
+    options.checkMore?.(cluster);
   });
 
   const { operations } = cluster.workload;

@@ -4,11 +4,12 @@ import { execFileSync } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { disableFastApiCalls } from "../../src/base/fastApiCalls.ts";
-import { runSeed, type SeedResult } from "../../src/simulator/runSeed.ts";
+import type { SeedResult } from "../../src/simulator/runSeed.ts";
 import { projectRoot } from "../support/paths.ts";
 import { mutantSeedsMax } from "./mutants/search.ts";
 import { printTable } from "./mutants/table.ts";
 import { runPool } from "./pool.ts";
+import { runFullSeed } from "./runFullSeed.ts";
 import { Summary, standardSeeds } from "./summary.ts";
 
 const usage = `Usage: npm run sim -- [OPTIONS]
@@ -86,7 +87,7 @@ function parseOptions() {
 function runOne(seed: number, trace: boolean): number {
   const traceSink = trace ? (line: string) => void process.stdout.write(`${line}\n`) : undefined;
   const summary = new Summary();
-  const result = runSeed(seed, { traceSink });
+  const result = runFullSeed(seed, { traceSink });
   summary.add(result);
   if (result.violation !== undefined) report(result);
   for (const line of summary.lines()) console.log(line);
