@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventQueue } from "../../src/simulator/eventQueue.ts";
 import { Sites } from "../../src/simulator/faults/sites.ts";
-import { checkOperatorSequence } from "../../src/simulator/operator/simulatedHosts.ts";
 import { Trace } from "../../src/simulator/trace.ts";
 import { scaled } from "../support/scale.ts";
+import { checkOperatorSequence } from "./operator/simulatedHosts.ts";
 
 test("an operator's mistakes keep the rules, and the advice leads to a healthy cluster", (t) => {
   const world = { sites: new Sites(), trace: new Trace(new EventQueue(), undefined) };

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventQueue } from "../../src/simulator/eventQueue.ts";
 import { Sites } from "../../src/simulator/faults/sites.ts";
-import { checkRestores, RestoreKind } from "../../src/simulator/restores/restores.ts";
 import { Trace } from "../../src/simulator/trace.ts";
+import { checkRestores, RestoreKind } from "./restores/restores.ts";
 
 test("a sample of the simulator's restores passes, and includes isolated members", () => {
   const world = { sites: new Sites(), trace: new Trace(new EventQueue(), undefined) };

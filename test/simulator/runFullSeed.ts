@@ -1,8 +1,8 @@
 // Runs a seed together with the two simulations that the dashboard does not contain.
 import type { SimCluster } from "../../src/simulator/cluster.ts";
-import { checkOperatorSequence } from "../../src/simulator/operator/simulatedHosts.ts";
-import { checkRestores } from "../../src/simulator/restores/restores.ts";
 import { runSeed, type SeedOptions, type SeedResult } from "../../src/simulator/runSeed.ts";
+import { checkOperatorSequence } from "./operator/simulatedHosts.ts";
+import { checkRestores } from "./restores/restores.ts";
 
 export function runFullSeed(seed: number, options: SeedOptions = {}): SeedResult {
   const checkMore = ({ world }: SimCluster): void => {

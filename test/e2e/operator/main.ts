@@ -6,7 +6,7 @@ import { parseArgs } from "node:util";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { errorMessage } from "../../../src/base/builtins.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { runSequence } from "../../../src/simulator/operator/sequence.ts";
+import { runSequence } from "../../simulator/operator/sequence.ts";
 import { ProcessHosts } from "./processHosts.ts";
 
 const kinds = ["init", "flags", "init", "import", "conversion", "grown"] as const;

@@ -9,15 +9,15 @@ import { requireEtcd } from "../../../bench/harness/programs.ts";
 import { removeDir, tempDir } from "../../../bench/harness/tempDir.ts";
 import { connect } from "../../../src/client/connect.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";
+import { ownCtl } from "../../cli/testEnvironment.ts";
 import type {
   ClusterKind,
   Exit,
   Hosts,
   Observation,
   SnapshotFile,
-} from "../../../src/simulator/operator/hosts.ts";
-import { allHosts } from "../../../src/simulator/operator/operator.ts";
-import { ownCtl } from "../../cli/testEnvironment.ts";
+} from "../../simulator/operator/hosts.ts";
+import { allHosts } from "../../simulator/operator/operator.ts";
 import { serverEntry } from "../../support/paths.ts";
 import {
   initialClusterFlag,

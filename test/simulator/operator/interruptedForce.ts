@@ -1,19 +1,19 @@
 // Cuts the power while a member is forced, and checks the state with which it starts at last.
 
-import { LogIndex, type MemberId } from "../../base/brand.ts";
-import { emptyBytes } from "../../base/bytes.ts";
-import type { Prng } from "../../base/prng.ts";
-import type { Member } from "../../member/member.ts";
-import type { StoreWrites } from "../../member/membership/raiseAfterForce.ts";
-import { Configurations } from "../../raft/configurations.ts";
-import { Applier } from "../../state/apply/applier.ts";
-import { applyRemainingEntries } from "../../state/apply/remainingEntries.ts";
-import { fixedBump } from "../../state/apply/restoredState.ts";
-import type { WatchSink } from "../../state/watch/stream.ts";
-import type { MemoryEngine } from "../../storage/memory/memoryEngine.ts";
-import type { RaftLog } from "../../storage/wal/log.ts";
-import { check } from "../checkers/violation.ts";
-import { cloneEngine } from "../storage/disk.ts";
+import { LogIndex, type MemberId } from "../../../src/base/brand.ts";
+import { emptyBytes } from "../../../src/base/bytes.ts";
+import type { Prng } from "../../../src/base/prng.ts";
+import type { Member } from "../../../src/member/member.ts";
+import type { StoreWrites } from "../../../src/member/membership/raiseAfterForce.ts";
+import { Configurations } from "../../../src/raft/configurations.ts";
+import { check } from "../../../src/simulator/checkers/violation.ts";
+import { cloneEngine } from "../../../src/simulator/storage/disk.ts";
+import { Applier } from "../../../src/state/apply/applier.ts";
+import { applyRemainingEntries } from "../../../src/state/apply/remainingEntries.ts";
+import { fixedBump } from "../../../src/state/apply/restoredState.ts";
+import type { WatchSink } from "../../../src/state/watch/stream.ts";
+import type { MemoryEngine } from "../../../src/storage/memory/memoryEngine.ts";
+import type { RaftLog } from "../../../src/storage/wal/log.ts";
 
 const name = "force";
 const powerCutOneIn = 4;

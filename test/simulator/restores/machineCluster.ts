@@ -1,17 +1,17 @@
 // A cluster of machines that can be restored, with a network and a client. Each put has a new key,
 // so a member's keys in the order of their creation are its history.
 
-import { MemberId, noLease } from "../../base/brand.ts";
-import { emptyBytes, utf8Bytes, utf8Text } from "../../base/bytes.ts";
-import type { Prng } from "../../base/prng.ts";
-import type { Overrides } from "../../base/withDefaults.ts";
-import { defaultTiming } from "../../member/events.ts";
-import { type MemberSettings, memberSettings } from "../../member/settings.ts";
-import { encodePutRequest } from "../../protocol/proto/encodeRequests.ts";
-import { Writer } from "../../protocol/proto/writer.ts";
-import { CommandKind } from "../../state/apply/command.ts";
-import type { TableRow } from "../../storage/engine.ts";
-import { EventQueue } from "../eventQueue.ts";
+import { MemberId, noLease } from "../../../src/base/brand.ts";
+import { emptyBytes, utf8Bytes, utf8Text } from "../../../src/base/bytes.ts";
+import type { Prng } from "../../../src/base/prng.ts";
+import type { Overrides } from "../../../src/base/withDefaults.ts";
+import { defaultTiming } from "../../../src/member/events.ts";
+import { type MemberSettings, memberSettings } from "../../../src/member/settings.ts";
+import { encodePutRequest } from "../../../src/protocol/proto/encodeRequests.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
+import { EventQueue } from "../../../src/simulator/eventQueue.ts";
+import { CommandKind } from "../../../src/state/apply/command.ts";
+import type { TableRow } from "../../../src/storage/engine.ts";
 import { Machine } from "./machine.ts";
 
 export interface MachineClusterOptions {

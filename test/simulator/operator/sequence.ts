@@ -15,7 +15,7 @@
 //
 // A name with "Unused" is a variant in which the cluster or the restored host has no new writes.
 
-import type { Prng } from "../../base/prng.ts";
+import type { Prng } from "../../../src/base/prng.ts";
 import { followAdvice } from "./advice.ts";
 import type { Hosts } from "./hosts.ts";
 import {

@@ -1,20 +1,20 @@
 // A simulated host: the disk of one member, and the member while it runs.
 
-import type { MemberId } from "../../base/brand.ts";
-import { silentLog } from "../../base/ports.ts";
-import type { Prng } from "../../base/prng.ts";
-import { ExcludedError } from "../../member/agreement/handshakes.ts";
-import { bootMember, type LocalPorts, loadState, runForce } from "../../member/boot.ts";
-import { defaultTiming, type MemberEvent } from "../../member/events.ts";
-import type { Member } from "../../member/member.ts";
-import { NotForcedError } from "../../member/membership/forceAlone.ts";
-import type { LinkInfo, MemberInfo } from "../../member/membership/memberInfo.ts";
-import type { PeerLink } from "../../member/peer/link.ts";
-import { memberSettings } from "../../member/settings.ts";
-import { RestoreMismatchError } from "../../state/apply/restoredState.ts";
-import type { MemoryBackend } from "../../storage/memory/memoryBackend.ts";
-import type { MemoryLog } from "../../storage/wal/memoryLog.ts";
-import type { EventQueue } from "../eventQueue.ts";
+import type { MemberId } from "../../../src/base/brand.ts";
+import { silentLog } from "../../../src/base/ports.ts";
+import type { Prng } from "../../../src/base/prng.ts";
+import { ExcludedError } from "../../../src/member/agreement/handshakes.ts";
+import { bootMember, type LocalPorts, loadState, runForce } from "../../../src/member/boot.ts";
+import { defaultTiming, type MemberEvent } from "../../../src/member/events.ts";
+import type { Member } from "../../../src/member/member.ts";
+import { NotForcedError } from "../../../src/member/membership/forceAlone.ts";
+import type { LinkInfo, MemberInfo } from "../../../src/member/membership/memberInfo.ts";
+import type { PeerLink } from "../../../src/member/peer/link.ts";
+import { memberSettings } from "../../../src/member/settings.ts";
+import type { EventQueue } from "../../../src/simulator/eventQueue.ts";
+import { RestoreMismatchError } from "../../../src/state/apply/restoredState.ts";
+import type { MemoryBackend } from "../../../src/storage/memory/memoryBackend.ts";
+import type { MemoryLog } from "../../../src/storage/wal/memoryLog.ts";
 import type { Exit } from "./hosts.ts";
 import { checkForced, readSurvivor, writeUntilPowerCut } from "./interruptedForce.ts";
 

@@ -1,10 +1,10 @@
 // A model of the etcd cluster to be converted: a running majority appends each put to its logs.
 
-import { LogIndex, MemberId, noMember, Term } from "../../base/brand.ts";
-import { majorityOf } from "../../raft/quorum.ts";
-import { type Entry, EntryKind } from "../../raft/types.ts";
-import { BatchBuilder, CommandKind } from "../../state/apply/command.ts";
-import { convertedState, restoredRow } from "../../state/apply/restoredState.ts";
+import { LogIndex, MemberId, noMember, Term } from "../../../src/base/brand.ts";
+import { majorityOf } from "../../../src/raft/quorum.ts";
+import { type Entry, EntryKind } from "../../../src/raft/types.ts";
+import { BatchBuilder, CommandKind } from "../../../src/state/apply/command.ts";
+import { convertedState, restoredRow } from "../../../src/state/apply/restoredState.ts";
 import { allHosts } from "./operator.ts";
 import { fillDirectory, logStart } from "./restoredDirectory.ts";
 import type { DataDirectory } from "./simulatedHost.ts";

@@ -2,21 +2,21 @@
 // too. The member is deterministic, so an image is the list of all its inputs, and a restore
 // replays them.
 
-import type { MemberId } from "../../base/brand.ts";
-import { silentLog } from "../../base/ports.ts";
-import { Prng } from "../../base/prng.ts";
-import { bootMember } from "../../member/boot.ts";
-import type { MemberEvent } from "../../member/events.ts";
-import type { Member } from "../../member/member.ts";
-import type { MemberInfo } from "../../member/membership/memberInfo.ts";
-import type { PeerLink } from "../../member/peer/link.ts";
-import { RelayLink } from "../../member/peer/relay.ts";
-import type { MemberSettings } from "../../member/settings.ts";
-import { RestoreMismatchError } from "../../state/apply/restoredState.ts";
-import type { TableRow } from "../../storage/engine.ts";
-import { MemoryBackend } from "../../storage/memory/memoryBackend.ts";
-import { MemoryLog } from "../../storage/wal/memoryLog.ts";
-import { engineWith } from "../storage/disk.ts";
+import type { MemberId } from "../../../src/base/brand.ts";
+import { silentLog } from "../../../src/base/ports.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { bootMember } from "../../../src/member/boot.ts";
+import type { MemberEvent } from "../../../src/member/events.ts";
+import type { Member } from "../../../src/member/member.ts";
+import type { MemberInfo } from "../../../src/member/membership/memberInfo.ts";
+import type { PeerLink } from "../../../src/member/peer/link.ts";
+import { RelayLink } from "../../../src/member/peer/relay.ts";
+import type { MemberSettings } from "../../../src/member/settings.ts";
+import { engineWith } from "../../../src/simulator/storage/disk.ts";
+import { RestoreMismatchError } from "../../../src/state/apply/restoredState.ts";
+import type { TableRow } from "../../../src/storage/engine.ts";
+import { MemoryBackend } from "../../../src/storage/memory/memoryBackend.ts";
+import { MemoryLog } from "../../../src/storage/wal/memoryLog.ts";
 
 export interface MachineParts {
   readonly id: MemberId;

@@ -1,7 +1,7 @@
 // Follows the advice that members print and the runbooks to which they refer, and checks that the
 // result is a healthy cluster in which no mistake has left a trace.
 
-import type { Prng } from "../../base/prng.ts";
+import type { Prng } from "../../../src/base/prng.ts";
 import type { Observation } from "./hosts.ts";
 import { allHosts, awaitResult, isServing, type Operator, type Steps } from "./operator.ts";
 

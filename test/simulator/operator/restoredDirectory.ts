@@ -1,13 +1,16 @@
 // Fills a simulated directory as restore/restore.ts does. Its log begins after the entries that
 // have added the members, so a member with an empty directory needs a snapshot.
 
-import { LogIndex, noMember, Term } from "../../base/brand.ts";
-import type { Entry, HardState } from "../../raft/types.ts";
-import { configurationsKey, encodeConfigurations } from "../../state/apply/configurationRecord.ts";
-import { memberRow } from "../../state/apply/members.ts";
-import { encodeSavedState, freshState, savedStateKey } from "../../state/mvcc/savedState.ts";
-import { type EngineRow, Table } from "../../storage/engine.ts";
-import { engineWith } from "../storage/disk.ts";
+import { LogIndex, noMember, Term } from "../../../src/base/brand.ts";
+import type { Entry, HardState } from "../../../src/raft/types.ts";
+import { engineWith } from "../../../src/simulator/storage/disk.ts";
+import {
+  configurationsKey,
+  encodeConfigurations,
+} from "../../../src/state/apply/configurationRecord.ts";
+import { memberRow } from "../../../src/state/apply/members.ts";
+import { encodeSavedState, freshState, savedStateKey } from "../../../src/state/mvcc/savedState.ts";
+import { type EngineRow, Table } from "../../../src/storage/engine.ts";
 import { allHosts } from "./operator.ts";
 import type { DataDirectory } from "./simulatedHost.ts";
 

@@ -1,7 +1,7 @@
 // An operator's actions on three hosts, with a record of where each disk came from. The rules in
 // sequence.ts use that record to decide what must be true.
 
-import { check } from "../checkers/violation.ts";
+import { check } from "../../../src/simulator/checkers/violation.ts";
 import type { Hosts, Observation, Result, SnapshotFile } from "./hosts.ts";
 
 /**

@@ -1,25 +1,25 @@
 // Three simulated hosts with etcd's flags. They open connections as the server does: each member
 // decides on the other's handshake (member/agreement/handshakes.ts).
 
-import { MemberId, noLease } from "../../base/brand.ts";
-import { emptyBytes, utf8Bytes } from "../../base/bytes.ts";
-import { Prng } from "../../base/prng.ts";
-import type { Greeting } from "../../member/agreement/handshakes.ts";
-import { defaultTiming } from "../../member/events.ts";
-import type { Member } from "../../member/member.ts";
-import type { ChangeRequest } from "../../member/membership/changeRequest.ts";
-import type { MemberInfo } from "../../member/membership/memberInfo.ts";
-import type { PeerStatus } from "../../member/peer/link.ts";
-import { encodePutRequest } from "../../protocol/proto/encodeRequests.ts";
-import { Writer } from "../../protocol/proto/writer.ts";
-import { CommandKind } from "../../state/apply/command.ts";
-import { fingerprintRow, restoredRow } from "../../state/apply/restoredState.ts";
-import { MemoryBackend } from "../../storage/memory/memoryBackend.ts";
-import { MemoryLog } from "../../storage/wal/memoryLog.ts";
-import { check } from "../checkers/violation.ts";
-import { EventQueue } from "../eventQueue.ts";
-import { cloneEngine } from "../storage/disk.ts";
-import type { World } from "../world.ts";
+import { MemberId, noLease } from "../../../src/base/brand.ts";
+import { emptyBytes, utf8Bytes } from "../../../src/base/bytes.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import type { Greeting } from "../../../src/member/agreement/handshakes.ts";
+import { defaultTiming } from "../../../src/member/events.ts";
+import type { Member } from "../../../src/member/member.ts";
+import type { ChangeRequest } from "../../../src/member/membership/changeRequest.ts";
+import type { MemberInfo } from "../../../src/member/membership/memberInfo.ts";
+import type { PeerStatus } from "../../../src/member/peer/link.ts";
+import { encodePutRequest } from "../../../src/protocol/proto/encodeRequests.ts";
+import { Writer } from "../../../src/protocol/proto/writer.ts";
+import { check } from "../../../src/simulator/checkers/violation.ts";
+import { EventQueue } from "../../../src/simulator/eventQueue.ts";
+import { cloneEngine } from "../../../src/simulator/storage/disk.ts";
+import type { World } from "../../../src/simulator/world.ts";
+import { CommandKind } from "../../../src/state/apply/command.ts";
+import { fingerprintRow, restoredRow } from "../../../src/state/apply/restoredState.ts";
+import { MemoryBackend } from "../../../src/storage/memory/memoryBackend.ts";
+import { MemoryLog } from "../../../src/storage/wal/memoryLog.ts";
 import type { ClusterKind, Hosts, Observation, SnapshotFile } from "./hosts.ts";
 import { allHosts } from "./operator.ts";
 import { fillDirectory } from "./restoredDirectory.ts";

@@ -6,14 +6,14 @@
 // - Once a quorum accepts writes, no member that starts later stops it.
 // - No member's applied history is overwritten, and a member that is only behind catches up.
 
-import { EtcdError } from "../../base/errors.ts";
-import { Prng } from "../../base/prng.ts";
-import { majorityOf } from "../../raft/quorum.ts";
-import { fingerprintRow, restoredRow } from "../../state/apply/restoredState.ts";
-import { requestFor } from "../../state/read/range.ts";
-import { Table } from "../../storage/engine.ts";
-import { check } from "../checkers/violation.ts";
-import type { World } from "../world.ts";
+import { EtcdError } from "../../../src/base/errors.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { majorityOf } from "../../../src/raft/quorum.ts";
+import { check } from "../../../src/simulator/checkers/violation.ts";
+import type { World } from "../../../src/simulator/world.ts";
+import { fingerprintRow, restoredRow } from "../../../src/state/apply/restoredState.ts";
+import { requestFor } from "../../../src/state/read/range.ts";
+import { Table } from "../../../src/storage/engine.ts";
 import type { Image, Machine } from "./machine.ts";
 import { MachineCluster } from "./machineCluster.ts";
 
