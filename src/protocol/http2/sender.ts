@@ -3,8 +3,10 @@
 
 import { totalBytes } from "../../base/bytes.ts";
 import { Fifo } from "../../base/collections/fifo.ts";
+import type { ClientMemory } from "../memory/clientMemory.ts";
+import type { ResponseCapacity } from "../memory/responseCapacity.ts";
+import { smallResponseBytes } from "../memory/responseQueue.ts";
 import { ByteQueue } from "./byteQueue.ts";
-import type { ClientMemory } from "./clientMemory.ts";
 import {
   ConnectionFault,
   ErrorCode,
@@ -18,8 +20,6 @@ import {
 import type { TokenBucket } from "./limits.ts";
 import { type Output, writeFrameHeader } from "./output.ts";
 import type { ResponseBlocks } from "./responseBlocks.ts";
-import type { ResponseCapacity } from "./responseCapacity.ts";
-import { smallResponseBytes } from "./responseQueue.ts";
 import { type Ending, type Http2Stream, Schedule } from "./stream.ts";
 
 /** Idle-frame tokens for each DATA frame, which may cause window updates and a ping. */

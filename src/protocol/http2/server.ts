@@ -1,6 +1,6 @@
 // The HTTP/2 connections of a listener: flushing, timeouts and shutdown.
 import type { Duplex } from "node:stream";
-import { ClientMemory } from "./clientMemory.ts";
+import { ClientMemory } from "../memory/clientMemory.ts";
 import { Connection, type ConnectionHost } from "./connection.ts";
 import { HeldPings } from "./heldPings.ts";
 import type { Http2Limits } from "./limits.ts";

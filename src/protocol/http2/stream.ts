@@ -1,10 +1,10 @@
 // One HTTP/2 stream as the layer above sees it: it writes a response and requests window. Fields
 // without a doc comment belong to connection.ts and sender.ts.
 
+import type { CapacityWaiter } from "../memory/responseQueue.ts";
 import type { ByteQueue } from "./byteQueue.ts";
 import { type ErrorCode, initialWindowBytes } from "./frames.ts";
 import type { RequestHead } from "./requestHead.ts";
-import type { CapacityWaiter } from "./responseQueue.ts";
 
 /** The client of a connection. */
 export interface ConnectionCaller {

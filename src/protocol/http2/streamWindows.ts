@@ -10,8 +10,12 @@
 // Only the requests that a connection holds now can reduce its initial window. What it or another
 // connection has sent earlier never does, so on an idle member it is served like a new connection.
 
-import { type ClientMemory, computeStreamWindow, reducedWindowBytes } from "./clientMemory.ts";
-import type { CreditWaiter } from "./creditPool.ts";
+import {
+  type ClientMemory,
+  computeStreamWindow,
+  reducedWindowBytes,
+} from "../memory/clientMemory.ts";
+import type { CreditWaiter } from "../memory/creditPool.ts";
 import type { ConnectionWindow } from "./flow.ts";
 import { initialWindowBytes, Setting } from "./frames.ts";
 import type { Output } from "./output.ts";

@@ -2,7 +2,7 @@
 // callers within the process.
 import { totalBytes } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
-import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
+import type { CapacityWaiter } from "../../protocol/memory/responseQueue.ts";
 
 export interface CallMetadata {
   /**

@@ -1,7 +1,7 @@
 // Base classes for calls that delegate to another call, and observe or change a part of it.
 
 import { type EtcdError, errCanceled } from "../../base/errors.ts";
-import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
+import type { CapacityWaiter } from "../../protocol/memory/responseQueue.ts";
 import type {
   CallMetadata,
   StreamCall,

@@ -1,5 +1,5 @@
 // A request and its response as the HTTP API sees them, for any version of HTTP.
-import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
+import type { CapacityWaiter } from "../../protocol/memory/responseQueue.ts";
 import type { CallMetadata } from "../api/call.ts";
 
 export interface HttpRequest {

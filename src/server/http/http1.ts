@@ -5,7 +5,7 @@ import { Socket } from "node:net";
 import { Duplex, Readable } from "node:stream";
 import { addressOf } from "../../base/addressOf.ts";
 import { immediateBytesMax } from "../../protocol/http2/limits.ts";
-import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
+import type { CapacityWaiter } from "../../protocol/memory/responseQueue.ts";
 import { corsFields, disallowedHost, hasDisallowedOrigin } from "./access.ts";
 import { certificateUsers } from "./clientCertificate.ts";
 import { badRequest } from "./errors.ts";

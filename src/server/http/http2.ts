@@ -6,13 +6,13 @@ import { MessageParts } from "../../base/memory/partCompactor.ts";
 import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { RequestHead } from "../../protocol/http2/requestHead.ts";
 import { literalFields } from "../../protocol/http2/responseBlocks.ts";
-import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import type {
   Http2Stream,
   PartialMessage,
   Route,
   StreamReceiver,
 } from "../../protocol/http2/stream.ts";
+import type { CapacityWaiter } from "../../protocol/memory/responseQueue.ts";
 import { corsFields } from "./access.ts";
 import { errBodyBacklog, rejectRequest } from "./errors.ts";
 import {

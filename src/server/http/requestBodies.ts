@@ -7,7 +7,7 @@ import { joinBytes } from "../../base/bytes.ts";
 import { type EtcdError, errMessageTooLarge } from "../../base/errors.ts";
 import { bytesPerPart, isWorthJoining, MessageParts } from "../../base/memory/partCompactor.ts";
 import { type Account, SharedBudget } from "../../base/memory/sharedBudget.ts";
-import { type ClientMemory, reducedWindowBytes } from "../../protocol/http2/clientMemory.ts";
+import { type ClientMemory, reducedWindowBytes } from "../../protocol/memory/clientMemory.ts";
 import { errBodyBacklog, rejectRequest } from "./errors.ts";
 import type { HttpLimits, HttpReply } from "./exchange.ts";
 

@@ -7,11 +7,11 @@ import type { WebSocket } from "ws";
 import { remoteHostOf } from "../../base/addressOf.ts";
 import type { Account } from "../../base/memory/sharedBudget.ts";
 import { compactUnfinishedMessages } from "../../net/webSocketParts.ts";
-import { ClientMemory } from "../../protocol/http2/clientMemory.ts";
 import { defaultHttp2Limits } from "../../protocol/http2/limits.ts";
-import { ResponseCapacity } from "../../protocol/http2/responseCapacity.ts";
-import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import { systemTimers } from "../../protocol/http2/timers.ts";
+import { ClientMemory } from "../../protocol/memory/clientMemory.ts";
+import { ResponseCapacity } from "../../protocol/memory/responseCapacity.ts";
+import type { CapacityWaiter } from "../../protocol/memory/responseQueue.ts";
 import { readEncryptedQueue, smallPieceBytes, writeInPieces } from "./piecewiseWrites.ts";
 
 const sweepEveryMs = 1_000;

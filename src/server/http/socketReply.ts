@@ -1,5 +1,5 @@
 // The memory of a call that has a socket to itself, over HTTP/1.1 or a WebSocket of the HTTP API.
-import { type CapacityWaiter, smallResponseBytes } from "../../protocol/http2/responseQueue.ts";
+import { type CapacityWaiter, smallResponseBytes } from "../../protocol/memory/responseQueue.ts";
 import type { SocketMemory } from "./socketMemory.ts";
 
 /** Node keeps both a string and a copy of it until the socket has accepted it. */

@@ -10,7 +10,7 @@ import {
   errTooManyRequests,
   StatusCode,
 } from "../../base/errors.ts";
-import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
+import type { CapacityWaiter } from "../../protocol/memory/responseQueue.ts";
 import type { MessageDescriptor, MethodDescriptor } from "../../protocol/proto/descriptors.ts";
 import {
   type StreamedParts,

@@ -1,7 +1,8 @@
 // What the calls of one WebSocket client take from the memory that all clients share.
-import { bytesPerCall, bytesPerStreamCall } from "../../protocol/http2/clientMemory.ts";
+
 import { initialWindowBytes } from "../../protocol/http2/frames.ts";
-import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
+import { bytesPerCall, bytesPerStreamCall } from "../../protocol/memory/clientMemory.ts";
+import type { CapacityWaiter } from "../../protocol/memory/responseQueue.ts";
 import type { SocketMemory } from "../http/socketMemory.ts";
 import type { SessionPort } from "./sessionPort.ts";
 

@@ -1,6 +1,6 @@
 // Metrics for the memory budget: its size, its accounts and their use.
 import type { MemberNumbers } from "../../member/numbers.ts";
-import type { ClientMemory } from "../../protocol/http2/clientMemory.ts";
+import type { ClientMemory } from "../../protocol/memory/clientMemory.ts";
 import type { MetricsText, Series } from "./text.ts";
 
 type Share = readonly [name: string, usedBytes: number, limitBytes: number];

@@ -4,7 +4,7 @@
 import { type MemberId, noMember } from "../../base/brand.ts";
 import { withoutPatch } from "../../base/etcdVersion.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
-import type { ClientMemory } from "../../protocol/http2/clientMemory.ts";
+import type { ClientMemory } from "../../protocol/memory/clientMemory.ts";
 import type { ExpiringClient } from "../enrollment/expiringClients.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
 import type { HealthCounters } from "../host/health.ts";

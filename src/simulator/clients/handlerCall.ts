@@ -10,7 +10,7 @@ import {
   errTooManyRequests,
 } from "../../base/errors.ts";
 import type { MemberService, ReadCompletion } from "../../member/service.ts";
-import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
+import type { CapacityWaiter } from "../../protocol/memory/responseQueue.ts";
 import {
   noopStreamHandler,
   type StreamCall,

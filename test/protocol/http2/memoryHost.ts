@@ -1,12 +1,12 @@
 // What a single connection needs, without a server around it.
 
 import { fullMemoryLimits, type MemoryLimits } from "../../../src/base/memory/memoryLimits.ts";
-import { ClientMemory } from "../../../src/protocol/http2/clientMemory.ts";
 import type { ConnectionHost } from "../../../src/protocol/http2/connection.ts";
 import { HeldPings } from "../../../src/protocol/http2/heldPings.ts";
 import { defaultHttp2Limits, type Http2Limits } from "../../../src/protocol/http2/limits.ts";
 import { ChunkPool } from "../../../src/protocol/http2/output.ts";
 import { DefaultFields } from "../../../src/protocol/http2/responseBlocks.ts";
+import { ClientMemory } from "../../../src/protocol/memory/clientMemory.ts";
 import { ManualTimers } from "./manualTimers.ts";
 
 export const clientMemory = (

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { Duplex } from "node:stream";
 import { setImmediate } from "node:timers/promises";
 import { unlimitedMemory } from "../../../src/base/memory/memoryBudget.ts";
-import { ClientMemory } from "../../../src/protocol/http2/clientMemory.ts";
 import {
   connectionPreface,
   Flag,
@@ -17,6 +16,7 @@ import {
 import { HpackDecoder } from "../../../src/protocol/http2/hpack.ts";
 import { defaultHttp2Limits } from "../../../src/protocol/http2/limits.ts";
 import { Http2Server } from "../../../src/protocol/http2/server.ts";
+import { ClientMemory } from "../../../src/protocol/memory/clientMemory.ts";
 import { defaultGrpcLimits } from "../../../src/server/grpc/exchange.ts";
 import { GrpcServer } from "../../../src/server/grpc/server.ts";
 import { usualFields } from "../../../src/server/grpc/status.ts";

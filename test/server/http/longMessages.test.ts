@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fullMemoryLimits } from "../../../src/base/memory/memoryLimits.ts";
-import { ClientMemory } from "../../../src/protocol/http2/clientMemory.ts";
 import { defaultHttp2Limits } from "../../../src/protocol/http2/limits.ts";
-import { ResponseCapacity } from "../../../src/protocol/http2/responseCapacity.ts";
+import { ClientMemory } from "../../../src/protocol/memory/clientMemory.ts";
+import { ResponseCapacity } from "../../../src/protocol/memory/responseCapacity.ts";
 import type { StreamCall } from "../../../src/server/api/call.ts";
 import { SocketMemories } from "../../../src/server/http/socketMemory.ts";
 import { clientMemory } from "../../protocol/http2/memoryHost.ts";

@@ -8,7 +8,7 @@
 import type { ClientKey } from "../../../base/collections/fairQueue.ts";
 import type { EtcdError } from "../../../base/errors.ts";
 import { type ClientCall, clientOf } from "../../../member/requester.ts";
-import type { CapacityWaiter } from "../../../protocol/http2/responseQueue.ts";
+import type { CapacityWaiter } from "../../../protocol/memory/responseQueue.ts";
 import { pathsWhere } from "../../../protocol/methods.ts";
 import type { MethodTable, StreamedParts, UnaryCall, UnaryMethod } from "../call.ts";
 import { ForwardingCall } from "../callWrappers.ts";

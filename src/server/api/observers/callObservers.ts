@@ -10,7 +10,7 @@ import type { Interval } from "../../../base/collections/rangeTree.ts";
 import { type EtcdError, errCanceled } from "../../../base/errors.ts";
 import type { Clock } from "../../../base/ports.ts";
 import type { MemberService } from "../../../member/service.ts";
-import type { CapacityWaiter } from "../../../protocol/http2/responseQueue.ts";
+import type { CapacityWaiter } from "../../../protocol/memory/responseQueue.ts";
 import type { Access } from "../../../state/auth/access.ts";
 import type {
   CallMetadata,

@@ -4,7 +4,7 @@ import { assert } from "../../../base/assert.ts";
 import { EtcdError, errCanceled, errTimeout } from "../../../base/errors.ts";
 import type { ClientCall } from "../../../member/requester.ts";
 import type { MemberService, ReadCompletion } from "../../../member/service.ts";
-import type { CapacityWaiter } from "../../../protocol/http2/responseQueue.ts";
+import type { CapacityWaiter } from "../../../protocol/memory/responseQueue.ts";
 import type { HoldingResponse } from "../../../state/mvcc/revisionHolds.ts";
 
 /**

@@ -10,7 +10,7 @@ import { totalBytes } from "../../../base/bytes.ts";
 import { type EtcdError, errCanceled } from "../../../base/errors.ts";
 import { isModerate } from "../../../member/reads/longReads.ts";
 import type { MemberService, RequestDetails, StateReader } from "../../../member/service.ts";
-import { smallResponseBytes } from "../../../protocol/http2/responseQueue.ts";
+import { smallResponseBytes } from "../../../protocol/memory/responseQueue.ts";
 import type { RangeRequest } from "../../../protocol/proto/kv.ts";
 import type { Writer } from "../../../protocol/proto/writer.ts";
 import type { ReadProgress } from "../../../state/read/readTask.ts";

@@ -1,5 +1,5 @@
 // Limits the flow-control credit that all connections together grant to long requests
-// (streamWindows.ts). Connections take turns, one message each.
+// (http2/streamWindows.ts). Connections take turns, one message each.
 
 export interface CreditWaiter {
   /** Called when the waiter is first in line. It must then call `mayGrant` or `withdraw`. */

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import {
   ResponseCapacity,
   ServerResponseCapacity,
-} from "../../../src/protocol/http2/responseCapacity.ts";
+} from "../../../src/protocol/memory/responseCapacity.ts";
 
 const mib = 2 ** 20;
 

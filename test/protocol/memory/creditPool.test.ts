@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CreditPool } from "../../../src/protocol/http2/creditPool.ts";
-import { clientMemory } from "./memoryHost.ts";
+import { CreditPool } from "../../../src/protocol/memory/creditPool.ts";
+import { clientMemory } from "../http2/memoryHost.ts";
 
 function borrowers(limit: number) {
   const credit = new CreditPool(() => limit);

@@ -1,11 +1,11 @@
 // The accounts that the client connections of all protocols share, for requests and for responses.
 import { fullMemoryLimits, type MemoryLimits } from "../../base/memory/memoryLimits.ts";
 import { SharedBudget } from "../../base/memory/sharedBudget.ts";
+import { framePayloadBytesMax, initialWindowBytes } from "../http2/frames.ts";
+import type { Http2Limits } from "../http2/limits.ts";
+import { WindowShares } from "../http2/windowShares.ts";
 import { CreditPool } from "./creditPool.ts";
-import { framePayloadBytesMax, initialWindowBytes } from "./frames.ts";
-import type { Http2Limits } from "./limits.ts";
 import { ServerResponseCapacity } from "./responseCapacity.ts";
-import { WindowShares } from "./windowShares.ts";
 
 /** The memory of an open call without its request. */
 export const bytesPerCall = 1_024;
