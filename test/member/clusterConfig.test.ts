@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId } from "../../src/base/brand.ts";
 import { errNoSpace } from "../../src/base/errors.ts";
+import { features } from "../../src/base/features.ts";
 import { silentLog } from "../../src/base/ports.ts";
 import { quotaRequest, settingRequest } from "../../src/protocol/proto/configCodec.ts";
 import { encodeDeleteRangeRequest } from "../../src/protocol/proto/encodeRequests.ts";
@@ -21,7 +22,9 @@ import { compact, kindOf, propose, put, type Result, remove } from "./support.ts
 function started(count: number, options: LocalOptions = {}): LocalCluster {
   const cluster = new LocalCluster(count, 1, { release: "0.7.0", ...options });
   cluster.tick(40);
-  cluster.leader().service.useFeature("settings", { onResult() {}, onRejected: assert.fail });
+  cluster
+    .leader()
+    .service.useFeature(features.settings, { onResult() {}, onRejected: assert.fail });
   cluster.tick(1);
   return cluster;
 }

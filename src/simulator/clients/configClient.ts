@@ -1,4 +1,6 @@
 // Changes settings and quotas through any member, and compares the use of quotas with the history.
+
+import { features } from "../../base/features.ts";
 import type { MemberService } from "../../member/service.ts";
 import { QuotaLimit, quotaRequest, settingRequest } from "../../protocol/proto/configCodec.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
@@ -102,7 +104,7 @@ export class ConfigClient {
       onOutcome: () => this.#world.sites.count("config.changed"),
       onRejected: () => {},
     };
-    service.useFeature("settings", {
+    service.useFeature(features.settings, {
       onResult: () => service.as(internalCaller).propose(kind, body, completion),
       onRejected: completion.onRejected,
     });

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId } from "../../../src/base/brand.ts";
 import { errTooManyLeases } from "../../../src/base/errors.ts";
+import { features } from "../../../src/base/features.ts";
 import { quotaRequest } from "../../../src/protocol/proto/configCodec.ts";
 import { encodeDeleteRangeRequest } from "../../../src/protocol/proto/encodeRequests.ts";
 import { encodeLeaseGrantRequest } from "../../../src/protocol/proto/leaseCodec.ts";
@@ -21,7 +22,9 @@ function started(...limits: readonly number[]): LocalCluster {
     cluster.start(MemberId(BigInt(i + 1)), { thresholds: { memoryLimits: { indexBytes } } });
   }
   cluster.tick(60);
-  cluster.leader().service.useFeature("settings", { onResult() {}, onRejected: assert.fail });
+  cluster
+    .leader()
+    .service.useFeature(features.settings, { onResult() {}, onRejected: assert.fail });
   cluster.tick(1);
   return cluster;
 }

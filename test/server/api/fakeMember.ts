@@ -2,6 +2,7 @@
 
 import { LeaseId, LogIndex, MemberId, Revision, Term } from "../../../src/base/brand.ts";
 import type { EtcdError } from "../../../src/base/errors.ts";
+import type { Feature } from "../../../src/base/features.ts";
 import { fullMemoryLimits } from "../../../src/base/memory/memoryLimits.ts";
 import type { LeaseRequests } from "../../../src/member/leases/leaseRequests.ts";
 import type { ChangeRequest } from "../../../src/member/membership/changeRequest.ts";
@@ -168,7 +169,7 @@ export class FakeMember implements MemberService {
     this.proposed.push({ kind, body: Buffer.from(body), completion });
   }
 
-  useFeature(_feature: string, completion: Completion<void>): void {
+  useFeature(_feature: Feature, completion: Completion<void>): void {
     completion.onResult();
   }
 
