@@ -18,7 +18,7 @@ const CloseCode = { normal: 1000, tooLarge: 1009 } as const;
 /** Proxies close connections that are idle for 30 or 60 seconds, such as one with a quiet watch. */
 export const keepAliveMs = 15_000;
 const unansweredPingsMax = 2;
-/** Members up to release 0.12.0 send nothing while they do not read, which leaves data unsent. */
+/** While data is unsent, a pong follows only each `bytesPerPing` that a slow link has carried. */
 const unansweredPingsWithBacklogMax = 8;
 /** A ping waits behind the data in every buffer on its way, so a slow upload needs its own pings. */
 const bytesPerPing = 64 << 10;

@@ -41,7 +41,7 @@ export class BatchStream implements ClientStream {
 
   get head(): OpenHead {
     const { id, method, windowBytes, followsLeader } = this.#spec;
-    const flags = StreamFlag.takesParts | (followsLeader ? StreamFlag.requiresLeader : 0);
+    const flags = followsLeader ? StreamFlag.requiresLeader : 0;
     return { id, method, creditBytes: windowBytes, flags };
   }
 

@@ -31,11 +31,7 @@ export class FormerCluster {
   }
 
   /** Call it only for a peer whose certificate was verified. */
-  onHandshake(
-    self: PeerIdentity,
-    headers: IncomingHttpHeaders,
-    kind: "request" | "response",
-  ): void {
+  onHandshake(self: PeerIdentity, headers: IncomingHttpHeaders): void {
     const peer = parseIntroduction(headers);
     if (peer === undefined) return;
     if (peer.clusterId === self.clusterId) {
@@ -43,11 +39,7 @@ export class FormerCluster {
       return;
     }
 
-    // Releases up to 0.12.0 do not say whether they are a drill. A drill may respond at the address
-    // of a lost member, but dials only the hosts that have joined it.
-    const isPeerDrill =
-      peer.isDrill ?? (kind === "response" && peer.statement.origin === "restore");
-    if (this.#isDrill || isPeerDrill) return;
+    if (this.#isDrill || peer.isDrill) return;
 
     const origins = [peer.statement.origin, self.statementFor?.(peer.id).origin];
     if (origins.includes("restore")) this.#onContact(peer.id, peer.statement);

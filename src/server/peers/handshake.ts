@@ -131,11 +131,7 @@ export interface PeerIdentity {
   /** Only members of `init` and `join` have it; see formerCluster.ts. */
   readonly formerCluster?: {
     readonly isDrill: boolean;
-    onHandshake(
-      self: PeerIdentity,
-      headers: IncomingHttpHeaders,
-      kind: "request" | "response",
-    ): void;
+    onHandshake(self: PeerIdentity, headers: IncomingHttpHeaders): void;
   };
 }
 
@@ -241,7 +237,7 @@ export interface Introduction {
   readonly clusterId: bigint;
   readonly id: MemberId;
   readonly statement: Statement;
-  readonly isDrill: boolean | undefined;
+  readonly isDrill: boolean;
 }
 
 /** @returns undefined if a part is missing or malformed. */
@@ -251,8 +247,7 @@ export function parseIntroduction(headers: IncomingHttpHeaders): Introduction | 
   const { statement } = parseGreeting(headers);
   if (clusterId === undefined || id === undefined || statement === undefined) return undefined;
 
-  const drill = headers[header.isDrill];
-  return { clusterId, id, statement, isDrill: drill === undefined ? undefined : drill === "1" };
+  return { clusterId, id, statement, isDrill: headers[header.isDrill] === "1" };
 }
 
 /** The acceptor's side: decides on a request to connect. */

@@ -129,7 +129,7 @@ export class PeerDialler {
     let isRoutineRejection = false;
     let upgradeResponse: IncomingMessage | undefined;
     const onResponse = ({ headers }: IncomingMessage): void => {
-      if (usesTls(url)) self.formerCluster?.onHandshake(self, headers, "response");
+      if (usesTls(url)) self.formerCluster?.onHandshake(self, headers);
     };
     socket.on("upgrade", (response) => {
       upgradeResponse = response;

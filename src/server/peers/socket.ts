@@ -164,7 +164,7 @@ export class SocketLink implements PeerLink {
     const { self } = this.#options;
     // The listener has verified the certificate of every caller that uses TLS.
     if ("encrypted" in request.socket) {
-      self.formerCluster?.onHandshake(self, request.headers, "request");
+      self.formerCluster?.onHandshake(self, request.headers);
     }
 
     const verdict = checkHandshake(request, self, this.#peerStatus);

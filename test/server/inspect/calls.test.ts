@@ -89,13 +89,6 @@ test("an activity sample contains a bounded number of changes", async () => {
   assert.equal((await sampleOf(root)).changes.length, changesPerSampleMax);
 });
 
-test("an activity sample keeps the fields that pages of release 0.3.0 read", async () => {
-  const fields = Object.keys(await sampleOf(root));
-  for (const name of "raft routes revision roster alarms flights work changes isRoot".split(" ")) {
-    assert.ok(fields.includes(name), name);
-  }
-});
-
 test("requests that would block the member are rejected", async () => {
   const long = "a".repeat(251);
   const fields = { prefix: "", from: '\\"['.repeat(2_000), inValues: true, withDeleted: false };

@@ -29,8 +29,8 @@ function createMember(clusterId: bigint, origin: "empty" | "restore", isDrill = 
 }
 
 function exchange(dialler: TestMember, acceptor: TestMember): void {
-  acceptor.formerCluster?.onHandshake(acceptor, handshakeHeaders(dialler, acceptor.id), "request");
-  dialler.formerCluster?.onHandshake(dialler, handshakeHeaders(acceptor, dialler.id), "response");
+  acceptor.formerCluster?.onHandshake(acceptor, handshakeHeaders(dialler, acceptor.id));
+  dialler.formerCluster?.onHandshake(dialler, handshakeHeaders(acceptor, dialler.id));
 }
 
 test("a recovered cluster and its former one learn where the other side runs", () => {
@@ -66,15 +66,4 @@ test("a member that has joined a drill is ignored too", () => {
   exchange(original, joined);
 
   assert.deepEqual([...original.contacts, ...joined.contacts], []);
-});
-
-test("a restored member of 0.12.0 counts only if it dials, because it may be a drill", () => {
-  const original = createMember(1n, "empty");
-  const { formerCluster: _, ...released } = createMember(2n, "restore");
-
-  exchange(original, released);
-  assert.equal(original.contacts.length, 0);
-
-  exchange(released, original);
-  assert.equal(original.contacts.length, 1);
 });

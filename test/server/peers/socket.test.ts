@@ -104,9 +104,9 @@ test("an invalid handshake is rejected with a reason", async (t) => {
     { headers: from(9n), status: 403, reason: /not a member/ },
     { headers: from(0n), status: 403, reason: /not a member/ },
     {
-      headers: { ...from(3n), "x-quorlet-protocol": "1-4" },
+      headers: { ...from(3n), "x-quorlet-protocol": "5" },
       status: 400,
-      reason: /upgrade the older member to Quorlet 0.15.0 first/,
+      reason: /upgrade the older member to Quorlet 0.16.0 first/,
     },
     { headers: from(2n), status: 403, reason: /not a member/ },
     { headers: { ...goodHeaders, "x-quorlet-from": "-1" }, status: 400, reason: /malformed/ },

@@ -14,19 +14,19 @@ import { retryTransient } from "../../../support/turns.ts";
 
 const timeoutMs = 60_000;
 const writesPerStep = 100;
-const remedy = /upgrade the older member to Quorlet 0\.15\.0 first, or stop all members/;
+const remedy = /upgrade the older member to Quorlet 0\.16\.0 first, or stop all members/;
 
-/** 0.10.0 is the newest release that is refused, and 0.15.0 the newest that relays for it. */
+/** 0.15.0 is the newest release that is refused, and 0.16.0 the newest that relays for it. */
 const [tooOld = "", translator = ""] = await withoutHangDetection(
-  Promise.all([buildRelease("0a17e514"), buildRelease("3527f30d")]),
+  Promise.all([buildRelease("3527f30d"), buildRelease("e8e2523d")]),
 );
-const skip = (tooOld === "" || translator === "") && "the checkout lacks release 0.10.0 or 0.15.0";
+const skip = (tooOld === "" || translator === "") && "the checkout lacks release 0.15.0 or 0.16.0";
 
 async function waitForLog(cluster: ProcessCluster, at: number, pattern: RegExp): Promise<void> {
   await cluster.member(at).child?.line({ pattern, timeoutMs });
 }
 
-test("a member of 0.10.0 is refused, and both sides log the remedy", { skip }, async () => {
+test("a member of 0.15.0 is refused, and both sides log the remedy", { skip }, async () => {
   const program = { ...quorlet, path: tooOld };
   await using network = new PeerNetwork();
   await using cluster = await ProcessCluster.start({ program, peerProxy: network.addProxy });
@@ -49,7 +49,7 @@ test("a member of 0.10.0 is refused, and both sides log the remedy", { skip }, a
   assert.doesNotMatch(`${cluster.member(0).child?.output}`, /relaying through another member/);
 });
 
-test("killing all members of 0.10.0 and upgrading them keeps every write", { skip }, async () => {
+test("killing all members of 0.15.0 and upgrading them keeps every write", { skip }, async () => {
   const program = { ...quorlet, path: tooOld };
   await using cluster = await ProcessCluster.start({ program });
   const load = new AckedLoad();
@@ -67,7 +67,6 @@ test("killing all members of 0.10.0 and upgrading them keeps every write", { ski
   await cluster.restart();
   await load.verify(cluster.endpoints);
 
-  // A setting requires that every member has published its new release.
   await retryTransient(async () => {
     const args = ["config", "set", "retention", "1h", `--endpoints=${cluster.endpoint}`];
     const { code, stderr } = await ownCtl({ tool: "quorlet", args });
