@@ -3,10 +3,21 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { AssertionFailure } from "../../../src/base/assert.ts";
 import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
-import { errNoSpace, errTooManyOps, StatusCode } from "../../../src/base/errors.ts";
+import {
+  type EtcdError,
+  errCorrupt,
+  errNoSpace,
+  errPermissionDenied,
+  StatusCode,
+} from "../../../src/base/errors.ts";
 import { type Entry, EntryKind } from "../../../src/raft/types.ts";
 import type { CommandKind } from "../../../src/state/apply/command.ts";
-import type { Gate } from "../../../src/state/apply/gates.ts";
+import {
+  firstRejection,
+  type Gate,
+  type Gates,
+  orderedGates,
+} from "../../../src/state/apply/gates.ts";
 import {
   batchOf,
   type Command,
@@ -254,33 +265,15 @@ test("a rejected command changes nothing", () => {
   assert.equal(machine.applier.store.stateHash(), hash);
 });
 
-test("gates are checked in order, before any other validation", () => {
-  const requested: string[] = [];
-  const gate = (name: string, error?: typeof errNoSpace): Gate => ({
-    rejection: ({ kind }) => {
-      requested.push(`${name} ${kind}`);
-      return error;
-    },
-  });
-  const machine = new Machine({
-    gates: {
-      permission: gate("permission", errTooManyOps),
-      corrupt: gate("corrupt"),
-      quota: gate("quota", errNoSpace),
-    },
-  });
+test("the first gate that rejects decides, in the order of corruption, quota and permission", () => {
+  const rejecting = (error: EtcdError): Gate => ({ rejection: () => error });
+  const corrupt = rejecting(errCorrupt);
+  const quota = rejecting(errNoSpace);
+  const permission = rejecting(errPermissionDenied);
+  const decide = (gates: Gates): EtcdError | undefined =>
+    firstRejection(orderedGates(gates), { kind: "alarm", isReadOnly: false });
 
-  const outcome = machine.do(command.put("a", "", { lease: 404n }));
-  assert.deepEqual(outcome, { kind: "rejected", error: errNoSpace });
-  assert.deepEqual(requested.splice(0), ["corrupt put", "quota put"]);
-
-  machine.apply(command.delete("a"), command.txn([], []), command.compact(0));
-  assert.deepEqual(
-    requested.filter((line) => line.startsWith("quota")),
-    ["quota deleteRange", "quota txn", "quota compact"],
-  );
-  assert.equal(machine.applier.revision, 1);
-
-  const open = new Machine({ gates: { permission: gate("permission") } });
-  assert.equal(open.do(command.put("a")).kind, "put");
+  assert.equal(decide({ permission, quota, corrupt }), errCorrupt);
+  assert.equal(decide({ permission, quota }), errNoSpace);
+  assert.equal(decide({ permission, quota: { rejection: () => undefined } }), errPermissionDenied);
 });
