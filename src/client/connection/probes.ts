@@ -5,12 +5,14 @@ import { EtcdError, errInvalidAuthToken, StatusCode } from "../../base/errors.ts
 import type { BatchedCallHead, Failure } from "../../protocol/batch/callBatch.ts";
 import { deadlineExceeded } from "../callError.ts";
 import { quietTimer } from "../platform.ts";
-import { toError } from "./proxyErrors.ts";
+import type { ClosingPaths } from "./closingPaths.ts";
+import { isFromMember, streamReset, toError } from "./proxyErrors.ts";
 import { handshakeMsDefault, type Transport } from "./transport.ts";
 
 /** The credit of a stream. Only its first message is read. */
 const creditBytes = 65_536;
 const errClosed = new EtcdError(StatusCode.canceled, "the connection was closed");
+const errAvoided = new EtcdError(StatusCode.unimplemented, "a proxy closes at this request");
 
 export interface ProbeRequest {
   readonly path: string;
@@ -20,6 +22,8 @@ export interface ProbeRequest {
   readonly requiresLeader?: boolean;
   /** Leaves out the client's token. */
   readonly omitsToken?: boolean;
+  /** The program cannot work without this method, so it is never taken for one that is blocked. */
+  readonly isEssential?: boolean;
   /** Includes the time until the connection is open. */
   readonly timeoutMs?: number | undefined;
 }
@@ -27,7 +31,7 @@ export interface ProbeRequest {
 interface PendingProbe {
   resolve(message: Uint8Array): void;
   reject(error: EtcdError): void;
-  readonly isStream: boolean;
+  readonly request: ProbeRequest;
   readonly timer: { stop(): void };
 }
 
@@ -37,6 +41,8 @@ interface ProbeOutput {
   write(write: (transport: Transport) => void, method?: number): void;
   /** The header "token" of the connection's calls, if they have one. */
   token(): string | undefined;
+  /** It is undefined if no proxy can see the paths. */
+  closingPaths(): ClosingPaths | undefined;
 }
 
 export class Probes {
@@ -45,23 +51,30 @@ export class Probes {
   /** An expired token must not be sent with every probe, since servers log it. */
   #expiredToken: string | undefined;
   #isClosed = false;
+  #wasInterrupted = false;
 
   constructor(output: ProbeOutput) {
     this.#output = output;
   }
 
+  /** Whether a request for this path would be denied without being sent. */
+  avoids(path: string): boolean {
+    return this.#output.closingPaths()?.has(path) === true;
+  }
+
   /** @throws {EtcdError} */
   request(request: ProbeRequest): Promise<Uint8Array> {
     if (this.#isClosed) return Promise.reject(errClosed);
+    if (this.avoids(request.path)) return Promise.reject(errAvoided);
 
     return new Promise((resolve, reject) => {
-      const { isStream = false, timeoutMs = handshakeMsDefault } = request;
+      const { timeoutMs = handshakeMsDefault } = request;
       const { id, method } = this.#output.createHead(request.path);
       const timer = quietTimer(() => {
         this.#cancel(id);
         this.onFailure(id, deadlineExceeded());
       }, timeoutMs);
-      this.#pending.set(id, { resolve, reject, isStream, timer });
+      this.#pending.set(id, { resolve, reject, request, timer });
       this.#send(request, { id, method, timeoutMs });
     });
   }
@@ -89,8 +102,11 @@ export class Probes {
 
   onResponse(id: number, message: Uint8Array): void {
     const probe = this.#take(id);
-    if (probe?.isStream) this.#cancel(id);
-    probe?.resolve(copyBytes(message));
+    if (probe === undefined) return;
+
+    this.#output.closingPaths()?.onPassed(probe.request.path);
+    if (probe.request.isStream) this.#cancel(id);
+    probe.resolve(copyBytes(message));
   }
 
   /** @returns false if the ID is not that of a pending probe. */
@@ -99,8 +115,19 @@ export class Probes {
     if (probe === undefined) return false;
 
     if (failure.message === errInvalidAuthToken.message) this.#expiredToken = this.#output.token();
+    if (isFromMember(failure)) this.#output.closingPaths()?.onPassed(probe.request.path);
+    // HAProxy resets the stream before it closes the connection.
+    const isInterrupted = failure === errClosed || failure.message === streamReset.message;
+    if (isInterrupted) this.#onInterrupted(probe);
     probe.reject(toError(failure));
     return true;
+  }
+
+  /** Only the first probe can be the cause. Later ones fail with the connection. */
+  #onInterrupted({ request }: PendingProbe): void {
+    if (request.isEssential || this.#wasInterrupted) return;
+    this.#wasInterrupted = true;
+    this.#output.closingPaths()?.onClosed(request.path);
   }
 
   close(): void {

@@ -61,7 +61,7 @@ export class BalancedMember {
   /** If it is set, a proxy responds with this status to everything but etcd's services. */
   unroutedStatus: number | undefined;
   /** If this returns an HTTP status or a gRPC error for a call, a proxy responds with it. */
-  findDenial: (path: string, token: string) => number | EtcdError | undefined = () => undefined;
+  findDenial: (path: string, token: string) => number | Outcome = () => undefined;
   /** What a proxy does with everything but etcd's services, instead of responding with a status. */
   unrouted: EtcdError | "closes" | undefined;
   /** The ID that it announces. The leader has the ID 9. */
@@ -141,7 +141,11 @@ export class BalancedMember {
         this.headerValues.push(value);
       },
       cancel: ignore,
-      open: ({ id }) => {
+      open: ({ id, method }) => {
+        if (this.findDenial(paths[method] ?? "", "") === "closes") {
+          queueMicrotask(() => respond(id, "closes"));
+        }
+
         const { proxyStatus } = this;
         if (proxyStatus) queueMicrotask(() => respond(id, toError(proxyFailure(proxyStatus))));
       },

@@ -16,6 +16,7 @@ import {
   errTooManyRequests,
   errUserEmpty,
 } from "../../../src/base/errors.ts";
+import { streamReset } from "../../../src/client/connection/proxyErrors.ts";
 import type { CallHead, TransportListener } from "../../../src/client/connection/transport.ts";
 import { parsed } from "../../../src/client/kv/results.ts";
 import { FenceLimit } from "../../../src/member/ordering/fenceLimit.ts";
@@ -85,6 +86,8 @@ const probedKey = "health";
 const writer = new Writer();
 
 const readKey = (range: Uint8Array): string => utf8Text(parsed(decodeRangeRequest(range)).key);
+const isSerializable = (range: Uint8Array): boolean =>
+  parsed(decodeRangeRequest(range)).serializable;
 
 function wantsDetails(message: Uint8Array): boolean {
   const request = detailsRequest.decode(message);
@@ -290,12 +293,24 @@ export class MemberSide implements Receiver {
     const filtered = this.#applyFilter(path);
     if (!isEtcdPath(path)) member.cluster.listener.onOtherPath?.(this, path);
 
-    if (filtered === "close") this.#socket.destroy();
+    if (filtered === "close") this.#closeAsProxy(id);
     else if (filtered !== undefined) this.#fail(id, filtered);
     else if (this.#isAnsweredByProxy) this.#failAsProxy(id, path);
     else if (this.#lacks(path)) this.#fail(id, errServiceNotServed(path));
     else if (needsLeader && member.leader === 0n) this.#fail(id, errNoLeader);
     else this.#serve(id, path, message);
+  }
+
+  /** HAProxy first resets the stream. */
+  #closeAsProxy(id: number): void {
+    if (this.#proxy?.services === undefined) {
+      this.#socket.destroy();
+      return;
+    }
+
+    const atClient = (listener: TransportListener): void => listener.onFailure(id, streamReset);
+    this.#socket.write({ bytes: 30, marks: "goAway", atClient });
+    this.#socket.end();
   }
 
   #lacks(path: string): boolean {
@@ -376,7 +391,8 @@ export class MemberSide implements Receiver {
         break;
       case "/etcdserverpb.KV/Range":
         if (readKey(message) !== probedKey) cluster.listener.onRequest?.(this);
-        this.#afterQuorum(id, false, () => this.#asUser(id, () => this.#read(id, message)));
+        if (isSerializable(message)) this.#asUser(id, () => this.#read(id, message));
+        else this.#afterQuorum(id, false, () => this.#asUser(id, () => this.#read(id, message)));
         break;
       // Only transactions that read are modelled.
       case "/etcdserverpb.KV/Txn":

@@ -16,6 +16,8 @@ export interface ProxyOptions {
   /** The status with which it responds for a dead member. */
   readonly deadStatus: number;
   readonly filter: (typeof proxyFilters)[number] | "forwards";
+  /** With `closes`: the only services that it admits, if these are not all of etcd's. */
+  readonly services?: readonly string[];
 }
 
 export const isEtcdPath = (path: string): boolean => path.startsWith("/etcdserverpb.");
@@ -25,8 +27,9 @@ export const createStatusFailure = (path: string, status: number): Failure =>
   finalIfUnrouted(path, proxyFailure(status));
 
 /** @returns undefined if the proxy forwards the request. */
-export function applyFilter({ filter }: ProxyOptions, path: string): Failure | "close" | undefined {
-  if (isEtcdPath(path)) return undefined;
+export function applyFilter(proxy: ProxyOptions, path: string): Failure | "close" | undefined {
+  const { filter, services = [""] } = proxy;
+  if (services.some((name) => path.startsWith(`/etcdserverpb.${name}`))) return undefined;
 
   switch (filter) {
     case "forwards":

@@ -13,6 +13,8 @@ import {
 const listFaults = ({ episodes }: Scenario): string =>
   episodes.map(({ fault, isLong }) => (isLong ? fault : "short")).join();
 
+const listAll = ({ episodes }: Scenario): string => episodes.map(({ fault }) => fault).join();
+
 const isFast = ({ episodes }: Scenario): boolean =>
   episodes.every((one) => one.bytesPerMs === fastBytesPerMs && one.handshakeMs === 0);
 
@@ -93,8 +95,23 @@ function withFault(scenario: Scenario, fault: Fault, activities: readonly Activi
   };
 }
 
-/** Of twenty seeds, four have one of the situations, and two a fault that needs certain programs. */
+/** The proxy closes the connection at the requests for IDs, and at the probes of a quiet member. */
+function drawNarrowProxy(random: Prng): Scenario {
+  // Behind it, a client learns neither a history ID nor that a disk is full.
+  const scenario = drawUntil(
+    random,
+    (one) => one.proxy !== undefined && !one.isOtherClusterAlike && !/diskFull/.test(listAll(one)),
+  );
+  const services = ["KV/", "Watch/", "Lease/", "Auth/Authenticate"];
+  return { ...scenario, proxy: { deadStatus: 503, filter: "closes", services } };
+}
+
+/**
+ * Of twenty seeds, four have one of the situations, two a fault that needs certain programs, and one
+ * a special route.
+ */
 export function drawScenarioOfSeed(seed: number, random: Prng): Scenario {
+  if (seed % 40 === 9) return drawNarrowProxy(random);
   if (seed % 20 === 6) {
     return withFault(drawUntil(random, hasShortTimeouts), "stuck", ["reading", "writing"]);
   }
