@@ -9,7 +9,10 @@ export const recoveryFlags = {
   "to-revision": { ...flag("", "restore the state at this revision"), range: positive },
   period: { ...flag("", "restore from this period, as shown by backup list"), range: positive },
   "key-file": flag("", "file from age-keygen with the backup's encryption key"),
-  drill: flag(false, "only test the recovery: the new cluster cannot be backed up to that backup"),
+  drill: flag(
+    false,
+    "only test the recovery: running typed clients refuse the new cluster, and it cannot be backed up to that backup",
+  ),
 };
 
 export const autojoinRecoveryFlags = {

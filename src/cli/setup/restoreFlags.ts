@@ -53,3 +53,7 @@ export async function withStoredMember(
     ),
   };
 }
+
+/** The members of the original cluster have the same CAs, and would otherwise report a conflict. */
+export const recordDrill = (dataDir: string, clusterId: bigint): Promise<void> =>
+  new LocalMember(dataDir).recordDrill(clusterId.toString(16));

@@ -10,7 +10,7 @@ import type { Statement } from "../../member/agreement/handshakes.ts";
 import { type PeerIdentity, parseIntroduction } from "./handshake.ts";
 
 export interface FormerClusterOptions {
-  /** Whether `--from-backup --drill` has restored this member. */
+  /** Whether `--drill` has restored this member. */
   readonly isDrill: boolean;
   /** Receives each statement of a member of the former cluster, or of its replacement. */
   readonly onContact: (peer: MemberId, statement: Statement) => void;

@@ -23,6 +23,7 @@ const health = healthDetails
     clusterId: 1n,
     memberId: 1n,
     historyId: "",
+    lineage: [],
     isDiskFull: false,
   })
   .slice();

@@ -16,7 +16,10 @@ import { PkiDirectory } from "../../../src/server/enrollment/pkiDirectory.ts";
 import { emptyTrust } from "../../../src/server/enrollment/trustState.ts";
 import { bundleSource, prepareInstallation } from "../../../src/setup/authorityBundle.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";
+import { lineageAmong } from "../../../src/state/apply/originRecords/lineage.ts";
+import { Origins } from "../../../src/state/apply/origins.ts";
 import { quorlet, TestBackup } from "../../backup/support.ts";
+import { readStore } from "../../restore/readStore.ts";
 import type { EtcdctlResponse } from "../../support/clients/etcdctl.ts";
 import { noLoopbackReason, skipFileFor } from "../../support/needs.ts";
 import { ready, SetupHost, timeoutMs } from "../../support/servers/setupHost.ts";
@@ -233,6 +236,19 @@ test("an interrupted recovery is never served or replaced by an empty cluster, a
   assert.equal(existsSync(local.downloadFile), false);
   const revoked = local.pki.readTrust().names.map(({ name }) => name);
   assert.deepEqual(revoked, ["root"], "a revocation after the restored revision still applies");
+});
+
+test("a recovery descends from every period of the backup, and a drill from none", async () => {
+  const readAncestors = async (...flags: readonly string[]): Promise<readonly string[]> => {
+    const dataDir = join(tempDir(), "data");
+    await prepare(dataDir, ...source, "--period=1", ...flags);
+    return readStore(dataDir, (engine) => lineageAmong(Origins.load(engine, "origin").all(), true));
+  };
+  const archive = await findArchive(await openDestination(backup.directory, { keyFile }));
+  const historyIds = archive?.manifest.periods.map(({ historyId }) => historyId);
+
+  assert.deepEqual(await readAncestors(), historyIds?.toReversed());
+  assert.deepEqual(await readAncestors("--drill"), []);
 });
 
 test("init rejects incomplete recovery flags and a directory with other files", async () => {

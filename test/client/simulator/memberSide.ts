@@ -475,9 +475,9 @@ export class MemberSide implements Receiver {
 
   #checkHealth(id: number): void {
     const { cluster, isDiskFull, id: memberId } = this.member;
-    const { release, clusterId, historyId } = cluster.options;
+    const { release, clusterId, historyId, lineage } = cluster.options;
     const status = ServingStatus.serving;
-    const details = { status, isDiskFull, clusterId, memberId, historyId };
+    const details = { status, isDiskFull, clusterId, memberId, historyId, lineage };
     const response =
       release === "current"
         ? healthDetails.encode(writer, details)

@@ -89,7 +89,7 @@ async function observe(
 }
 
 function createModel(time: VirtualTime): ModelCluster {
-  const ids = { clusterId: 1n, historyId: "1", firstMemberId: 1n };
+  const ids = { clusterId: 1n, historyId: "1", lineage: [], firstMemberId: 1n };
   return new ModelCluster(time, new Prng(1), { ...ids, release: "current", needsLogin: false });
 }
 

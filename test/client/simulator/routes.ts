@@ -61,12 +61,15 @@ export class Routes {
     this.#time = time;
     this.#scenario = scenario;
 
-    const options = { release, needsLogin, clusterId: 0xc1n, historyId: "a1", firstMemberId: 1n };
+    const ids = { clusterId: 0xc1n, historyId: "a1", lineage: ["a1"], firstMemberId: 1n };
+    const options = { release, needsLogin, ...ids };
     const random = world.createRandom();
     this.#commitRandom = random;
     const clusterId = isOtherClusterAlike ? options.clusterId : 0xc2n;
     this.cluster = new ModelCluster(time, random, options);
-    this.otherCluster = new ModelCluster(time, random, { ...options, clusterId, historyId: "a2" });
+    const lineage = scenario.isOtherClusterUnrelated ? ["a2"] : ["a2", "a1"];
+    const otherOptions = { ...options, clusterId, historyId: "a2", lineage };
+    this.otherCluster = new ModelCluster(time, random, otherOptions);
     this.localCopy = new ModelCluster(time, random, options);
     this.otherCluster.isAnonymous = scenario.isOtherClusterAnonymous;
     // A client that ignores the IDs prefers the leader with the highest term.
@@ -134,7 +137,8 @@ export class Routes {
     const { options, eventBytes, listener } = this.cluster;
     // The IDs follow from the cluster's token, which the operator may change.
     const ids = this.#scenario.isOtherClusterAlike ? {} : { clusterId: 0xc3n, firstMemberId: 11n };
-    const restored = { ...options, ...ids, historyId: "a3" };
+    const lineage = this.#scenario.isRestoredFileOlder ? [] : ["a3", ...options.lineage];
+    const restored = { ...options, ...ids, historyId: "a3", lineage };
 
     this.cluster = new ModelCluster(this.#time, this.#commitRandom, restored);
     this.cluster.eventBytes.splice(0, Number.POSITIVE_INFINITY, ...eventBytes);

@@ -121,7 +121,8 @@ test("a download contains exactly the state that was applied when it was request
   ]);
   const urls = '"peerURLs":["http://m1:2380"],"name":"m1","clientURLs":["http://m1:2379"]';
   assert.deepEqual(texts("members"), [`1={"id":1,${urls}}`]);
-  assert.deepEqual(texts("cluster"), ["clusterVersion=3.5.0"]);
+  const { historyId } = cluster.leader().service.status();
+  assert.deepEqual(texts("cluster"), ["clusterVersion=3.5.0", `quorletLineage=${historyId}`]);
   assert.deepEqual(texts("auth"), [`authRevision=${u64(1)}`]);
   for (const name of ["alarm", "authRoles", "authUsers", "lease", "members_removed"]) {
     assert.deepEqual(texts(name), [], name);

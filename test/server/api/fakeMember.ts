@@ -193,6 +193,10 @@ export class FakeMember implements MemberService {
     this.defragments.push(completion);
   }
 
+  lineage(): readonly string[] {
+    return ["00000000000000a1"];
+  }
+
   keepStoreCurrent(): void {}
 
   compactionSettled(_revision: number, done: () => void): void {

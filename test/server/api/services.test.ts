@@ -97,6 +97,7 @@ test("MemberList: a request for details gets those of the health check, as an em
     clusterId: member.clusterId,
     memberId: status.id,
     historyId: "a1",
+    lineage: member.lineage(),
   });
 });
 

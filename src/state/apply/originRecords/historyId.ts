@@ -45,5 +45,10 @@ export const isRenewedHistoryId = (origin: BatchOrigin): boolean =>
 /** @returns the IDs as 16 hexadecimal digits, by descending rank. The first one is in force. */
 export function historyIdsAmong(origins: Iterable<BatchOrigin>): readonly string[] {
   const ranked = [...origins].filter(isHistoryId).sort((a, b) => b.sequence - a.sequence);
-  return ranked.map(({ member }) => member.toString(16).padStart(16, "0"));
+  return ranked.map(originIdText);
 }
+
+export const originIdText = ({ member }: BatchOrigin): string =>
+  member.toString(16).padStart(16, "0");
+
+export const isHistoryIdText = (text: string): boolean => /^[0-9a-f]{16}$/.test(text);
