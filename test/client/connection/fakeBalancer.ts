@@ -20,6 +20,7 @@ import { parsed } from "../../../src/client/kv/results.ts";
 import { realTime } from "../../../src/client/platform.ts";
 import { fencePath } from "../../../src/protocol/ordering/fence.ts";
 import { encodeHeaderIds, writeHeader } from "../../../src/protocol/proto/encodeResponses.ts";
+import { healthDetails } from "../../../src/protocol/proto/healthCodec.ts";
 import {
   decodeStatusResponse,
   encodeStatusResponse,
@@ -46,6 +47,8 @@ export class BalancedMember {
   isBehindTokens = false;
   clusterId = "c1";
   historyId = "h1";
+  /** If it is set, the health check and the member list report it with the IDs. */
+  lineage: readonly string[] | undefined;
   /** If it is set, a response is a header with this revision instead of the name. */
   revision: number | undefined;
   /** If this is undefined, requests for its IDs stay open. */
@@ -178,7 +181,8 @@ export class BalancedMember {
       return errInvalidAuthToken;
     }
     if (path === healthPath || path === memberListPath) {
-      return requiresLeader && !hasLeader && !this.announcesLeader ? errNoLeader : emptyBytes;
+      const isRejected = requiresLeader && !hasLeader && !this.announcesLeader;
+      return isRejected ? errNoLeader : this.#reportDetails();
     }
 
     if (token !== "" && this.isBehindTokens && !hasLeader) return errNoLeader;
@@ -213,6 +217,15 @@ export class BalancedMember {
 
     this.fenceTimesMs.push(realTime.nowMs());
     return this.fenceErrors.shift() ?? emptyBytes;
+  }
+
+  #reportDetails(): Uint8Array {
+    const { historyId, lineage } = this;
+    if (lineage === undefined) return emptyBytes;
+
+    const ids = { clusterId: BigInt(`0x${this.clusterId}`), memberId: BigInt(`0x${this.name}`) };
+    const details = { status: 0, isDiskFull: false, historyId, lineage, ...ids };
+    return copyBytes(healthDetails.encode(new Writer(), details));
   }
 
   #reportStatus(): Uint8Array {

@@ -68,6 +68,14 @@ export function injectFault(world: World, episode: Episode, programs: readonly P
       return () => cluster.setConditions(victims, "healthy");
     }
 
+    case "outage":
+      routes.leadsToOtherCluster = true;
+      cluster.setConditions(cluster.members, "killed");
+      return () => {
+        routes.leadsToOtherCluster = false;
+        cluster.setConditions(cluster.members, "healthy");
+      };
+
     case "restored":
     case "restoredAfterSilence":
     case "restoredInPart":

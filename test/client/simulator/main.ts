@@ -212,6 +212,9 @@ async function main(): Promise<number> {
   return Math.sign(await runSeeds(run, from, count, options.trace));
 }
 
+// The simulated clients would print their warnings.
+process.removeAllListeners("warning");
+
 process.exitCode = await main().catch((error: unknown) => {
   // The error of a failed command has its output in the message, and again as bytes.
   console.error(error instanceof Error ? error.stack : error);

@@ -106,12 +106,24 @@ function drawNarrowProxy(random: Prng): Scenario {
   return { ...scenario, proxy: { deadStatus: 503, filter: "closes", services } };
 }
 
+/** On a slow network, the outage could begin before a client has learned its lineage. */
+function drawStrayOutage(random: Prng): Scenario {
+  const hasLineage = (one: Scenario): boolean =>
+    one.release === "current" && !one.isOtherClusterAlike && !one.isOtherClusterAnonymous;
+  const scenario = drawUntil(random, (one) => one.hasStrayMember && hasLineage(one) && isFast(one));
+
+  const first = scenario.episodes[0] as Episode;
+  const episodes: Episode[] = [{ ...first, fault: "outage", isLong: true }];
+  return { ...scenario, isOtherClusterUnrelated: true, episodes };
+}
+
 /**
  * Of twenty seeds, four have one of the situations, two a fault that needs certain programs, and one
  * a special route.
  */
 export function drawScenarioOfSeed(seed: number, random: Prng): Scenario {
   if (seed % 40 === 9) return drawNarrowProxy(random);
+  if (seed % 40 === 29) return drawStrayOutage(random);
   if (seed % 20 === 6) {
     return withFault(drawUntil(random, hasShortTimeouts), "stuck", ["reading", "writing"]);
   }
@@ -120,5 +132,5 @@ export function drawScenarioOfSeed(seed: number, random: Prng): Scenario {
   }
 
   const isWanted = seed % 5 === 0 ? situations[(seed / 5) % situations.length] : undefined;
-  return drawUntil(random, isWanted ?? (() => true));
+  return { ...drawUntil(random, isWanted ?? (() => true)), isRestoredFileOlder: seed % 3 === 0 };
 }

@@ -9,6 +9,7 @@ import { drawScenarioOfSeed } from "./rareSituations.ts";
 import {
   activities,
   type Episode,
+  lacksQuorum,
   type Network,
   pick,
   type Scenario,
@@ -171,6 +172,6 @@ class Run {
     this.#checkers.onHealed();
     heal();
     // Without a quorum, the clients' progress can only be checked afterwards.
-    await time.pass(episode.fault === "quorumLost" ? progressMsMax + 1_000 : 3_000);
+    await time.pass(lacksQuorum(episode.fault) ? progressMsMax + 1_000 : 3_000);
   }
 }
