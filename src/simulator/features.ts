@@ -11,6 +11,7 @@ import {
 import type { Prng } from "../base/prng.ts";
 import type { Overrides } from "../base/withDefaults.ts";
 import type { MemberSettings, QuotaSettings, Thresholds } from "../member/settings.ts";
+import type { LeadBounds } from "../member/store/applyLead.ts";
 
 /** The values of each feature when it is on. 0 is off, or the production limit. */
 const choices = {
@@ -217,6 +218,9 @@ export function buildMaintenanceSettings(features: Features): Overrides<MemberSe
 /** Reads have small steps, between which others write. */
 export const readStep = { keys: 2, rows: 1, bytes: 1_000 };
 
+/** A few small writes reach this limit, which grows quickly enough for the largest ones. */
+const smallLead: LeadBounds = { bytes: 64, bytesPerMs: 256, commitMsMax: 100 };
+
 export function buildThresholds(features: Features): Thresholds {
   const { stepRows, changedKeys, chunkKeys, watchRows, watchBytes } = features;
   return {
@@ -232,7 +236,7 @@ export function buildThresholds(features: Features): Thresholds {
     ...(features.smallWriteWindow > 0 && {
       writeWindow: { costMin: 1_500, costMax: features.smallWriteWindow === 3 ? 1 << 20 : 8_000 },
     }),
-    ...(stepRows > 0 && { stepRows, trickleBatches: stepRows / 4 }),
+    ...(stepRows > 0 && { stepRows, trickleBatches: stepRows / 4, applyLead: smallLead }),
     ...(changedKeys > 0 && { changedKeysMax: changedKeys }),
     ...(chunkKeys > 0 && { keysPerIndexChunk: chunkKeys, unsortedKeysMax: chunkKeys }),
     watch: {

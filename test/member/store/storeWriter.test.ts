@@ -1,11 +1,12 @@
 // When rows go to the store: many at once, some soon, few after a while, one batch at a time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { defaultLeadBounds } from "../../../src/member/store/applyLead.ts";
 import { flushBytes, pauseMsMax, StoreWriter } from "../../../src/member/store/storeWriter.ts";
 import type { Engine, EngineBatch } from "../../../src/storage/engine.ts";
 import { EngineFault } from "../../../src/storage/engineFault.ts";
 
-function writer(wakeIn?: () => void) {
+function writer(wakeIn?: (ms: number) => void) {
   const state = {
     nowMs: 1000,
     rows: 0,
@@ -32,6 +33,9 @@ function writer(wakeIn?: () => void) {
         return state.rows;
       },
       get unflushedBytes() {
+        return state.bytes;
+      },
+      get backlogBytes() {
         return state.bytes;
       },
       get isPartlyWritten() {
@@ -194,6 +198,7 @@ test("a batch that fails on a full disk is retried until space is available", ()
     source: {
       unflushedRows: 10_000,
       unflushedBytes: 0,
+      backlogBytes: 0,
       isPartlyWritten: false,
       takeBatch: () => ({ puts: [], deletes: [], number: ++state.taken }) as EngineBatch,
       batchWritten: () => void state.written++,
@@ -235,4 +240,45 @@ test("a written batch is reported before the source may free its rows", () => {
   leavesAfter(1);
   state.done(new Error("EIO"));
   assert.deepEqual(state.calls, ["onDone"]);
+});
+
+test("applying waits when it is far ahead of a batch, until the batch ends or is old enough", () => {
+  const wakes: number[] = [];
+  const { state, writer: store, leavesAfter } = writer((ms) => wakes.push(ms));
+  const { bytes, bytesPerMs } = defaultLeadBounds;
+  state.bytes = flushBytes;
+  leavesAfter(1);
+
+  state.bytes += bytes;
+  assert.equal(store.delaysApplying(), false);
+
+  state.bytes += 10 * bytesPerMs;
+  assert.equal(store.delaysApplying(), true);
+  assert.deepEqual(wakes, [10]);
+
+  state.nowMs += 10;
+  assert.equal(store.delaysApplying(), false);
+
+  state.bytes += bytesPerMs;
+  assert.equal(store.delaysApplying(), true);
+  state.done();
+  assert.equal(store.delaysApplying(), false);
+});
+
+test("applying does not wait for a store whose last commit was slow", () => {
+  const { state, writer: store, leavesAfter } = writer();
+  const waitsAfterCommitOf = (tookMs: number): boolean => {
+    state.bytes = flushBytes;
+    leavesAfter(1);
+    state.nowMs += tookMs;
+    state.done();
+
+    leavesAfter(1);
+    state.bytes += 2 * defaultLeadBounds.bytes;
+    const waits = store.delaysApplying();
+    state.done();
+    return waits;
+  };
+
+  assert.deepEqual([1_000, 10].map(waitsAfterCommitOf), [false, true]);
 });
