@@ -39,6 +39,15 @@ test("a load that uses little CPU is recognized by its growth", () => {
   assert.deepEqual(trims, [14, 18]);
 });
 
+test("a process trims once if a collection has hidden its growth", () => {
+  const trims = trimsOf(25, (check) => ({
+    anonymousBytes: check <= 10 ? grownBytesMin : grownBytesMin / 2,
+    cores: check <= 10 ? 1 : 0,
+  }));
+
+  assert.deepEqual(trims, [14]);
+});
+
 test("a process that stays busy trims rarely", () => {
   const trims = trimsOf(100, () => ({ anonymousBytes: grownBytesMin, cores: 1 }));
   assert.deepEqual(trims, [checksPerTrim.busy]);
