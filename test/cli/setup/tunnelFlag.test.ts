@@ -66,6 +66,20 @@ test("a server with etcd's flags cannot advertise a tunnel", () => {
   );
 });
 
+test("a configuration file that is named like the record of init allows no tunnel", () => {
+  const args = ["--config-file=etcd-member.json"];
+  const file = {
+    "initial-advertise-peer-urls": "tunnel+https://a.org:443",
+    "peer-transport-security": { "cert-file": "peer.crt", "key-file": "peer.key" },
+  };
+  const readFile = (): Uint8Array => Buffer.from(JSON.stringify(file));
+
+  assert.throws(
+    () => serveConfig({ args, environment: {}, readFile }),
+    /only a member of init or join can have a tunnel/,
+  );
+});
+
 test("a token keeps the URLs of tunnels", () => {
   const token = {
     urls: ["tunnel+https://a.org:443/q", "https://b:2380", "tunnel+http://c:80"],
