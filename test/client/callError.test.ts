@@ -48,6 +48,20 @@ test("a failed write reports whether it may have been applied", async (t) => {
   }
 });
 
+test("only a call that changes something of the program's may have been applied", async (t) => {
+  const { client: channel } = world(t, [silent]);
+  const client = new Client(channel);
+  const mayHaveApplied = async (call: Promise<unknown>): Promise<boolean> =>
+    (await failureOf(call)).maybeApplied;
+  t.mock.method(channel, "unary", () => Promise.reject(errTimeout));
+
+  assert.equal(await mayHaveApplied(client.maintenance.alarms()), false);
+  assert.equal(await mayHaveApplied(client.maintenance.hash()), false);
+  assert.equal(await mayHaveApplied(client.put("k", "v", { ttl: 5 })), false, "its grant failed");
+  const alarm = { memberId: 1n, kind: "noSpace" } as const;
+  assert.equal(await mayHaveApplied(client.maintenance.disarm(alarm)), true);
+});
+
 test("an aborted call carries the signal's reason, and a closed call names what was closed", async (t) => {
   const { client: channel, members } = world(t, [silent]);
   const client = new Client(channel);
