@@ -71,7 +71,9 @@ export function findDisruption({ members, medianMs }: Evidence): Finding | undef
   if (lost) return finding(lost, "stopped responding");
 
   // Stalled commits, the other obstacle, are usually the consequence of another member's fault.
-  const blocked = members.find(({ writeObstacle }) => writeObstacle?.startsWith("disk"));
+  const blocked = members.find(
+    ({ writeObstacle }) => writeObstacle === "disk full" || writeObstacle === "disk stalled",
+  );
   if (blocked) return finding(blocked, `reported "${blocked.writeObstacle}"`);
 
   const paused = members.find(isPaused);

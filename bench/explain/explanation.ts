@@ -1,5 +1,7 @@
 // What --explain adds to the result of a run. It is plain data, so that `bench draw` can read it
 // from a file.
+
+import type { WriteObstacle } from "../../src/base/writeObstacle.ts";
 import type { Activity, MemberStage } from "../../src/protocol/stages.ts";
 
 export interface Explanation {
@@ -112,7 +114,7 @@ export interface MemberEvidence {
   readonly isLost?: boolean | undefined;
   readonly hasLostLeadership?: boolean | undefined;
   /** The first obstacle to writes that the member reported. */
-  readonly writeObstacle?: string | undefined;
+  readonly writeObstacle?: WriteObstacle | undefined;
 
   /** The stages of the sampled operations that the member served. */
   readonly stages?: StageBreakdown | undefined;

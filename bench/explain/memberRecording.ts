@@ -1,5 +1,6 @@
 // Collects what one member records during a run, through Inspect.Stages.
 import { setTimeout as delay } from "node:timers/promises";
+import type { WriteObstacle } from "../../src/base/writeObstacle.ts";
 import {
   type Activity,
   type StageSample,
@@ -50,7 +51,7 @@ export class MemberRecording {
   readonly #peerRoundTripsMs = new Map<string, number>();
   readonly #disconnectedFrom = new Set<string>();
   #syncMsMin: number | undefined;
-  #writeObstacle: string | undefined;
+  #writeObstacle: WriteObstacle | undefined;
   #responses = { count: 0, sumMs: 0, maxMs: 0 };
   #hasLostLeadership = false;
 

@@ -6,6 +6,8 @@
 // The load generator marks a sample of its requests with a header, so that it can subtract the
 // member's time from its own for each of them.
 
+import type { WriteObstacle } from "../base/writeObstacle.ts";
+
 export const stagesPath = "/quorlet.Inspect/Stages";
 
 /** A client asks for a request's stages with this header, whose value is `RECORDING.NUMBER`. */
@@ -76,8 +78,8 @@ export interface StagesReport {
   /** The latest measured round trip to the nearest voters that form a majority with this one. */
   readonly roundTripMs?: number;
   readonly peers: readonly PeerReport[];
-  /** The reason for which the member rejects writes, such as "disk full". */
-  readonly writeObstacle?: string | undefined;
+  /** The reason for which the member rejects writes. */
+  readonly writeObstacle?: WriteObstacle | undefined;
 }
 
 export interface PeerReport {

@@ -112,7 +112,7 @@ test("the end of a disk fault is an event, and so is the next write", () => {
     { obstacle: "disk stalled", applied: 1 },
     { obstacle: undefined, applied: 1 },
     { obstacle: undefined, applied: 2 },
-  ];
+  ] as const;
   const scenes = reports.map(({ obstacle, applied }, at) =>
     sceneOf(at, {
       id: "1",
@@ -157,7 +157,7 @@ test("a partition that is healed only in part names the healed links", () => {
 
 test("writes that do not commit, as in a partition, are not a fault of the disk", () => {
   assert.deepEqual(
-    [undefined, "commit stalled", "disk stalled", "disk full"].map(describeDiskFault),
+    ([undefined, "commit stalled", "disk stalled", "disk full"] as const).map(describeDiskFault),
     [undefined, undefined, "not responding", "full"],
   );
 });
@@ -180,7 +180,12 @@ test("an election is listed after the fault that caused it", () => {
 
 test("stalled commits are explained by a partition only if it cuts off the majority", () => {
   const m1 = { id: "1", name: "m1", health: "up", raft } as const;
-  const m2 = { ...m1, id: "2", name: "m2", storage: { obstacle: "commit stalled", usedBytes: 0 } };
+  const m2 = {
+    ...m1,
+    id: "2",
+    name: "m2",
+    storage: { obstacle: "commit stalled", usedBytes: 0 },
+  } as const;
   const scene = sceneOf(0, m1, m2, { ...m1, id: "3" });
   const down = { state: "down", roundTripMs: undefined } as const;
   const cutFrom = (...peers: string[]): Scene => {
@@ -236,7 +241,7 @@ test("a recovery is an event even if the member's last state is lost, but a firs
 test("stalled commits end with an event even if no client writes afterwards", () => {
   const m1 = { id: "1", name: "m1", health: "up", raft: { ...raft, role: "leader" } } as const;
   const m2 = { id: "2", name: "m2", health: "up", raft, storage: { usedBytes: 0 } } as const;
-  const stalled = { ...m2, storage: { obstacle: "commit stalled", usedBytes: 0 } };
+  const stalled = { ...m2, storage: { obstacle: "commit stalled", usedBytes: 0 } } as const;
   const scenes = [sceneOf(0, m1, m2), sceneOf(1, m1, stalled), sceneOf(2, m1, m2)];
 
   assert.equal(deriveClusterEvents(scenes).at(-1)?.text, "m2 can write again");

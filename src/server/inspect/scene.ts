@@ -1,4 +1,6 @@
 // One moment of a live or simulated cluster, as the dashboard draws it.
+
+import type { WriteObstacle } from "../../base/writeObstacle.ts";
 import type { PeerRoute } from "../../member/peer/link.ts";
 import type { Message } from "../../raft/message.ts";
 import type { RaftRole } from "../../raft/types.ts";
@@ -40,8 +42,7 @@ export interface SceneMember {
 }
 
 export interface StorageView {
-  /** "disk full", "disk stalled", "store backlog full" or "commit stalled". */
-  readonly obstacle?: string | undefined;
+  readonly obstacle?: WriteObstacle | undefined;
   /** The bytes that count against the quota. */
   readonly usedBytes: number;
   readonly quotaBytes?: number | undefined;

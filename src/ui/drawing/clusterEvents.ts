@@ -1,4 +1,6 @@
 // Derives the cluster's events from consecutive scenes.
+
+import type { WriteObstacle } from "../../base/writeObstacle.ts";
 import type { Id, RaftView, Scene, SceneMember } from "../../server/inspect/scene.ts";
 import { isReporting, lacksQuorum, reaches, reachesMajority } from "./quorum.ts";
 import {
@@ -223,7 +225,7 @@ function deriveQuorumEvents(scenes: readonly Scene[]): readonly ClusterEvent[] {
 }
 
 interface Obstruction {
-  readonly obstacle: string;
+  readonly obstacle: WriteObstacle;
   readonly applied: number;
   hasDiskFault: boolean;
 }

@@ -1,4 +1,6 @@
 // Derives the leader, the state of each member and the partitions from scenes.
+
+import type { WriteObstacle } from "../../base/writeObstacle.ts";
 import type { Link, Scene, SceneMember } from "../../server/inspect/scene.ts";
 
 /** The time in which one member led in one term. */
@@ -10,14 +12,16 @@ export interface LeaderTerm {
 }
 
 /** `disk` is the state of the disk, if that is the cause. A partition also stalls commits. */
-const obstacleTexts: Readonly<Record<string, { disk?: string; long: string } | undefined>> = {
+const obstacleTexts: Readonly<Record<WriteObstacle, { disk?: string; long: string }>> = {
   "disk full": { disk: "full", long: "has a full disk" },
   "disk stalled": { disk: "not responding", long: "has a disk that does not complete writes" },
   "store backlog full": { disk: "slow", long: "applies no writes until its store has caught up" },
   "commit stalled": { long: "has writes that do not commit" },
+  "log repair": { disk: "log repair", long: "has a log that is being repaired" },
 };
 
-export const describeDiskFault = (obstacle: string | undefined): string | undefined =>
+/** A member of a later release may report an obstacle that this one does not know. */
+export const describeDiskFault = (obstacle: WriteObstacle | undefined): string | undefined =>
   obstacle && (obstacleTexts[obstacle] ?? { disk: obstacle }).disk;
 
 /** Returns a phrase such as "has a full disk", or undefined if nothing prevents writes. */

@@ -191,7 +191,9 @@ test("a member remembers a limited number of peer instances", () => {
 });
 
 test("a voter under log repair is reported and does not count towards fault tolerance", () => {
-  const errors = ["the log was damaged and is being repaired; the member cannot vote"];
+  const errors = [
+    "the log was damaged and is being repaired; the member cannot vote or serve requests",
+  ];
   const { problems, failuresTolerated } = diagnose(membersWith({ errors }));
   assert.match(problems.flatMap(Object.values).join(" "), /m1 .*repaired.*Keep the other voters/);
   assert.equal(failuresTolerated, 0);
